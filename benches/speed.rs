@@ -1,10 +1,15 @@
-//! Produces the performance figures in the book. Run all benchmarks with `cargo bench --bench speed`, or select one by appending
-//! `-- storm`, `memory`, `clone`, `jumps`, `cost` or `idle`. A slow result never fails a benchmark, because timings depend on the machine.
+//! Produces the performance figures in the book. Run all benchmarks with
+//! `cargo bench --bench speed`, or select one by appending `-- storm`, `memory`, `clone`, `jumps`,
+//! `cost` or `idle`. A slow result never fails a benchmark, because timings depend on the machine.
 //!
-//! On Linux, rates are per second of thread CPU time, which is less sensitive to other load on the machine. Wall-clock time is also
-//! printed.
+//! On Linux, rates are per second of thread CPU time, which is less sensitive to other load on the
+//! machine. Wall-clock time is also printed.
 
-#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a benchmark has to read the wall clock")]
+#![allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "a benchmark has to read the wall clock"
+)]
 
 mod support;
 
@@ -57,8 +62,10 @@ fn main() {
     if std::env::args().any(|argument| argument == MEMORY_FLAG) {
         return measure_trace_memory();
     }
-    let filters: Vec<String> = std::env::args().skip(1).filter(|argument| !argument.starts_with('-')).collect();
-    let is_selected = |benchmark: &str| filters.is_empty() || filters.iter().any(|name| name == benchmark);
+    let filters: Vec<String> =
+        std::env::args().skip(1).filter(|argument| !argument.starts_with('-')).collect();
+    let is_selected =
+        |benchmark: &str| filters.is_empty() || filters.iter().any(|name| name == benchmark);
     if is_selected("storm") {
         let (iterations, stopwatch) = storm();
         baseline_loop(iterations, &stopwatch);
@@ -76,7 +83,8 @@ fn main() {
     }
 }
 
-/// Runs the `storm-plain` scenario on one thread, with all checks and hashing enabled but without keeping the trace.
+/// Runs the `storm-plain` scenario on one thread, with all checks and hashing enabled but without
+/// keeping the trace.
 fn storm() -> (u64, Elapsed) {
     let scenario = parse_scenario(STORM);
     let stopwatch = Stopwatch::start();
@@ -87,8 +95,15 @@ fn storm() -> (u64, Elapsed) {
         iterations += outcome.summary.turns;
     }
     let elapsed = stopwatch.stop();
-    println!("storm, {STORM_SEEDS} seeds, one job, all checks and hashing enabled, trace not kept: {elapsed}");
-    println!("  events/s  {:>12}   (target 500,000)   {} events", format_thousands(elapsed.rate(events)), format_thousands(events));
+    println!(
+        "storm, {STORM_SEEDS} seeds, one job, all checks and hashing enabled, trace not kept: \
+         {elapsed}"
+    );
+    println!(
+        "  events/s  {:>12}   (target 500,000)   {} events",
+        format_thousands(elapsed.rate(events)),
+        format_thousands(events)
+    );
     println!(
         "  turns/s   {:>12}   (target 150,000)   {} turns",
         format_thousands(elapsed.rate(iterations)),
@@ -99,7 +114,9 @@ fn storm() -> (u64, Elapsed) {
 
 /// Measures a baseline simulation that consists only of a heap of deliveries with random latencies.
 fn baseline_loop(deliveries: u64, storm: &Elapsed) {
-    let Distribution::Range { low, high, .. } = parse_scenario(STORM).network.latency else { return };
+    let Distribution::Range { low, high, .. } = parse_scenario(STORM).network.latency else {
+        return;
+    };
     let mut rng = ChaCha8Rng::seed_from_u64(0);
     let mut heap = BinaryHeap::new();
     for process in 0..STORM_PROCESSES {
@@ -121,7 +138,8 @@ fn baseline_loop(deliveries: u64, storm: &Elapsed) {
 /// Measures the memory usage of a run with one million traced events, in a separate process.
 fn memory() {
     println!("memory usage of a run with 1,000,000 events, trace kept, all checks enabled:");
-    let report = std::env::current_exe().and_then(|program| Command::new(program).arg(MEMORY_FLAG).output());
+    let report =
+        std::env::current_exe().and_then(|program| Command::new(program).arg(MEMORY_FLAG).output());
     match report {
         Ok(output) => print!("{}", String::from_utf8_lossy(&output.stdout)),
         Err(error) => println!("  could not start the child process: {error}"),
@@ -143,16 +161,23 @@ fn measure_trace_memory() {
     }
 }
 
-/// Measures the time to clone a simulation with 20 brokers and 2,000 partitions (three replicas each) after ten simulated seconds.
+/// Measures the time to clone a simulation with 20 brokers and 2,000 partitions (three replicas
+/// each) after ten simulated seconds.
 fn clone_large_world() {
-    let mut text =
-        "name = \"large\"\nkind = \"story\"\nstory = \"Many partitions.\"\nseed = 1\nduration = \"30s\"\nprofile = \"fast\"\n\
-                    [cluster]\nbrokers = 20\ncontrollers = 1\n"
-            .to_owned();
+    let mut text = "name = \"large\"\nkind = \"story\"\nstory = \"Many partitions.\"\nseed = 1\n\
+                    duration = \"30s\"\nprofile = \"fast\"\n[cluster]\nbrokers = 20\n\
+                    controllers = 1\n"
+        .to_owned();
     for topic in 0..20 {
-        let _ = write!(text, "[[topics]]\nname = \"t{topic}\"\npartitions = 100\nreplication-factor = 3\n");
+        let _ = write!(
+            text,
+            "[[topics]]\nname = \"t{topic}\"\npartitions = 100\nreplication-factor = 3\n"
+        );
     }
-    text.push_str("[[producers]]\nid = \"p1\"\ntopic = \"t0\"\nload = { from = \"1s\", until = \"9s\", rate = 200, keys = 64 }\n");
+    text.push_str(
+        "[[producers]]\nid = \"p1\"\ntopic = \"t0\"\n\
+         load = { from = \"1s\", until = \"9s\", rate = 200, keys = 64 }\n",
+    );
     text.push_str("[expect]\nviolated = []\n");
     let mut session = Session::new(&parse_scenario(&text), &RunOptions::from_seed(1));
     let mut with_leader = BTreeSet::new();
@@ -175,8 +200,8 @@ fn clone_large_world() {
     println!("  µs        {}   (target 50)", Percentiles::from_samples(nanos, 1_000));
 }
 
-/// Measures how long it takes to jump to a random step of a long run. The benchmark restores both the terminal UI's view of the
-/// cluster and the full simulator state.
+/// Measures how long it takes to jump to a random step of a long run. The benchmark restores both
+/// the terminal UI's view of the cluster and the full simulator state.
 fn jumps() {
     let trace = long_storm(JUMPED_EVENTS);
     let started = Wall::now();
@@ -184,7 +209,8 @@ fn jumps() {
     let index_time = started.elapsed();
     let snapshots = take_snapshots(JUMPED_EVENTS);
     let mut rng = ChaCha8Rng::seed_from_u64(1);
-    let (mut model_times, mut snapshot_times) = (Vec::with_capacity(JUMPS), Vec::with_capacity(JUMPS));
+    let (mut model_times, mut snapshot_times) =
+        (Vec::with_capacity(JUMPS), Vec::with_capacity(JUMPS));
     for _ in 0..JUMPS {
         let step = random_step(&mut rng, &trace);
         let started = Wall::now();
@@ -194,7 +220,10 @@ fn jumps() {
         black_box(world_at(&snapshots, step));
         snapshot_times.push(u64::try_from(started.elapsed().as_micros()).unwrap_or(u64::MAX));
     }
-    println!("jumping to a random step in a run with {} events:", format_thousands(trace.events.len() as u64));
+    println!(
+        "jumping to a random step in a run with {} events:",
+        format_thousands(trace.events.len() as u64)
+    );
     println!(
         "  view µs     {}   (target 50,000; checkpoints built once in {} ms)",
         Percentiles::from_samples(model_times, 1),
@@ -207,14 +236,20 @@ fn jumps() {
     );
 }
 
-/// Measures the cost of ten simulated seconds in which 500 records are sent, replicated, acknowledged and consumed, once with a
-/// small log and once with a large log. The two cases run alternately and each case's times are summed, because CPU time only has
-/// millisecond resolution.
+/// Measures the cost of ten simulated seconds in which 500 records are sent, replicated,
+/// acknowledged and consumed, once with a small log and once with a large log. The two cases run
+/// alternately and each case's times are summed, because CPU time only has millisecond resolution.
 fn record_cost() {
-    println!("one record produced with acks=all to three replicas and consumed, trace not kept, no checks:");
+    println!(
+        "one record produced with acks=all to three replicas and consumed, trace not kept, no \
+         checks:"
+    );
     let mut samples = [1_000_u64, 1_000_000].map(|records| {
         let until = format!("\"{}us\"", 1_000_000 + records * 20);
-        let mut session = Session::new(&parse_scenario(&COST_SCENARIO.replace("\"1020000us\"", &until)), &RunOptions::from_seed(1));
+        let mut session = Session::new(
+            &parse_scenario(&COST_SCENARIO.replace("\"1020000us\"", &until)),
+            &RunOptions::from_seed(1),
+        );
         session.run_to_time(Instant(30_000_000), &mut |_, _| {});
         (records, session, 0)
     });
@@ -236,7 +271,10 @@ fn record_cost() {
         );
     }
     let [(_, _, few), (_, _, many)] = samples;
-    println!("  the large log takes {}% of the small log's time   (target: at most 120%)", many * 100 / few.max(1));
+    println!(
+        "  the large log takes {}% of the small log's time   (target: at most 120%)",
+        many * 100 / few.max(1)
+    );
 }
 
 /// Returns snapshots of a run, taken at regular intervals.
@@ -263,7 +301,8 @@ fn random_step(rng: &mut ChaCha8Rng, trace: &Trace) -> Step {
     Step(u32::try_from(rng.next_u64() % events).unwrap_or(u32::MAX))
 }
 
-/// Returns the first events of an extended `storm-plain` run with all checks enabled. `events` is the number of events to return.
+/// Returns the first events of an extended `storm-plain` run with all checks enabled. `events` is
+/// the number of events to return.
 fn long_storm(events: u32) -> Trace {
     let scenario = extended_storm(events);
     let mut recorder = Recorder::new(true);
@@ -277,12 +316,17 @@ fn long_storm(events: u32) -> Trace {
     recorder.into_trace()
 }
 
-/// Returns the `storm-plain` scenario with its workload and faults lengthened so that a run produces at least the given number of events.
+/// Returns the `storm-plain` scenario with its workload and faults lengthened so that a run
+/// produces at least the given number of events.
 fn extended_storm(events: u32) -> Scenario {
     // One minute of `storm-plain` produces more than 40,000 events.
     let extra_seconds = (events / 40_000) * 60;
-    let extend = |seconds: u32| (format!("\"{seconds}s\""), format!("\"{}s\"", seconds + extra_seconds));
-    let text = [60, 40, 42].map(extend).iter().fold(STORM.to_owned(), |text, (old, new)| text.replace(old, new));
+    let extend =
+        |seconds: u32| (format!("\"{seconds}s\""), format!("\"{}s\"", seconds + extra_seconds));
+    let text = [60, 40, 42]
+        .map(extend)
+        .iter()
+        .fold(STORM.to_owned(), |text, (old, new)| text.replace(old, new));
     parse_scenario(&text)
 }
 
@@ -314,7 +358,9 @@ impl Stopwatch {
 
     fn stop(&self) -> Elapsed {
         let wall = Duration(u64::try_from(self.wall.elapsed().as_micros()).unwrap_or(u64::MAX));
-        let cpu_time = cpu_nanos().zip(self.cpu_time).map(|(now, cpu_start)| Duration((now - cpu_start) / 1_000));
+        let cpu_time = cpu_nanos()
+            .zip(self.cpu_time)
+            .map(|(now, cpu_start)| Duration((now - cpu_start) / 1_000));
         Elapsed { wall, cpu_time }
     }
 }
@@ -348,7 +394,9 @@ struct Percentiles {
 impl Percentiles {
     fn from_samples(mut samples: Vec<u64>, unit: u64) -> Self {
         samples.sort_unstable();
-        let percentile = |percent: usize| samples.get((samples.len() - 1) * percent / 100).map_or(0, |value| value / unit);
+        let percentile = |percent: usize| {
+            samples.get((samples.len() - 1) * percent / 100).map_or(0, |value| value / unit)
+        };
         Self { median: percentile(50), p99: percentile(99), max: percentile(100) }
     }
 }
@@ -371,29 +419,44 @@ fn format_thousands(number: u64) -> String {
     out
 }
 
-/// Compares long runs that skip idle time with the same scenarios in edition 2. Select only `idle` to get their peak memory.
+/// Compares long runs that skip idle time with the same scenarios in edition 2. Select only `idle`
+/// to get their peak memory.
 fn idle_time() {
     let measure = |text: &str| {
         let scenario = Scenario::read(text, "long-run.toml").expect("the scenario is valid");
         let (wall, cpu) = (Wall::now(), cpu_nanos());
         black_box(Trial::new(&scenario).keep_trace(false).with_client_summary().run(scenario.seed));
-        let nanos = cpu_nanos().zip(cpu).map_or_else(|| wall.elapsed().as_nanos(), |(end, start)| (end - start).into());
+        let nanos = cpu_nanos()
+            .zip(cpu)
+            .map_or_else(|| wall.elapsed().as_nanos(), |(end, start)| (end - start).into());
         (scenario.name, nanos / 1_000_000, status_kilobytes("VmHWM").unwrap_or(0) / 1_024)
     };
-    let texts = [include_str!("../tests/data/long-runs/week.toml"), include_str!("../tests/data/long-runs/offsets-expire.toml")];
+    let texts = [
+        include_str!("../tests/data/long-runs/week.toml"),
+        include_str!("../tests/data/long-runs/offsets-expire.toml"),
+    ];
     println!("long runs with and without skipping, all checks enabled:");
     for (text, (name, skipping, megabytes)) in texts.into_iter().zip(texts.map(measure)) {
         let (_, full, _) = measure(&text.replace("edition = 3", "edition = 2\nprofile = 'kafka'"));
-        println!("  {name}: {skipping} ms against {full} ms, {} times faster, peak {megabytes} MB", full / skipping.max(1));
+        println!(
+            "  {name}: {skipping} ms against {full} ms, {} times faster, peak {megabytes} MB",
+            full / skipping.max(1)
+        );
     }
 }
 
-/// Compares a run with the time to find its incidents, and with the time of the experiments for the worst incident.
+/// Compares a run with the time to find its incidents, and with the time of the experiments for the
+/// worst incident.
 fn diagnosis() {
     println!("milliseconds for the run, its incidents and the experiments:");
-    let lessons =
-        fs::read_dir("scenarios/lessons").into_iter().flatten().flatten().map(|file| (file.path(), Experiments::LESSON_BUDGET));
-    for (path, budget) in lessons.chain([("scenarios/chaos/storm.toml".into(), Experiments::DEFAULT_BUDGET)]) {
+    let lessons = fs::read_dir("scenarios/lessons")
+        .into_iter()
+        .flatten()
+        .flatten()
+        .map(|file| (file.path(), Experiments::LESSON_BUDGET));
+    for (path, budget) in
+        lessons.chain([("scenarios/chaos/storm.toml".into(), Experiments::DEFAULT_BUDGET)])
+    {
         let scenario = parse_scenario(&fs::read_to_string(path).expect("the scenario is text"));
         let start = Wall::now();
         let outcome = Trial::new(&scenario).with_client_summary().run(scenario.seed);
@@ -402,6 +465,11 @@ fn diagnosis() {
         let found = start.elapsed().as_millis();
         diagnosis.incidents.truncate(1);
         black_box(diagnosis.tested(&scenario, budget));
-        println!("  {}: {simulated}, {}, {}", scenario.name, found - simulated, start.elapsed().as_millis() - found);
+        println!(
+            "  {}: {simulated}, {}, {}",
+            scenario.name,
+            found - simulated,
+            start.elapsed().as_millis() - found
+        );
     }
 }

@@ -5,8 +5,11 @@ use std::{env, fs, io};
 
 fn main() -> io::Result<()> {
     println!("cargo::rerun-if-changed=exercises");
-    let directory = Path::new(&env::var_os("CARGO_MANIFEST_DIR").expect("Cargo sets CARGO_MANIFEST_DIR")).join("exercises");
-    let target = env::var_os("OUT_DIR").ok_or_else(|| io::Error::other("OUT_DIR is not set; run this script through Cargo"))?;
+    let directory =
+        Path::new(&env::var_os("CARGO_MANIFEST_DIR").expect("Cargo sets CARGO_MANIFEST_DIR"))
+            .join("exercises");
+    let target = env::var_os("OUT_DIR")
+        .ok_or_else(|| io::Error::other("OUT_DIR is not set; run this script through Cargo"))?;
     let mut entries = Vec::new();
     add_files(&directory, "", &mut entries)?;
     entries.sort();
@@ -23,7 +26,11 @@ fn add_files(directory: &Path, prefix: &str, entries: &mut Vec<String>) -> io::R
         if path.is_dir() {
             add_files(&path, &format!("{prefix}{name}/"), entries)?;
         } else {
-            entries.push(format!("    ({:?}, include_str!({:?})),\n", format!("{prefix}{name}"), path.display().to_string()));
+            entries.push(format!(
+                "    ({:?}, include_str!({:?})),\n",
+                format!("{prefix}{name}"),
+                path.display().to_string()
+            ));
         }
     }
     Ok(())

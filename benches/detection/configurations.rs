@@ -1,4 +1,5 @@
-//! Pairs of configuration files for `tribunal audit --fail-on loss --skip power-loss`. `configurations/README.md` describes the format.
+//! Pairs of configuration files for `tribunal audit --fail-on loss --skip power-loss`.
+//! `configurations/README.md` describes the format.
 
 #![allow(clippy::disallowed_methods, reason = "the audit reads real files")]
 
@@ -9,7 +10,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use tribunal::scenario::{Document, Literal, Scenario};
-use tribunal_audit::audit::{self, AuditOptions, Damage, Failure, audit_without_fixes, report::Report};
+use tribunal_audit::audit::{
+    self, AuditOptions, Damage, Failure, audit_without_fixes, report::Report,
+};
 use tribunal_audit::import::{ImportOptions, import};
 
 use super::{Pair, Subject};
@@ -19,7 +22,11 @@ const DIRECTORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/benches/detection/
 /// Returns the name and the text of each file in a directory.
 fn read_files(directory: &Path) -> BTreeMap<String, String> {
     let entries = fs::read_dir(directory).expect("the directory exists").flatten();
-    entries.filter_map(|entry| Some((entry.file_name().into_string().ok()?, fs::read_to_string(entry.path()).ok()?))).collect()
+    entries
+        .filter_map(|entry| {
+            Some((entry.file_name().into_string().ok()?, fs::read_to_string(entry.path()).ok()?))
+        })
+        .collect()
 }
 
 fn write_files(set: &Path, pair: &Document, is_unsafe: bool, directory: &Path) {
@@ -28,8 +35,12 @@ fn write_files(set: &Path, pair: &Document, is_unsafe: bool, directory: &Path) {
         files.insert(name.to_owned(), text.as_str().expect("a file is text").to_owned());
     }
     for edit in pair.tables("unsafe").filter(|_| is_unsafe) {
-        let [file, old, new] = ["file", "replace", "with"].map(|key| edit.string(key).expect("an edit has three keys"));
-        let text = files.get_mut(file).filter(|text| text.contains(old)).expect("the edit matches its file");
+        let [file, old, new] = ["file", "replace", "with"]
+            .map(|key| edit.string(key).expect("an edit has three keys"));
+        let text = files
+            .get_mut(file)
+            .filter(|text| text.contains(old))
+            .expect("the edit matches its file");
         *text = text.replace(old, new);
     }
     for (name, text) in files {
@@ -45,14 +56,18 @@ fn conclusion(set: &Path, pair: &Document, is_unsafe: bool) -> Option<String> {
     let directory = tempfile::tempdir().expect("a temporary directory can be created");
     write_files(set, pair, is_unsafe, directory.path());
     let (mut files, mut options) = (Vec::<PathBuf>::new(), ImportOptions::default());
-    let mut failures: Vec<Failure> = Failure::SINGLE.into_iter().filter(|failure| *failure != Failure::PowerLoss).collect();
+    let mut failures: Vec<Failure> =
+        Failure::SINGLE.into_iter().filter(|failure| *failure != Failure::PowerLoss).collect();
     let arguments = pair.list("arguments");
     let mut arguments = arguments.iter().filter_map(Literal::as_str);
     while let Some(argument) = arguments.next() {
         match argument {
             "--fail-on" => failures.extend(arguments.next().map(|_| Failure::Overlapping)),
             "--var" => {
-                let (name, value) = arguments.next().and_then(|text| text.split_once('=')).expect("a variable has a value");
+                let (name, value) = arguments
+                    .next()
+                    .and_then(|text| text.split_once('='))
+                    .expect("a variable has a value");
                 options.variables.push((name.to_owned(), value.to_owned()));
             }
             file => files.push(directory.path().join(file)),
@@ -60,14 +75,25 @@ fn conclusion(set: &Path, pair: &Document, is_unsafe: bool) -> Option<String> {
     }
     let audit = import(&files, &options).and_then(|imported| {
         let subject = audit::Subject::new(&Scenario::read(&imported.text, "imported")?)?;
-        let options = AuditOptions { failures, runs: None, settings: Vec::new(), max_stall: None, jobs: None };
+        let options = AuditOptions {
+            failures,
+            runs: None,
+            settings: Vec::new(),
+            max_stall: None,
+            jobs: None,
+        };
         audit_without_fixes(&subject, &options, &mut |_, _, _| {})
     });
     let audit = match audit {
         Ok(audit) => audit.counting_overlapping(true),
         Err(problem) => return Some(format!("REJECTED: {problem:?}")),
     };
-    let report = Report { audit: &audit, command: String::new(), assumed: Vec::new(), has_passed: Some(false) };
+    let report = Report {
+        audit: &audit,
+        command: String::new(),
+        assumed: Vec::new(),
+        has_passed: Some(false),
+    };
     (!audit.passes(&[Damage::Lost, Damage::Skipped])).then(|| report.conclusion())
 }
 
@@ -75,7 +101,10 @@ fn subject(set: PathBuf, name: &str, pair: Document, is_unsafe: bool) -> Subject
     // An audit chooses its own seeds, so every attempt has the same result.
     let result = OnceCell::new();
     let audit = move || conclusion(&set, &pair, is_unsafe);
-    Subject { name: name.to_owned(), attempt: Box::new(move |_| result.get_or_init(&audit).clone()) }
+    Subject {
+        name: name.to_owned(),
+        attempt: Box::new(move |_| result.get_or_init(&audit).clone()),
+    }
 }
 
 pub(super) fn pairs() -> Vec<Pair> {
@@ -85,8 +114,8 @@ pub(super) fn pairs() -> Vec<Pair> {
         for (file, text) in read_files(&directory) {
             let pair = Document::parse_values(&text, &file).expect("the file is valid TOML");
             let name = format!("{set}/{}", file.trim_end_matches(".toml"));
-            let [unsafe_subject, safe_subject] =
-                [true, false].map(|is_unsafe| subject(directory.clone(), &name, pair.clone(), is_unsafe));
+            let [unsafe_subject, safe_subject] = [true, false]
+                .map(|is_unsafe| subject(directory.clone(), &name, pair.clone(), is_unsafe));
             pairs.push(Pair { family: "configuration files", unsafe_subject, safe_subject });
         }
     }

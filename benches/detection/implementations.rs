@@ -1,4 +1,5 @@
-//! Pairs of a Kafka with a bug and the current Kafka. The attempts take turns among the chaos scenarios for that part of Kafka.
+//! Pairs of a Kafka with a bug and the current Kafka. The attempts take turns among the chaos
+//! scenarios for that part of Kafka.
 
 use tribunal::{Scenario, Trial};
 
@@ -8,11 +9,20 @@ use crate::{Pair, Subject};
 pub fn pairs() -> Vec<Pair> {
     let mut pairs = Vec::new();
     for bug in BUGS {
-        let load = |name: &&str| Scenario::embedded(name).and_then(Result::ok).expect("the chaos scenario is built in");
+        let load = |name: &&str| {
+            Scenario::embedded(name).and_then(Result::ok).expect("the chaos scenario is built in")
+        };
         let correct: Vec<Scenario> = bug.scenarios.iter().map(load).collect();
         pairs.push(Pair {
-            family: if matches!(bug.cause, Cause::Setting) { "historical rules" } else { "planted bugs" },
-            unsafe_subject: subject(bug.name.to_owned(), correct.iter().map(|scenario| bug.add_to(scenario)).collect()),
+            family: if matches!(bug.cause, Cause::Setting) {
+                "historical rules"
+            } else {
+                "planted bugs"
+            },
+            unsafe_subject: subject(
+                bug.name.to_owned(),
+                correct.iter().map(|scenario| bug.add_to(scenario)).collect(),
+            ),
             safe_subject: subject(bug.scenarios.join(","), correct),
         });
     }

@@ -1,7 +1,9 @@
-//! Measures how often Tribunal distinguishes an unsafe subject from a safe one. Run it with `cargo bench --bench detection`.
+//! Measures how often Tribunal distinguishes an unsafe subject from a safe one. Run it with
+//! `cargo bench --bench detection`.
 //!
-//! Each pair has an unsafe and a safe subject that differ in one respect, and both get the same number of attempts. A pair is *found*
-//! if any attempt reports the unsafe subject, and it is a *false alarm* if any attempt reports the safe subject.
+//! Each pair has an unsafe and a safe subject that differ in one respect, and both get the same
+//! number of attempts. A pair is *found* if any attempt reports the unsafe subject, and it is a
+//! *false alarm* if any attempt reports the safe subject.
 //!
 //! | argument | meaning |
 //! |---|---|
@@ -27,7 +29,8 @@ use std::ops::Range;
 
 /// Something that Tribunal can test.
 struct Subject {
-    /// Pairs that have the same safe subject use the same name for it, so that it is measured only once.
+    /// Pairs that have the same safe subject use the same name for it, so that it is measured only
+    /// once.
     name: String,
     /// Makes one attempt with a seed, and returns the problem that Tribunal reports, if any.
     attempt: Box<dyn Fn(u64) -> Option<String>>,
@@ -41,7 +44,9 @@ struct Pair {
 
 impl Subject {
     fn first_report(&self, seeds: Range<u64>) -> Option<String> {
-        seeds.zip(1..).find_map(|(seed, number): (u64, u64)| Some(format!("attempt {number}: {}", (self.attempt)(seed)?)))
+        seeds.zip(1..).find_map(|(seed, number): (u64, u64)| {
+            Some(format!("attempt {number}: {}", (self.attempt)(seed)?))
+        })
     }
 }
 
@@ -54,7 +59,8 @@ struct Tally {
 
 fn measure_causes(directory: &str) {
     const SEEDS: u64 = 10;
-    let (templates, mut scores) = (causes::templates(directory.as_ref()), BTreeMap::<_, usize>::new());
+    let (templates, mut scores) =
+        (causes::templates(directory.as_ref()), BTreeMap::<_, usize>::new());
     for (name, template) in &templates {
         for seed in 1..=SEEDS {
             let (score, text) = causes::score(template, seed);
@@ -73,31 +79,48 @@ fn main() -> Result<(), String> {
         measure_causes(words.next().as_deref().unwrap_or("benches/detection/causes"));
         return Ok(());
     }
-    let mut pairs: Vec<Pair> =
-        [implementations::pairs(), settings::pairs(), configurations::pairs(), properties::pairs(), applications::pairs()]
-            .into_iter()
-            .flatten()
-            .collect();
+    let mut pairs: Vec<Pair> = [
+        implementations::pairs(),
+        settings::pairs(),
+        configurations::pairs(),
+        properties::pairs(),
+        applications::pairs(),
+    ]
+    .into_iter()
+    .flatten()
+    .collect();
     let (mut attempts, mut first_seed) = (200_u64, 0_u64);
     // Cargo passes `--bench` to every benchmark.
     for argument in std::env::args().skip(1).filter(|argument| !argument.starts_with("--")) {
-        let number = |text: &str| text.parse().map_err(|_| format!("`{argument}` needs a whole number"));
+        let number =
+            |text: &str| text.parse().map_err(|_| format!("`{argument}` needs a whole number"));
         match argument.split_once('=') {
             Some(("attempts", value)) => attempts = number(value)?,
             Some(("seed", value)) => first_seed = number(value)?,
-            _ => pairs.retain(|pair| pair.family.contains(&argument) || pair.unsafe_subject.name.contains(&argument)),
+            _ => pairs.retain(|pair| {
+                pair.family.contains(&argument) || pair.unsafe_subject.name.contains(&argument)
+            }),
         }
         if pairs.is_empty() {
-            return Err(format!("`{argument}` is not the name of a pair or a family, `attempts=` or `seed=`"));
+            return Err(format!(
+                "`{argument}` is not the name of a pair or a family, `attempts=` or `seed=`"
+            ));
         }
     }
     let seeds = first_seed..first_seed.saturating_add(attempts);
     let (mut tallies, mut alarms) = (BTreeMap::<&str, Tally>::new(), BTreeMap::new());
     for Pair { family, unsafe_subject, safe_subject } in &pairs {
         let found = unsafe_subject.first_report(seeds.clone());
-        let alarm = alarms.entry(&safe_subject.name).or_insert_with(|| safe_subject.first_report(seeds.clone()));
-        let alarm_text = alarm.as_ref().map(|alarm| format!("; FALSE ALARM at {alarm}")).unwrap_or_default();
-        println!("{:<42} {}{alarm_text}", unsafe_subject.name, found.as_deref().unwrap_or("MISSED"));
+        let alarm = alarms
+            .entry(&safe_subject.name)
+            .or_insert_with(|| safe_subject.first_report(seeds.clone()));
+        let alarm_text =
+            alarm.as_ref().map(|alarm| format!("; FALSE ALARM at {alarm}")).unwrap_or_default();
+        println!(
+            "{:<42} {}{alarm_text}",
+            unsafe_subject.name,
+            found.as_deref().unwrap_or("MISSED")
+        );
         for family in [family, "all"] {
             let tally = tallies.entry(family).or_default();
             tally.pairs += 1;

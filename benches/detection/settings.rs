@@ -1,5 +1,6 @@
-//! Pairs of an unsafe setting and the safe configuration that it is changed from. Both run the same workload under the same random
-//! faults, and must keep every acknowledged record once, in order, and process it.
+//! Pairs of an unsafe setting and the safe configuration that it is changed from. Both run the same
+//! workload under the same random faults, and must keep every acknowledged record once, in order,
+//! and process it.
 
 use tribunal::{Scenario, Trial};
 
@@ -47,13 +48,21 @@ holds = ["any-ack-durable", "no-duplicates", "offset-order", "processed-at-least
 const UNSAFE: &[(&str, &str, &str)] = &[
     ("acks=1", r#"acks = "all""#, r#"acks = "1", retries = 0"#),
     ("acks=0", r#"acks = "all""#, r#"acks = "0""#),
-    ("enable.idempotence=false", r#"acks = "all""#, r#"acks = "all", "enable.idempotence" = false"#),
+    (
+        "enable.idempotence=false",
+        r#"acks = "all""#,
+        r#"acks = "all", "enable.idempotence" = false"#,
+    ),
     ("unclean.leader.election.enable=true", r#"enable" = false"#, r#"enable" = true"#),
     ("min.insync.replicas=1", r#"replicas" = 2"#, r#"replicas" = 1"#),
     ("replication.factor=1", "replication-factor = 3", "replication-factor = 1"),
     ("auto.offset.reset=latest", "earliest", "latest"),
     ("commit before processing", r#"commit = "after""#, r#"commit = "before""#),
-    ("auto-commit with a worker thread", r#"commit = "after""#, r#"commit = "auto", hands-over = true"#),
+    (
+        "auto-commit with a worker thread",
+        r#"commit = "after""#,
+        r#"commit = "auto", hands-over = true"#,
+    ),
 ];
 
 pub fn pairs() -> Vec<Pair> {

@@ -1,7 +1,9 @@
-//! Generates runs that have one known cause among harmless faults, and compares each diagnosis with that cause.
+//! Generates runs that have one known cause among harmless faults, and compares each diagnosis with
+//! that cause.
 //!
-//! Each file in `benches/detection/causes` starts with the kind of its incident and the rules that the diagnosis must name. A `|`
-//! separates rules that are equally correct. The causes are model-labelled.
+//! Each file in `benches/detection/causes` starts with the kind of its incident and the rules that
+//! the diagnosis must name. A `|` separates rules that are equally correct. The causes are
+//! model-labelled.
 
 use std::path::Path;
 
@@ -25,7 +27,10 @@ pub enum Score {
 pub fn templates(directory: &Path) -> Vec<(String, String)> {
     let files = std::fs::read_dir(directory).expect("the directory exists").flatten();
     let read = |file: std::fs::DirEntry| {
-        (file.file_name().display().to_string(), std::fs::read_to_string(file.path()).expect("the template is text"))
+        (
+            file.file_name().display().to_string(),
+            std::fs::read_to_string(file.path()).expect("the template is text"),
+        )
     };
     let mut templates: Vec<_> = files.map(read).collect();
     templates.sort();
@@ -37,8 +42,13 @@ fn harmless_fault(number: u64, millis: u64) -> String {
     let (broker, other, size) = (random % 3 + 1, (random + 1) % 3 + 1, random / 3 % 5 + 1);
     let action = match random / 15 % 4 {
         0 => format!("pause = 'b{broker}'\nresume-after = '{size}ms'"),
-        1 => format!("delay = {{ from = 'b{broker}', to = 'b{other}', by = '{size}ms' }}\nheal-after = '1s'"),
-        2 => format!("delay = {{ from = 'b{broker}', to = 'k1', by = '{}ms' }}\nheal-after = '1s'", 20 + size),
+        1 => format!(
+            "delay = {{ from = 'b{broker}', to = 'b{other}', by = '{size}ms' }}\nheal-after = '1s'"
+        ),
+        2 => format!(
+            "delay = {{ from = 'b{broker}', to = 'k1', by = '{}ms' }}\nheal-after = '1s'",
+            20 + size
+        ),
         _ => format!("clock-drift = {{ process = 'b{broker}', ppm = {size}0 }}\nheal-after = '1s'"),
     };
     format!("\n[[faults]]\nat = '{}ms'\n{action}\n", 1_000 + random / 60 % (millis - 2_100))
@@ -46,22 +56,33 @@ fn harmless_fault(number: u64, millis: u64) -> String {
 
 /// Diagnoses one run of a template, and returns the score and the text of the incident.
 pub fn score(template: &str, seed: u64) -> (Score, String) {
-    let header = |key| template.lines().find_map(|line| line.strip_prefix(key)).expect("the template has a header");
+    let header = |key| {
+        template.lines().find_map(|line| line.strip_prefix(key)).expect("the template has a header")
+    };
     let base = Scenario::read(template, "cause.toml").expect("the template is valid");
     let first = (seed + template.len() as u64 * 1_000) * HARMLESS;
-    let faults: String = (first..first + HARMLESS).map(|number| harmless_fault(number, base.duration.as_millis())).collect();
-    let scenario = Scenario::read(&format!("{template}{faults}"), "cause.toml").expect("the harmless faults are valid");
+    let faults: String = (first..first + HARMLESS)
+        .map(|number| harmless_fault(number, base.duration.as_millis()))
+        .collect();
+    let scenario = Scenario::read(&format!("{template}{faults}"), "cause.toml")
+        .expect("the harmless faults are valid");
     let diagnosis = Diagnosis::from_seed(&scenario, seed);
-    let Some(mut incident) = diagnosis.incidents.iter().find(|incident| incident.kind.name() == header("# kind: ")).cloned() else {
+    let Some(mut incident) = diagnosis
+        .incidents
+        .iter()
+        .find(|incident| incident.kind.name() == header("# kind: "))
+        .cloned()
+    else {
         return (Score::Missed, "The run has no incident of this kind.".to_owned());
     };
     Experiments::new(&scenario, &diagnosis, Experiments::DEFAULT_BUDGET).test(&mut incident);
     let score = match (&incident.mechanism, &incident.trigger) {
         (Some(mechanism), Trigger::Minimal(faults)) => {
-            let has_rules = header("# rules: ")
-                .split(' ')
-                .all(|choices| mechanism.rules().any(|rule| choices.split('|').any(|choice| choice == rule)));
-            let is_known = |text: &String| base.faults.iter().any(|fault| base.describe_fault(fault) == *text);
+            let has_rules = header("# rules: ").split(' ').all(|choices| {
+                mechanism.rules().any(|rule| choices.split('|').any(|choice| choice == rule))
+            });
+            let is_known =
+                |text: &String| base.faults.iter().any(|fault| base.describe_fault(fault) == *text);
             if has_rules && faults.iter().all(is_known) { Score::Named } else { Score::Wrong }
         }
         _ => Score::Missed,

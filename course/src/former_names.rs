@@ -1,4 +1,5 @@
-//! The former names of renamed methods and constants, kept so that existing programs still compile. Do not use them in new code.
+//! The former names of renamed methods and constants, kept so that existing programs still compile.
+//! Do not use them in new code.
 
 use crate::learn::grade::{GoalFailure, GoalResult};
 use crate::learn::progress::CourseProgress;
@@ -74,7 +75,12 @@ impl crate::student::StudentCourse {
         self.write_submission(name)
     }
 
-    pub fn graded(&self, exercise: &Exercise, file: &Path, text: &str) -> Result<Report, tribunal_console::problem::Problem> {
+    pub fn graded(
+        &self,
+        exercise: &Exercise,
+        file: &Path,
+        text: &str,
+    ) -> Result<Report, tribunal_console::problem::Problem> {
         self.grade_file(exercise, file, text)
     }
 

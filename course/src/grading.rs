@@ -1,7 +1,8 @@
-//! `tribunal learn receipt` writes a student's answers to a submission file, which is called a receipt. A teacher runs
-//! `tribunal learn grade` to grade the submission files.
+//! `tribunal learn receipt` writes a student's answers to a submission file, which is called a
+//! receipt. A teacher runs `tribunal learn grade` to grade the submission files.
 //!
-//! Invariant: the version that a receipt states never affects a grade, because a student can edit it.
+//! Invariant: the version that a receipt states never affects a grade, because a student can edit
+//! it.
 
 mod marks;
 mod table;
@@ -60,13 +61,16 @@ pub fn grade_all(directory: &Path, is_csv: bool) -> Result<ExitVerdict, Problem>
 }
 
 impl GradingOptions {
-    /// Grades every submission file in a directory and prints one line per student. The exit status is 1 if a submission file or an
-    /// answer cannot be read or cannot be graded.
+    /// Grades every submission file in a directory and prints one line per student. The exit status
+    /// is 1 if a submission file or an answer cannot be read or cannot be graded.
     pub fn grade(&self, directory: &Path) -> Result<ExitVerdict, Problem> {
         let pack = self.pack.clone().unwrap_or_else(Pack::built_in);
         let version = self.course_version.unwrap_or(pack.version());
         if !(1..=pack.version()).contains(&version) {
-            return Err(Problem::new(format!("there is no course version {version}; the current version is {}", pack.version())));
+            return Err(Problem::new(format!(
+                "there is no course version {version}; the current version is {}",
+                pack.version()
+            )));
         }
         let columns = self.exercises(&pack, None)?;
         let files = find_receipts(directory)?;
@@ -75,12 +79,14 @@ impl GradingOptions {
             output::line(&table::csv_header(&columns))?;
         }
         let grader = Grader::new(pack.clone(), version, rust::is_available(), self.runs_programs);
-        // Grading a class takes thousands of runs, so students are graded in parallel. The results are printed in name order.
+        // Grading a class takes thousands of runs, so students are graded in parallel. The results
+        // are printed in name order.
         let grade_one = |index| {
             let file = usize::try_from(index).ok().and_then(|index| files.get(index));
             file.map(|(name, file)| self.grade_student(name, file, &shared_salts, &grader))
         };
-        let (mut buffered, mut next, mut printed, mut is_complete) = (BTreeMap::new(), 0, Ok(()), true);
+        let (mut buffered, mut next, mut printed, mut is_complete) =
+            (BTreeMap::new(), 0, Ok(()), true);
         explore(&Plan::from_seeds(0..files.len() as u64), grade_one, |index, student| {
             buffered.extend(student.map(|student| (index, student)));
             while let Some(student) = buffered.remove(&next).filter(|_| printed.is_ok()) {
@@ -100,30 +106,55 @@ impl GradingOptions {
     fn exercises(&self, pack: &Pack, salt: Option<&str>) -> Result<Vec<Exercise>, Problem> {
         let mut exercises = pack.exercises(salt)?;
         if let Some(name) = &self.assignment {
-            let names: Vec<&str> = pack.assignments().iter().map(|assignment| assignment.name.as_str()).collect();
-            let help =
-                if names.is_empty() { "the pack has no assignments".to_owned() } else { format!("use {}", names.join(", ")) };
+            let names: Vec<&str> =
+                pack.assignments().iter().map(|assignment| assignment.name.as_str()).collect();
+            let help = if names.is_empty() {
+                "the pack has no assignments".to_owned()
+            } else {
+                format!("use {}", names.join(", "))
+            };
             let assignment = pack.assignments().iter().find(|assignment| assignment.name == *name);
-            let unknown = || Problem::with_help(format!("unknown assignment `{}`", output::shown(name)), output::shown(&help));
+            let unknown = || {
+                Problem::with_help(
+                    format!("unknown assignment `{}`", output::shown(name)),
+                    output::shown(&help),
+                )
+            };
             let ids = &assignment.ok_or_else(unknown)?.exercises;
             exercises.retain(|exercise| ids.iter().any(|id| id == exercise.id));
         }
-        // The exercises of the shop project follow the others, and newer exercises come last, so that all columns keep their positions
-        // in teachers' existing spreadsheets.
+        // The exercises of the shop project follow the others, and newer exercises come last, so
+        // that all columns keep their positions in teachers' existing spreadsheets.
         exercises.sort_by_key(|exercise| (exercise.since, exercise.shop.is_some()));
         Ok(exercises)
     }
 
     /// Reads and grades a submission file. Returns an error message if the file cannot be read.
-    fn grade_student(&self, name: &str, file: &Path, shared_salts: &[String], grader: &Grader) -> Result<Student, String> {
+    fn grade_student(
+        &self,
+        name: &str,
+        file: &Path,
+        shared_salts: &[String],
+        grader: &Grader,
+    ) -> Result<Student, String> {
         let submission = Submission::read(file)?;
         // A copied receipt has the salt of its author.
-        let is_copy = submission.salt.as_ref().is_some_and(|salt| shared_salts.contains(salt) && !salt.eq_ignore_ascii_case(name));
-        let salt = if self.uses_name_as_salt || is_copy { Some(name.to_owned()) } else { submission.salt.clone() };
-        let exercises =
-            self.exercises(&grader.pack, salt.as_deref()).map_err(|_| format!("the pack is invalid for the salt of {name}"))?;
+        let is_copy = submission
+            .salt
+            .as_ref()
+            .is_some_and(|salt| shared_salts.contains(salt) && !salt.eq_ignore_ascii_case(name));
+        let salt = if self.uses_name_as_salt || is_copy {
+            Some(name.to_owned())
+        } else {
+            submission.salt.clone()
+        };
+        let exercises = self
+            .exercises(&grader.pack, salt.as_deref())
+            .map_err(|_| format!("the pack is invalid for the salt of {name}"))?;
         let mark = |exercise: Exercise| {
-            let mark = submission.answer(&exercise).map_or_else(Mark::default, |answer| grader.mark(&exercise, answer));
+            let mark = submission
+                .answer(&exercise)
+                .map_or_else(Mark::default, |answer| grader.mark(&exercise, answer));
             (exercise, mark)
         };
         let marks = exercises.into_iter().map(mark).collect();
@@ -133,21 +164,33 @@ impl GradingOptions {
 
 impl Student {
     fn is_fully_graded(&self) -> bool {
-        self.marks.iter().all(|(_, mark)| !matches!(mark.status, Status::Unreadable | Status::Ungraded))
+        self.marks
+            .iter()
+            .all(|(_, mark)| !matches!(mark.status, Status::Unreadable | Status::Ungraded))
     }
 }
 
 fn find_receipts(directory: &Path) -> Result<Vec<(String, PathBuf)>, Problem> {
-    let unreadable = |error| Problem::new(output::shown(&format!("cannot read {}: {error}", directory.display())));
+    let unreadable = |error| {
+        Problem::new(output::shown(&format!("cannot read {}: {error}", directory.display())))
+    };
     let Submissions { found, left_out } = Submissions::find(directory).map_err(unreadable)?;
     if found.is_empty() {
         let help = "students create a receipt with: tribunal learn receipt NAME";
-        return Err(Problem::with_help(output::shown(&format!("{} contains no *{SUFFIX} files", directory.display())), help));
+        return Err(Problem::with_help(
+            output::shown(&format!("{} contains no *{SUFFIX} files", directory.display())),
+            help,
+        ));
     }
     if !left_out.is_empty() {
-        let names: Vec<_> =
-            left_out.iter().map(|file| file.strip_prefix(directory).unwrap_or(file).display().to_string()).collect();
-        output::note(&format!("skipped files that are not receipts: {}", output::escape_line(&names.join(", "))));
+        let names: Vec<_> = left_out
+            .iter()
+            .map(|file| file.strip_prefix(directory).unwrap_or(file).display().to_string())
+            .collect();
+        output::note(&format!(
+            "skipped files that are not receipts: {}",
+            output::escape_line(&names.join(", "))
+        ));
     }
     Ok(found)
 }
@@ -160,9 +203,14 @@ fn shared_salts(files: &[(String, PathBuf)]) -> Vec<String> {
         salt.into_iter().for_each(|salt| names.entry(salt).or_default().push(name));
     }
     for (salt, names) in names.iter().filter(|(_, names)| names.len() > 1) {
-        output::note(&output::escape_line(&format!("several receipts have the salt `{salt}`: {}", names.join(", "))));
+        output::note(&output::escape_line(&format!(
+            "several receipts have the salt `{salt}`: {}",
+            names.join(", ")
+        )));
     }
-    names.retain(|salt, names| names.len() > 1 && names.iter().any(|name| name.eq_ignore_ascii_case(salt)));
+    names.retain(|salt, names| {
+        names.len() > 1 && names.iter().any(|name| name.eq_ignore_ascii_case(salt))
+    });
     names.into_keys().collect()
 }
 
@@ -178,9 +226,13 @@ pub fn checked_name(name: &str) -> Result<&str, Problem> {
 /// Writes a submission file. An existing file is overwritten only if it is also a submission file.
 pub fn write(file: &Path, submission: &Submission) -> Result<(), Problem> {
     let is_submission =
-        matches!(answer_files::read(file), Err(answer_files::UnreadableFile::Missing(_))) || Submission::read(file).is_ok();
+        matches!(answer_files::read(file), Err(answer_files::UnreadableFile::Missing(_)))
+            || Submission::read(file).is_ok();
     if !is_submission {
-        return Err(Problem::new(format!("{} already exists and is not a receipt; choose another name", file.display())));
+        return Err(Problem::new(format!(
+            "{} already exists and is not a receipt; choose another name",
+            file.display()
+        )));
     }
     let failed = |error| Problem::new(format!("cannot write {}: {error}", file.display()));
     tribunal_console::files::replace(file, &submission.text()).map_err(failed)

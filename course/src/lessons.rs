@@ -18,8 +18,11 @@ pub struct Lesson {
 }
 
 pub static LESSONS: LazyLock<Vec<Lesson>> = LazyLock::new(|| {
-    let lessons: Vec<Lesson> = scenario::LESSONS.iter().filter_map(|(name, text)| Lesson::read(name, text)).collect();
-    let next_in_chapter = |lesson: &Lesson| lessons.iter().find(|it| Some(it.name) == lesson.next && it.chapter == lesson.chapter);
+    let lessons: Vec<Lesson> =
+        scenario::LESSONS.iter().filter_map(|(name, text)| Lesson::read(name, text)).collect();
+    let next_in_chapter = |lesson: &Lesson| {
+        lessons.iter().find(|it| Some(it.name) == lesson.next && it.chapter == lesson.chapter)
+    };
     let mut sorted = lessons.clone();
     sorted.sort_by_key(|lesson| {
         let later = std::iter::successors(next_in_chapter(lesson), |it| next_in_chapter(it));
@@ -28,9 +31,14 @@ pub static LESSONS: LazyLock<Vec<Lesson>> = LazyLock::new(|| {
     sorted
 });
 
-/// Returns the built-in scenario that the `next` key of a lesson names, so that the key press and the lesson's ending agree.
+/// Returns the built-in scenario that the `next` key of a lesson names, so that the key press and
+/// the lesson's ending agree.
 pub fn successor(lesson: &Scenario) -> Option<&'static str> {
-    let full_name = |word: &str| scenario::embedded(word).map(|(name, _)| name).filter(|name| *name == word && name.contains('-'));
+    let full_name = |word: &str| {
+        scenario::embedded(word)
+            .map(|(name, _)| name)
+            .filter(|name| *name == word && name.contains('-'))
+    };
     lesson.lesson().next.rsplit([' ', '.', '`']).find_map(full_name)
 }
 
@@ -39,10 +47,12 @@ pub fn name_of(scenario: &Scenario) -> Option<&'static str> {
     scenario::LESSONS.iter().find(|(_, text)| *text == scenario.text).map(|(name, _)| *name)
 }
 
-/// Returns the first unsolved exercise of a lesson's chapter, or its first exercise if all are solved.
+/// Returns the first unsolved exercise of a lesson's chapter, or its first exercise if all are
+/// solved.
 pub fn exercise(lesson: &str, course: &CourseProgress) -> Option<&'static str> {
     let chapter = LESSONS.iter().find(|it| it.name == lesson)?.chapter;
-    let exercises = Exercise::all().into_iter().filter(|it| it.chapter == chapter && it.rust.is_none());
+    let exercises =
+        Exercise::all().into_iter().filter(|it| it.chapter == chapter && it.rust.is_none());
     exercises.map(|it| it.id).min_by_key(|id| course.is_passed(id))
 }
 
@@ -50,6 +60,12 @@ impl Lesson {
     fn read(name: &'static str, text: &str) -> Option<Self> {
         let scenario = Scenario::read(text, name).ok()?;
         let chapter = name.split('-').next()?.parse().ok()?;
-        Some(Self { name, chapter, title: scenario.lesson().title, next: successor(&scenario), description: scenario.story })
+        Some(Self {
+            name,
+            chapter,
+            title: scenario.lesson().title,
+            next: successor(&scenario),
+            description: scenario.story,
+        })
     }
 }

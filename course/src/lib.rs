@@ -1,10 +1,13 @@
 //! The exercises of the course.
 //!
-//! * [`learn`] contains the exercises and their grader, and [`lessons`] lists the lessons that lead to them.
+//! * [`learn`] contains the exercises and their grader, and [`lessons`] lists the lessons that lead
+//!   to them.
 //! * `lab` runs and grades the programs that students write in the labs.
-//! * `student` and `watching` implement a student's commands, and `grading` and `verifying` implement a teacher's commands.
+//! * `student` and `watching` implement a student's commands, and `grading` and `verifying`
+//!   implement a teacher's commands.
 //!
-//! This crate is a part of the program. Only the items that `tribunal-tui` re-exports are a stable API.
+//! This crate is a part of the program. Only the items that `tribunal-tui` re-exports are a stable
+//! API.
 
 #![cfg_attr(target_family = "wasm", allow(dead_code, reason = "the web page grades no labs"))]
 

@@ -29,7 +29,8 @@ pub struct StudentCourse {
     language: Option<String>,
     pub exercises: Vec<Exercise>,
     pub progress: CourseProgress,
-    /// The error from reading the progress file, if any. An unreadable progress file is never overwritten.
+    /// The error from reading the progress file, if any. An unreadable progress file is never
+    /// overwritten.
     read_error: Option<UnreadableFile>,
 }
 
@@ -63,11 +64,14 @@ impl StudentCourse {
     /// Opens a directory with the built-in course.
     pub fn open(directory: &Path) -> Self {
         // Print paths as the student would type them: `06-durable.toml`, not `./06-durable.toml`.
-        let directory = if directory == Path::new(".") { PathBuf::new() } else { directory.to_owned() };
+        let directory =
+            if directory == Path::new(".") { PathBuf::new() } else { directory.to_owned() };
         let (progress, read_error) = match CourseProgress::read(&directory) {
             Ok(progress) => (progress, None),
             Err(error) => {
-                output::note(&format!("{error}; progress will not be saved until you move or delete that file"));
+                output::note(&format!(
+                    "{error}; progress will not be saved until you move or delete that file"
+                ));
                 (CourseProgress::default(), Some(error))
             }
         };
@@ -78,16 +82,22 @@ impl StudentCourse {
 
     /// Selects and saves the pack `name`. Without a name, selects the pack that was saved last.
     pub fn select_pack(&mut self, name: Option<&Path>) -> Result<(), Problem> {
-        let Some(path) = name.or(self.progress.pack().map(Path::new)).map(Path::to_owned) else { return Ok(()) };
+        let Some(path) = name.or(self.progress.pack().map(Path::new)).map(Path::to_owned) else {
+            return Ok(());
+        };
         self.pack = read_pack(&path).map_err(|error| {
-            let help = format!("pass the pack's directory to --pack, or return to the built-in course with --pack {BUILT_IN}");
+            let help = format!(
+                "pass the pack's directory to --pack, or return to the built-in course with \
+                 --pack {BUILT_IN}"
+            );
             Problem::with_help(output::shown(&error.to_string()), help)
         })?;
         self.exercises = self.pack.exercises(self.progress.salt())?;
         if name.is_none() {
             return Ok(());
         }
-        let path = if self.pack.is_same(&Pack::built_in()) { path } else { std::path::absolute(path)? };
+        let path =
+            if self.pack.is_same(&Pack::built_in()) { path } else { std::path::absolute(path)? };
         self.progress.set_pack(&output::escape_line(&path.display().to_string()));
         self.save()
     }
@@ -97,11 +107,15 @@ impl StudentCourse {
         self.language = Some(language.to_owned());
     }
 
-    /// Returns the default exercise for commands that do not name one. The default is the exercise that the student selected. If
-    /// that exercise is complete, the default is the next incomplete exercise. After the last exercise, the search continues from
-    /// the first.
+    /// Returns the default exercise for commands that do not name one. The default is the exercise
+    /// that the student selected. If that exercise is complete, the default is the next incomplete
+    /// exercise. After the last exercise, the search continues from the first.
     pub fn next_exercise(&self) -> Option<&Exercise> {
-        let chosen = self.exercises.iter().position(|exercise| self.progress.chosen() == Some(exercise.id)).unwrap_or(0);
+        let chosen = self
+            .exercises
+            .iter()
+            .position(|exercise| self.progress.chosen() == Some(exercise.id))
+            .unwrap_or(0);
         let from_chosen = self.exercises.iter().cycle().skip(chosen).take(self.exercises.len());
         from_chosen.into_iter().find(|exercise| !self.progress.is_passed(exercise.id))
     }
@@ -114,13 +128,23 @@ impl StudentCourse {
                 let next = stages.find(|stage| !self.progress.is_passed(stage.id));
                 next.or(last).ok_or_else(|| Problem::new("this pack has no shop exercises"))?
             }
-            Some(name) if self.exercises.iter().any(|exercise| exercise.is_lab() && exercise.file() == name) => {
+            Some(name)
+                if self
+                    .exercises
+                    .iter()
+                    .any(|exercise| exercise.is_lab() && exercise.file() == name) =>
+            {
                 let mut stages = self.exercises.iter().filter(|exercise| exercise.file() == name);
                 let last = stages.clone().next_back();
-                stages.find(|stage| !self.progress.is_passed(stage.id)).or(last).expect("the lab has a stage")
+                stages
+                    .find(|stage| !self.progress.is_passed(stage.id))
+                    .or(last)
+                    .expect("the lab has a stage")
             }
             Some(name) => {
-                let missing = |help| Problem::with_help(format!("unknown exercise `{}`", output::shown(name)), help);
+                let missing = |help| {
+                    Problem::with_help(format!("unknown exercise `{}`", output::shown(name)), help)
+                };
                 Exercise::find(&self.exercises, name).map_err(missing)?
             }
             None => self.next_exercise().ok_or_else(|| {
@@ -146,16 +170,27 @@ impl StudentCourse {
     pub fn print_task(&self, exercise: &Exercise, file: &Path) -> Result<(), Problem> {
         output::line(&text::task(exercise, &file.display().to_string()))?;
         if let Some(shop) = self.shop().filter(|_| exercise.shop.is_some()) {
-            let mut earlier =
-                self.exercises.iter().take_while(|other| other.id != exercise.id).filter(|other| other.shop.is_some());
-            let skipped = " For this exercise, the grader corrects the flaws of the shop exercises that you have skipped.";
-            let note = if earlier.all(|other| self.progress.is_passed(other.id)) { "" } else { skipped };
-            return output::line(&format!("\n{}", text::paragraphs(&format!("{shop}\n{}", note.trim()), "", "").trim_end()));
+            let mut earlier = self
+                .exercises
+                .iter()
+                .take_while(|other| other.id != exercise.id)
+                .filter(|other| other.shop.is_some());
+            let skipped = " For this exercise, the grader corrects the flaws of the shop \
+                           exercises that you have skipped.";
+            let note =
+                if earlier.all(|other| self.progress.is_passed(other.id)) { "" } else { skipped };
+            return output::line(&format!(
+                "\n{}",
+                text::paragraphs(&format!("{shop}\n{}", note.trim()), "", "").trim_end()
+            ));
         }
         match self.progress.salt() {
             Some(salt) if exercise.may.seed => {
                 let first = first_seed(Some(salt));
-                output::line(&format!("\nYour seeds start at {first}. For example, try the range {first}..{}.", first + 30))
+                output::line(&format!(
+                    "\nYour seeds start at {first}. For example, try the range {first}..{}.",
+                    first + 30
+                ))
             }
             _ => Ok(()),
         }
@@ -174,16 +209,22 @@ impl StudentCourse {
     /// Writes all of the student's answers to a single submission file (a receipt).
     pub fn write_submission(&self, name: Option<&str>) -> Result<ExitVerdict, Problem> {
         let name = grading::checked_name(name.or(self.progress.salt()).unwrap_or("answers"))?;
-        for exercise in self.exercises.iter().filter(|exercise| exercise.is_lab() && self.directory.join(exercise.file()).exists())
+        for exercise in self
+            .exercises
+            .iter()
+            .filter(|exercise| exercise.is_lab() && self.directory.join(exercise.file()).exists())
         {
             answer_files::read_answer(&self.directory, exercise)?;
         }
-        let submission = Submission::from_directory(&self.directory, &self.exercises, &self.progress).for_pack(&self.pack);
+        let submission =
+            Submission::from_directory(&self.directory, &self.exercises, &self.progress)
+                .for_pack(&self.pack);
         let file = self.directory.join(format!("{name}{SUFFIX}"));
         grading::write(&file, &submission)?;
         let answers = tribunal_core::event::counted(submission.answers.len(), "answer");
         output::print(&format!(
-            "Wrote {} with {answers}. Your teacher can grade it with: tribunal learn grade DIRECTORY",
+            "Wrote {} with {answers}. Your teacher can grade it with: tribunal learn grade \
+             DIRECTORY",
             file.display()
         ))
     }
@@ -192,14 +233,22 @@ impl StudentCourse {
     pub fn start(&self, exercise: &Exercise) -> Result<PathBuf, Problem> {
         let file = self.directory.join(exercise.file());
         let written = match (&self.language, exercise.is_lab()) {
-            (Some(language), true) => answer_files::write_project(&self.directory, exercise, Some(language)),
+            (Some(language), true) => {
+                answer_files::write_project(&self.directory, exercise, Some(language))
+            }
             (Some(_), false) => {
-                return Err(Problem::new(format!("--language applies only to labs, but {} is not a lab", exercise.id)));
+                return Err(Problem::new(format!(
+                    "--language applies only to labs, but {} is not a lab",
+                    exercise.id
+                )));
             }
             (None, _) => answer_files::write_starter(&self.directory, exercise),
         };
         if !written.map_err(|error| cannot_write(&file, &error))? && self.language.is_some() {
-            output::note(&format!("{} already exists; to change its language, pass --language to `learn reset`", file.display()));
+            output::note(&format!(
+                "{} already exists; to change its language, pass --language to `learn reset`",
+                file.display()
+            ));
         }
         Ok(file)
     }
@@ -222,7 +271,8 @@ impl StudentCourse {
         self.mark_passed(exercise).map(|()| ExitVerdict::Met)
     }
 
-    /// Returns a one-sentence summary of how the student's shop project performs, or `None` if `shop.toml` does not exist yet.
+    /// Returns a one-sentence summary of how the student's shop project performs, or `None` if
+    /// `shop.toml` does not exist yet.
     pub fn shop(&self) -> Option<String> {
         let file = self.directory.join(shop::FILE);
         let text = match answer_files::read(&file) {
@@ -233,16 +283,22 @@ impl StudentCourse {
         let file = file.display().to_string();
         Some(match shop::run_summary(&self.exercises, &file, &text) {
             Ok(orders) => format!("With two crashes, your shop has {}.", orders.summary()),
-            Err(scenario_error) => {
-                output::shown(&format!("Your shop file has an error: {file}:{}: {}", scenario_error.line, scenario_error.message))
-                    .into_owned()
-            }
+            Err(scenario_error) => output::shown(&format!(
+                "Your shop file has an error: {file}:{}: {}",
+                scenario_error.line, scenario_error.message
+            ))
+            .into_owned(),
         })
     }
 
-    /// Grades the contents of the student's file. If a failing run cannot be reproduced with a command, its trace is saved next to
-    /// the file.
-    pub fn grade_file(&self, exercise: &Exercise, file: &Path, text: &str) -> Result<Report, Problem> {
+    /// Grades the contents of the student's file. If a failing run cannot be reproduced with a
+    /// command, its trace is saved next to the file.
+    pub fn grade_file(
+        &self,
+        exercise: &Exercise,
+        file: &Path,
+        text: &str,
+    ) -> Result<Report, Problem> {
         let report = grade_file(exercise, file, text, first_seed(self.progress.salt()));
         if !report.as_ref().is_ok_and(Report::is_passed)
             && let Some(earlier) = self.passed_earlier(exercise, file, text)
@@ -250,16 +306,22 @@ impl StudentCourse {
             return Ok(earlier);
         }
         let mut report = report?;
-        report.save_traces(&self.directory).map_err(|error| Problem::new(output::shown(&error.to_string())))?;
+        report
+            .save_traces(&self.directory)
+            .map_err(|error| Problem::new(output::shown(&error.to_string())))?;
         Ok(report)
     }
 
     /// Returns a passing report if the answer passed an earlier release's version of this exercise.
     fn passed_earlier(&self, exercise: &Exercise, file: &Path, text: &str) -> Option<Report> {
-        // An earlier pass counts only if the answer file is unchanged, because an edited file is graded against the current version
-        // of the exercise. Progress files from the first releases contain no hash of the answer.
+        // An earlier pass counts only if the answer file is unchanged, because an edited file is
+        // graded against the current version of the exercise. Progress files from the first
+        // releases contain no hash of the answer.
         let saved_hash = self.progress.answer(exercise.id);
-        let is_same = saved_hash.map_or_else(|| self.progress.is_passed(exercise.id), |saved_hash| saved_hash == hash_text(text));
+        let is_same = saved_hash.map_or_else(
+            || self.progress.is_passed(exercise.id),
+            |saved_hash| saved_hash == hash_text(text),
+        );
         let earlier = if is_same { exercise.earlier_versions() } else { Vec::new() };
         earlier.iter().find_map(|(_, earlier)| {
             let report = grade_file(earlier, file, text, first_seed(self.progress.salt())).ok()?;
@@ -290,28 +352,43 @@ impl StudentCourse {
         self.answer(exercise).ok().map(|text| hash_text(&text))
     }
 
-    /// Regrades the answers that have changed since they passed. A lab's program runs only when the student asks for it.
+    /// Regrades the answers that have changed since they passed. A lab's program runs only when the
+    /// student asks for it.
     pub fn regrade_changed(&mut self) -> Result<(), Problem> {
         let mut is_reported = false;
         for exercise in self.exercises.clone().into_iter().filter(|exercise| !exercise.is_lab()) {
             let is_passed = self.progress.is_passed(exercise.id);
-            // All exercises of the shop project share `shop.toml`. A single error in that file fails every one of these exercises,
-            // so they must all be regraded once the error is fixed.
+            // All exercises of the shop project share `shop.toml`. A single error in that file
+            // fails every one of these exercises, so they must all be regraded once the error is
+            // fixed.
             let is_shared = exercise.shop.is_some() && self.progress.has_regressed(exercise.id);
             let saved_hash = self.progress.answer(exercise.id).filter(|_| is_passed || is_shared);
             if saved_hash.is_none()
-                || self.answer_hash(&exercise).as_deref().is_none_or(|hash| is_passed && saved_hash == Some(hash))
+                || self
+                    .answer_hash(&exercise)
+                    .as_deref()
+                    .is_none_or(|hash| is_passed && saved_hash == Some(hash))
             {
                 continue;
             }
             let file = self.directory.join(exercise.file());
-            // Print a notice first, because regrading every exercise that depends on `shop.toml` takes many simulation runs.
+            // Print a notice first, because regrading every exercise that depends on `shop.toml`
+            // takes many simulation runs.
             if exercise.shop.is_some() && !std::mem::replace(&mut is_reported, true) {
-                output::note(&format!("{} has changed; regrading the shop exercises", file.display()));
+                output::note(&format!(
+                    "{} has changed; regrading the shop exercises",
+                    file.display()
+                ));
             }
-            // If an answer can no longer be parsed, it fails. A Rust answer keeps its previous result if no compiler is available.
+            // If an answer can no longer be parsed, it fails. A Rust answer keeps its previous
+            // result if no compiler is available.
             let is_gradable = exercise.rust.is_none() || rust::is_available();
-            let report = grade_file(&exercise, &file, &answer_files::read(&file)?, first_seed(self.progress.salt()));
+            let report = grade_file(
+                &exercise,
+                &file,
+                &answer_files::read(&file)?,
+                first_seed(self.progress.salt()),
+            );
             match report {
                 Ok(report) if report.is_passed() => self.mark_passed(&exercise)?,
                 _ if is_gradable => self.mark_failed(&exercise)?,
@@ -321,7 +398,8 @@ impl StudentCourse {
         Ok(())
     }
 
-    /// Records that an answer failed. The student's saved progress changes only if the exercise was previously marked as passed.
+    /// Records that an answer failed. The student's saved progress changes only if the exercise was
+    /// previously marked as passed.
     fn mark_failed(&mut self, exercise: &Exercise) -> Result<(), Problem> {
         if self.progress.mark_failed(exercise.id, &today()) { self.save() } else { Ok(()) }
     }
@@ -337,17 +415,22 @@ impl StudentCourse {
 
     pub fn solution(&self, exercise: &Exercise) -> Result<ExitVerdict, Problem> {
         if exercise.is_lab() || exercise.solution.trim().is_empty() {
-            return output::line(&format!("{} has no published solution.", exercise.id)).map(|()| ExitVerdict::NotMet);
+            return output::line(&format!("{} has no published solution.", exercise.id))
+                .map(|()| ExitVerdict::NotMet);
         }
         let left = exercise.hint_count().saturating_sub(self.progress.hints(exercise.id));
         if left > 0 && !self.progress.is_passed(exercise.id) {
             let hints = tribunal_core::event::counted(left, "more hint");
-            output::line(&format!("Try the hints first ({hints} available): tribunal learn hint {}", exercise.id))?;
+            output::line(&format!(
+                "Try the hints first ({hints} available): tribunal learn hint {}",
+                exercise.id
+            ))?;
             return Ok(ExitVerdict::NotMet);
         }
         let comment_prefix = if exercise.rust.is_some() { "//" } else { "#" };
         output::line(&format!(
-            "{comment_prefix} One solution to {}. Any answer that meets the goals is equally valid.",
+            "{comment_prefix} One solution to {}. Any answer that meets the goals is equally \
+             valid.",
             exercise.id
         ))?;
         if let Some(stage) = &exercise.shop {
@@ -357,18 +440,25 @@ impl StudentCourse {
         if !exercise.may.seed || first == FIRST_SEED {
             return output::print(&exercise.solution);
         }
-        // The seed in the reference solution is outside this student's range, so search for another seed.
+        // The seed in the reference solution is outside this student's range, so search for another
+        // seed.
         let passes = |seed: &u64| {
             let answer = StudentAnswer { seed: Some(*seed), ..StudentAnswer::default() };
             grade(exercise, &answer, first).is_ok_and(|report| report.is_passed())
         };
         match (first..first + SEEDS_MAX).find(passes) {
             Some(seed) => output::print(&format!("seed = {seed}")),
-            None => output::print(&format!("# None of your first {SEEDS_MAX} seeds solves this exercise.")),
+            None => output::print(&format!(
+                "# None of your first {SEEDS_MAX} seeds solves this exercise."
+            )),
         }
     }
 
-    pub fn reset(&mut self, exercise: &Exercise, skip_confirmation: bool) -> Result<ExitVerdict, Problem> {
+    pub fn reset(
+        &mut self,
+        exercise: &Exercise,
+        skip_confirmation: bool,
+    ) -> Result<ExitVerdict, Problem> {
         let file = self.directory.join(exercise.file());
         if let Some(lab) = &exercise.lab {
             lab.starter(exercise, self.language.as_deref()).map_err(Problem::new)?;
@@ -377,7 +467,8 @@ impl StudentCourse {
             output::line("Nothing was changed.")?;
             return Ok(ExitVerdict::NotMet);
         }
-        let backup = answer_files::back_up(&self.directory, exercise).map_err(|error| cannot_write(&file, &error))?;
+        let backup = answer_files::back_up(&self.directory, exercise)
+            .map_err(|error| cannot_write(&file, &error))?;
         self.start(exercise)?;
         self.progress.reset(exercise.id);
         self.save()?;
@@ -390,9 +481,10 @@ impl StudentCourse {
     fn save(&self) -> Result<(), Problem> {
         match &self.read_error {
             Some(_) => Ok(()),
-            None => {
-                self.progress.write(&self.directory).map_err(|error| cannot_write(&self.directory.join(progress::FILE), &error))
-            }
+            None => self
+                .progress
+                .write(&self.directory)
+                .map_err(|error| cannot_write(&self.directory.join(progress::FILE), &error)),
         }
     }
 }
@@ -403,7 +495,11 @@ fn hash_text(text: &str) -> String {
 }
 
 /// Returns today's date, such as `2026-01-31`.
-#[allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "the progress file records the real date")]
+#[allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "the progress file records the real date"
+)]
 fn today() -> String {
     // The date is the part before the `T` in `2026-01-31T12:00:00Z`.
     let now = humantime::format_rfc3339_seconds(std::time::SystemTime::now()).to_string();
@@ -418,7 +514,10 @@ fn cannot_write(file: &Path, error: &std::io::Error) -> Problem {
 fn confirm_reset(exercise: &Exercise) -> Result<bool, Problem> {
     if !std::io::stdin().is_terminal() {
         let help = format!("tribunal learn reset {} --yes", exercise.id);
-        return Err(Problem::with_help("cannot ask for confirmation without a terminal; nothing was changed", help));
+        return Err(Problem::with_help(
+            "cannot ask for confirmation without a terminal; nothing was changed",
+            help,
+        ));
     }
     let mut out = std::io::stdout().lock();
     write!(out, "Reset {}? Your current answer will be kept as a backup. [y/N] ", exercise.id)?;
@@ -428,13 +527,20 @@ fn confirm_reset(exercise: &Exercise) -> Result<bool, Problem> {
     Ok(matches!(reply.trim().to_lowercase().as_str(), "y" | "yes"))
 }
 
-/// Grades the contents of a student's file. In a lab, `file` is the directory of the project, which is built and run.
-pub fn grade_file(exercise: &Exercise, file: &Path, text: &str, first_seed: u64) -> Result<Report, Problem> {
+/// Grades the contents of a student's file. In a lab, `file` is the directory of the project, which
+/// is built and run.
+pub fn grade_file(
+    exercise: &Exercise,
+    file: &Path,
+    text: &str,
+    first_seed: u64,
+) -> Result<Report, Problem> {
     if exercise.is_lab() {
         return lab::grade_directory(exercise, file, first_seed);
     }
     if exercise.rust.is_some() && !rust::is_available() {
-        let help = "install Rust from https://rustup.rs, or continue with the other exercises, which need only an editor";
+        let help = "install Rust from https://rustup.rs, or continue with the other exercises, \
+                    which need only an editor";
         return Err(Problem::with_help(
             format!("{} is a Rust exercise, but the compiler `rustc` was not found", exercise.id),
             help,
@@ -458,7 +564,11 @@ fn as_json(exercise: &Exercise, report: &Report) -> serde_json::Value {
             "see": failure.run.as_ref().map(RunSpec::command),
         }),
     };
-    json!({ "exercise": exercise.id, "passed": report.is_passed(), "goals": report.goals.iter().map(goal).collect::<Vec<_>>() })
+    json!({
+        "exercise": exercise.id,
+        "passed": report.is_passed(),
+        "goals": report.goals.iter().map(goal).collect::<Vec<_>>()
+    })
 }
 
 // These former names remain available for existing programs.

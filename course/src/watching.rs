@@ -1,4 +1,5 @@
-//! `tribunal learn watch`: grades an answer each time it is saved, and opens the failing run on request.
+//! `tribunal learn watch`: grades an answer each time it is saved, and opens the failing run on
+//! request.
 
 use std::io::IsTerminal as _;
 use std::sync::Arc;
@@ -31,9 +32,12 @@ pub fn watch(
     let mut watchable_run: Option<RunSpec> = None;
     loop {
         let now = Some(course.answer(exercise));
-        // An editor may save a file in several writes, so grade it only after two consecutive reads return the same contents.
+        // An editor may save a file in several writes, so grade it only after two consecutive reads
+        // return the same contents.
         if now == before && now != last_graded {
-            output::line("\n──────────────────────────────────────────────────────────────────────────────")?;
+            output::line(
+                "\n──────────────────────────────────────────────────────────────────────────────",
+            )?;
             watchable_run = match now.clone() {
                 Some(Ok(text)) => grade_once(course, exercise, &file, &text),
                 Some(Err(error)) => Err(error.into()),
@@ -47,7 +51,10 @@ pub fn watch(
                 }
             })?;
             let prompt = if watchable_run.is_some() { "Press Enter to open the run. " } else { "" };
-            output::line(&format!("\n{prompt}Save {} to grade it again, or press Ctrl-C to quit.", file.display()))?;
+            output::line(&format!(
+                "\n{prompt}Save {} to grade it again, or press Ctrl-C to quit.",
+                file.display()
+            ))?;
             last_graded.clone_from(&now);
         }
         before = now;
@@ -77,20 +84,26 @@ fn poll_enter() -> Result<bool, Problem> {
     if !event::poll(POLL_INTERVAL)? {
         return Ok(false);
     }
-    Ok(matches!(event::read()?, Event::Key(key) if key.kind == KeyEventKind::Press && key.code == KeyCode::Enter))
+    Ok(matches!(
+        event::read()?,
+        Event::Key(key) if key.kind == KeyEventKind::Press && key.code == KeyCode::Enter
+    ))
 }
 
-/// Controls whether Ctrl-C exits the program immediately. The terminal UI handles signals itself while it is open, and does not
-/// restore their default behavior when it closes.
+/// Controls whether Ctrl-C exits the program immediately. The terminal UI handles signals itself
+/// while it is open, and does not restore their default behavior when it closes.
 struct Signals(Arc<AtomicBool>);
 
 impl Signals {
     fn new() -> Result<Self, Problem> {
         let exit_on_signal = Arc::new(AtomicBool::new(true));
         #[cfg(unix)]
-        for signal in
-            [signal_hook::consts::SIGINT, signal_hook::consts::SIGQUIT, signal_hook::consts::SIGTERM, signal_hook::consts::SIGHUP]
-        {
+        for signal in [
+            signal_hook::consts::SIGINT,
+            signal_hook::consts::SIGQUIT,
+            signal_hook::consts::SIGTERM,
+            signal_hook::consts::SIGHUP,
+        ] {
             signal_hook::flag::register_conditional_default(signal, Arc::clone(&exit_on_signal))?;
         }
         Ok(Self(exit_on_signal))

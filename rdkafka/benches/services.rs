@@ -1,5 +1,6 @@
-//! Measures the overhead of running a service in the simulation. The benchmark times 1,000 runs of 30 s in which a service writes
-//! 20 records per second. The baseline is the same workload from a producer that is declared in the scenario.
+//! Measures the overhead of running a service in the simulation. The benchmark times 1,000 runs of
+//! 30 s in which a service writes 20 records per second. The baseline is the same workload from a
+//! producer that is declared in the scenario.
 //!
 //! `cargo bench -p tribunal-rdkafka --no-default-features --features simulation`
 
@@ -17,13 +18,16 @@ use tribunal::{Scenario, run_seeds};
 use tribunal_rdkafka::config::ClientConfig;
 use tribunal_rdkafka::producer::{FutureProducer, FutureRecord};
 
-const CLUSTER: &str =
-    "name = \"speed\"\nduration = \"30s\"\n[cluster]\nbrokers = 3\n[[topics]]\nname = \"orders\"\nreplication-factor = 3\n";
-const SIMULATED_CLIENTS: &str = "[[producers]]\nid = \"shop\"\ntopic = \"orders\"\nload = { rate = 20, keys = 64 }\n";
+const CLUSTER: &str = "name = \"speed\"\nduration = \"30s\"\n[cluster]\nbrokers = 3\n[[topics]]\n\
+                       name = \"orders\"\nreplication-factor = 3\n";
+const SIMULATED_CLIENTS: &str =
+    "[[producers]]\nid = \"shop\"\ntopic = \"orders\"\nload = { rate = 20, keys = 64 }\n";
 
 async fn shop() {
-    let producer: FutureProducer =
-        ClientConfig::new().set("enable.idempotence", "true").create().expect("the configuration is valid");
+    let producer: FutureProducer = ClientConfig::new()
+        .set("enable.idempotence", "true")
+        .create()
+        .expect("the configuration is valid");
     for number in 0..600 {
         let key = format!("order {number}");
         drop(producer.send_result(FutureRecord::to("orders").key(&key).payload("one book")));
@@ -35,11 +39,13 @@ fn main() {
     let seeds = 0..1_000;
     let scenario = Scenario::read(CLUSTER, "speed.toml").expect("the scenario is valid");
     let started = Instant::now();
-    let batch = service("shop", |_| shop()).count("orders", 600).run_seeds(&scenario, seeds.clone());
+    let batch =
+        service("shop", |_| shop()).count("orders", 600).run_seeds(&scenario, seeds.clone());
     let with_service = started.elapsed();
     assert_eq!(batch.failures, []);
 
-    let baseline_scenario = Scenario::read(&format!("{CLUSTER}{SIMULATED_CLIENTS}"), "speed.toml").expect("the scenario is valid");
+    let baseline_scenario = Scenario::read(&format!("{CLUSTER}{SIMULATED_CLIENTS}"), "speed.toml")
+        .expect("the scenario is valid");
     let started = Instant::now();
     let baseline = run_seeds(&baseline_scenario, seeds);
     let without_service = started.elapsed();

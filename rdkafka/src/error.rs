@@ -34,7 +34,8 @@ impl IsError for RDKafkaError {
     }
 }
 
-/// An error from a transactional operation. The error's methods indicate whether to retry, abort or stop.
+/// An error from a transactional operation. The error's methods indicate whether to retry, abort or
+/// stop.
 #[derive(Clone)]
 pub struct RDKafkaError {
     code: RDKafkaErrorCode,
@@ -124,7 +125,8 @@ macro_rules! kafka_errors {
         pub enum KafkaError {
             /// The client was dropped.
             Canceled,
-            /// The configuration was rejected. The fields are the result code, the reason, the key and the value.
+            /// The configuration was rejected. The fields are the result code, the reason, the key
+            /// and the value.
             ClientConfig(RDKafkaConfRes, String, String, String),
             /// No message was received before the timeout.
             NoMessageReceived,
@@ -137,7 +139,9 @@ macro_rules! kafka_errors {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 match self {
                     Self::Canceled => f.write_str("Client dropped"),
-                    Self::ClientConfig(_, why, key, value) => write!(f, "Client config error: {why} {key} {value}"),
+                    Self::ClientConfig(_, why, key, value) => write!(
+                        f, "Client config error: {why} {key} {value}"
+                    ),
                     Self::NoMessageReceived => f.write_str("No message received in time"),
                     Self::PartitionEOF(partition) => write!(f, "Partition EOF: {partition}"),
                     $(Self::$name(code) => write!(f, concat!($text, ": {}"), code)),*

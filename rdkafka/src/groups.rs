@@ -44,8 +44,8 @@ impl GroupMemberInfo {
     }
 }
 
-/// Encodes a subscription or an assignment: a version, an array of topics, and null user data. In an assignment, each topic is
-/// followed by its partitions.
+/// Encodes a subscription or an assignment: a version, an array of topics, and null user data. In
+/// an assignment, each topic is followed by its partitions.
 fn encode(topics: &[(&str, Option<&[NamedPartition]>)]) -> Vec<u8> {
     let count = |count: usize| u32::try_from(count).unwrap_or(u32::MAX).to_be_bytes();
     let mut bytes = [&[0, 0], &count(topics.len())[..]].concat();
@@ -54,7 +54,11 @@ fn encode(topics: &[(&str, Option<&[NamedPartition]>)]) -> Vec<u8> {
         bytes.extend(topic.as_bytes());
         if let Some(partitions) = partitions {
             bytes.extend(count(partitions.len()));
-            bytes.extend(partitions.iter().flat_map(|topic_partition| topic_partition.partition.0.to_be_bytes()));
+            bytes.extend(
+                partitions
+                    .iter()
+                    .flat_map(|topic_partition| topic_partition.partition.0.to_be_bytes()),
+            );
         }
     }
     bytes.extend((-1_i32).to_be_bytes());
@@ -116,7 +120,9 @@ impl GroupList {
     /// Extracts the group IDs from ListGroups responses.
     pub(crate) fn names(responses: &[Response]) -> Vec<GroupId> {
         let listed = responses.iter().filter_map(|response| match response {
-            Response::ListGroups(response) => Some(response.groups.iter().map(|(group, ..)| group.clone())),
+            Response::ListGroups(response) => {
+                Some(response.groups.iter().map(|(group, ..)| group.clone()))
+            }
             _ => None,
         });
         listed.flatten().collect()
@@ -129,7 +135,9 @@ impl GroupList {
             Response::ConsumerGroupDescribe(response) => response.groups.first(),
             _ => None,
         });
-        let Some(group) = described.filter_map(|(_, group)| group.as_ref().ok()).next_back() else { return };
+        let Some(group) = described.filter_map(|(_, group)| group.as_ref().ok()).next_back() else {
+            return;
+        };
         let members = group.members.iter().map(|member| {
             let mut assigned = member.assignment.clone();
             assigned.sort();
@@ -137,9 +145,13 @@ impl GroupList {
             GroupMemberInfo {
                 id: member.member.to_string(),
                 client_id: member.client.to_string(),
-                metadata: encode(&member.topics.iter().map(|topic| (topic.as_str(), None)).collect::<Vec<_>>()),
+                metadata: encode(
+                    &member.topics.iter().map(|topic| (topic.as_str(), None)).collect::<Vec<_>>(),
+                ),
                 assignment: encode(
-                    &by_topic.filter_map(|chunk| Some((chunk.first()?.topic.as_str(), Some(chunk)))).collect::<Vec<_>>(),
+                    &by_topic
+                        .filter_map(|chunk| Some((chunk.first()?.topic.as_str(), Some(chunk))))
+                        .collect::<Vec<_>>(),
                 ),
             }
         });

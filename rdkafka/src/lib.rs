@@ -1,8 +1,10 @@
-//! A drop-in replacement for the [`rdkafka`](https://docs.rs/rdkafka/0.40) crate, for testing services against a simulated cluster.
+//! A drop-in replacement for the [`rdkafka`](https://docs.rs/rdkafka/0.40) crate, for testing
+//! services against a simulated cluster.
 //!
-//! With the `simulation` feature, the clients belong to the application that is running inside the simulation (see
-//! [`tribunal::service`](fn@tribunal::service)). Without the feature, this crate re-exports `rdkafka`. A test normally does not
-//! depend on this crate directly. Instead, it replaces `rdkafka` for all of its dependencies with one of the packages in the `patch`
+//! With the `simulation` feature, the clients belong to the application that is running inside the
+//! simulation (see [`tribunal::service`](fn@tribunal::service)). Without the feature, this crate
+//! re-exports `rdkafka`. A test normally does not depend on this crate directly. Instead, it
+//! replaces `rdkafka` for all of its dependencies with one of the packages in the `patch`
 //! directory:
 //!
 //! ```toml
@@ -10,9 +12,10 @@
 //! rdkafka = { path = "../../tribunal/rdkafka/patch/0.40" }
 //! ```
 //!
-//! The simulated clients are a model of librdkafka, and do not contain the library itself. The tests in `tests/conformance` run on
-//! both the model and the library. The book's page "The simulated `rdkafka` crate" lists the known differences and the parts of the
-//! API that are missing.
+//! The simulated clients are a model of librdkafka, and do not contain the library itself. The
+//! tests in `tests/conformance` run on both the model and the library. The book's page "The
+//! simulated `rdkafka` crate" lists the known differences and the parts of the API that are
+//! missing.
 
 #![allow(
     clippy::disallowed_types,

@@ -43,7 +43,10 @@ impl From<i64> for Timestamp {
     }
 }
 
-#[allow(clippy::disallowed_types, reason = "the rdkafka API uses SystemTime, which is simulated inside a service")]
+#[allow(
+    clippy::disallowed_types,
+    reason = "the rdkafka API uses SystemTime, which is simulated inside a service"
+)]
 impl From<SystemTime> for Timestamp {
     fn from(time: SystemTime) -> Self {
         Self::CreateTime(crate::util::millis_to_epoch(time))
@@ -72,12 +75,17 @@ pub trait Headers {
     /// # Panics
     /// Panics if the index is out of bounds.
     fn get(&self, index: usize) -> Header<'_, &[u8]> {
-        self.try_get(index)
-            .unwrap_or_else(|| panic!("header index {index} is out of bounds: the record has {} headers", self.count()))
+        self.try_get(index).unwrap_or_else(|| {
+            panic!("header index {index} is out of bounds: the record has {} headers", self.count())
+        })
     }
 
-    /// Returns the header at `index` with its value parsed as a `V`, or `None` if the index is out of bounds.
-    fn try_get_as<V: ?Sized + FromBytes>(&self, index: usize) -> Option<Result<Header<'_, &V>, V::Error>> {
+    /// Returns the header at `index` with its value parsed as a `V`, or `None` if the index is out
+    /// of bounds.
+    fn try_get_as<V: ?Sized + FromBytes>(
+        &self,
+        index: usize,
+    ) -> Option<Result<Header<'_, &V>, V::Error>> {
         let Header { key, value } = self.try_get(index)?;
         Some(value.map(V::from_bytes).transpose().map(|value| Header { key, value }))
     }
@@ -90,8 +98,9 @@ pub trait Headers {
     /// # Errors
     /// Returns an error if the value is not a valid `V`.
     fn get_as<V: ?Sized + FromBytes>(&self, index: usize) -> Result<Header<'_, &V>, V::Error> {
-        self.try_get_as(index)
-            .unwrap_or_else(|| panic!("header index {index} is out of bounds: the record has {} headers", self.count()))
+        self.try_get_as(index).unwrap_or_else(|| {
+            panic!("header index {index} is out of bounds: the record has {} headers", self.count())
+        })
     }
 
     /// Returns an iterator over the headers.
@@ -236,9 +245,11 @@ pub struct BorrowedMessage<'a> {
 impl BorrowedMessage<'_> {
     /// Converts a consumed record. `is_appended` is true if the leader assigned its timestamp.
     pub(crate) fn from_consumed(record: ServiceRecord, is_appended: bool) -> Self {
-        let ServiceRecord { partition, offset, leader_epoch, timestamp, key, value, headers } = record;
-        let headers =
-            headers.into_iter().map(|(key, value)| (String::from_utf8_lossy(&key).into_owned(), value.map(|value| value.to_vec())));
+        let ServiceRecord { partition, offset, leader_epoch, timestamp, key, value, headers } =
+            record;
+        let headers = headers.into_iter().map(|(key, value)| {
+            (String::from_utf8_lossy(&key).into_owned(), value.map(|value| value.to_vec()))
+        });
         let headers: Vec<_> = headers.collect();
         let message = OwnedMessage::new(
             value.map(|value| value.to_vec()),
@@ -288,7 +299,10 @@ impl BorrowedMessage<'_> {
     /// Returns an owned copy of the record that can outlive the client.
     #[must_use]
     pub fn detach(&self) -> OwnedMessage {
-        OwnedMessage { headers: self.headers.as_ref().map(BorrowedHeaders::detach), ..self.message.clone() }
+        OwnedMessage {
+            headers: self.headers.as_ref().map(BorrowedHeaders::detach),
+            ..self.message.clone()
+        }
     }
 }
 
@@ -353,10 +367,25 @@ impl OwnedMessage {
     }
 
     /// Converts a produced record for its delivery report.
-    pub(crate) fn from_produced(topic: String, record: NewRecord, timestamp: Timestamp, partition: i32, offset: i64) -> Self {
-        let headers: Vec<_> = record.headers.into_iter().map(|(key, value)| (key, value.map(Into::into))).collect();
+    pub(crate) fn from_produced(
+        topic: String,
+        record: NewRecord,
+        timestamp: Timestamp,
+        partition: i32,
+        offset: i64,
+    ) -> Self {
+        let headers: Vec<_> =
+            record.headers.into_iter().map(|(key, value)| (key, value.map(Into::into))).collect();
         let headers = (!headers.is_empty()).then_some(OwnedHeaders(BorrowedHeaders(headers)));
-        Self::new(record.value.map(Into::into), record.key.map(Into::into), topic, timestamp, partition, offset, headers)
+        Self::new(
+            record.value.map(Into::into),
+            record.key.map(Into::into),
+            topic,
+            timestamp,
+            partition,
+            offset,
+            headers,
+        )
     }
 
     /// Removes the headers from the record and returns them.

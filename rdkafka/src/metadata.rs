@@ -111,9 +111,13 @@ pub struct Metadata {
 
 impl Metadata {
     pub(crate) fn from_responses(responses: &[Response]) -> Option<Self> {
-        let Response::Metadata(MetadataResponse { brokers, topics }) = responses.last()? else { return None };
+        let Response::Metadata(MetadataResponse { brokers, topics }) = responses.last()? else {
+            return None;
+        };
         let id = |broker: tribunal::BrokerId| i32::from(broker.0);
-        let brokers = brokers.iter().map(|broker| MetadataBroker { id: id(broker), host: format!("b{}", broker.0) });
+        let brokers = brokers
+            .iter()
+            .map(|broker| MetadataBroker { id: id(broker), host: format!("b{}", broker.0) });
         let topics = topics.iter().map(|topic| MetadataTopic {
             name: topic.name.clone(),
             error: topic.error.map(|code| RDKafkaErrorCode::from_simulated(code).constant()),
@@ -125,7 +129,9 @@ impl Metadata {
                     leader: partition.leader.map_or(-1, id),
                     replicas: partition.replicas.iter().copied().map(id).collect(),
                     isr: partition.isr.iter().map(id).collect(),
-                    error: partition.error.map(|code| RDKafkaErrorCode::from_simulated(code).constant()),
+                    error: partition
+                        .error
+                        .map(|code| RDKafkaErrorCode::from_simulated(code).constant()),
                 })
                 .collect(),
         });

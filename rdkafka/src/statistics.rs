@@ -1,7 +1,8 @@
 //! The statistics that a client reports every `statistics.interval.ms`.
 //!
-//! The types have the same fields as in `rdkafka`. A simulated client fills in its identity, the producer's queue and message
-//! counts, the partition leaders, and a consumer's offsets and lag. The other fields, such as all latencies, are zero or empty.
+//! The types have the same fields as in `rdkafka`. A simulated client fills in its identity, the
+//! producer's queue and message counts, the partition leaders, and a consumer's offsets and lag.
+//! The other fields, such as all latencies, are zero or empty.
 
 #![allow(missing_docs, reason = "librdkafka's STATISTICS.md describes the fields")]
 
@@ -11,7 +12,13 @@ use serde::{Deserialize, Serialize};
 
 /// Declares structs whose fields are all public. The fields are grouped by type.
 macro_rules! records {
-    ($($(#[doc = $doc:literal])+ $name:ident { $($($(#[$attribute:meta])* $field:ident),+: $type:ty;)* })*) => {$(
+    (
+        $(
+            $(#[doc = $doc:literal])+ $name:ident {
+                $($($(#[$attribute:meta])* $field:ident),+: $type:ty;)*
+            }
+        )*
+    ) => {$(
         $(#[doc = $doc])+
         #[derive(Serialize, Deserialize, Debug, Default, Clone)]
         pub struct $name {
@@ -86,11 +93,25 @@ records! {
 
 impl Statistics {
     /// Returns the entry for a partition, which is added if necessary.
-    pub(crate) fn partition(&mut self, topic: &str, partition: i32, leader: Option<tribunal::BrokerId>) -> &mut Partition {
-        let topic = self.topics.entry(topic.to_owned()).or_insert_with(|| Topic { topic: topic.to_owned(), ..Topic::default() });
+    pub(crate) fn partition(
+        &mut self,
+        topic: &str,
+        partition: i32,
+        leader: Option<tribunal::BrokerId>,
+    ) -> &mut Partition {
+        let topic = self
+            .topics
+            .entry(topic.to_owned())
+            .or_insert_with(|| Topic { topic: topic.to_owned(), ..Topic::default() });
         let leader = leader.map_or(-1, |leader| leader.0.into());
-        let entry =
-            Partition { partition, broker: leader, leader, consumer_lag: -1, consumer_lag_stored: -1, ..Partition::default() };
+        let entry = Partition {
+            partition,
+            broker: leader,
+            leader,
+            consumer_lag: -1,
+            consumer_lag_stored: -1,
+            ..Partition::default()
+        };
         topic.partitions.entry(partition).or_insert(entry)
     }
 }

@@ -48,7 +48,8 @@ impl Offset {
         }
     }
 
-    /// Converts the offset to librdkafka's numeric representation. Returns `None` if the offset is negative.
+    /// Converts the offset to librdkafka's numeric representation. Returns `None` if the offset is
+    /// negative.
     #[must_use]
     pub fn to_raw(self) -> Option<i64> {
         match self {
@@ -57,26 +58,32 @@ impl Offset {
             Self::Stored => Some(STORED),
             Self::Invalid => Some(INVALID),
             Self::Offset(offset) => Some(offset).filter(|offset| *offset >= 0),
-            Self::OffsetTail(count) => Some(count).filter(|count| *count > 0).map(|count| TAIL - count),
+            Self::OffsetTail(count) => {
+                Some(count).filter(|count| *count > 0).map(|count| TAIL - count)
+            }
         }
     }
 
-    /// Returns the position from which a simulated consumer reads, or `None` if the offset is invalid.
+    /// Returns the position from which a simulated consumer reads, or `None` if the offset is
+    /// invalid.
     pub(crate) fn start(self) -> Option<StartAt> {
         match self {
             Self::Beginning => Some(StartAt::Position(SeekTo::Beginning)),
             Self::End => Some(StartAt::Position(SeekTo::End)),
-            Self::OffsetTail(count) => u64::try_from(count).ok().filter(|count| *count > 0).map(StartAt::Tail),
-            Self::Offset(offset) => {
-                u64::try_from(offset).ok().map(|offset| StartAt::Position(SeekTo::Offset(tribunal::Offset(offset))))
+            Self::OffsetTail(count) => {
+                u64::try_from(count).ok().filter(|count| *count > 0).map(StartAt::Tail)
             }
+            Self::Offset(offset) => u64::try_from(offset)
+                .ok()
+                .map(|offset| StartAt::Position(SeekTo::Offset(tribunal::Offset(offset)))),
             Self::Stored => Some(StartAt::Committed),
             Self::Invalid => None,
         }
     }
 }
 
-/// The fields of a list entry. The API allows changes through a shared reference to the list, so the fields have interior mutability.
+/// The fields of a list entry. The API allows changes through a shared reference to the list, so
+/// the fields have interior mutability.
 #[derive(Debug)]
 struct Element {
     topic: String,
@@ -109,7 +116,9 @@ struct Versions {
 
 impl Versions {
     fn last(&self) -> &Self {
-        std::iter::successors(Some(self), |version| version.next.get().map(|next| &**next)).last().unwrap_or(self)
+        std::iter::successors(Some(self), |version| version.next.get().map(|next| &**next))
+            .last()
+            .unwrap_or(self)
     }
 }
 
@@ -156,7 +165,9 @@ impl TopicPartitionListElem<'_> {
     /// # Errors
     /// Returns an error if the offset is negative.
     pub fn set_offset(&mut self, offset: Offset) -> KafkaResult<()> {
-        let raw = offset.to_raw().ok_or(KafkaError::SetPartitionOffset(RDKafkaErrorCode::InvalidArgument))?;
+        let raw = offset
+            .to_raw()
+            .ok_or(KafkaError::SetPartitionOffset(RDKafkaErrorCode::InvalidArgument))?;
         self.0.offset.store(raw, Ordering::Relaxed);
         Ok(())
     }
@@ -171,14 +182,18 @@ impl TopicPartitionListElem<'_> {
     pub fn set_metadata<M: AsRef<str>>(&mut self, metadata: M) {
         let last = self.0.metadata.last();
         if last.text != metadata.as_ref() {
-            last.next.get_or_init(|| Box::new(Versions { text: metadata.as_ref().to_owned(), next: OnceLock::new() }));
+            last.next.get_or_init(|| {
+                Box::new(Versions { text: metadata.as_ref().to_owned(), next: OnceLock::new() })
+            });
         }
     }
 }
 
 impl PartialEq for TopicPartitionListElem<'_> {
     fn eq(&self, other: &Self) -> bool {
-        let key = |elem: &Self| (elem.0.topic.clone(), elem.0.partition, elem.offset(), elem.metadata().to_owned());
+        let key = |elem: &Self| {
+            (elem.0.topic.clone(), elem.0.partition, elem.offset(), elem.metadata().to_owned())
+        };
         key(self) == key(other)
     }
 }
@@ -186,7 +201,10 @@ impl PartialEq for TopicPartitionListElem<'_> {
 impl fmt::Debug for TopicPartitionListElem<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut fields = f.debug_struct("TopicPartitionListElem");
-        fields.field("topic", &self.topic()).field("partition", &self.partition()).field("offset", &self.offset());
+        fields
+            .field("topic", &self.topic())
+            .field("partition", &self.partition())
+            .field("offset", &self.offset());
         fields.field("metadata", &self.metadata()).field("error", &self.error()).finish()
     }
 }
@@ -267,7 +285,12 @@ impl TopicPartitionList {
     ///
     /// # Errors
     /// Returns an error if the offset is negative.
-    pub fn add_partition_offset(&mut self, topic: &str, partition: i32, offset: Offset) -> KafkaResult<()> {
+    pub fn add_partition_offset(
+        &mut self,
+        topic: &str,
+        partition: i32,
+        offset: Offset,
+    ) -> KafkaResult<()> {
         self.add_partition(topic, partition).set_offset(offset)
     }
 
@@ -275,15 +298,29 @@ impl TopicPartitionList {
     ///
     /// # Errors
     /// Returns an error if the partition is not in the list or the offset is negative.
-    pub fn set_partition_offset(&mut self, topic: &str, partition: i32, offset: Offset) -> KafkaResult<()> {
+    pub fn set_partition_offset(
+        &mut self,
+        topic: &str,
+        partition: i32,
+        offset: Offset,
+    ) -> KafkaResult<()> {
         let found = self.find_partition(topic, partition);
-        found.ok_or(KafkaError::SetPartitionOffset(RDKafkaErrorCode::UnknownPartition))?.set_offset(offset)
+        found
+            .ok_or(KafkaError::SetPartitionOffset(RDKafkaErrorCode::UnknownPartition))?
+            .set_offset(offset)
     }
 
     /// Returns the entry for a partition, if the list contains it.
     #[must_use]
-    pub fn find_partition(&self, topic: &str, partition: i32) -> Option<TopicPartitionListElem<'_>> {
-        self.0.iter().find(|element| element.topic == topic && element.partition == partition).map(TopicPartitionListElem)
+    pub fn find_partition(
+        &self,
+        topic: &str,
+        partition: i32,
+    ) -> Option<TopicPartitionListElem<'_>> {
+        self.0
+            .iter()
+            .find(|element| element.topic == topic && element.partition == partition)
+            .map(TopicPartitionListElem)
     }
 
     /// Sets the offset of every partition.
@@ -309,11 +346,17 @@ impl TopicPartitionList {
     /// Converts the list into a map from partitions to offsets.
     #[must_use]
     pub fn to_topic_map(&self) -> HashMap<(String, i32), Offset> {
-        self.elements().iter().map(|element| ((element.topic().to_owned(), element.partition()), element.offset())).collect()
+        self.elements()
+            .iter()
+            .map(|element| ((element.topic().to_owned(), element.partition()), element.offset()))
+            .collect()
     }
 
     pub(crate) fn named_partitions(&self) -> Vec<NamedPartition> {
-        self.elements().iter().map(|element| named_partition(element.topic(), element.partition())).collect()
+        self.elements()
+            .iter()
+            .map(|element| named_partition(element.topic(), element.partition()))
+            .collect()
     }
 
     /// Returns the offsets to commit, skipping partitions that have no absolute offset.
@@ -332,22 +375,27 @@ impl TopicPartitionList {
 }
 
 pub(crate) fn named_partition(topic: &str, partition: i32) -> NamedPartition {
-    NamedPartition { topic: topic.to_owned(), partition: PartitionIndex(u32::try_from(partition).unwrap_or(u32::MAX)) }
+    NamedPartition {
+        topic: topic.to_owned(),
+        partition: PartitionIndex(u32::try_from(partition).unwrap_or(u32::MAX)),
+    }
 }
 
 impl PartialEq for TopicPartitionList {
     fn eq(&self, other: &Self) -> bool {
         self.count() == other.count()
-            && self
-                .elements()
-                .iter()
-                .all(|element| other.find_partition(element.topic(), element.partition()).as_ref() == Some(element))
+            && self.elements().iter().all(|element| {
+                other.find_partition(element.topic(), element.partition()).as_ref() == Some(element)
+            })
     }
 }
 
 impl FromIterator<((String, i32), Offset)> for TopicPartitionList {
     fn from_iter<I: IntoIterator<Item = ((String, i32), Offset)>>(partitions: I) -> Self {
-        partitions.into_iter().map(|((topic, partition), offset)| (topic, partition, offset)).collect()
+        partitions
+            .into_iter()
+            .map(|((topic, partition), offset)| (topic, partition, offset))
+            .collect()
     }
 }
 

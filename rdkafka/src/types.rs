@@ -3,11 +3,12 @@
 use std::error::Error;
 use std::fmt;
 
-/// Declares both error types from rows that hold a name, a number and a constant. A row ends with librdkafka's description if programs
-/// commonly match on that text.
+/// Declares both error types from rows that hold a name, a number and a constant. A row ends with
+/// librdkafka's description if programs commonly match on that text.
 macro_rules! codes {
     ($($name:ident = $number:literal $constant:ident $($text:literal)?),* $(,)?) => {
-        /// An error code. Negative codes originate in the client, and the others come from a broker.
+        /// An error code. Negative codes originate in the client, and the others come from a
+        /// broker.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         #[non_exhaustive]
         pub enum RDKafkaErrorCode {
@@ -245,7 +246,8 @@ impl RDKafkaErrorCode {
         Self::from_number(code.number().into())
     }
 
-    /// Returns the name of the code's constant without its prefix, such as `_TIMED_OUT` (`rd_kafka_err2name`).
+    /// Returns the name of the code's constant without its prefix, such as `_TIMED_OUT`
+    /// (`rd_kafka_err2name`).
     pub(crate) fn name(self) -> String {
         format!("{:?}", self.constant()).trim_start_matches("RD_KAFKA_RESP_ERR_").to_owned()
     }
@@ -257,7 +259,10 @@ impl RDKafkaErrorCode {
         }
         let mut description = String::new();
         for (index, letter) in format!("{self:?}").char_indices() {
-            if letter.is_ascii_uppercase() && index > 0 && !description.ends_with(|last: char| last.is_ascii_uppercase()) {
+            if letter.is_ascii_uppercase()
+                && index > 0
+                && !description.ends_with(|last: char| last.is_ascii_uppercase())
+            {
                 description.push(' ');
                 description.extend(letter.to_lowercase());
             } else {
@@ -294,6 +299,7 @@ pub enum RDKafkaConfRes {
     RD_KAFKA_CONF_OK,
 }
 
-/// The target of the pointer that [`Client::native_ptr`](crate::client::Client::native_ptr) returns. No value of this type exists.
+/// The target of the pointer that [`Client::native_ptr`](crate::client::Client::native_ptr)
+/// returns. No value of this type exists.
 #[derive(Debug)]
 pub enum RDKafka {}

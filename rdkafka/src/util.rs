@@ -21,7 +21,8 @@ macro_rules! delegate {
 }
 pub(crate) use delegate;
 
-/// The time on the service's monotonic clock at which a blocking call ends, or `None` if it never times out.
+/// The time on the service's monotonic clock at which a blocking call ends, or `None` if it never
+/// times out.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Deadline(Option<tribunal::Instant>);
 
@@ -31,7 +32,9 @@ impl Deadline {
     }
 
     pub(crate) fn remaining(self) -> Option<tribunal::Duration> {
-        self.0.map(|at| at.0.saturating_sub(monotonic_clock().unwrap_or(at).0)).map(tribunal::Duration)
+        self.0
+            .map(|at| at.0.saturating_sub(monotonic_clock().unwrap_or(at).0))
+            .map(tribunal::Duration)
     }
 
     pub(crate) fn has_passed(self) -> bool {
@@ -58,7 +61,9 @@ impl Timeout {
     /// Converts the timeout to a simulated duration.
     pub(crate) fn to_simulated(self) -> Option<tribunal::Duration> {
         match self {
-            Self::After(time) => Some(tribunal::Duration(u64::try_from(time.as_micros()).unwrap_or(u64::MAX))),
+            Self::After(time) => {
+                Some(tribunal::Duration(u64::try_from(time.as_micros()).unwrap_or(u64::MAX)))
+            }
             Self::Never => None,
         }
     }
@@ -89,9 +94,13 @@ impl From<Option<Duration>> for Timeout {
 
 /// Converts a time to milliseconds since the Unix epoch.
 #[must_use]
-#[allow(clippy::disallowed_types, reason = "the rdkafka API uses SystemTime, which is simulated inside a service")]
+#[allow(
+    clippy::disallowed_types,
+    reason = "the rdkafka API uses SystemTime, which is simulated inside a service"
+)]
 pub fn millis_to_epoch(time: SystemTime) -> i64 {
-    i64::try_from(time.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis()).unwrap_or(i64::MAX)
+    i64::try_from(time.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis())
+        .unwrap_or(i64::MAX)
 }
 
 /// Returns the current time in milliseconds since the Unix epoch.

@@ -1,6 +1,10 @@
-//! Compiles `preload` into a shared library, which `src/lib.rs` embeds. Cargo cannot yet depend on another target's artifact.
+//! Compiles `preload` into a shared library, which `src/lib.rs` embeds. Cargo cannot yet depend on
+//! another target's artifact.
 
-#![allow(clippy::disallowed_methods, reason = "a build script receives its input in environment variables")]
+#![allow(
+    clippy::disallowed_methods,
+    reason = "a build script receives its input in environment variables"
+)]
 
 use std::env::var;
 use std::error::Error;
@@ -15,16 +19,34 @@ fn main() -> Result<(), Box<dyn Error>> {
         return Ok(std::fs::write(library, [])?);
     }
     let mut rustc = Command::new(var("RUSTC")?);
-    rustc.args(["preload/lib.rs", "--crate-name=preload", "--crate-type=cdylib", "--edition=2024", "--cfg=embedded"]);
+    rustc.args([
+        "preload/lib.rs",
+        "--crate-name=preload",
+        "--crate-type=cdylib",
+        "--edition=2024",
+        "--cfg=embedded",
+    ]);
     // The unwind tables let `pthread_exit` pass through the library's frames.
-    rustc.args(["-Copt-level=2", "-Cpanic=abort", "-Clto=fat", "-Cforce-unwind-tables=yes", "-Cstrip=debuginfo"]);
+    rustc.args([
+        "-Copt-level=2",
+        "-Cpanic=abort",
+        "-Clto=fat",
+        "-Cforce-unwind-tables=yes",
+        "-Cstrip=debuginfo",
+    ]);
     rustc.args(["--target", &target, "-o"]).arg(&library);
     rustc.args(var("RUSTC_LINKER").map(|linker| format!("-Clinker={linker}")));
     let output = rustc.output()?;
     if !output.status.success() {
-        // `cargo check` for another system has no linker. The program then reports that it was built without simulated time.
-        println!("cargo::warning=`tribunal test --simulated-time` is unavailable, because its library could not be built:");
-        String::from_utf8_lossy(&output.stderr).lines().for_each(|line| println!("cargo::warning={line}"));
+        // `cargo check` for another system has no linker. The program then reports that it was
+        // built without simulated time.
+        println!(
+            "cargo::warning=`tribunal test --simulated-time` is unavailable, because its library \
+             could not be built:"
+        );
+        String::from_utf8_lossy(&output.stderr)
+            .lines()
+            .for_each(|line| println!("cargo::warning={line}"));
         std::fs::write(library, [])?;
     }
     Ok(())

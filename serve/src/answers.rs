@@ -1,5 +1,5 @@
-//! The former interface for response faults, which a [`Host`](crate::Host) applies to its sockets. Unlike a `response` fault in a
-//! scenario, these faults do not appear in the trace.
+//! The former interface for response faults, which a [`Host`](crate::Host) applies to its sockets.
+//! Unlike a `response` fault in a scenario, these faults do not appear in the trace.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -22,7 +22,8 @@ pub struct Only {
     pub group: Option<String>,
 }
 
-/// A fault that affects the responses to some requests. A fault and its clones share one request counter.
+/// A fault that affects the responses to some requests. A fault and its clones share one request
+/// counter.
 #[derive(Clone, Debug)]
 pub struct AnswerFault {
     key: i16,
@@ -40,12 +41,26 @@ pub fn api_names() -> impl Iterator<Item = &'static str> {
 }
 
 impl AnswerFault {
-    /// Creates a fault that affects `times` matching requests, starting at the one-based index `first_index`. Returns `None` if `api` is
-    /// not one of [`api_names`].
+    /// Creates a fault that affects `times` matching requests, starting at the one-based index
+    /// `first_index`. Returns `None` if `api` is not one of [`api_names`].
     #[must_use]
-    pub fn new(api: &str, effect: Harm, filter: Only, first_index: u32, times: u32) -> Option<Self> {
-        let (_, key) = RESPONSE_FAULT_APIS.into_iter().find(|(name, _)| name.eq_ignore_ascii_case(api))?;
-        Some(Self { key: key.into(), effect, filter, first_index, times, request_count: Arc::default() })
+    pub fn new(
+        api: &str,
+        effect: Harm,
+        filter: Only,
+        first_index: u32,
+        times: u32,
+    ) -> Option<Self> {
+        let (_, key) =
+            RESPONSE_FAULT_APIS.into_iter().find(|(name, _)| name.eq_ignore_ascii_case(api))?;
+        Some(Self {
+            key: key.into(),
+            effect,
+            filter,
+            first_index,
+            times,
+            request_count: Arc::default(),
+        })
     }
 
     /// Returns a copy of the fault with a separate request counter that starts at zero.
@@ -57,7 +72,10 @@ impl AnswerFault {
     /// Returns the number of responses that the fault has affected.
     #[must_use]
     pub fn struck(&self) -> u32 {
-        self.request_count.load(Ordering::Relaxed).saturating_sub(self.first_index.saturating_sub(1)).min(self.times)
+        self.request_count
+            .load(Ordering::Relaxed)
+            .saturating_sub(self.first_index.saturating_sub(1))
+            .min(self.times)
     }
 
     /// Counts a request if it matches, and returns the effect on its response.
@@ -75,13 +93,24 @@ impl Only {
     fn matches(&self, call: &ClientCall<'_>, plan: &CallPlan) -> bool {
         let requests = plan.requests();
         let names = |request: &Request, topic: &str| {
-            let by_name = |named: &NamedPartition| named.topic == topic || named.to_string() == topic;
-            let by_id =
-                |id: TopicPartition| by_name(&NamedPartition { topic: call.cluster.name(id.topic), partition: id.partition });
+            let by_name =
+                |named: &NamedPartition| named.topic == topic || named.to_string() == topic;
+            let by_id = |id: TopicPartition| {
+                by_name(&NamedPartition {
+                    topic: call.cluster.name(id.topic),
+                    partition: id.partition,
+                })
+            };
             request.refers_to_partition(by_id, by_name)
         };
         self.client.as_deref().is_none_or(|client| client == call.client)
-            && self.topic.as_deref().is_none_or(|topic| requests.iter().any(|request| names(request, topic)))
-            && self.group.as_deref().is_none_or(|group| requests.iter().any(|request| request.group() == Some(group)))
+            && self
+                .topic
+                .as_deref()
+                .is_none_or(|topic| requests.iter().any(|request| names(request, topic)))
+            && self
+                .group
+                .as_deref()
+                .is_none_or(|group| requests.iter().any(|request| request.group() == Some(group)))
     }
 }

@@ -1,5 +1,5 @@
-//! Monitors the applications that connect to the simulated cluster during `tribunal test` or in a [`Served`](crate::Served)
-//! cluster.
+//! Monitors the applications that connect to the simulated cluster during `tribunal test` or in a
+//! [`Served`](crate::Served) cluster.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -7,9 +7,12 @@ use std::panic::Location;
 use std::path::Path;
 use std::rc::Rc;
 
-pub use tribunal_core::check::client_summary::applications::{Applications, Contents, Findings, TopicComparison, TopicRecords};
+pub use tribunal_core::check::client_summary::applications::{
+    Applications, Contents, Findings, TopicComparison, TopicRecords,
+};
 use tribunal_core::event::{
-    ClientFact, Event, Fact, NetworkFact, RunFacts, ShareFact, TransactionFact, TransactionState, TransactionalId,
+    ClientFact, Event, Fact, NetworkFact, RunFacts, ShareFact, TransactionFact, TransactionState,
+    TransactionalId,
 };
 use tribunal_core::ids::ProcessId;
 use tribunal_core::live::Live;
@@ -33,13 +36,14 @@ pub struct Observations {
     pub refusals: Rejections,
     /// Whether the trace reached its size limit before the run ended.
     pub is_cut_short: bool,
-    /// The `client.id` of each application that is still connected, or `None` until the command under test has exited.
+    /// The `client.id` of each application that is still connected, or `None` until the command
+    /// under test has exited.
     pub connected: Option<BTreeSet<String>>,
 }
 
 impl Observations {
-    /// Notes that the command under test has exited. From this point on, injected faults cannot affect the application. The
-    /// clients that are still connected are tracked.
+    /// Notes that the command under test has exited. From this point on, injected faults cannot
+    /// affect the application. The clients that are still connected are tracked.
     pub fn end_of_command(&mut self) {
         self.applications.end();
         self.connected = Some(BTreeSet::new());
@@ -47,8 +51,9 @@ impl Observations {
 
     /// Returns the verdict on what the applications have done so far.
     ///
-    /// `scenario` defines the cluster, and `injected` holds the text of each fault that was added to the session later. `address`
-    /// is the name under which applications receive the brokers' addresses.
+    /// `scenario` defines the cluster, and `injected` holds the text of each fault that was added
+    /// to the session later. `address` is the name under which applications receive the brokers'
+    /// addresses.
     #[must_use]
     pub fn verdict(
         &self,
@@ -57,11 +62,14 @@ impl Observations {
         address: &str,
         requirements: &Requirements,
     ) -> Verdict {
-        // The session's own scenario resolves the names of applications in faults, but messages quote the faults as they were
-        // written.
-        let (mut faults, scenario_faults) = (live.fault_specs(), scenario.into_iter().flat_map(|scenario| &scenario.faults));
-        let texts: Vec<&String> = scenario_faults.map(|fault| &fault.text).chain(injected).collect();
-        // Any further faults are copies of the other cluster's faults on the link between two clusters.
+        // The session's own scenario resolves the names of applications in faults, but messages
+        // quote the faults as they were written.
+        let (mut faults, scenario_faults) =
+            (live.fault_specs(), scenario.into_iter().flat_map(|scenario| &scenario.faults));
+        let texts: Vec<&String> =
+            scenario_faults.map(|fault| &fault.text).chain(injected).collect();
+        // Any further faults are copies of the other cluster's faults on the link between two
+        // clusters.
         faults.truncate(texts.len());
         for (fault, text) in faults.iter_mut().zip(texts) {
             fault.text.clone_from(text);
@@ -80,7 +88,8 @@ impl Observations {
     }
 }
 
-/// Diagnoses a test's session so far. If that is impossible, adds a warning to the verdict and returns no incidents.
+/// Diagnoses a test's session so far. If that is impossible, adds a warning to the verdict and
+/// returns no incidents.
 pub(crate) fn diagnose(live: &mut Live, verdict: &mut Verdict) -> Diagnosis {
     match live.recording() {
         Ok((scenario, trace)) => Diagnosis::from_test(&scenario, &trace, verdict),
@@ -97,14 +106,15 @@ pub struct MonitoredHost {
     observations: Rc<RefCell<Observations>>,
     groups: Rc<RefCell<Groups>>,
     completing: Rc<RefCell<BTreeSet<TransactionalId>>>,
-    /// The applications that have a simulated process but have not connected yet. An application that is declared in the scenario
-    /// might never connect.
+    /// The applications that have a simulated process but have not connected yet. An application
+    /// that is declared in the scenario might never connect.
     expected: BTreeMap<ProcessId, String>,
     last_progress: Rc<Cell<Instant>>,
 }
 
 impl MonitoredHost {
-    /// Wraps a [`Host`], and returns the wrapper together with a shared handle to the observed application behavior.
+    /// Wraps a [`Host`], and returns the wrapper together with a shared handle to the observed
+    /// application behavior.
     #[must_use]
     pub fn new(host: Host) -> (Self, Rc<RefCell<Observations>>) {
         let observations = Rc::<RefCell<Observations>>::default();
@@ -168,7 +178,9 @@ impl Gateway for MonitoredHost {
         observations.applications.observe(event, self.host.last_sender());
         observations.refusals.observe(event);
         match &event.fact {
-            Fact::Client(ClientFact::SendAcknowledged { .. } | ClientFact::RecordsFetched { .. })
+            Fact::Client(
+                ClientFact::SendAcknowledged { .. } | ClientFact::RecordsFetched { .. },
+            )
             | Fact::Share(ShareFact::RecordsAcquired { .. }) => self.last_progress.set(event.at),
             Fact::Group(fact) => {
                 let mut groups = self.groups.borrow_mut();
@@ -181,12 +193,21 @@ impl Gateway for MonitoredHost {
                 let mut completing = self.completing.borrow_mut();
                 completing.remove(id);
                 completing.extend(
-                    matches!(now.state, TransactionState::PrepareCommit | TransactionState::PrepareAbort).then(|| id.clone()),
+                    matches!(
+                        now.state,
+                        TransactionState::PrepareCommit | TransactionState::PrepareAbort
+                    )
+                    .then(|| id.clone()),
                 );
             }
             _ => {}
         }
-        if matches!(event.fact, Fact::Network(NetworkFact::ClientAuthenticated { .. } | NetworkFact::TokenRefused { .. })) {
+        if matches!(
+            event.fact,
+            Fact::Network(
+                NetworkFact::ClientAuthenticated { .. } | NetworkFact::TokenRefused { .. }
+            )
+        ) {
             observations.refusals.token_file_users.clone_from(&self.host.token_file_users());
         }
         observations.is_cut_short |= !self.host.is_recording();

@@ -1,4 +1,5 @@
-//! Maps a client request to requests for the simulated broker, and maps the broker's responses back to one client response.
+//! Maps a client request to requests for the simulated broker, and maps the broker's responses back
+//! to one client response.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -64,14 +65,19 @@ impl CallPlan {
         request: impl Into<Request>,
         continuation: impl FnOnce(T, &ClusterView<'_>) -> Self + 'static,
     ) -> Self {
-        let continuation = move |mut responses: Vec<Response>, cluster: &ClusterView<'_>| match responses.pop().and_then(T::of) {
-            Some(response) => continuation(response, cluster),
-            None => Self::Close,
-        };
+        let continuation =
+            move |mut responses: Vec<Response>, cluster: &ClusterView<'_>| match responses
+                .pop()
+                .and_then(T::of)
+            {
+                Some(response) => continuation(response, cluster),
+                None => Self::Close,
+            };
         Self::Forward(vec![request.into()], Box::new(continuation))
     }
 
-    /// Sends several requests of the same type to the broker and passes the responses to `continuation`.
+    /// Sends several requests of the same type to the broker and passes the responses to
+    /// `continuation`.
     pub fn forward_all<T: ResponseOf + 'static>(
         requests: Vec<Request>,
         continuation: impl FnOnce(Vec<T>, &ClusterView<'_>) -> Self + 'static,

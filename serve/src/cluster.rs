@@ -1,4 +1,5 @@
-//! The broker state that request handlers need: topic names and IDs, the broker's configuration, and the addresses of all brokers.
+//! The broker state that request handlers need: topic names and IDs, the broker's configuration,
+//! and the addresses of all brokers.
 
 use std::net::IpAddr;
 
@@ -6,7 +7,9 @@ use tribunal_core::config::{BrokerConfig, TopicConfig, Variants};
 use tribunal_core::controller::Preview;
 use tribunal_core::controller::image::MetadataImage;
 use tribunal_core::error::ErrorCode;
-use tribunal_core::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, ProcessId, TopicId, TopicPartition};
+use tribunal_core::ids::{
+    BrokerId, LeaderEpoch, Offset, PartitionIndex, ProcessId, TopicId, TopicPartition,
+};
 use tribunal_core::node::NodeSetup;
 use tribunal_core::replica::{Partition, Partitions};
 use tribunal_core::security::{Identity, Operation, ResourceKind};
@@ -40,9 +43,9 @@ pub(crate) struct ClusterView<'w> {
     world: &'w World,
 }
 
-/// The maximum time that a broker spends trying to forward a client's request to a controller, regardless of the timeout in the
-/// request. If no controller is reachable, the client's call therefore fails after `default.api.timeout.ms`. Source: `BrokerServer`
-/// (`retryTimeoutMs`).
+/// The maximum time that a broker spends trying to forward a client's request to a controller,
+/// regardless of the timeout in the request. If no controller is reachable, the client's call
+/// therefore fails after `default.api.timeout.ms`. Source: `BrokerServer` (`retryTimeoutMs`).
 pub(crate) const FORWARDING_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Kafka error codes that only this crate's request handlers return.
@@ -74,7 +77,8 @@ impl<'w> ClusterView<'w> {
         let broker_state = node.broker()?;
         let setup = node.setup();
         let (variants, file) = (&setup.variants, (&setup.config, &setup.topic_defaults));
-        let (image, config, replicas) = (broker_state.image(), broker_state.config(), broker_state.partitions());
+        let (image, config, replicas) =
+            (broker_state.image(), broker_state.config(), broker_state.partitions());
         Some(Self {
             broker_id: broker,
             image,
@@ -92,15 +96,24 @@ impl<'w> ClusterView<'w> {
         })
     }
 
-    /// Returns the value of a broker key that takes effect from edition 3, if Kafka's bounds apply to the cluster.
+    /// Returns the value of a broker key that takes effect from edition 3, if Kafka's bounds apply
+    /// to the cluster.
     pub fn extra_setting(&self, key: &str) -> Option<String> {
-        self.world.extra_config(ProcessId::Broker(self.broker_id)).filter(|config| config.has_kafka_timing)?.get(key)
+        self.world
+            .extra_config(ProcessId::Broker(self.broker_id))
+            .filter(|config| config.has_kafka_timing)?
+            .get(key)
     }
 
-    /// Returns the time against which the broker checks tokens, which is the real time plus the broker's clock skew. The simulated
-    /// clocks are unsuitable, because they can be seconds ahead of the clock on which a client bases its tokens and its refreshes.
+    /// Returns the time against which the broker checks tokens, which is the real time plus the
+    /// broker's clock skew. The simulated clocks are unsuitable, because they can be seconds ahead
+    /// of the clock on which a client bases its tokens and its refreshes.
     pub fn token_clock(&self) -> Timestamp {
-        let skew = self.world.wall_time(Some(ProcessId::Broker(self.broker_id))).0.saturating_sub(self.world.wall_time(None).0);
+        let skew = self
+            .world
+            .wall_time(Some(ProcessId::Broker(self.broker_id)))
+            .0
+            .saturating_sub(self.world.wall_time(None).0);
         Timestamp(crate::now().0.saturating_add(skew))
     }
 
@@ -124,13 +137,18 @@ impl<'w> ClusterView<'w> {
         self.image.broker(broker)?.rack.as_deref().cloned()
     }
 
-    /// Resolves a topic by name or, in newer request versions, by ID. Returns UNKNOWN_TOPIC_OR_PARTITION or UNKNOWN_TOPIC_ID if the
-    /// topic does not exist.
+    /// Resolves a topic by name or, in newer request versions, by ID. Returns
+    /// UNKNOWN_TOPIC_OR_PARTITION or UNKNOWN_TOPIC_ID if the topic does not exist.
     pub fn topic(&self, name: &str, id: Uuid) -> Result<TopicId, ErrorCode> {
         if id == Uuid::default() {
-            self.image.topic_by_name(name).map(|topic| topic.id).ok_or(ErrorCode::UnknownTopicOrPartition)
+            self.image
+                .topic_by_name(name)
+                .map(|topic| topic.id)
+                .ok_or(ErrorCode::UnknownTopicOrPartition)
         } else {
-            topic_from_uuid(id).filter(|topic| self.image.topic(*topic).is_some()).ok_or(ErrorCode::UnknownTopicId)
+            topic_from_uuid(id)
+                .filter(|topic| self.image.topic(*topic).is_some())
+                .ok_or(ErrorCode::UnknownTopicId)
         }
     }
 
@@ -138,9 +156,10 @@ impl<'w> ClusterView<'w> {
         self.authorized_partition(Operation::Describe, name, id, index)
     }
 
-    /// Looks up the partition on which a client wants to perform `operation`. If the topic exists, the simulated broker checks the
-    /// client's permission. If the topic does not exist, this method checks the permission itself, so that an unauthorized client
-    /// cannot learn whether a topic exists.
+    /// Looks up the partition on which a client wants to perform `operation`. If the topic exists,
+    /// the simulated broker checks the client's permission. If the topic does not exist, this
+    /// method checks the permission itself, so that an unauthorized client cannot learn whether a
+    /// topic exists.
     pub fn authorized_partition(
         &self,
         operation: Operation,
@@ -157,8 +176,8 @@ impl<'w> ClusterView<'w> {
         Ok(TopicPartition::new(topic, PartitionIndex(index)))
     }
 
-    /// Returns the last stable offset of a partition on this broker. The simulated broker includes the last stable offset in its
-    /// responses only for consumers that need it.
+    /// Returns the last stable offset of a partition on this broker. The simulated broker includes
+    /// the last stable offset in its responses only for consumers that need it.
     pub fn last_stable_offset(&self, partition: TopicPartition) -> Option<Offset> {
         self.replicas.get(partition).map(Partition::last_stable_offset)
     }
@@ -184,7 +203,8 @@ pub(crate) fn topic_uuid(topic: TopicId) -> Uuid {
     Uuid(topic.uuid())
 }
 
-/// Converts a UUID back into a topic ID, or returns `None` if the UUID is not in the simulator's format.
+/// Converts a UUID back into a topic ID, or returns `None` if the UUID is not in the simulator's
+/// format.
 pub(crate) fn topic_from_uuid(id: Uuid) -> Option<TopicId> {
     let number = id.0.strip_prefix(&TopicId::UUID_PREFIX)?;
     number.try_into().ok().map(|number| TopicId(u32::from_be_bytes(number)))
@@ -195,7 +215,8 @@ pub(crate) fn error_to_wire(error: Option<ErrorCode>) -> i16 {
     error.map_or(code::NONE, ErrorCode::number)
 }
 
-/// Converts the simulator's numeric types to their wire types. Values that do not fit saturate at the maximum.
+/// Converts the simulator's numeric types to their wire types. Values that do not fit saturate at
+/// the maximum.
 pub(crate) trait ToWire {
     type Number;
     fn to_wire(self) -> Self::Number;

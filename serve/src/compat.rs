@@ -1,9 +1,10 @@
-//! Keeps programs working that were written when [`Watched::new`](application::MonitoredHost::new) returned the applications instead of a
-//! [`Observations`].
+//! Keeps programs working that were written when [`Watched::new`](application::MonitoredHost::new)
+//! returned the applications instead of a [`Observations`].
 //!
-//! Most such programs compile unchanged, because a [`Observations`] dereferences to its applications and the values of
-//! [`Findings::lost`](application::Findings::lost) can be printed, compared and summed like numbers. Rust cannot give one name two
-//! types or two signatures, so a program must import from this module instead of [`application`] if it does any of the following:
+//! Most such programs compile unchanged, because a [`Observations`] dereferences to its
+//! applications and the values of [`Findings::lost`](application::Findings::lost) can be printed,
+//! compared and summed like numbers. Rust cannot give one name two types or two signatures, so a
+//! program must import from this module instead of [`application`] if it does any of the following:
 //!
 //! * It names the type `Rc<RefCell<Applications>>` for the result of `Watched::new`.
 //! * It needs the values of `Findings::lost` to be `u64`, or it lists all fields of `Findings`.
@@ -88,7 +89,11 @@ impl Applications {
             stored: found.stored,
             written: found.written,
             groups: found.groups,
-            lost: found.lost.into_iter().map(|(partition, lost)| (partition, lost.records)).collect(),
+            lost: found
+                .lost
+                .into_iter()
+                .map(|(partition, lost)| (partition, lost.records))
+                .collect(),
             doubled: found.doubled,
             disorder: found.disorder,
             scattered: found.scattered,
@@ -111,7 +116,8 @@ impl Applications {
     /// Compares the records in topic `from` with the records in topic `to`.
     #[must_use]
     pub fn compare(&self, names: &Names, from: &str, to: &str) -> Compared {
-        let application::TopicComparison { read, missing, repeated, unknown } = self.0.borrow().compare(names, from, to);
+        let application::TopicComparison { read, missing, repeated, unknown } =
+            self.0.borrow().compare(names, from, to);
         Compared { read, missing, repeated, unknown }
     }
 }

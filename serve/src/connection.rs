@@ -1,6 +1,7 @@
 //! A client connection, with its buffers and its in-flight request.
 //!
-//! As in Kafka, the next request on a connection is not read until the previous response has been sent.
+//! As in Kafka, the next request on a connection is not read until the previous response has been
+//! sent.
 
 use std::collections::VecDeque;
 use std::io::{self, IoSlice, Read as _, Write as _};
@@ -59,7 +60,8 @@ pub(crate) struct ClientConnection {
     pub peer: IpAddr,
     /// The time of the last read or write.
     pub last_used: Instant,
-    /// The simulated process that represents the client's application. This field is set when the first request arrives.
+    /// The simulated process that represents the client's application. This field is set when the
+    /// first request arrives.
     pub client: ProcessId,
     /// The `client.id` in the connection's first request.
     pub client_id: Arc<String>,
@@ -68,8 +70,9 @@ pub(crate) struct ClientConnection {
     pub pending: Option<InFlightRequest>,
     /// A request that is waiting for its application to be assigned a simulated process.
     pub delayed_request: Option<Bytes>,
-    /// Whether the current client request was translated into different requests to the simulated broker. The simulator must be
-    /// notified when a translated request completes. See `World::begin_call`.
+    /// Whether the current client request was translated into different requests to the simulated
+    /// broker. The simulator must be notified when a translated request completes. See
+    /// `World::begin_call`.
     pub is_split: bool,
     pub tls: Option<Tls>,
     /// The SASL state, if the port uses SASL.
@@ -80,8 +83,8 @@ pub(crate) struct ClientConnection {
     pub auth_failure: Option<Vec<u8>>,
     input: BytesMut,
     output: VecDeque<Bytes>,
-    /// Whether the socket may have more data. Readiness events are edge-triggered, so the connection must remember that its socket
-    /// is readable.
+    /// Whether the socket may have more data. Readiness events are edge-triggered, so the
+    /// connection must remember that its socket is readable.
     pub is_readable: bool,
 }
 
@@ -107,7 +110,12 @@ impl From<io::Error> for DisconnectReason {
 }
 
 impl ClientConnection {
-    pub fn new(socket: Socket, broker: BrokerId, (local, peer): (IpAddr, IpAddr), now: Instant) -> Self {
+    pub fn new(
+        socket: Socket,
+        broker: BrokerId,
+        (local, peer): (IpAddr, IpAddr),
+        now: Instant,
+    ) -> Self {
         Self {
             socket,
             broker,
@@ -147,7 +155,11 @@ impl ClientConnection {
     }
 
     /// Returns the next request if it has fully arrived. `scratch` is a reusable read buffer.
-    pub fn next_frame(&mut self, scratch: &mut Vec<u8>, frame_max: usize) -> Result<Option<Bytes>, DisconnectReason> {
+    pub fn next_frame(
+        &mut self,
+        scratch: &mut Vec<u8>,
+        frame_max: usize,
+    ) -> Result<Option<Bytes>, DisconnectReason> {
         scratch.resize(READ_BYTES, 0);
         loop {
             if let Some(frame) = self.take_frame(frame_max)? {
@@ -166,7 +178,10 @@ impl ClientConnection {
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => self.is_readable = false,
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 Err(error) => {
-                    return Err(tls::explain(&error).map_or(DisconnectReason::Disconnected, DisconnectReason::HandshakeFailed));
+                    return Err(tls::explain(&error).map_or(
+                        DisconnectReason::Disconnected,
+                        DisconnectReason::HandshakeFailed,
+                    ));
                 }
             }
         }
@@ -174,18 +189,27 @@ impl ClientConnection {
 
     fn take_frame(&mut self, frame_max: usize) -> Result<Option<Bytes>, DisconnectReason> {
         let frame_max = self.sasl.as_ref().map_or(frame_max, |sasl| sasl.frame_max(frame_max));
-        let Some(length) = self.input.first_chunk::<LENGTH_BYTES>().copied() else { return Ok(None) };
-        let length = i32::from_be_bytes(length);
-        let Some(length) = usize::try_from(length).ok().filter(|length| *length <= frame_max) else {
-            return Err(detect_other_protocol(&self.input).map_or(DisconnectReason::Rejected, DisconnectReason::NotKafka));
+        let Some(length) = self.input.first_chunk::<LENGTH_BYTES>().copied() else {
+            return Ok(None);
         };
-        // Check the header before the body arrives, so that a garbage length cannot tie up a connection and its buffer.
+        let length = i32::from_be_bytes(length);
+        let Some(length) = usize::try_from(length).ok().filter(|length| *length <= frame_max)
+        else {
+            return Err(detect_other_protocol(&self.input)
+                .map_or(DisconnectReason::Rejected, DisconnectReason::NotKafka));
+        };
+        // Check the header before the body arrives, so that a garbage length cannot tie up a
+        // connection and its buffer.
         let body = self.input.get(LENGTH_BYTES..).unwrap_or_default();
         if let Some((key, version)) = RequestHeader::peek(body)
             && api_support(key, version) == ApiSupport::Unsupported
             && !self.sasl.as_ref().is_some_and(Sasl::expects_raw_token)
         {
-            return Err(DisconnectReason::Unsupported { key, version, client: parse_client_id(body) });
+            return Err(DisconnectReason::Unsupported {
+                key,
+                version,
+                client: parse_client_id(body),
+            });
         }
         if body.len() < length {
             return Ok(None);
@@ -195,13 +219,18 @@ impl ClientConnection {
     }
 
     /// Queues a response and writes as much of it as the socket accepts without blocking.
-    pub fn send_response(&mut self, header_info: ResponseHeaderInfo, body: Vec<u8>) -> Result<(), DisconnectReason> {
+    pub fn send_response(
+        &mut self,
+        header_info: ResponseHeaderInfo,
+        body: Vec<u8>,
+    ) -> Result<(), DisconnectReason> {
         let header = if header_info.is_raw_token {
             Bytes::new()
         } else {
             response_header(header_info.correlation_id, header_info.is_flexible)
         };
-        let length = i32::try_from(header.len() + body.len()).map_err(|_| DisconnectReason::Rejected)?;
+        let length =
+            i32::try_from(header.len() + body.len()).map_err(|_| DisconnectReason::Rejected)?;
         self.output.push_back([&length.to_be_bytes(), &header[..]].concat().into());
         self.output.push_back(body.into());
         self.flush()
@@ -209,7 +238,8 @@ impl ClientConnection {
 
     pub fn flush(&mut self) -> Result<(), DisconnectReason> {
         while !self.output.is_empty() {
-            let parts: Vec<IoSlice<'_>> = self.output.iter().map(|part| IoSlice::new(part)).collect();
+            let parts: Vec<IoSlice<'_>> =
+                self.output.iter().map(|part| IoSlice::new(part)).collect();
             let written = match &mut self.tls {
                 Some(tls) => tls.write(&mut self.socket, &parts),
                 None => self.socket.write_vectored(&parts),
@@ -231,13 +261,16 @@ impl ClientConnection {
             }
         }
         match self.tls.as_mut().map(|tls| tls.flush(&mut self.socket)) {
-            Some(Err(error)) if error.kind() != io::ErrorKind::WouldBlock => Err(DisconnectReason::Disconnected),
+            Some(Err(error)) if error.kind() != io::ErrorKind::WouldBlock => {
+                Err(DisconnectReason::Disconnected)
+            }
             _ => Ok(()),
         }
     }
 }
 
-/// Returns the `client.id` from a request header, or an empty string if the ID is missing or has not arrived yet.
+/// Returns the `client.id` from a request header, or an empty string if the ID is missing or has
+/// not arrived yet.
 fn parse_client_id(request: &[u8]) -> String {
     const CLIENT_ID_OFFSET: usize = 8;
     let id = request.get(CLIENT_ID_OFFSET..).and_then(|rest| {
@@ -253,6 +286,8 @@ fn detect_other_protocol(input: &[u8]) -> Option<&'static str> {
     if input.starts_with(&[22, 3]) {
         return Some("TLS");
     }
-    let is_http = [&b"GET "[..], b"POST", b"PUT ", b"HEAD", b"OPTI"].iter().any(|method| input.starts_with(method));
+    let is_http = [&b"GET "[..], b"POST", b"PUT ", b"HEAD", b"OPTI"]
+        .iter()
+        .any(|method| input.starts_with(method));
     is_http.then_some("HTTP")
 }

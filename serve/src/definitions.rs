@@ -1,7 +1,9 @@
-//! Kafka's definitions of the broker and topic configuration keys, including types, defaults and valid values.
+//! Kafka's definitions of the broker and topic configuration keys, including types, defaults and
+//! valid values.
 //!
-//! The simulator models only the configuration keys that affect the simulation. External clients expect every configuration key to
-//! exist, with Kafka's types and Kafka's error messages for invalid values. The definitions come from the table in [`known`].
+//! The simulator models only the configuration keys that affect the simulation. External clients
+//! expect every configuration key to exist, with Kafka's types and Kafka's error messages for
+//! invalid values. The definitions come from the table in [`known`].
 
 use tribunal_core::config::{GroupTimings, Owner, known};
 
@@ -34,11 +36,13 @@ pub(crate) struct Definition {
     kind: &'static str,
     /// The default value. `None` represents Kafka's null.
     pub default: Option<&'static str>,
-    /// The valid values as Kafka's validator prints them: `[1,...]`, `[0,...,1]`, `[compact, delete]`, or `-`.
+    /// The valid values as Kafka's validator prints them: `[1,...]`, `[0,...,1]`,
+    /// `[compact, delete]`, or `-`.
     range: &'static str,
 }
 
-/// Returns the broker or topic configuration keys sorted by name. Internal keys are omitted, because a broker does not list them.
+/// Returns the broker or topic configuration keys sorted by name. Internal keys are omitted,
+/// because a broker does not list them.
 pub(crate) fn for_owner(owner: Owner) -> impl Iterator<Item = Definition> {
     known::rows(owner).filter(|row| row.is_defined() && !row.is_internal).map(
         |known::Row { name, kind, default, range, .. }| {
@@ -58,12 +62,28 @@ pub(crate) fn find(owner: Owner, name: &str) -> Option<Definition> {
 
 /// The group configuration keys that take no default from a broker key. Source: `GroupConfig`.
 const GROUP_ONLY: [Definition; 3] = [
-    Definition { name: "share.auto.offset.reset", kind: "string", default: Some("latest"), range: "-" },
-    Definition { name: "share.isolation.level", kind: "string", default: Some("read_uncommitted"), range: "-" },
-    Definition { name: "share.renew.acknowledge.enable", kind: "boolean", default: Some("true"), range: "-" },
+    Definition {
+        name: "share.auto.offset.reset",
+        kind: "string",
+        default: Some("latest"),
+        range: "-",
+    },
+    Definition {
+        name: "share.isolation.level",
+        kind: "string",
+        default: Some("read_uncommitted"),
+        range: "-",
+    },
+    Definition {
+        name: "share.renew.acknowledge.enable",
+        kind: "boolean",
+        default: Some("true"),
+        range: "-",
+    },
 ];
 
-/// Returns the group configuration keys that a broker lists. Kafka does not list the keys for assignor offloading.
+/// Returns the group configuration keys that a broker lists. Kafka does not list the keys for
+/// assignor offloading.
 pub(crate) fn for_group() -> impl Iterator<Item = Definition> {
     let names = GroupTimings::KEYS.into_iter().chain(known::GROUP.iter().copied());
     let listed = names.filter(|name| !name.ends_with(".assignor.offload.enable"));
@@ -97,8 +117,8 @@ impl Definition {
         self.kind == "password"
     }
 
-    /// Returns Kafka's error message for an invalid value, or `None` if the value is valid. Source: `ConfigDef.parseType` and its
-    /// validators.
+    /// Returns Kafka's error message for an invalid value, or `None` if the value is valid. Source:
+    /// `ConfigDef.parseType` and its validators.
     pub fn validation_error(&self, value: &str) -> Option<String> {
         let (value, reason) = match self.kind {
             "boolean" if !matches!(value.to_ascii_lowercase().as_str(), "true" | "false") => {
@@ -107,7 +127,10 @@ impl Definition {
             "int" | "short" | "long" | "double" => (value, self.number_error(value)?),
             "string" => (value, self.enum_error(value)?),
             // For a list, the error message names the invalid item.
-            "list" => value.split(',').map(str::trim).find_map(|item| Some((item, self.enum_error(item)?)))?,
+            "list" => value
+                .split(',')
+                .map(str::trim)
+                .find_map(|item| Some((item, self.enum_error(item)?)))?,
             _ => return None,
         };
         Some(format!("Invalid value {value} for configuration {}: {reason}", self.name))
@@ -126,16 +149,25 @@ impl Definition {
         let (low, high) = self.range.strip_prefix('[')?.strip_suffix(']')?.split_once(",...")?;
         let high = high.trim_start_matches(',');
         let is_beyond = |bound: &str, exceeds: fn(f64, f64) -> bool| {
-            value.parse().ok().zip(bound.parse().ok()).is_some_and(|(value, bound): (f64, f64)| exceeds(value, bound))
+            value
+                .parse()
+                .ok()
+                .zip(bound.parse().ok())
+                .is_some_and(|(value, bound): (f64, f64)| exceeds(value, bound))
         };
         if is_beyond(low, |value, bound| value < bound) {
             return Some(format!("Value must be at least {low}"));
         }
-        is_beyond(high, |value, bound| value > bound).then(|| format!("Value must be no more than {high}"))
+        is_beyond(high, |value, bound| value > bound)
+            .then(|| format!("Value must be no more than {high}"))
     }
 
     fn enum_error(&self, value: &str) -> Option<String> {
-        let allowed = self.range.strip_prefix('[')?.strip_suffix(']').filter(|allowed| !allowed.contains("]:["))?;
+        let allowed = self
+            .range
+            .strip_prefix('[')?
+            .strip_suffix(']')
+            .filter(|allowed| !allowed.contains("]:["))?;
         let is_valid = value.is_empty() || allowed.split(", ").any(|candidate| candidate == value);
         (!is_valid).then(|| format!("String must be one of: {allowed}"))
     }
@@ -147,27 +179,46 @@ mod tests {
 
     #[test]
     fn invalid_values_get_kafka_messages() {
-        let validation_error = |key: &str, value: &str| find(Owner::Topic, key).expect("a key of Kafka's").validation_error(value);
+        let validation_error = |key: &str, value: &str| {
+            find(Owner::Topic, key).expect("a key of Kafka's").validation_error(value)
+        };
         for (key, value, reason) in [
-            ("retention.ms", "abc", "Invalid value abc for configuration retention.ms: Not a number of type LONG"),
-            ("retention.ms", "-2", "Invalid value -2 for configuration retention.ms: Value must be at least -1"),
+            (
+                "retention.ms",
+                "abc",
+                "Invalid value abc for configuration retention.ms: Not a number of type LONG",
+            ),
+            (
+                "retention.ms",
+                "-2",
+                "Invalid value -2 for configuration retention.ms: Value must be at least -1",
+            ),
             (
                 "min.cleanable.dirty.ratio",
                 "2",
-                "Invalid value 2 for configuration min.cleanable.dirty.ratio: Value must be no more than 1",
+                "Invalid value 2 for configuration min.cleanable.dirty.ratio: Value must be no \
+                 more than 1",
             ),
             (
                 "cleanup.policy",
                 "delete,zip",
-                "Invalid value zip for configuration cleanup.policy: String must be one of: compact, delete",
+                "Invalid value zip for configuration cleanup.policy: String must be one of: \
+                 compact, delete",
             ),
-            ("preallocate", "yes", "Invalid value yes for configuration preallocate: Expected value to be either true or false"),
+            (
+                "preallocate",
+                "yes",
+                "Invalid value yes for configuration preallocate: Expected value to be either \
+                 true or false",
+            ),
         ] {
             assert_eq!(validation_error(key, value).as_deref(), Some(reason));
         }
-        for (key, value) in
-            [("retention.ms", "-1"), ("cleanup.policy", "compact,delete"), ("leader.replication.throttled.replicas", "0:1")]
-        {
+        for (key, value) in [
+            ("retention.ms", "-1"),
+            ("cleanup.policy", "compact,delete"),
+            ("leader.replication.throttled.replicas", "0:1"),
+        ] {
             assert_eq!(validation_error(key, value), None, "{key}={value}");
         }
     }
@@ -176,7 +227,11 @@ mod tests {
     fn every_key_is_documented() {
         for owner in [Owner::Broker, Owner::Topic] {
             for key in for_owner(owner) {
-                assert!(documentation(owner, key.name).is_some_and(|text| !text.is_empty()), "{}", key.name);
+                assert!(
+                    documentation(owner, key.name).is_some_and(|text| !text.is_empty()),
+                    "{}",
+                    key.name
+                );
             }
         }
     }

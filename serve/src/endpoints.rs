@@ -11,21 +11,25 @@ use tribunal_core::ids::BrokerId;
 pub enum AddressError {
     #[error("`{host}` is not an address of this machine: {why}")]
     Unresolved { host: String, why: String },
-    #[error("cannot assign ports to {brokers} brokers starting at port {port}, because the highest valid port is 65535")]
+    #[error(
+        "cannot assign ports to {brokers} brokers starting at port {port}, because the highest \
+         valid port is 65535"
+    )]
     TooFewPorts { port: u16, brokers: u16 },
     #[error(
-        "got {given} addresses for {brokers} brokers: specify either the first broker's address or one address per \
-         broker"
+        "got {given} addresses for {brokers} brokers: specify either the first broker's address \
+         or one address per broker"
     )]
     OtherCount { given: usize, brokers: u16 },
     #[error("port {address} cannot be opened: {why}")]
     Taken { address: SocketAddr, why: String },
 }
 
-/// The addresses to advertise to clients instead of the listen addresses, for use behind a proxy or a container's port mapping.
+/// The addresses to advertise to clients instead of the listen addresses, for use behind a proxy or
+/// a container's port mapping.
 ///
-/// The text form is either a single address or a comma-separated list with one address per broker. A single address belongs to the
-/// first broker, and the other brokers use consecutive ports.
+/// The text form is either a single address or a comma-separated list with one address per broker.
+/// A single address belongs to the first broker, and the other brokers use consecutive ports.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Advertised(Vec<(String, u16)>);
 
@@ -36,10 +40,15 @@ impl FromStr for Advertised {
         let address = |item: &str| {
             let (host, port) = item.trim().rsplit_once(':')?;
             let port = port.parse().ok().filter(|port| *port > 0)?;
-            (!host.is_empty() && !host.contains(char::is_whitespace)).then(|| (host.to_owned(), port))
+            (!host.is_empty() && !host.contains(char::is_whitespace))
+                .then(|| (host.to_owned(), port))
         };
         let parse = |item: &str| {
-            address(item).ok_or_else(|| format!("invalid address `{item}`: expected a host and port, such as localhost:9092"))
+            address(item).ok_or_else(|| {
+                format!(
+                    "invalid address `{item}`: expected a host and port, such as localhost:9092"
+                )
+            })
         };
         text.split(',').map(parse).collect::<Result<_, _>>().map(Self)
     }
@@ -47,7 +56,14 @@ impl FromStr for Advertised {
 
 impl std::fmt::Display for Advertised {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.0.iter().map(|(host, port)| format!("{host}:{port}")).collect::<Vec<_>>().join(","))
+        f.write_str(
+            &self
+                .0
+                .iter()
+                .map(|(host, port)| format!("{host}:{port}"))
+                .collect::<Vec<_>>()
+                .join(","),
+        )
     }
 }
 
@@ -59,29 +75,46 @@ pub struct Endpoints {
     ip: IpAddr,
     /// The broker IDs in ascending order.
     brokers: Vec<BrokerId>,
-    /// The ports in broker ID order. A value of 0 selects any free port and is replaced by the actual port once the broker is
-    /// listening.
+    /// The ports in broker ID order. A value of 0 selects any free port and is replaced by the
+    /// actual port once the broker is listening.
     ports: Vec<u16>,
-    /// The advertised addresses in broker ID order. If the list is empty, the listen addresses are advertised.
+    /// The advertised addresses in broker ID order. If the list is empty, the listen addresses are
+    /// advertised.
     advertised: Vec<(String, u16)>,
 }
 
 impl Endpoints {
-    /// Assigns consecutive ports starting at `first_port`. If `first_port` is 0, each broker gets an arbitrary free port.
+    /// Assigns consecutive ports starting at `first_port`. If `first_port` is 0, each broker gets
+    /// an arbitrary free port.
     ///
     /// Returns an error if the host name cannot be resolved or the ports would exceed 65535.
     pub fn new(host: &str, first_port: u16, brokers: u16) -> Result<Self, AddressError> {
         if first_port.checked_add(brokers.saturating_sub(1)).is_none() {
             return Err(AddressError::TooFewPorts { port: first_port, brokers });
         }
-        let unresolved = |reason: String| AddressError::Unresolved { host: host.to_owned(), why: reason };
-        let mut found = (host, first_port).to_socket_addrs().map_err(|reason| unresolved(reason.to_string()))?;
-        let ip = found.next().ok_or_else(|| unresolved("the name does not resolve to any address".to_owned()))?.ip();
-        let ports = (0..brokers).map(|index| if first_port == 0 { 0 } else { first_port + index }).collect();
-        Ok(Self { host: host.to_owned(), ip, brokers: (1..=brokers).map(BrokerId).collect(), ports, advertised: Vec::new() })
+        let unresolved =
+            |reason: String| AddressError::Unresolved { host: host.to_owned(), why: reason };
+        let mut found = (host, first_port)
+            .to_socket_addrs()
+            .map_err(|reason| unresolved(reason.to_string()))?;
+        let ip = found
+            .next()
+            .ok_or_else(|| unresolved("the name does not resolve to any address".to_owned()))?
+            .ip();
+        let ports = (0..brokers)
+            .map(|index| if first_port == 0 { 0 } else { first_port + index })
+            .collect();
+        Ok(Self {
+            host: host.to_owned(),
+            ip,
+            brokers: (1..=brokers).map(BrokerId).collect(),
+            ports,
+            advertised: Vec::new(),
+        })
     }
 
-    /// Sets the ID of the broker that gets the first port and the first advertised address. The default is 1.
+    /// Sets the ID of the broker that gets the first port and the first advertised address. The
+    /// default is 1.
     #[must_use]
     pub fn starting_at(self, first_broker: BrokerId) -> Self {
         let brokers = (first_broker.0..=u16::MAX).take(self.ports.len()).map(BrokerId).collect();
@@ -100,7 +133,8 @@ impl Endpoints {
 
     /// Sets the advertised addresses.
     ///
-    /// Returns an error if the list has neither a single address nor one address per broker, or if a port would exceed 65535.
+    /// Returns an error if the list has neither a single address nor one address per broker, or if
+    /// a port would exceed 65535.
     pub fn advertise(mut self, Advertised(advertised): &Advertised) -> Result<Self, AddressError> {
         let brokers = u16::try_from(self.ports.len()).unwrap_or(u16::MAX);
         self.advertised = match advertised.as_slice() {
@@ -158,11 +192,20 @@ impl Endpoints {
         names.into_iter().map(str::to_owned).collect()
     }
 
-    /// Returns the address to advertise to a client. `local` is the address that the client connected to. If the brokers listen on
-    /// all interfaces, `local` is advertised, because it is the only address that the client is known to reach.
+    /// Returns the address to advertise to a client. `local` is the address that the client
+    /// connected to. If the brokers listen on all interfaces, `local` is advertised, because it is
+    /// the only address that the client is known to reach.
     pub(crate) fn advertised(&self, broker: BrokerId, local: IpAddr) -> (String, u16) {
-        let default_host = || if self.ip.is_unspecified() { local.to_canonical().to_string() } else { self.host.clone() };
-        self.advertised_override(broker).cloned().unwrap_or_else(|| (default_host(), self.port(broker)))
+        let default_host = || {
+            if self.ip.is_unspecified() {
+                local.to_canonical().to_string()
+            } else {
+                self.host.clone()
+            }
+        };
+        self.advertised_override(broker)
+            .cloned()
+            .unwrap_or_else(|| (default_host(), self.port(broker)))
     }
 
     fn index_of(&self, broker: BrokerId) -> Option<usize> {
@@ -185,16 +228,26 @@ mod tests {
     #[test]
     fn assigns_one_port_per_broker() {
         let endpoints = Endpoints::new("127.0.0.1", 9092, 3).expect("it is an address");
-        assert_eq!(endpoints.bootstrap((1..=3).map(BrokerId)), "127.0.0.1:9092,127.0.0.1:9093,127.0.0.1:9094");
+        assert_eq!(
+            endpoints.bootstrap((1..=3).map(BrokerId)),
+            "127.0.0.1:9092,127.0.0.1:9093,127.0.0.1:9094"
+        );
         assert!(!endpoints.is_public());
-        assert_eq!(Endpoints::new("127.0.0.1", 65_534, 3), Err(AddressError::TooFewPorts { port: 65_534, brokers: 3 }));
+        assert_eq!(
+            Endpoints::new("127.0.0.1", 65_534, 3),
+            Err(AddressError::TooFewPorts { port: 65_534, brokers: 3 })
+        );
     }
 
     #[test]
     fn broker_0_gets_first_port_and_address() {
-        let endpoints = Endpoints::new("127.0.0.1", 9092, 2).expect("the address is valid").starting_at(BrokerId(0));
+        let endpoints = Endpoints::new("127.0.0.1", 9092, 2)
+            .expect("the address is valid")
+            .starting_at(BrokerId(0));
         assert_eq!(endpoints.bootstrap((0..2).map(BrokerId)), "127.0.0.1:9092,127.0.0.1:9093");
-        let endpoints = endpoints.advertise(&"a:1,b:2".parse().expect("the list is valid")).expect("each broker has an address");
+        let endpoints = endpoints
+            .advertise(&"a:1,b:2".parse().expect("the list is valid"))
+            .expect("each broker has an address");
         assert_eq!(endpoints.bootstrap((0..2).map(BrokerId)), "a:1,b:2");
     }
 
@@ -212,12 +265,17 @@ mod tests {
             let endpoints = Endpoints::new("127.0.0.1", 9092, 3).expect("it is an address");
             endpoints.advertise(&advertised.parse()?).map_err(|error| error.to_string())
         };
-        let bootstrap = |advertised: &str| with_advertised(advertised).map(|endpoints| endpoints.bootstrap((1..=3).map(BrokerId)));
+        let bootstrap = |advertised: &str| {
+            with_advertised(advertised).map(|endpoints| endpoints.bootstrap((1..=3).map(BrokerId)))
+        };
         assert_eq!(bootstrap("proxy:19000").as_deref(), Ok("proxy:19000,proxy:19001,proxy:19002"));
         assert_eq!(bootstrap("a:1,b:2,a:3").as_deref(), Ok("a:1,b:2,a:3"));
         assert!(bootstrap("a:1,b:2").is_err_and(|reason| reason.contains("2 addresses")));
         assert!(bootstrap("a").is_err_and(|reason| reason.contains("localhost:9092")));
         let endpoints = with_advertised("proxy:19000").expect("it is an address");
-        assert_eq!(endpoints.advertised(BrokerId(2), "127.0.0.1".parse().expect("it is an address")), ("proxy".to_owned(), 19001));
+        assert_eq!(
+            endpoints.advertised(BrokerId(2), "127.0.0.1".parse().expect("it is an address")),
+            ("proxy".to_owned(), 19001)
+        );
     }
 }

@@ -1,5 +1,5 @@
-//! The JSON forms of a verdict and of a client summary, which the control API, the test runner and the program's commands share.
-//! Other programs depend on the keys of these objects.
+//! The JSON forms of a verdict and of a client summary, which the control API, the test runner and
+//! the program's commands share. Other programs depend on the keys of these objects.
 
 use std::collections::BTreeMap;
 
@@ -24,14 +24,21 @@ pub fn incident_json(incident: &Incident) -> Value {
         Trigger::Sufficient(faults) => ("sufficient", faults.as_slice()),
         _ => ("not-confirmed", &[][..]),
     };
-    let timeline = incident.timeline.iter().map(|line| json!({ "at_us": line.at.0, "subject": line.subject, "text": line.text }));
+    let timeline = incident
+        .timeline
+        .iter()
+        .map(|line| json!({ "at_us": line.at.0, "subject": line.subject, "text": line.text }));
     json!({
         "kind": incident.kind.name(),
         "subject": incident.subject,
         "at_us": incident.at.0,
         "symptom": incident.symptom,
         "mechanism": incident.mechanism.as_ref().map(|mechanism| {
-            json!({ "rule": mechanism.rule, "explanation": mechanism.explanation, "advice": mechanism.advice })
+            json!({
+                "rule": mechanism.rule,
+                "explanation": mechanism.explanation,
+                "advice": mechanism.advice
+            })
         }),
         "steps": incident.steps().iter().map(|step| step.0).collect::<Vec<_>>(),
         "timeline": timeline.collect::<Vec<_>>(),
@@ -69,7 +76,9 @@ pub fn of_verdict(verdict: &Verdict) -> Value {
         "doubts": verdict.doubts,
         "warnings": verdict.all_warnings().collect::<Vec<_>>(),
         "not_tested": verdict.not_tested,
-        "violations": verdict.violations.iter().map(|violation| of_violation(violation, &verdict.names)).collect::<Value>(),
+        "violations": verdict.violations.iter()
+            .map(|violation| of_violation(violation, &verdict.names))
+            .collect::<Value>(),
     })
 }
 
@@ -99,7 +108,9 @@ pub fn client_summary_json(client_summary: &ClientSummary) -> Value {
         codes.iter().map(|(code, count)| (code.name().to_owned(), json!(count))).collect()
     };
     let missing = |all: &[MissingRecords]| -> Vec<Value> {
-        all.iter().map(|missing| json!({ "records": missing.records, "why": missing.why })).collect()
+        all.iter()
+            .map(|missing| json!({ "records": missing.records, "why": missing.why }))
+            .collect()
     };
     let span = |span: Span| json!({ "from_us": span.from.0, "length_us": span.length.0 });
     let producers = client_summary.producers.iter().map(|producer| {
@@ -148,12 +159,15 @@ pub fn client_summary_json(client_summary: &ClientSummary) -> Value {
         })
     });
     let calls = client_summary.calls.iter().map(|caller| {
-        let failed = caller.failed.iter().map(|((call, code), count)| json!({ "call": call, "code": code.name(), "count": count }));
+        let failed = caller.failed.iter().map(
+            |((call, code), count)| json!({ "call": call, "code": code.name(), "count": count }),
+        );
         let transactions = &caller.transactions;
         json!({
             "client": caller.client,
             "failed": failed.collect::<Vec<_>>(),
-            "unanswered": caller.unanswered.as_ref().map(|(call, since)| json!({ "call": call, "at_us": since.0 })),
+            "unanswered": caller.unanswered.as_ref()
+                .map(|(call, since)| json!({ "call": call, "at_us": since.0 })),
             "transactions": {
                 "committed": transactions.committed,
                 "aborted": transactions.aborted,
@@ -161,13 +175,17 @@ pub fn client_summary_json(client_summary: &ClientSummary) -> Value {
                 "refused": transactions.refused,
                 "open": transactions.open,
             },
-            "ended": caller.ended.map(|(code, since)| json!({ "code": code.name(), "at_us": since.0 })),
+            "ended": caller.ended.map(
+                |(code, since)| json!({ "code": code.name(), "at_us": since.0 })
+            ),
         })
     });
     json!({
         "lost_records": client_summary.lost_records(),
         "duplicates": client_summary.duplicates,
-        "share_groups": client_summary.share_groups.iter().map(share_group_json).collect::<Vec<_>>(),
+        "share_groups": client_summary.share_groups.iter()
+            .map(share_group_json)
+            .collect::<Vec<_>>(),
         "cluster": health_json(&client_summary.health),
         "calls": calls.collect::<Vec<_>>(),
         "without_quorum_us": client_summary.without_quorum.0,
@@ -179,12 +197,24 @@ pub fn client_summary_json(client_summary: &ClientSummary) -> Value {
 
 fn skipped_json(skipped: &SkippedRecords) -> Value {
     let SkippedRecords { partition, records, first, last, cause, .. } = skipped;
-    json!({ "partition": partition, "records": records, "first_offset": first.0, "last_offset": last.0, "why": cause.text() })
+    json!({
+        "partition": partition,
+        "records": records,
+        "first_offset": first.0,
+        "last_offset": last.0,
+        "why": cause.text()
+    })
 }
 
 fn lag_json(lag: &TopicLag) -> Value {
     let TopicLag { topic, longest_wait, until, peak, peak_at, .. } = lag;
-    json!({ "topic": topic, "longest_wait_us": longest_wait.0, "until": until.as_str(), "peak": peak, "peak_at_us": peak_at.0 })
+    json!({
+        "topic": topic,
+        "longest_wait_us": longest_wait.0,
+        "until": until.as_str(),
+        "peak": peak,
+        "peak_at_us": peak_at.0
+    })
 }
 
 fn share_group_json(group: &ShareGroupSummary) -> Value {
@@ -204,13 +234,27 @@ fn share_group_json(group: &ShareGroupSummary) -> Value {
 
 fn health_json(health: &Health) -> Value {
     let out_of_sync = health.out_of_sync.iter().map(|replicas| {
-        json!({ "broker": replicas.broker, "partitions": replicas.partitions, "length_us": replicas.length.0, "why": replicas.cause })
+        json!({
+            "broker": replicas.broker,
+            "partitions": replicas.partitions,
+            "length_us": replicas.length.0,
+            "why": replicas.cause
+        })
     });
     let certificates = health.expired_certificates.iter().map(|certificate| {
-        json!({ "holder": certificate.holder, "at_us": certificate.at.0, "rejected_connections": certificate.rejections })
+        json!({
+            "holder": certificate.holder,
+            "at_us": certificate.at.0,
+            "rejected_connections": certificate.rejections
+        })
     });
     let regressions = health.timestamp_regressions.iter().map(|regression| {
-        json!({ "partition": regression.partition, "offset": regression.offset.0, "by_us": regression.by.0, "broker": regression.broker })
+        json!({
+            "partition": regression.partition,
+            "offset": regression.offset.0,
+            "by_us": regression.by.0,
+            "broker": regression.broker
+        })
     });
     json!({
         "timestamp_regressions": regressions.collect::<Vec<_>>(),

@@ -1,7 +1,9 @@
-//! The settings of Kafka's socket server: the idle timeout, the connection limit and the maximum message sizes.
+//! The settings of Kafka's socket server: the idle timeout, the connection limit and the maximum
+//! message sizes.
 //!
-//! A simulated cluster has no sockets, so the simulator's broker configuration does not include the socket settings. As in Kafka, a
-//! dynamic setting takes precedence over the broker's configuration file, which takes precedence over Kafka's default.
+//! A simulated cluster has no sockets, so the simulator's broker configuration does not include the
+//! socket settings. As in Kafka, a dynamic setting takes precedence over the broker's configuration
+//! file, which takes precedence over Kafka's default.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -20,7 +22,8 @@ const PER_IP_MAX: &str = "max.connections.per.ip";
 const REQUEST_MAX: &str = "socket.request.max.bytes";
 const FETCH_MAX: &str = "fetch.max.bytes";
 
-/// The configuration keys that affect external clients' connections but have no effect in a purely simulated run.
+/// The configuration keys that affect external clients' connections but have no effect in a purely
+/// simulated run.
 pub const HOST_KEYS: [&str; 4] = [IDLE_MAX, PER_IP_MAX, REQUEST_MAX, FETCH_MAX];
 
 /// The default cluster ID, which linked clusters do not use.
@@ -50,7 +53,8 @@ pub(crate) struct SocketLimits {
 
 impl HostSettings {
     pub fn new(setting: impl Fn(&str) -> Option<String>) -> Self {
-        let file: BTreeMap<&str, String> = HOST_KEYS.into_iter().filter_map(|key| Some((key, setting(key)?))).collect();
+        let file: BTreeMap<&str, String> =
+            HOST_KEYS.into_iter().filter_map(|key| Some((key, setting(key)?))).collect();
         let values = HOST_KEYS.map(|key| {
             let default = || definitions::find(Owner::Broker, key)?.default;
             parse_limit(file.get(key).map(String::as_str).or_else(default).unwrap_or_default())
@@ -62,7 +66,8 @@ impl HostSettings {
     pub fn add_security(&mut self, port: &PortSecurity) {
         self.protocol = port.protocol.name();
         if self.protocol.starts_with("SASL") {
-            let mechanisms: Vec<&str> = port.mechanisms.iter().map(|mechanism| mechanism.name()).collect();
+            let mechanisms: Vec<&str> =
+                port.mechanisms.iter().map(|mechanism| mechanism.name()).collect();
             self.file.insert(MECHANISMS_KEY, mechanisms.join(","));
         }
     }
@@ -98,7 +103,8 @@ fn parse_limit(text: &str) -> u64 {
     text.trim().parse().unwrap_or(u64::MAX)
 }
 
-/// Returns whether two addresses are equal, treating an IPv4-mapped IPv6 address as its IPv4 equivalent.
+/// Returns whether two addresses are equal, treating an IPv4-mapped IPv6 address as its IPv4
+/// equivalent.
 pub(crate) fn is_same_ip(a: IpAddr, b: IpAddr) -> bool {
     a.to_canonical() == b.to_canonical()
 }

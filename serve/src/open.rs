@@ -23,7 +23,8 @@ pub struct OpenCluster {
 #[doc(hidden)]
 pub struct Listen<'a> {
     pub host: &'a str,
-    /// The first broker's port. The other brokers use consecutive ports. A value of 0 gives each broker an arbitrary free port.
+    /// The first broker's port. The other brokers use consecutive ports. A value of 0 gives each
+    /// broker an arbitrary free port.
     pub port: u16,
     /// The addresses to advertise, or `None` to advertise the listen addresses.
     pub advertised: Option<&'a Advertised>,
@@ -49,9 +50,11 @@ pub fn open(
     open_at(live, Listen::new(host, port), gateway)
 }
 
-/// Opens the ports of a session's brokers. The `gateway` closure can wrap the [`Host`] in order to observe client traffic.
+/// Opens the ports of a session's brokers. The `gateway` closure can wrap the [`Host`] in order to
+/// observe client traffic.
 ///
-/// Returns an error if the address does not belong to this machine, a port is in use, or too few addresses are advertised.
+/// Returns an error if the address does not belong to this machine, a port is in use, or too few
+/// addresses are advertised.
 #[doc(hidden)]
 pub fn open_at(
     live: &mut Live,
@@ -74,8 +77,8 @@ pub enum OpenError {
 
 /// Like [`open_at`], but enables TLS, SASL or both if `security_options` is set.
 ///
-/// In addition to the errors from [`open_at`], returns an error if the clients' credential files cannot be written or the required
-/// users do not exist in the cluster.
+/// In addition to the errors from [`open_at`], returns an error if the clients' credential files
+/// cannot be written or the required users do not exist in the cluster.
 #[doc(hidden)]
 pub fn open_secured(
     live: &mut Live,
@@ -83,8 +86,8 @@ pub fn open_secured(
     security_options: Option<&Protection>,
     gateway: impl FnOnce(Host) -> Box<dyn Gateway>,
 ) -> Result<(OpenCluster, ClientSecurity), OpenError> {
-    // Bind the ports first. If the ports are in use, the existing credential files may belong to a running cluster and must not be
-    // overwritten.
+    // Bind the ports first. If the ports are in use, the existing credential files may belong to a
+    // running cluster and must not be overwritten.
     let (mut host, opened) = bind(live, listen)?;
     let mechanisms = live.cluster_setting(MECHANISMS_KEY);
     let secure = |security_options| {
@@ -95,7 +98,8 @@ pub fn open_secured(
             mechanisms.as_deref(),
         )
     };
-    let security = security_options.map(secure).transpose().map_err(OpenError::Security)?.unwrap_or_default();
+    let security =
+        security_options.map(secure).transpose().map_err(OpenError::Security)?.unwrap_or_default();
     let client_security = security.client_security();
     host.enable_security(security);
     live.open(gateway(host));
@@ -117,12 +121,20 @@ fn bind(live: &Live, listen: Listen<'_>) -> Result<(Host, OpenCluster), AddressE
     create_host(live, listen, false)
 }
 
-fn create_host(live: &Live, listen: Listen<'_>, is_simulated: bool) -> Result<(Host, OpenCluster), AddressError> {
+fn create_host(
+    live: &Live,
+    listen: Listen<'_>,
+    is_simulated: bool,
+) -> Result<(Host, OpenCluster), AddressError> {
     let Listen { host, port, advertised } = listen;
-    let brokers = live.servers().filter_map(|(server, _)| if let ProcessId::Broker(id) = server { Some(id) } else { None });
+    let brokers = live
+        .servers()
+        .filter_map(|(server, _)| if let ProcessId::Broker(id) = server { Some(id) } else { None });
     let brokers: Vec<BrokerId> = brokers.collect();
-    let listeners = Endpoints::new(host, port, u16::try_from(brokers.len()).unwrap_or(u16::MAX))?.for_brokers(brokers.clone());
-    let endpoints = if let Some(addresses) = advertised { listeners.advertise(addresses)? } else { listeners };
+    let listeners = Endpoints::new(host, port, u16::try_from(brokers.len()).unwrap_or(u16::MAX))?
+        .for_brokers(brokers.clone());
+    let endpoints =
+        if let Some(addresses) = advertised { listeners.advertise(addresses)? } else { listeners };
     let create = if is_simulated { Host::in_simulated_time } else { Host::open };
     let mut host = create(endpoints, brokers.iter().copied(), live.now())?;
     host.set_up(HostSettings::new(|key| live.cluster_setting(key)));
@@ -131,11 +143,16 @@ fn create_host(live: &Live, listen: Listen<'_>, is_simulated: bool) -> Result<(H
     Ok((host, OpenCluster { caller: wake_handle, endpoints, bootstrap }))
 }
 
-/// Returns the wall-clock time. The brokers' clocks follow the wall clock, because brokers reject records with timestamps far in
-/// the future.
+/// Returns the wall-clock time. The brokers' clocks follow the wall clock, because brokers reject
+/// records with timestamps far in the future.
 #[must_use]
-#[allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a served cluster's clocks must match its clients' clocks")]
+#[allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "a served cluster's clocks must match its clients' clocks"
+)]
 pub fn now() -> Timestamp {
-    let since_epoch = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
+    let since_epoch =
+        std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
     Timestamp(i64::try_from(since_epoch.as_millis()).unwrap_or(i64::MAX))
 }

@@ -1,27 +1,35 @@
-//! Options that define a served cluster without a scenario file, or that change a scenario's cluster.
+//! Options that define a served cluster without a scenario file, or that change a scenario's
+//! cluster.
 
 use tribunal_core::live::Live;
 use tribunal_core::scenario::{Document, Scenario, ScenarioError};
 
 use crate::control::{ControlError, TopicOptions, create_internal_topics, create_topic};
 
-/// The keys that determine how quickly the controller detects a failed broker. They are valid only in combination.
-const FAST_FAILOVER: [(&str, i64); 2] = [("broker.session.timeout.ms", 1_000), ("broker.heartbeat.interval.ms", 250)];
+/// The keys that determine how quickly the controller detects a failed broker. They are valid only
+/// in combination.
+const FAST_FAILOVER: [(&str, i64); 2] =
+    [("broker.session.timeout.ms", 1_000), ("broker.heartbeat.interval.ms", 250)];
 /// The other defaults of a fixture.
 const FAST_START: [(&str, i64); 3] = [
     // Kafka's default of 50 partitions for each internal topic would take most of the startup time.
     ("offsets.topic.num.partitions", 3),
     ("transaction.state.log.num.partitions", 3),
-    // A follower starts to replicate a new topic only after its current fetch returns, which takes 500 ms by default.
+    // A follower starts to replicate a new topic only after its current fetch returns, which takes
+    // 500 ms by default.
     ("replica.fetch.wait.max.ms", 25),
 ];
 
-/// The brokers, settings and topics of a served cluster. By default, the cluster has three brokers with Kafka's settings.
+/// The brokers, settings and topics of a served cluster. By default, the cluster has three brokers
+/// with Kafka's settings.
 ///
 /// ```
 /// use tribunal_serve::{ClusterOptions, control::TopicOptions};
 ///
-/// let options = ClusterOptions::fixture().brokers(5).config("min.insync.replicas", "2").topic(TopicOptions::new("orders"));
+/// let options = ClusterOptions::fixture()
+///     .brokers(5)
+///     .config("min.insync.replicas", "2")
+///     .topic(TopicOptions::new("orders"));
 /// ```
 #[derive(Clone, Debug, Default)]
 #[must_use]
@@ -39,8 +47,9 @@ pub struct ClusterOptions {
 }
 
 impl ClusterOptions {
-    /// Returns the options for a short test. The internal topics exist from the start with three partitions each, followers notice a new topic within 25 ms, and the
-    /// controller detects a failed broker after one second instead of nine.
+    /// Returns the options for a short test. The internal topics exist from the start with three
+    /// partitions each, followers notice a new topic within 25 ms, and the controller detects a
+    /// failed broker after one second instead of nine.
     pub fn fixture() -> Self {
         Self { is_fixture: true, ..Self::default() }
     }
@@ -63,10 +72,14 @@ impl ClusterOptions {
         self
     }
 
-    /// Returns the scenario that results from applying the options to `base`, for `ClusterDefinition::served`. Returns an error if an
-    /// option is invalid.
+    /// Returns the scenario that results from applying the options to `base`, for
+    /// `ClusterDefinition::served`. Returns an error if an option is invalid.
     pub fn apply(&self, base: Option<&Scenario>) -> Result<Option<Scenario>, ScenarioError> {
-        if self.brokers.is_none() && self.first_broker_id.is_none() && self.config.is_empty() && !self.is_fixture {
+        if self.brokers.is_none()
+            && self.first_broker_id.is_none()
+            && self.config.is_empty()
+            && !self.is_fixture
+        {
             return Ok(base.cloned());
         }
         let mut values = match base {
@@ -78,16 +91,22 @@ impl ClusterOptions {
                 .with("cluster", Document::from_entry("brokers", 3)),
         };
         values.edit_existing_table("cluster", |cluster| {
-            for (key, number) in [("brokers", self.brokers), ("first-broker-id", self.first_broker_id)] {
+            for (key, number) in
+                [("brokers", self.brokers), ("first-broker-id", self.first_broker_id)]
+            {
                 if let Some(number) = number {
                     cluster.set(key, i64::from(number));
                 }
             }
             cluster.edit_table("config", |config| self.configure(config));
         });
-        // The base scenario is valid, so an error concerns the options. The text that it points to was generated.
-        let options_error = |error| ScenarioError { file: "invalid cluster option".to_owned(), ..error };
-        Scenario::from_document(&values, 1, base.map_or("options", |scenario| &scenario.file)).map(Some).map_err(options_error)
+        // The base scenario is valid, so an error concerns the options. The text that it points to
+        // was generated.
+        let options_error =
+            |error| ScenarioError { file: "invalid cluster option".to_owned(), ..error };
+        Scenario::from_document(&values, 1, base.map_or("options", |scenario| &scenario.file))
+            .map(Some)
+            .map_err(options_error)
     }
 
     fn configure(&self, config: &mut Document) {
@@ -101,7 +120,8 @@ impl ClusterOptions {
         }
     }
 
-    /// Creates the initial topics. Call this method after [`Live::start_cluster`] and before the ports are opened.
+    /// Creates the initial topics. Call this method after [`Live::start_cluster`] and before the
+    /// ports are opened.
     pub fn create_topics(&self, live: &mut Live) -> Result<(), ControlError> {
         self.topics.iter().try_for_each(|topic| create_topic(live, topic))?;
         if self.is_fixture {

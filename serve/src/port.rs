@@ -21,7 +21,8 @@ pub(crate) struct Port {
     pub broker: BrokerId,
     /// The broker's TCP listeners. In simulated time, there are none.
     pub listeners: Vec<Listener>,
-    /// The in-memory connections that were opened while the broker had no power, and that get no response.
+    /// The in-memory connections that were opened while the broker had no power, and that get no
+    /// response.
     pub unanswered: Vec<Socket>,
     /// The broker's fetch sessions, which are discarded when its process stops.
     pub sessions: Rc<RefCell<FetchSessions>>,
@@ -32,8 +33,8 @@ pub(crate) struct Port {
 
 pub(crate) struct Listener {
     pub socket: Option<TcpListener>,
-    /// The instance of an application to which the listener belongs. Instances often share a `client.id`, so only the address to
-    /// which they connect distinguishes them.
+    /// The instance of an application to which the listener belongs. Instances often share a
+    /// `client.id`, so only the address to which they connect distinguishes them.
     pub instance: Option<usize>,
     address: SocketAddr,
 }
@@ -41,24 +42,43 @@ pub(crate) struct Listener {
 impl Port {
     pub fn new(broker: BrokerId) -> Self {
         let sessions = Rc::default();
-        Self { broker, listeners: Vec::new(), unanswered: Vec::new(), sessions, is_open: true, retry_at: Instant::ZERO }
+        Self {
+            broker,
+            listeners: Vec::new(),
+            unanswered: Vec::new(),
+            sessions,
+            is_open: true,
+            retry_at: Instant::ZERO,
+        }
     }
 
     /// Opens a listener and returns its port number, or the operating system's error.
-    pub fn add_listener(&mut self, address: SocketAddr, instance: Option<usize>, poll: &Poll) -> io::Result<u16> {
+    pub fn add_listener(
+        &mut self,
+        address: SocketAddr,
+        instance: Option<usize>,
+        poll: &Poll,
+    ) -> io::Result<u16> {
         let socket = listen(self.broker, address, poll)?;
         let address = socket.local_addr()?;
-        self.listeners.push(Listener { socket: Some(socket).filter(|_| self.is_open), instance, address });
+        self.listeners.push(Listener {
+            socket: Some(socket).filter(|_| self.is_open),
+            instance,
+            address,
+        });
         Ok(address.port())
     }
 
-    /// Opens or closes the port to match the broker's reachability. Returns true if this call closed the port.
+    /// Opens or closes the port to match the broker's reachability. Returns true if this call
+    /// closed the port.
     pub fn update(&mut self, reachability: Reachable, now: Instant, poll: &Poll) -> bool {
         match reachability {
             Reachable::Yes => {
                 self.is_open = true;
                 let is_due = self.retry_at <= now;
-                for listener in self.listeners.iter_mut().filter(|listener| is_due && listener.socket.is_none()) {
+                for listener in
+                    self.listeners.iter_mut().filter(|listener| is_due && listener.socket.is_none())
+                {
                     listener.socket = listen(self.broker, listener.address, poll).ok();
                     self.retry_at = now.plus(RETRY_BACKOFF);
                 }

@@ -1,9 +1,10 @@
-//! Records a session's trace, which contains every simulated event as well as the applications' sends, acknowledgments and
-//! fetched records.
+//! Records a session's trace, which contains every simulated event as well as the applications'
+//! sends, acknowledgments and fetched records.
 //!
-//! A simulated producer emits an event for each record that it sends, and the invariant checks compare those events with the logs.
-//! For an external client, this module derives the same events from the batches in its Produce requests. The invariant checks can
-//! then verify that every acknowledged record is still readable.
+//! A simulated producer emits an event for each record that it sends, and the invariant checks
+//! compare those events with the logs. For an external client, this module derives the same events
+//! from the batches in its Produce requests. The invariant checks can then verify that every
+//! acknowledged record is still readable.
 
 use std::collections::VecDeque;
 use std::panic::Location;
@@ -20,8 +21,8 @@ use tribunal_core::sim::world::World;
 use tribunal_core::trace::stream::TraceStream;
 use tribunal_core::trace::{Trace, TraceError};
 
-/// The maximum trace size in bytes. A trace of this size holds a few million events and is still small enough for `tribunal watch`
-/// to open.
+/// The maximum trace size in bytes. A trace of this size holds a few million events and is still
+/// small enough for `tribunal watch` to open.
 const BYTES_MAX: u64 = 256 << 20;
 
 /// A recorder that stores a session's events, up to a size limit.
@@ -29,8 +30,8 @@ pub(crate) struct SessionRecording {
     /// The trace stream, or `None` if a temporary file could not be created.
     stream: Option<TraceStream>,
     sends: u32,
-    /// The Produce requests whose events have not been observed yet. Each entry holds the request's first send ID and its
-    /// connection.
+    /// The Produce requests whose events have not been observed yet. Each entry holds the request's
+    /// first send ID and its connection.
     senders: VecDeque<(SendId, ConnectionNumber)>,
 }
 
@@ -70,7 +71,8 @@ impl SessionRecording {
     pub fn save(&mut self, file: &Path, run: RunFacts) -> Result<bool, TraceError> {
         let write_error = || TraceError::Unwritable {
             path: file.display().to_string(),
-            why: "the session was not recorded because no temporary directory is available".to_owned(),
+            why: "the session was not recorded because no temporary directory is available"
+                .to_owned(),
         };
         self.stream.as_mut().ok_or_else(write_error)?.save(file, run)?;
         Ok(self.is_open())
@@ -80,14 +82,32 @@ impl SessionRecording {
         self.stream.as_mut().filter(|stream| stream.is_open())?.read(run).ok()
     }
 
-    /// Emits an event for each partition from which a Fetch response returns records to an application.
-    pub fn record_fetch(&self, response: &Response, client: ProcessId, client_id: &Arc<String>, world: &mut World) {
+    /// Emits an event for each partition from which a Fetch response returns records to an
+    /// application.
+    pub fn record_fetch(
+        &self,
+        response: &Response,
+        client: ProcessId,
+        client_id: &Arc<String>,
+        world: &mut World,
+    ) {
         let Response::Fetch(fetch) = response else { return };
         let header = |batch: Option<&Bytes>| BatchHeader::parse(batch?).ok();
         for fetched in fetch.partitions.iter().filter(|_| self.is_open()) {
-            if let Some((first, last)) = header(fetched.batches.first()).zip(header(fetched.batches.last())) {
-                let (partition, from, to) = (fetched.partition, first.base_offset, last.last_offset().next());
-                world.emit_client_event(client, ClientFact::RecordsFetched { partition, from, to, client: Arc::clone(client_id) });
+            if let Some((first, last)) =
+                header(fetched.batches.first()).zip(header(fetched.batches.last()))
+            {
+                let (partition, from, to) =
+                    (fetched.partition, first.base_offset, last.last_offset().next());
+                world.emit_client_event(
+                    client,
+                    ClientFact::RecordsFetched {
+                        partition,
+                        from,
+                        to,
+                        client: Arc::clone(client_id),
+                    },
+                );
             }
         }
     }
@@ -113,22 +133,42 @@ impl SessionRecording {
             let mut sends = Vec::with_capacity(batch.records.len());
             for record in batch.records {
                 self.sends = self.sends.saturating_add(1);
-                let (send, digest) = (SendId(self.sends), digest(record.key.as_deref(), record.value.as_deref()));
+                let (send, digest) =
+                    (SendId(self.sends), digest(record.key.as_deref(), record.value.as_deref()));
                 let (partition, acks) = (item.partition, request.acks);
-                let record = SentRecord { key: record.key, value: record.value, timestamp: record.timestamp, digest };
-                world.emit_client_event(client, ClientFact::SendInvoked { partition, send, acks, record: Arc::new(record) });
+                let record = SentRecord {
+                    key: record.key,
+                    value: record.value,
+                    timestamp: record.timestamp,
+                    digest,
+                };
+                world.emit_client_event(
+                    client,
+                    ClientFact::SendInvoked { partition, send, acks, record: Arc::new(record) },
+                );
                 if acks == Acks::None {
                     // With acks=0, a producer considers a record delivered as soon as it is sent.
                     world.emit_client_event(
                         client,
-                        ClientFact::SendAcknowledged { partition, send, acks, offset: None, by: None, digest },
+                        ClientFact::SendAcknowledged {
+                            partition,
+                            send,
+                            acks,
+                            offset: None,
+                            by: None,
+                            digest,
+                        },
                     );
                 }
                 sends.push((send, digest));
             }
             partitions.push((item.partition, sends));
         }
-        (request.acks != Acks::None).then_some(PendingSends { acks: request.acks, broker, partitions })
+        (request.acks != Acks::None).then_some(PendingSends {
+            acks: request.acks,
+            broker,
+            partitions,
+        })
     }
 }
 
@@ -142,16 +182,31 @@ impl PendingSends {
     pub fn record_response(self, response: &Response, client: ProcessId, world: &mut World) {
         let Response::Produce(ProduceResponse { partitions }) = response else { return };
         for (partition, sends) in &self.partitions {
-            let Some(produced) = partitions.iter().find(|produced| produced.partition == *partition) else { continue };
+            let Some(produced) =
+                partitions.iter().find(|produced| produced.partition == *partition)
+            else {
+                continue;
+            };
             for (index, (send, digest)) in (0..).zip(sends) {
                 let (partition, send, digest) = (*partition, *send, *digest);
                 let fact = match produced.result {
                     Ok(base) => {
-                        let (acks, offset, broker) = (self.acks, Some(Offset(base.0 + index)), Some(self.broker));
-                        ClientFact::SendAcknowledged { partition, send, acks, offset, by: broker, digest }
+                        let (acks, offset, broker) =
+                            (self.acks, Some(Offset(base.0 + index)), Some(self.broker));
+                        ClientFact::SendAcknowledged {
+                            partition,
+                            send,
+                            acks,
+                            offset,
+                            by: broker,
+                            digest,
+                        }
                     }
-                    // The application may retry, and a retriable error does not reveal whether the first attempt was written.
-                    Err(code) if code.is_retriable() => ClientFact::SendUnknown { partition, send, digest, code },
+                    // The application may retry, and a retriable error does not reveal whether the
+                    // first attempt was written.
+                    Err(code) if code.is_retriable() => {
+                        ClientFact::SendUnknown { partition, send, digest, code }
+                    }
                     Err(code) => ClientFact::SendFailed { partition, send, digest, code },
                 };
                 world.emit_client_event(client, fact);
@@ -159,13 +214,19 @@ impl PendingSends {
         }
     }
 
-    /// Marks the outcome of each send as unknown because the connection closed before the response arrived.
+    /// Marks the outcome of each send as unknown because the connection closed before the response
+    /// arrived.
     pub fn record_disconnect(self, client: ProcessId, world: &mut World) {
         for (partition, sends) in self.partitions {
             for (send, digest) in sends {
                 world.emit_client_event(
                     client,
-                    ClientFact::SendUnknown { partition, send, digest, code: ErrorCode::NetworkException },
+                    ClientFact::SendUnknown {
+                        partition,
+                        send,
+                        digest,
+                        code: ErrorCode::NetworkException,
+                    },
                 );
             }
         }

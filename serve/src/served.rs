@@ -12,8 +12,9 @@ use tribunal_core::trial::verdict::{FailureKind, FailureReason, Requirements, Ve
 
 use crate::application::MonitoredHost;
 use crate::control::{
-    BrokerDescription, ClusterControl, Condition, ControlError, ControlErrorKind, GroupDescription, InjectedFault, InputRecord,
-    Isolation, Outage, PartitionDescription, TopicOptions, TopicRecord, create_topic,
+    BrokerDescription, ClusterControl, Condition, ControlError, ControlErrorKind, GroupDescription,
+    InjectedFault, InputRecord, Isolation, Outage, PartitionDescription, TopicOptions, TopicRecord,
+    create_topic,
 };
 use crate::{ClusterOptions, OpenCluster, WakeHandle, now, open};
 
@@ -48,33 +49,46 @@ struct ServedCluster {
     rejected: Vec<String>,
 }
 
-/// The time for which the cluster keeps running before a verdict, so that in-flight responses and replication can complete.
+/// The time for which the cluster keeps running before a verdict, so that in-flight responses and
+/// replication can complete.
 const SETTLE_TIME: Duration = Duration::from_millis(100);
 
 impl Served {
-    /// Starts the scenario's cluster, or three brokers with Kafka's default settings if `scenario` is `None`. Each broker listens
-    /// on a free port on 127.0.0.1. The scenario's simulated clients are not started.
+    /// Starts the scenario's cluster, or three brokers with Kafka's default settings if `scenario`
+    /// is `None`. Each broker listens on a free port on 127.0.0.1. The scenario's simulated clients
+    /// are not started.
     ///
     /// Returns an error if the scenario is invalid or no port is free.
     pub fn start(scenario: Option<&Scenario>, seed: u64) -> Result<Self, String> {
         Self::start_with(scenario, seed, ClusterOptions::default())
     }
 
-    /// Like [`Served::start`], but applies `options` to the cluster. Most tests should use [`ClusterOptions::fixture`].
-    pub fn start_with(scenario: Option<&Scenario>, seed: u64, options: ClusterOptions) -> Result<Self, String> {
+    /// Like [`Served::start`], but applies `options` to the cluster. Most tests should use
+    /// [`ClusterOptions::fixture`].
+    pub fn start_with(
+        scenario: Option<&Scenario>,
+        seed: u64,
+        options: ClusterOptions,
+    ) -> Result<Self, String> {
         let (tasks, task_receiver) = sync_channel(1);
         let scenario = scenario.cloned();
         let (ready, opened) = sync_channel(1);
-        // The cluster's types cannot move between threads, so the cluster is created on the thread that runs it.
-        #[allow(clippy::disallowed_methods, reason = "the cluster runs on its own thread, separate from the test")]
-        let thread = std::thread::spawn(move || match ServedCluster::start(seed, scenario, &options) {
-            Ok((cluster, OpenCluster { caller: wake_handle, bootstrap, .. })) => {
-                let _ = ready.send(Ok((wake_handle.clone(), bootstrap)));
-                cluster.run(&wake_handle, &task_receiver);
-            }
-            Err(reason) => drop(ready.send(Err(reason))),
-        });
-        let (wake_handle, bootstrap) = opened.recv().map_err(|_| "the cluster stopped during startup")??;
+        // The cluster's types cannot move between threads, so the cluster is created on the thread
+        // that runs it.
+        #[allow(
+            clippy::disallowed_methods,
+            reason = "the cluster runs on its own thread, separate from the test"
+        )]
+        let thread =
+            std::thread::spawn(move || match ServedCluster::start(seed, scenario, &options) {
+                Ok((cluster, OpenCluster { caller: wake_handle, bootstrap, .. })) => {
+                    let _ = ready.send(Ok((wake_handle.clone(), bootstrap)));
+                    cluster.run(&wake_handle, &task_receiver);
+                }
+                Err(reason) => drop(ready.send(Err(reason))),
+            });
+        let (wake_handle, bootstrap) =
+            opened.recv().map_err(|_| "the cluster stopped during startup")??;
         Ok(Self { bootstrap, wake_handle, tasks: Some(tasks), thread: Some(thread) })
     }
 
@@ -115,7 +129,8 @@ impl Served {
         self.on_cluster(move |cluster| cluster.control.group(&cluster.live, &id))?
     }
 
-    /// Returns the records that a `read_committed` consumer can read in a topic, ordered by partition and offset.
+    /// Returns the records that a `read_committed` consumer can read in a topic, ordered by
+    /// partition and offset.
     pub fn records(&self, topic: &str) -> Result<Vec<TopicRecord>, ControlError> {
         self.records_with(topic, None, Isolation::ReadCommitted)
     }
@@ -128,11 +143,13 @@ impl Served {
         isolation: Isolation,
     ) -> Result<Vec<TopicRecord>, ControlError> {
         let topic = topic.to_owned();
-        self.on_cluster(move |cluster| cluster.control.records(&mut cluster.live, &topic, partition, isolation))?
+        self.on_cluster(move |cluster| {
+            cluster.control.records(&mut cluster.live, &topic, partition, isolation)
+        })?
     }
 
-    /// Waits for a [`Condition`], such as `100 records in orders` or `group packers has no lag`. After a timeout, the error
-    /// describes the last state.
+    /// Waits for a [`Condition`], such as `100 records in orders` or `group packers has no lag`.
+    /// After a timeout, the error describes the last state.
     pub fn wait(&self, condition: &str, timeout: std::time::Duration) -> Result<(), ControlError> {
         let condition: Condition = condition.parse()?;
         condition.wait(timeout, || {
@@ -141,10 +158,12 @@ impl Served {
         })
     }
 
-    /// Injects a fault. `action` is written like a `[[faults]]` table in a scenario file, with one key per line and no `at` key. For
-    /// example, the lines could be `cut = ["b1", "b2"]` and `heal-after = "2s"`. See [`ClusterControl::inject`] for the timing.
+    /// Injects a fault. `action` is written like a `[[faults]]` table in a scenario file, with one
+    /// key per line and no `at` key. For example, the lines could be `cut = ["b1", "b2"]` and
+    /// `heal-after = "2s"`. See [`ClusterControl::inject`] for the timing.
     ///
-    /// Returns an error if the fault is invalid or its target does not exist. The verdict then fails too.
+    /// Returns an error if the fault is invalid or its target does not exist. The verdict then
+    /// fails too.
     pub fn inject(&self, action: &str) -> Result<(), String> {
         Ok(self.fault(action).map(drop)?)
     }
@@ -160,17 +179,24 @@ impl Served {
         self.on_cluster(move |cluster| cluster.control.heal(&mut cluster.live, id))?
     }
 
-    /// Prepares an outage for the next matching request. If `topic` is set, only a request for that topic matches.
+    /// Prepares an outage for the next matching request. If `topic` is set, only a request for that
+    /// topic matches.
     pub fn outage(&self, outage: Outage, topic: Option<&str>) -> Result<(), ControlError> {
         let topic = topic.map(str::to_owned);
         self.on_cluster(move |cluster| cluster.control.prepare_outage(outage, topic.as_deref()))
     }
 
-    /// Writes a test's input with a producer that no outage hits, and returns the partition and the offset of each record. Returns an
-    /// error if the records cannot be written within 30 seconds.
-    pub fn produce(&self, topic: &str, records: Vec<InputRecord>) -> Result<Vec<(u32, u64)>, ControlError> {
+    /// Writes a test's input with a producer that no outage hits, and returns the partition and the
+    /// offset of each record. Returns an error if the records cannot be written within 30 seconds.
+    pub fn produce(
+        &self,
+        topic: &str,
+        records: Vec<InputRecord>,
+    ) -> Result<Vec<(u32, u64)>, ControlError> {
         let topic = topic.to_owned();
-        self.on_cluster(move |cluster| cluster.control.produce(&mut cluster.live, &topic, records, Duration::from_secs(30)))?
+        self.on_cluster(move |cluster| {
+            cluster.control.produce(&mut cluster.live, &topic, records, Duration::from_secs(30))
+        })?
     }
 
     /// Saves the run so far as a trace for `tribunal watch`.
@@ -180,28 +206,36 @@ impl Served {
         saved.map(drop).map_err(|reason| ControlErrorKind::Rejected.error(reason))
     }
 
-    /// Returns the verdict on what the clients have done so far, by the same rules as `tribunal test`. Call this method after the
-    /// clients have flushed their records and committed their offsets.
+    /// Returns the verdict on what the clients have done so far, by the same rules as
+    /// `tribunal test`. Call this method after the clients have flushed their records and committed
+    /// their offsets.
     #[must_use]
     pub fn verdict(&self) -> Verdict {
         self.verdict_with(Requirements::default())
     }
 
-    /// Like [`Served::verdict`], but also evaluates `requirements`, such as the number of records in a topic.
+    /// Like [`Served::verdict`], but also evaluates `requirements`, such as the number of records
+    /// in a topic.
     #[must_use]
     pub fn verdict_with(&self, requirements: Requirements) -> Verdict {
         self.on_cluster(move |cluster| cluster.verdict(&requirements)).unwrap_or_else(|reason| {
             let mut verdict = Verdict::default();
-            verdict.fail_first(FailureReason::new("cluster", FailureKind::Incomplete, reason.message));
+            verdict.fail_first(FailureReason::new(
+                "cluster",
+                FailureKind::Incomplete,
+                reason.message,
+            ));
             verdict
         })
     }
 
-    /// Explains a verdict of this cluster. Each incident names a client and what it did. Returns an error if the session has more than
-    /// 500,000 events or 50,000 records, or was not recorded completely.
+    /// Explains a verdict of this cluster. Each incident names a client and what it did. Returns an
+    /// error if the session has more than 500,000 events or 50,000 records, or was not recorded
+    /// completely.
     pub fn diagnosis(&self, verdict: &Verdict) -> Result<Diagnosis, ControlError> {
         let recording = self.on_cluster(|cluster| cluster.live.recording())?;
-        let (scenario, trace) = recording.map_err(|reason| ControlErrorKind::Unavailable.error(reason))?;
+        let (scenario, trace) =
+            recording.map_err(|reason| ControlErrorKind::Unavailable.error(reason))?;
         Ok(Diagnosis::from_test(&scenario, &trace, verdict))
     }
 
@@ -213,7 +247,9 @@ impl Served {
         let stopped_error = || ControlErrorKind::Unavailable.error("the cluster has stopped");
         let (result_sender, result) = sync_channel(1);
         let tasks = self.tasks.as_ref().ok_or_else(stopped_error)?;
-        tasks.send(Box::new(move |cluster| drop(result_sender.send(task(cluster))))).map_err(|_| stopped_error())?;
+        tasks
+            .send(Box::new(move |cluster| drop(result_sender.send(task(cluster)))))
+            .map_err(|_| stopped_error())?;
         self.wake_handle.wake();
         result.recv().map_err(|_| stopped_error())
     }
@@ -235,9 +271,14 @@ impl Drop for Served {
 }
 
 impl ServedCluster {
-    fn start(seed: u64, scenario: Option<Scenario>, options: &ClusterOptions) -> Result<(Self, OpenCluster), String> {
+    fn start(
+        seed: u64,
+        scenario: Option<Scenario>,
+        options: &ClusterOptions,
+    ) -> Result<(Self, OpenCluster), String> {
         let start = || {
-            let (cluster, _) = ClusterDefinition::served(options.apply(scenario.as_ref())?.as_ref(), now())?;
+            let (cluster, _) =
+                ClusterDefinition::served(options.apply(scenario.as_ref())?.as_ref(), now())?;
             Live::start_cluster(seed, cluster)
         };
         let mut live = start().map_err(|error| error.to_string())?;
@@ -249,7 +290,11 @@ impl ServedCluster {
             Box::new(monitored)
         });
         let opened = opened.map_err(|error| error.to_string())?;
-        let control = ClusterControl::new(monitor.ok_or("the cluster started without a monitor")?, scenario, "`Served::bootstrap`");
+        let control = ClusterControl::new(
+            monitor.ok_or("the cluster started without a monitor")?,
+            scenario,
+            "`Served::bootstrap`",
+        );
         Ok((Self { live, control, rejected: Vec::new() }, opened))
     }
 
@@ -269,7 +314,8 @@ impl ServedCluster {
 
     fn inject(&mut self, action: &str) -> Result<InjectedFault, ControlError> {
         let fault_count = self.live.fault_specs().len();
-        let fault = Document::parse(action, "fault").map_err(|error| ControlErrorKind::InvalidFault.error(error.to_string()));
+        let fault = Document::parse(action, "fault")
+            .map_err(|error| ControlErrorKind::InvalidFault.error(error.to_string()));
         let injected = fault.and_then(|fault| self.control.inject(&mut self.live, fault));
         // The verdict evaluates the faults that the session has kept.
         if self.live.fault_specs().len() == fault_count {

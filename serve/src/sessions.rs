@@ -1,11 +1,12 @@
-//! Incremental fetch sessions (KIP-227). A consumer lists each partition once, and later responses include only the partitions that
-//! have changed.
+//! Incremental fetch sessions (KIP-227). A consumer lists each partition once, and later responses
+//! include only the partitions that have changed.
 //!
-//! Simulated brokers have no fetch sessions, so every Fetch request to a simulated broker must list all partitions. This module
-//! therefore adds the omitted partitions to each request, and removes unchanged partitions from the response.
+//! Simulated brokers have no fetch sessions, so every Fetch request to a simulated broker must list
+//! all partitions. This module therefore adds the omitted partitions to each request, and removes
+//! unchanged partitions from the response.
 //!
-//! Invariant: the partitions that most recently returned records are fetched last, so no partition starves when responses reach
-//! their size limit.
+//! Invariant: the partitions that most recently returned records are fetched last, so no partition
+//! starves when responses reach their size limit.
 //!
 //! Source: Kafka's `FetchSession`.
 
@@ -31,7 +32,8 @@ pub(crate) struct PartitionKey {
 #[derive(Clone, Debug)]
 pub(crate) struct CachedPartition {
     pub name: PartitionKey,
-    /// The fetch parameters. Their `partition` field is left unset, because the topic may not exist yet.
+    /// The fetch parameters. Their `partition` field is left unset, because the topic may not exist
+    /// yet.
     pub params: FetchPartition,
 }
 
@@ -61,7 +63,8 @@ pub(crate) struct FetchSessions {
 pub(crate) enum FetchContext {
     /// The request has no session, so the response includes all partitions.
     None,
-    /// The request opened a session, so the response includes all partitions and the new session ID.
+    /// The request opened a session, so the response includes all partitions and the new session
+    /// ID.
     New(i32),
     /// The request continues a session, so the response includes only the partitions that changed.
     Incremental(i32),
@@ -78,11 +81,11 @@ impl FetchContext {
 }
 
 impl FetchSessions {
-    /// Returns the request's session and the full list of partitions to fetch. An `epoch` of -1 means that the client uses no
-    /// session, and 0 opens a new session.
+    /// Returns the request's session and the full list of partitions to fetch. An `epoch` of -1
+    /// means that the client uses no session, and 0 opens a new session.
     ///
-    /// Returns FETCH_SESSION_ID_NOT_FOUND or INVALID_FETCH_SESSION_EPOCH if the session is invalid. The client then opens a new
-    /// session.
+    /// Returns FETCH_SESSION_ID_NOT_FOUND or INVALID_FETCH_SESSION_EPOCH if the session is invalid.
+    /// The client then opens a new session.
     pub fn begin(
         &mut self,
         (id, epoch): (i32, i32),
@@ -107,7 +110,13 @@ impl FetchSessions {
         session.partitions.retain(|(cached, _)| !forgotten.contains(&cached.name));
         let mut indexes: BTreeMap<PartitionKey, usize> = BTreeMap::new();
         if !requested.is_empty() {
-            indexes.extend(session.partitions.iter().enumerate().map(|(index, (cached, _))| (cached.name.clone(), index)));
+            indexes.extend(
+                session
+                    .partitions
+                    .iter()
+                    .enumerate()
+                    .map(|(index, (cached, _))| (cached.name.clone(), index)),
+            );
         }
         for cached in requested {
             match indexes.get(&cached.name).and_then(|index| session.partitions.get_mut(*index)) {
@@ -115,16 +124,34 @@ impl FetchSessions {
                 None => session.partitions.push((cached, None)),
             }
         }
-        Ok((FetchContext::Incremental(id), session.partitions.iter().map(|(cached, _)| cached.clone()).collect()))
+        Ok((
+            FetchContext::Incremental(id),
+            session.partitions.iter().map(|(cached, _)| cached.clone()).collect(),
+        ))
     }
 
-    /// Returns whether the response must include this partition, and records the values that are sent to the client.
-    pub fn includes(&mut self, context: FetchContext, name: &PartitionKey, fetched: &FetchedPartition) -> bool {
+    /// Returns whether the response must include this partition, and records the values that are
+    /// sent to the client.
+    pub fn includes(
+        &mut self,
+        context: FetchContext,
+        name: &PartitionKey,
+        fetched: &FetchedPartition,
+    ) -> bool {
         let (FetchContext::New(id) | FetchContext::Incremental(id)) = context else { return true };
         let Some(session) = self.sessions.get_mut(&id) else { return true };
-        let Some(index) = session.partitions.iter().position(|(cached, _)| cached.name == *name) else { return true };
-        let now = Some((fetched.high_watermark.0, fetched.log_start_offset.0, error_to_wire(fetched.error)));
-        let has_more = !fetched.batches.is_empty() || fetched.error.is_some() || fetched.diverging_epoch.is_some();
+        let Some(index) = session.partitions.iter().position(|(cached, _)| cached.name == *name)
+        else {
+            return true;
+        };
+        let now = Some((
+            fetched.high_watermark.0,
+            fetched.log_start_offset.0,
+            error_to_wire(fetched.error),
+        ));
+        let has_more = !fetched.batches.is_empty()
+            || fetched.error.is_some()
+            || fetched.diverging_epoch.is_some();
         let has_more = has_more || fetched.preferred_read_replica.is_some();
         let Some((_, last)) = session.partitions.get_mut(index) else { return true };
         let is_new = std::mem::replace(last, now) != now;
@@ -137,12 +164,17 @@ impl FetchSessions {
 
     fn open(&mut self, requested: &[CachedPartition]) -> i32 {
         if self.sessions.len() >= SESSIONS_MAX {
-            let oldest = self.sessions.iter().min_by_key(|(_, session)| session.last_used).map(|(id, _)| *id);
+            let oldest = self
+                .sessions
+                .iter()
+                .min_by_key(|(_, session)| session.last_used)
+                .map(|(id, _)| *id);
             oldest.map(|id| self.sessions.remove(&id));
         }
         self.last_id = self.last_id.checked_add(1).unwrap_or(1);
         let partitions = requested.iter().map(|cached| (cached.clone(), None)).collect();
-        self.sessions.insert(self.last_id, FetchSession { epoch: 1, partitions, last_used: self.requests });
+        self.sessions
+            .insert(self.last_id, FetchSession { epoch: 1, partitions, last_used: self.requests });
         self.last_id
     }
 }
@@ -162,16 +194,29 @@ mod tests {
             log_start_offset: Offset::ZERO,
             partition_max_bytes: 1,
         };
-        CachedPartition { name: PartitionKey { topic: "orders".to_owned(), index, ..PartitionKey::default() }, params }
+        CachedPartition {
+            name: PartitionKey { topic: "orders".to_owned(), index, ..PartitionKey::default() },
+            params,
+        }
     }
 
     fn fetched(high_watermark: u64, has_records: bool) -> FetchedPartition {
-        let batches = if has_records { vec![bytes::Bytes::from_static(b"batch")] } else { Vec::new() };
-        FetchedPartition { error: None, high_watermark: Offset(high_watermark), batches, ..rejected() }
+        let batches =
+            if has_records { vec![bytes::Bytes::from_static(b"batch")] } else { Vec::new() };
+        FetchedPartition {
+            error: None,
+            high_watermark: Offset(high_watermark),
+            batches,
+            ..rejected()
+        }
     }
 
     fn rejected() -> FetchedPartition {
-        FetchedPartition::from_error(TopicPartition::default(), tribunal_core::error::ErrorCode::UnknownTopicId, None)
+        FetchedPartition::from_error(
+            TopicPartition::default(),
+            tribunal_core::error::ErrorCode::UnknownTopicId,
+            None,
+        )
     }
 
     fn offsets(partitions: &[CachedPartition]) -> Vec<(i32, u64)> {
@@ -181,27 +226,51 @@ mod tests {
     #[test]
     fn incremental_fetch_keeps_omitted_partitions_in_session() {
         let mut sessions = FetchSessions::default();
-        let (new, _) =
-            sessions.begin((0, 0), vec![cached_partition(0, 5), cached_partition(1, 7)], &[]).expect("it is the first request");
+        let (new, _) = sessions
+            .begin((0, 0), vec![cached_partition(0, 5), cached_partition(1, 7)], &[])
+            .expect("it is the first request");
         assert!(sessions.includes(new, &cached_partition(0, 5).name, &fetched(9, true)));
-        assert!(sessions.includes(new, &cached_partition(1, 7).name, &fetched(7, false)), "the first answer has all partitions");
+        assert!(
+            sessions.includes(new, &cached_partition(1, 7).name, &fetched(7, false)),
+            "the first answer has all partitions"
+        );
         // Partition 0 returned records, so it moves to the end of the list.
-        let (next, partitions) = sessions.begin((new.id(), 1), vec![cached_partition(0, 9)], &[]).expect("it is the next request");
+        let (next, partitions) = sessions
+            .begin((new.id(), 1), vec![cached_partition(0, 9)], &[])
+            .expect("it is the next request");
         assert_eq!(offsets(&partitions), [(1, 7), (0, 9)]);
-        assert!(!sessions.includes(next, &cached_partition(1, 7).name, &fetched(7, false)), "nothing has changed");
-        assert!(sessions.includes(next, &cached_partition(1, 7).name, &fetched(8, false)), "the high watermark has");
-        let (_, partitions) =
-            sessions.begin((new.id(), 2), Vec::new(), &[cached_partition(1, 7).name]).expect("it is the one after");
+        assert!(
+            !sessions.includes(next, &cached_partition(1, 7).name, &fetched(7, false)),
+            "nothing has changed"
+        );
+        assert!(
+            sessions.includes(next, &cached_partition(1, 7).name, &fetched(8, false)),
+            "the high watermark has"
+        );
+        let (_, partitions) = sessions
+            .begin((new.id(), 2), Vec::new(), &[cached_partition(1, 7).name])
+            .expect("it is the one after");
         assert_eq!(offsets(&partitions), [(0, 9)]);
     }
 
     #[test]
     fn rejects_out_of_order_epoch() {
         let mut sessions = FetchSessions::default();
-        let (new, _) = sessions.begin((0, 0), vec![cached_partition(0, 0)], &[]).expect("it is the first request");
-        assert_eq!(sessions.begin((new.id(), 2), Vec::new(), &[]).err(), Some(code::INVALID_FETCH_SESSION_EPOCH));
-        assert_eq!(sessions.begin((99, 1), Vec::new(), &[]).err(), Some(code::FETCH_SESSION_ID_NOT_FOUND));
+        let (new, _) = sessions
+            .begin((0, 0), vec![cached_partition(0, 0)], &[])
+            .expect("it is the first request");
+        assert_eq!(
+            sessions.begin((new.id(), 2), Vec::new(), &[]).err(),
+            Some(code::INVALID_FETCH_SESSION_EPOCH)
+        );
+        assert_eq!(
+            sessions.begin((99, 1), Vec::new(), &[]).err(),
+            Some(code::FETCH_SESSION_ID_NOT_FOUND)
+        );
         sessions.begin((new.id(), -1), Vec::new(), &[]).expect("the client ends its session");
-        assert_eq!(sessions.begin((new.id(), 1), Vec::new(), &[]).err(), Some(code::FETCH_SESSION_ID_NOT_FOUND));
+        assert_eq!(
+            sessions.begin((new.id(), 1), Vec::new(), &[]).err(),
+            Some(code::FETCH_SESSION_ID_NOT_FOUND)
+        );
     }
 }

@@ -1,4 +1,5 @@
-//! The broker's end of a client connection, which is a TCP socket or, in simulated time, a pair of buffers.
+//! The broker's end of a client connection, which is a TCP socket or, in simulated time, a pair of
+//! buffers.
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
@@ -29,7 +30,10 @@ pub(crate) struct BrokerEnd {
 
 /// The application's end of an in-memory connection.
 #[derive(Debug)]
-#[cfg_attr(not(target_os = "linux"), allow(dead_code, reason = "only simulated time uses in-memory connections"))]
+#[cfg_attr(
+    not(target_os = "linux"),
+    allow(dead_code, reason = "only simulated time uses in-memory connections")
+)]
 pub(crate) struct ClientEnd {
     buffers: Rc<RefCell<Buffers>>,
     /// The host's token for the connection.
@@ -39,17 +43,22 @@ pub(crate) struct ClientEnd {
 /// Creates an in-memory connection.
 pub(crate) fn memory_pair(token: usize, client_has_input: &Rc<Cell<bool>>) -> (Socket, ClientEnd) {
     let buffers = Rc::<RefCell<Buffers>>::default();
-    let broker_end = BrokerEnd { buffers: Rc::clone(&buffers), client_has_input: Rc::clone(client_has_input) };
+    let broker_end =
+        BrokerEnd { buffers: Rc::clone(&buffers), client_has_input: Rc::clone(client_has_input) };
     (Socket::Memory(broker_end), ClientEnd { buffers, token })
 }
 
-#[cfg_attr(not(target_os = "linux"), allow(dead_code, reason = "only simulated time uses in-memory connections"))]
+#[cfg_attr(
+    not(target_os = "linux"),
+    allow(dead_code, reason = "only simulated time uses in-memory connections")
+)]
 impl ClientEnd {
     pub fn send(&self, bytes: &[u8]) {
         self.buffers.borrow_mut().to_broker.extend(bytes);
     }
 
-    /// Returns the bytes that the broker has written since the last call, and whether the broker has closed the connection.
+    /// Returns the bytes that the broker has written since the last call, and whether the broker
+    /// has closed the connection.
     pub fn receive(&self) -> (Vec<u8>, bool) {
         let mut buffers = self.buffers.borrow_mut();
         (std::mem::take(&mut buffers.to_client), buffers.is_closed_by_broker)
@@ -75,7 +84,10 @@ impl Socket {
     pub fn is_eof(&self) -> bool {
         match self {
             Self::Tcp(stream) => matches!(stream.peek(&mut [0]), Ok(0)),
-            Self::Memory(end) => end.buffers.borrow().is_closed_by_client && end.buffers.borrow().to_broker.is_empty(),
+            Self::Memory(end) => {
+                end.buffers.borrow().is_closed_by_client
+                    && end.buffers.borrow().to_broker.is_empty()
+            }
         }
     }
 }

@@ -1,5 +1,5 @@
-//! Communication between the server thread (`Host`) and other threads. Other threads can wake the server thread and collect its
-//! messages for the user.
+//! Communication between the server thread (`Host`) and other threads. Other threads can wake the
+//! server thread and collect its messages for the user.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -28,15 +28,20 @@ impl WakeHandle {
         Self::with_target(WakeTarget::Host(waker))
     }
 
-    /// Creates a `WakeHandle` that unparks the current thread. Use this constructor in a thread that supervises clusters running on
-    /// other threads.
+    /// Creates a `WakeHandle` that unparks the current thread. Use this constructor in a thread
+    /// that supervises clusters running on other threads.
     #[must_use]
     pub fn for_current_thread() -> Self {
         Self::with_target(WakeTarget::ParkedThread(std::thread::current()))
     }
 
     fn with_target(target: WakeTarget) -> Self {
-        Self { target: Arc::new(target), is_wake_pending: Arc::default(), diagnostics: Arc::default(), rejections: Arc::default() }
+        Self {
+            target: Arc::new(target),
+            is_wake_pending: Arc::default(),
+            diagnostics: Arc::default(),
+            rejections: Arc::default(),
+        }
     }
 
     pub(crate) fn is_wake_pending(&self) -> bool {
@@ -47,7 +52,8 @@ impl WakeHandle {
     pub fn wake(&self) {
         self.is_wake_pending.store(true, Ordering::Relaxed);
         match &*self.target {
-            // The server thread checks the wakeup flag at least ten times per second, so a lost wakeup only causes a delay.
+            // The server thread checks the wakeup flag at least ten times per second, so a lost
+            // wakeup only causes a delay.
             WakeTarget::Host(waker) => drop(waker.wake()),
             WakeTarget::ParkedThread(thread) => thread.unpark(),
         }
@@ -64,8 +70,8 @@ impl WakeHandle {
         std::mem::take(&mut self.diagnostics.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Returns messages about the requests that were rejected since the last call. Each kind of rejection is reported once per
-    /// client.
+    /// Returns messages about the requests that were rejected since the last call. Each kind of
+    /// rejection is reported once per client.
     #[must_use]
     pub fn take_rejections(&self) -> Vec<String> {
         std::mem::take(&mut self.rejections.lock().unwrap_or_else(PoisonError::into_inner))

@@ -5,19 +5,22 @@ use std::path::Path;
 use std::{env, fs};
 
 fn main() {
-    // A published package has its own copy of the book, which `cargo package` makes by following the symbolic link in `packaged`.
+    // A published package has its own copy of the book, which `cargo package` makes by following
+    // the symbolic link in `packaged`.
     let root = if Path::new("Cargo.toml.orig").exists() { "packaged" } else { "../.." };
     let source = format!("{root}/book/src");
     println!("cargo::rustc-env=BOOK_SOURCE={source}");
     println!("cargo::rerun-if-changed={source}/SUMMARY.md");
     println!("cargo::rerun-if-changed={source}/pictures");
 
-    let summary = fs::read_to_string(format!("{source}/SUMMARY.md")).expect("the book should have a table of contents");
+    let summary = fs::read_to_string(format!("{source}/SUMMARY.md"))
+        .expect("the book should have a table of contents");
     let pages = summary.lines().filter_map(|line| line.split_once("](")?.1.strip_suffix(".md)"));
     write_table("pages.rs", pages, ".md");
 
     let files = fs::read_dir(format!("{source}/pictures")).expect("book/src/pictures should exist");
-    let mut pictures: Vec<String> = files.flatten().map(|file| format!("pictures/{}", file.file_name().display())).collect();
+    let mut pictures: Vec<String> =
+        files.flatten().map(|file| format!("pictures/{}", file.file_name().display())).collect();
     pictures.sort();
     write_table("pictures.rs", pictures.iter().map(String::as_str), "");
 }
@@ -26,8 +29,10 @@ fn main() {
 fn write_table<'a>(file: &str, names: impl Iterator<Item = &'a str>, extension: &str) {
     let mut rows = String::new();
     for name in names {
-        writeln!(rows, "({name:?}, book_file!({:?})),", format!("{name}{extension}")).expect("writing to a String cannot fail");
+        writeln!(rows, "({name:?}, book_file!({:?})),", format!("{name}{extension}"))
+            .expect("writing to a String cannot fail");
     }
     let directory = env::var_os("OUT_DIR").expect("cargo should set OUT_DIR");
-    fs::write(Path::new(&directory).join(file), format!("&[\n{rows}]")).expect("OUT_DIR should be writable");
+    fs::write(Path::new(&directory).join(file), format!("&[\n{rows}]"))
+        .expect("OUT_DIR should be writable");
 }

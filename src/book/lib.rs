@@ -7,10 +7,12 @@ macro_rules! book_file {
     };
 }
 
-/// All pages in book order. Each entry holds the path under `book/src` without its extension and the page's Markdown.
+/// All pages in book order. Each entry holds the path under `book/src` without its extension and
+/// the page's Markdown.
 pub const PAGES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/pages.rs"));
 
-/// The book's pictures. Each entry holds an image's path, as written in the pages, and its SVG source.
+/// The book's pictures. Each entry holds an image's path, as written in the pages, and its SVG
+/// source.
 pub const PICTURES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/pictures.rs"));
 
 /// The table of contents, in Markdown.
@@ -36,12 +38,17 @@ pub fn contents() -> impl Iterator<Item = Entry> {
     })
 }
 
-/// Returns the page under which the table of contents lists the page `name`, or `None` if `name` is not indented there.
+/// Returns the page under which the table of contents lists the page `name`, or `None` if `name` is
+/// not indented there.
 #[must_use]
 pub fn parent(name: &str) -> Option<&'static str> {
     let mut parent = None;
     for line in SUMMARY.lines() {
-        let Some(listed) = line.strip_suffix(".md)").and_then(|line| line.rsplit_once("](")).map(|(_, listed)| listed) else {
+        let Some(listed) = line
+            .strip_suffix(".md)")
+            .and_then(|line| line.rsplit_once("]("))
+            .map(|(_, listed)| listed)
+        else {
             continue;
         };
         let is_indented = line.starts_with(' ');
@@ -61,7 +68,8 @@ pub struct MovedPage {
     pub old: &'static str,
     /// The page's current name in [`PAGES`].
     pub new: &'static str,
-    /// The anchor of the target heading without the `#`, or `None` if the redirect points to the whole page.
+    /// The anchor of the target heading without the `#`, or `None` if the redirect points to the
+    /// whole page.
     pub anchor: Option<&'static str>,
 }
 
@@ -73,18 +81,22 @@ pub fn redirects() -> impl Iterator<Item = MovedPage> {
 /// Returns the redirects for sections, each with the section's former anchor.
 #[doc(hidden)]
 pub fn moved_sections() -> impl Iterator<Item = (&'static str, MovedPage)> {
-    redirect_table().filter_map(|moved| moved.old.split_once('#').map(|(old, anchor)| (anchor, MovedPage { old, ..moved })))
+    redirect_table().filter_map(|moved| {
+        moved.old.split_once('#').map(|(old, anchor)| (anchor, MovedPage { old, ..moved }))
+    })
 }
 
 fn redirect_table() -> impl Iterator<Item = MovedPage> {
     book_file!("moved.tsv").lines().filter(|line| !line.starts_with('#')).filter_map(|line| {
         let (old, target) = line.trim().split_once('\t')?;
-        let (new, anchor) = target.split_once('#').map_or((target, None), |(new, anchor)| (new, Some(anchor)));
+        let (new, anchor) =
+            target.split_once('#').map_or((target, None), |(new, anchor)| (new, Some(anchor)));
         Some(MovedPage { old, new, anchor })
     })
 }
 
-/// Like [`resolve`], but also accepts an address such as `checks#deadlines`, and follows the redirects for sections.
+/// Like [`resolve`], but also accepts an address such as `checks#deadlines`, and follows the
+/// redirects for sections.
 #[doc(hidden)]
 #[must_use]
 pub fn locate(address: &str) -> Option<(&'static str, Option<&str>)> {
@@ -99,40 +111,61 @@ pub fn locate(address: &str) -> Option<(&'static str, Option<&str>)> {
 
 /// Looks up a page and returns its full name and text.
 ///
-/// Page names can be abbreviated. For example, `acknowledgments`, `06` and `6` all select `06-acknowledgments`, and `r1` selects
-/// the museum page `r1-truncate-hw`. Former page names also work.
+/// Page names can be abbreviated. For example, `acknowledgments`, `06` and `6` all select
+/// `06-acknowledgments`, and `r1` selects the museum page `r1-truncate-hw`. Former page names also
+/// work.
 #[must_use]
 pub fn page(name: &str) -> Option<(&'static str, &'static str)> {
     let (full_name, _) = resolve(name)?;
     PAGES.iter().copied().find(|(page_name, _)| *page_name == full_name)
 }
 
-/// Returns the full name of the book page that [`page`] finds. If `name` belongs to a page that has moved, also returns the anchor
-/// of the section that replaced the old page.
+/// Returns the full name of the book page that [`page`] finds. If `name` belongs to a page that has
+/// moved, also returns the anchor of the section that replaced the old page.
 #[must_use]
 pub fn resolve(name: &str) -> Option<(&'static str, Option<&'static str>)> {
     let padded = format!("0{name}");
-    let name = if matches!(name.as_bytes(), [b'0'..=b'9'] | [b'0'..=b'9', b'b']) { &padded } else { name };
-    let is_match = |full_name: &str, normalize: fn(&str) -> Option<&str>| normalize(full_name) == Some(name);
+    let name =
+        if matches!(name.as_bytes(), [b'0'..=b'9'] | [b'0'..=b'9', b'b']) { &padded } else { name };
+    let is_match =
+        |full_name: &str, normalize: fn(&str) -> Option<&str>| normalize(full_name) == Some(name);
     // Exact names take precedence. A number such as `08` selects the first page with that number.
     let normalizers: [fn(&str) -> Option<&str>; 4] = [
         |full_name| Some(full_name),
         |full_name| Some(short_name(full_name)),
-        |full_name| short_name(full_name).split_once('-').map(|(number, _)| number).filter(|number| has_digit(number)),
-        |full_name| short_name(full_name).split_once('-').filter(|(number, _)| has_digit(number)).map(|(_, stem)| stem),
+        |full_name| {
+            short_name(full_name)
+                .split_once('-')
+                .map(|(number, _)| number)
+                .filter(|number| has_digit(number))
+        },
+        |full_name| {
+            short_name(full_name)
+                .split_once('-')
+                .filter(|(number, _)| has_digit(number))
+                .map(|(_, stem)| stem)
+        },
     ];
     normalizers.into_iter().find_map(|normalize| {
-        let current_page =
-            PAGES.iter().find(|(full_name, _)| is_match(full_name, normalize)).map(|(full_name, _)| (*full_name, None));
-        current_page.or_else(|| redirects().find(|page| is_match(page.old, normalize)).map(|page| (page.new, page.anchor)))
+        let current_page = PAGES
+            .iter()
+            .find(|(full_name, _)| is_match(full_name, normalize))
+            .map(|(full_name, _)| (*full_name, None));
+        current_page.or_else(|| {
+            redirects()
+                .find(|page| is_match(page.old, normalize))
+                .map(|page| (page.new, page.anchor))
+        })
     })
 }
 
-/// Returns the name under which a page is listed, such as `r1-truncate-hw`. A directory's README is listed under the directory's
-/// name, such as `museum`.
+/// Returns the name under which a page is listed, such as `r1-truncate-hw`. A directory's README is
+/// listed under the directory's name, such as `museum`.
 #[must_use]
 pub fn short_name(full_name: &str) -> &str {
-    full_name.strip_suffix("/README").unwrap_or_else(|| full_name.rsplit('/').next().unwrap_or(full_name))
+    full_name
+        .strip_suffix("/README")
+        .unwrap_or_else(|| full_name.rsplit('/').next().unwrap_or(full_name))
 }
 
 fn has_digit(text: &str) -> bool {

@@ -1,10 +1,15 @@
-//! The former names of renamed methods and constants, kept so that existing programs still compile. Do not use them in new code.
+//! The former names of renamed methods and constants, kept so that existing programs still compile.
+//! Do not use them in new code.
 
 use crate::check::client_summary::LagEndpoint;
-use crate::check::client_summary::applications::{Applications, Findings, Problem, TopicComparison};
+use crate::check::client_summary::applications::{
+    Applications, Findings, Problem, TopicComparison,
+};
 use crate::check::group_failure::GroupFailure;
 use crate::check::loss::{Explanation, Suggestion};
-use crate::check::{CheckResult, Checks, ClientSummary, Guarantees, KnownKafkaBug, RebalanceProtocol, Status};
+use crate::check::{
+    CheckResult, Checks, ClientSummary, Guarantees, KnownKafkaBug, RebalanceProtocol, Status,
+};
 use tribunal_model::event::{Event, Names};
 use tribunal_model::ids::ProcessId;
 

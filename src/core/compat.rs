@@ -1,4 +1,5 @@
-//! Deprecated module paths and function names, kept so that existing programs still compile. Do not add new functionality here.
+//! Deprecated module paths and function names, kept so that existing programs still compile. Do not
+//! add new functionality here.
 
 /// Modules that have moved out of [`crate::sim`].
 pub mod sim {
@@ -58,7 +59,11 @@ pub mod trial {
     #[doc(hidden)]
     #[must_use]
     pub fn hold_with_account(scenario: &Scenario, options: &TrialOptions) -> Outcome {
-        Trial::new(scenario).host(options.host).keep_trace(options.keep_trace).with_client_summary().run(options.seed)
+        Trial::new(scenario)
+            .host(options.host)
+            .keep_trace(options.keep_trace)
+            .with_client_summary()
+            .run(options.seed)
     }
 }
 
@@ -74,16 +79,29 @@ pub mod batch {
     #[deprecated(note = "use `Trial::new(scenario).with_check(check).run_seeds(seeds)`")]
     #[doc(hidden)]
     #[must_use]
-    pub fn run_seeds_with<C: CustomCheck>(scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) -> Batch {
+    pub fn run_seeds_with<C: CustomCheck>(
+        scenario: &Scenario,
+        seeds: Range<u64>,
+        check: impl Fn() -> C + Sync,
+    ) -> Batch {
         Trial::new(scenario).with_check(check).run_seeds(seeds)
     }
 
     #[deprecated(note = "use `Trial::run_plan`")]
     #[doc(hidden)]
-    pub fn hold(scenario: &Scenario, plan: &Plan, until_failure: bool, progress: &dyn Fn(u64, u64)) -> Batch {
+    pub fn hold(
+        scenario: &Scenario,
+        plan: &Plan,
+        until_failure: bool,
+        progress: &dyn Fn(u64, u64),
+    ) -> Batch {
         Trial::new(scenario).run_plan(plan, &BTreeSet::new(), &mut |batch, _| {
             progress(batch.seeds, batch.failed);
-            if until_failure && batch.failed > 0 { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+            if until_failure && batch.failed > 0 {
+                ControlFlow::Break(())
+            } else {
+                ControlFlow::Continue(())
+            }
         })
     }
 
@@ -94,7 +112,8 @@ pub mod batch {
         plan: &Plan,
         after_each: &mut dyn FnMut(&Batch, &[Failure]) -> ControlFlow<()>,
     ) -> Batch {
-        Trial::new(scenario).run_plan(plan, &BTreeSet::new(), &mut |batch, last| after_each(batch, &last.failures))
+        Trial::new(scenario)
+            .run_plan(plan, &BTreeSet::new(), &mut |batch, last| after_each(batch, &last.failures))
     }
 
     #[deprecated(note = "use `Trial::run_plan`")]

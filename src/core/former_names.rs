@@ -1,4 +1,5 @@
-//! The former names of renamed methods and constants, kept so that existing programs still compile. Do not use them in new code.
+//! The former names of renamed methods and constants, kept so that existing programs still compile.
+//! Do not use them in new code.
 
 use crate::guide::{Guide, Question, Reply};
 use crate::history::CheckerResult;
@@ -55,7 +56,10 @@ impl Live {
         self.run_admin_command(command)
     }
 
-    pub fn start_reader(&mut self, consumer: &ConsumerOptions) -> Result<(String, ProcessId), ScenarioError> {
+    pub fn start_reader(
+        &mut self,
+        consumer: &ConsumerOptions,
+    ) -> Result<(String, ProcessId), ScenarioError> {
         self.start_consumer(consumer)
     }
 
@@ -63,7 +67,12 @@ impl Live {
         self.take_notifications()
     }
 
-    pub fn stop_reader(&mut self, id: &str, process: ProcessId, has_group: bool) -> Result<(), ScenarioError> {
+    pub fn stop_reader(
+        &mut self,
+        id: &str,
+        process: ProcessId,
+        has_group: bool,
+    ) -> Result<(), ScenarioError> {
         self.stop_consumer(id, process, has_group)
     }
 }
@@ -91,7 +100,10 @@ impl<'a> Trial<'a> {
 
 #[doc(hidden)]
 impl Verdict {
-    pub fn of_applications(evidence: &ApplicationEvidence<'_>, requirements: &Requirements) -> Self {
+    pub fn of_applications(
+        evidence: &ApplicationEvidence<'_>,
+        requirements: &Requirements,
+    ) -> Self {
         Self::from_applications(evidence, requirements)
     }
 

@@ -1,7 +1,8 @@
-//! The `tribunal` library without the book and the optional modules. Applications should depend on `tribunal`, which re-exports
-//! everything in this crate.
+//! The `tribunal` library without the book and the optional modules. Applications should depend on
+//! `tribunal`, which re-exports everything in this crate.
 //!
-//! The crates of the program depend on this crate directly, so editing the book does not recompile them.
+//! The crates of the program depend on this crate directly, so editing the book does not recompile
+//! them.
 
 mod compat;
 #[doc(hidden)]
@@ -13,7 +14,8 @@ pub mod history;
 pub mod live;
 pub mod trial;
 
-/// The deterministic simulator that runs Kafka's state machines on a simulated network, disks and clocks.
+/// The deterministic simulator that runs Kafka's state machines on a simulated network, disks and
+/// clocks.
 pub mod sim {
     #[doc(inline)]
     pub use tribunal_sim::*;
@@ -42,14 +44,15 @@ pub use tribunal_trace as trace;
 pub use check::{CLAIMS, CheckInfo, CheckResult, CustomCheck, Record, RunState, Status};
 #[doc(inline)]
 pub use event::{
-    Acks, ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, LogFact, NetworkFact, RaftFact, ReplicaFact, WorldFact,
+    Acks, ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, LogFact, NetworkFact,
+    RaftFact, ReplicaFact, WorldFact,
 };
 #[doc(inline)]
 pub use ids::{BrokerId, Offset, ProcessId, Step, TopicPartition};
 #[doc(inline)]
 pub use scenario::{
-    ChaosKind, Commit, ConsumerBuilder, FaultBuilder, FaultModel, ProducerBuilder, Scenario, ScenarioBuilder, ScenarioError,
-    TopicBuilder, target,
+    ChaosKind, Commit, ConsumerBuilder, FaultBuilder, FaultModel, ProducerBuilder, Scenario,
+    ScenarioBuilder, ScenarioError, TopicBuilder, target,
 };
 #[doc(inline)]
 pub use time::{Duration, Instant};

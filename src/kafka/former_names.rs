@@ -1,4 +1,5 @@
-//! The former names of renamed methods and constants, kept so that existing programs still compile. Do not use them in new code.
+//! The former names of renamed methods and constants, kept so that existing programs still compile.
+//! Do not use them in new code.
 
 use crate::broker::Broker;
 use crate::controller::image::MetadataImage;
@@ -16,8 +17,8 @@ use crate::node::NodeSetup;
 use crate::raft::{CommittedMetadata, Observer, RaftNode, RaftNotification};
 use crate::replica::leader::Leader;
 use crate::replica::{
-    DelayedDelete, DelayedFetch, DelayedProduce, FetchOrigin, Membership, Partition, Partitions, Proposal, ProposalOutcome,
-    Purgatory, ReplicaSetup, TruncationProtocol,
+    DelayedDelete, DelayedFetch, DelayedProduce, FetchOrigin, Membership, Partition, Partitions,
+    Proposal, ProposalOutcome, Purgatory, ReplicaSetup, TruncationProtocol,
 };
 use std::cmp::Ordering;
 use tribunal_model::config::Switch;
@@ -25,7 +26,9 @@ use tribunal_model::context::Context;
 use tribunal_model::error::{ErrorCode, StorageError};
 use tribunal_model::event::MemberId;
 use tribunal_model::files::DirectoryPath;
-use tribunal_model::ids::{BrokerId, BrokerSet, LeaderEpoch, Offset, ProcessId, ProducerIdentity, Step, TopicPartition};
+use tribunal_model::ids::{
+    BrokerId, BrokerSet, LeaderEpoch, Offset, ProcessId, ProducerIdentity, Step, TopicPartition,
+};
 use tribunal_model::protocol::{AlteredState, NewTopic};
 use tribunal_model::time::{Duration, Instant};
 
@@ -35,7 +38,13 @@ impl Broker {
         self.topic_with_defaults(name)
     }
 
-    pub fn take_metadata(&mut self, drained: CommittedMetadata, end: Offset, leader: Option<ProcessId>, cx: &mut Context<'_>) {
+    pub fn take_metadata(
+        &mut self,
+        drained: CommittedMetadata,
+        end: Offset,
+        leader: Option<ProcessId>,
+        cx: &mut Context<'_>,
+    ) {
         self.apply_local_metadata(drained, end, leader, cx);
     }
 }
@@ -162,7 +171,11 @@ impl PartitionLog {
         self.delete_removed_segments(cx)
     }
 
-    pub fn delete_due_segments(&mut self, view: RetentionView, cx: &mut Context<'_>) -> Result<bool, StorageError> {
+    pub fn delete_due_segments(
+        &mut self,
+        view: RetentionView,
+        cx: &mut Context<'_>,
+    ) -> Result<bool, StorageError> {
         self.delete_expired_segments(view, cx)
     }
 
@@ -232,7 +245,11 @@ impl Partition {
         self.leader_state(leader_epoch)
     }
 
-    pub fn check_reader(&self, leader_epoch: Option<LeaderEpoch>, origin: FetchOrigin) -> Result<(), ErrorCode> {
+    pub fn check_reader(
+        &self,
+        leader_epoch: Option<LeaderEpoch>,
+        origin: FetchOrigin,
+    ) -> Result<(), ErrorCode> {
         self.check_fetch_origin(leader_epoch, origin)
     }
 }
@@ -250,15 +267,32 @@ impl ReplicaSetup {
 
 #[doc(hidden)]
 impl Purgatory {
-    pub fn park_fetch(&mut self, fetch: DelayedFetch, partitions: &mut Partitions, cx: &Context<'_>) {
+    pub fn park_fetch(
+        &mut self,
+        fetch: DelayedFetch,
+        partitions: &mut Partitions,
+        cx: &Context<'_>,
+    ) {
         self.delay_fetch(fetch, partitions, cx);
     }
 
-    pub fn park_produce(&mut self, produce: DelayedProduce, timeout: Duration, partitions: &mut Partitions, cx: &Context<'_>) {
+    pub fn park_produce(
+        &mut self,
+        produce: DelayedProduce,
+        timeout: Duration,
+        partitions: &mut Partitions,
+        cx: &Context<'_>,
+    ) {
         self.delay_produce(produce, timeout, partitions, cx);
     }
 
-    pub fn park_delete(&mut self, delete: DelayedDelete, timeout: Duration, partitions: &mut Partitions, cx: &Context<'_>) {
+    pub fn park_delete(
+        &mut self,
+        delete: DelayedDelete,
+        timeout: Duration,
+        partitions: &mut Partitions,
+        cx: &Context<'_>,
+    ) {
         self.delay_delete(delete, timeout, partitions, cx);
     }
 }

@@ -1,14 +1,18 @@
-//! An implementation of Kafka's brokers, controllers and clients as synchronous state machines. Each state machine interacts with
-//! the outside world only through a [`Context`](tribunal_model::context::Context).
+//! An implementation of Kafka's brokers, controllers and clients as synchronous state machines.
+//! Each state machine interacts with the outside world only through a
+//! [`Context`](tribunal_model::context::Context).
 //!
-//! Kafka stores records in topics, and each topic is split into partitions. A partition is an append-only log that is replicated on
-//! several brokers. One replica is the leader, which appends the records that producers send. The other replicas are followers,
-//! which fetch those records from the leader. A record is committed once all in-sync replicas (the ISR) have it, and consumers read
-//! only committed records.
+//! Kafka stores records in topics, and each topic is split into partitions. A partition is an
+//! append-only log that is replicated on several brokers. One replica is the leader, which appends
+//! the records that producers send. The other replicas are followers, which fetch those records
+//! from the leader. A record is committed once all in-sync replicas (the ISR) have it, and
+//! consumers read only committed records.
 //!
-//! The controllers manage the cluster metadata, which they replicate in a log with the Raft protocol (KRaft). The active controller
-//! tracks which brokers are alive and elects a new leader when a partition's leader fails. Brokers learn about these decisions by
-//! fetching the metadata log. Brokers also host the coordinators, which manage consumer groups, committed offsets and transactions.
+//! The controllers manage the cluster metadata, which they replicate in a log with the Raft
+//! protocol (KRaft). The active controller tracks which brokers are alive and elects a new leader
+//! when a partition's leader fails. Brokers learn about these decisions by fetching the metadata
+//! log. Brokers also host the coordinators, which manage consumer groups, committed offsets and
+//! transactions.
 //!
 //! | module | content |
 //! |---|---|
@@ -23,8 +27,8 @@
 //!
 //! Applications import these modules from the `tribunal` crate.
 //!
-//! The documentation of each module lists its tests, with paths relative to the repository root. `tests/README.md` gives an
-//! overview of all tests.
+//! The documentation of each module lists its tests, with paths relative to the repository root.
+//! `tests/README.md` gives an overview of all tests.
 
 pub mod broker;
 pub mod client;
@@ -38,8 +42,8 @@ pub mod node;
 pub mod raft;
 pub mod replica;
 
-/// The source files for the `tribunal learn` exercises, keyed by their path in this crate. These files contain the functions that
-/// students implement.
+/// The source files for the `tribunal learn` exercises, keyed by their path in this crate. These
+/// files contain the functions that students implement.
 pub const SOURCES: &[(&str, &str)] = &[
     ("client/assignor/mod.rs", include_str!("client/assignor/mod.rs")),
     ("client/assignor/round_robin.rs", include_str!("client/assignor/round_robin.rs")),

@@ -1,12 +1,15 @@
 //! A server process, which runs a broker, a controller or both (`process.roles=broker,controller`).
 //!
-//! A node's roles follow from its process ID and the list of quorum voters: a broker that is listed as a voter also runs a
-//! controller. Such a combined node routes each request according to the type of connection on which it arrives. The controller
-//! receives quorum traffic and the requests that brokers address to it. The broker receives all other requests. The two roles share
-//! one disk, on which the controller has separate files. Both roles always stop or crash together. The broker in a combined node
-//! does not fetch metadata, because the controller passes committed metadata to it directly.
+//! A node's roles follow from its process ID and the list of quorum voters: a broker that is listed
+//! as a voter also runs a controller. Such a combined node routes each request according to the
+//! type of connection on which it arrives. The controller receives quorum traffic and the requests
+//! that brokers address to it. The broker receives all other requests. The two roles share one
+//! disk, on which the controller has separate files. Both roles always stop or crash together. The
+//! broker in a combined node does not fetch metadata, because the controller passes committed
+//! metadata to it directly.
 //!
-//! Invariant: a node stores only its configuration, its state machines and its progress in passing metadata to the broker.
+//! Invariant: a node stores only its configuration, its state machines and its progress in passing
+//! metadata to the broker.
 //!
 //! Source: Kafka's `KafkaRaftServer` and `SharedServer`.
 
@@ -25,10 +28,11 @@ use tribunal_model::time::Instant;
 /// The configuration of a server.
 #[derive(Clone, Debug, PartialEq)]
 pub struct NodeSetup {
-    /// The server's process ID, which is `ProcessId::Broker(_)` for a broker and `ProcessId::Controller(_)` for a controller.
+    /// The server's process ID, which is `ProcessId::Broker(_)` for a broker and
+    /// `ProcessId::Controller(_)` for a controller.
     pub process: ProcessId,
-    /// The initial voters of the quorum. A broker in this list also runs a controller, and a controller that is not in this list is
-    /// an observer.
+    /// The initial voters of the quorum. A broker in this list also runs a controller, and a
+    /// controller that is not in this list is an observer.
     pub controllers: Vec<ProcessId>,
     /// The server configuration.
     pub config: BrokerConfig,
@@ -64,7 +68,8 @@ struct CombinedServer {
 }
 
 impl Node {
-    /// Creates a server that has not started yet. The server loads its state from disk in its first simulation step.
+    /// Creates a server that has not started yet. The server loads its state from disk in its first
+    /// simulation step.
     #[must_use]
     pub fn new(setup: Arc<NodeSetup>) -> Self {
         Self::with_rules(setup, Rules::default())
@@ -75,32 +80,45 @@ impl Node {
     pub fn with_rules(setup: Arc<NodeSetup>, rules: Rules) -> Self {
         let is_voter = setup.controllers.contains(&setup.process);
         let roles = match setup.process {
-            ProcessId::Broker(node_id) if is_voter => ServerRoles::Combined(Box::new(CombinedServer {
-                broker: Broker::combined(broker_setup(&setup, node_id, rules)),
-                controller: Controller::new(Arc::new(setup.controller_setup())),
-                published_end: Offset::ZERO,
-                leader: None,
-            })),
-            ProcessId::Broker(node_id) => ServerRoles::Broker(Box::new(Broker::new(broker_setup(&setup, node_id, rules)))),
-            ProcessId::Controller(_) => ServerRoles::Controller(Box::new(Controller::new(Arc::new(setup.controller_setup())))),
-            ProcessId::World | ProcessId::Client(_) => panic!("a server must be a broker or a controller"),
+            ProcessId::Broker(node_id) if is_voter => {
+                ServerRoles::Combined(Box::new(CombinedServer {
+                    broker: Broker::combined(broker_setup(&setup, node_id, rules)),
+                    controller: Controller::new(Arc::new(setup.controller_setup())),
+                    published_end: Offset::ZERO,
+                    leader: None,
+                }))
+            }
+            ProcessId::Broker(node_id) => {
+                ServerRoles::Broker(Box::new(Broker::new(broker_setup(&setup, node_id, rules))))
+            }
+            ProcessId::Controller(_) => ServerRoles::Controller(Box::new(Controller::new(
+                Arc::new(setup.controller_setup()),
+            ))),
+            ProcessId::World | ProcessId::Client(_) => {
+                panic!("a server must be a broker or a controller")
+            }
         };
         Self { setup, roles }
     }
 
-    /// Sets the records that the metadata log of a new cluster starts with, such as the initial users and ACLs.
+    /// Sets the records that the metadata log of a new cluster starts with, such as the initial
+    /// users and ACLs.
     #[must_use]
     pub fn formatted_with(mut self, records: &Arc<Vec<MetadataRecord>>) -> Self {
         match &mut self.roles {
-            ServerRoles::Controller(controller) => controller.bootstrap_records = Arc::clone(records),
-            ServerRoles::Combined(combined) => combined.controller.bootstrap_records = Arc::clone(records),
+            ServerRoles::Controller(controller) => {
+                controller.bootstrap_records = Arc::clone(records)
+            }
+            ServerRoles::Combined(combined) => {
+                combined.controller.bootstrap_records = Arc::clone(records)
+            }
             ServerRoles::Broker(_) => {}
         }
         self
     }
 
-    /// Returns the node's broker, if it runs one. Tests use this method to compare the state derived from the trace with the actual
-    /// state.
+    /// Returns the node's broker, if it runs one. Tests use this method to compare the state
+    /// derived from the trace with the actual state.
     #[must_use]
     pub fn broker(&self) -> Option<&Broker> {
         match &self.roles {
@@ -110,8 +128,8 @@ impl Node {
         }
     }
 
-    /// Returns the node's controller, if it runs one. Tests use this method to compare the state derived from the trace with the
-    /// actual state.
+    /// Returns the node's controller, if it runs one. Tests use this method to compare the state
+    /// derived from the trace with the actual state.
     #[must_use]
     pub fn controller(&self) -> Option<&Controller> {
         match &self.roles {
@@ -140,8 +158,8 @@ fn broker_setup(setup: &NodeSetup, node_id: BrokerId, rules: Rules) -> BrokerSet
 }
 
 impl NodeSetup {
-    /// Returns the controller's part of the configuration, which is the same on every server of a cluster except for the process
-    /// ID.
+    /// Returns the controller's part of the configuration, which is the same on every server of a
+    /// cluster except for the process ID.
     #[must_use]
     pub fn controller_setup(&self) -> ControllerSetup {
         ControllerSetup {
@@ -156,13 +174,16 @@ impl NodeSetup {
 
 impl Machine for Node {
     fn step(&mut self, input: Input, cx: &mut Context<'_>) {
-        // Every disk is formatted at the first startup. On later startups, a disk is empty only if it has been replaced
-        // (`KafkaRaftServer.initializeLogDirs`).
+        // Every disk is formatted at the first startup. On later startups, a disk is empty only if
+        // it has been replaced (`KafkaRaftServer.initializeLogDirs`).
         let is_first_incarnation = cx.incarnation() <= Incarnation(1);
         let is_rejected = !self.setup.variants.formats_disks.is_on() && !is_first_incarnation;
         if is_rejected && matches!(input, Input::Started) && cx.folders().is_empty() {
-            return cx
-                .halt("no `meta.properties` found, so the log directory must be formatted with kafka-storage.sh format".into());
+            return cx.halt(
+                "no `meta.properties` found, so the log directory must be formatted with \
+                 kafka-storage.sh format"
+                    .into(),
+            );
         }
         match &mut self.roles {
             ServerRoles::Broker(broker) => broker.step(input, cx),
@@ -206,7 +227,9 @@ impl Machine for CombinedServer {
                 self.controller.step(Input::Started, cx);
                 self.broker.step(Input::Started, cx);
             }
-            Input::Message(message) if is_for_controller(&message) => self.controller.step(Input::Message(message), cx),
+            Input::Message(message) if is_for_controller(&message) => {
+                self.controller.step(Input::Message(message), cx)
+            }
             Input::Message(message) => self.broker.step(Input::Message(message), cx),
             Input::Heartbeat(_) => self.broker.step(input, cx),
             Input::Deadline => {
@@ -217,8 +240,8 @@ impl Machine for CombinedServer {
                     self.broker.step(Input::Deadline, cx);
                 }
             }
-            // Shut down the broker first. A broker's controlled shutdown requires the active controller, which may be running in
-            // the same process.
+            // Shut down the broker first. A broker's controlled shutdown requires the active
+            // controller, which may be running in the same process.
             Input::Command(command) => self.broker.step(Input::Command(command), cx),
         }
         self.publish_metadata(cx);
@@ -239,18 +262,23 @@ impl CombinedServer {
         if end <= self.published_end && leader == self.leader {
             return;
         }
-        let Some(drained) = self.controller.read_committed_metadata(self.published_end, cx) else { return };
+        let Some(drained) = self.controller.read_committed_metadata(self.published_end, cx) else {
+            return;
+        };
         (self.published_end, self.leader) = (self.published_end.max(end), leader);
         self.broker.apply_local_metadata(drained, self.published_end, leader, cx);
     }
 }
 
-/// Returns whether a combined node should route a message to its controller, which handles quorum traffic and requests addressed to
-/// the controller.
+/// Returns whether a combined node should route a message to its controller, which handles quorum
+/// traffic and requests addressed to the controller.
 fn is_for_controller(message: &Message) -> bool {
     match message {
         Message::Request { reply_to, .. } => match reply_to.purpose {
-            Purpose::Quorum | Purpose::MetadataFetcher | Purpose::Heartbeat | Purpose::ToController => true,
+            Purpose::Quorum
+            | Purpose::MetadataFetcher
+            | Purpose::Heartbeat
+            | Purpose::ToController => true,
             Purpose::Client
             | Purpose::Fetcher
             | Purpose::Coordinator
@@ -261,9 +289,9 @@ fn is_for_controller(message: &Message) -> bool {
             | Purpose::Service(_)
             | Purpose::ServiceCoordinator(_) => false,
         },
-        Message::Response { purpose, .. } | Message::Disconnected { purpose, .. } | Message::Unconnected { purpose, .. } => {
-            *purpose == Purpose::Quorum
-        }
+        Message::Response { purpose, .. }
+        | Message::Disconnected { purpose, .. }
+        | Message::Unconnected { purpose, .. } => *purpose == Purpose::Quorum,
     }
 }
 

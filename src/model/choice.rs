@@ -1,11 +1,13 @@
-//! Named randomness: every nondeterministic decision in a run is a *choice*, identified by its kind and subject.
+//! Named randomness: every nondeterministic decision in a run is a *choice*, identified by its kind
+//! and subject.
 //!
-//! Random values come from a ChaCha8 generator that is keyed by the seed. The kind and subject of a choice select a ChaCha8 stream.
-//! Each occurrence of the choice reads a separate block of that stream. Adding a fault or an event therefore does not change the
-//! values of unrelated choices. The generator's only state is one occurrence counter per (kind, subject) pair.
+//! Random values come from a ChaCha8 generator that is keyed by the seed. The kind and subject of a
+//! choice select a ChaCha8 stream. Each occurrence of the choice reads a separate block of that
+//! stream. Adding a fault or an event therefore does not change the values of unrelated choices.
+//! The generator's only state is one occurrence counter per (kind, subject) pair.
 //!
-//! Invariant: the value of a choice depends only on the seed, the choice's kind, subject, occurrence number and distribution, and
-//! the pinned choices.
+//! Invariant: the value of a choice depends only on the seed, the choice's kind, subject,
+//! occurrence number and distribution, and the pinned choices.
 //!
 //! State machines make choices through [`crate::context::Context::choose`].
 
@@ -20,8 +22,8 @@ use crate::ids::ProcessId;
 
 macro_rules! kinds {
     ($($(#[doc = $doc:literal])+ $number:literal $kind:ident = $name:literal),* $(,)?) => {
-        /// The kind of decision that a random choice makes. The numeric discriminants identify the random streams and must never
-        /// change.
+        /// The kind of decision that a random choice makes. The numeric discriminants identify the
+        /// random streams and must never change.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         #[repr(u16)]
         pub enum ChoiceKind { $($(#[doc = $doc])+ $kind = $number),* }
@@ -42,15 +44,18 @@ macro_rules! kinds {
 kinds! {
     /// The network latency of a message, in µs.
     1 Latency = "latency",
-    /// Whether a message is lost. A lost message also blocks later traffic in the same direction on its connection.
+    /// Whether a message is lost. A lost message also blocks later traffic in the same direction on
+    /// its connection.
     2 Loss = "loss",
     /// Whether a request is delivered a second time, on another connection.
     3 Duplicate = "duplicate",
     /// The extra delay added to a message, in µs.
     4 Delay = "delay",
-    /// The order of two entries in the simulator's event queue that have the same time and priority class.
+    /// The order of two entries in the simulator's event queue that have the same time and priority
+    /// class.
     5 Tie = "tie",
-    /// Whether the peers of a crashed process see a connection reset (1) or receive no notification (0).
+    /// Whether the peers of a crashed process see a connection reset (1) or receive no notification
+    /// (0).
     6 Reset = "reset",
     /// The number of unsynced bytes in a file that survive a power failure.
     7 SurvivingBytes = "surviving-bytes",
@@ -86,25 +91,27 @@ kinds! {
     22 Clock = "clock",
     /// The unsynced sector that is lost in a power failure while the surrounding data survives.
     23 TornSector = "torn-sector",
-    /// The random value that determines the details of a disk fault: which bit flips, where a write lands, or how much of a write
-    /// completes.
+    /// The random value that determines the details of a disk fault: which bit flips, where a write
+    /// lands, or how much of a write completes.
     24 DiskFault = "disk-fault",
-    /// Whether the next record in a generated workload is a tombstone. The choice yields a number from 1 to 1,000, and a low number
-    /// makes the record a tombstone.
+    /// Whether the next record in a generated workload is a tombstone. The choice yields a number
+    /// from 1 to 1,000, and a low number makes the record a tombstone.
     25 WorkloadTombstone = "workload-tombstone",
-    /// The CreateTime skew of the next record in a generated workload, in µs above the minimum skew.
+    /// The CreateTime skew of the next record in a generated workload, in µs above the minimum
+    /// skew.
     26 WorkloadTimestamp = "workload-timestamp",
 }
 
-/// The subject of a random choice, such as a process or a network link, encoded as small, stable numbers. Unused fields are 0.
+/// The subject of a random choice, such as a process or a network link, encoded as small, stable
+/// numbers. Unused fields are 0.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Subject {
     /// The main process that the choice concerns, usually the sender of a message.
     pub who: u32,
     /// The second process that the choice concerns, usually the receiver of a message.
     pub whom: u32,
-    /// A value that distinguishes otherwise identical subjects, such as an API key, a partition or a fault's index in the scenario
-    /// file.
+    /// A value that distinguishes otherwise identical subjects, such as an API key, a partition or
+    /// a fault's index in the scenario file.
     pub what: u64,
 }
 
@@ -115,15 +122,16 @@ impl Subject {
         Self { who: Self::number(process), ..Self::default() }
     }
 
-    /// Returns the subject of a choice that concerns the link between two processes, in one direction. The `detail` parameter (for
-    /// example, an API key) distinguishes between choices on the same link.
+    /// Returns the subject of a choice that concerns the link between two processes, in one
+    /// direction. The `detail` parameter (for example, an API key) distinguishes between choices on
+    /// the same link.
     #[must_use]
     pub fn link(from: ProcessId, to: ProcessId, detail: u64) -> Self {
         Self { who: Self::number(from), whom: Self::number(to), what: detail }
     }
 
-    /// Returns the subject of a choice that concerns a message in flight. The API key and the response flag distinguish the message
-    /// from other traffic on the link.
+    /// Returns the subject of a choice that concerns a message in flight. The API key and the
+    /// response flag distinguish the message from other traffic on the link.
     #[must_use]
     #[inline]
     pub fn message(from: ProcessId, to: ProcessId, api: u8, is_response: bool) -> Self {
@@ -148,7 +156,8 @@ impl Subject {
     }
 }
 
-/// The distribution of a random choice, including the default (`quiet`) value that is used when randomness is disabled.
+/// The distribution of a random choice, including the default (`quiet`) value that is used when
+/// randomness is disabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Distribution {
     /// A uniformly distributed number in `low..=high`, or `quiet` when randomness is disabled.
@@ -160,8 +169,8 @@ pub enum Distribution {
         /// The value used when randomness is disabled.
         quiet: u64,
     },
-    /// Yields 1 with a probability of `ppm` parts per million, and 0 otherwise. When randomness is disabled, the value is 0 unless
-    /// the probability is 100%.
+    /// Yields 1 with a probability of `ppm` parts per million, and 0 otherwise. When randomness is
+    /// disabled, the value is 0 unless the probability is 100%.
     Chance {
         /// The probability in parts per million.
         ppm: u32,
@@ -176,8 +185,8 @@ const CERTAIN_PPM: u32 = 1_000_000;
 pub enum Randomness {
     /// Values are derived from the seed.
     Seeded,
-    /// Randomness is disabled (`randomness = "none"`). Every choice that is not pinned takes the fixed default value of its
-    /// distribution.
+    /// Randomness is disabled (`randomness = "none"`). Every choice that is not pinned takes the
+    /// fixed default value of its distribution.
     None,
 }
 
@@ -197,12 +206,14 @@ pub struct Pin {
 /// The occurrence counters for the choices of one process, indexed by [`counter_key`].
 type Counters = SortedMap<u128, Counter>;
 
-/// Packs a choice's kind and subject into a single per-process integer key, which is faster to compare than the separate fields.
+/// Packs a choice's kind and subject into a single per-process integer key, which is faster to
+/// compare than the separate fields.
 fn counter_key(kind: ChoiceKind, subject: Subject) -> u128 {
     u128::from(kind as u16) << 96 | u128::from(subject.whom) << 64 | u128::from(subject.what)
 }
 
-/// The occurrence count of a choice, plus cached random values. The generator produces four values at a time.
+/// The occurrence count of a choice, plus cached random values. The generator produces four values
+/// at a time.
 #[derive(Clone, Copy, Debug, Default)]
 struct Counter {
     next: u32,
@@ -216,9 +227,13 @@ impl Counter {
     fn generate(&mut self, key: [u8; 32], kind: ChoiceKind, subject: Subject, nth: u32) -> u64 {
         let cached_block = nth / 4 + 1;
         if self.cached_block != cached_block {
-            (self.cached, self.cached_block) = (generate_block(key, kind, subject, nth - nth % 4), cached_block);
+            (self.cached, self.cached_block) =
+                (generate_block(key, kind, subject, nth - nth % 4), cached_block);
         }
-        self.cached.get(nth as usize % 4).copied().expect("an index modulo 4 is in bounds for 4 elements")
+        self.cached
+            .get(nth as usize % 4)
+            .copied()
+            .expect("an index modulo 4 is in bounds for 4 elements")
     }
 }
 
@@ -242,7 +257,14 @@ impl Choices {
         let mut key = [0; 32];
         key[..8].copy_from_slice(&seed.to_le_bytes());
         let pins = pins.iter().map(|pin| ((pin.kind, pin.subject, pin.nth), pin.answer)).collect();
-        Self { key, randomness, counters: SortedMap::new(), pins: Arc::new(pins), used_pins: SortedSet::new(), recorded: None }
+        Self {
+            key,
+            randomness,
+            counters: SortedMap::new(),
+            pins: Arc::new(pins),
+            used_pins: SortedSet::new(),
+            recorded: None,
+        }
     }
 
     /// Switches to a different seed for all later choices. Pinned choices are unaffected.
@@ -251,18 +273,32 @@ impl Choices {
         self.randomness = Randomness::Seeded;
         for process_counters in self.counters.values_mut() {
             // Discard the cached values, which came from the old seed.
-            Arc::make_mut(process_counters).values_mut().for_each(|counter| counter.cached_block = 0);
+            Arc::make_mut(process_counters)
+                .values_mut()
+                .for_each(|counter| counter.cached_block = 0);
         }
     }
 
     /// Returns the value of a named random choice and increments its occurrence count.
-    pub fn choose(&mut self, kind: ChoiceKind, subject: Subject, distribution: Distribution) -> u64 {
+    pub fn choose(
+        &mut self,
+        kind: ChoiceKind,
+        subject: Subject,
+        distribution: Distribution,
+    ) -> u64 {
         self.choose_counted(kind, subject, distribution).0
     }
 
-    /// Like [`Self::choose`], but also returns the number of earlier choices with this kind and subject.
-    pub fn choose_counted(&mut self, kind: ChoiceKind, subject: Subject, distribution: Distribution) -> (u64, u32) {
-        // Each process's counters are behind an `Arc`, so cloning the simulation copies only pointers.
+    /// Like [`Self::choose`], but also returns the number of earlier choices with this kind and
+    /// subject.
+    pub fn choose_counted(
+        &mut self,
+        kind: ChoiceKind,
+        subject: Subject,
+        distribution: Distribution,
+    ) -> (u64, u32) {
+        // Each process's counters are behind an `Arc`, so cloning the simulation copies only
+        // pointers.
         let process_counters = Arc::make_mut(self.counters.entry(subject.who).or_default());
         let counter = process_counters.entry(counter_key(kind, subject)).or_default();
         let nth = counter.next;
@@ -277,7 +313,9 @@ impl Choices {
         }
         let value = match self.randomness {
             Randomness::None => distribution.default_value(),
-            Randomness::Seeded => distribution.sample(|| counter.generate(self.key, kind, subject, nth)),
+            Randomness::Seeded => {
+                distribution.sample(|| counter.generate(self.key, kind, subject, nth))
+            }
         };
         self.record(Pin { kind, subject, nth, answer: value }, distribution);
         (value, nth)
@@ -285,26 +323,36 @@ impl Choices {
 
     /// Returns the value of the `nth` occurrence of a choice without incrementing its counter.
     ///
-    /// The choices for the loss, duplication and delay of a message reuse the occurrence number of the message's latency choice. An
-    /// occurrence number such as `#17` therefore identifies the same message on a link for latency, loss, duplication and delay.
+    /// The choices for the loss, duplication and delay of a message reuse the occurrence number of
+    /// the message's latency choice. An occurrence number such as `#17` therefore identifies the
+    /// same message on a link for latency, loss, duplication and delay.
     #[inline]
-    pub fn choose_nth(&mut self, kind: ChoiceKind, subject: Subject, nth: u32, distribution: Distribution) -> u64 {
+    pub fn choose_nth(
+        &mut self,
+        kind: ChoiceKind,
+        subject: Subject,
+        nth: u32,
+        distribution: Distribution,
+    ) -> u64 {
         let value = match (self.pinned(kind, subject, nth), self.randomness) {
             (Some(value), _) => distribution.clamp_value(value),
             (None, Randomness::None) => distribution.default_value(),
-            (None, Randomness::Seeded) => distribution.sample(|| generate_block(self.key, kind, subject, nth)[0]),
+            (None, Randomness::Seeded) => {
+                distribution.sample(|| generate_block(self.key, kind, subject, nth)[0])
+            }
         };
         self.record(Pin { kind, subject, nth, answer: value }, distribution);
         value
     }
 
-    /// Starts recording every choice that deviates from its default value, which applies when randomness is disabled. See
-    /// [`Choices::recorded`].
+    /// Starts recording every choice that deviates from its default value, which applies when
+    /// randomness is disabled. See [`Choices::recorded`].
     pub fn start_recording(&mut self) {
         self.recorded = Some(Vec::new());
     }
 
-    /// Returns the recorded choices. Pinning these choices reproduces the run even with randomness disabled.
+    /// Returns the recorded choices. Pinning these choices reproduces the run even with randomness
+    /// disabled.
     #[must_use]
     pub fn recorded(&self) -> &[Pin] {
         self.recorded.as_deref().unwrap_or_default()
@@ -318,8 +366,8 @@ impl Choices {
         }
     }
 
-    /// Returns the pinned value of a choice, if any. Use this method for unusual behavior that occurs only when a scenario pins the
-    /// choice.
+    /// Returns the pinned value of a choice, if any. Use this method for unusual behavior that
+    /// occurs only when a scenario pins the choice.
     #[inline]
     pub fn pinned(&mut self, kind: ChoiceKind, subject: Subject, nth: u32) -> Option<u64> {
         if self.pins.is_empty() {
@@ -334,12 +382,19 @@ impl Choices {
     #[must_use]
     pub fn unused_pins(&self) -> Vec<Pin> {
         let unused = self.pins.iter().filter(|(choice, _)| !self.used_pins.contains(choice));
-        unused.map(|((kind, subject, nth), value)| Pin { kind: *kind, subject: *subject, nth: *nth, answer: *value }).collect()
+        unused
+            .map(|((kind, subject, nth), value)| Pin {
+                kind: *kind,
+                subject: *subject,
+                nth: *nth,
+                answer: *value,
+            })
+            .collect()
     }
 }
 
-/// Generates the random values for four consecutive occurrences of a choice, starting with occurrence `nth`. Each occurrence uses
-/// one block of the choice's ChaCha8 stream.
+/// Generates the random values for four consecutive occurrences of a choice, starting with
+/// occurrence `nth`. Each occurrence uses one block of the choice's ChaCha8 stream.
 fn generate_block(key: [u8; 32], kind: ChoiceKind, subject: Subject, nth: u32) -> [u64; 4] {
     let mut name = [0; 18];
     name[..2].copy_from_slice(&(kind as u16).to_le_bytes());
@@ -351,7 +406,9 @@ fn generate_block(key: [u8; 32], kind: ChoiceKind, subject: Subject, nth: u32) -
     stream.set_word_pos(u128::from(nth) * 16);
     let mut blocks = [0; 4 * 64];
     stream.fill_bytes(&mut blocks);
-    let word = |block: usize| blocks.get(block * 64..).and_then(|block| block.first_chunk()).copied().unwrap_or_default();
+    let word = |block: usize| {
+        blocks.get(block * 64..).and_then(|block| block.first_chunk()).copied().unwrap_or_default()
+    };
     std::array::from_fn(|block| u64::from_le_bytes(word(block)))
 }
 
@@ -377,13 +434,18 @@ impl Distribution {
         }
     }
 
-    /// Samples the distribution. `generate` is not called for a single-value range or a probability of zero.
+    /// Samples the distribution. `generate` is not called for a single-value range or a probability
+    /// of zero.
     fn sample(self, generate: impl FnOnce() -> u64) -> u64 {
         match self {
             Self::Range { low, high, .. } if low >= high => low,
             Self::Range { low, high, .. } => {
                 let width = high - low;
-                if width == u64::MAX { generate() } else { low + multiply_high(generate(), width + 1) }
+                if width == u64::MAX {
+                    generate()
+                } else {
+                    low + multiply_high(generate(), width + 1)
+                }
             }
             Self::Chance { ppm: 0 } => 0,
             Self::Chance { ppm } => u64::from(generate() % 1_000_000 < u64::from(ppm)),

@@ -1,11 +1,16 @@
-//! The two error types: [`ErrorCode`] for protocol responses, and [`StorageError`] for errors within a process. Bugs in Tribunal
-//! itself are caught by assertions rather than reported as error values.
+//! The two error types: [`ErrorCode`] for protocol responses, and [`StorageError`] for errors
+//! within a process. Bugs in Tribunal itself are caught by assertions rather than reported as error
+//! values.
 
 use thiserror::Error;
 
 macro_rules! error_codes {
-    ($($(#[doc = $doc:literal])+ $number:literal $code:ident = $name:literal $retriable:ident),* $(,)?) => {
-        /// The Kafka error codes that the simulator returns or that applications must handle, with Kafka's names and numbers.
+    (
+        $($(#[doc = $doc:literal])+ $number:literal $code:ident = $name:literal $retriable:ident),
+        * $(,)?
+    ) => {
+        /// The Kafka error codes that the simulator returns or that applications must handle, with
+        /// Kafka's names and numbers.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Error)]
         #[repr(i16)]
         pub enum ErrorCode { $($(#[doc = $doc])+ #[error($name)] $code = $number),* }
@@ -68,7 +73,8 @@ error_codes! {
     17 InvalidTopicException = "INVALID_TOPIC_EXCEPTION" fatal,
     /// The write was rejected because the ISR is smaller than `min.insync.replicas`.
     19 NotEnoughReplicas = "NOT_ENOUGH_REPLICAS" retriable,
-    /// The records were appended, but the ISR shrank below `min.insync.replicas` before they were committed.
+    /// The records were appended, but the ISR shrank below `min.insync.replicas` before they were
+    /// committed.
     20 NotEnoughReplicasAfterAppend = "NOT_ENOUGH_REPLICAS_AFTER_APPEND" retriable,
     /// The `acks` value is not 0, 1 or all.
     21 InvalidRequiredAcks = "INVALID_REQUIRED_ACKS" fatal,
@@ -112,7 +118,8 @@ error_codes! {
     42 InvalidRequest = "INVALID_REQUEST" fatal,
     /// The request exceeds a per-request limit.
     44 PolicyViolation = "POLICY_VIOLATION" fatal,
-    /// The batch's sequence number is out of order, because earlier records from the producer are missing (KIP-98).
+    /// The batch's sequence number is out of order, because earlier records from the producer are
+    /// missing (KIP-98).
     45 OutOfOrderSequenceNumber = "OUT_OF_ORDER_SEQUENCE_NUMBER" fatal,
     /// The producer's epoch is older than the latest epoch that the partition has seen.
     47 InvalidProducerEpoch = "INVALID_PRODUCER_EPOCH" fatal,
@@ -150,7 +157,8 @@ error_codes! {
     76 UnsupportedCompressionType = "UNSUPPORTED_COMPRESSION_TYPE" fatal,
     /// The broker epoch does not match the broker's current registration.
     77 StaleBrokerEpoch = "STALE_BROKER_EPOCH" fatal,
-    /// The high watermark has not caught up after a leader election, so the leader cannot return offsets yet (KIP-207).
+    /// The high watermark has not caught up after a leader election, so the leader cannot return
+    /// offsets yet (KIP-207).
     78 OffsetNotAvailable = "OFFSET_NOT_AVAILABLE" retriable,
     /// The member must rejoin with the member id that the coordinator assigned (KIP-394).
     79 MemberIdRequired = "MEMBER_ID_REQUIRED" fatal,
@@ -168,7 +176,8 @@ error_codes! {
     85 NoReassignmentInProgress = "NO_REASSIGNMENT_IN_PROGRESS" fatal,
     /// The offsets cannot be deleted while the group is subscribed to the topic.
     86 GroupSubscribedToTopic = "GROUP_SUBSCRIBED_TO_TOPIC" fatal,
-    /// The batch is intact but fails validation because of its record count, its offsets or a control record (KIP-467).
+    /// The batch is intact but fails validation because of its record count, its offsets or a
+    /// control record (KIP-467).
     87 InvalidRecord = "INVALID_RECORD" fatal,
     /// An open transaction has pending offset commits for the group.
     88 UnstableOffsetCommit = "UNSTABLE_OFFSET_COMMIT" retriable,
@@ -200,7 +209,8 @@ error_codes! {
     105 TransactionalIdNotFound = "TRANSACTIONAL_ID_NOT_FOUND" fatal,
     /// A new leader was elected while the request was in flight.
     108 NewLeaderElected = "NEW_LEADER_ELECTED" fatal,
-    /// The member must rejoin, because its epoch is either newer than the coordinator expects or too old (KIP-848).
+    /// The member must rejoin, because its epoch is either newer than the coordinator expects or
+    /// too old (KIP-848).
     110 FencedMemberEpoch = "FENCED_MEMBER_EPOCH" fatal,
     /// Another member is still using the `group.instance.id` (KIP-848).
     111 UnreleasedInstanceId = "UNRELEASED_INSTANCE_ID" fatal,
@@ -240,7 +250,8 @@ impl ErrorCode {
 
 /// An error from a disk operation or a decoder.
 ///
-/// The message texts are stored in events, so changing a message changes the trace hash of each run that reports it.
+/// The message texts are stored in events, so changing a message changes the trace hash of each run
+/// that reports it.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum StorageError {
     /// The file does not exist.

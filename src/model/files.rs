@@ -1,4 +1,5 @@
-//! File and directory names on a server's disk, represented as small `Copy` values that display as Kafka's file names.
+//! File and directory names on a server's disk, represented as small `Copy` values that display as
+//! Kafka's file names.
 
 use std::fmt;
 
@@ -20,7 +21,9 @@ impl DirectoryPath {
     #[must_use]
     pub fn directory(self) -> LogDirectory {
         match self {
-            Self::Root(directory) | Self::Log(directory, _) | Self::Deleted(directory, _) => directory,
+            Self::Root(directory) | Self::Log(directory, _) | Self::Deleted(directory, _) => {
+                directory
+            }
         }
     }
 
@@ -43,7 +46,8 @@ pub enum SegmentFile {
 }
 
 impl SegmentFile {
-    /// All files of a segment. The log file comes last, because a segment exists only if its log file exists.
+    /// All files of a segment. The log file comes last, because a segment exists only if its log
+    /// file exists.
     pub const ALL: [Self; 3] = [Self::OffsetIndex, Self::TimeIndex, Self::Batches];
 
     /// Returns the name that this file has while the segment is part of the log.
@@ -78,19 +82,21 @@ pub enum FileName {
     QuorumState,
     /// The marker file that is written during a clean shutdown and removed at the next startup.
     CleanShutdown,
-    /// A metadata snapshot, identified by its exclusive end offset and the epoch of its last record (KIP-630).
+    /// A metadata snapshot, identified by its exclusive end offset and the epoch of its last record
+    /// (KIP-630).
     Snapshot(Offset, LeaderEpoch),
     /// The file that identifies a log directory (KIP-853).
     MetaProperties,
-    /// The file that tracks how much of the metadata log a controller has already reported as events. Kafka has no such
-    /// file.
+    /// The file that tracks how much of the metadata log a controller has already reported as
+    /// events. Kafka has no such file.
     FactsEmitted,
-    /// A temporary file that is renamed over the old version once it is fully written. The `u8` field identifies the kind of file
-    /// that the temporary file replaces.
+    /// A temporary file that is renamed over the old version once it is fully written. The `u8`
+    /// field identifies the kind of file that the temporary file replaces.
     Temporary(u8),
     /// The checkpoint that records how far each log has been compacted.
     CleanerCheckpoint,
-    /// A marker file indicating that the log's segments may have gaps in their offsets. Kafka has no such file.
+    /// A marker file indicating that the log's segments may have gaps in their offsets. Kafka has
+    /// no such file.
     Sparse,
     /// A segment that the cleaner is still writing.
     Cleaned(SegmentFile, Offset),
@@ -98,7 +104,8 @@ pub enum FileName {
     Swap(SegmentFile, Offset),
     /// A segment that has been removed from its log and is awaiting deletion.
     Removed(SegmentFile, Offset),
-    /// A snapshot of each idempotent producer's most recent batches, up to the given offset (KIP-98).
+    /// A snapshot of each idempotent producer's most recent batches, up to the given offset
+    /// (KIP-98).
     ProducerSnapshot(Offset),
 }
 
@@ -144,7 +151,8 @@ impl FilePath {
         DirectoryPath::Log(LogDirectory::FIRST, partition).file(name)
     }
 
-    /// Returns the temporary path to which a new version of this file is written before it is renamed into place.
+    /// Returns the temporary path to which a new version of this file is written before it is
+    /// renamed into place.
     #[must_use]
     pub fn temporary(self) -> Self {
         let number = match self.name {
@@ -199,8 +207,8 @@ impl fmt::Display for FileName {
             Self::CleanShutdown => f.write_str(".kafka_cleanshutdown"),
             Self::Snapshot(end, epoch) => write!(f, "{:020}-{:010}.checkpoint", end.0, epoch.0),
             Self::MetaProperties => f.write_str("meta.properties"),
-            // Do not change this file name. The name appears in disk failure events, so stored traces and their hashes depend on
-            // it.
+            // Do not change this file name. The name appears in disk failure events, so stored
+            // traces and their hashes depend on it.
             Self::FactsEmitted => f.write_str("facts-told"),
             Self::Temporary(number) => write!(f, "{number}.tmp"),
             Self::CleanerCheckpoint => f.write_str("cleaner-offset-checkpoint"),

@@ -1,15 +1,23 @@
-//! The former names of renamed methods and constants, kept so that existing programs still compile. Do not use them in new code.
+//! The former names of renamed methods and constants, kept so that existing programs still compile.
+//! Do not use them in new code.
 
 use crate::choice::{Choices, Pin, Subject};
-use crate::config::{BrokerConfig, ConfigError, Owner, ProducerConfig, Ratio, Release, ThrottledReplicas};
+use crate::config::{
+    BrokerConfig, ConfigError, Owner, ProducerConfig, Ratio, Release, ThrottledReplicas,
+};
 use crate::context::{Context, ReplyTo, ServiceReply};
 use crate::error::ErrorCode;
 use crate::event::{Event, FaultIndex, KeyEncoding, Names, PartitionFacts, RecoveryFacts, Symbol};
 use crate::files::{FileName, SegmentFile};
-use crate::ids::{BrokerId, BrokerSet, Offset, PartitionIndex, ProcessId, Sequence, Step, TopicPartition};
+use crate::ids::{
+    BrokerId, BrokerSet, Offset, PartitionIndex, ProcessId, Sequence, Step, TopicPartition,
+};
 use crate::pattern::Pattern;
 use crate::protocol::{FetchedPartition, ItemResults, LeaderIdAndEpoch};
-use crate::security::{Access, Acl, AclFilter, Authentication, Credential, Identity, Operation, Permissions, ResourceKind, Secret};
+use crate::security::{
+    Access, Acl, AclFilter, Authentication, Credential, Identity, Operation, Permissions,
+    ResourceKind, Secret,
+};
 use crate::time::{CausalContext, Timestamp};
 
 #[doc(hidden)]
@@ -73,7 +81,11 @@ impl ProducerConfig {
         self.resolve_delivery_timeout(is_delivery_timeout_set)
     }
 
-    pub fn settle_idempotence(&mut self, is_set: bool, is_lenient: bool) -> Result<(), ConfigError> {
+    pub fn settle_idempotence(
+        &mut self,
+        is_set: bool,
+        is_lenient: bool,
+    ) -> Result<(), ConfigError> {
         self.resolve_idempotence(is_set, is_lenient)
     }
 }
@@ -211,7 +223,11 @@ impl Pattern {
 
 #[doc(hidden)]
 impl FetchedPartition {
-    pub fn refused(partition: TopicPartition, error: ErrorCode, current_leader: Option<LeaderIdAndEpoch>) -> Self {
+    pub fn refused(
+        partition: TopicPartition,
+        error: ErrorCode,
+        current_leader: Option<LeaderIdAndEpoch>,
+    ) -> Self {
         Self::from_error(partition, error, current_leader)
     }
 }

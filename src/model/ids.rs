@@ -1,27 +1,31 @@
-//! Identifiers and counters. Each type is a newtype that supports only meaningful arithmetic operations.
+//! Identifiers and counters. Each type is a newtype that supports only meaningful arithmetic
+//! operations.
 //!
-//! Invariant: numbers with different meanings cannot be mixed. For example, adding two offsets does not compile. In names, `end` is
-//! always exclusive and `last` is always inclusive.
+//! Invariant: numbers with different meanings cannot be mixed. For example, adding two offsets does
+//! not compile. In names, `end` is always exclusive and `last` is always inclusive.
 //!
 //! All types in this module are `Copy`, which keeps events, messages and map keys small and cheap.
 
 use std::cmp::Ordering;
 use std::fmt;
 
-/// A position in a partition's log. The first record has offset 0, and an end offset is the offset of the *next* record.
+/// A position in a partition's log. The first record has offset 0, and an end offset is the offset
+/// of the *next* record.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Offset(pub u64);
 
 impl TopicId {
-    /// The prefix of every topic's UUID. Kafka's topic IDs are random, but a simulated topic's UUID is this prefix followed by the
-    /// numeric ID.
+    /// The prefix of every topic's UUID. Kafka's topic IDs are random, but a simulated topic's UUID
+    /// is this prefix followed by the numeric ID.
     pub const UUID_PREFIX: [u8; 12] = *b"Tribunal\0\0\0\0";
 
     /// Returns the UUID that clients see for this topic.
     #[must_use]
     pub fn uuid(self) -> [u8; 16] {
         let mut uuid = [0; 16];
-        for (target, byte) in uuid.iter_mut().zip(Self::UUID_PREFIX.into_iter().chain(self.0.to_be_bytes())) {
+        for (target, byte) in
+            uuid.iter_mut().zip(Self::UUID_PREFIX.into_iter().chain(self.0.to_be_bytes()))
+        {
             *target = byte;
         }
         uuid
@@ -30,9 +34,12 @@ impl TopicId {
     /// Returns the UUID as Kafka prints it, in URL-safe Base64 without padding.
     #[must_use]
     pub fn uuid_text(self) -> String {
-        const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+        const DIGITS: &[u8; 64] =
+            b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
         let bits = u128::from_be_bytes(self.uuid());
-        let digit = |index: u32| DIGITS.get(usize::try_from(bits << (6 * index) >> 122).ok()?).copied().map(char::from);
+        let digit = |index: u32| {
+            DIGITS.get(usize::try_from(bits << (6 * index) >> 122).ok()?).copied().map(char::from)
+        };
         (0..22).filter_map(digit).collect()
     }
 }
@@ -66,8 +73,8 @@ impl Offset {
     }
 }
 
-/// A counter that increases with each leader election for a partition. Each record carries the epoch of the leader that wrote it
-/// (KIP-101).
+/// A counter that increases with each leader election for a partition. Each record carries the
+/// epoch of the leader that wrote it (KIP-101).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LeaderEpoch(pub u32);
 
@@ -94,12 +101,13 @@ impl PartitionEpoch {
     }
 }
 
-/// Identifies one registration of a broker by the offset of the registration record in the metadata log (KIP-903).
+/// Identifies one registration of a broker by the offset of the registration record in the metadata
+/// log (KIP-903).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct BrokerEpoch(pub u64);
 
-/// The number of times that a process has started during a run, counting from 1. Kafka uses a random UUID as the incarnation id
-/// instead.
+/// The number of times that a process has started during a run, counting from 1. Kafka uses a
+/// random UUID as the incarnation id instead.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Incarnation(pub u32);
 
@@ -111,9 +119,9 @@ impl Incarnation {
     }
 }
 
-/// A server's `node.id`. Broker ids range from 0 to [`BrokerId::MAX`], and start at 1 by default. Controller ids start above
-/// [`BrokerId::CONTROLLERS`], following a common convention among operators. Controller ids appear in quorum requests and in the
-/// metadata log.
+/// A server's `node.id`. Broker ids range from 0 to [`BrokerId::MAX`], and start at 1 by default.
+/// Controller ids start above [`BrokerId::CONTROLLERS`], following a common convention among
+/// operators. Controller ids appear in quorum requests and in the metadata log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct BrokerId(pub u16);
 
@@ -124,7 +132,8 @@ impl BrokerId {
     /// The highest id of a broker.
     pub const MAX: u16 = Self::CONTROLLERS - 2;
 
-    /// An id that no server can have. It replaces an id that a client sent but that is out of range, such as a negative id.
+    /// An id that no server can have. It replaces an id that a client sent but that is out of
+    /// range, such as a negative id.
     pub const INVALID: Self = Self(Self::MAX + 1);
 
     /// Returns the node id of a server, or `None` for a client or the simulator itself.
@@ -147,25 +156,29 @@ impl BrokerId {
     }
 }
 
-/// The permanent id of a log directory (KIP-853; Kafka's `directory.id` in `meta.properties`). A replaced disk gets a new id.
+/// The permanent id of a log directory (KIP-853; Kafka's `directory.id` in `meta.properties`). A
+/// replaced disk gets a new id.
 ///
-/// Kafka differs: Kafka uses a random UUID. The simulator uses the server's incarnation number at the time the disk was formatted.
-/// An incarnation number is never reused on the same server.
+/// Kafka differs: Kafka uses a random UUID. The simulator uses the server's incarnation number at
+/// the time the disk was formatted. An incarnation number is never reused on the same server.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct DirectoryId(pub u32);
 
-/// Identifies a voter in the metadata quorum by server and log directory (KIP-853). The directory stores the voter's vote and log.
+/// Identifies a voter in the metadata quorum by server and log directory (KIP-853). The directory
+/// stores the voter's vote and log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct VoterKey {
     /// The voter's server.
     pub voter: ProcessId,
-    /// The voter's directory id, or `None` if voters are identified by node id only (`voter-uuid = off`).
+    /// The voter's directory id, or `None` if voters are identified by node id only
+    /// (`voter-uuid = off`).
     pub directory: Option<DirectoryId>,
 }
 
 /// A topic id. A topic that is recreated with the same name gets a new id (KIP-516).
 ///
-/// Kafka differs: Kafka uses a random UUID. The simulator uses small sequential numbers, which are easier to read.
+/// Kafka differs: Kafka uses a random UUID. The simulator uses small sequential numbers, which are
+/// easier to read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TopicId(pub u32);
 
@@ -187,11 +200,13 @@ pub struct TopicPartition {
     pub partition: PartitionIndex,
 }
 
-/// Orders by topic and then by partition. Every log event requires a partition lookup, so both fields are packed into one integer
-/// for a faster comparison.
+/// Orders by topic and then by partition. Every log event requires a partition lookup, so both
+/// fields are packed into one integer for a faster comparison.
 impl Ord for TopicPartition {
     fn cmp(&self, other: &Self) -> Ordering {
-        let number = |partition: &Self| u64::from(partition.topic.0) << 32 | u64::from(partition.partition.0);
+        let number = |partition: &Self| {
+            u64::from(partition.topic.0) << 32 | u64::from(partition.partition.0)
+        };
         number(self).cmp(&number(other))
     }
 }
@@ -212,14 +227,14 @@ impl TopicPartition {
     }
 }
 
-/// An index into `log.dirs`, the list of directories across which a server spreads its logs. The directories may be on separate
-/// disks.
+/// An index into `log.dirs`, the list of directories across which a server spreads its logs. The
+/// directories may be on separate disks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LogDirectory(pub u8);
 
 impl LogDirectory {
-    /// The first log directory, which holds the metadata log and the quorum state. By default, a server has no other log
-    /// directories.
+    /// The first log directory, which holds the metadata log and the quorum state. By default, a
+    /// server has no other log directories.
     pub const FIRST: Self = Self(0);
 }
 
@@ -239,7 +254,8 @@ pub struct ProducerIdentity {
 }
 
 impl ProducerIdentity {
-    /// Returns the same producer id with the next epoch. Kafka's epochs have 15 bits, and the epoch saturates at the maximum.
+    /// Returns the same producer id with the next epoch. Kafka's epochs have 15 bits, and the epoch
+    /// saturates at the maximum.
     #[must_use]
     pub fn bumped(self) -> Self {
         Self { epoch: ProducerEpoch((self.epoch.0 + 1).min(i16::MAX.cast_unsigned())), ..self }
@@ -274,8 +290,8 @@ impl Sequence {
     }
 }
 
-/// Identifies a simulated process. Brokers display as `b1` and controllers as `k1`. Client names are listed in the first event of
-/// the run ([`crate::event::RunFacts`]).
+/// Identifies a simulated process. Brokers display as `b1` and controllers as `k1`. Client names
+/// are listed in the first event of the run ([`crate::event::RunFacts`]).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ProcessId {
     /// The simulator itself, which includes fault injection, the network and the checks.
@@ -308,7 +324,8 @@ pub struct CorrelationId(pub u32);
 pub struct Step(pub u32);
 
 impl Step {
-    /// A sentinel that means "no event". The first events of a run have no cause and use this value instead.
+    /// A sentinel that means "no event". The first events of a run have no cause and use this value
+    /// instead.
     pub const NONE: Self = Self(u32::MAX);
 
     /// Returns the next step.
@@ -328,27 +345,31 @@ impl Step {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Digest(pub u64);
 
-/// The one-based index of a record among all records that an application passed to one producer. This index is the `n` in the fault
-/// trigger `p1 ack n`.
+/// The one-based index of a record among all records that an application passed to one producer.
+/// This index is the `n` in the fault trigger `p1 ack n`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SendId(pub u32);
 
 /// A set of brokers, such as an ISR, iterated in ascending order.
 ///
-/// If no id is above [`BrokerSet::MAX`], the value is a bit mask of the ids. Otherwise, the value holds the lowest id and a mask of
-/// the [`BrokerSet::WINDOW`] ids that start there. Each set has exactly one encoding, so equal sets have equal values.
+/// If no id is above [`BrokerSet::MAX`], the value is a bit mask of the ids. Otherwise, the value
+/// holds the lowest id and a mask of the [`BrokerSet::WINDOW`] ids that start there. Each set has
+/// exactly one encoding, so equal sets have equal values.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct BrokerSet(pub u64);
 
 impl BrokerSet {
-    /// The highest broker id in a plain bit mask, which is also the maximum number of brokers in a cluster.
+    /// The highest broker id in a plain bit mask, which is also the maximum number of brokers in a
+    /// cluster.
     pub const MAX: u16 = 63;
-    /// The number of consecutive ids that a set can span if it contains an id above [`BrokerSet::MAX`].
+    /// The number of consecutive ids that a set can span if it contains an id above
+    /// [`BrokerSet::MAX`].
     pub const WINDOW: u16 = 48;
     /// The empty set.
     pub const EMPTY: Self = Self(0);
 
-    /// The bits that mark a window. As a plain mask, they would stand for the ids 0, 1, 62 and 63, and no cluster has all four.
+    /// The bits that mark a window. As a plain mask, they would stand for the ids 0, 1, 62 and 63,
+    /// and no cluster has all four.
     const WINDOW_TAG: u64 = 0b11 << 62 | 0b11;
     /// The positions of the 12 bits of the lowest id, and of the window's mask.
     const BASE_SHIFT: u32 = 2;
@@ -358,7 +379,8 @@ impl BrokerSet {
     #[must_use]
     pub fn can_span(lowest: BrokerId, highest: BrokerId) -> bool {
         let span = highest.0.saturating_sub(lowest.0);
-        highest.0 <= BrokerId::MAX && span < if highest.0 <= Self::MAX { Self::MAX } else { Self::WINDOW }
+        highest.0 <= BrokerId::MAX
+            && span < if highest.0 <= Self::MAX { Self::MAX } else { Self::WINDOW }
     }
 
     /// Returns whether the set contains `broker`.
@@ -377,14 +399,24 @@ impl BrokerSet {
     #[must_use]
     #[inline]
     pub fn with(self, broker: BrokerId) -> Self {
-        if broker.0 <= Self::MAX && self.window().0 == 0 { Self(self.0 | 1 << broker.0) } else { self.with_outside_window(broker) }
+        if broker.0 <= Self::MAX && self.window().0 == 0 {
+            Self(self.0 | 1 << broker.0)
+        } else {
+            self.with_outside_window(broker)
+        }
     }
 
     fn with_outside_window(self, broker: BrokerId) -> Self {
         let lowest = self.iter().next().map_or(broker, |first| first.min(broker));
         let highest = self.iter().last().map_or(broker, |last| last.max(broker));
-        assert!(Self::can_span(lowest, highest), "the scenario parser rejects broker ids that are too far apart");
-        Self::from_window(lowest.0, self.iter().chain([broker]).fold(0, |mask, member| mask | 1 << (member.0 - lowest.0)))
+        assert!(
+            Self::can_span(lowest, highest),
+            "the scenario parser rejects broker ids that are too far apart"
+        );
+        Self::from_window(
+            lowest.0,
+            self.iter().chain([broker]).fold(0, |mask, member| mask | 1 << (member.0 - lowest.0)),
+        )
     }
 
     /// Returns the set with `broker` removed.
@@ -398,14 +430,22 @@ impl BrokerSet {
     /// Returns the union of the two sets.
     #[must_use]
     pub fn union(self, other: Self) -> Self {
-        if self.window().0 == 0 && other.window().0 == 0 { Self(self.0 | other.0) } else { other.iter().fold(self, Self::with) }
+        if self.window().0 == 0 && other.window().0 == 0 {
+            Self(self.0 | other.0)
+        } else {
+            other.iter().fold(self, Self::with)
+        }
     }
 
     /// Returns whether this set is a superset of `other`.
     #[must_use]
     pub fn is_superset(self, other: Self) -> bool {
         let ((base, mask), (other_base, other_mask)) = (self.window(), other.window());
-        if base == other_base { mask & other_mask == other_mask } else { other.iter().all(|broker| self.contains(broker)) }
+        if base == other_base {
+            mask & other_mask == other_mask
+        } else {
+            other.iter().all(|broker| self.contains(broker))
+        }
     }
 
     /// Returns the number of brokers in the set.
@@ -437,7 +477,9 @@ impl BrokerSet {
             return (0, self.0);
         }
         match u16::try_from(self.0 >> Self::BASE_SHIFT & 0xFFF) {
-            Ok(base @ 1..=BrokerId::MAX) => (base, (self.0 & !Self::WINDOW_TAG) >> Self::MASK_SHIFT),
+            Ok(base @ 1..=BrokerId::MAX) => {
+                (base, (self.0 & !Self::WINDOW_TAG) >> Self::MASK_SHIFT)
+            }
             _ => (0, self.0),
         }
     }
@@ -448,7 +490,11 @@ impl BrokerSet {
             return Self(mask << base);
         }
         let unused = mask.trailing_zeros();
-        Self(Self::WINDOW_TAG | (u64::from(base) + u64::from(unused)) << Self::BASE_SHIFT | mask >> unused << Self::MASK_SHIFT)
+        Self(
+            Self::WINDOW_TAG
+                | (u64::from(base) + u64::from(unused)) << Self::BASE_SHIFT
+                | mask >> unused << Self::MASK_SHIFT,
+        )
     }
 }
 
@@ -495,6 +541,10 @@ impl fmt::Display for BrokerId {
 
 impl fmt::Display for TopicPartition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if *self == Self::METADATA { f.write_str("__cluster_metadata-0") } else { write!(f, "{}-{}", self.topic, self.partition) }
+        if *self == Self::METADATA {
+            f.write_str("__cluster_metadata-0")
+        } else {
+            write!(f, "{}-{}", self.topic, self.partition)
+        }
     }
 }

@@ -1,5 +1,5 @@
-//! Definitions shared by all Tribunal crates: basic types, configuration, records, requests, events, and [`context`], the interface
-//! between a state machine and the simulator.
+//! Definitions shared by all Tribunal crates: basic types, configuration, records, requests,
+//! events, and [`context`], the interface between a state machine and the simulator.
 //!
 //! Applications import these modules through the `tribunal` crate.
 

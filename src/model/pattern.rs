@@ -1,24 +1,28 @@
-//! Topic subscription patterns. A pattern is a regular expression that must match the entire topic name.
+//! Topic subscription patterns. A pattern is a regular expression that must match the entire topic
+//! name.
 //!
-//! The group coordinator resolves patterns in the consumer protocol (KIP-848), and consumers resolve them in the classic protocol.
+//! The group coordinator resolves patterns in the consumer protocol (KIP-848), and consumers
+//! resolve them in the classic protocol.
 //!
-//! Invariant: for any pattern, matching time is linear in the length of the topic name, as with Kafka's RE2J.
+//! Invariant: for any pattern, matching time is linear in the length of the topic name, as with
+//! Kafka's RE2J.
 //!
-//! Kafka differs: the simulator uses the syntax of the `regex` crate, which matches RE2 except for details such as the lack of
-//! `\C`. Kafka's classic consumers use Java's regular expression syntax.
+//! Kafka differs: the simulator uses the syntax of the `regex` crate, which matches RE2 except for
+//! details such as the lack of `\C`. Kafka's classic consumers use Java's regular expression
+//! syntax.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
 use crate::error::ErrorCode;
 
-/// A cache of recently compiled patterns. Compiling a pattern takes as long as simulating thousands of events, and every
-/// incarnation of every client uses the same few patterns. Runs can safely share the cache, because a compiled pattern depends only
-/// on its text.
+/// A cache of recently compiled patterns. Compiling a pattern takes as long as simulating thousands
+/// of events, and every incarnation of every client uses the same few patterns. Runs can safely
+/// share the cache, because a compiled pattern depends only on its text.
 static CACHE: Mutex<BTreeMap<String, regex::Regex>> = Mutex::new(BTreeMap::new());
 
-/// The maximum number of cached patterns. If a program cycles through more patterns than the cache holds, the cache gives no
-/// benefit but adds little overhead.
+/// The maximum number of cached patterns. If a program cycles through more patterns than the cache
+/// holds, the cache gives no benefit but adds little overhead.
 const CACHE_CAPACITY: usize = 64;
 
 /// A compiled topic pattern.
@@ -45,8 +49,10 @@ impl Pattern {
     }
 
     fn build(text: &str) -> Result<Self, ErrorCode> {
-        // Validate the bare pattern first, because an invalid pattern such as `a)(b` becomes valid when wrapped in parentheses.
-        let anchored = regex::Regex::new(text).and_then(|_| regex::Regex::new(&format!("^(?:{text})$")));
+        // Validate the bare pattern first, because an invalid pattern such as `a)(b` becomes valid
+        // when wrapped in parentheses.
+        let anchored =
+            regex::Regex::new(text).and_then(|_| regex::Regex::new(&format!("^(?:{text})$")));
         anchored.map(|regex| Self { regex }).map_err(|_| ErrorCode::InvalidRegularExpression)
     }
 

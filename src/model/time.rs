@@ -1,8 +1,9 @@
-//! Integer time types: instants and durations in microseconds, wall-clock timestamps in milliseconds, and a state machine's timer
-//! table.
+//! Integer time types: instants and durations in microseconds, wall-clock timestamps in
+//! milliseconds, and a state machine's timer table.
 //!
-//! Invariant: this module never reads a clock. An [`Instant`] does not record which clock it came from. Depending on where it is
-//! used, an instant refers either to true simulation time or to one process's monotonic clock.
+//! Invariant: this module never reads a clock. An [`Instant`] does not record which clock it came
+//! from. Depending on where it is used, an instant refers either to true simulation time or to one
+//! process's monotonic clock.
 
 use crate::sorted::{SortedMap, SortedSet};
 use std::fmt;
@@ -35,11 +36,13 @@ impl Instant {
 pub struct Duration(pub u64);
 
 impl Duration {
-    /// Describes the duration in its largest unit, rounded to the nearest whole number, as in `6 days`.
+    /// Describes the duration in its largest unit, rounded to the nearest whole number, as in
+    /// `6 days`.
     #[must_use]
     pub fn approximate(self) -> String {
         let units = [("day", 86_400_000_000), ("hour", 3_600_000_000), ("minute", 60_000_000)];
-        let (name, unit) = units.into_iter().find(|(_, unit)| self.0 >= unit * 2).unwrap_or(("second", 1_000_000));
+        let (name, unit) =
+            units.into_iter().find(|(_, unit)| self.0 >= unit * 2).unwrap_or(("second", 1_000_000));
         let count = self.0.saturating_add(unit / 2) / unit;
         format!("{count} {name}{}", if count == 1 { "" } else { "s" })
     }
@@ -74,7 +77,8 @@ impl Duration {
     }
 }
 
-/// A wall-clock time in milliseconds since 1970-01-01T00:00Z, as stored in records. Every run starts at [`Timestamp::RUN_START`].
+/// A wall-clock time in milliseconds since 1970-01-01T00:00Z, as stored in records. Every run
+/// starts at [`Timestamp::RUN_START`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Timestamp(pub i64);
 
@@ -142,8 +146,8 @@ impl CausalContext {
     pub const NONE: Self = Self { cause: Step::NONE, origin: Step::NONE };
 }
 
-/// A state machine's deadlines on its monotonic clock. Each key has at most one deadline, and deadlines are ordered by time and
-/// then by key.
+/// A state machine's deadlines on its monotonic clock. Each key has at most one deadline, and
+/// deadlines are ordered by time and then by key.
 #[derive(Clone, Debug)]
 #[doc(hidden)]
 pub struct Timers<K> {
@@ -205,7 +209,8 @@ impl<K: Ord + Clone> Timers<K> {
             return None;
         }
         let (_, key) = self.by_time.pop_first()?;
-        let (_, causal_context) = self.by_key.remove(&key).expect("both indexes contain the same keys");
+        let (_, causal_context) =
+            self.by_key.remove(&key).expect("both indexes contain the same keys");
         Some((key, causal_context))
     }
 }

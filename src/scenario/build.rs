@@ -1,12 +1,14 @@
-//! Generates the lists of built-in scenarios and example files, so that a new file needs no code change.
+//! Generates the lists of built-in scenarios and example files, so that a new file needs no code
+//! change.
 
 use std::cmp::Ordering;
 use std::fmt::Write as _;
 use std::path::Path;
 use std::{env, fs};
 
-/// Returns the directory that contains `book`. In the repository, that is the workspace. A published package has its own copy of the
-/// files, which `cargo package` makes by following the symbolic links in `packaged`.
+/// Returns the directory that contains `book`. In the repository, that is the workspace. A
+/// published package has its own copy of the files, which `cargo package` makes by following the
+/// symbolic links in `packaged`.
 fn root() -> String {
     let package = env::var_os("CARGO_MANIFEST_DIR").expect("cargo should set CARGO_MANIFEST_DIR");
     let package = package.into_string().expect("the package path must be valid UTF-8");
@@ -14,9 +16,11 @@ fn root() -> String {
     format!("{package}/{}", if is_published { "packaged" } else { "../.." })
 }
 
-/// Scenarios whose suggested reading order is not alphabetical. All other scenarios are listed after these, sorted by name.
+/// Scenarios whose suggested reading order is not alphabetical. All other scenarios are listed
+/// after these, sorted by name.
 const FIRST: &[&str] = &[
-    // If several lessons share a chapter number, that number alone selects the first lesson listed here.
+    // If several lessons share a chapter number, that number alone selects the first lesson listed
+    // here.
     "08-three-controllers",
     "13-transfers",
     "21-three-regions",
@@ -46,12 +50,15 @@ const FIRST: &[&str] = &[
 
 fn main() {
     let summary = read("book/src/SUMMARY.md");
-    let pages: Vec<&str> = summary.lines().filter_map(|line| line.split_once("](")?.1.strip_suffix(".md)")).collect();
-    let exhibits: Vec<&str> = pages.iter().filter_map(|page| page.strip_prefix("museum/")).collect();
+    let pages: Vec<&str> =
+        summary.lines().filter_map(|line| line.split_once("](")?.1.strip_suffix(".md)")).collect();
+    let exhibits: Vec<&str> =
+        pages.iter().filter_map(|page| page.strip_prefix("museum/")).collect();
     let mut out = String::new();
     list(
         &mut out,
-        "The lessons in course order. Each entry holds the file name without its extension and the file's text.",
+        "The lessons in course order. Each entry holds the file name without its extension and \
+         the file's text.",
         "LESSONS",
         "scenarios/lessons",
         "",
@@ -73,8 +80,8 @@ fn main() {
         "",
         by_position(FIRST),
     );
-    let doc = "The museum scenarios for replication (r), producers (p), transactions (t), the controller (k), consumers and \
-         groups (c), and storage (s).";
+    let doc = "The museum scenarios for replication (r), producers (p), transactions (t), the \
+               controller (k), consumers and groups (c), and storage (s).";
     list(&mut out, doc, "MUSEUM", "scenarios/museum", "", by_position(&exhibits));
     list(
         &mut out,
@@ -84,8 +91,8 @@ fn main() {
         "found/",
         Ord::cmp,
     );
-    let doc = "Scenarios that the book runs by path. They are embedded so that the book's commands work without the \
-     repository.";
+    let doc = "Scenarios that the book runs by path. They are embedded so that the book's \
+               commands work without the repository.";
     list(&mut out, doc, "BOOK", "book/scenarios", "book/scenarios/", Ord::cmp);
     let doc = "Scenarios that exist only for the exercises of `tribunal learn`.";
     list(&mut out, doc, "EXERCISES", "scenarios/exercises", "exercises/", Ord::cmp);
@@ -93,39 +100,55 @@ fn main() {
     write("scenarios.rs", &out);
 }
 
-/// Embeds the files in `book/files.txt`. Scanning directories instead would trigger a rebuild whenever running an example left a
-/// new file behind.
+/// Embeds the files in `book/files.txt`. Scanning directories instead would trigger a rebuild
+/// whenever running an example left a new file behind.
 fn list_example_files(out: &mut String) {
     let root = root();
     out.push_str(
-        "/// The files that the book's commands refer to. Each entry holds the path in the repository and the file's \
-         bytes.\n",
+        "/// The files that the book's commands refer to. Each entry holds the path in the \
+         repository and the file's bytes.\n",
     );
     out.push_str("pub const FILES: &[(&str, &[u8])] = &[\n");
-    for path in read("book/files.txt").lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
-        writeln!(out, "    ({path:?}, include_bytes!({:?})),", format!("{root}/{path}")).expect("writing to a String cannot fail");
+    for path in
+        read("book/files.txt").lines().filter(|line| !line.is_empty() && !line.starts_with('#'))
+    {
+        writeln!(out, "    ({path:?}, include_bytes!({:?})),", format!("{root}/{path}"))
+            .expect("writing to a String cannot fail");
     }
     out.push_str("];\n");
 }
 
 /// Generates a table of the scenarios in a directory.
-fn list(out: &mut String, doc: &str, name: &str, directory: &str, prefix: &str, order: impl Fn(&String, &String) -> Ordering) {
+fn list(
+    out: &mut String,
+    doc: &str,
+    name: &str,
+    directory: &str,
+    prefix: &str,
+    order: impl Fn(&String, &String) -> Ordering,
+) {
     let root = root();
     println!("cargo::rerun-if-changed={root}/{directory}");
-    let files = fs::read_dir(Path::new(&root).join(directory)).unwrap_or_else(|error| panic!("{directory}: {error}"));
+    let files = fs::read_dir(Path::new(&root).join(directory))
+        .unwrap_or_else(|error| panic!("{directory}: {error}"));
     let names = files.filter_map(|file| file.ok()?.file_name().into_string().ok());
-    let mut names: Vec<String> = names.filter_map(|name| Some(name.strip_suffix(".toml")?.to_owned())).collect();
+    let mut names: Vec<String> =
+        names.filter_map(|name| Some(name.strip_suffix(".toml")?.to_owned())).collect();
     names.sort_by(order);
-    let rows = names.into_iter().map(|name| (format!("{prefix}{name}"), format!("{root}/{directory}/{name}.toml")));
+    let rows = names
+        .into_iter()
+        .map(|name| (format!("{prefix}{name}"), format!("{root}/{directory}/{name}.toml")));
     writeln!(out, "/// {doc}").expect("writing to a String cannot fail");
     table(out, name, rows);
 }
 
 /// Generates a constant that maps names to file contents.
 fn table(out: &mut String, name: &str, rows: impl Iterator<Item = (String, String)>) {
-    writeln!(out, "pub const {name}: &[(&str, &str)] = &[").expect("writing to a String cannot fail");
+    writeln!(out, "pub const {name}: &[(&str, &str)] = &[")
+        .expect("writing to a String cannot fail");
     for (name, file) in rows {
-        writeln!(out, "    ({name:?}, include_str!({file:?})),").expect("writing to a String cannot fail");
+        writeln!(out, "    ({name:?}, include_str!({file:?})),")
+            .expect("writing to a String cannot fail");
     }
     out.push_str("];\n");
 }
@@ -138,13 +161,15 @@ fn by_chapter(one: &String, other: &String) -> Ordering {
 
 /// Orders names by their position in `listed`. Unlisted names follow alphabetically.
 fn by_position<'a>(listed: &'a [&str]) -> impl Fn(&String, &String) -> Ordering + 'a {
-    let position = |name: &String| listed.iter().position(|known| known == name).unwrap_or(usize::MAX);
+    let position =
+        |name: &String| listed.iter().position(|known| known == name).unwrap_or(usize::MAX);
     move |one, other| position(one).cmp(&position(other)).then_with(|| one.cmp(other))
 }
 
 fn read(file: &str) -> String {
     println!("cargo::rerun-if-changed={}/{file}", root());
-    fs::read_to_string(Path::new(&root()).join(file)).unwrap_or_else(|error| panic!("{file}: {error}"))
+    fs::read_to_string(Path::new(&root()).join(file))
+        .unwrap_or_else(|error| panic!("{file}: {error}"))
 }
 
 fn write(file: &str, text: &str) {

@@ -1,10 +1,11 @@
 //! Reads and edits the nested values of a [`Document`].
 //!
-//! An edit preserves the other values but not their layout: it may drop comments and replace table headers with inline tables. A
-//! program that edits a scenario therefore prints the result in a fixed layout, such as [`Document::sorted_text`].
+//! An edit preserves the other values but not their layout: it may drop comments and replace table
+//! headers with inline tables. A program that edits a scenario therefore prints the result in a
+//! fixed layout, such as [`Document::sorted_text`].
 //!
-//! A nested value is returned as a copy, and an edit takes time in proportion to the size of the document. To add many entries to a
-//! list, pass them all to one call of [`Document::append`].
+//! A nested value is returned as a copy, and an edit takes time in proportion to the size of the
+//! document. To add many entries to a list, pass them all to one call of [`Document::append`].
 
 use std::collections::BTreeMap;
 
@@ -17,13 +18,16 @@ use crate::value::{Document, Literal};
 
 #[doc(hidden)]
 impl Document {
-    /// Like [`Document::parse`], but discards the layout and rejects integers that do not fit in an `i64`.
+    /// Like [`Document::parse`], but discards the layout and rejects integers that do not fit in an
+    /// `i64`.
     pub fn parse_values(text: &str, name: &str) -> ParseResult<Self> {
-        Self::from_values(&text.parse().map_err(|error| syntax_error(SourceText::new(name, text), &error))?)
+        Self::from_values(
+            &text.parse().map_err(|error| syntax_error(SourceText::new(name, text), &error))?,
+        )
     }
 
-    /// Prints the values in the layout of the `toml` crate, which sorts the keys and uses table headers. If an integer does not fit
-    /// in an `i64`, the document keeps its own layout.
+    /// Prints the values in the layout of the `toml` crate, which sorts the keys and uses table
+    /// headers. If an integer does not fit in an `i64`, the document keeps its own layout.
     pub fn sorted_text(&self) -> String {
         self.to_table().map_or_else(|| self.text.clone(), |table| table.to_string())
     }
@@ -40,7 +44,9 @@ impl Document {
 
     /// Returns the top-level keys in alphabetical order, with their values.
     pub fn entries(&self) -> impl Iterator<Item = (&str, Literal)> {
-        self.root.iter().map(|(key, value)| (key.get_ref().as_ref(), Literal::from_source(&self.text, value)))
+        self.root
+            .iter()
+            .map(|(key, value)| (key.get_ref().as_ref(), Literal::from_source(&self.text, value)))
     }
 
     pub fn get(&self, key: &str) -> Option<Literal> {
@@ -51,7 +57,8 @@ impl Document {
         Self::from_source(&self.text, self.root.get(key)?.get_ref())
     }
 
-    /// Returns the elements of a list. The result is empty if the key is missing or does not hold a list.
+    /// Returns the elements of a list. The result is empty if the key is missing or does not hold a
+    /// list.
     pub fn list(&self, list: &str) -> Vec<Literal> {
         self.items(list).iter().map(|item| Literal::from_source(&self.text, item)).collect()
     }
@@ -63,7 +70,10 @@ impl Document {
 
     /// Returns the string under `key` in each table of a list, such as the `id` of each producer.
     pub fn names(&self, list: &str, key: &str) -> Vec<String> {
-        let names = self.items(list).iter().filter_map(|table| table.get_ref().get(key)?.get_ref().as_str());
+        let names = self
+            .items(list)
+            .iter()
+            .filter_map(|table| table.get_ref().get(key)?.get_ref().as_str());
         names.map(str::to_owned).collect()
     }
 
@@ -84,17 +94,23 @@ impl Document {
         }
     }
 
-    /// Copies a table from the document with the given text. Returns `None` if the value is not a table.
+    /// Copies a table from the document with the given text. Returns `None` if the value is not a
+    /// table.
     fn from_source(text: &str, value: &DeValue<'_>) -> Option<Self> {
         let entries = value.as_table()?.iter();
-        Some(entries.fold(Self::default(), |table, (key, value)| table.with(key.get_ref(), Literal::from_source(text, value))))
+        Some(entries.fold(Self::default(), |table, (key, value)| {
+            table.with(key.get_ref(), Literal::from_source(text, value))
+        }))
     }
 
     /// Like [`Document::with`], but also accepts a document that has table headers or dotted keys.
     pub fn set(&mut self, key: &str, value: impl Into<Literal>) {
         let mut tables = self.root.values().filter(|value| value.get_ref().is_table());
-        let is_inline = tables.all(|table| self.text.get(table.span()).is_some_and(|raw_text| raw_text.starts_with('{')));
-        let document = if is_inline && !self.has_header() { std::mem::take(self) } else { self.without(&[]) };
+        let is_inline = tables.all(|table| {
+            self.text.get(table.span()).is_some_and(|raw_text| raw_text.starts_with('{'))
+        });
+        let document =
+            if is_inline && !self.has_header() { std::mem::take(self) } else { self.without(&[]) };
         *self = document.with(key, value);
     }
 
@@ -185,7 +201,8 @@ impl Document {
         });
     }
 
-    /// Removes the elements of a list for which `keep` returns `false`. The key remains even if the list becomes empty.
+    /// Removes the elements of a list for which `keep` returns `false`. The key remains even if the
+    /// list becomes empty.
     pub fn retain_items(&mut self, list: &str, keep: impl FnMut(&mut Literal) -> bool) {
         let mut items = self.list(list);
         if !items.is_empty() {
@@ -194,13 +211,15 @@ impl Document {
         }
     }
 
-    /// Combines documents in order. If a key is repeated, tables are merged, lists are extended and any other value is replaced.
+    /// Combines documents in order. If a key is repeated, tables are merged, lists are extended and
+    /// any other value is replaced.
     pub(crate) fn merged(parts: &[Self]) -> Self {
         let mut by_key: BTreeMap<&str, Vec<Literal>> = BTreeMap::new();
         for (key, value) in parts.iter().flat_map(Self::entries) {
             let values = by_key.entry(key).or_default();
             match (values.last().map(|last| &last.value), &value.value) {
-                (Some(DeValue::Table(_)), DeValue::Table(_)) | (Some(DeValue::Array(_)), DeValue::Array(_)) => values.push(value),
+                (Some(DeValue::Table(_)), DeValue::Table(_))
+                | (Some(DeValue::Array(_)), DeValue::Array(_)) => values.push(value),
                 _ => *values = vec![value],
             }
         }
@@ -208,10 +227,13 @@ impl Document {
         for (key, values) in by_key {
             let value: Literal = match values.as_slice() {
                 [only] => only.clone(),
-                [first, ..] if first.value.is_table() => {
-                    Self::merged(&values.iter().filter_map(Literal::to_document).collect::<Vec<_>>()).into()
+                [first, ..] if first.value.is_table() => Self::merged(
+                    &values.iter().filter_map(Literal::to_document).collect::<Vec<_>>(),
+                )
+                .into(),
+                lists => {
+                    lists.iter().filter_map(Literal::to_list).flatten().collect::<Vec<_>>().into()
                 }
-                lists => lists.iter().filter_map(Literal::to_list).flatten().collect::<Vec<_>>().into(),
             };
             merged = merged.with(key, value);
         }
@@ -230,7 +252,9 @@ impl Literal {
     }
 
     pub fn to_list(&self) -> Option<Vec<Self>> {
-        Some(self.value.as_array()?.iter().map(|item| Self::from_source(&self.text, item)).collect())
+        Some(
+            self.value.as_array()?.iter().map(|item| Self::from_source(&self.text, item)).collect(),
+        )
     }
 
     pub fn is_table(&self) -> bool {
@@ -239,7 +263,9 @@ impl Literal {
 
     /// Like [`Document::sorted_text`], but prints tables inline.
     pub fn sorted_text(&self) -> String {
-        self.text.parse::<toml::Value>().map_or_else(|_| self.text.clone(), |value| value.to_string())
+        self.text
+            .parse::<toml::Value>()
+            .map_or_else(|_| self.text.clone(), |value| value.to_string())
     }
 }
 
@@ -253,7 +279,10 @@ mod tests {
 
     #[test]
     fn edits_tables_in_every_layout() {
-        let expected = parse("seed = 1\ncluster = { config = { a = 1.5, 'b.c' = 2 } }\nfaults = [{ at = '2s' }, { at = '3s' }]");
+        let expected = parse(
+            "seed = 1\ncluster = { config = { a = 1.5, 'b.c' = 2 } }\n\
+             faults = [{ at = '2s' }, { at = '3s' }]",
+        );
         for text in [
             "cluster = { config.a = 1.5 }\nfaults = [{ at = '1s' }, { at = '2s' }] # comment",
             "faults = [{ at = '1s' }, { at = '2s' }]\n[cluster.config]\na = 1.5",
@@ -261,7 +290,9 @@ mod tests {
         ] {
             let mut document = parse(text);
             document.set("seed", 1);
-            document.edit_table("cluster", |cluster| cluster.edit_table("config", |config| config.set("b.c", 2)));
+            document.edit_table("cluster", |cluster| {
+                cluster.edit_table("config", |config| config.set("b.c", 2))
+            });
             document.edit_existing_table("chaos", |chaos| chaos.set("until", "1s"));
             document.retain_tables("faults", |fault| fault.string("at") != Some("1s"));
 
@@ -273,7 +304,8 @@ mod tests {
 
     #[test]
     fn merges_tables_and_extends_lists() {
-        let parts = ["a = { x = 1, y = [1] }\nb = [1]", "a = { x = 2, y = [2] }\nb = 2", "b = [3]"].map(parse);
+        let parts = ["a = { x = 1, y = [1] }\nb = [1]", "a = { x = 2, y = [2] }\nb = 2", "b = [3]"]
+            .map(parse);
         assert_eq!(Document::merged(&parts).one_line(), "a = { x = 2, y = [1, 2] }, b = [3]");
     }
 

@@ -1,10 +1,13 @@
-//! Warns if a scenario of edition 1 or 2 uses a feature that only edition 3 simulates as Kafka behaves.
+//! Warns if a scenario of edition 1 or 2 uses a feature that only edition 3 simulates as Kafka
+//! behaves.
 //!
 //! Invariant: these warnings never affect a verdict or an exit status, even with `--strict`.
 
 use crate::model::releases::is_too_new;
 use crate::{ConsumerSpec, FaultAction, Scenario};
-use tribunal_model::config::{BrokerConfig, ExtraBrokerConfig, GroupProtocol, Profile, Release, Strategy};
+use tribunal_model::config::{
+    BrokerConfig, ExtraBrokerConfig, GroupProtocol, Profile, Release, Strategy,
+};
 use tribunal_model::context::Command;
 use tribunal_model::protocol::{QuotaEntity, Request};
 use tribunal_model::time::Duration;
@@ -12,12 +15,16 @@ use tribunal_model::time::Duration;
 /// The duration from which simulating an idle cluster takes several seconds.
 const LONG_RUN: Duration = Duration::from_secs(12 * 3_600);
 
-/// A test of whether a scenario is affected, and a clause that describes the behavior of the earlier editions.
+/// A test of whether a scenario is affected, and a clause that describes the behavior of the
+/// earlier editions.
 type Difference = (fn(&Scenario) -> bool, &'static str);
 
 const DIFFERENCES: &[Difference] = &[
     (has_clock_jump, "a clock jump affects no timeout"),
-    (has_long_partition, "a producer can stall after a network partition that outlasts delivery.timeout.ms"),
+    (
+        has_long_partition,
+        "a producer can stall after a network partition that outlasts delivery.timeout.ms",
+    ),
     (has_slow_share_consumer, "share consumers ignore max.poll.interval.ms"),
     (has_share_quota, "consumer_byte_rate does not limit share consumers"),
     (has_rack_aware_group, "partition assignors ignore client.rack"),
@@ -26,11 +33,16 @@ const DIFFERENCES: &[Difference] = &[
     (disables_controlled_shutdown, "brokers ignore controlled.shutdown.enable"),
     (has_impossible_upgrade, "Kafka 4 starts with a metadata.version below 3.3"),
     (upgrades_timestamp_limit, "an upgrade to Kafka 4 does not limit timestamps in the future"),
-    (changes_quorum_fetch_wait, "a quorum fetch waits for a quarter of controller.quorum.fetch.timeout.ms instead of 500 ms"),
+    (
+        changes_quorum_fetch_wait,
+        "a quorum fetch waits for a quarter of controller.quorum.fetch.timeout.ms instead of 500 \
+         ms",
+    ),
 ];
 
 impl Scenario {
-    /// Returns one warning for each difference from Kafka that affects this scenario and that a later edition corrects.
+    /// Returns one warning for each difference from Kafka that affects this scenario and that a
+    /// later edition corrects.
     #[doc(hidden)]
     pub fn edition_warnings(&self) -> Vec<String> {
         let edition = self.edition;
@@ -38,11 +50,20 @@ impl Scenario {
             return Vec::new();
         }
         let relevant = DIFFERENCES.iter().filter(|(is_affected, _)| is_affected(self));
-        let behavior = relevant.map(|(_, clause)| format!("in edition {edition}, {clause}; set edition = 3 for Kafka's behavior"));
-        let invalid =
-            self.releases.invalid_setting.iter().map(|reason| format!("Kafka and edition 3 reject this setting: {reason}"));
-        let speed = (self.duration >= LONG_RUN && self.services.is_empty())
-            .then(|| format!("edition {edition} simulates every heartbeat of an idle cluster; set edition = 3 to skip idle time"));
+        let behavior = relevant.map(|(_, clause)| {
+            format!("in edition {edition}, {clause}; set edition = 3 for Kafka's behavior")
+        });
+        let invalid = self
+            .releases
+            .invalid_setting
+            .iter()
+            .map(|reason| format!("Kafka and edition 3 reject this setting: {reason}"));
+        let speed = (self.duration >= LONG_RUN && self.services.is_empty()).then(|| {
+            format!(
+                "edition {edition} simulates every heartbeat of an idle cluster; set edition = 3 \
+                 to skip idle time"
+            )
+        });
         behavior.chain(invalid).chain(speed).collect()
     }
 }
@@ -70,15 +91,27 @@ fn server_releases(scenario: &Scenario) -> impl Iterator<Item = Release> {
 
 fn has_clock_jump(scenario: &Scenario) -> bool {
     scenario.faults.iter().any(|fault| matches!(fault.action, FaultAction::ClockJump { .. }))
-        || scenario.chaos.as_ref().is_some_and(|chaos| chaos.kinds.contains(&crate::ChaosKind::ClockJump))
+        || scenario
+            .chaos
+            .as_ref()
+            .is_some_and(|chaos| chaos.kinds.contains(&crate::ChaosKind::ClockJump))
 }
 
 fn has_long_partition(scenario: &Scenario) -> bool {
-    let producers = || scenario.producers.iter().map(|producer| &producer.setup).filter(|setup| setup.config.enable_idempotence);
+    let producers = || {
+        scenario
+            .producers
+            .iter()
+            .map(|producer| &producer.setup)
+            .filter(|setup| setup.config.enable_idempotence)
+    };
     scenario.faults.iter().any(|fault| {
         let FaultAction::Cut { from, to, .. } = &fault.action else { return false };
         producers().any(|setup| {
-            let is_affected = from.iter().chain(to).any(|target| *target == crate::Target::Process(setup.process));
+            let is_affected = from
+                .iter()
+                .chain(to)
+                .any(|target| *target == crate::Target::Process(setup.process));
             is_affected && fault.lasts > Some(setup.config.delivery_timeout)
         })
     })
@@ -86,9 +119,13 @@ fn has_long_partition(scenario: &Scenario) -> bool {
 
 fn has_slow_share_consumer(scenario: &Scenario) -> bool {
     share_consumers(scenario).any(|ConsumerSpec { setup, .. }| {
-        let records = Duration(setup.application.per_record.0.saturating_mul(setup.config.max_poll_records.into()));
-        let renewal = setup.share.as_ref().and_then(|share| share.renew_every).unwrap_or(Duration::MAX);
-        records.plus(setup.application.per_poll).min(renewal).min(scenario.duration) > setup.config.max_poll_interval
+        let records = Duration(
+            setup.application.per_record.0.saturating_mul(setup.config.max_poll_records.into()),
+        );
+        let renewal =
+            setup.share.as_ref().and_then(|share| share.renew_every).unwrap_or(Duration::MAX);
+        records.plus(setup.application.per_poll).min(renewal).min(scenario.duration)
+            > setup.config.max_poll_interval
     })
 }
 
@@ -97,32 +134,44 @@ fn has_share_quota(scenario: &Scenario) -> bool {
         let Command::Ask(Request::IncrementalAlterConfigs(request)) = command else { return false };
         request.changes.iter().any(|change| change.key == QuotaEntity::CONSUMER_BYTE_RATE)
     };
-    share_consumers(scenario).next().is_some() && scenario.admin_commands.iter().any(|(_, command)| sets_quota(command))
+    share_consumers(scenario).next().is_some()
+        && scenario.admin_commands.iter().any(|(_, command)| sets_quota(command))
 }
 
 fn has_rack_aware_group(scenario: &Scenario) -> bool {
     let racks: std::collections::BTreeSet<&String> = scenario.cluster.racks.iter().collect();
     scenario.consumers.iter().any(|ConsumerSpec { setup, .. }| {
         let config = &setup.config;
-        let mut topics = scenario.topics.iter().filter(|topic| setup.pattern.is_some() || setup.subscribe.contains(&topic.name));
+        let mut topics = scenario
+            .topics
+            .iter()
+            .filter(|topic| setup.pattern.is_some() || setup.subscribe.contains(&topic.name));
         config.client_rack.as_deref().is_some_and(|rack| racks.contains(rack))
             && config.group_protocol == GroupProtocol::Classic
             && config.assignment_strategy.0.first() != Some(&Strategy::RoundRobin)
             && config.group_id.is_some()
-            && scenario.consumers.iter().filter(|other| other.setup.config.group_id == config.group_id).count() > 1
+            && scenario
+                .consumers
+                .iter()
+                .filter(|other| other.setup.config.group_id == config.group_id)
+                .count()
+                > 1
             && topics.any(|topic| usize::from(topic.replication_factor) < racks.len())
     })
 }
 
 fn has_only_flush_scheduler(scenario: &Scenario) -> bool {
     scenario.cluster.topic_defaults.flush_interval == Duration::MAX
-        && server_configs(scenario).any(|config| config.flush_scheduler_interval < scenario.duration)
+        && server_configs(scenario)
+            .any(|config| config.flush_scheduler_interval < scenario.duration)
         && scenario.topics.iter().any(|topic| topic.config.iter().all(|(key, _)| key != "flush.ms"))
 }
 
 fn has_idle_timeout(scenario: &Scenario) -> bool {
     scenario.faults.iter().any(|fault| {
-        let FaultAction::ForgetConnections { idle: Some(timeout), .. } = fault.action else { return false };
+        let FaultAction::ForgetConnections { idle: Some(timeout), .. } = fault.action else {
+            return false;
+        };
         extra_configs(scenario).any(|config| config.connection_idle_max <= timeout)
     })
 }
@@ -149,5 +198,6 @@ fn upgrades_timestamp_limit(scenario: &Scenario) -> bool {
 
 fn changes_quorum_fetch_wait(scenario: &Scenario) -> bool {
     scenario.profile == Profile::Kafka
-        && server_configs(scenario).any(|config| config.quorum_fetch_timeout != Duration::from_secs(2))
+        && server_configs(scenario)
+            .any(|config| config.quorum_fetch_timeout != Duration::from_secs(2))
 }

@@ -1,4 +1,5 @@
-//! The error type of the scenario parser, which reports what is wrong, where it is and how to fix it.
+//! The error type of the scenario parser, which reports what is wrong, where it is and how to fix
+//! it.
 
 use std::fmt;
 use std::ops::Range;
@@ -6,8 +7,9 @@ use std::ops::Range;
 /// An error in a scenario or in a command-line option that modifies a scenario.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ScenarioError {
-    /// The file name, or the option (`--set`, `--fault` or `--choose`) that contains the error. For a scenario that was built in
-    /// code or from commands, this field quotes the offending key and its value.
+    /// The file name, or the option (`--set`, `--fault` or `--choose`) that contains the error. For
+    /// a scenario that was built in code or from commands, this field quotes the offending key and
+    /// its value.
     pub file: String,
     /// The one-based line number.
     pub line: u32,
@@ -25,16 +27,32 @@ pub struct ScenarioError {
 impl ScenarioError {
     /// Creates an error that has no source location.
     pub(super) fn without_text(file: &str, message: String) -> Self {
-        Self { file: file.to_owned(), line: 1, column: 1, span: (0, 0), message, help: None, source_text: String::new() }
+        Self {
+            file: file.to_owned(),
+            line: 1,
+            column: 1,
+            span: (0, 0),
+            message,
+            help: None,
+            source_text: String::new(),
+        }
     }
 
-    /// Replaces a location in text that the user has never seen with the start of the offending line.
+    /// Replaces a location in text that the user has never seen with the start of the offending
+    /// line.
     pub(super) fn in_generated_text(self) -> Self {
         const QUOTED_MAX: usize = 100;
         let index = usize::try_from(self.line.saturating_sub(1)).unwrap_or(usize::MAX);
         let Some(line) = self.source_text.lines().nth(index).map(str::trim) else { return self };
-        let quote = line.char_indices().nth(QUOTED_MAX).and_then(|(end, _)| line.get(..end)).map(|start| format!("{start}…"));
-        Self { help: self.help, ..Self::without_text(quote.as_deref().unwrap_or(line), self.message) }
+        let quote = line
+            .char_indices()
+            .nth(QUOTED_MAX)
+            .and_then(|(end, _)| line.get(..end))
+            .map(|start| format!("{start}…"));
+        Self {
+            help: self.help,
+            ..Self::without_text(quote.as_deref().unwrap_or(line), self.message)
+        }
     }
 
     pub(super) fn help(self, help: impl Into<String>) -> Self {
@@ -71,7 +89,8 @@ pub(super) struct SourceText<'a> {
     pub prefix_length: usize,
 }
 
-/// Computes line numbers for spans that arrive in source order. Each byte is scanned only once, regardless of the number of spans.
+/// Computes line numbers for spans that arrive in source order. Each byte is scanned only once,
+/// regardless of the number of spans.
 #[derive(Debug, Default)]
 pub(super) struct LineCounter {
     position: usize,
@@ -84,7 +103,9 @@ impl LineCounter {
         let between = source.text.as_bytes().get(self.position..from);
         self.line = match between {
             Some(between) => {
-                self.line.max(1) + u32::try_from(between.iter().filter(|byte| **byte == b'\n').count()).unwrap_or(u32::MAX)
+                self.line.max(1)
+                    + u32::try_from(between.iter().filter(|byte| **byte == b'\n').count())
+                        .unwrap_or(u32::MAX)
             }
             None => source.line(span),
         };

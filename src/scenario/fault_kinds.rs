@@ -1,7 +1,8 @@
 //! The table of faults, which gives the key, the targets and the ending of each kind of fault.
 //!
-//! The scenario parser, served clusters, the control API, the shell and the shrinker all read this table. A new fault needs a row
-//! here, a key in `format/fault_tables.rs`, a parser in `parser/faults.rs` and an example in `tui/tests/program/fault_kinds.rs`.
+//! The scenario parser, served clusters, the control API, the shell and the shrinker all read this
+//! table. A new fault needs a row here, a key in `format/fault_tables.rs`, a parser in
+//! `parser/faults.rs` and an example in `tui/tests/program/fault_kinds.rs`.
 
 use toml::Spanned;
 use toml::de::DeValue;
@@ -10,7 +11,16 @@ use crate::format::fault_tables::FAULT;
 use crate::{Document, ResponseFault};
 
 macro_rules! fault_kinds {
-    ($($key:literal, $syntax:ident $(($field:literal))?, $allowed:ident, $client_ids:ident, $ending:ident, $bounds:ident;)+) => {
+    (
+        $(
+            $key:literal,
+            $syntax:ident $(($field:literal))?,
+            $allowed:ident,
+            $client_ids:ident,
+            $ending:ident,
+            $bounds:ident;
+        )+
+    ) => {
         &[$(FaultKind {
             key: $key,
             targets: TargetSyntax::$syntax $(($field))?,
@@ -70,7 +80,8 @@ pub struct FaultKind {
     pub bounds: Bounds,
 }
 
-/// The location of the targets in the value of an action. A *side* is one target or a list of targets.
+/// The location of the targets in the value of an action. A *side* is one target or a list of
+/// targets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum TargetSyntax {
@@ -82,7 +93,8 @@ pub enum TargetSyntax {
     Field(&'static str),
     /// The value lists the two sides of a link, as in `cut = ["b1", "b2"]`.
     Pair,
-    /// The value is a table with the two sides of a link, as in `loss = { from = "b1", to = "b2" }`.
+    /// The value is a table with the two sides of a link, as in
+    /// `loss = { from = "b1", to = "b2" }`.
     FromTo,
 }
 
@@ -97,7 +109,8 @@ pub(crate) enum AllowedTargets {
     Closable,
     /// A single server. The server must be selected by name, because a stopped server has no role.
     Named,
-    /// Any processes. The processes must be selected by name, because a stopped process has no role.
+    /// Any processes. The processes must be selected by name, because a stopped process has no
+    /// role.
     Down,
     /// Any processes.
     Any,
@@ -188,7 +201,8 @@ impl FaultKind {
         matches!(self.targets, TargetSyntax::Pair | TargetSyntax::FromTo)
     }
 
-    /// Returns the ending of one fault. With `idle-timeout`, a fault keeps forgetting connections until it is healed.
+    /// Returns the ending of one fault. With `idle-timeout`, a fault keeps forgetting connections
+    /// until it is healed.
     pub(crate) fn effective_ending(self, has_idle_timeout: bool) -> Ending {
         if has_idle_timeout { Ending::Heal } else { self.ending }
     }
@@ -209,7 +223,8 @@ pub fn duration_key(fault: &Document) -> Option<&'static str> {
     FaultKind::from_document(fault)?.effective_ending(fault.has("idle-timeout")).key()
 }
 
-/// Returns the key for the duration of a fault that has a lasting effect but does not state when it ends.
+/// Returns the key for the duration of a fault that has a lasting effect but does not state when it
+/// ends.
 pub fn missing_duration_key(fault: &Document) -> Option<&'static str> {
     let (kind, value) = action(fault)?;
     let ending = kind.effective_ending(fault.has("idle-timeout"));
@@ -233,7 +248,8 @@ pub fn sides(fault: &Document) -> Vec<Vec<&str>> {
     side_values(fault).into_iter().map(target_names).collect()
 }
 
-/// Passes each target of a fault to `rename` in document order, and replaces the target if `rename` returns a new name.
+/// Passes each target of a fault to `rename` in document order, and replaces the target if `rename`
+/// returns a new name.
 pub fn rename_targets(fault: &mut Document, mut rename: impl FnMut(&str) -> Option<String>) {
     let mut changes = Vec::new();
     for target in side_values(fault).into_iter().flat_map(target_values) {
@@ -244,7 +260,8 @@ pub fn rename_targets(fault: &mut Document, mut rename: impl FnMut(&str) -> Opti
     fault.replace_all(changes);
 }
 
-/// Replaces the targets on each side of a fault with the result of `change`. An unchanged side keeps its spelling.
+/// Replaces the targets on each side of a fault with the result of `change`. An unchanged side
+/// keeps its spelling.
 pub fn change_sides(fault: &mut Document, mut change: impl FnMut(&[&str]) -> Vec<String>) {
     let mut changes = Vec::new();
     for side in side_values(fault) {
@@ -263,7 +280,8 @@ fn action(fault: &Document) -> Option<(FaultKind, &Value)> {
     fault.root.iter().find_map(|(key, value)| Some((FaultKind::from_key(key.get_ref())?, value)))
 }
 
-/// Returns the sides of a fault in document order. Malformed values are skipped, because the scenario parser reports them.
+/// Returns the sides of a fault in document order. Malformed values are skipped, because the
+/// scenario parser reports them.
 fn side_values(fault: &Document) -> Vec<&Value> {
     let Some((kind, value)) = action(fault) else { return Vec::new() };
     let field = |key: &str| value.get_ref().as_table()?.get(key);

@@ -1,8 +1,9 @@
-//! The former names of renamed methods and constants, kept so that existing programs still compile. Do not use them in new code.
+//! The former names of renamed methods and constants, kept so that existing programs still compile.
+//! Do not use them in new code.
 
 use crate::{
-    CountSpec, Document, Expectation, FaultAction, Geography, Literal, Omissions, ResponseFault, Role, Scenario, ScenarioError,
-    UserSpec, Validity,
+    CountSpec, Document, Expectation, FaultAction, Geography, Literal, Omissions, ResponseFault,
+    Role, Scenario, ScenarioError, UserSpec, Validity,
 };
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,9 +1,10 @@
-//! Scenarios, which describe the cluster, the clients and the faults of a run. A scenario is either parsed from TOML or built in
-//! code.
+//! Scenarios, which describe the cluster, the clients and the faults of a run. A scenario is either
+//! parsed from TOML or built in code.
 //!
-//! [`Scenario::read`] parses TOML text into a [`Scenario`] with all defaults filled in. The parser is strict, and reports the first
-//! problem as a [`ScenarioError`] with a location and a suggestion. [`Scenario::errors`] reports all problems.
-//! `book/src/scenario-format.md` describes the format by example.
+//! [`Scenario::read`] parses TOML text into a [`Scenario`] with all defaults filled in. The parser
+//! is strict, and reports the first problem as a [`ScenarioError`] with a location and a
+//! suggestion. [`Scenario::errors`] reports all problems. `book/src/scenario-format.md` describes
+//! the format by example.
 //!
 //! | module | content |
 //! |---|---|
@@ -59,7 +60,9 @@ pub use builder::target;
 pub use changes::settings::current_setting_name;
 #[doc(hidden)]
 pub use embedded::FILES as BOOK_FILES;
-pub use embedded::{CHAOS, EXERCISES, FOUND, LESSONS, MUSEUM, USE_CASES, builtin_scenarios, embedded};
+pub use embedded::{
+    CHAOS, EXERCISES, FOUND, LESSONS, MUSEUM, USE_CASES, builtin_scenarios, embedded,
+};
 pub use error::ScenarioError;
 #[doc(hidden)]
 pub use error::ScenarioError as Mistake;
@@ -69,7 +72,8 @@ pub use model::allowance::Allowance;
 pub use model::fault_model::FailureTimeouts;
 pub use model::fault_model::{FaultModel, FaultModelError};
 pub use model::faults::{
-    Chaos, ChaosKind, ClientAction, FaultAction, FaultSpec, FileKind, FileSpec, MessageSpec, Role, Target, Trigger, When,
+    Chaos, ChaosKind, ClientAction, FaultAction, FaultSpec, FileKind, FileSpec, MessageSpec, Role,
+    Target, Trigger, When,
 };
 pub use model::geography::{ClusterLink, Geography, Region};
 pub use model::guide_model::{ConsumerSelector, GuideStepSpec, Measure, QuestionSpec};
@@ -85,8 +89,9 @@ pub use model::strategy::{CriticalEvent, SearchStrategy, Tail};
 #[doc(hidden)]
 pub use model::trigger_match::{ActionCounter, RecordCounter};
 pub use model::types::{
-    ClockSpec, Cluster, Comparison, ConsumerSpec, CountSpec, DiskSpec, Expectation, Functions, Load, NetworkSpec,
-    ProcessingGuarantee, ProducerSpec, RuleBlock, Scenario, ScenarioKind, ServerSpec, ServiceSpec, Vary,
+    ClockSpec, Cluster, Comparison, ConsumerSpec, CountSpec, DiskSpec, Expectation, Functions,
+    Load, NetworkSpec, ProcessingGuarantee, ProducerSpec, RuleBlock, Scenario, ScenarioKind,
+    ServerSpec, ServiceSpec, Vary,
 };
 pub use parser::aliases::renamed_record;
 pub use parser::client_names::is_reserved;
@@ -94,7 +99,9 @@ pub use parser::expect::CHECKS;
 pub use parser::pair::ScenarioFile;
 #[doc(hidden)]
 pub use parser::read::{BYTES_MAX, DURATION_MAX};
-pub use parser::response_faults::{RESPONSE_FAULT_APIS, WITH_GROUP, WITH_TOPICS, response_fault_apis};
+pub use parser::response_faults::{
+    RESPONSE_FAULT_APIS, WITH_GROUP, WITH_TOPICS, response_fault_apis,
+};
 pub use parser::security::is_user_name;
 pub use parser::swarm::Omissions;
 pub use tribunal_model::protocol::NewTopic;
@@ -116,8 +123,9 @@ pub type NetworkLaw = NetworkSpec;
 // These former names remain available for existing programs.
 #[doc(hidden)]
 pub use self::{
-    ADMIN_TIMEOUT as ORDER_TIMEOUT, ClusterLink as Line, ConsumerSelector as Readers, GuideStepSpec as MomentSpec,
-    Omissions as LeftOut, ProcessingGuarantee as Promise, RESPONSE_FAULT_APIS as ANSWERED_APIS, ResponseFault as AnswerSpec,
-    ResponseFaultEffect as AnswerHarm, admin_command_text as order_text, builtin_scenarios as stories,
-    disk_fault_name as disk_fault_word, format_time as time_text,
+    ADMIN_TIMEOUT as ORDER_TIMEOUT, ClusterLink as Line, ConsumerSelector as Readers,
+    GuideStepSpec as MomentSpec, Omissions as LeftOut, ProcessingGuarantee as Promise,
+    RESPONSE_FAULT_APIS as ANSWERED_APIS, ResponseFault as AnswerSpec,
+    ResponseFaultEffect as AnswerHarm, admin_command_text as order_text,
+    builtin_scenarios as stories, disk_fault_name as disk_fault_word, format_time as time_text,
 };

@@ -1,7 +1,8 @@
 //! Scenarios and their tables as values that a program can build and change.
 //!
-//! A scenario's text is part of its trace, so a [`Document`] keeps the spelling and order of everything that a user wrote. Every
-//! change updates both the values and the text, and the scenario reader receives the values.
+//! A scenario's text is part of its trace, so a [`Document`] keeps the spelling and order of
+//! everything that a user wrote. Every change updates both the values and the text, and the
+//! scenario reader receives the values.
 //!
 //! Invariant: parsing the text of a document gives the document's values, with the same locations.
 
@@ -36,7 +37,8 @@ pub struct Document {
     pub(super) root: DeTable<'static>,
 }
 
-/// The value of a key in a [`Document`]. A Rust string always becomes a TOML string, whatever characters it contains.
+/// The value of a key in a [`Document`]. A Rust string always becomes a TOML string, whatever
+/// characters it contains.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Literal {
@@ -82,11 +84,12 @@ impl Document {
     ///
     /// # Panics
     ///
-    /// Panics if the document has a table header, because the new key would belong to that table, or if `key` holds a table that
-    /// is written with dotted keys.
+    /// Panics if the document has a table header, because the new key would belong to that table,
+    /// or if `key` holds a table that is written with dotted keys.
     pub fn with(self, key: &str, value: impl Into<Literal>) -> Self {
         assert!(!self.has_header(), "a key cannot follow a table header");
-        let is_bare = !key.is_empty() && key.chars().all(|ch| ch.is_ascii_alphanumeric() || matches!(ch, '-' | '_'));
+        let is_bare = !key.is_empty()
+            && key.chars().all(|ch| ch.is_ascii_alphanumeric() || matches!(ch, '-' | '_'));
         self.with_spelling(key, &if is_bare { key.to_owned() } else { quoted(key) }, value.into())
     }
 
@@ -95,29 +98,36 @@ impl Document {
         value.into_iter().fold(self, |document, value| document.with(key, value))
     }
 
-    /// Sets `config` to Kafka configuration keys, unless there are none. If a key is repeated, its last value wins.
+    /// Sets `config` to Kafka configuration keys, unless there are none. If a key is repeated, its
+    /// last value wins.
     #[doc(hidden)]
     pub fn with_config(self, pairs: &[(String, String)]) -> Self {
-        let config =
-            pairs.iter().fold(Self::default(), |document, (key, value)| document.with_spelling(key, &quoted(key), value.into()));
+        let config = pairs.iter().fold(Self::default(), |document, (key, value)| {
+            document.with_spelling(key, &quoted(key), value.into())
+        });
         self.with_some("config", (!pairs.is_empty()).then_some(config))
     }
 
     fn with_spelling(mut self, key: &str, spelling: &str, value: Literal) -> Self {
         if let Some(old) = self.root.get(key) {
-            let is_inline = self.text.get(old.span()).is_some_and(|raw_text| raw_text.starts_with('{'));
-            assert!(is_inline || !old.get_ref().is_table(), "a table with dotted keys cannot be replaced");
+            let is_inline =
+                self.text.get(old.span()).is_some_and(|raw_text| raw_text.starts_with('{'));
+            assert!(
+                is_inline || !old.get_ref().is_table(),
+                "a table with dotted keys cannot be replaced"
+            );
             self.replace(old.span(), &value);
             return self;
         }
         let text = format!("{spelling} = {}\n", value.text);
-        let (start, name) = (spelling.len() + 3, Spanned::new(0..spelling.len(), Cow::Owned(key.to_owned())));
+        let (start, name) =
+            (spelling.len() + 3, Spanned::new(0..spelling.len(), Cow::Owned(key.to_owned())));
         let root = DeTable::from_iter([(name, value.spanned_at(start))]);
         self.concat(Self { text, root })
     }
 
-    /// Appends another document. The caller must ensure that the two documents have no top-level key in common, and that only
-    /// table headers follow a table header.
+    /// Appends another document. The caller must ensure that the two documents have no top-level
+    /// key in common, and that only table headers follow a table header.
     #[doc(hidden)]
     pub fn concat(mut self, other: Self) -> Self {
         self.end_line();
@@ -137,23 +147,46 @@ impl Document {
     #[doc(hidden)]
     pub fn push(&mut self, list: &str, table: Self) {
         if let Some(old) = self.inline_list(list) {
-            let items = old.get_ref().as_array().into_iter().flatten().map(|item| Literal::from_source(&self.text, item));
+            let items = old
+                .get_ref()
+                .as_array()
+                .into_iter()
+                .flatten()
+                .map(|item| Literal::from_source(&self.text, item));
             let items: Vec<Literal> = items.chain([table.into()]).collect();
             return self.replace(old.span(), &items.into());
         }
         let (key, table) = self.write_table(list, 2, table);
-        let list = self.root.entry(key).or_insert_with(|| Spanned::new(table.span(), DeValue::Array(DeArray::new())));
+        let list = self
+            .root
+            .entry(key)
+            .or_insert_with(|| Spanned::new(table.span(), DeValue::Array(DeArray::new())));
         if let DeValue::Array(tables) = list.get_mut() {
             tables.push(table);
         }
     }
 
-    fn write_table(&mut self, name: &str, brackets: usize, table: Self) -> (Spanned<DeString<'static>>, Spanned<DeValue<'static>>) {
+    fn write_table(
+        &mut self,
+        name: &str,
+        brackets: usize,
+        table: Self,
+    ) -> (Spanned<DeString<'static>>, Spanned<DeValue<'static>>) {
         self.end_line();
         let header = self.text.len() + 1..self.text.len() + 1 + name.len() + 2 * brackets;
-        self.text += &format!("\n{}{name}{}\n{}", "[".repeat(brackets), "]".repeat(brackets), table.text);
-        let key = Spanned::new(header.start + brackets..header.end - brackets, Cow::Owned(name.to_owned()));
-        (key, Spanned::new(header.clone(), DeValue::Table(Splice::shift(header.end + 1).table(table.root))))
+        self.text +=
+            &format!("\n{}{name}{}\n{}", "[".repeat(brackets), "]".repeat(brackets), table.text);
+        let key = Spanned::new(
+            header.start + brackets..header.end - brackets,
+            Cow::Owned(name.to_owned()),
+        );
+        (
+            key,
+            Spanned::new(
+                header.clone(),
+                DeValue::Table(Splice::shift(header.end + 1).table(table.root)),
+            ),
+        )
     }
 
     fn end_line(&mut self) {
@@ -165,15 +198,19 @@ impl Document {
     /// Replaces the value at `span`.
     pub(super) fn replace(&mut self, span: Range<usize>, new: &Literal) {
         self.text.replace_range(span.clone(), &new.text);
-        self.root = Splice { old: span, length: new.text.len(), new: Some(new) }.table(std::mem::take(&mut self.root));
+        self.root = Splice { old: span, length: new.text.len(), new: Some(new) }
+            .table(std::mem::take(&mut self.root));
     }
 
-    /// Passes each string and its key to `change` in document order, and replaces the string if `change` returns a new one.
+    /// Passes each string and its key to `change` in document order, and replaces the string if
+    /// `change` returns a new one.
     #[doc(hidden)]
     pub fn change_strings(&mut self, mut change: impl FnMut(&str, &str) -> Option<String>) {
         let mut all = descendants(&self.root);
         all.sort_by_key(|(_, value)| value.span().start);
-        let changed = all.iter().filter_map(|(key, value)| Some((value.span(), change(key.get_ref(), value.get_ref().as_str()?)?)));
+        let changed = all.iter().filter_map(|(key, value)| {
+            Some((value.span(), change(key.get_ref(), value.get_ref().as_str()?)?))
+        });
         let changes = changed.map(|(span, text)| (span, text.into())).collect();
         self.replace_all(changes);
     }
@@ -187,9 +224,12 @@ impl Document {
 
     /// Returns a copy that has one top-level key on each line and omits the given keys.
     pub(super) fn without(&self, keys: &[&str]) -> Self {
-        let mut kept: Vec<_> = self.root.iter().filter(|(key, _)| !keys.contains(&key.get_ref().as_ref())).collect();
+        let mut kept: Vec<_> =
+            self.root.iter().filter(|(key, _)| !keys.contains(&key.get_ref().as_ref())).collect();
         kept.sort_by_key(|(key, _)| key.span().start);
-        kept.into_iter().fold(Self::default(), |all, (key, value)| all.with(key.get_ref(), Literal::from_source(&self.text, value)))
+        kept.into_iter().fold(Self::default(), |all, (key, value)| {
+            all.with(key.get_ref(), Literal::from_source(&self.text, value))
+        })
     }
 
     /// Returns whether the document has a top-level key.
@@ -218,7 +258,8 @@ impl Document {
 
     fn is_header(&self, value: &Spanned<DeValue<'_>>) -> bool {
         let table = value.get_ref().as_array().and_then(|tables| tables.first()).unwrap_or(value);
-        table.get_ref().is_table() && self.text.get(table.span()).is_some_and(|raw_text| raw_text.starts_with('['))
+        table.get_ref().is_table()
+            && self.text.get(table.span()).is_some_and(|raw_text| raw_text.starts_with('['))
     }
 
     /// Returns the document as TOML.
@@ -241,7 +282,9 @@ impl Document {
             match value.get_mut() {
                 DeValue::Array(items) => items.iter_mut().for_each(|item| restore(item, text)),
                 DeValue::Table(table) => table.iter_mut().for_each(|(_, item)| restore(item, text)),
-                number @ DeValue::Integer(_) => *number = DeValue::parse(raw_text).expect("the number was valid").into_inner(),
+                number @ DeValue::Integer(_) => {
+                    *number = DeValue::parse(raw_text).expect("the number was valid").into_inner()
+                }
                 _ => {}
             }
         }
@@ -250,7 +293,8 @@ impl Document {
         root
     }
 
-    /// Reads a document that a program generated. An error quotes the offending key instead of giving a line number.
+    /// Reads a document that a program generated. An error quotes the offending key instead of
+    /// giving a line number.
     #[doc(hidden)]
     pub fn read_generated(&self, file: &str) -> ParseResult<Scenario> {
         read_document(self, file, &[]).map_err(ScenarioError::in_generated_text)
@@ -258,9 +302,11 @@ impl Document {
 }
 
 impl Literal {
-    /// Parses one TOML value that a user wrote, such as `12.5`. `name` identifies the text in a syntax error.
+    /// Parses one TOML value that a user wrote, such as `12.5`. `name` identifies the text in a
+    /// syntax error.
     pub fn parse(text: &str, name: &str) -> Result<Self, ScenarioError> {
-        let value = DeValue::parse(text).map_err(|error| syntax_error(SourceText::new(name, text), &error))?;
+        let value = DeValue::parse(text)
+            .map_err(|error| syntax_error(SourceText::new(name, text), &error))?;
         Ok(Self::from_source(text, &value))
     }
 
@@ -282,7 +328,9 @@ impl Literal {
         match value.get_ref() {
             // A table that is written with dotted keys or a header has no contiguous text.
             DeValue::Table(table) if !raw_text.starts_with('{') => Self::inline(text, table),
-            DeValue::Array(tables) if tables.first().is_some_and(|first| first.span().start <= value.span().start) => {
+            DeValue::Array(tables)
+                if tables.first().is_some_and(|first| first.span().start <= value.span().start) =>
+            {
                 tables.iter().map(|table| Self::from_source(text, table)).collect::<Vec<_>>().into()
             }
             other => {
@@ -297,9 +345,13 @@ impl Literal {
         entries.sort_by_key(|(key, _)| key.span().start);
         let (mut text, mut inline) = (String::from("{ "), DeTable::new());
         for (key, value) in entries {
-            let (spelling, value) = (source.get(key.span()).unwrap_or_default(), Self::from_source(source, value));
+            let (spelling, value) =
+                (source.get(key.span()).unwrap_or_default(), Self::from_source(source, value));
             text += if inline.is_empty() { "" } else { ", " };
-            let name = Spanned::new(text.len()..text.len() + spelling.len(), Cow::Owned(key.get_ref().to_string()));
+            let name = Spanned::new(
+                text.len()..text.len() + spelling.len(),
+                Cow::Owned(key.get_ref().to_string()),
+            );
             text += &format!("{spelling} = {}", value.text);
             let start = name.span().end + 3;
             inline.insert(name, value.spanned_at(start));
@@ -368,12 +420,16 @@ impl Splice<'_> {
     }
 
     fn span(&self, span: Range<usize>) -> Range<usize> {
-        let adjust = |position: usize| if position < self.old.end { position } else { position - self.old.len() + self.length };
+        let adjust = |position: usize| {
+            if position < self.old.end { position } else { position - self.old.len() + self.length }
+        };
         adjust(span.start)..adjust(span.end)
     }
 
     fn table(&self, table: DeTable<'_>) -> DeTable<'static> {
-        let key = |key: Spanned<DeString<'_>>| Spanned::new(self.span(key.span()), Cow::Owned(key.into_inner().into_owned()));
+        let key = |key: Spanned<DeString<'_>>| {
+            Spanned::new(self.span(key.span()), Cow::Owned(key.into_inner().into_owned()))
+        };
         table.into_iter().map(|(name, value)| (key(name), self.spanned(value))).collect()
     }
 
@@ -386,12 +442,17 @@ impl Splice<'_> {
 
     fn value(&self, value: DeValue<'_>) -> DeValue<'static> {
         match value {
-            DeValue::Array(items) => DeValue::Array(items.into_iter().map(|item| self.spanned(item)).collect()),
+            DeValue::Array(items) => {
+                DeValue::Array(items.into_iter().map(|item| self.spanned(item)).collect())
+            }
             DeValue::Table(table) => DeValue::Table(self.table(table)),
             DeValue::String(text) => DeValue::String(Cow::Owned(text.into_owned())),
             DeValue::Boolean(boolean) => DeValue::Boolean(boolean),
-            // The `toml` crate cannot detach a number from its text. `Document::values` restores the placeholder.
-            DeValue::Integer(_) | DeValue::Float(_) | DeValue::Datetime(_) => DeValue::Integer(DeInteger::default()),
+            // The `toml` crate cannot detach a number from its text. `Document::values` restores
+            // the placeholder.
+            DeValue::Integer(_) | DeValue::Float(_) | DeValue::Datetime(_) => {
+                DeValue::Integer(DeInteger::default())
+            }
         }
     }
 }

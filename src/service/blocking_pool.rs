@@ -1,12 +1,13 @@
 //! Runs a service's `spawn_blocking` closures deterministically.
 //!
-//! The closures run one at a time and in order, while the simulation's thread waits for them. A closure runs until it returns or
-//! *parks*, which means that it waits in simulated time, for example for a commit. The service's async tasks and the other closures
-//! continue while a closure is parked.
+//! The closures run one at a time and in order, while the simulation's thread waits for them. A
+//! closure runs until it returns or *parks*, which means that it waits in simulated time, for
+//! example for a commit. The service's async tasks and the other closures continue while a closure
+//! is parked.
 //!
-//! Tokio hands a closure to any idle blocking thread, so the host keeps every idle thread busy with a *gate*. A gate is a closure
-//! that blocks its thread until the host opens it. To run the queued closures, the host queues a new gate behind them and opens the
-//! gate of one thread.
+//! Tokio hands a closure to any idle blocking thread, so the host keeps every idle thread busy with
+//! a *gate*. A gate is a closure that blocks its thread until the host opens it. To run the queued
+//! closures, the host queues a new gate behind them and opens the gate of one thread.
 //!
 //! Invariant: while async tasks are running, every blocking thread is at a gate or parked.
 
@@ -22,11 +23,13 @@ use super::logs;
 use super::shared::{ServiceInstance, Terminated, ThreadContext, Waiter};
 use crate::time::Instant;
 
-/// The number of blocking threads, which limits how many closures can be parked at once. Further closures stay in tokio's queue.
+/// The number of blocking threads, which limits how many closures can be parked at once. Further
+/// closures stay in tokio's queue.
 pub(super) const THREADS: usize = 8;
 
 thread_local! {
-    /// The guards that make a blocking thread part of its service. The guards are created when the thread first leaves a gate.
+    /// The guards that make a blocking thread part of its service. The guards are created when the
+    /// thread first leaves a gate.
     static GUARDS: RefCell<Option<Box<dyn Any>>> = const { RefCell::new(None) };
 }
 
@@ -55,10 +58,17 @@ struct ParkedClosure {
 pub(super) struct Parker(Sender<YieldReason>);
 
 impl Parker {
-    /// Yields to the host until `condition` occurs or the service's monotonic clock reaches `deadline`.
-    pub(super) fn park(&self, condition: WaitCondition, deadline: Option<Instant>) -> Result<(), Terminated> {
+    /// Yields to the host until `condition` occurs or the service's monotonic clock reaches
+    /// `deadline`.
+    pub(super) fn park(
+        &self,
+        condition: WaitCondition,
+        deadline: Option<Instant>,
+    ) -> Result<(), Terminated> {
         let (resume, resumed) = channel();
-        self.0.send(YieldReason::Parked(ParkedClosure { condition, deadline, resume })).map_err(|_| Terminated)?;
+        self.0
+            .send(YieldReason::Parked(ParkedClosure { condition, deadline, resume }))
+            .map_err(|_| Terminated)?;
         resumed.recv().map_err(|_| Terminated)
     }
 
@@ -74,7 +84,10 @@ impl Parker {
                 continue;
             }
             if GUARDS.with_borrow(Option::is_none) {
-                let context = ThreadContext::replace(Some(ThreadContext { instance, waiter: Waiter::Closure(self) }));
+                let context = ThreadContext::replace(Some(ThreadContext {
+                    instance,
+                    waiter: Waiter::Closure(self),
+                }));
                 GUARDS.set(Some(Box::new((context, clock.attach(), logs::capture_thread()))));
             }
             return;
@@ -89,7 +102,8 @@ pub(super) struct BlockingPool {
     clock: SystemClock,
     parker: Parker,
     yielded: Receiver<YieldReason>,
-    /// The gates at which threads are waiting. The last gate is opened first, so that the same thread runs most closures.
+    /// The gates at which threads are waiting. The last gate is opened first, so that the same
+    /// thread runs most closures.
     gates: Vec<Sender<GateCommand>>,
     /// The number of gates that have never been opened. These gates are at the start of `gates`.
     unused: usize,
@@ -114,8 +128,9 @@ impl BlockingPool {
             is_gate_queued: false,
             parked: Vec::new(),
         };
-        // Without tokio's unstable metrics, the host cannot see queued closures. The operating system's scheduler then decides when
-        // they run (see `trial::missing_flags`), and they cannot use Kafka clients.
+        // Without tokio's unstable metrics, the host cannot see queued closures. The operating
+        // system's scheduler then decides when they run (see `trial::missing_flags`), and they
+        // cannot use Kafka clients.
         if cfg!(tokio_unstable) {
             (0..THREADS).for_each(|_| pool.queue_gate());
             (0..THREADS).for_each(|_| pool.wait_for_thread());
@@ -125,7 +140,8 @@ impl BlockingPool {
     }
 
     fn queue_gate(&mut self) {
-        let (parker, instance, clock) = (self.parker.clone(), self.instance.clone(), self.clock.clone());
+        let (parker, instance, clock) =
+            (self.parker.clone(), self.instance.clone(), self.clock.clone());
         self.is_gate_queued = true;
         self.runtime.spawn_blocking(move || parker.wait_at_gate(instance, &clock));
     }
@@ -141,9 +157,11 @@ impl BlockingPool {
         }
     }
 
-    /// Calls `release` to let one thread run, and waits until that thread has reached a gate or parked.
+    /// Calls `release` to let one thread run, and waits until that thread has reached a gate or
+    /// parked.
     fn yield_to_thread(&mut self, release: impl FnOnce()) {
-        // The released thread takes closures from tokio's queue until it reaches a gate, so the queue must contain a gate first.
+        // The released thread takes closures from tokio's queue until it reaches a gate, so the
+        // queue must contain a gate first.
         if !self.is_gate_queued {
             self.queue_gate();
         }
@@ -164,14 +182,16 @@ impl BlockingPool {
             return None;
         }
         let now = self.instance.with_world(|world, process| world.clocks(process).0);
-        let is_ready =
-            |parked: &ParkedClosure| self.instance.has_occurred(parked.condition) || parked.deadline.is_some_and(|at| at <= now);
+        let is_ready = |parked: &ParkedClosure| {
+            self.instance.has_occurred(parked.condition)
+                || parked.deadline.is_some_and(|at| at <= now)
+        };
         let index = self.parked.iter().position(is_ready)?;
         Some(self.parked.remove(index))
     }
 
-    /// Resumes one parked closure whose wait is over, or else starts the queued closures. Returns whether any closure ran. `before`
-    /// is called first, with the number of closures that may run.
+    /// Resumes one parked closure whose wait is over, or else starts the queued closures. Returns
+    /// whether any closure ran. `before` is called first, with the number of closures that may run.
     pub(super) fn run(&mut self, before: impl Fn(usize)) -> bool {
         let queued = self.queued();
         if let Some(parked) = self.take_ready() {

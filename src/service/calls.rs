@@ -1,4 +1,5 @@
-//! Tracks a service's pending calls to its Kafka clients, and holds their replies until the service retrieves them.
+//! Tracks a service's pending calls to its Kafka clients, and holds their replies until the service
+//! retrieves them.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -7,12 +8,14 @@ use std::task::Waker;
 use crate::context::{ClientReply, ServiceReply};
 use crate::time::Duration;
 
-/// The bit that is set in the number of each call whose reply goes to a mailbox. [`ServiceReply::NOTICE`] has this bit too.
+/// The bit that is set in the number of each call whose reply goes to a mailbox.
+/// [`ServiceReply::NOTICE`] has this bit too.
 const POSTED_BIT: u32 = 1 << 31;
 /// The number of the host's call that waits for a shutdown request.
 pub(super) const SHUTDOWN: u32 = u32::MAX - 1;
-/// The shortest and the longest time that a wait with a timeout of zero takes. The time doubles with each such wait until the service
-/// receives a reply, so that an idle busy loop does not slow the simulation down.
+/// The shortest and the longest time that a wait with a timeout of zero takes. The time doubles
+/// with each such wait until the service receives a reply, so that an idle busy loop does not slow
+/// the simulation down.
 const BUSY_WAIT: (Duration, Duration) = (Duration(10), Duration(1_000));
 
 pub(super) type Listener = Arc<dyn Fn() + Send + Sync>;
@@ -29,8 +32,8 @@ pub(super) enum WaitCondition {
 }
 
 impl WaitCondition {
-    /// Returns whether listeners run during the wait. They do not run during a request such as a commit, because its caller may hold
-    /// a lock that a callback needs.
+    /// Returns whether listeners run during the wait. They do not run during a request such as a
+    /// commit, because its caller may hold a lock that a callback needs.
     pub(super) fn runs_listeners(self) -> bool {
         !matches!(self, Self::Reply(_))
     }
@@ -73,7 +76,8 @@ impl Calls {
         self.last
     }
 
-    /// Returns the number for a call whose reply goes to a mailbox. A service that sends a record is not in an idle loop.
+    /// Returns the number for a call whose reply goes to a mailbox. A service that sends a record
+    /// is not in an idle loop.
     pub(super) fn add_posted_call(&mut self, is_send: bool) -> u32 {
         if is_send {
             self.busy_wait = Duration::ZERO;
@@ -92,8 +96,12 @@ impl Calls {
         }
     }
 
-    /// Stores a reply. Returns `None` if nothing waits for the reply, and otherwise the waker of the task that waits for it, if any.
-    pub(super) fn store_reply(&mut self, ServiceReply { client, number, reply }: ServiceReply) -> Option<Option<Waker>> {
+    /// Stores a reply. Returns `None` if nothing waits for the reply, and otherwise the waker of
+    /// the task that waits for it, if any.
+    pub(super) fn store_reply(
+        &mut self,
+        ServiceReply { client, number, reply }: ServiceReply,
+    ) -> Option<Option<Waker>> {
         if number & POSTED_BIT == 0 {
             let call = self.waiting.get_mut(&number)?;
             call.reply = Some(reply);
@@ -125,7 +133,8 @@ impl Calls {
         }
     }
 
-    /// Returns the next listener whose mailbox has received entries since the listener was last called.
+    /// Returns the next listener whose mailbox has received entries since the listener was last
+    /// called.
     pub(super) fn next_listener(&mut self) -> Option<Listener> {
         let client = self.pending_listeners.pop_front()?;
         self.mailboxes.get(usize::from(client))?.listener.clone()
@@ -133,13 +142,20 @@ impl Calls {
 
     /// Returns the event that occurs when a client's mailbox receives its next entry.
     pub(super) fn next_entry_condition(&self, client: u8) -> WaitCondition {
-        WaitCondition::MailboxEntry { client, seen: self.mailboxes.get(usize::from(client)).map_or(0, |mailbox| mailbox.received) }
+        WaitCondition::MailboxEntry {
+            client,
+            seen: self.mailboxes.get(usize::from(client)).map_or(0, |mailbox| mailbox.received),
+        }
     }
 
     pub(super) fn has_occurred(&self, condition: WaitCondition) -> bool {
         match condition {
-            WaitCondition::Reply(number) => self.waiting.get(&number).is_some_and(|call| call.reply.is_some()),
-            WaitCondition::MailboxEntry { client, .. } => self.next_entry_condition(client) != condition,
+            WaitCondition::Reply(number) => {
+                self.waiting.get(&number).is_some_and(|call| call.reply.is_some())
+            }
+            WaitCondition::MailboxEntry { client, .. } => {
+                self.next_entry_condition(client) != condition
+            }
             WaitCondition::Timeout => false,
         }
     }

@@ -1,11 +1,12 @@
-//! A low-level call-and-reply interface to a service's Kafka clients. The `tribunal-rdkafka` crate implements the `rdkafka` API on
-//! top of this module.
+//! A low-level call-and-reply interface to a service's Kafka clients. The `tribunal-rdkafka` crate
+//! implements the `rdkafka` API on top of this module.
 //!
-//! A service can wait for the reply to each [`KafkaClient::call`]. Alternatively, it can [`KafkaClient::post`] calls and collect their
-//! replies from the client's *mailbox*, which also receives the client's notices.
+//! A service can wait for the reply to each [`KafkaClient::call`]. Alternatively, it can
+//! [`KafkaClient::post`] calls and collect their replies from the client's *mailbox*, which also
+//! receives the client's notices.
 //!
-//! Each client belongs to one incarnation of its service. Calls made after that incarnation has crashed are ignored, so destructors
-//! can safely call the client.
+//! Each client belongs to one incarnation of its service. Calls made after that incarnation has
+//! crashed are ignored, so destructors can safely call the client.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -21,13 +22,15 @@ use crate::node::Node;
 use crate::time::{Duration, Instant, Timestamp};
 
 /// The panic message for a call from a thread that the simulator cannot suspend and resume.
-const WRONG_THREAD: &str = "a simulated service must use its Kafka clients in its own async tasks or `spawn_blocking` closures, not \
-                            in `thread::spawn` or in another service";
+const WRONG_THREAD: &str = "a simulated service must use its Kafka clients in its own async tasks \
+                            or `spawn_blocking` closures, not in `thread::spawn` or in another \
+                            service";
 
 /// A handle to one of a service's Kafka clients. Clones refer to the same client.
 #[derive(Clone, Debug)]
 pub struct KafkaClient {
-    /// A service can keep a client beyond the end of its run, and that client must not keep the simulation alive.
+    /// A service can keep a client beyond the end of its run, and that client must not keep the
+    /// simulation alive.
     run: Weak<Shared>,
     service: usize,
     incarnation: Incarnation,
@@ -37,7 +40,8 @@ pub struct KafkaClient {
 impl PartialEq for KafkaClient {
     fn eq(&self, other: &Self) -> bool {
         self.run.ptr_eq(&other.run)
-            && (self.service, self.incarnation, self.number) == (other.service, other.incarnation, other.number)
+            && (self.service, self.incarnation, self.number)
+                == (other.service, other.incarnation, other.number)
     }
 }
 
@@ -70,11 +74,17 @@ impl KafkaClient {
         Some(client)
     }
 
-    /// Returns the current service's client with the given [`KafkaClient::number`]. Returns `None` if called outside a service.
+    /// Returns the current service's client with the given [`KafkaClient::number`]. Returns `None`
+    /// if called outside a service.
     #[must_use]
     pub fn with_number(number: u8) -> Option<Self> {
         let instance = ThreadContext::get()?.instance;
-        Some(Self { run: Arc::downgrade(&instance.shared), service: instance.service, incarnation: instance.incarnation, number })
+        Some(Self {
+            run: Arc::downgrade(&instance.shared),
+            service: instance.service,
+            incarnation: instance.incarnation,
+            number,
+        })
     }
 
     /// Returns the client's index among the clients of its service incarnation.
@@ -86,9 +96,9 @@ impl KafkaClient {
     /// Returns whether the incarnation that owns this client is still running.
     #[must_use]
     pub fn is_alive(&self) -> bool {
-        self.run
-            .upgrade()
-            .is_some_and(|run| run.services.get(self.service).is_some_and(|service| service.is_alive(self.incarnation)))
+        self.run.upgrade().is_some_and(|run| {
+            run.services.get(self.service).is_some_and(|service| service.is_alive(self.incarnation))
+        })
     }
 
     /// Returns the context of this thread, if it belongs to the incarnation that owns this client.
@@ -99,25 +109,29 @@ impl KafkaClient {
         })
     }
 
-    /// Returns the context of this thread, or `None` if the incarnation that owns this client has ended. A call from any other
-    /// thread fails the run, even if the service ignores that thread's panic.
+    /// Returns the context of this thread, or `None` if the incarnation that owns this client has
+    /// ended. A call from any other thread fails the run, even if the service ignores that thread's
+    /// panic.
     fn context(&self) -> Option<ThreadContext> {
         let context = self.owner_context();
         if context.is_none() && self.is_alive() {
             let run = self.run.upgrade()?;
             run.services.get(self.service)?.record_panic(WRONG_THREAD);
-            // A destructor may call the client while its thread unwinds, and a second panic would abort the test process.
+            // A destructor may call the client while its thread unwinds, and a second panic would
+            // abort the test process.
             assert!(std::thread::panicking(), "{WRONG_THREAD}");
         }
         context.filter(|context| context.instance.is_alive())
     }
 
-    /// Sends a call to the client. The call is sent immediately, even if the reply is never awaited.
+    /// Sends a call to the client. The call is sent immediately, even if the reply is never
+    /// awaited.
     ///
     /// # Panics
     ///
-    /// This method and all others that reach the client panic if they are called outside the service's tasks and `spawn_blocking`
-    /// closures, because the simulator cannot suspend and resume other threads.
+    /// This method and all others that reach the client panic if they are called outside the
+    /// service's tasks and `spawn_blocking` closures, because the simulator cannot suspend and
+    /// resume other threads.
     pub fn call(&self, call: ClientCall) -> Reply {
         let number = self.context().map(|context| {
             let number = context.instance.calls().add_call();
@@ -130,15 +144,18 @@ impl KafkaClient {
     /// Sends a call to the client and discards the reply.
     pub fn call_one_way(&self, call: ClientCall) {
         if let Some(context) = self.context() {
-            // Call numbers start at 1, so the host finds no waiting call for this reply and discards it.
+            // Call numbers start at 1, so the host finds no waiting call for this reply and
+            // discards it.
             self.send(&context, 0, call);
         }
     }
 
-    /// Sends a call whose reply goes to the client's mailbox. Returns the number that identifies the reply.
+    /// Sends a call whose reply goes to the client's mailbox. Returns the number that identifies
+    /// the reply.
     pub fn post(&self, call: ClientCall) -> u32 {
         let Some(context) = self.context() else { return 0 };
-        let number = context.instance.calls().add_posted_call(matches!(call, ClientCall::Send { .. }));
+        let number =
+            context.instance.calls().add_posted_call(matches!(call, ClientCall::Send { .. }));
         self.send(&context, number, call);
         number
     }
@@ -154,29 +171,35 @@ impl KafkaClient {
         self.context()?.instance.calls().pop_mailbox(self.number)
     }
 
-    /// Sets a function that is called after the mailbox has received entries. The function takes the place of a client's background
-    /// thread, so it also runs while the service is blocked in [`KafkaClient::wait_for_mailbox`] or [`sleep`](super::sleep).
+    /// Sets a function that is called after the mailbox has received entries. The function takes
+    /// the place of a client's background thread, so it also runs while the service is blocked in
+    /// [`KafkaClient::wait_for_mailbox`] or [`sleep`](super::sleep).
     pub fn set_listener(&self, listener: impl Fn() + Send + Sync + 'static) {
         if let Some(context) = self.context() {
             context.instance.calls().set_listener(self.number, Arc::new(listener));
         }
     }
 
-    /// Blocks until the mailbox receives another entry or `timeout` expires. A timeout of zero still takes a little simulated time,
-    /// so that a loop of such calls makes progress.
+    /// Blocks until the mailbox receives another entry or `timeout` expires. A timeout of zero
+    /// still takes a little simulated time, so that a loop of such calls makes progress.
     ///
     /// If the process crashes or the run ends during the wait, the calling task is terminated.
     pub fn wait_for_mailbox(&self, timeout: Option<Duration>) {
-        // After a crash, the call must still reach `block`, which terminates the task. Otherwise, a polling loop would never end.
+        // After a crash, the call must still reach `block`, which terminates the task. Otherwise, a
+        // polling loop would never end.
         let Some(context) = self.context().or_else(|| self.owner_context()) else { return };
         let mut calls = context.instance.calls();
-        let (condition, timeout) = (calls.next_entry_condition(self.number), timeout.map(|timeout| calls.nonzero_timeout(timeout)));
+        let (condition, timeout) = (
+            calls.next_entry_condition(self.number),
+            timeout.map(|timeout| calls.nonzero_timeout(timeout)),
+        );
         drop(calls);
         context.block(condition, timeout);
     }
 }
 
-/// Returns the current service's wall-clock time in milliseconds, or `None` if called outside a service.
+/// Returns the current service's wall-clock time in milliseconds, or `None` if called outside a
+/// service.
 #[must_use]
 pub fn wall_clock() -> Option<Timestamp> {
     Some(ThreadContext::get()?.instance.with_world(|world, process| world.clocks(process).1))
@@ -188,27 +211,32 @@ pub fn monotonic_clock() -> Option<Instant> {
     Some(ThreadContext::get()?.instance.with_world(|world, process| world.clocks(process).0))
 }
 
-/// Returns the addresses of all brokers in the current service's cluster, or `None` if called outside a service.
+/// Returns the addresses of all brokers in the current service's cluster, or `None` if called
+/// outside a service.
 #[must_use]
 pub fn bootstrap_servers() -> Option<String> {
     Some(ThreadContext::get()?.instance.shared.bootstrap_servers.clone())
 }
 
-/// Calls `inspect` with a running broker, for the parts of a request that the simulated protocol does not carry, such as
-/// `validateOnly`. Returns `None` if no broker is running or if called outside a service.
+/// Calls `inspect` with a running broker, for the parts of a request that the simulated protocol
+/// does not carry, such as `validateOnly`. Returns `None` if no broker is running or if called
+/// outside a service.
 pub fn with_broker<T>(inspect: impl FnOnce(&Node) -> Option<T>) -> Option<T> {
-    ThreadContext::get()?.instance.with_world(|world, _| inspect(world.running_nodes().find(|node| node.broker().is_some())?))
+    ThreadContext::get()?
+        .instance
+        .with_world(|world, _| inspect(world.running_nodes().find(|node| node.broker().is_some())?))
 }
 
-/// Adds a warning about the current service to the run's verdict. The service's name is placed before `message`.
+/// Adds a warning about the current service to the run's verdict. The service's name is placed
+/// before `message`.
 pub fn warn(message: &str) {
     if let Some(ThreadContext { instance, .. }) = ThreadContext::get() {
         instance.shared.warn(format!("`{}` {message}", instance.service().name));
     }
 }
 
-/// A future that resolves to the reply to a Kafka client call. The future never completes if the service has restarted since the
-/// client was created.
+/// A future that resolves to the reply to a Kafka client call. The future never completes if the
+/// service has restarted since the client was created.
 #[derive(Debug)]
 #[must_use = "the call is still sent, but its reply is discarded"]
 pub struct Reply {
@@ -226,7 +254,8 @@ impl Reply {
         reply
     }
 
-    /// Blocks until the reply arrives or `timeout` expires. In an async task, the call also blocks the service's other tasks.
+    /// Blocks until the reply arrives or `timeout` expires. In an async task, the call also blocks
+    /// the service's other tasks.
     ///
     /// If the process crashes or the run ends during the wait, the calling task is terminated.
     pub fn wait(&mut self, timeout: Option<Duration>) -> Option<ClientReply> {

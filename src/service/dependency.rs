@@ -1,8 +1,9 @@
 //! Simulates another system that a service calls, such as a database.
 //!
-//! A dependency is a simulated process with a piece of state that the test defines. The state survives all crashes, including the
-//! dependency's own. A request travels to the dependency, executes atomically, and its response travels back, so the scenario's
-//! faults can delay or interrupt either direction.
+//! A dependency is a simulated process with a piece of state that the test defines. The state
+//! survives all crashes, including the dependency's own. A request travels to the dependency,
+//! executes atomically, and its response travels back, so the scenario's faults can delay or
+//! interrupt either direction.
 
 use std::any::{Any, TypeId, type_name};
 use std::fmt;
@@ -21,7 +22,8 @@ use crate::trial::verdict::{FailureKind, FailureReason, Verdict};
 
 /// The time that a request or a response travels if no fault delays it.
 const LATENCY: Duration = Duration::from_millis(1);
-/// The time after which a lost message is resent, which is the minimum retransmission timeout of TCP on Linux.
+/// The time after which a lost message is resent, which is the minimum retransmission timeout of
+/// TCP on Linux.
 const RETRANSMISSION_TIMEOUT: Duration = Duration::from_millis(200);
 /// The name of the check that reports a wrong state.
 const STATE_CHECK: &str = "state";
@@ -30,7 +32,8 @@ const STATE_CHECK: &str = "state";
 type DependencyState = Arc<dyn Any + Send + Sync>;
 type StateCheck = Arc<dyn Fn(&DependencyState, &Topics<'_>) -> Option<String> + Send + Sync>;
 
-/// A service's handle to a dependency whose state has the type `T`. Clones refer to the same dependency.
+/// A service's handle to a dependency whose state has the type `T`. Clones refer to the same
+/// dependency.
 ///
 /// | fault | effect on a request |
 /// |---|---|
@@ -38,8 +41,8 @@ type StateCheck = Arc<dyn Fn(&DependencyState, &Topics<'_>) -> Option<String> + 
 /// | `pause` of the dependency, `cut`, `loss` | The request waits until it gets through. Use `tokio::time::timeout` to limit the wait. |
 /// | `delay` | The request or its response takes longer. |
 ///
-/// If the service stops waiting for a request that is delayed or that a paused dependency has received, the request executes at that
-/// moment.
+/// If the service stops waiting for a request that is delayed or that a paused dependency has
+/// received, the request executes at that moment.
 #[non_exhaustive]
 pub struct Dependency<T> {
     process: ProcessId,
@@ -98,7 +101,11 @@ impl<T> Dependency<T> {
     ///
     /// Panics if called outside a service.
     pub async fn call<R>(&self, execute: impl FnOnce(&mut T) -> R) -> Result<R, DependencyError> {
-        let mut request = Request { dependency: self, stage: Some(RequestStage::Sending(execute)), connected_to: None };
+        let mut request = Request {
+            dependency: self,
+            stage: Some(RequestStage::Sending(execute)),
+            connected_to: None,
+        };
         loop {
             let wait = match request.advance() {
                 ControlFlow::Continue(wait) => wait,
@@ -108,13 +115,21 @@ impl<T> Dependency<T> {
         }
     }
 
-    /// Like [`Dependency::call`], but blocks. Use this method in a `spawn_blocking` closure or a rebalance callback.
+    /// Like [`Dependency::call`], but blocks. Use this method in a `spawn_blocking` closure or a
+    /// rebalance callback.
     ///
     /// # Errors
     ///
     /// Returns an error if the dependency is down or crashes during the request.
-    pub fn blocking_call<R>(&self, execute: impl FnOnce(&mut T) -> R) -> Result<R, DependencyError> {
-        let mut request = Request { dependency: self, stage: Some(RequestStage::Sending(execute)), connected_to: None };
+    pub fn blocking_call<R>(
+        &self,
+        execute: impl FnOnce(&mut T) -> R,
+    ) -> Result<R, DependencyError> {
+        let mut request = Request {
+            dependency: self,
+            stage: Some(RequestStage::Sending(execute)),
+            connected_to: None,
+        };
         loop {
             let wait = match request.advance() {
                 ControlFlow::Continue(wait) => wait,
@@ -127,24 +142,36 @@ impl<T> Dependency<T> {
 
 impl<T, F: FnOnce(&mut T) -> R, R> Request<'_, T, F, R> {
     fn execute(&self, execute: F, instance: &ServiceInstance) -> R {
-        instance.with_world(|world, _| world.record_dependency_call(self.dependency.process, &instance.service().name));
+        instance.with_world(|world, _| {
+            world.record_dependency_call(self.dependency.process, &instance.service().name)
+        });
         execute(&mut locked(&self.dependency.state))
     }
 
-    /// Performs the next step of the request. Returns the result, or the time to wait before the following step.
+    /// Performs the next step of the request. Returns the result, or the time to wait before the
+    /// following step.
     fn advance(&mut self) -> ControlFlow<Result<R, DependencyError>, Duration> {
-        let (stage, process) = (self.stage.take().expect("the request has not completed"), self.dependency.process);
-        let instance = ThreadContext::get().map(|context| context.instance).filter(ServiceInstance::is_alive);
+        let (stage, process) =
+            (self.stage.take().expect("the request has not completed"), self.dependency.process);
+        let instance =
+            ThreadContext::get().map(|context| context.instance).filter(ServiceInstance::is_alive);
         let Some(instance) = instance else {
-            assert!(ThreadContext::get().is_some(), "a dependency must be called by a simulated service");
+            assert!(
+                ThreadContext::get().is_some(),
+                "a dependency must be called by a simulated service"
+            );
             terminate_task();
             return ControlFlow::Break(Err(DependencyError::ConnectionLost));
         };
-        let (incarnation, is_paused) = instance.with_world(|world, _| (world.incarnation(process), world.is_paused(process)));
-        // A restart breaks the connection too, so the request compares incarnations instead of checking that the dependency is up.
+        let (incarnation, is_paused) =
+            instance.with_world(|world, _| (world.incarnation(process), world.is_paused(process)));
+        // A restart breaks the connection too, so the request compares incarnations instead of
+        // checking that the dependency is up.
         match (self.connected_to, incarnation) {
             (None, None) => return ControlFlow::Break(Err(DependencyError::Refused)),
-            (Some(_), _) if self.connected_to != incarnation => return ControlFlow::Break(Err(DependencyError::ConnectionLost)),
+            (Some(_), _) if self.connected_to != incarnation => {
+                return ControlFlow::Break(Err(DependencyError::ConnectionLost));
+            }
             _ => {}
         }
         let transmit = |is_request: bool| {
@@ -162,7 +189,9 @@ impl<T, F: FnOnce(&mut T) -> R, R> Request<'_, T, F, R> {
                 Some(time) => (RequestStage::Arrived(execute), time),
                 None => (RequestStage::Sending(execute), RETRANSMISSION_TIMEOUT),
             },
-            RequestStage::Arrived(execute) if is_paused => (RequestStage::Arrived(execute), LATENCY),
+            RequestStage::Arrived(execute) if is_paused => {
+                (RequestStage::Arrived(execute), LATENCY)
+            }
             RequestStage::Arrived(execute) => respond(self.execute(execute, &instance)),
             RequestStage::Responding(result) => respond(result),
             RequestStage::Returned(result) => return ControlFlow::Break(Ok(result)),
@@ -173,14 +202,17 @@ impl<T, F: FnOnce(&mut T) -> R, R> Request<'_, T, F, R> {
 }
 
 impl<T, F: FnOnce(&mut T) -> R, R> Drop for Request<'_, T, F, R> {
-    /// Executes a request that has been sent, because a timeout does not withdraw it. The request's closure may borrow from its
-    /// caller, so it cannot wait for the time at which the dependency would have reached it.
+    /// Executes a request that has been sent, because a timeout does not withdraw it. The request's
+    /// closure may borrow from its caller, so it cannot wait for the time at which the dependency
+    /// would have reached it.
     fn drop(&mut self) {
         let instance = ThreadContext::get()
             .map(|context| context.instance)
             .filter(|instance| instance.is_alive() && !std::thread::panicking());
-        if let (Some(RequestStage::Arrived(execute)), Some(instance)) = (self.stage.take(), instance)
-            && instance.with_world(|world, _| world.incarnation(self.dependency.process)) == self.connected_to
+        if let (Some(RequestStage::Arrived(execute)), Some(instance)) =
+            (self.stage.take(), instance)
+            && instance.with_world(|world, _| world.incarnation(self.dependency.process))
+                == self.connected_to
         {
             self.execute(execute, &instance);
         }
@@ -199,11 +231,13 @@ impl<'a> Topics<'a> {
         Self { applications, scenario }
     }
 
-    /// Returns the committed records of a topic, ordered by partition and offset. Aborted records are omitted.
+    /// Returns the committed records of a topic, ordered by partition and offset. Aborted records
+    /// are omitted.
     ///
     /// # Panics
     ///
-    /// Panics if the topic has no records and the scenario does not declare it, so that a misspelled name fails the check.
+    /// Panics if the topic has no records and the scenario does not declare it, so that a
+    /// misspelled name fails the check.
     #[must_use]
     pub fn records(&self, topic: &str) -> Vec<StoredRecord> {
         let records = self.applications.stored_records(self.applications.checks().names(), topic);
@@ -236,10 +270,22 @@ impl Definitions {
         self.0.iter().map(|definition| definition.name.as_str())
     }
 
-    pub(super) fn add<T: Send + 'static>(&mut self, name: &str, initial: impl Fn() -> T + Send + Sync + 'static) {
-        assert!(self.names().all(|other| other != name), "the test already has a dependency named `{name}`");
+    pub(super) fn add<T: Send + 'static>(
+        &mut self,
+        name: &str,
+        initial: impl Fn() -> T + Send + Sync + 'static,
+    ) {
+        assert!(
+            self.names().all(|other| other != name),
+            "the test already has a dependency named `{name}`"
+        );
         let initial = Arc::new(move || Arc::new(Mutex::new(initial())) as DependencyState);
-        self.0.push(DependencyDefinition { name: name.to_owned(), state_type: TypeId::of::<T>(), initial, checks: Vec::new() });
+        self.0.push(DependencyDefinition {
+            name: name.to_owned(),
+            state_type: TypeId::of::<T>(),
+            initial,
+            checks: Vec::new(),
+        });
     }
 
     pub(super) fn add_check<T: Send + 'static, R: ServiceReturn>(
@@ -247,38 +293,68 @@ impl Definitions {
         name: &str,
         check: impl Fn(&T, &Topics<'_>) -> R + Send + Sync + 'static,
     ) {
-        let definition = self.0.iter_mut().find(|definition| definition.name == name && definition.state_type == TypeId::of::<T>());
-        definition.unwrap_or_else(|| missing::<T>(name)).checks.push(Arc::new(move |state, topics| {
-            check(&locked(state.downcast_ref::<Mutex<T>>().expect("the type was checked")), topics).error()
-        }));
+        let definition = self.0.iter_mut().find(|definition| {
+            definition.name == name && definition.state_type == TypeId::of::<T>()
+        });
+        definition.unwrap_or_else(|| missing::<T>(name)).checks.push(Arc::new(
+            move |state, topics| {
+                check(
+                    &locked(state.downcast_ref::<Mutex<T>>().expect("the type was checked")),
+                    topics,
+                )
+                .error()
+            },
+        ));
     }
 
     /// Creates the state of each dependency for one run of a scenario that declares them all.
     pub(super) fn instantiate(&self, scenario: &Scenario) -> Instances {
         let instance = |DependencyDefinition { name, initial, .. }: &DependencyDefinition| {
             let declared = scenario.services.iter().find(|service| service.setup.name == *name);
-            (name.clone(), declared.expect("the trial has added every dependency").setup.process, initial())
+            (
+                name.clone(),
+                declared.expect("the trial has added every dependency").setup.process,
+                initial(),
+            )
         };
         Instances(Arc::new(self.0.iter().map(instance).collect()))
     }
 
     /// Adds the results of the state checks to a verdict.
-    pub(super) fn evaluate(&self, instances: &Instances, topics: &Topics<'_>, verdict: &mut Verdict) {
-        for (DependencyDefinition { name, checks, .. }, (.., state)) in self.0.iter().zip(instances.0.iter()) {
-            // The verdict treats a dependency as a service that never used Kafka, so its failure needs different wording.
-            let is_unused = |failure: &&mut FailureReason| failure.kind == FailureKind::NothingTested && failure.subject == *name;
+    pub(super) fn evaluate(
+        &self,
+        instances: &Instances,
+        topics: &Topics<'_>,
+        verdict: &mut Verdict,
+    ) {
+        for (DependencyDefinition { name, checks, .. }, (.., state)) in
+            self.0.iter().zip(instances.0.iter())
+        {
+            // The verdict treats a dependency as a service that never used Kafka, so its failure
+            // needs different wording.
+            let is_unused = |failure: &&mut FailureReason| {
+                failure.kind == FailureKind::NothingTested && failure.subject == *name
+            };
             for failure in verdict.failures.iter_mut().filter(is_unused) {
-                let summary = format!("the dependency `{name}` executed no request, so nothing was tested");
-                *failure = FailureReason::new(failure.check, FailureKind::NothingTested, summary).with_subject(name);
+                let summary =
+                    format!("the dependency `{name}` executed no request, so nothing was tested");
+                *failure = FailureReason::new(failure.check, FailureKind::NothingTested, summary)
+                    .with_subject(name);
             }
             if checks.is_empty() {
-                verdict.not_tested.push(format!("the state of `{name}`, because the test does not call `check_state` for it"));
+                verdict.not_tested.push(format!(
+                    "the state of `{name}`, because the test does not call `check_state` for it"
+                ));
             }
             for check in checks {
-                let error =
-                    catch_unwind(AssertUnwindSafe(|| check(state, topics))).unwrap_or_else(|panic| Some(panic_message(&*panic)));
+                let error = catch_unwind(AssertUnwindSafe(|| check(state, topics)))
+                    .unwrap_or_else(|panic| Some(panic_message(&*panic)));
                 let failure = |error| {
-                    FailureReason::new(STATE_CHECK, FailureKind::WrongState, format!("the state of `{name}` is wrong: {error}"))
+                    FailureReason::new(
+                        STATE_CHECK,
+                        FailureKind::WrongState,
+                        format!("the state of `{name}` is wrong: {error}"),
+                    )
                 };
                 verdict.failures.extend(error.map(|error| failure(error).with_subject(name)));
             }
@@ -290,19 +366,25 @@ impl Definitions {
 #[derive(Clone, Debug)]
 pub(super) struct Instances(Arc<Vec<(String, ProcessId, DependencyState)>>);
 
-// A panic cannot leave a dependency's state inconsistent unnoticed, because the panic also fails the run.
+// A panic cannot leave a dependency's state inconsistent unnoticed, because the panic also fails
+// the run.
 impl std::panic::RefUnwindSafe for Instances {}
 impl std::panic::UnwindSafe for Instances {}
 
 impl Instances {
     pub(super) fn get<T: Send + 'static>(&self, name: &str) -> Dependency<T> {
         let found = self.0.iter().find(|(other, ..)| other == name);
-        let found =
-            found.and_then(|(_, process, state)| Some(Dependency { process: *process, state: Arc::clone(state).downcast().ok()? }));
+        let found = found.and_then(|(_, process, state)| {
+            Some(Dependency { process: *process, state: Arc::clone(state).downcast().ok()? })
+        });
         found.unwrap_or_else(|| missing::<T>(name))
     }
 }
 
 fn missing<T>(name: &str) -> ! {
-    panic!("the test has no dependency named `{name}` with the type `{}`; add it with `ServiceTrial::dependency`", type_name::<T>())
+    panic!(
+        "the test has no dependency named `{name}` with the type `{}`; add it with \
+         `ServiceTrial::dependency`",
+        type_name::<T>()
+    )
 }

@@ -1,5 +1,5 @@
-//! Captures a service's `tracing` and `log` output as events in the run. Output from `println!` is not captured and goes to the
-//! terminal.
+//! Captures a service's `tracing` and `log` output as events in the run. Output from `println!` is
+//! not captured and goes to the terminal.
 
 use std::fmt::{Debug, Write as _};
 
@@ -8,15 +8,16 @@ use tracing::level_filters::LevelFilter;
 use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Level, Metadata, Subscriber};
 
-/// The log target prefixes of the simulator's own crates. Lines with these targets are not recorded.
+/// The log target prefixes of the simulator's own crates. Lines with these targets are not
+/// recorded.
 const INTERNAL_TARGETS: [&str; 3] = ["madsim", "tokio", "tribunal::"];
 
 struct LogCapture;
 
 /// Calls `run` and records its log output as events.
 pub(super) fn with_capture<T>(run: impl FnOnce() -> T) -> T {
-    // The `log` crate has a single global logger. If the program has already installed its own logger, that logger receives the
-    // output instead.
+    // The `log` crate has a single global logger. If the program has already installed its own
+    // logger, that logger receives the output instead.
     if log::set_logger(&LogCapture).is_ok() {
         log::set_max_level(log::LevelFilter::Info);
     }

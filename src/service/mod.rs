@@ -1,18 +1,22 @@
-//! Runs your own async service, together with its Kafka clients, inside the simulated cluster (feature `service`).
+//! Runs your own async service, together with its Kafka clients, inside the simulated cluster
+//! (feature `service`).
 //!
-//! Pass a name and an async function to [`service`]. The resulting [`ServiceTrial`] runs the function with any number of seeds and
-//! checks its records in the same way as `tribunal test`. The function creates its Kafka clients with the `tribunal-rdkafka` crate,
-//! which has the same API as `rdkafka` and is built on the [`client`] module.
+//! Pass a name and an async function to [`service`]. The resulting [`ServiceTrial`] runs the
+//! function with any number of seeds and checks its records in the same way as `tribunal test`. The
+//! function creates its Kafka clients with the `tribunal-rdkafka` crate, which has the same API as
+//! `rdkafka` and is built on the [`client`] module.
 //!
-//! Each service has a separate tokio runtime whose clock follows simulated time. If the service's process crashes, all of its tasks
-//! are dropped. When the process restarts, the service function is called again. Pausing the process suspends the service, and a
-//! `shutdown` fault completes [`Env::shutdown_signal`]. State that must survive a crash belongs in a [`Dependency`].
+//! Each service has a separate tokio runtime whose clock follows simulated time. If the service's
+//! process crashes, all of its tasks are dropped. When the process restarts, the service function
+//! is called again. Pausing the process suspends the service, and a `shutdown` fault completes
+//! [`Env::shutdown_signal`]. State that must survive a crash belongs in a [`Dependency`].
 //!
 //! # Determinism
 //!
-//! Two runs with the same seed are identical as long as the service does not get the time or random numbers from the operating
-//! system. Building with `--cfg madsim` makes most of those calls deterministic too, and `--cfg tokio_unstable` makes `select!`
-//! deterministic. Use [`ServiceTrial::verify`] to test whether a service is deterministic.
+//! Two runs with the same seed are identical as long as the service does not get the time or random
+//! numbers from the operating system. Building with `--cfg madsim` makes most of those calls
+//! deterministic too, and `--cfg tokio_unstable` makes `select!` deterministic. Use
+//! [`ServiceTrial::verify`] to test whether a service is deterministic.
 //!
 //! # Source layout
 //!
@@ -67,7 +71,8 @@ pub struct Env {
 
 impl PartialEq for Env {
     fn eq(&self, other: &Self) -> bool {
-        (&self.name, self.incarnation, &self.bootstrap_servers) == (&other.name, other.incarnation, &other.bootstrap_servers)
+        (&self.name, self.incarnation, &self.bootstrap_servers)
+            == (&other.name, other.incarnation, &other.bootstrap_servers)
     }
 }
 
@@ -80,7 +85,8 @@ impl Env {
         &self.name
     }
 
-    /// Returns the service's incarnation number, which is 1 after the first start and increases by 1 with each restart.
+    /// Returns the service's incarnation number, which is 1 after the first start and increases by
+    /// 1 with each restart.
     #[must_use]
     pub fn incarnation(&self) -> u32 {
         self.incarnation
@@ -99,16 +105,18 @@ impl Env {
         &self.bootstrap_servers
     }
 
-    /// Returns a future that completes when a `shutdown` fault asks the service to stop, like a handler for SIGTERM.
+    /// Returns a future that completes when a `shutdown` fault asks the service to stop, like a
+    /// handler for SIGTERM.
     ///
-    /// The service must then return within its [grace period](ServiceTrial::grace_period), or it is killed. A service that has
-    /// called neither this method nor [`Env::is_shutting_down`] has no handler, so the fault kills it immediately.
+    /// The service must then return within its [grace period](ServiceTrial::grace_period), or it is
+    /// killed. A service that has called neither this method nor [`Env::is_shutting_down`] has no
+    /// handler, so the fault kills it immediately.
     pub fn shutdown_signal(&self) -> impl Future<Output = ()> + Send + Unpin + use<> {
         self.signal.wait()
     }
 
-    /// Returns whether a `shutdown` fault has asked the service to stop. This method is the equivalent of
-    /// [`Env::shutdown_signal`] for a loop of blocking polls.
+    /// Returns whether a `shutdown` fault has asked the service to stop. This method is the
+    /// equivalent of [`Env::shutdown_signal`] for a loop of blocking polls.
     #[must_use]
     pub fn is_shutting_down(&self) -> bool {
         self.signal.is_requested()
@@ -125,16 +133,19 @@ impl Env {
     }
 }
 
-/// Blocks the current thread of a service for a span of simulated time. This function replaces `std::thread::sleep`, which takes
-/// real time.
+/// Blocks the current thread of a service for a span of simulated time. This function replaces
+/// `std::thread::sleep`, which takes real time.
 ///
 /// # Panics
 ///
 /// Panics if called outside a service.
 pub fn sleep(duration: std::time::Duration) {
-    let context = shared::ThreadContext::get().expect("`tribunal::service::sleep` must be called by a simulated service");
-    context
-        .block(calls::WaitCondition::Timeout, Some(crate::time::Duration(u64::try_from(duration.as_micros()).unwrap_or(u64::MAX))));
+    let context = shared::ThreadContext::get()
+        .expect("`tribunal::service::sleep` must be called by a simulated service");
+    context.block(
+        calls::WaitCondition::Timeout,
+        Some(crate::time::Duration(u64::try_from(duration.as_micros()).unwrap_or(u64::MAX))),
+    );
 }
 
 /// A type that a service function can return: `()`, a `Result` or `!`.
@@ -157,7 +168,8 @@ impl<T: 'static, E: Display + 'static> ServiceReturn for Result<T, E> {
 }
 
 mod never {
-    /// Extracts a function's return type. This trait makes it possible to name the never type `!` in stable Rust.
+    /// Extracts a function's return type. This trait makes it possible to name the never type `!`
+    /// in stable Rust.
     pub trait Returning {
         type Output;
     }
@@ -174,7 +186,8 @@ impl ServiceReturn for <fn() -> ! as never::Returning>::Output {
     }
 }
 
-type ProgramFunction = Arc<dyn Fn(Env) -> Pin<Box<dyn Future<Output = Option<String>>>> + Send + Sync>;
+type ProgramFunction =
+    Arc<dyn Fn(Env) -> Pin<Box<dyn Future<Output = Option<String>>>> + Send + Sync>;
 
 /// A named function that runs as a simulated process.
 #[derive(Clone)]
@@ -197,7 +210,8 @@ impl Service {
     {
         let program = Arc::new(program);
         let program: ProgramFunction = Arc::new(move |env| {
-            // Call the function inside the future, so that it runs as part of the service and can create Kafka clients.
+            // Call the function inside the future, so that it runs as part of the service and can
+            // create Kafka clients.
             let program = Arc::clone(&program);
             Box::pin(async move { program(env).await.error() })
         });
@@ -207,23 +221,28 @@ impl Service {
 
 /// Creates a test that runs `program` as the service `name`.
 ///
-/// The name refers to a `[[services]]` entry in the scenario. If the scenario has no such entry, the service is added after the
-/// scenario's other clients.
+/// The name refers to a `[[services]]` entry in the scenario. If the scenario has no such entry,
+/// the service is added after the scenario's other clients.
 ///
 /// ```
 /// use tribunal::service::Env;
 /// use tribunal::{Duration, FailureKind, Scenario};
 ///
-/// // A real service creates its Kafka clients with the `tribunal-rdkafka` crate and connects them to `env.bootstrap_servers()`.
+/// // A real service creates its Kafka clients with the `tribunal-rdkafka` crate and connects them
+/// // to `env.bootstrap_servers()`.
 /// async fn clock(env: Env) {
 ///     tokio::time::sleep(std::time::Duration::from_secs(1)).await;
 ///     tracing::info!("{} has run for a second", env.name());
 /// }
 ///
-/// let scenario = Scenario::builder("calm").duration(Duration::from_secs(5)).topic("orders", |topic| topic).build()?;
+/// let scenario = Scenario::builder("calm")
+///     .duration(Duration::from_secs(5))
+///     .topic("orders", |topic| topic)
+///     .build()?;
 /// let trial = tribunal::service("clock", clock);
 ///
-/// // This service neither produces nor consumes a record, so the test fails unless it allows an idle service.
+/// // This service neither produces nor consumes a record, so the test fails unless it allows an
+/// // idle service.
 /// assert_eq!(trial.run(&scenario, 0).failure_kinds, [FailureKind::NothingTested]);
 /// assert_eq!(trial.allow("idle").run_seeds(&scenario, 0..3).failures, []);
 /// # Ok::<(), tribunal::ScenarioError>(())

@@ -1,7 +1,7 @@
 //! Detects panics in the tasks that a service spawns.
 //!
-//! Tokio catches the panic of a spawned task and stores it in the task's `JoinHandle`, which most services drop. Only a panic hook
-//! can see such a panic.
+//! Tokio catches the panic of a spawned task and stores it in the task's `JoinHandle`, which most
+//! services drop. Only a panic hook can see such a panic.
 
 use std::cell::RefCell;
 use std::panic::{PanicHookInfo, catch_unwind, panic_any, set_hook, take_hook};
@@ -46,8 +46,8 @@ impl Panics {
     }
 }
 
-/// Installs the panic hook, unless it is still installed. A test can replace the hook at any time, and hooks cannot be compared, so
-/// the only way to find out is to panic.
+/// Installs the panic hook, unless it is still installed. A test can replace the hook at any time,
+/// and hooks cannot be compared, so the only way to find out is to panic.
 pub(super) fn install_hook() {
     static IS_INSTALLED: Mutex<bool> = Mutex::new(false);
     let mut is_installed = locked(&IS_INSTALLED);
@@ -63,7 +63,8 @@ pub(super) fn install_hook() {
     let previous = take_hook();
     set_hook(Box::new(move |panic| {
         record_panic(panic);
-        // The previous hook prints the message, which a user should see for every panic except the probe.
+        // The previous hook prints the message, which a user should see for every panic except the
+        // probe.
         if !panic.payload().is::<Probe>() {
             previous(panic);
         }

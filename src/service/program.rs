@@ -1,6 +1,7 @@
 //! A service's main future, which the runtime polls alongside any spawned tasks.
 //!
-//! The future is not spawned as a tokio task, because tasks must be `Send` and a program's `main` future does not have to be.
+//! The future is not spawned as a tokio task, because tasks must be `Send` and a program's `main`
+//! future does not have to be.
 
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -57,7 +58,8 @@ impl Program {
 
     /// Polls the main future if it has been woken.
     pub(super) fn poll(&mut self, runtime: &Waker) -> Poll<ProgramExit> {
-        let mut stored_waker = self.main_waker.runtime.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut stored_waker =
+            self.main_waker.runtime.lock().unwrap_or_else(PoisonError::into_inner);
         if !stored_waker.as_ref().is_some_and(|stored_waker| stored_waker.will_wake(runtime)) {
             *stored_waker = Some(runtime.clone());
         }
@@ -66,7 +68,9 @@ impl Program {
             return Poll::Pending;
         }
         let waker = Waker::from(Arc::clone(&self.main_waker));
-        let polled = catch_unwind(AssertUnwindSafe(|| self.future.as_mut().poll(&mut Context::from_waker(&waker))));
+        let polled = catch_unwind(AssertUnwindSafe(|| {
+            self.future.as_mut().poll(&mut Context::from_waker(&waker))
+        }));
         match polled {
             Ok(Poll::Pending) => Poll::Pending,
             Ok(Poll::Ready(None)) => Poll::Ready(ProgramExit::Returned),
@@ -80,6 +84,9 @@ impl Program {
 
 /// Extracts the message from a panic payload.
 pub(super) fn panic_message(panic: &(dyn Any + Send)) -> String {
-    let text = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());
+    let text = panic
+        .downcast_ref::<String>()
+        .map(String::as_str)
+        .or_else(|| panic.downcast_ref::<&str>().copied());
     text.unwrap_or("(no panic message)").to_owned()
 }

@@ -1,7 +1,8 @@
-//! The state of a run that service code reaches from its async tasks and its `spawn_blocking` closures, and the thread-local context
-//! through which it does so.
+//! The state of a run that service code reaches from its async tasks and its `spawn_blocking`
+//! closures, and the thread-local context through which it does so.
 //!
-//! Invariant: only one thread of a run is active at a time, and no service code runs while one of these locks is held.
+//! Invariant: only one thread of a run is active at a time, and no service code runs while one of
+//! these locks is held.
 
 use std::cell::RefCell;
 use std::panic::resume_unwind;
@@ -71,7 +72,8 @@ impl SharedService {
         locked(&self.current).iter().for_each(|(_, panics)| panics.record(|| message.to_owned()));
     }
 
-    /// Stores a reply and wakes the task that waits for it. Returns `false` if the service has discarded the reply.
+    /// Stores a reply and wakes the task that waits for it. Returns `false` if the service has
+    /// discarded the reply.
     pub(super) fn store_reply(&self, reply: ServiceReply) -> bool {
         // The lock is released before the task is woken, because a waker can run arbitrary code.
         let waker = locked(&self.calls).store_reply(reply);
@@ -89,7 +91,10 @@ pub(super) struct ServiceInstance {
 
 impl ServiceInstance {
     pub(super) fn service(&self) -> &SharedService {
-        self.shared.services.get(self.service).expect("the host creates incarnations only for its own services")
+        self.shared
+            .services
+            .get(self.service)
+            .expect("the host creates incarnations only for its own services")
     }
 
     pub(super) fn is_alive(&self) -> bool {
@@ -108,7 +113,8 @@ impl ServiceInstance {
         action(&mut locked(&self.shared.world), self.service().process)
     }
 
-    /// Calls the listeners of the mailboxes that have new entries, and returns whether there were any.
+    /// Calls the listeners of the mailboxes that have new entries, and returns whether there were
+    /// any.
     pub(super) fn run_listeners(&self) -> bool {
         let next = || self.calls().next_listener().filter(|_| self.is_alive());
         std::iter::from_fn(next).map(|listener| listener()).count() > 0
@@ -158,10 +164,13 @@ impl ThreadContext {
         HERE.try_with(|context| context.borrow().clone()).ok().flatten()
     }
 
-    /// Blocks until `condition` occurs or `timeout` expires. Terminates the calling task if its process crashes or the run ends.
+    /// Blocks until `condition` occurs or `timeout` expires. Terminates the calling task if its
+    /// process crashes or the run ends.
     pub(super) fn block(&self, condition: WaitCondition, timeout: Option<Duration>) {
         let wait = || {
-            let deadline = timeout.map(|timeout| self.instance.with_world(|world, process| world.clocks(process).0.plus(timeout)));
+            let deadline = timeout.map(|timeout| {
+                self.instance.with_world(|world, process| world.clocks(process).0.plus(timeout))
+            });
             match &self.waiter {
                 Waiter::Host(host) => host.block(&self.instance, condition, deadline),
                 Waiter::Closure(parker) => parker.park(condition, deadline),
@@ -182,8 +191,10 @@ pub(super) fn terminate_task() {
 
 /// Logs a line for the service that is running on this thread, if any.
 pub(super) fn log(line: String) {
-    // If a line is logged while this thread holds the simulator, waiting for the lock would deadlock, so the line is dropped.
-    if let Some(ThreadContext { instance, .. }) = ThreadContext::get().filter(|context| context.instance.is_alive())
+    // If a line is logged while this thread holds the simulator, waiting for the lock would
+    // deadlock, so the line is dropped.
+    if let Some(ThreadContext { instance, .. }) =
+        ThreadContext::get().filter(|context| context.instance.is_alive())
         && let Ok(mut world) = instance.shared.world.try_lock()
     {
         world.log(instance.service().process, line);

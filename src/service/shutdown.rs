@@ -11,7 +11,8 @@ pub(super) struct Signal(Mutex<SignalState>);
 
 #[derive(Debug, Default)]
 struct SignalState {
-    /// Whether the service has shown interest in the signal, which is the equivalent of installing a handler.
+    /// Whether the service has shown interest in the signal, which is the equivalent of installing
+    /// a handler.
     is_handled: bool,
     is_requested: bool,
     wakers: Vec<Waker>,
@@ -35,7 +36,8 @@ impl Signal {
     }
 
     pub(super) fn wait(self: &Arc<Self>) -> impl Future<Output = ()> + Send + Unpin + use<> {
-        // Creating the future installs the handler, because a `select!` may not poll the future before the signal arrives.
+        // Creating the future installs the handler, because a `select!` may not poll the future
+        // before the signal arrives.
         locked(&self.0).is_handled = true;
         let signal = Arc::clone(self);
         poll_fn(move |task| {

@@ -1,6 +1,7 @@
 //! Runs a scenario with services for one or more seeds and checks what happened to the records.
 //!
-//! The [`Verdict`] applies both the rules of `tribunal test` and the rules of any other run of a scenario.
+//! The [`Verdict`] applies both the rules of `tribunal test` and the rules of any other run of a
+//! scenario.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write as _;
@@ -29,10 +30,11 @@ use crate::trial::explore::{Plan, explore};
 use crate::trial::verdict::{FailureReason, Requirements, ServiceCode, Verdict};
 use crate::trial::{Outcome, test_output};
 
-/// The default time that services are given to finish their work after the scenario ends. [`ServiceTrial::settling`] overrides this
-/// value.
+/// The default time that services are given to finish their work after the scenario ends.
+/// [`ServiceTrial::settling`] overrides this value.
 const SETTLE_TIME: Duration = Duration::from_secs(10);
-/// The default time that a service has to return after a shutdown signal, which is also the default in Kubernetes.
+/// The default time that a service has to return after a shutdown signal, which is also the default
+/// in Kubernetes.
 const GRACE_PERIOD: Duration = Duration::from_secs(30);
 /// The maximum number of trace files to write for the failing runs of a batch.
 const TRACES_MAX: usize = 10;
@@ -65,7 +67,8 @@ pub struct ServiceOutcome {
 }
 
 impl ServiceOutcome {
-    /// Returns the incidents of this run of `scenario`. Each incident names a service and what it did.
+    /// Returns the incidents of this run of `scenario`. Each incident names a service and what it
+    /// did.
     #[must_use]
     pub fn diagnosis(&self, scenario: &Scenario) -> Diagnosis {
         Diagnosis::from_outcome(scenario, &self.outcome)
@@ -75,7 +78,13 @@ impl ServiceOutcome {
 impl ServiceTrial {
     pub(super) fn new(service: Service) -> Self {
         let (requirements, dependencies) = (Requirements::default(), Definitions::default());
-        Self { services: vec![service], requirements, settle_time: SETTLE_TIME, grace_period: GRACE_PERIOD, dependencies }
+        Self {
+            services: vec![service],
+            requirements,
+            settle_time: SETTLE_TIME,
+            grace_period: GRACE_PERIOD,
+            dependencies,
+        }
     }
 
     /// Adds another service to the test.
@@ -89,18 +98,23 @@ impl ServiceTrial {
         self
     }
 
-    /// Adds a [`Dependency`](super::Dependency), such as a fake database, whose state survives crashes. `initial` creates the state
-    /// for each run, and a service obtains the dependency from [`Env::dependency`].
+    /// Adds a [`Dependency`](super::Dependency), such as a fake database, whose state survives
+    /// crashes. `initial` creates the state for each run, and a service obtains the dependency from
+    /// [`Env::dependency`].
     ///
     /// To inject faults into the dependency, declare it in the scenario's `[[services]]`.
     #[must_use]
-    pub fn dependency<T: Send + 'static>(mut self, name: &str, initial: impl Fn() -> T + Send + Sync + 'static) -> Self {
+    pub fn dependency<T: Send + 'static>(
+        mut self,
+        name: &str,
+        initial: impl Fn() -> T + Send + Sync + 'static,
+    ) -> Self {
         self.dependencies.add(name, initial);
         self
     }
 
-    /// Calls `check` at the end of each run with the state of a dependency and the records in the topics. The run fails if `check`
-    /// returns an error or panics.
+    /// Calls `check` at the end of each run with the state of a dependency and the records in the
+    /// topics. The run fails if `check` returns an error or panics.
     ///
     /// # Panics
     ///
@@ -115,8 +129,9 @@ impl ServiceTrial {
         self
     }
 
-    /// Sets how long a service may take to return after [`Env::shutdown_signal`] has completed. A service that takes longer is
-    /// killed, and the verdict has a warning. The default is 30 seconds.
+    /// Sets how long a service may take to return after [`Env::shutdown_signal`] has completed. A
+    /// service that takes longer is killed, and the verdict has a warning. The default is 30
+    /// seconds.
     #[must_use]
     pub fn grace_period(mut self, time: Duration) -> Self {
         self.grace_period = time;
@@ -128,24 +143,25 @@ impl ServiceTrial {
         self.services.iter().map(|service| service.name.as_str()).chain(self.dependencies.names())
     }
 
-    /// Requires exactly one record in the topic `to` for each record in the topic `from`. Records are matched by key, or by value
-    /// if they have no key.
+    /// Requires exactly one record in the topic `to` for each record in the topic `from`. Records
+    /// are matched by key, or by value if they have no key.
     #[must_use]
     pub fn each(self, from: &str, to: &str) -> Self {
         Self { requirements: self.requirements.each(from, to), ..self }
     }
 
-    /// Requires `topic` to contain exactly `records` records at the end of the run. No other check can detect records that a
-    /// service never sent.
+    /// Requires `topic` to contain exactly `records` records at the end of the run. No other check
+    /// can detect records that a service never sent.
     #[must_use]
     pub fn count(self, topic: &str, records: u64) -> Self {
         Self { requirements: self.requirements.count(topic, records), ..self }
     }
 
-    /// Allows a kind of problem that would otherwise fail the test, in the same way as `tribunal test --allow`.
+    /// Allows a kind of problem that would otherwise fail the test, in the same way as
+    /// `tribunal test --allow`.
     ///
-    /// [`Allowance::NAMES`] lists the valid names. If `reprocessed` is allowed, [`ServiceTrial::each`] accepts several output
-    /// records for one input record.
+    /// [`Allowance::NAMES`] lists the valid names. If `reprocessed` is allowed,
+    /// [`ServiceTrial::each`] accepts several output records for one input record.
     ///
     /// # Panics
     ///
@@ -158,8 +174,9 @@ impl ServiceTrial {
         Self { requirements: self.requirements.allow(problem), ..self }
     }
 
-    /// Sets how long the run continues after the scenario ends, so that services can finish their work. The scenario's producers
-    /// send no new records during this time. The default is 10 seconds.
+    /// Sets how long the run continues after the scenario ends, so that services can finish their
+    /// work. The scenario's producers send no new records during this time. The default is 10
+    /// seconds.
     #[must_use]
     pub fn settling(mut self, time: impl Into<Duration>) -> Self {
         self.settle_time = time.into();
@@ -172,16 +189,17 @@ impl ServiceTrial {
         self.run_one(scenario, seed, true, None)
     }
 
-    /// Runs the services with every seed in `seeds`, using all cores. For the first ten failing seeds, the failure details
-    /// include a `tribunal watch` command that opens the run's trace at the failure.
+    /// Runs the services with every seed in `seeds`, using all cores. For the first ten failing
+    /// seeds, the failure details include a `tribunal watch` command that opens the run's trace at
+    /// the failure.
     #[must_use]
     #[track_caller]
     pub fn run_seeds(&self, scenario: &Scenario, seeds: impl RangeBounds<u64>) -> Batch {
         self.with_traces(scenario, self.evaluate_seeds(scenario, seed_range(seeds)))
     }
 
-    /// Like [`ServiceTrial::run_seeds`], but also runs a custom check. See [`Trial::with_check`](crate::Trial::with_check) for an
-    /// example.
+    /// Like [`ServiceTrial::run_seeds`], but also runs a custom check. See
+    /// [`Trial::with_check`](crate::Trial::with_check) for an example.
     #[must_use]
     #[track_caller]
     pub fn run_seeds_with<C: CustomCheck>(
@@ -190,7 +208,10 @@ impl ServiceTrial {
         seeds: impl RangeBounds<u64>,
         check: impl Fn() -> C + Sync,
     ) -> Batch {
-        self.with_traces(scenario, self.evaluate_seeds_with(scenario, seed_range(seeds), || PanicGuard(Box::new(check()))))
+        self.with_traces(
+            scenario,
+            self.evaluate_seeds_with(scenario, seed_range(seeds), || PanicGuard(Box::new(check()))),
+        )
     }
 
     /// Like [`ServiceTrial::run_seeds`], but writes no trace files.
@@ -208,13 +229,18 @@ impl ServiceTrial {
         collect_outcomes(seeds, &|seed| self.run_one(scenario, seed, false, Some(&mut check())))
     }
 
-    /// Tests the services for determinism by running every seed twice. Each failure identifies the first event that differs between
-    /// the two runs. The first differing event shows where a service used an input that the simulator does not control.
+    /// Tests the services for determinism by running every seed twice. Each failure identifies the
+    /// first event that differs between the two runs. The first differing event shows where a
+    /// service used an input that the simulator does not control.
     #[must_use]
     pub fn verify(&self, scenario: &Scenario, seeds: impl RangeBounds<u64>) -> Vec<Failure> {
         let seeds = seed_range(seeds);
         if seeds.is_empty() {
-            return vec![Failure::new(seeds.start, "seeds", "the seed range is empty, so nothing was tested")];
+            return vec![Failure::new(
+                seeds.start,
+                "seeds",
+                "the seed range is empty, so nothing was tested",
+            )];
         }
         seeds.filter_map(|seed| self.find_nondeterminism(scenario, seed)).collect()
     }
@@ -225,29 +251,39 @@ impl ServiceTrial {
             return None;
         }
         let (events, second_events) = (first.events(), second.events());
-        // If no pair of events differs, one trace is a prefix of the other, so the first run's last event is reported.
-        let mismatch = events.iter().zip(second_events).find(|(a, b)| a != b).map_or(events.last(), |(a, _)| Some(a));
+        // If no pair of events differs, one trace is a prefix of the other, so the first run's last
+        // event is reported.
+        let mismatch = events
+            .iter()
+            .zip(second_events)
+            .find(|(a, b)| a != b)
+            .map_or(events.last(), |(a, _)| Some(a));
         let location = mismatch.zip(first.trace.as_ref()).map(|(event, trace)| {
             let (names, text) = (trace.names(), event.text(&trace.names(), &trace.events).words);
             format!("step {} ({}): {} {text}", event.step.0, event.at, names.process(event.process))
         });
         let detail = format!(
-            "two runs with this seed diverge at {}. A service depends on an input that the simulator does not control{}",
+            "two runs with this seed diverge at {}. A service depends on an input that the \
+             simulator does not control{}",
             location.unwrap_or_default(),
             missing_flags().map(|flags| format!(". {flags}")).unwrap_or_default()
         );
         Some(Failure { seed, check: "repeatable", detail })
     }
 
-    /// Returns a copy of the scenario that has the seed's settings and includes every service. The copy runs longer than the
-    /// original, by the time set with [`ServiceTrial::settling`].
+    /// Returns a copy of the scenario that has the seed's settings and includes every service. The
+    /// copy runs longer than the original, by the time set with [`ServiceTrial::settling`].
     fn prepare_scenario(&self, scenario: &Scenario, seed: u64) -> Scenario {
         static ONCE: Once = Once::new();
-        ONCE.call_once(|| missing_flags().into_iter().for_each(|flags| eprintln!("tribunal: {flags}")));
-        // Choosing the settings of `[[vary]]` parses the scenario's text again, which would discard the changes below.
+        ONCE.call_once(|| {
+            missing_flags().into_iter().for_each(|flags| eprintln!("tribunal: {flags}"))
+        });
+        // Choosing the settings of `[[vary]]` parses the scenario's text again, which would discard
+        // the changes below.
         let mut scenario = Scenario { vary: Vec::new(), ..scenario.for_seed(seed).into_owned() };
         let end = Instant::ZERO.plus(scenario.duration);
-        // The load ends at the original duration, because a service could not catch up with records that arrive while it settles.
+        // The load ends at the original duration, because a service could not catch up with records
+        // that arrive while it settles.
         for producer in &mut scenario.producers {
             producer.load.iter_mut().for_each(|load| load.until = load.until.min(end));
         }
@@ -258,10 +294,15 @@ impl ServiceTrial {
             }
             assert!(
                 !scenario.processes().iter().any(|(_, other)| *other == name),
-                "the scenario already has a process named `{name}`; give the service a different name",
+                "the scenario already has a process named `{name}`; give the service a different \
+                 name",
             );
-            let clients = scenario.processes().into_iter().filter(|(process, _)| matches!(process, ProcessId::Client(_)));
-            let number = u16::try_from(clients.count() + 1).expect("a scenario has fewer than 65,535 clients");
+            let clients = scenario
+                .processes()
+                .into_iter()
+                .filter(|(process, _)| matches!(process, ProcessId::Client(_)));
+            let number = u16::try_from(clients.count() + 1)
+                .expect("a scenario has fewer than 65,535 clients");
             let setup = ServiceSetup {
                 process: ProcessId::Client(number),
                 name: name.to_owned(),
@@ -273,30 +314,40 @@ impl ServiceTrial {
         scenario
     }
 
-    /// Returns a failure for each function whose service the scenario does not declare, if faults target another service. The
-    /// function would run without any of these faults, which is probably the result of a misspelled name.
+    /// Returns a failure for each function whose service the scenario does not declare, if faults
+    /// target another service. The function would run without any of these faults, which is
+    /// probably the result of a misspelled name.
     fn undeclared(&self, scenario: &Scenario) -> Vec<FailureReason> {
-        let is_target = |service: &&ServiceSpec| scenario.faults.iter().any(|fault| targets_service(fault, service));
+        let is_target = |service: &&ServiceSpec| {
+            scenario.faults.iter().any(|fault| targets_service(fault, service))
+        };
         let Some(target) = scenario.services.iter().find(is_target) else { return Vec::new() };
-        let undeclared =
-            self.services.iter().filter(|service| scenario.services.iter().all(|existing| existing.setup.name != service.name));
+        let undeclared = self.services.iter().filter(|service| {
+            scenario.services.iter().all(|existing| existing.setup.name != service.name)
+        });
         let failure = |Service { name, .. }: &Service| {
             let summary = format!(
-                "the scenario does not declare the service `{name}`, and its faults target `{}` instead; correct the name or declare the \
-                 service",
+                "the scenario does not declare the service `{name}`, and its faults target `{}` \
+                 instead; correct the name or declare the service",
                 target.setup.name
             );
-            FailureReason::new(SERVICE_CHECK, FailureKind::UndeclaredService, summary).with_subject(name)
+            FailureReason::new(SERVICE_CHECK, FailureKind::UndeclaredService, summary)
+                .with_subject(name)
         };
         undeclared.map(failure).collect()
     }
 
     /// Returns the text to append to a failure that is easy to misread in a test of services.
     fn hint(&self, failure: &FailureReason) -> &'static str {
-        let is_one_of_several = self.services.len() > 1 && self.services.iter().any(|service| service.name == failure.subject);
+        let is_one_of_several = self.services.len() > 1
+            && self.services.iter().any(|service| service.name == failure.subject);
         match failure.allowance() {
-            Some(Allowance::Unread) => "; a record counts as unread until its group has committed the record's offset",
-            Some(Allowance::Idle) if is_one_of_several => "; if the service is a standby, call `allow(\"idle\")`",
+            Some(Allowance::Unread) => {
+                "; a record counts as unread until its group has committed the record's offset"
+            }
+            Some(Allowance::Idle) if is_one_of_several => {
+                "; if the service is a standby, call `allow(\"idle\")`"
+            }
             _ => "",
         }
     }
@@ -320,13 +371,18 @@ impl ServiceTrial {
             applications.observe_with(event, senders.number_for(event), custom_check.as_mut());
         };
         let dependencies = self.dependencies.instantiate(scenario);
-        let programs =
-            Programs { services: self.services.clone(), dependencies: dependencies.clone(), grace_period: self.grace_period };
+        let programs = Programs {
+            services: self.services.clone(),
+            dependencies: dependencies.clone(),
+            grace_period: self.grace_period,
+        };
         let ServiceRun { summary, exits: exited, stuck, warnings } =
             host::run(scenario, &RunOptions::from_seed(seed), programs, &mut observe);
         let checks = applications.checks();
-        let (findings, client_summary) = (applications.findings(checks.names()), applications.summary());
-        let exited: Vec<_> = exited.iter().filter_map(|exited| exit_failure(exited, &client_summary)).collect();
+        let (findings, client_summary) =
+            (applications.findings(checks.names()), applications.summary());
+        let exited: Vec<_> =
+            exited.iter().filter_map(|exited| exit_failure(exited, &client_summary)).collect();
         let functions: Vec<&str> = self.names().collect();
         let custom_check = custom_check.map(|custom_check| custom_check.finish(checks));
         let mut outcome = Outcome::from_checks(
@@ -337,11 +393,17 @@ impl ServiceTrial {
         );
 
         let mut verdict = std::mem::take(&mut outcome.verdict);
-        verdict.add_service_records(scenario, (&applications, checks.names(), &findings), &self.requirements);
-        // A service that has failed leaves its work unfinished, so its failure is the cause of the others.
-        verdict
-            .failures
-            .retain(|idle| idle.allowance() != Some(Allowance::Idle) || exited.iter().all(|it| it.subject != idle.subject));
+        verdict.add_service_records(
+            scenario,
+            (&applications, checks.names(), &findings),
+            &self.requirements,
+        );
+        // A service that has failed leaves its work unfinished, so its failure is the cause of the
+        // others.
+        verdict.failures.retain(|idle| {
+            idle.allowance() != Some(Allowance::Idle)
+                || exited.iter().all(|it| it.subject != idle.subject)
+        });
         for failure in &mut verdict.failures {
             let hint = self.hint(failure);
             failure.detail += hint;
@@ -349,47 +411,74 @@ impl ServiceTrial {
         verdict.warnings.extend(warnings);
         // A stuck service may still hold the lock on a dependency's state.
         if stuck.is_none() {
-            self.dependencies.evaluate(&dependencies, &Topics::new(&applications, scenario), &mut verdict);
+            self.dependencies.evaluate(
+                &dependencies,
+                &Topics::new(&applications, scenario),
+                &mut verdict,
+            );
         }
         verdict.failures.splice(0..0, self.undeclared(original).into_iter().chain(exited));
         if let Some(name) = stuck {
-            // The run was abandoned partway, so every other failure could be an effect of the missing events.
+            // The run was abandoned partway, so every other failure could be an effect of the
+            // missing events.
             let summary = format!(
-                "`{name}` ran for 10 s without yielding, which blocks the whole simulation; look for a busy loop, or for a thread that \
-                 sleeps or waits for a lock or a channel"
+                "`{name}` ran for 10 s without yielding, which blocks the whole simulation; look \
+                 for a busy loop, or for a thread that sleeps or waits for a lock or a channel"
             );
-            verdict.failures = vec![FailureReason::new(SERVICE_CHECK, FailureKind::ServiceStuck, summary).with_subject(&name)];
+            verdict.failures = vec![
+                FailureReason::new(SERVICE_CHECK, FailureKind::ServiceStuck, summary)
+                    .with_subject(&name),
+            ];
         }
-        let failure =
-            |reason: &FailureReason| (Failure { seed, check: reason.check, detail: reason.detail.clone() }, reason.kind.clone());
+        let failure = |reason: &FailureReason| {
+            (
+                Failure { seed, check: reason.check, detail: reason.detail.clone() },
+                reason.kind.clone(),
+            )
+        };
         let (failures, failure_kinds) = verdict.failures.iter().map(failure).unzip();
-        // The outcome has no scenario, because the scenario alone cannot reproduce the run without the service functions.
-        let outcome =
-            Outcome { hash: recorder.hash(), trace: keep_trace.then(|| recorder.into_trace()), ..outcome.with_verdict(verdict) };
+        // The outcome has no scenario, because the scenario alone cannot reproduce the run without
+        // the service functions.
+        let outcome = Outcome {
+            hash: recorder.hash(),
+            trace: keep_trace.then(|| recorder.into_trace()),
+            ..outcome.with_verdict(verdict)
+        };
         ServiceOutcome { outcome, findings, failures, failure_kinds }
     }
 
-    /// Reruns the first failing seeds to write their traces, and appends a `tribunal watch` command to each of their failures.
+    /// Reruns the first failing seeds to write their traces, and appends a `tribunal watch` command
+    /// to each of their failures.
     #[track_caller]
     fn with_traces(&self, scenario: &Scenario, mut batch: Batch) -> Batch {
         let caller = Location::caller();
-        let can_be_rerun = batch.failures_with_kinds().filter(|(_, kind)| kind.is_none_or(FailureKind::can_be_rerun));
+        let can_be_rerun = batch
+            .failures_with_kinds()
+            .filter(|(_, kind)| kind.is_none_or(FailureKind::can_be_rerun));
         let seeds: BTreeSet<u64> = can_be_rerun.map(|(failure, _)| failure.seed).collect();
         for seed in seeds.into_iter().take(TRACES_MAX) {
-            let Outcome { trace: Some(trace), verdict, .. } = self.run(scenario, seed).outcome else { continue };
+            let Outcome { trace: Some(trace), verdict, .. } = self.run(scenario, seed).outcome
+            else {
+                continue;
+            };
             let file = test_output::file(caller, &format!("{}-{seed}", scenario.name), "trace");
             let Some(file) = file.filter(|file| trace.write(file).is_ok()) else { continue };
             for failure in batch.failures.iter_mut().filter(|failure| failure.seed == seed) {
-                let reason =
-                    verdict.failures.iter().find(|reason| reason.check == failure.check && reason.detail == failure.detail);
-                failure.detail += &format!("\n  {}", test_output::watch_command(&file, reason.and_then(|reason| reason.step)));
+                let reason = verdict.failures.iter().find(|reason| {
+                    reason.check == failure.check && reason.detail == failure.detail
+                });
+                failure.detail += &format!(
+                    "\n  {}",
+                    test_output::watch_command(&file, reason.and_then(|reason| reason.step))
+                );
             }
         }
         batch
     }
 }
 
-/// Calls the given closure once per seed, combines the outcomes, and prints the first distinct warnings.
+/// Calls the given closure once per seed, combines the outcomes, and prints the first distinct
+/// warnings.
 fn collect_outcomes(seeds: Range<u64>, run_seed: &(dyn Fn(u64) -> ServiceOutcome + Sync)) -> Batch {
     let (mut batch, mut printed) = (Batch::default(), BTreeSet::new());
     explore(&Plan::from_seeds(seeds.clone()), run_seed, |_, run_result| {
@@ -420,14 +509,18 @@ fn targets_service(fault: &FaultSpec, service: &ServiceSpec) -> bool {
         Target::Role(_) => false,
     };
     targets.iter().chain(others).any(is_service)
-        || matches!(&fault.action, FaultAction::Answer(response) if response.clients.contains(&service.setup.name))
+        || matches!(
+            &fault.action,
+            FaultAction::Answer(response) if response.clients.contains(&service.setup.name)
+        )
 }
 
-/// Numbers the producers of a run. Records have no defined order across the producers of one service, or across the incarnations of
-/// one producer.
+/// Numbers the producers of a run. Records have no defined order across the producers of one
+/// service, or across the incarnations of one producer.
 #[derive(Default)]
 struct ProducerNumbers {
-    /// The number of each producer that is alive, by process and by the producer's index in its process.
+    /// The number of each producer that is alive, by process and by the producer's index in its
+    /// process.
     alive: BTreeMap<(ProcessId, u32), u32>,
     count: u32,
 }
@@ -436,12 +529,12 @@ impl ProducerNumbers {
     /// Returns the producer that an event belongs to.
     fn number_for(&mut self, event: &Event) -> ConnectionNumber {
         match &event.fact {
-            Fact::Client(ClientFact::SendInvoked { send: SendId(send), .. }) => {
-                ConnectionNumber(*self.alive.entry((event.process, send / SENDS_PER_CLIENT)).or_insert_with(|| {
+            Fact::Client(ClientFact::SendInvoked { send: SendId(send), .. }) => ConnectionNumber(
+                *self.alive.entry((event.process, send / SENDS_PER_CLIENT)).or_insert_with(|| {
                     self.count += 1;
                     self.count
-                }))
-            }
+                }),
+            ),
             Fact::World(WorldFact::ProcessStarted { .. }) => {
                 self.alive.retain(|(process, _), _| *process != event.process);
                 ConnectionNumber::default()
@@ -451,33 +544,47 @@ impl ProducerNumbers {
     }
 }
 
-/// Returns the failure for a service that panicked or returned an error. Returning normally is not a failure, because the service
-/// may have finished its work.
+/// Returns the failure for a service that panicked or returned an error. Returning normally is not
+/// a failure, because the service may have finished its work.
 fn exit_failure(exited: &ServiceExit, client_summary: &ClientSummary) -> Option<FailureReason> {
     let ServiceExit { service, at, exit } = exited;
     let (kind, summary) = match exit {
         ProgramExit::Returned => return None,
-        ProgramExit::Failed(error) => (FailureKind::ServiceError, format!("`{service}` returned an error at {at}: {error}")),
-        ProgramExit::Panicked(message) => (FailureKind::ServicePanicked, format!("`{service}` panicked at {at}: {message}")),
+        ProgramExit::Failed(error) => {
+            (FailureKind::ServiceError, format!("`{service}` returned an error at {at}: {error}"))
+        }
+        ProgramExit::Panicked(message) => {
+            (FailureKind::ServicePanicked, format!("`{service}` panicked at {at}: {message}"))
+        }
     };
-    let step = client_summary.activity.halts.iter().find(|halt| halt.at == *at).map(|halt| halt.step);
+    let step =
+        client_summary.activity.halts.iter().find(|halt| halt.at == *at).map(|halt| halt.step);
     Some(FailureReason::new(SERVICE_CHECK, kind, summary).with_subject(service).at(step))
 }
 
-/// Returns a warning if this build lacks a compiler flag that services need for determinism. The warning explains how to add the
-/// flag.
+/// Returns a warning if this build lacks a compiler flag that services need for determinism. The
+/// warning explains how to add the flag.
 fn missing_flags() -> Option<String> {
     let missing = [
-        (!cfg!(all(madsim, feature = "madsim")), "madsim", "the system clock, random numbers and `HashMap` iteration order"),
-        (!cfg!(tokio_unstable), "tokio_unstable", "the polling order of `select!` and the timing of `spawn_blocking`"),
+        (
+            !cfg!(all(madsim, feature = "madsim")),
+            "madsim",
+            "the system clock, random numbers and `HashMap` iteration order",
+        ),
+        (
+            !cfg!(tokio_unstable),
+            "tokio_unstable",
+            "the polling order of `select!` and the timing of `spawn_blocking`",
+        ),
     ];
     let missing: Vec<_> = missing.into_iter().filter(|(is_missing, ..)| *is_missing).collect();
-    let flags: Vec<String> = missing.iter().map(|(_, flag, _)| format!("\"--cfg\", \"{flag}\"")).collect();
+    let flags: Vec<String> =
+        missing.iter().map(|(_, flag, _)| format!("\"--cfg\", \"{flag}\"")).collect();
     let effects: Vec<&str> = missing.iter().map(|(.., effects)| *effects).collect();
     (!missing.is_empty()).then(|| {
         format!(
-            "{} may differ between runs with the same seed. To fix this, add `rustflags = [{}]` under `[build]` in \
-             .cargo/config.toml",
+            "{} may differ between runs with the same seed. To fix this, add `rustflags = [{}]` \
+             under `[build]` in .cargo/config.toml",
             effects.join(", and "),
             flags.join(", ")
         )

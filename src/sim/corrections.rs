@@ -1,4 +1,5 @@
-//! Holds the settings that depend on the scenario's edition, in the form in which the state machines read them.
+//! Holds the settings that depend on the scenario's edition, in the form in which the state
+//! machines read them.
 
 use std::sync::Arc;
 
@@ -14,7 +15,8 @@ const RACK_AWARE_RELEASE: Release = Release { major: 3, minor: 5 };
 
 #[derive(Debug)]
 pub(super) struct CorrectionSetup {
-    /// The additional configuration of each server, by process index. The list is empty before edition 3.
+    /// The additional configuration of each server, by process index. The list is empty before
+    /// edition 3.
     servers: Vec<ExtraBrokerConfig>,
     racks: Vec<(BrokerId, Rack)>,
     default_idle_limit: Duration,
@@ -25,17 +27,20 @@ pub(super) struct CorrectionSetup {
 impl CorrectionSetup {
     pub(super) fn new(scenario: &Scenario) -> Self {
         let cluster = &scenario.cluster;
-        let servers: Vec<_> = cluster.servers().map_while(|server| scenario.extra_config(server).cloned()).collect();
+        let servers: Vec<_> =
+            cluster.servers().map_while(|server| scenario.extra_config(server).cloned()).collect();
         let with_rack = |broker| {
             let process = ProcessId::Broker(broker);
             let config = cluster.spec_of(process).map_or(&cluster.config, |spec| &spec.config);
             let rack = cluster.rack_of(process).map(|rack| Arc::new(rack.to_owned()));
             Some((broker, rack.or_else(|| config.broker_rack.clone())?))
         };
-        let is_rack_aware = scenario.edition >= 3 && scenario.cluster_release() >= RACK_AWARE_RELEASE;
+        let is_rack_aware =
+            scenario.edition >= 3 && scenario.cluster_release() >= RACK_AWARE_RELEASE;
         let racks = cluster.broker_ids().filter(|_| is_rack_aware).filter_map(with_rack).collect();
         let default_idle_limit = ExtraBrokerConfig::of(scenario.profile).connection_idle_max;
-        let has_idle_limits = servers.iter().any(|server| server.connection_idle_max != default_idle_limit);
+        let has_idle_limits =
+            servers.iter().any(|server| server.connection_idle_max != default_idle_limit);
         Self { servers, racks, default_idle_limit, has_idle_limits }
     }
 
@@ -44,7 +49,11 @@ impl CorrectionSetup {
     }
 
     #[inline]
-    pub(super) fn for_process(&self, index: ProcessIndex, has_kafka_group_errors: bool) -> Corrections<'_> {
+    pub(super) fn for_process(
+        &self,
+        index: ProcessIndex,
+        has_kafka_group_errors: bool,
+    ) -> Corrections<'_> {
         let mut corrections = Corrections::default();
         corrections.server = self.server(index);
         corrections.racks = &self.racks;
@@ -52,8 +61,10 @@ impl CorrectionSetup {
         corrections
     }
 
-    /// Returns the `connections.max.idle.ms` of a server. The default value is returned only with `or_default`.
+    /// Returns the `connections.max.idle.ms` of a server. The default value is returned only with
+    /// `or_default`.
     pub(super) fn idle_limit(&self, server: ProcessIndex, or_default: bool) -> Option<Duration> {
-        Some(self.server(server)?.connection_idle_max).filter(|limit| or_default || *limit != self.default_idle_limit)
+        Some(self.server(server)?.connection_idle_max)
+            .filter(|limit| or_default || *limit != self.default_idle_limit)
     }
 }

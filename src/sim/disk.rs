@@ -1,15 +1,18 @@
 //! A simulated disk with a page cache, power failures and injectable faults.
 //!
-//! Writes go to the page cache and become durable only when the file is synced. As on Linux, a directory must be synced separately
-//! to make its entries durable. The disk counts its calls, and the simulator chooses their latency (see [`Calls`]).
+//! Writes go to the page cache and become durable only when the file is synced. As on Linux, a
+//! directory must be synced separately to make its entries durable. The disk counts its calls, and
+//! the simulator chooses their latency (see [`Calls`]).
 //!
-//! Invariant: synced state survives a power failure. The synced state includes each file's synced prefix and each directory's
-//! entries as of the last [`Disk::sync_folder`]. A log directory also keeps the subdirectories that existed at its last sync. Only
-//! a sync that fails or falsely reports success can break this invariant.
+//! Invariant: synced state survives a power failure. The synced state includes each file's synced
+//! prefix and each directory's entries as of the last [`Disk::sync_folder`]. A log directory also
+//! keeps the subdirectories that existed at its last sync. Only a sync that fails or falsely
+//! reports success can break this invariant.
 //!
-//! Random choices determine what happens to unsynced state in a power failure. A file keeps an arbitrary prefix of its unsynced
-//! bytes, so a record batch can be torn even within a sector. One sector of the surviving prefix may also be lost. A directory
-//! keeps a prefix of its unsynced operations, because file systems journal those operations in order.
+//! Random choices determine what happens to unsynced state in a power failure. A file keeps an
+//! arbitrary prefix of its unsynced bytes, so a record batch can be torn even within a sector. One
+//! sector of the surviving prefix may also be lost. A directory keeps a prefix of its unsynced
+//! operations, because file systems journal those operations in order.
 //!
 //! | file | content |
 //! |---|---|
@@ -117,13 +120,14 @@ impl SimDisk {
         self.used
     }
 
-    /// Sets the disk capacity in bytes, or removes the limit if `bytes` is `None`. Existing data is kept even if it exceeds the new
-    /// capacity.
+    /// Sets the disk capacity in bytes, or removes the limit if `bytes` is `None`. Existing data is
+    /// kept even if it exceeds the new capacity.
     pub fn set_capacity(&mut self, bytes: Option<u64>) {
         self.capacity = bytes;
     }
 
-    /// Limits the capacity until the rules of the fault `id` are removed. A write that exceeds the capacity is reported as faulted.
+    /// Limits the capacity until the rules of the fault `id` are removed. A write that exceeds the
+    /// capacity is reported as faulted.
     #[doc(hidden)]
     pub fn limit_capacity(&mut self, id: FaultIndex, bytes: u64) {
         self.limits.push((bytes, id));
@@ -151,12 +155,13 @@ impl SimDisk {
         self.faults.take_faulted()
     }
 
-    /// Removes a file as if it had never existed. Returns the file's length, or `None` if the file does not exist.
+    /// Removes a file as if it had never existed. Returns the file's length, or `None` if the file
+    /// does not exist.
     pub fn lose_file(&mut self, file: FilePath) -> Option<u64> {
         let entries = Arc::make_mut(self.directories.get_mut(&file.folder)?);
         let lost = entries.take(file.name)?.length();
-        // Discard the file's unsynced operations, because a power failure could otherwise undo a rename or deletion and restore the
-        // file.
+        // Discard the file's unsynced operations, because a power failure could otherwise undo a
+        // rename or deletion and restore the file.
         entries.unsynced.retain(|operation| operation.entry_name() != file.name);
         self.used -= lost;
         Some(lost)
@@ -178,8 +183,9 @@ impl SimDisk {
     fn ensure_directory(&mut self, dir: DirectoryPath) -> &mut DirectoryEntries {
         let unsynced = &mut self.unsynced;
         let entries = self.directories.entry(dir).or_insert_with(|| {
-            // Record a directory creation only for a partition directory. Log directories exist from the start of the run, and the
-            // directory of a deleted partition is produced by renaming the original.
+            // Record a directory creation only for a partition directory. Log directories exist
+            // from the start of the run, and the directory of a deleted partition is produced by
+            // renaming the original.
             if let DirectoryPath::Log(..) = dir {
                 unsynced.push(DirectoryOperation::Created(dir));
             }
@@ -188,7 +194,8 @@ impl SimDisk {
         Arc::make_mut(entries)
     }
 
-    /// Returns the fault that makes this call fail, if any. A stall only adds latency and does not fail the call.
+    /// Returns the fault that makes this call fail, if any. A stall only adds latency and does not
+    /// fail the call.
     fn injected_fault(&mut self, call: DiskCall, file: FilePath) -> Option<CallFault> {
         if self.faults.is_empty() {
             return None;
@@ -202,8 +209,8 @@ impl SimDisk {
         Some(call_fault)
     }
 
-    /// Returns an error if a fault rule matches this change to a directory entry or file length. Such changes are atomic, so they
-    /// never partially succeed.
+    /// Returns an error if a fault rule matches this change to a directory entry or file length.
+    /// Such changes are atomic, so they never partially succeed.
     fn check_change_fault(&mut self, file: FilePath) -> Result<(), StorageError> {
         self.calls.writes += 1;
         let Some(call_fault) = self.injected_fault(DiskCall::Change, file) else { return Ok(()) };
@@ -211,16 +218,25 @@ impl SimDisk {
         Err(StorageError::Io(file.to_string()))
     }
 
-    /// Appends bytes without applying fault rules. If the disk fills up, the bytes that fit stay in the file, as in a short write.
+    /// Appends bytes without applying fault rules. If the disk fills up, the bytes that fit stay in
+    /// the file, as in a short write.
     fn append_raw(&mut self, file: FilePath, bytes: Bytes) -> Result<u64, StorageError> {
         let limit = self.limits.iter().min().copied();
         let capacity = limit.map(|(bytes, _)| bytes).or(self.capacity);
         let free_bytes = capacity.map_or(u64::MAX, |capacity| capacity.saturating_sub(self.used));
         let exceeds_capacity = bytes.len() as u64 > free_bytes;
         if let Some((_, rule)) = limit.filter(|_| exceeds_capacity) {
-            self.faults.record(file, CallFault { fault: DiskFault::Full, rule, seed: 0, stall: Duration::ZERO }, None);
+            self.faults.record(
+                file,
+                CallFault { fault: DiskFault::Full, rule, seed: 0, stall: Duration::ZERO },
+                None,
+            );
         }
-        let fits = if exceeds_capacity { bytes.slice(..usize::try_from(free_bytes).unwrap_or(0)) } else { bytes };
+        let fits = if exceeds_capacity {
+            bytes.slice(..usize::try_from(free_bytes).unwrap_or(0))
+        } else {
+            bytes
+        };
         self.used += fits.len() as u64;
         let wall = self.wall;
         let written = self.ensure_directory(file.folder).get_or_create(file.name);
@@ -245,7 +261,11 @@ impl Disk for SimDisk {
             return self.read_with_fault(file, position, count, call_fault);
         }
         let found = self.file(file).ok_or_else(|| StorageError::NoSuchFile(file.to_string()))?;
-        found.read(position, count).ok_or_else(|| StorageError::ShortRead { file: file.to_string(), at: position, wanted: count })
+        found.read(position, count).ok_or_else(|| StorageError::ShortRead {
+            file: file.to_string(),
+            at: position,
+            wanted: count,
+        })
     }
 
     fn len(&mut self, file: FilePath) -> Option<u64> {
@@ -266,26 +286,39 @@ impl Disk for SimDisk {
 
     fn rename(&mut self, from: FilePath, to: FilePath) -> Result<(), StorageError> {
         assert!(from.folder == to.folder, "a file can only be renamed within its directory");
-        // Match fault rules against the new file name, because a rule for a file must also apply when a rename replaces that file.
+        // Match fault rules against the new file name, because a rule for a file must also apply
+        // when a rename replaces that file.
         self.check_change_fault(to)?;
         let missing = || StorageError::NoSuchFile(from.to_string());
         let entries = Arc::make_mut(self.directories.get_mut(&from.folder).ok_or_else(missing)?);
         let file = entries.take(from.name).ok_or_else(missing)?;
-        // Keep the replaced file until the directory is synced, because a power failure could still undo the rename.
+        // Keep the replaced file until the directory is synced, because a power failure could still
+        // undo the rename.
         let replaced = entries.put(to.name, file);
         self.used -= replaced.as_ref().map_or(0, DiskFile::length);
         entries.unsynced.push(DirectoryChange::Renamed { from: from.name, to: to.name, replaced });
         Ok(())
     }
 
-    fn rename_folder(&mut self, from: DirectoryPath, to: DirectoryPath) -> Result<(), StorageError> {
-        assert!(from.directory() == to.directory(), "a directory can only be renamed within its log directory");
-        // Fault rules match on file paths, so use a file name that no real file has. The placeholder name prevents fault rules for
-        // individual files from matching the directory rename.
+    fn rename_folder(
+        &mut self,
+        from: DirectoryPath,
+        to: DirectoryPath,
+    ) -> Result<(), StorageError> {
+        assert!(
+            from.directory() == to.directory(),
+            "a directory can only be renamed within its log directory"
+        );
+        // Fault rules match on file paths, so use a file name that no real file has. The
+        // placeholder name prevents fault rules for individual files from matching the directory
+        // rename.
         self.check_change_fault(from.file(FileName::Temporary(u8::MAX)))?;
         let Some(entries) = self.directories.remove(&from) else { return Ok(()) };
         let replaced = self.directories.insert(to, entries);
-        assert!(replaced.is_none_or(|old| old.files.is_empty()), "a rename can only replace an empty directory");
+        assert!(
+            replaced.is_none_or(|old| old.files.is_empty()),
+            "a rename can only replace an empty directory"
+        );
         self.unsynced.push(DirectoryOperation::Renamed { from, to });
         Ok(())
     }
@@ -315,8 +348,8 @@ impl Disk for SimDisk {
     fn sync(&mut self, file: FilePath) -> Result<(), StorageError> {
         self.calls.syncs += 1;
         let Some(call_fault) = self.injected_fault(DiskCall::Sync, file) else {
-            // Sync only the file's contents. As with fsync on Linux, a new file's directory entry is durable only after
-            // `sync_folder`.
+            // Sync only the file's contents. As with fsync on Linux, a new file's directory entry
+            // is durable only after `sync_folder`.
             self.file_mut(file)?.sync();
             return Ok(());
         };
@@ -333,13 +366,21 @@ impl Disk for SimDisk {
         let any_file = dir.file(FileName::Temporary(u8::MAX));
         if let Some(call_fault) = self.injected_fault(DiskCall::SyncDirectory, any_file) {
             self.faults.record(any_file, call_fault, None);
-            return if call_fault.fault == DiskFault::SyncLied { Ok(()) } else { Err(StorageError::Io(dir.to_string())) };
+            return if call_fault.fault == DiskFault::SyncLied {
+                Ok(())
+            } else {
+                Err(StorageError::Io(dir.to_string()))
+            };
         }
-        // Call `make_mut` only if there is something to change, because it copies the directory if a clone of the disk shares it.
-        if let Some(entries) = self.directories.get_mut(&dir).filter(|entries| !entries.unsynced.is_empty()) {
+        // Call `make_mut` only if there is something to change, because it copies the directory if
+        // a clone of the disk shares it.
+        if let Some(entries) =
+            self.directories.get_mut(&dir).filter(|entries| !entries.unsynced.is_empty())
+        {
             Arc::make_mut(entries).unsynced.clear();
         }
-        // Partition directories are entries of their log directory, so syncing the log directory makes them durable.
+        // Partition directories are entries of their log directory, so syncing the log directory
+        // makes them durable.
         if let DirectoryPath::Root(directory) = dir {
             self.unsynced.retain(|operation| operation.subject().directory() != directory);
         }
@@ -363,11 +404,17 @@ impl Disk for SimDisk {
 
 impl DiskView for SimDisk {
     fn folders(&self) -> Vec<DirectoryPath> {
-        self.directories.iter().filter(|(_, entries)| !entries.files.is_empty()).map(|(dir, _)| *dir).collect()
+        self.directories
+            .iter()
+            .filter(|(_, entries)| !entries.files.is_empty())
+            .map(|(dir, _)| *dir)
+            .collect()
     }
 
     fn files(&self, dir: DirectoryPath) -> Vec<FileName> {
-        self.directories.get(&dir).map_or_else(Vec::new, |entries| entries.files.iter().map(|(name, _)| *name).collect())
+        self.directories
+            .get(&dir)
+            .map_or_else(Vec::new, |entries| entries.files.iter().map(|(name, _)| *name).collect())
     }
 
     fn content(&self, file: FilePath) -> Option<Bytes> {
@@ -380,8 +427,11 @@ impl DiskView for SimDisk {
     }
 
     fn is_entry_durable(&self, file: FilePath) -> bool {
-        let is_new = |entries: &Arc<DirectoryEntries>| entries.unsynced.iter().any(|operation| operation.entry_name() == file.name);
-        let is_directory_new = self.unsynced.iter().any(|operation| operation.subject() == file.folder);
+        let is_new = |entries: &Arc<DirectoryEntries>| {
+            entries.unsynced.iter().any(|operation| operation.entry_name() == file.name)
+        };
+        let is_directory_new =
+            self.unsynced.iter().any(|operation| operation.subject() == file.folder);
         !is_directory_new && !self.directories.get(&file.folder).is_some_and(is_new)
     }
 }

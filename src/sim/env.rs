@@ -1,6 +1,8 @@
-//! What every part of the simulator shares: the time, the event queue, random choices, the event log and the cluster's roles.
+//! What every part of the simulator shares: the time, the event queue, random choices, the event
+//! log and the cluster's roles.
 //!
-//! A [`SimEnv`] is to the parts of `World` what a `Context` is to a state machine. It holds no process, connection or active fault.
+//! A [`SimEnv`] is to the parts of `World` what a `Context` is to a state machine. It holds no
+//! process, connection or active fault.
 
 use std::sync::Arc;
 use tribunal_model::sorted::{SortedMap, SortedSet};
@@ -32,7 +34,8 @@ pub(super) struct SimEnv {
 
 impl SimEnv {
     pub fn new(setup: Arc<Setup>, choices: Choices) -> Self {
-        let (queue, roles) = (EventQueue::new(setup.ids()), Arc::new(Roles::new(setup.initial_voters())));
+        let (queue, roles) =
+            (EventQueue::new(setup.ids()), Arc::new(Roles::new(setup.initial_voters())));
         Self {
             setup,
             now: Instant::ZERO,
@@ -54,13 +57,19 @@ impl SimEnv {
     }
 
     #[track_caller]
-    pub fn emit(&mut self, process: ProcessId, causal_context: CausalContext, fact: impl Into<Fact>) -> Step {
+    pub fn emit(
+        &mut self,
+        process: ProcessId,
+        causal_context: CausalContext,
+        fact: impl Into<Fact>,
+    ) -> Step {
         self.events.emit(self.now, process, causal_context, fact.into())
     }
 
     pub fn schedule_fault(&mut self, at: Instant, task: FaultTask) {
-        // The targets of a bounded fault must restart in the same order whether the fault is random or scripted. The targets of
-        // other faults have no rank, so that saved seeds keep their runs.
+        // The targets of a bounded fault must restart in the same order whether the fault is random
+        // or scripted. The targets of other faults have no rank, so that saved seeds keep their
+        // runs.
         let rank = match task {
             FaultTask::Restart(fault, index) if self.is_bounded(fault) => index.number(),
             _ => 0,
@@ -70,7 +79,8 @@ impl SimEnv {
 
     /// Returns whether the limits on random faults apply to a fault (see `chaos::bounds`).
     pub fn is_bounded(&self, fault: FaultIndex) -> bool {
-        (is_random(fault) && self.setup.chaos_plan.overlap.is_none()) || self.bounded.contains(&fault)
+        (is_random(fault) && self.setup.chaos_plan.overlap.is_none())
+            || self.bounded.contains(&fault)
     }
 
     /// Reports that a fault was not injected because it has no eligible target.

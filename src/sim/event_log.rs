@@ -1,4 +1,5 @@
-//! Buffers the events of a run until the host collects them, and reuses buffers across state machine steps.
+//! Buffers the events of a run until the host collects them, and reuses buffers across state
+//! machine steps.
 
 use std::panic::Location;
 
@@ -13,7 +14,8 @@ use tribunal_model::time::{CausalContext, Instant};
 pub(super) struct EventLog {
     events: Vec<LocatedEvent>,
     next_step: Step,
-    /// A pool of empty buffers from earlier state machine steps, which lets most steps avoid allocating.
+    /// A pool of empty buffers from earlier state machine steps, which lets most steps avoid
+    /// allocating.
     spare_events: Vec<LocatedEvent>,
     spare_effects: Vec<Vec<Effect>>,
     /// The recent activity, which is tracked only if the run skips idle time.
@@ -22,7 +24,13 @@ pub(super) struct EventLog {
 
 impl EventLog {
     pub(super) fn new() -> Self {
-        Self { events: Vec::new(), next_step: Step(0), spare_events: Vec::new(), spare_effects: Vec::new(), activity: None }
+        Self {
+            events: Vec::new(),
+            next_step: Step(0),
+            spare_events: Vec::new(),
+            spare_effects: Vec::new(),
+            activity: None,
+        }
     }
 
     /// Returns the step number that the next event will receive.
@@ -31,7 +39,13 @@ impl EventLog {
     }
 
     #[track_caller]
-    pub(super) fn emit(&mut self, at: Instant, process: ProcessId, causal_context: CausalContext, fact: Fact) -> Step {
+    pub(super) fn emit(
+        &mut self,
+        at: Instant,
+        process: ProcessId,
+        causal_context: CausalContext,
+        fact: Fact,
+    ) -> Step {
         let step = self.next_step;
         let event = Event { step, at, process, trail: causal_context, fact };
         if let Some(activity) = &mut self.activity {
@@ -42,16 +56,30 @@ impl EventLog {
         step
     }
 
-    /// Returns an empty outbox for the next [`Turn`](super::world::Turn). The outbox assigns step numbers starting after the last
-    /// event that was emitted.
+    /// Returns an empty outbox for the next [`Turn`](super::world::Turn). The outbox assigns step
+    /// numbers starting after the last event that was emitted.
     #[inline]
-    pub(super) fn outbox(&mut self, last_effect: Option<u32>, connecting: Vec<(ProcessId, Purpose)>) -> Outbox {
-        let (events, effects) = (std::mem::take(&mut self.spare_events), self.spare_effects.pop().unwrap_or_default());
-        Outbox { events, effects, next_step: self.next_step, effect_count: 0, last_effect, is_dead: false, connecting, peer: None }
+    pub(super) fn outbox(
+        &mut self,
+        last_effect: Option<u32>,
+        connecting: Vec<(ProcessId, Purpose)>,
+    ) -> Outbox {
+        let (events, effects) =
+            (std::mem::take(&mut self.spare_events), self.spare_effects.pop().unwrap_or_default());
+        Outbox {
+            events,
+            effects,
+            next_step: self.next_step,
+            effect_count: 0,
+            last_effect,
+            is_dead: false,
+            connecting,
+            peer: None,
+        }
     }
 
-    /// Appends the events that a process emitted while handling one input. `next_step` is the step number that follows the last of
-    /// those events.
+    /// Appends the events that a process emitted while handling one input. `next_step` is the step
+    /// number that follows the last of those events.
     pub(super) fn append(&mut self, mut events: Vec<LocatedEvent>, next_step: Step) {
         self.next_step = next_step;
         if let Some(activity) = &mut self.activity {

@@ -1,11 +1,12 @@
 //! Support for external clients, which are real programs connected over sockets.
 //!
-//! The host injects each external client's requests into the simulation and collects the responses. An external client is
-//! represented by a simulated process with ordinary links, so network faults can block, delay and drop its messages. Unlike a
-//! simulated client, an external client can have several connections to one server and has no state machine that handles its
-//! responses.
+//! The host injects each external client's requests into the simulation and collects the responses.
+//! An external client is represented by a simulated process with ordinary links, so network faults
+//! can block, delay and drop its messages. Unlike a simulated client, an external client can have
+//! several connections to one server and has no state machine that handles its responses.
 //!
-//! Invariant: the requests on a connection reach the server in the order in which they were sent, or not at all.
+//! Invariant: the requests on a connection reach the server in the order in which they were sent,
+//! or not at all.
 
 use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;
@@ -35,7 +36,8 @@ pub enum Reachable {
 #[doc(hidden)]
 #[non_exhaustive]
 pub enum ExternalChange {
-    /// Makes the process stand for an operating system process. After a shutdown request, it stays up until [`Self::Exit`].
+    /// Makes the process stand for an operating system process. After a shutdown request, it stays
+    /// up until [`Self::Exit`].
     Supervise,
     /// Exempts the process from authentication, response faults and random faults.
     Exempt,
@@ -59,13 +61,21 @@ pub(super) struct ExternalClients {
 }
 
 impl ExternalClients {
-    /// Reads a response or a reset on behalf of an external client, which has no state machine to do so.
-    pub(super) fn receive(&mut self, in_flight: Arc<InFlightMessage>, transport: &mut Transport, env: &mut SimEnv) {
+    /// Reads a response or a reset on behalf of an external client, which has no state machine to
+    /// do so.
+    pub(super) fn receive(
+        &mut self,
+        in_flight: Arc<InFlightMessage>,
+        transport: &mut Transport,
+        env: &mut SimEnv,
+    ) {
         let connection = in_flight.connection;
         if in_flight.throttle > Duration::ZERO {
             self.throttles.insert(connection, in_flight.throttle);
         }
-        self.arrivals.extend(transport.read_response(in_flight, env).map(|(message, _)| (connection, message)));
+        self.arrivals.extend(
+            transport.read_response(in_flight, env).map(|(message, _)| (connection, message)),
+        );
     }
 
     pub(super) fn has_arrivals(&self) -> bool {

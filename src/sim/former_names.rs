@@ -1,4 +1,5 @@
-//! The former names of renamed methods and constants, kept so that existing programs still compile. Do not use them in new code.
+//! The former names of renamed methods and constants, kept so that existing programs still compile.
+//! Do not use them in new code.
 
 use crate::disk::SimDisk;
 use crate::external_clients::Reachable;
@@ -73,7 +74,12 @@ impl World {
         self.reachability(server)
     }
 
-    pub fn log_in(&mut self, connection: ConnectionNumber, identity: Arc<Identity>, auth: Option<Authentication>) {
+    pub fn log_in(
+        &mut self,
+        connection: ConnectionNumber,
+        identity: Arc<Identity>,
+        auth: Option<Authentication>,
+    ) {
         self.authenticate(connection, identity, auth);
     }
 

@@ -1,6 +1,7 @@
 //! Measures the impact of each fault on a run.
 //!
-//! The report flags any fault that had no effect, because the run then says nothing about how the cluster handles that fault.
+//! The report flags any fault that had no effect, because the run then says nothing about how the
+//! cluster handles that fault.
 
 use std::fmt;
 
@@ -16,7 +17,8 @@ pub type Proof = Impact;
 pub struct Impact {
     /// The number of messages that never arrived.
     pub dropped: u64,
-    /// The number of messages that waited for a TCP retransmission, including the messages queued behind a lost message.
+    /// The number of messages that waited for a TCP retransmission, including the messages queued
+    /// behind a lost message.
     pub held: u64,
     pub delayed: u64,
     /// The number of requests that arrived twice.
@@ -38,14 +40,16 @@ pub struct Impact {
     pub readings_skewed: u64,
     /// The total time that the affected processes were down or paused.
     pub stopped: Duration,
-    /// Whether a disk was protected from data loss because it held the last in-sync replica of a partition.
+    /// Whether a disk was protected from data loss because it held the last in-sync replica of a
+    /// partition.
     pub was_spared: bool,
     /// Whether the fault's target matched no process.
     pub was_missed: bool,
 }
 
 impl Impact {
-    /// Returns the number of responses that a response fault dropped, delayed or replaced with an error.
+    /// Returns the number of responses that a response fault dropped, delayed or replaced with an
+    /// error.
     #[must_use]
     pub fn responses(&self) -> u64 {
         self.dropped + self.delayed + self.refused
@@ -54,7 +58,8 @@ impl Impact {
     /// Returns whether the fault had no effect on the run.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        *self == Self { was_spared: self.was_spared, was_missed: self.was_missed, ..Self::default() }
+        *self
+            == Self { was_spared: self.was_spared, was_missed: self.was_missed, ..Self::default() }
     }
 }
 

@@ -1,9 +1,10 @@
 //! Captures the external inputs to a running simulation so that the run can be replayed.
 //!
-//! The inputs include calls that advance the time, connections and requests from external clients, and additions to the scenario.
+//! The inputs include calls that advance the time, connections and requests from external clients,
+//! and additions to the scenario.
 //!
-//! Invariant: the same scenario, seed and sequence of inputs always produce the same events. While recording is enabled, `World`
-//! therefore logs every external call that changes the simulation.
+//! Invariant: the same scenario, seed and sequence of inputs always produce the same events. While
+//! recording is enabled, `World` therefore logs every external call that changes the simulation.
 
 use std::sync::Arc;
 
@@ -21,9 +22,11 @@ use tribunal_model::time::Instant;
 pub enum WorldInput {
     /// A call to `new` with the scenario's text. This input is always recorded first.
     New { text: String, seed: u64 },
-    /// A series of `count` calls to `begin_by`. Each call advanced the simulation to the time of the next entry in the event queue.
+    /// A series of `count` calls to `begin_by`. Each call advanced the simulation to the time of
+    /// the next entry in the event queue.
     Entries { count: u32 },
-    /// A series of `count` calls to `begin_by`. Each call asked to advance the simulation to the time `end`.
+    /// A series of `count` calls to `begin_by`. Each call asked to advance the simulation to the
+    /// time `end`.
     Until { end: Instant, count: u32 },
     /// A call to `connect`.
     Connect { client: ProcessId, server: ProcessId },
@@ -72,8 +75,8 @@ impl InputLog {
         }
     }
 
-    /// Logs a request to advance the simulation to `end`. Most inputs only advance the time, so consecutive identical requests are
-    /// stored as one entry with a repeat count.
+    /// Logs a request to advance the simulation to `end`. Most inputs only advance the time, so
+    /// consecutive identical requests are stored as one entry with a repeat count.
     pub(super) fn record_advance(&mut self, end: Instant, queue: &EventQueue) {
         let Some(inputs) = &mut self.0 else { return };
         let is_next = queue.next_time() == Some(end);

@@ -9,25 +9,40 @@ use tribunal_scenario::Scenario;
 pub(super) struct Latencies {
     default: Distribution,
     racks: PairTable<Distribution>,
-    /// The extra one-way latency in microseconds (half the round-trip time) between regions and on the link to another cluster.
+    /// The extra one-way latency in microseconds (half the round-trip time) between regions and on
+    /// the link to another cluster.
     regions: PairTable<u64>,
 }
 
 impl Latencies {
     /// Builds the tables. `processes` holds each process and its rack, in index order.
     pub(super) fn new(scenario: &Scenario, processes: &[(ProcessId, Option<&str>)]) -> Self {
-        let (default, geography, racks) = (scenario.network.latency, &scenario.geography, scenario.cluster.all_racks());
+        let (default, geography, racks) =
+            (scenario.network.latency, &scenario.geography, scenario.cluster.all_racks());
         let rack_latency = |first: &str, second: &str| {
-            let is_pair = |(a, b, _): &&(String, String, Distribution)| (a == first && b == second) || (a == second && b == first);
+            let is_pair = |(a, b, _): &&(String, String, Distribution)| {
+                (a == first && b == second) || (a == second && b == first)
+            };
             // The latency configured for a pair of racks applies in both directions.
-            scenario.network.between.iter().find(is_pair).map_or(default, |(_, _, rack_latency)| *rack_latency)
+            scenario
+                .network
+                .between
+                .iter()
+                .find(is_pair)
+                .map_or(default, |(_, _, rack_latency)| *rack_latency)
         };
-        let racks = PairTable::new(racks.iter().map(String::as_str), processes.iter().map(|(_, rack)| *rack), rack_latency);
+        let racks = PairTable::new(
+            racks.iter().map(String::as_str),
+            processes.iter().map(|(_, rack)| *rack),
+            rack_latency,
+        );
         let locations = processes.iter().map(|(process, _)| geography.location_of(*process));
         Self {
             default,
             racks,
-            regions: PairTable::new(geography.locations(), locations, |first, second| geography.distance(first, second).0 / 2),
+            regions: PairTable::new(geography.locations(), locations, |first, second| {
+                geography.distance(first, second).0 / 2
+            }),
         }
     }
 
@@ -59,8 +74,13 @@ impl<T: Copy> PairTable<T> {
         value: impl Fn(&str, &str) -> T,
     ) -> Self {
         let names: Vec<&str> = names.collect();
-        let locations = locations.map(|location| names.iter().position(|name| Some(*name) == location)).collect();
-        let values = names.iter().flat_map(|first| names.iter().map(|second| value(first, second))).collect();
+        let locations = locations
+            .map(|location| names.iter().position(|name| Some(*name) == location))
+            .collect();
+        let values = names
+            .iter()
+            .flat_map(|first| names.iter().map(|second| value(first, second)))
+            .collect();
         Self { locations, count: names.len(), values }
     }
 

@@ -1,15 +1,19 @@
-//! The deterministic simulator that runs Kafka's state machines on a simulated network, disks and clocks.
+//! The deterministic simulator that runs Kafka's state machines on a simulated network, disks and
+//! clocks.
 //!
-//! The entire state of a simulation is one value, the [`World`](world::World), so cloning that value forks a run. The simulator
-//! repeatedly takes the earliest entry from an event queue. In each *turn*, one process handles one input, such as a message or a
-//! timer, and returns the messages that it wants to send. Faults can crash or pause processes, disrupt links, corrupt disks and
-//! skew clocks.
+//! The entire state of a simulation is one value, the [`World`](world::World), so cloning that
+//! value forks a run. The simulator repeatedly takes the earliest entry from an event queue. In
+//! each *turn*, one process handles one input, such as a message or a timer, and returns the
+//! messages that it wants to send. Faults can crash or pause processes, disrupt links, corrupt
+//! disks and skew clocks.
 //!
-//! Invariant: a run is fully determined by its scenario, seed and pinned choices. The simulator takes a
-//! [`Scenario`](tribunal_scenario::Scenario) value and is independent of any file format. Only `host` uses threads or madsim.
+//! Invariant: a run is fully determined by its scenario, seed and pinned choices. The simulator
+//! takes a [`Scenario`](tribunal_scenario::Scenario) value and is independent of any file format.
+//! Only `host` uses threads or madsim.
 //!
-//! `World` consists of parts that own their state, such as the transport, the faults and one slot for each process. The parts share a
-//! `SimEnv`. Only the code in `world` can see the fields of `World`, and that code passes the results of one part to another.
+//! `World` consists of parts that own their state, such as the transport, the faults and one slot
+//! for each process. The parts share a `SimEnv`. Only the code in `world` can see the fields of
+//! `World`, and that code passes the results of one part to another.
 //!
 //! | file | content |
 //! |---|---|

@@ -1,11 +1,12 @@
-//! The transitions of a single process: starting, ending, pausing, resuming and setting its timers and clocks.
+//! The transitions of a single process: starting, ending, pausing, resuming and setting its timers
+//! and clocks.
 //!
-//! A running process is *free*, *busy* (still handling its last input) or *paused*. A busy or paused process queues its inputs in
-//! its inbox, in arrival order. A crash discards the state machine, the inbox and any unapplied effects, but the disk and the clock
-//! survive.
+//! A running process is *free*, *busy* (still handling its last input) or *paused*. A busy or
+//! paused process queues its inputs in its inbox, in arrival order. A crash discards the state
+//! machine, the inbox and any unapplied effects, but the disk and the clock survive.
 //!
-//! Invariant: every start has a unique incarnation number, and an input meant for one incarnation never reaches another
-//! incarnation.
+//! Invariant: every start has a unique incarnation number, and an input meant for one incarnation
+//! never reaches another incarnation.
 
 use std::sync::Arc;
 
@@ -29,7 +30,12 @@ pub(super) const PROCESSING_TIME: Duration = Duration(5);
 
 impl Slot {
     /// Starts the next incarnation. The process counts as busy until it receives its first input.
-    pub fn start(&mut self, process: Option<Arc<Process>>, causal_context: CausalContext, env: &mut SimEnv) {
+    pub fn start(
+        &mut self,
+        process: Option<Arc<Process>>,
+        causal_context: CausalContext,
+        env: &mut SimEnv,
+    ) {
         assert!(!self.is_up, "cannot start a process that is already running");
         self.process = process;
         self.incarnation = self.incarnation.next();
@@ -39,27 +45,34 @@ impl Slot {
         self.is_busy = true;
         self.is_unfenced = false;
         self.is_in_quorum = false;
-        // If the disk is empty, the server formats it and derives the directory ID from its own incarnation number (see
-        // `raft/state`).
+        // If the disk is empty, the server formats it and derives the directory ID from its own
+        // incarnation number (see `raft/state`).
         if self.disk.bytes() == 0 {
             self.formatted_by = self.incarnation;
         }
-        let started = env.emit(self.id, causal_context, WorldFact::ProcessStarted { incarnation: self.incarnation });
-        // Go through the event queue, so that the process runs only after all faults scheduled for this instant.
+        let started = env.emit(
+            self.id,
+            causal_context,
+            WorldFact::ProcessStarted { incarnation: self.incarnation },
+        );
+        // Go through the event queue, so that the process runs only after all faults scheduled for
+        // this instant.
         self.inbox.push_back(PendingInput::Started(started));
         env.queue.set(self.index, Timer::TurnEnd, env.now);
     }
 
     /// Ends the current incarnation and returns the messages that are lost with it.
     pub fn terminate(&mut self, crash: CrashKind, env: &mut SimEnv) -> UndeliveredMessages {
-        // If a random fault has affected the disk, the data loss can be worse than this crash alone would cause.
+        // If a random fault has affected the disk, the data loss can be worse than this crash alone
+        // would cause.
         let suspected = self.suspected_loss.take().unwrap_or(crash);
         let faulted = self.disk_fault.map_or(crash, |fault| fault.worst_loss);
         self.last_crash = more_severe(more_severe(crash, suspected), faulted);
         self.process = None;
         self.is_up = false;
         self.is_busy = false;
-        // A pause does not survive termination, because the next incarnation is a new process that was never paused.
+        // A pause does not survive termination, because the next incarnation is a new process that
+        // was never paused.
         self.pauses = 0;
         self.deadline = None;
         self.heartbeat = None;
@@ -67,23 +80,37 @@ impl Slot {
         self.pending_crash = None;
         env.queue.clear(self.index, Timer::TurnEnd);
         env.queue.clear(self.index, Timer::Deadline);
-        let unsent = self.pending_effects.drain(..).filter_map(|it| if let Effect::Send(sent) = it { Some(sent) } else { None });
-        let unread =
-            self.inbox.drain(..).filter_map(|it| if let PendingInput::Message(message) = it { Some(message) } else { None });
+        let unsent = self
+            .pending_effects
+            .drain(..)
+            .filter_map(|it| if let Effect::Send(sent) = it { Some(sent) } else { None });
+        let unread = self.inbox.drain(..).filter_map(|it| {
+            if let PendingInput::Message(message) = it { Some(message) } else { None }
+        });
         (unsent.collect(), unread.collect())
     }
 
-    /// Applies the data loss from the last crash to the disk, and returns the severity of that crash.
-    pub fn lose_data(&mut self, fault: Option<FaultIndex>, causal_context: CausalContext, env: &mut SimEnv) -> CrashKind {
+    /// Applies the data loss from the last crash to the disk, and returns the severity of that
+    /// crash.
+    pub fn lose_data(
+        &mut self,
+        fault: Option<FaultIndex>,
+        causal_context: CausalContext,
+        env: &mut SimEnv,
+    ) -> CrashKind {
         let crash = std::mem::replace(&mut self.last_crash, CrashKind::Process);
         self.has_lost_data |= crash != CrashKind::Process;
         match crash {
             CrashKind::Process => {}
             CrashKind::Power => {
-                let losses =
-                    Arc::make_mut(&mut self.disk).lose_power(&mut PowerChoices { process: self.id, choices: &mut env.choices });
+                let losses = Arc::make_mut(&mut self.disk)
+                    .lose_power(&mut PowerChoices { process: self.id, choices: &mut env.choices });
                 for loss in losses {
-                    env.emit(self.id, causal_context, WorldFact::DiskLost { file: loss.file, bytes: loss.bytes });
+                    env.emit(
+                        self.id,
+                        causal_context,
+                        WorldFact::DiskLost { file: loss.file, bytes: loss.bytes },
+                    );
                     env.add_impact(fault, |impact| impact.bytes_lost += loss.bytes);
                 }
             }
@@ -104,16 +131,20 @@ impl Slot {
         self.wake(env);
     }
 
-    /// Queues requests that were waiting for a response, behind the inputs that the server has already read.
+    /// Queues requests that were waiting for a response, behind the inputs that the server has
+    /// already read.
     pub fn queue_requests(&mut self, requests: Vec<Arc<InFlightMessage>>) {
-        requests.into_iter().for_each(|message| self.inbox.push_back(PendingInput::Message(message)));
+        requests
+            .into_iter()
+            .for_each(|message| self.inbox.push_back(PendingInput::Message(message)));
     }
 
-    /// Wakes the process if it is idle and has queued inputs. For example, a response that is sent outside a state machine step
-    /// unblocks the next request on its connection.
+    /// Wakes the process if it is idle and has queued inputs. For example, a response that is sent
+    /// outside a state machine step unblocks the next request on its connection.
     pub fn wake(&mut self, env: &mut SimEnv) {
         if self.is_ready() && !self.inbox.is_empty() {
-            // Mark the process as busy so that no message arriving at this instant is handled first.
+            // Mark the process as busy so that no message arriving at this instant is handled
+            // first.
             self.is_busy = true;
             env.queue.set(self.index, Timer::TurnEnd, env.now);
         }
@@ -137,8 +168,8 @@ impl Slot {
         }
         let has_work = self.is_busy || !self.inbox.is_empty();
         env.emit(self.id, causal_context, WorldFact::ProcessResumed {});
-        // If the pause ended before the current input was due to finish, the `TurnEnd` timer is still set. If the
-        // timer fired during the pause, set the timer again.
+        // If the pause ended before the current input was due to finish, the `TurnEnd` timer is
+        // still set. If the timer fired during the pause, set the timer again.
         if has_work && !env.queue.is_set(self.index, Timer::TurnEnd) {
             self.is_busy = true;
             env.queue.set(self.index, Timer::TurnEnd, env.now);
@@ -147,30 +178,41 @@ impl Slot {
 
     /// Sets the timer for the state machine's next deadline, but no earlier than `earliest`.
     pub fn set_deadline_timer(&self, earliest: Instant, env: &mut SimEnv) {
-        // If a deadline is already queued in the inbox, no timer is needed, because the deadline is rechecked when it is dequeued
-        // (see `begin_turn`).
+        // If a deadline is already queued in the inbox, no timer is needed, because the deadline is
+        // rechecked when it is dequeued (see `begin_turn`).
         if self.is_deadline_queued || !self.is_up {
             return;
         }
         match self.deadline {
-            Some(deadline) => env.queue.set(self.index, Timer::Deadline, self.clock.true_time(deadline).max(earliest)),
+            Some(deadline) => env.queue.set(
+                self.index,
+                Timer::Deadline,
+                self.clock.true_time(deadline).max(earliest),
+            ),
             None => env.queue.clear(self.index, Timer::Deadline),
         }
     }
 
-    /// Uses the deadline timer for heartbeats while a broker is blocked on its disk. Kafka sends heartbeats from a separate thread,
-    /// so a slow disk does not stop the heartbeats.
+    /// Uses the deadline timer for heartbeats while a broker is blocked on its disk. Kafka sends
+    /// heartbeats from a separate thread, so a slow disk does not stop the heartbeats.
     pub fn set_heartbeat_timer(&mut self, heartbeat: Option<Instant>, env: &mut SimEnv) {
         self.heartbeat = heartbeat;
         if let Some(at) = heartbeat {
-            // Handling a heartbeat must take simulated time, like handling any other input. If it took no time, an overdue
-            // heartbeat could fire repeatedly without the clock ever advancing.
+            // Handling a heartbeat must take simulated time, like handling any other input. If it
+            // took no time, an overdue heartbeat could fire repeatedly without the clock ever
+            // advancing.
             let at = self.clock.true_time(at).max(env.now.plus(PROCESSING_TIME));
             env.queue.set(self.index, Timer::Deadline, at);
         }
     }
 
-    pub fn jump_clock(&mut self, by_us: i64, fault: Option<FaultIndex>, causal_context: CausalContext, env: &mut SimEnv) {
+    pub fn jump_clock(
+        &mut self,
+        by_us: i64,
+        fault: Option<FaultIndex>,
+        causal_context: CausalContext,
+        env: &mut SimEnv,
+    ) {
         self.clock.jump(by_us);
         if env.setup.has_wall_clock_timers(self.index) {
             self.clock_jumps.add(by_us, self.clock.mono(env.now));
@@ -179,17 +221,29 @@ impl Slot {
         env.emit(self.id, causal_context, WorldFact::ClockJumped { by_us });
     }
 
-    pub fn drift_clock(&mut self, drift_ppm: i32, fault: Option<FaultIndex>, causal_context: CausalContext, env: &mut SimEnv) {
+    pub fn drift_clock(
+        &mut self,
+        drift_ppm: i32,
+        fault: Option<FaultIndex>,
+        causal_context: CausalContext,
+        env: &mut SimEnv,
+    ) {
         self.clock.drift(env.now, drift_ppm);
         self.clock_fault = fault;
         let offset_us = self.clock.offset_us(env.now);
         env.emit(self.id, causal_context, WorldFact::ClockSet { offset_us, drift_ppm });
-        // Deadlines use the process's local clock, so a change in drift moves them in global simulated time.
+        // Deadlines use the process's local clock, so a change in drift moves them in global
+        // simulated time.
         self.set_deadline_timer(env.now, env);
     }
 
     /// Requests a controlled shutdown on behalf of a fault.
-    pub fn request_shutdown(&mut self, fault: FaultIndex, causal_context: CausalContext, env: &mut SimEnv) {
+    pub fn request_shutdown(
+        &mut self,
+        fault: FaultIndex,
+        causal_context: CausalContext,
+        env: &mut SimEnv,
+    ) {
         if !self.is_up {
             return;
         }
@@ -201,8 +255,13 @@ impl Slot {
         }
     }
 
-    /// Returns the total disk latency for a process's last input, and whether a fault stalled any of the disk calls.
-    pub fn disk_latency(&mut self, initial_logs: &mut InitialLogs, env: &mut SimEnv) -> (Duration, bool) {
+    /// Returns the total disk latency for a process's last input, and whether a fault stalled any
+    /// of the disk calls.
+    pub fn disk_latency(
+        &mut self,
+        initial_logs: &mut InitialLogs,
+        env: &mut SimEnv,
+    ) -> (Duration, bool) {
         // Most turns do not use the disk, so avoid the atomic operation in `make_mut`.
         if !self.disk.was_called() {
             return (Duration::ZERO, false);
@@ -213,19 +272,29 @@ impl Slot {
         }
         let disk_spec = env.setup.disk;
         let mut latency = calls.stalled.0;
-        let kinds = [(calls.writes, disk_spec.write), (calls.reads, disk_spec.read), (calls.syncs, disk_spec.sync)];
-        for (kind, (count, distribution)) in kinds.into_iter().enumerate().filter(|(_, (count, _))| *count > 0) {
-            // Choose one random latency for all disk calls of the same type, so that the number of calls does not affect later
-            // random choices.
-            let per_call =
-                env.choices.choose(ChoiceKind::DiskLatency, Subject::for_process(self.id).with_detail(kind as u64), distribution);
+        let kinds = [
+            (calls.writes, disk_spec.write),
+            (calls.reads, disk_spec.read),
+            (calls.syncs, disk_spec.sync),
+        ];
+        for (kind, (count, distribution)) in
+            kinds.into_iter().enumerate().filter(|(_, (count, _))| *count > 0)
+        {
+            // Choose one random latency for all disk calls of the same type, so that the number of
+            // calls does not affect later random choices.
+            let per_call = env.choices.choose(
+                ChoiceKind::DiskLatency,
+                Subject::for_process(self.id).with_detail(kind as u64),
+                distribution,
+            );
             latency += per_call * u64::from(count);
         }
         (Duration(latency), calls.stalled > Duration::ZERO)
     }
 }
 
-/// Decides what survives a power failure, using random choices attributed to the process that owns the disk.
+/// Decides what survives a power failure, using random choices attributed to the process that owns
+/// the disk.
 struct PowerChoices<'a> {
     process: ProcessId,
     choices: &'a mut Choices,
@@ -233,11 +302,12 @@ struct PowerChoices<'a> {
 
 impl PowerChoices<'_> {
     fn choose(&mut self, kind: ChoiceKind, key: &impl Field, high: u64, default: u64) -> u64 {
-        // Identify the random choice by a hash of the file name rather than by the file's position in a list. Adding a file then
-        // does not change the random choices for other files.
+        // Identify the random choice by a hash of the file name rather than by the file's position
+        // in a list. Adding a file then does not change the random choices for other files.
         let mut name = Vec::new();
         key.put(&mut name);
-        let subject = Subject::for_process(self.process).with_detail(xxhash_rust::xxh64::xxh64(&name, 0));
+        let subject =
+            Subject::for_process(self.process).with_detail(xxhash_rust::xxh64::xxh64(&name, 0));
         self.choices.choose(kind, subject, Distribution::Range { low: 0, high, quiet: default })
     }
 }

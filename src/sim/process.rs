@@ -1,7 +1,9 @@
-//! The kinds of simulated processes, and the per-process state that the simulator stores in a [`Slot`].
+//! The kinds of simulated processes, and the per-process state that the simulator stores in a
+//! [`Slot`].
 //!
-//! Invariant: a `Slot` outlives the process that it describes. The disk and clock survive a restart, but every start creates a new
-//! state machine. Each state machine is stored in an `Arc` and is copied only when a clone of the simulation modifies it.
+//! Invariant: a `Slot` outlives the process that it describes. The disk and clock survive a
+//! restart, but every start creates a new state machine. Each state machine is stored in an `Arc`
+//! and is copied only when a clone of the simulation modifies it.
 
 use std::collections::VecDeque;
 use std::ops::{Index, IndexMut};
@@ -23,7 +25,8 @@ use tribunal_model::ids::{Incarnation, ProcessId, Step};
 use tribunal_model::time::Instant;
 use tribunal_scenario::Functions;
 
-/// The index of a process in the simulation. Brokers come first, followed by controllers and then clients.
+/// The index of a process in the simulation. Brokers come first, followed by controllers and then
+/// clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ProcessIndex(u16);
 
@@ -42,7 +45,10 @@ impl ProcessIndex {
 }
 
 /// The state machine of a simulated process.
-#[allow(clippy::large_enum_variant, reason = "there are few processes, and the large `Node` variant is the one used most often")]
+#[allow(
+    clippy::large_enum_variant,
+    reason = "there are few processes, and the large `Node` variant is the one used most often"
+)]
 #[derive(Clone, Debug)]
 pub enum Process {
     /// A broker, a controller, or a server with both roles.
@@ -81,7 +87,11 @@ impl Machine for Process {
     fn next_heartbeat(&self) -> Option<Instant> {
         match self {
             Self::Node(node) => node.next_heartbeat(),
-            Self::Producer(_) | Self::Consumer(_) | Self::ShareConsumer(_) | Self::Admin(_) | Self::Service(_) => None,
+            Self::Producer(_)
+            | Self::Consumer(_)
+            | Self::ShareConsumer(_)
+            | Self::Admin(_)
+            | Self::Service(_) => None,
         }
     }
 
@@ -110,19 +120,24 @@ pub(super) enum ProcessSetup {
 impl ProcessSetup {
     pub(super) fn build(&self, functions: Functions) -> Process {
         match self {
-            Self::Node(setup) => Process::Node(Node::with_rules(Arc::clone(setup), functions.replicas)),
+            Self::Node(setup) => {
+                Process::Node(Node::with_rules(Arc::clone(setup), functions.replicas))
+            }
             Self::Producer(setup) => Process::Producer(Producer::new(Arc::clone(setup))),
             Self::Consumer(setup) if let Some(share) = &setup.share => {
                 Process::ShareConsumer(ShareConsumer::new(Arc::clone(setup), share.clone()))
             }
-            Self::Consumer(setup) => Process::Consumer(Consumer::with_assignors(Arc::clone(setup), functions.assign)),
+            Self::Consumer(setup) => {
+                Process::Consumer(Consumer::with_assignors(Arc::clone(setup), functions.assign))
+            }
             Self::Admin(setup) => Process::Admin(Admin::new(Arc::clone(setup))),
             Self::Service(setup) => Process::Service(Service::new(Arc::clone(setup))),
         }
     }
 }
 
-/// One incarnation of a process. An action meant for one incarnation must not affect the next incarnation.
+/// One incarnation of a process. An action meant for one incarnation must not affect the next
+/// incarnation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Instance {
     pub index: ProcessIndex,
@@ -134,8 +149,8 @@ pub(super) struct Instance {
 pub(super) struct Slot {
     pub index: ProcessIndex,
     pub id: ProcessId,
-    /// The state machine, if the process is running and the simulator owns it. With the `nodes` host, each state machine is owned
-    /// by a madsim task instead.
+    /// The state machine, if the process is running and the simulator owns it. With the `nodes`
+    /// host, each state machine is owned by a madsim task instead.
     pub process: Option<Arc<Process>>,
     pub disk: Arc<SimDisk>,
     pub clock: Clock,
@@ -144,20 +159,22 @@ pub(super) struct Slot {
     /// The current or most recent incarnation, or 0 before the first start.
     pub incarnation: Incarnation,
     pub is_up: bool,
-    /// The severity of the last crash. The resulting data loss is applied to the disk at the next start.
+    /// The severity of the last crash. The resulting data loss is applied to the disk at the next
+    /// start.
     pub last_crash: CrashKind,
     /// The number of faults that are currently pausing the process.
     pub pauses: u32,
     /// Whether the process is still handling its last input.
     pub is_busy: bool,
-    /// The effects of the last input, such as outgoing messages. The effects are applied when the process finishes handling that
-    /// input.
+    /// The effects of the last input, such as outgoing messages. The effects are applied when the
+    /// process finishes handling that input.
     pub pending_effects: Vec<Effect>,
     /// The inputs that are queued until the process is free.
     pub inbox: VecDeque<PendingInput>,
     /// The state machine's next deadline, according to its local clock.
     pub deadline: Option<Instant>,
-    /// The local time of the next heartbeat. This field is set only while the process is blocked on a stalled disk.
+    /// The local time of the next heartbeat. This field is set only while the process is blocked on
+    /// a stalled disk.
     pub heartbeat: Option<Instant>,
     /// Whether the inbox contains a [`PendingInput::Deadline`].
     pub is_deadline_queued: bool,
@@ -167,9 +184,11 @@ pub(super) struct Slot {
     pub clock_fault: Option<FaultIndex>,
     /// The faults that have requested a controlled shutdown.
     pub shutdown_faults: Vec<FaultIndex>,
-    /// Whether the process stands for an operating system process. The host then reports when a shutdown has completed.
+    /// Whether the process stands for an operating system process. The host then reports when a
+    /// shutdown has completed.
     pub is_supervised: bool,
-    /// Whether the process writes a test's input, so that it needs no credentials and no random fault or response fault affects it.
+    /// Whether the process writes a test's input, so that it needs no credentials and no random
+    /// fault or response fault affects it.
     pub is_exempt: bool,
     /// The minimum severity of the next crash, set after a random fault has affected a disk call.
     pub suspected_loss: Option<CrashKind>,
@@ -177,11 +196,13 @@ pub(super) struct Slot {
     pub disk_fault: Option<RandomDiskFault>,
     /// Whether the process restarted with data loss and has not yet registered with the controller.
     pub has_lost_data: bool,
-    /// The incarnation that formatted this disk. A voter uses this incarnation number as its directory ID.
+    /// The incarnation that formatted this disk. A voter uses this incarnation number as its
+    /// directory ID.
     pub formatted_by: Incarnation,
     /// Whether the broker has been unfenced during this incarnation.
     pub is_unfenced: bool,
-    /// Whether the controller has been a leader or follower in the metadata quorum during this incarnation.
+    /// Whether the controller has been a leader or follower in the metadata quorum during this
+    /// incarnation.
     pub is_in_quorum: bool,
     /// Whether the consumer starts with the group protocol that its configuration does not select.
     pub is_protocol_switched: bool,
@@ -225,7 +246,8 @@ pub(super) enum PendingInput {
     Command(Command),
     /// A controlled shutdown request, with the step number of its `ShutdownRequested` event.
     ShutDown(Step),
-    /// The removal of a group member by a response fault, with the step number of its `RequestRefused` event.
+    /// The removal of a group member by a response fault, with the step number of its
+    /// `RequestRefused` event.
     RemoveMember(GroupId, MemberId, Step),
 }
 
@@ -303,7 +325,8 @@ impl Slots {
         Instance { index, incarnation: self[index].incarnation }
     }
 
-    /// Returns whether `instance` is the latest incarnation of its process, even if that incarnation has terminated.
+    /// Returns whether `instance` is the latest incarnation of its process, even if that
+    /// incarnation has terminated.
     pub(super) fn is_current(&self, instance: Instance) -> bool {
         self[instance.index].incarnation == instance.incarnation
     }

@@ -1,15 +1,18 @@
 //! The simulator's event queue, which holds faults, in-flight messages and timers.
 //!
-//! Every process has one timer of each kind. Entries are ordered by the tuple `(time, class, tie, process, source, sequence)`.
-//! Among entries that are due at the same instant, faults run first, then timers and then messages. This order applies even if a
-//! fault is added at the instant when it is due.
+//! Every process has one timer of each kind. Entries are ordered by the tuple
+//! `(time, class, tie, process, source, sequence)`. Among entries that are due at the same instant,
+//! faults run first, then timers and then messages. This order applies even if a fault is added at
+//! the instant when it is due.
 //!
-//! `tiebreaker` is a random tiebreaker that is chosen only when two entries of the same class are due at the same instant. With
-//! `randomness = "none"`, all tiebreakers are equal, so the last three fields of the tuple determine the order. Faults have no
-//! tiebreaker and run in the order of the scenario file. Messages in the same direction on one connection need no tiebreaker,
-//! because each message arrives strictly later than the previous message.
+//! `tiebreaker` is a random tiebreaker that is chosen only when two entries of the same class are
+//! due at the same instant. With `randomness = "none"`, all tiebreakers are equal, so the last
+//! three fields of the tuple determine the order. Faults have no tiebreaker and run in the order of
+//! the scenario file. Messages in the same direction on one connection need no tiebreaker, because
+//! each message arrives strictly later than the previous message.
 //!
-//! Invariant: the order of two entries depends only on their sort keys, not on when the entries were added.
+//! Invariant: the order of two entries depends only on their sort keys, not on when the entries
+//! were added.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -26,7 +29,8 @@ use tribunal_model::time::{Duration, Instant};
 /// The timers of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Timer {
-    /// Fires when a process finishes handling an input. The process then sends its outgoing messages and handles its next input.
+    /// Fires when a process finishes handling an input. The process then sends its outgoing
+    /// messages and handles its next input.
     TurnEnd,
     /// Fires at the state machine's next deadline.
     Deadline,
@@ -56,8 +60,8 @@ pub(super) struct EventQueue {
     tied: TiedTimers,
 }
 
-/// The timers that are due at one instant, sorted by tiebreaker. Thousands of clients can share a deadline, so this cache avoids
-/// repeating the search for each timer.
+/// The timers that are due at one instant, sorted by tiebreaker. Thousands of clients can share a
+/// deadline, so this cache avoids repeating the search for each timer.
 #[derive(Clone, Debug, Default)]
 struct TiedTimers {
     at: Instant,
@@ -122,8 +126,9 @@ impl<T> Ord for QueueEntry<T> {
 /// The expiry time of a timer that is not set.
 const NEVER: Instant = Instant(u64::MAX);
 
-/// A binary tree of timer deadlines. Setting a timer takes logarithmic time. The timers are the leaves, and each inner
-/// node stores the earliest time in its subtree. The root is node 1, and the children of node n are nodes 2n and 2n + 1.
+/// A binary tree of timer deadlines. Setting a timer takes logarithmic time. The timers are the
+/// leaves, and each inner node stores the earliest time in its subtree. The root is node 1, and the
+/// children of node n are nodes 2n and 2n + 1.
 #[derive(Clone, Debug)]
 struct TimerTree {
     earliest: Vec<Instant>,
@@ -156,8 +161,8 @@ impl TimerTree {
         let mut number = self.width() + index;
         let Some(entry) = self.earliest.get_mut(number) else { return NEVER };
         let before = std::mem::replace(entry, at);
-        // Keep the running minimum in a local variable while walking up the tree, so that only the sibling node has to be read at
-        // each level.
+        // Keep the running minimum in a local variable while walking up the tree, so that only the
+        // sibling node has to be read at each level.
         let mut earliest = at;
         while number > 1 {
             earliest = earliest.min(self.at(number ^ 1));
@@ -175,7 +180,8 @@ impl TimerTree {
     fn first_timer(&self) -> (usize, bool) {
         let (pairs, _) = self.earliest.as_chunks::<2>();
         let (mut number, mut is_tied) = (1, false);
-        // `pairs[n]` holds the two children of node `n`, and leaves have no entry. Descend into the child with the earlier time.
+        // `pairs[n]` holds the two children of node `n`, and leaves have no entry. Descend into the
+        // child with the earlier time.
         while let Some([left, right]) = pairs.get(number) {
             is_tied |= left == right;
             number = 2 * number + usize::from(right < left);
@@ -205,13 +211,21 @@ impl EventQueue {
     pub(super) fn new(names: Arc<[ProcessId]>) -> Self {
         let count = names.len() * TIMERS.len();
         let (timers, tiebreakers) = (TimerTree::new(count), vec![UNASSIGNED; count]);
-        Self { names, faults: BinaryHeap::new(), messages: BinaryHeap::new(), timers, tiebreakers, tied: TiedTimers::default() }
+        Self {
+            names,
+            faults: BinaryHeap::new(),
+            messages: BinaryHeap::new(),
+            timers,
+            tiebreakers,
+            tied: TiedTimers::default(),
+        }
     }
 
     /// Adds timers for new processes after the existing processes.
     pub(super) fn grow(&mut self, names: Arc<[ProcessId]>) {
         let count = names.len() * TIMERS.len();
-        // Growing the tree moves its leaves, but the timer indexes do not change, so `tiebreakers` and `tied` remain valid.
+        // Growing the tree moves its leaves, but the timer indexes do not change, so `tiebreakers`
+        // and `tied` remain valid.
         let before = std::mem::replace(&mut self.timers, TimerTree::new(count));
         for index in 0..self.tiebreakers.len() {
             self.timers.set(index, before.time(index));
@@ -220,19 +234,38 @@ impl EventQueue {
         self.names = names;
     }
 
-    /// Schedules a fault task. Tasks that are due at the same instant are sorted by `sort_key` and then by `rank`.
+    /// Schedules a fault task. Tasks that are due at the same instant are sorted by `sort_key` and
+    /// then by `rank`.
     pub(super) fn push_fault(&mut self, at: Instant, sort_key: u64, rank: u64, task: FaultTask) {
-        self.faults.push(Reverse(QueueEntry { at, tiebreaker: sort_key, process: 0, source: 0, sequence: rank, payload: task }));
+        self.faults.push(Reverse(QueueEntry {
+            at,
+            tiebreaker: sort_key,
+            process: 0,
+            source: 0,
+            sequence: rank,
+            payload: task,
+        }));
     }
 
     /// Schedules a message to arrive at time `at`.
     pub(super) fn push_message(&mut self, at: Instant, message: Arc<InFlightMessage>) {
-        let (process, source, sequence) = (message.to.number(), message.from.number(), message.sequence);
-        self.messages.push(Reverse(QueueEntry { at, tiebreaker: UNASSIGNED, process, source, sequence, payload: message }));
+        let (process, source, sequence) =
+            (message.to.number(), message.from.number(), message.sequence);
+        self.messages.push(Reverse(QueueEntry {
+            at,
+            tiebreaker: UNASSIGNED,
+            process,
+            source,
+            sequence,
+            payload: message,
+        }));
     }
 
     /// Removes the in-flight messages that match `predicate`, and returns them in send order.
-    pub(super) fn take_messages(&mut self, predicate: impl Fn(&InFlightMessage) -> bool) -> Vec<Arc<InFlightMessage>> {
+    pub(super) fn take_messages(
+        &mut self,
+        predicate: impl Fn(&InFlightMessage) -> bool,
+    ) -> Vec<Arc<InFlightMessage>> {
         let mut taken = Vec::new();
         self.messages.retain(|Reverse(entry)| {
             let is_taken = predicate(&entry.payload);
@@ -253,7 +286,8 @@ impl EventQueue {
         let Some(tiebreaker) = self.tiebreakers.get_mut(index) else { return };
         let tiebreaker = std::mem::replace(tiebreaker, UNASSIGNED);
         let before = self.timers.set(index, at);
-        // `break_timer_tie` searches only the `tied` cache, so the cache must contain exactly the timers that are due at `tied.at`.
+        // `break_timer_tie` searches only the `tied` cache, so the cache must contain exactly the
+        // timers that are due at `tied.at`.
         if (before == self.tied.at || at == self.tied.at) && self.tied.count() > 0 {
             if before == self.tied.at {
                 self.tied.remove(index, tiebreaker);
@@ -285,27 +319,35 @@ impl EventQueue {
         Some(self.timers.first().min(fault_at).min(message_at)).filter(|at| *at != NEVER)
     }
 
-    /// Returns the time of the next fault task or scheduled command, or the highest time if there is none.
+    /// Returns the time of the next fault task or scheduled command, or the highest time if there
+    /// is none.
     pub(super) fn next_scripted(&self) -> Instant {
-        let scripts =
-            (0..self.names.len()).map(|index| self.timers.time(Self::timer_index(ProcessIndex::new(index), Timer::Script)));
+        let scripts = (0..self.names.len()).map(|index| {
+            self.timers.time(Self::timer_index(ProcessIndex::new(index), Timer::Script))
+        });
         scripts.chain(self.faults.peek().map(|Reverse(entry)| entry.at)).min().unwrap_or(NEVER)
     }
 
     /// Delays the messages in flight that were sent before the step `before`.
     pub(super) fn postpone_messages(&mut self, before: Step, by: Duration) {
         let mut entries = std::mem::take(&mut self.messages).into_vec();
-        for Reverse(entry) in entries.iter_mut().filter(|Reverse(entry)| entry.payload.sent < before) {
+        for Reverse(entry) in
+            entries.iter_mut().filter(|Reverse(entry)| entry.payload.sent < before)
+        {
             entry.at = entry.at.plus(by);
         }
         self.messages = entries.into();
     }
 
     /// Removes and returns the next entry, unless that entry is due after `end`.
-    pub(super) fn pop(&mut self, end: Instant, choices: &mut Choices) -> Option<(Instant, DueEntry)> {
+    pub(super) fn pop(
+        &mut self,
+        end: Instant,
+        choices: &mut Choices,
+    ) -> Option<(Instant, DueEntry)> {
         let at = self.next_time().filter(|at| *at <= end)?;
-        // A fault always fires before any process runs at the same instant, so a scripted fault and an interactively injected fault
-        // produce the same run.
+        // A fault always fires before any process runs at the same instant, so a scripted fault and
+        // an interactively injected fault produce the same run.
         if self.faults.peek().is_some_and(|Reverse(entry)| entry.at == at) {
             return self.faults.pop().map(|Reverse(entry)| (at, DueEntry::Fault(entry.payload)));
         }
@@ -323,27 +365,38 @@ impl EventQueue {
         let (first, is_tied) = self.timers.first_timer();
         let index = if is_tied { self.break_timer_tie(choices) } else { first };
         self.set_timer(index, NEVER);
-        let timer = TIMERS.get(index % TIMERS.len()).copied().expect("a remainder is smaller than the divisor");
+        let timer = TIMERS
+            .get(index % TIMERS.len())
+            .copied()
+            .expect("a remainder is smaller than the divisor");
         DueEntry::Timer(ProcessIndex::new(index / TIMERS.len()), timer)
     }
 
-    /// Picks the first of several timers that are due at the same instant. A timer gets its tiebreaker the first time it ties with
-    /// another timer.
+    /// Picks the first of several timers that are due at the same instant. A timer gets its
+    /// tiebreaker the first time it ties with another timer.
     fn break_timer_tie(&mut self, choices: &mut Choices) -> usize {
         let at = self.timers.first();
         if self.tied.at != at || self.tied.count() == 0 {
-            self.tied = TiedTimers { at, assigned: SortedSet::new(), unassigned: self.timers.first_timers() };
+            self.tied = TiedTimers {
+                at,
+                assigned: SortedSet::new(),
+                unassigned: self.timers.first_timers(),
+            };
         }
         if self.tied.count() > 1 {
             let mut unassigned = std::mem::take(&mut self.tied.unassigned);
             // The random choices must not depend on the order in which the timers were set.
             unassigned.stable_sort();
             for index in unassigned {
-                let process = self.names.get(index / TIMERS.len()).copied().unwrap_or(ProcessId::World);
+                let process =
+                    self.names.get(index / TIMERS.len()).copied().unwrap_or(ProcessId::World);
                 let Some(tiebreaker) = self.tiebreakers.get_mut(index) else { continue };
                 if *tiebreaker == UNASSIGNED {
-                    *tiebreaker =
-                        sample_tiebreaker(Subject::for_process(process).with_detail(1 + (index % TIMERS.len()) as u64), choices);
+                    *tiebreaker = sample_tiebreaker(
+                        Subject::for_process(process)
+                            .with_detail(1 + (index % TIMERS.len()) as u64),
+                        choices,
+                    );
                 }
                 self.tied.assigned.insert((*tiebreaker, index));
             }
@@ -355,19 +408,29 @@ impl EventQueue {
     fn pop_message(&mut self, at: Instant, choices: &mut Choices) -> Option<Arc<InFlightMessage>> {
         let Reverse(first) = self.messages.pop()?;
         let is_alone = self.messages.peek().is_none_or(|Reverse(second)| second.at != at);
-        // Entries without a tiebreaker sort first. If the first queue entry has a tiebreaker, then every other entry that is due at
-        // the same instant also has one.
+        // Entries without a tiebreaker sort first. If the first queue entry has a tiebreaker, then
+        // every other entry that is due at the same instant also has one.
         if is_alone || first.tiebreaker != UNASSIGNED {
             return Some(first.payload);
         }
-        // The heap returns entries in key order, so the random choices do not depend on the heap's internal layout.
+        // The heap returns entries in key order, so the random choices do not depend on the heap's
+        // internal layout.
         let mut unassigned = vec![first];
-        while self.messages.peek().is_some_and(|Reverse(next)| next.at == at && next.tiebreaker == UNASSIGNED) {
+        while self
+            .messages
+            .peek()
+            .is_some_and(|Reverse(next)| next.at == at && next.tiebreaker == UNASSIGNED)
+        {
             unassigned.extend(self.messages.pop().map(|Reverse(next)| next));
         }
         for entry in &mut unassigned {
-            let name = |index: ProcessIndex| self.names.get(index.as_usize()).copied().unwrap_or(ProcessId::World);
-            entry.tiebreaker = sample_tiebreaker(Subject::link(name(entry.payload.from), name(entry.payload.to), 0), choices);
+            let name = |index: ProcessIndex| {
+                self.names.get(index.as_usize()).copied().unwrap_or(ProcessId::World)
+            };
+            entry.tiebreaker = sample_tiebreaker(
+                Subject::link(name(entry.payload.from), name(entry.payload.to), 0),
+                choices,
+            );
         }
         self.messages.extend(unassigned.into_iter().map(Reverse));
         self.messages.pop().map(|Reverse(first)| first.payload)
@@ -375,5 +438,10 @@ impl EventQueue {
 }
 
 fn sample_tiebreaker(subject: Subject, choices: &mut Choices) -> u64 {
-    MIN_TIEBREAKER + choices.choose(ChoiceKind::Tie, subject, Distribution::Range { low: 0, high: 0xffff_ffff, quiet: 0 })
+    MIN_TIEBREAKER
+        + choices.choose(
+            ChoiceKind::Tie,
+            subject,
+            Distribution::Range { low: 0, high: 0xffff_ffff, quiet: 0 },
+        )
 }

@@ -1,17 +1,22 @@
-//! Tracks which processes are leaders, followers, coordinators, voters and partition owners, so that faults can target those roles.
+//! Tracks which processes are leaders, followers, coordinators, voters and partition owners, so
+//! that faults can target those roles.
 //!
-//! Invariant: the partition and broker state reflects the committed metadata, because the controller emits events only for
-//! committed changes. The active controller is the winner of the latest election, and the voters are the latest voter set found in
-//! any log.
+//! Invariant: the partition and broker state reflects the committed metadata, because the
+//! controller emits events only for committed changes. The active controller is the winner of the
+//! latest election, and the voters are the latest voter set found in any log.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;
 
 use tribunal_model::event::{
-    GroupId, OFFSETS_TOPIC, PartitionFacts, TRANSACTIONS_TOPIC, TopicFacts, VoterSetFacts, offsets_partition,
+    GroupId, OFFSETS_TOPIC, PartitionFacts, TRANSACTIONS_TOPIC, TopicFacts, VoterSetFacts,
+    offsets_partition,
 };
-use tribunal_model::ids::{BrokerId, BrokerSet, LeaderEpoch, Offset, PartitionIndex, ProcessId, TopicId, TopicPartition, VoterKey};
+use tribunal_model::ids::{
+    BrokerId, BrokerSet, LeaderEpoch, Offset, PartitionIndex, ProcessId, TopicId, TopicPartition,
+    VoterKey,
+};
 
 const METADATA: &str = "__cluster_metadata";
 
@@ -21,7 +26,8 @@ pub(super) struct Roles {
     partitions: SortedMap<TopicPartition, Arc<PartitionFacts>>,
     controller: Option<(LeaderEpoch, ProcessId)>,
     voters: Arc<VoterSetFacts>,
-    /// The latest committed voter set. While a voter change is uncommitted, either the old or the new set may end up as the quorum.
+    /// The latest committed voter set. While a voter change is uncommitted, either the old or the
+    /// new set may end up as the quorum.
     committed_voters: Arc<VoterSetFacts>,
     unfenced: BrokerSet,
     /// The most recent owner of each partition in each consumer group.
@@ -56,24 +62,29 @@ impl Roles {
         self.partitions.retain(|partition, _| partition.topic != topic);
     }
 
-    pub(super) fn change_partition(&mut self, partition: TopicPartition, metadata: &Arc<PartitionFacts>) {
+    pub(super) fn change_partition(
+        &mut self,
+        partition: TopicPartition,
+        metadata: &Arc<PartitionFacts>,
+    ) {
         self.partitions.insert(partition, Arc::clone(metadata));
     }
 
     pub(super) fn set_fenced(&mut self, broker: BrokerId, is_fenced: bool) {
-        self.unfenced = if is_fenced { self.unfenced.without(broker) } else { self.unfenced.with(broker) };
+        self.unfenced =
+            if is_fenced { self.unfenced.without(broker) } else { self.unfenced.with(broker) };
     }
 
     pub(super) fn elect_controller(&mut self, controller: ProcessId, epoch: LeaderEpoch) {
-        // The deciding vote of an old election can arrive after a newer election has finished. The winner of the old election does
-        // not become the controller.
+        // The deciding vote of an old election can arrive after a newer election has finished. The
+        // winner of the old election does not become the controller.
         if self.controller.is_none_or(|(newest, _)| newest <= epoch) {
             self.controller = Some((epoch, controller));
         }
     }
 
-    /// Notes that a server has this voter set in its log. The quorum leader's voter set always takes precedence, because the
-    /// leader's log determines what is committed.
+    /// Notes that a server has this voter set in its log. The quorum leader's voter set always
+    /// takes precedence, because the leader's log determines what is committed.
     pub(super) fn change_voters(&mut self, server: ProcessId, voters: &Arc<VoterSetFacts>) {
         let is_newer = (voters.epoch, voters.offset) > (self.voters.epoch, self.voters.offset);
         if is_newer || self.controller() == Some(server) {
@@ -81,7 +92,12 @@ impl Roles {
         }
     }
 
-    pub(super) fn assign(&mut self, group: &GroupId, partitions: &[TopicPartition], consumer: ProcessId) {
+    pub(super) fn assign(
+        &mut self,
+        group: &GroupId,
+        partitions: &[TopicPartition],
+        consumer: ProcessId,
+    ) {
         let owners = self.owners.entry(Arc::clone(group)).or_default();
         owners.extend(partitions.iter().map(|partition| (*partition, consumer)));
     }
@@ -91,17 +107,28 @@ impl Roles {
     }
 
     pub(super) fn external_members(&self, group: &str) -> impl Iterator<Item = ProcessId> {
-        self.external_members.iter().filter(move |(name, _)| *name == group).flat_map(|(_, clients)| clients).copied()
+        self.external_members
+            .iter()
+            .filter(move |(name, _)| *name == group)
+            .flat_map(|(_, clients)| clients)
+            .copied()
     }
 
     /// Returns the group member that a partition was most recently assigned to.
-    pub(super) fn owner(&self, group: &str, topic: &str, partition: PartitionIndex) -> Option<ProcessId> {
+    pub(super) fn owner(
+        &self,
+        group: &str,
+        topic: &str,
+        partition: PartitionIndex,
+    ) -> Option<ProcessId> {
         let topic_partition = self.partition_named(topic, partition)?;
-        let owners = self.owners.iter().find(|(name, _)| name.as_str() == group).map(|(_, owners)| owners);
+        let owners =
+            self.owners.iter().find(|(name, _)| name.as_str() == group).map(|(_, owners)| owners);
         owners.and_then(|owners| owners.get(&topic_partition)).copied()
     }
 
-    /// Returns a group's coordinator, which is the leader of the group's partition in the offsets topic.
+    /// Returns a group's coordinator, which is the leader of the group's partition in the offsets
+    /// topic.
     pub(super) fn coordinator(&self, group: &str) -> Option<BrokerId> {
         self.leader_for_key(OFFSETS_TOPIC, group)
     }
@@ -114,17 +141,18 @@ impl Roles {
         self.transactional_ids.insert(id.to_owned());
     }
 
-    /// Returns the coordinator of a transactional ID. An ID that no producer has used has no coordinator, so that a fault with a
-    /// misspelled ID does not affect an arbitrary broker.
+    /// Returns the coordinator of a transactional ID. An ID that no producer has used has no
+    /// coordinator, so that a fault with a misspelled ID does not affect an arbitrary broker.
     pub(super) fn transaction_coordinator(&self, id: &str) -> Option<BrokerId> {
         self.leader_for_key(TRANSACTIONS_TOPIC, id).filter(|_| self.has_transactional_id(id))
     }
 
-    /// Returns the leader of the internal topic's partition that stores a group ID or a transactional ID.
+    /// Returns the leader of the internal topic's partition that stores a group ID or a
+    /// transactional ID.
     fn leader_for_key(&self, name: &str, key: &str) -> Option<BrokerId> {
         let topic = self.topics.get(name)?.id;
-        // The partition that stores a key depends on the topic's partition count, which is why Kafka advises against changing
-        // `offsets.topic.num.partitions`.
+        // The partition that stores a key depends on the topic's partition count, which is why
+        // Kafka advises against changing `offsets.topic.num.partitions`.
         let count = self.partitions.keys().filter(|partition| partition.topic == topic).count();
         self.leader(name, offsets_partition(key, u32::try_from(count).ok()?))
     }
@@ -141,7 +169,8 @@ impl Roles {
         !Arc::ptr_eq(&self.committed_voters, &self.voters)
     }
 
-    /// Returns the committed voter set and the latest voter set, either of which may end up as the quorum.
+    /// Returns the committed voter set and the latest voter set, either of which may end up as the
+    /// quorum.
     pub(super) fn voter_sets(&self) -> [&[VoterKey]; 2] {
         [&self.committed_voters.voters, &self.voters.voters]
     }
@@ -167,7 +196,12 @@ impl Roles {
 
     pub(super) fn followers(&self, topic: &str, partition: PartitionIndex) -> Vec<BrokerId> {
         let Some(metadata) = self.partition(topic, partition) else { return Vec::new() };
-        metadata.replicas.iter().copied().filter(|broker| Some(*broker) != metadata.leader).collect()
+        metadata
+            .replicas
+            .iter()
+            .copied()
+            .filter(|broker| Some(*broker) != metadata.leader)
+            .collect()
     }
 
     pub(super) fn is_unfenced(&self, broker: BrokerId) -> bool {
@@ -176,7 +210,9 @@ impl Roles {
 
     /// Returns whether a broker is in the ISR of every partition that it replicates.
     pub(super) fn is_in_sync(&self, broker: BrokerId) -> bool {
-        self.partitions.values().all(|metadata| metadata.isr.contains(broker) || !metadata.replicas.contains(&broker))
+        self.partitions
+            .values()
+            .all(|metadata| metadata.isr.contains(broker) || !metadata.replicas.contains(&broker))
     }
 
     pub(super) fn partitions(&self) -> impl Iterator<Item = (TopicPartition, &PartitionFacts)> {
@@ -193,15 +229,24 @@ impl Roles {
         self.topics.values().find(|metadata| metadata.id == id)
     }
 
-    /// Looks up a partition by topic name and index. The metadata log can also be looked up by name.
-    pub(super) fn partition_named(&self, topic: &str, partition: PartitionIndex) -> Option<TopicPartition> {
+    /// Looks up a partition by topic name and index. The metadata log can also be looked up by
+    /// name.
+    pub(super) fn partition_named(
+        &self,
+        topic: &str,
+        partition: PartitionIndex,
+    ) -> Option<TopicPartition> {
         if topic == METADATA {
             return Some(TopicPartition::METADATA);
         }
         self.topics.get(topic).map(|metadata| TopicPartition { topic: metadata.id, partition })
     }
 
-    pub(super) fn partition(&self, topic: &str, partition: PartitionIndex) -> Option<&PartitionFacts> {
+    pub(super) fn partition(
+        &self,
+        topic: &str,
+        partition: PartitionIndex,
+    ) -> Option<&PartitionFacts> {
         self.partitions.get(&self.partition_named(topic, partition)?).map(Arc::as_ref)
     }
 }
@@ -212,8 +257,15 @@ mod tests {
     use tribunal_model::ids::DirectoryId;
 
     fn voters(offset: u64, numbers: &[u16]) -> VoterSetFacts {
-        let key = |number: &u16| VoterKey { voter: ProcessId::Controller(*number), directory: Some(DirectoryId(1)) };
-        VoterSetFacts { offset: Offset(offset), epoch: LeaderEpoch(1), voters: numbers.iter().map(key).collect() }
+        let key = |number: &u16| VoterKey {
+            voter: ProcessId::Controller(*number),
+            directory: Some(DirectoryId(1)),
+        };
+        VoterSetFacts {
+            offset: Offset(offset),
+            epoch: LeaderEpoch(1),
+            voters: numbers.iter().map(key).collect(),
+        }
     }
 
     #[test]
@@ -223,7 +275,11 @@ mod tests {
         let counts = |roles: &Roles| roles.voter_sets().map(<[VoterKey]>::len);
         assert_eq!(counts(&roles), [2, 3]);
         roles.commit_voters(Offset(483));
-        assert_eq!(counts(&roles), [2, 3], "everything below the change is committed, but not the change");
+        assert_eq!(
+            counts(&roles),
+            [2, 3],
+            "everything below the change is committed, but not the change"
+        );
         roles.commit_voters(Offset(484));
         assert_eq!(counts(&roles), [3, 3]);
         assert!(!roles.is_voter_change_pending());

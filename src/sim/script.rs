@@ -1,7 +1,9 @@
-//! The schedule of a process (its *script*), which defines its start time, its commands and its generated workload.
+//! The schedule of a process (its *script*), which defines its start time, its commands and its
+//! generated workload.
 //!
-//! Every generated record value is unique. For example, `p1-000123` is the 123rd value from producer p1. Random choices determine
-//! each record's key, send time and timestamp, and whether the record is a tombstone.
+//! Every generated record value is unique. For example, `p1-000123` is the 123rd value from
+//! producer p1. Random choices determine each record's key, send time and timestamp, and whether
+//! the record is a tombstone.
 
 use std::sync::Arc;
 
@@ -50,24 +52,35 @@ impl ScriptPlan {
         Self { start: Instant::ZERO, name, commands: Vec::new(), load: None, keys: Vec::new() }
     }
 
-    pub(super) fn with_commands(name: String, mut commands: Vec<(Instant, Command)>, load: Option<Load>) -> Self {
+    pub(super) fn with_commands(
+        name: String,
+        mut commands: Vec<(Instant, Command)>,
+        load: Option<Load>,
+    ) -> Self {
         // The sort is stable, so commands scheduled for the same instant stay in file order.
         commands.stable_sort_by_key(|(at, _)| *at);
-        let keys = (0..load.map_or(0, |load| load.keys)).map(|key| Bytes::from(format!("k{key}"))).collect();
+        let keys = (0..load.map_or(0, |load| load.keys))
+            .map(|key| Bytes::from(format!("k{key}")))
+            .collect();
         Self { start: Instant::ZERO, name, commands, load, keys }
     }
 }
 
 impl Script {
     pub(super) fn new(plan: Arc<ScriptPlan>) -> Self {
-        let next_load = plan.load.map(|load| load.from).filter(|from| plan.load.is_some_and(|load| *from < load.until));
+        let next_load = plan
+            .load
+            .map(|load| load.from)
+            .filter(|from| plan.load.is_some_and(|load| *from < load.until));
         Self { plan, is_started: false, next_command: 0, next_load, generated: 0 }
     }
 
-    /// Appends the commands that `other` schedules at or after `from`. All commands that are already in the schedule must have run
-    /// by `from`. Returns `false` if there are no new commands.
+    /// Appends the commands that `other` schedules at or after `from`. All commands that are
+    /// already in the schedule must have run by `from`. Returns `false` if there are no new
+    /// commands.
     pub(super) fn extend_from(&mut self, other: &Self, from: Instant) -> bool {
-        let new: Vec<_> = other.plan.commands.iter().filter(|(at, _)| *at >= from).cloned().collect();
+        let new: Vec<_> =
+            other.plan.commands.iter().filter(|(at, _)| *at >= from).cloned().collect();
         let has_new = !new.is_empty();
         if has_new {
             Arc::make_mut(&mut self.plan).commands.extend(new);
@@ -81,12 +94,13 @@ impl Script {
         commands.insert(commands.partition_point(|(other, _)| *other <= at), (at, command));
     }
 
-    /// Switches to the schedule of `other`, which must agree with this schedule about everything that has already happened. Returns
-    /// whether the time of the next action has changed.
+    /// Switches to the schedule of `other`, which must agree with this schedule about everything
+    /// that has already happened. Returns whether the time of the next action has changed.
     pub(super) fn adopt(&mut self, other: Self) -> bool {
         let before = self.next_time();
         self.plan = other.plan;
-        self.next_load = self.next_load.filter(|at| self.plan.load.is_some_and(|load| *at < load.until));
+        self.next_load =
+            self.next_load.filter(|at| self.plan.load.is_some_and(|load| *at < load.until));
         self.next_time() != before
     }
 
@@ -107,7 +121,12 @@ impl Script {
     }
 
     /// Returns the scheduled action that is due now, and advances to the next action.
-    pub(super) fn next(&mut self, now: Instant, process: ProcessId, choices: &mut Choices) -> Option<ScriptStep> {
+    pub(super) fn next(
+        &mut self,
+        now: Instant,
+        process: ProcessId,
+        choices: &mut Choices,
+    ) -> Option<ScriptStep> {
         if !self.is_started {
             self.is_started = true;
             return Some(ScriptStep::Start);
@@ -119,18 +138,20 @@ impl Script {
         }
         let load = self.plan.load.filter(|_| self.next_load.is_some_and(|at| at <= now))?;
         let gap = self.gap(load);
-        // Keep the random range symmetric around the mean interval. For intervals below 100 µs, the rounding error in `gap / 2`
-        // would otherwise change the send rate by more than 1%.
+        // Keep the random range symmetric around the mean interval. For intervals below 100 µs, the
+        // rounding error in `gap / 2` would otherwise change the send rate by more than 1%.
         let low = if gap < 100 { gap - gap / 2 } else { gap / 2 };
         let distribution = Distribution::Range { low, high: gap + gap / 2, quiet: gap };
         // Wait at least 1 µs, so that time always advances between records.
-        let wait = choices.choose(ChoiceKind::WorkloadTime, Subject::for_process(process), distribution).max(1);
+        let wait = choices
+            .choose(ChoiceKind::WorkloadTime, Subject::for_process(process), distribution)
+            .max(1);
         self.next_load = Some(now.plus(Duration(wait))).filter(|at| *at < load.until);
         Some(ScriptStep::Command(Command::Send(self.generate(load, now, process, choices))))
     }
 
-    /// Returns the mean interval before the next record, in microseconds. Intervals below 100 µs are computed from the start of the
-    /// workload, so that rounding errors do not accumulate.
+    /// Returns the mean interval before the next record, in microseconds. Intervals below 100 µs
+    /// are computed from the start of the workload, so that rounding errors do not accumulate.
     fn gap(&self, load: Load) -> u64 {
         let at = |number: u64| {
             let us = u128::from(number) * 1_000_000_000_000 / u128::from(load.rate_ppm.max(1));
@@ -145,12 +166,22 @@ impl Script {
         self.plan.commands.get(self.next_command).map(|(at, _)| *at)
     }
 
-    fn generate(&mut self, load: Load, now: Instant, process: ProcessId, choices: &mut Choices) -> NewRecord {
+    fn generate(
+        &mut self,
+        load: Load,
+        now: Instant,
+        process: ProcessId,
+        choices: &mut Choices,
+    ) -> NewRecord {
         self.generated += 1;
         let key = match self.plan.keys.len() {
             0 => None,
             count => {
-                let sample = choices.choose(ChoiceKind::WorkloadKey, Subject::for_process(process), Distribution::one_of(count));
+                let sample = choices.choose(
+                    ChoiceKind::WorkloadKey,
+                    Subject::for_process(process),
+                    Distribution::one_of(count),
+                );
                 usize::try_from(sample).ok().and_then(|index| self.plan.keys.get(index)).cloned()
             }
         };
@@ -161,15 +192,28 @@ impl Script {
         let value = Bytes::from(value);
         let is_tombstone = load.tombstones > 0 && {
             let distribution = Distribution::Range { low: 1, high: 1_000, quiet: 1_000 };
-            choices.choose(ChoiceKind::WorkloadTombstone, Subject::for_process(process), distribution) <= u64::from(load.tombstones)
+            choices.choose(
+                ChoiceKind::WorkloadTombstone,
+                Subject::for_process(process),
+                distribution,
+            ) <= u64::from(load.tombstones)
         };
         let timestamp = load.timestamps.map(|(min, max)| {
             let spread = max.abs_diff(min);
             let distribution = Distribution::Range { low: 0, high: spread, quiet: spread / 2 };
-            let sample = choices.choose(ChoiceKind::WorkloadTimestamp, Subject::for_process(process), distribution);
+            let sample = choices.choose(
+                ChoiceKind::WorkloadTimestamp,
+                Subject::for_process(process),
+                distribution,
+            );
             timestamp_at(now, min.saturating_add_unsigned(sample))
         });
-        NewRecord { key, value: (!is_tombstone).then_some(value), timestamp, ..NewRecord::default() }
+        NewRecord {
+            key,
+            value: (!is_tombstone).then_some(value),
+            timestamp,
+            ..NewRecord::default()
+        }
     }
 }
 
@@ -185,21 +229,40 @@ mod tests {
     use tribunal_model::choice::Randomness;
 
     fn simple_load(until: Instant, value_bytes: u32) -> Load {
-        Load { from: Instant(0), until, rate: 200, rate_ppm: 200_000_000, keys: 4, value_bytes, tombstones: 0, timestamps: None }
+        Load {
+            from: Instant(0),
+            until,
+            rate: 200,
+            rate_ppm: 200_000_000,
+            keys: 4,
+            value_bytes,
+            tombstones: 0,
+            timestamps: None,
+        }
     }
 
     #[test]
     fn generated_load_has_configured_tombstone_ratio_and_timestamps() {
-        let load =
-            Load { tombstones: 250, timestamps: Some((-7_200_000_000, -3_600_000_000)), ..simple_load(Instant(10_000_000), 0) };
-        let mut script = Script::new(Arc::new(ScriptPlan::with_commands("p1".to_owned(), Vec::new(), Some(load))));
+        let load = Load {
+            tombstones: 250,
+            timestamps: Some((-7_200_000_000, -3_600_000_000)),
+            ..simple_load(Instant(10_000_000), 0)
+        };
+        let mut script = Script::new(Arc::new(ScriptPlan::with_commands(
+            "p1".to_owned(),
+            Vec::new(),
+            Some(load),
+        )));
         let mut choices = Choices::new(1, Randomness::Seeded, &[]);
         let (mut records, mut tombstones) = (0_u32, 0_u32);
         while let Some(at) = script.next_time() {
-            if let Some(ScriptStep::Command(Command::Send(record))) = script.next(at, ProcessId::Client(1), &mut choices) {
+            if let Some(ScriptStep::Command(Command::Send(record))) =
+                script.next(at, ProcessId::Client(1), &mut choices)
+            {
                 records += 1;
                 tombstones += u32::from(record.value.is_none());
-                let age = timestamp_at(at, 0).0 - record.timestamp.map_or(0, |timestamp| timestamp.0);
+                let age =
+                    timestamp_at(at, 0).0 - record.timestamp.map_or(0, |timestamp| timestamp.0);
                 assert!((3_600_000..=7_200_001).contains(&age), "{age} ms old");
             }
         }
@@ -208,11 +271,19 @@ mod tests {
 
     #[test]
     fn load_sustains_extreme_rates() {
-        for (rate_ppm, seconds) in
-            [(300_000_000_000, 1), (200_000_000_000, 1), (1_000_000_000_000, 1), (70_000_000_000, 1), (500_000, 4_000)]
-        {
+        for (rate_ppm, seconds) in [
+            (300_000_000_000, 1),
+            (200_000_000_000, 1),
+            (1_000_000_000_000, 1),
+            (70_000_000_000, 1),
+            (500_000, 4_000),
+        ] {
             let load = Load { rate_ppm, ..simple_load(Instant(seconds * 1_000_000), 0) };
-            let mut script = Script::new(Arc::new(ScriptPlan::with_commands("p1".to_owned(), Vec::new(), Some(load))));
+            let mut script = Script::new(Arc::new(ScriptPlan::with_commands(
+                "p1".to_owned(),
+                Vec::new(),
+                Some(load),
+            )));
             let mut choices = Choices::new(1, Randomness::Seeded, &[]);
             while let Some(at) = script.next_time() {
                 script.next(at, ProcessId::Client(1), &mut choices);
@@ -226,7 +297,11 @@ mod tests {
     #[test]
     fn generated_load_sends_unique_values_at_configured_rate() {
         let load = simple_load(Instant(1_000_000), 12);
-        let mut script = Script::new(Arc::new(ScriptPlan::with_commands("p1".to_owned(), Vec::new(), Some(load))));
+        let mut script = Script::new(Arc::new(ScriptPlan::with_commands(
+            "p1".to_owned(),
+            Vec::new(),
+            Some(load),
+        )));
         let mut choices = Choices::new(1, Randomness::Seeded, &[]);
         let mut values = tribunal_model::sorted::SortedSet::new();
         while let Some(at) = script.next_time() {

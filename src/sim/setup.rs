@@ -1,4 +1,5 @@
-//! The immutable configuration of a simulation, which is built from the scenario and shared by all clones.
+//! The immutable configuration of a simulation, which is built from the scenario and shared by all
+//! clones.
 
 use std::sync::Arc;
 
@@ -11,16 +12,23 @@ use super::script::{Script, ScriptPlan};
 use tribunal_kafka::controller::records::MetadataRecord;
 use tribunal_kafka::node::NodeSetup;
 use tribunal_model::choice::Pin;
-use tribunal_model::config::{BrokerConfig, GroupProtocol, ProducerConfig, TopicConfig, TransactionRules};
+use tribunal_model::config::{
+    BrokerConfig, GroupProtocol, ProducerConfig, TopicConfig, TransactionRules,
+};
 use tribunal_model::context::Command;
 use tribunal_model::event::{Purpose, RunFacts, VoterSetFacts};
 use tribunal_model::ids::{BrokerId, DirectoryId, LeaderEpoch, Offset, ProcessId, VoterKey};
-use tribunal_model::protocol::{ConfigChange, ConfigResource, CreateTopicsRequest, IncrementalAlterConfigsRequest};
+use tribunal_model::protocol::{
+    ConfigChange, ConfigResource, CreateTopicsRequest, IncrementalAlterConfigsRequest,
+};
 use tribunal_model::sorted::StableSort;
 use tribunal_model::time::{Duration, Instant};
-use tribunal_scenario::{Chaos, ClockSpec, DiskSpec, Functions, ReleaseInstaller, Scenario, run_text};
+use tribunal_scenario::{
+    Chaos, ClockSpec, DiskSpec, Functions, ReleaseInstaller, Scenario, run_text,
+};
 
-/// The trace format version. The version changes whenever an older release would misread a new trace.
+/// The trace format version. The version changes whenever an older release would misread a new
+/// trace.
 pub const TRACE_FORMAT: u32 = 1;
 
 #[derive(Debug)]
@@ -32,12 +40,13 @@ pub(super) struct Setup {
     broker_indexes: Vec<Option<usize>>,
     /// The number of dedicated controllers, which are not also brokers.
     dedicated_controllers: usize,
-    /// The servers that have the controller role. The initial voters come before the standby controllers.
+    /// The servers that have the controller role. The initial voters come before the standby
+    /// controllers.
     pub controllers: Vec<ProcessId>,
     /// The number of initial voters.
     voters: usize,
-    /// Whether each transaction has its own producer epoch (transaction.version 2), which prevents a late request from ending the
-    /// next transaction.
+    /// Whether each transaction has its own producer epoch (transaction.version 2), which prevents
+    /// a late request from ending the next transaction.
     pub has_transaction_epochs: bool,
     /// Whether voters are identified by directory ID as well as node ID (KIP-853).
     pub is_voter_uuid_on: bool,
@@ -72,7 +81,8 @@ struct ProcessSpec {
 }
 
 impl ProcessSpec {
-    /// Returns the `connections.max.idle.ms` of the client that opens the connections with this purpose.
+    /// Returns the `connections.max.idle.ms` of the client that opens the connections with this
+    /// purpose.
     fn idle_limit(&self, purpose: Purpose) -> Option<Duration> {
         match &self.setup {
             ProcessSetup::Producer(setup) => Some(setup.config.connection_idle_max),
@@ -91,9 +101,12 @@ impl Setup {
         let brokers = usize::from(scenario.cluster.brokers);
         let dedicated_controllers = processes.len() - brokers;
         processes.extend(clients(scenario));
-        let racks: Vec<_> = processes.iter().map(|process| (process.id, process.rack.as_deref())).collect();
+        let racks: Vec<_> =
+            processes.iter().map(|process| (process.id, process.rack.as_deref())).collect();
         let default_idle_limit = ProducerConfig::of(scenario.profile).connection_idle_max;
-        let limits = processes.iter().flat_map(|process| [Purpose::Client, Purpose::Producer].map(|it| process.idle_limit(it)));
+        let limits = processes.iter().flat_map(|process| {
+            [Purpose::Client, Purpose::Producer].map(|it| process.idle_limit(it))
+        });
         Self {
             has_idle_limits: limits.flatten().any(|limit| limit != default_idle_limit),
             default_idle_limit,
@@ -106,7 +119,8 @@ impl Setup {
             dedicated_controllers,
             controllers: scenario.cluster.controllers(),
             voters: usize::from(scenario.cluster.voters),
-            has_transaction_epochs: scenario.weakest_variants().transactions == TransactionRules::Version2,
+            has_transaction_epochs: scenario.weakest_variants().transactions
+                == TransactionRules::Version2,
             is_voter_uuid_on: scenario.variants.voter_uuid.is_on(),
             topic_defaults: scenario.cluster.topic_defaults.clone(),
             end: Instant::ZERO.plus(scenario.duration),
@@ -131,14 +145,21 @@ impl Setup {
     pub(super) fn index_of(&self, process: ProcessId) -> ProcessIndex {
         let position = match process {
             ProcessId::Broker(id) => self.broker_indexes.get(usize::from(id.0)).copied().flatten(),
-            ProcessId::Controller(number) => usize::from(number).checked_sub(1).map(|nth| self.brokers + nth),
-            ProcessId::Client(number) => {
-                usize::from(number).checked_sub(1).map(|nth| self.brokers + self.dedicated_controllers + nth)
+            ProcessId::Controller(number) => {
+                usize::from(number).checked_sub(1).map(|nth| self.brokers + nth)
             }
+            ProcessId::Client(number) => usize::from(number)
+                .checked_sub(1)
+                .map(|nth| self.brokers + self.dedicated_controllers + nth),
             ProcessId::World => None,
         };
-        let index = ProcessIndex::new(position.expect("the process must be a server or a client of this scenario"));
-        assert!(self.processes.get(index.as_usize()).is_some_and(|other| other.id == process), "no such process: {process}");
+        let index = ProcessIndex::new(
+            position.expect("the process must be a server or a client of this scenario"),
+        );
+        assert!(
+            self.processes.get(index.as_usize()).is_some_and(|other| other.id == process),
+            "no such process: {process}"
+        );
         index
     }
 
@@ -146,7 +167,8 @@ impl Setup {
         self.process(index).id
     }
 
-    /// Returns whether a jump of the wall clock moves a process's deadlines. Services use librdkafka, whose timers are monotonic.
+    /// Returns whether a jump of the wall clock moves a process's deadlines. Services use
+    /// librdkafka, whose timers are monotonic.
     pub(super) fn has_wall_clock_timers(&self, index: ProcessIndex) -> bool {
         self.edition >= 3 && !matches!(self.process(index).setup, ProcessSetup::Service(_))
     }
@@ -155,19 +177,34 @@ impl Setup {
         self.processes.iter().map(|process| process.id).collect()
     }
 
-    /// Returns a client's `socket.connection.setup.timeout.ms` and `socket.connection.setup.timeout.max.ms`.
+    /// Returns a client's `socket.connection.setup.timeout.ms` and
+    /// `socket.connection.setup.timeout.max.ms`.
     pub(super) fn connection_setup_timeouts(&self, client: ProcessIndex) -> (Duration, Duration) {
         match &self.process(client).setup {
-            ProcessSetup::Node(setup) => (setup.config.connection_setup_timeout, setup.config.connection_setup_timeout_max),
-            ProcessSetup::Producer(setup) => (setup.config.connection_setup_timeout, setup.config.connection_setup_timeout_max),
-            ProcessSetup::Consumer(setup) => (setup.config.connection_setup_timeout, setup.config.connection_setup_timeout_max),
+            ProcessSetup::Node(setup) => {
+                (setup.config.connection_setup_timeout, setup.config.connection_setup_timeout_max)
+            }
+            ProcessSetup::Producer(setup) => {
+                (setup.config.connection_setup_timeout, setup.config.connection_setup_timeout_max)
+            }
+            ProcessSetup::Consumer(setup) => {
+                (setup.config.connection_setup_timeout, setup.config.connection_setup_timeout_max)
+            }
             ProcessSetup::Admin(_) | ProcessSetup::Service(_) => self.admin_setup_timeouts,
         }
     }
 
-    /// Returns the `connections.max.idle.ms` of a producer or consumer. The default value is returned only with `or_default`.
-    pub(super) fn idle_limit(&self, client: ProcessIndex, purpose: Purpose, or_default: bool) -> Option<Duration> {
-        self.process(client).idle_limit(purpose).filter(|limit| or_default || *limit != self.default_idle_limit)
+    /// Returns the `connections.max.idle.ms` of a producer or consumer. The default value is
+    /// returned only with `or_default`.
+    pub(super) fn idle_limit(
+        &self,
+        client: ProcessIndex,
+        purpose: Purpose,
+        or_default: bool,
+    ) -> Option<Duration> {
+        self.process(client)
+            .idle_limit(purpose)
+            .filter(|limit| or_default || *limit != self.default_idle_limit)
     }
 
     pub(super) fn servers_in(&self, rack: &str) -> Vec<ProcessIndex> {
@@ -178,15 +215,20 @@ impl Setup {
         self.indexes().filter(is_in_rack).collect()
     }
 
-    /// Returns the initial voters of the metadata quorum. Each voter's directory ID is derived from its first incarnation.
+    /// Returns the initial voters of the metadata quorum. Each voter's directory ID is derived from
+    /// its first incarnation.
     pub(super) fn initial_voters(&self) -> VoterSetFacts {
         let directory = self.is_voter_uuid_on.then_some(DirectoryId(1));
-        let voters = self.controllers.iter().take(self.voters).map(|voter| VoterKey { voter: *voter, directory });
+        let voters = self
+            .controllers
+            .iter()
+            .take(self.voters)
+            .map(|voter| VoterKey { voter: *voter, directory });
         VoterSetFacts { offset: Offset::ZERO, epoch: LeaderEpoch::ZERO, voters: voters.collect() }
     }
 
-    /// Returns whether a process is a producer or consumer that may request topic metadata. The idle consumers that represent
-    /// external clients never do.
+    /// Returns whether a process is a producer or consumer that may request topic metadata. The
+    /// idle consumers that represent external clients never do.
     pub(super) fn uses_topics(&self, index: ProcessIndex) -> bool {
         let process = self.process(index);
         match &process.setup {
@@ -202,12 +244,16 @@ impl Setup {
     }
 
     pub(super) fn broker_ids(&self) -> impl Iterator<Item = BrokerId> + use<> {
-        let ids = self.processes.iter().take(self.brokers).filter_map(|process| BrokerId::from_process(process.id));
+        let ids = self
+            .processes
+            .iter()
+            .take(self.brokers)
+            .filter_map(|process| BrokerId::from_process(process.id));
         ids.collect::<Vec<_>>().into_iter()
     }
 
-    /// Returns whether a process is a consumer or a service. Consumers and services are the only clients that random faults can
-    /// crash, pause or close.
+    /// Returns whether a process is a consumer or a service. Consumers and services are the only
+    /// clients that random faults can crash, pause or close.
     pub(super) fn is_consumer(&self, index: ProcessIndex) -> bool {
         matches!(self.process(index).setup, ProcessSetup::Consumer(_) | ProcessSetup::Service(_))
     }
@@ -215,7 +261,9 @@ impl Setup {
     /// Returns the index of the admin client.
     pub(super) fn admin(&self) -> ProcessIndex {
         let is_admin = |process: &ProcessSpec| matches!(process.setup, ProcessSetup::Admin(_));
-        ProcessIndex::new(self.processes.iter().position(is_admin).expect("every scenario has an admin client"))
+        ProcessIndex::new(
+            self.processes.iter().position(is_admin).expect("every scenario has an admin client"),
+        )
     }
 
     /// Returns the name that the scenario gives to a process.
@@ -229,7 +277,8 @@ impl Setup {
         &self.process(index).name
     }
 
-    /// Builds a process's state machine. The slot holds the changes that faults have made to the process's configuration.
+    /// Builds a process's state machine. The slot holds the changes that faults have made to the
+    /// process's configuration.
     pub(super) fn build(&self, slot: &Slot) -> Process {
         let mut setup = self.process(slot.index).setup.clone();
         if let (ProcessSetup::Node(node), Some(release)) = (&mut setup, slot.release) {
@@ -239,7 +288,11 @@ impl Setup {
         }
         if let (ProcessSetup::Consumer(consumer), true) = (&mut setup, slot.is_protocol_switched) {
             let protocol = &mut Arc::make_mut(consumer).config.group_protocol;
-            *protocol = if *protocol == GroupProtocol::Classic { GroupProtocol::Consumer } else { GroupProtocol::Classic };
+            *protocol = if *protocol == GroupProtocol::Classic {
+                GroupProtocol::Consumer
+            } else {
+                GroupProtocol::Classic
+            };
         }
         match setup.build(self.functions) {
             Process::Node(node) => Process::Node(node.formatted_with(&self.bootstrap_records)),
@@ -249,11 +302,16 @@ impl Setup {
 
     /// Returns a server's configuration, or `None` if the process is a client.
     pub(super) fn server_config(&self, index: ProcessIndex) -> Option<&BrokerConfig> {
-        if let ProcessSetup::Node(setup) = &self.process(index).setup { Some(&setup.config) } else { None }
+        if let ProcessSetup::Node(setup) = &self.process(index).setup {
+            Some(&setup.config)
+        } else {
+            None
+        }
     }
 
     pub(super) fn slots(&self) -> Slots {
-        let clock = |process: &ProcessSpec| Clock::new(process.clock.offset_us, process.clock.drift_ppm);
+        let clock =
+            |process: &ProcessSpec| Clock::new(process.clock.offset_us, process.clock.drift_ppm);
         let slot = |(index, process): (_, &ProcessSpec)| Slot {
             release: self.installer.first_release(process.id),
             ..Slot::new(index, process.id, clock(process))
@@ -279,7 +337,11 @@ impl Setup {
             seed,
             settings: scenario.settings.clone(),
             pins: pins.iter().map(|pin| scenario.pin_text(pin)).collect(),
-            processes: self.processes.iter().map(|process| (process.id, process.name.clone())).collect(),
+            processes: self
+                .processes
+                .iter()
+                .map(|process| (process.id, process.name.clone()))
+                .collect(),
             faults: scenario.faults.iter().map(|fault| fault.text.clone()).collect(),
         }
     }
@@ -310,7 +372,8 @@ fn servers(scenario: &Scenario) -> Vec<ProcessSpec> {
         let spec = cluster.spec_of(process);
         let rack = cluster.rack_of(process).map(str::to_owned);
         let mut config = spec.map_or(&cluster.config, |spec| &spec.config).clone();
-        // The broker registers with its rack, which affects replica placement and fetching from the closest replica (KIP-392).
+        // The broker registers with its rack, which affects replica placement and fetching from the
+        // closest replica (KIP-392).
         if let (ProcessId::Broker(_), Some(rack)) = (process, &rack) {
             config.broker_rack = Some(Arc::new(rack.clone()));
         }
@@ -338,7 +401,11 @@ fn servers(scenario: &Scenario) -> Vec<ProcessSpec> {
 fn clients(scenario: &Scenario) -> Vec<ProcessSpec> {
     let process = |id, name: &str, setup, plan| {
         let clock = clock_of(scenario, id);
-        let rack = if let ProcessSetup::Consumer(setup) = &setup { setup.config.client_rack.as_deref().cloned() } else { None };
+        let rack = if let ProcessSetup::Consumer(setup) = &setup {
+            setup.config.client_rack.as_deref().cloned()
+        } else {
+            None
+        };
         ProcessSpec { id, name: name.to_owned(), rack, setup, clock, plan: Arc::new(plan) }
     };
     let producers = scenario.producers.iter().map(|producer| {
@@ -351,22 +418,29 @@ fn clients(scenario: &Scenario) -> Vec<ProcessSpec> {
     });
     let consumers = scenario.consumers.iter().map(|consumer| {
         let setup = &consumer.setup;
-        let plan =
-            ScriptPlan { start: consumer.start, ..ScriptPlan::with_commands(setup.name.clone(), consumer.commands.clone(), None) };
+        let plan = ScriptPlan {
+            start: consumer.start,
+            ..ScriptPlan::with_commands(setup.name.clone(), consumer.commands.clone(), None)
+        };
         process(setup.process, &setup.name, ProcessSetup::Consumer(Arc::new(setup.clone())), plan)
     });
     let mut specs = producers.chain(consumers).collect::<Vec<_>>();
     let admin = &scenario.admin;
     let commands = [setup_commands(scenario), scenario.admin_commands.clone()].concat();
     let plan = ScriptPlan::with_commands(admin.name.clone(), commands, None);
-    specs.push(process(admin.process, &admin.name, ProcessSetup::Admin(Arc::new(admin.clone())), plan));
+    specs.push(process(
+        admin.process,
+        &admin.name,
+        ProcessSetup::Admin(Arc::new(admin.clone())),
+        plan,
+    ));
     specs.extend(scenario.services.iter().map(|service| {
         let setup = &service.setup;
         let plan = ScriptPlan { start: service.start, ..ScriptPlan::idle(setup.name.clone()) };
         process(setup.process, &setup.name, ProcessSetup::Service(Arc::new(setup.clone())), plan)
     }));
-    // Sort by ID, because `index_of` computes indexes from client IDs. A live session adds clients with higher IDs, so the existing
-    // clients keep their indexes.
+    // Sort by ID, because `index_of` computes indexes from client IDs. A live session adds clients
+    // with higher IDs, so the existing clients keep their indexes.
     specs.stable_sort_by_key(|client| client.id);
     specs
 }
@@ -374,8 +448,8 @@ fn clients(scenario: &Scenario) -> Vec<ProcessSpec> {
 /// The maximum number of partitions that Kafka creates in one request.
 const PARTITIONS_PER_REQUEST: u32 = 10_000;
 
-/// Returns the admin commands that precede those in `[[admin]]`. They create the scenario's topics as soon as the brokers are up
-/// (see `startup`), using as few requests as possible.
+/// Returns the admin commands that precede those in `[[admin]]`. They create the scenario's topics
+/// as soon as the brokers are up (see `startup`), using as few requests as possible.
 #[must_use]
 pub fn setup_commands(scenario: &Scenario) -> Vec<(Instant, Command)> {
     let timeout = scenario.admin.request_timeout.min(Duration::from_secs(86_400));
@@ -391,16 +465,20 @@ pub fn setup_commands(scenario: &Scenario) -> Vec<(Instant, Command)> {
             }
         }
     }
-    let creations = requests.into_iter().map(|request| (Instant::ZERO, Command::CreateTopics(request)));
+    let creations =
+        requests.into_iter().map(|request| (Instant::ZERO, Command::CreateTopics(request)));
     share_group_settings(scenario).into_iter().chain(creations).collect()
 }
 
-/// Returns the command that configures the scenario's share groups. The command precedes the creation of the topics, so a broker that
-/// knows a topic also knows these settings.
+/// Returns the command that configures the scenario's share groups. The command precedes the
+/// creation of the topics, so a broker that knows a topic also knows these settings.
 fn share_group_settings(scenario: &Scenario) -> Option<(Instant, Command)> {
     let groups = scenario.consumers.iter().filter_map(|consumer| consumer.setup.share.as_ref());
-    let settings: std::collections::BTreeMap<_, _> =
-        groups.flat_map(|share| share.group_config.iter().map(|(key, value)| ((&share.group, key), value))).collect();
+    let settings: std::collections::BTreeMap<_, _> = groups
+        .flat_map(|share| {
+            share.group_config.iter().map(|(key, value)| ((&share.group, key), value))
+        })
+        .collect();
     let changes = settings.into_iter().map(|((group, key), value)| ConfigChange {
         resource: ConfigResource::Group(Arc::clone(group)),
         key: key.clone(),

@@ -1,15 +1,18 @@
-//! The complete state of a simulation, including its processes, event queue, network, disks, clocks and random choices.
+//! The complete state of a simulation, including its processes, event queue, network, disks, clocks
+//! and random choices.
 //!
-//! The simulation advances in *turns*. In each turn, one process's state machine handles one entry from the event queue.
-//! [`World::begin`] processes entries that need no state machine, such as faults and lost messages, until it can return the next
-//! turn. [`World::step`] runs the state machine, and [`World::end`] applies the resulting effects. A host only calls `begin`,
-//! `step` and `end` in a loop, and has no influence on the outcome.
+//! The simulation advances in *turns*. In each turn, one process's state machine handles one entry
+//! from the event queue. [`World::begin`] processes entries that need no state machine, such as
+//! faults and lost messages, until it can return the next turn. [`World::step`] runs the state
+//! machine, and [`World::end`] applies the resulting effects. A host only calls `begin`, `step` and
+//! `end` in a loop, and has no influence on the outcome.
 //!
-//! Handling one input takes 5 µs of simulated time plus the latency of any disk calls. During that time the process is busy, so new
-//! inputs are queued. The process's outgoing messages are sent at the end of that time.
+//! Handling one input takes 5 µs of simulated time plus the latency of any disk calls. During that
+//! time the process is busy, so new inputs are queued. The process's outgoing messages are sent at
+//! the end of that time.
 //!
-//! Invariant: a clone of the simulation made between two turns continues exactly as the original does. The outcome depends only on
-//! the scenario, the seed and the pinned choices.
+//! Invariant: a clone of the simulation made between two turns continues exactly as the original
+//! does. The outcome depends only on the scenario, the seed and the pinned choices.
 
 mod extend;
 mod external_clients;
@@ -40,15 +43,17 @@ use super::setup::Setup;
 use super::startup::{POLL_INTERVAL, Startup};
 use super::transport::Transport;
 use tribunal_model::choice::{Choices, Pin};
-use tribunal_model::context::{Command, Context, Effect, Input, Machine, Message, Outbox, StepInfo};
+use tribunal_model::context::{
+    Command, Context, Effect, Input, Machine, Message, Outbox, StepInfo,
+};
 use tribunal_model::event::{Event, FaultIndex, WorldFact};
 use tribunal_model::ids::{BrokerId, ProcessId};
 use tribunal_model::protocol::Response;
 use tribunal_model::time::{CausalContext, Duration, Instant};
 use tribunal_scenario::{FaultSpec, Scenario, When};
 
-/// If disk latency blocks a process for at least this long, the process keeps sending heartbeats while it is blocked. A shorter
-/// disk wait simply delays the heartbeats.
+/// If disk latency blocks a process for at least this long, the process keeps sending heartbeats
+/// while it is blocked. A shorter disk wait simply delays the heartbeats.
 const STALL_THRESHOLD: Duration = Duration::from_secs(1);
 
 /// An event and the source location that emitted it.
@@ -59,8 +64,8 @@ pub type LocatedEvent = (Event, &'static Location<'static>);
 #[deprecated(note = "renamed to `LocatedEvent`")]
 pub type Told = LocatedEvent;
 
-/// The complete state of a simulation between two state machine steps. Each part owns its state and makes its own decisions, and
-/// `World` passes the results from one part to another.
+/// The complete state of a simulation between two state machine steps. Each part owns its state and
+/// makes its own decisions, and `World` passes the results from one part to another.
 #[derive(Clone, Debug)]
 pub struct World {
     env: SimEnv,
@@ -74,7 +79,8 @@ pub struct World {
     startup: Startup,
     skip: Option<skipping::Skip>,
     owns_processes: bool,
-    /// Whether group coordinators select their errors as Kafka does (see [`World::use_kafka_group_errors`]).
+    /// Whether group coordinators select their errors as Kafka does (see
+    /// [`World::use_kafka_group_errors`]).
     has_kafka_group_errors: bool,
     process_changes: Vec<ProcessChange>,
     turns: u64,
@@ -82,7 +88,8 @@ pub struct World {
     failed_assertion: Option<Arc<String>>,
 }
 
-/// A process start or termination. A host that owns the state machines must apply these changes in order.
+/// A process start or termination. A host that owns the state machines must apply these changes in
+/// order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProcessChange {
     /// The process started and needs a new state machine (see [`World::build`]).
@@ -139,13 +146,14 @@ impl Turn {
 }
 
 impl World {
-    /// Creates the simulation of a scenario at time zero. If `owns_processes` is true, the simulation owns the state machines.
-    /// Otherwise, the host owns them.
+    /// Creates the simulation of a scenario at time zero. If `owns_processes` is true, the
+    /// simulation owns the state machines. Otherwise, the host owns them.
     #[must_use]
     pub fn new(scenario: &Scenario, seed: u64, pins: &[Pin], owns_processes: bool) -> Self {
         let scenario = &*scenario.for_seed(seed);
         let setup = Arc::new(Setup::new(scenario));
-        // Put the caller's pinned choices after the scenario's, because the last value wins if a choice is pinned twice.
+        // Put the caller's pinned choices after the scenario's, because the last value wins if a
+        // choice is pinned twice.
         let pins = scenario.pins.iter().chain(pins).copied().collect::<Vec<_>>();
         let mut env = SimEnv::new(Arc::clone(&setup), Choices::new(seed, scenario.luck, &pins));
         env.events.activity = scenario.skips_idle_time().then(Activity::new);
@@ -170,7 +178,8 @@ impl World {
         let run = Arc::new(setup.run_facts(scenario, seed, &pins));
         world.env.emit(ProcessId::World, CausalContext::NONE, WorldFact::RunStarted { run });
         for clock in &scenario.clocks {
-            let fact = WorldFact::ClockSet { offset_us: clock.offset_us, drift_ppm: clock.drift_ppm };
+            let fact =
+                WorldFact::ClockSet { offset_us: clock.offset_us, drift_ppm: clock.drift_ppm };
             world.env.emit(clock.process, CausalContext::NONE, fact);
         }
         for index in setup.indexes() {
@@ -185,7 +194,8 @@ impl World {
         world
     }
 
-    /// Switches to a different seed for all future random choices. Scripted faults and pinned choices are unaffected.
+    /// Switches to a different seed for all future random choices. Scripted faults and pinned
+    /// choices are unaffected.
     pub fn reseed(&mut self, seed: u64) {
         self.env.choices.reseed(seed);
     }
@@ -195,8 +205,8 @@ impl World {
         self.env.choices.start_recording();
     }
 
-    /// Returns the recorded choices that differ from their default values. Pinning these choices reproduces the run with randomness
-    /// turned off.
+    /// Returns the recorded choices that differ from their default values. Pinning these choices
+    /// reproduces the run with randomness turned off.
     #[must_use]
     pub fn recorded_choices(&self) -> Vec<Pin> {
         self.env.choices.recorded().to_vec()
@@ -208,8 +218,9 @@ impl World {
         self.faults.injected_random()
     }
 
-    /// Advances the simulation until a process has an input to handle, and returns the corresponding [`Turn`]. Returns `None` when
-    /// the run is over, in which case the last event is `RunEnded`.
+    /// Advances the simulation until a process has an input to handle, and returns the
+    /// corresponding [`Turn`]. Returns `None` when the run is over, in which case the last event is
+    /// `RunEnded`.
     pub fn begin(&mut self) -> Option<Turn> {
         let turn = self.begin_by(self.env.setup.end);
         if turn.is_none() && !self.is_over {
@@ -218,8 +229,8 @@ impl World {
         turn
     }
 
-    /// Advances the simulation to the next [`Turn`] that begins at or before `end`. If no such turn exists, advances the time to
-    /// `end` and returns `None`.
+    /// Advances the simulation to the next [`Turn`] that begins at or before `end`. If no such turn
+    /// exists, advances the time to `end` and returns `None`.
     pub fn begin_by(&mut self, end: Instant) -> Option<Turn> {
         self.inputs.record_advance(end, &self.env.queue);
         let end = end.min(self.env.setup.end);
@@ -251,11 +262,16 @@ impl World {
         None
     }
 
-    /// Runs the process's state machine on the input in `turn`. The simulation must own its state machines (see `owns_processes`).
+    /// Runs the process's state machine on the input in `turn`. The simulation must own its state
+    /// machines (see `owns_processes`).
     pub fn step(&mut self, turn: &mut Turn) {
-        // Move the state machine out of its `Slot`, because the step also needs to borrow the rest of the simulation. `make_mut`
-        // copies the state machine only if a clone of the simulation shares it.
-        let mut process = self.slots[turn.index].process.take().expect("the simulation owns this running process");
+        // Move the state machine out of its `Slot`, because the step also needs to borrow the rest
+        // of the simulation. `make_mut` copies the state machine only if a clone of the simulation
+        // shares it.
+        let mut process = self.slots[turn.index]
+            .process
+            .take()
+            .expect("the simulation owns this running process");
         self.step_with(Arc::make_mut(&mut process), turn);
         self.slots[turn.index].process = Some(process);
     }
@@ -272,24 +288,33 @@ impl World {
         context.set_edition(self.env.setup.edition);
         context.set_clock_jumps(clock_jumps);
         match &input {
-            Input::Message(Message::Request { from: client @ ProcessId::Client(_), reply_to, .. }) => {
+            Input::Message(Message::Request {
+                from: client @ ProcessId::Client(_),
+                reply_to,
+                ..
+            }) => {
                 let name = || self.env.setup.name_at(self.env.setup.index_of(*client));
-                context.set_client_id(self.transport.client_id(reply_to.connection).unwrap_or_else(name));
+                context.set_client_id(
+                    self.transport.client_id(reply_to.connection).unwrap_or_else(name),
+                );
             }
             _ => context.set_throttle_time(turn.throttle),
         }
-        context.set_corrections(self.env.setup.corrections.for_process(turn.index, self.has_kafka_group_errors));
+        context.set_corrections(
+            self.env.setup.corrections.for_process(turn.index, self.has_kafka_group_errors),
+        );
         let outcome = catch_assertion(|| {
             process.step(input, &mut context);
-            // Read the deadlines inside the closure that catches panics, because a failed assertion leaves the state machine in an
-            // undefined state.
+            // Read the deadlines inside the closure that catches panics, because a failed assertion
+            // leaves the state machine in an undefined state.
             turn.deadline = process.next_deadline();
             turn.heartbeat = process.next_heartbeat();
         });
         turn.failed_assertion = outcome.err();
     }
 
-    /// Stores the events that a process emitted during a [`Turn`], and applies the resulting effects.
+    /// Stores the events that a process emitted during a [`Turn`], and applies the resulting
+    /// effects.
     pub fn end(&mut self, mut turn: Turn) {
         self.end_in_place(&mut turn);
     }
@@ -304,32 +329,42 @@ impl World {
         self.turns += 1;
         out.events.iter().for_each(|(event, _)| self.observe(index, event));
         self.env.events.append(out.events, out.next_step);
-        // If the process crashes while handling an input, all later effects are discarded, but the state machine still finishes its
-        // step. Ignore any failed assertion in that case, because the assertion describes a state that never existed.
+        // If the process crashes while handling an input, all later effects are discarded, but the
+        // state machine still finishes its step. Ignore any failed assertion in that case, because
+        // the assertion describes a state that never existed.
         if let Some(message) = failed_assertion.filter(|_| !out.is_dead) {
             let message = Arc::new(message);
-            self.env.emit(step_info.process, step_info.trail, WorldFact::AssertionFailed { message: Arc::clone(&message) });
+            self.env.emit(
+                step_info.process,
+                step_info.trail,
+                WorldFact::AssertionFailed { message: Arc::clone(&message) },
+            );
             self.failed_assertion = Some(message);
             return self.finish();
         }
         self.slots[index].report_disk_faults(step_info.trail, &mut self.env);
         if is_for_heartbeat {
-            // The process is still blocked on its disk, so it stays busy. Apply only the effects of the heartbeat.
+            // The process is still blocked on its disk, so it stays busy. Apply only the effects of
+            // the heartbeat.
             self.apply_effects(index, out.effects);
             self.slots[index].deadline = deadline;
             self.slots[index].set_heartbeat_timer(heartbeat, &mut self.env);
             return;
         }
-        // Collect the disk calls even if the process is about to terminate, so that they do not slow down the next incarnation.
-        let (latency, is_stalled) = self.slots[index].disk_latency(&mut self.startup.initial_logs, &mut self.env);
-        let error = out
-            .effects
-            .iter()
-            .find_map(|effect| if let Effect::Halt { why: reason } = effect { Some(reason.clone()) } else { None });
-        // If a crash is pending, crash the process now, even if it has performed fewer effects (such as message sends) than were
-        // planned before the crash.
+        // Collect the disk calls even if the process is about to terminate, so that they do not
+        // slow down the next incarnation.
+        let (latency, is_stalled) =
+            self.slots[index].disk_latency(&mut self.startup.initial_logs, &mut self.env);
+        let error = out.effects.iter().find_map(|effect| {
+            if let Effect::Halt { why: reason } = effect { Some(reason.clone()) } else { None }
+        });
+        // If a crash is pending, crash the process now, even if it has performed fewer effects
+        // (such as message sends) than were planned before the crash.
         let crash = self.slots[index].pending_crash;
-        if crash.is_some() || error.is_some() || out.effects.iter().any(|effect| matches!(effect, Effect::Exit)) {
+        if crash.is_some()
+            || error.is_some()
+            || out.effects.iter().any(|effect| matches!(effect, Effect::Exit))
+        {
             // The effects that the process produced before terminating still take place.
             self.apply_effects(index, out.effects);
             match crash {
@@ -344,7 +379,8 @@ impl World {
         slot.deadline = deadline;
         slot.pending_effects = out.effects;
         self.env.queue.set(index, Timer::TurnEnd, end);
-        // A busy process handles no inputs, so an expired deadline does not fire until the process is free.
+        // A busy process handles no inputs, so an expired deadline does not fire until the process
+        // is free.
         slot.set_deadline_timer(end, &mut self.env);
         if is_stalled || latency >= STALL_THRESHOLD {
             slot.set_heartbeat_timer(heartbeat, &mut self.env);
@@ -361,8 +397,8 @@ impl World {
         self.env.events.take(out);
     }
 
-    /// Returns which processes have started or terminated since the previous call, in order. The changes are recorded only if the
-    /// host owns the state machines.
+    /// Returns which processes have started or terminated since the previous call, in order. The
+    /// changes are recorded only if the host owns the state machines.
     pub fn take_process_changes(&mut self) -> Vec<ProcessChange> {
         std::mem::take(&mut self.process_changes)
     }
@@ -373,11 +409,12 @@ impl World {
         self.env.setup.build(&self.slots[index])
     }
 
-    /// Adds a fault to a run in progress, and returns the fault's index and start time. If the requested time has passed, the fault
-    /// fires 1 µs from now. Appending the same fault to the scenario at the returned time reproduces the run from the start.
+    /// Adds a fault to a run in progress, and returns the fault's index and start time. If the
+    /// requested time has passed, the fault fires 1 µs from now. Appending the same fault to the
+    /// scenario at the returned time reproduces the run from the start.
     pub fn inject(&mut self, mut fault: FaultSpec) -> (FaultIndex, Option<Instant>) {
-        // The fault cannot fire at `now`. Some processes may already have run at this instant, whereas a scripted fault would have
-        // fired before them.
+        // The fault cannot fire at `now`. Some processes may already have run at this instant,
+        // whereas a scripted fault would have fired before them.
         if let When::At(at) | When::Bounded(at) = &mut fault.when {
             *at = (*at).max(self.env.now.plus(Duration(1)));
         }
@@ -385,7 +422,8 @@ impl World {
         (self.faults.add(fault, &mut self.env), at)
     }
 
-    /// Applies effects, such as sending messages and closing connections, on behalf of a process without running its state machine.
+    /// Applies effects, such as sending messages and closing connections, on behalf of a process
+    /// without running its state machine.
     pub fn act(&mut self, process: ProcessId, effects: Vec<Effect>) {
         let index = self.env.index_of(process);
         self.apply_effects(index, effects);
@@ -400,30 +438,47 @@ impl World {
 
     fn set_script_timer(&mut self, index: ProcessIndex) {
         match self.scripts.get(index.as_usize()).and_then(Script::next_time) {
-            // A command that is scheduled before the process first starts runs immediately after the start.
+            // A command that is scheduled before the process first starts runs immediately after
+            // the start.
             Some(at) => self.env.queue.set(index, Timer::Script, at.max(self.env.now)),
             None => self.env.queue.clear(index, Timer::Script),
         }
     }
 
     fn run_script(&mut self, index: ProcessIndex) -> Option<Turn> {
-        if self.startup.must_wait(index, self.scripts.get(index.as_usize())?, |broker| self.is_blocked(broker), &self.env) {
+        if self.startup.must_wait(
+            index,
+            self.scripts.get(index.as_usize())?,
+            |broker| self.is_blocked(broker),
+            &self.env,
+        ) {
             self.env.queue.set(index, Timer::Script, self.env.now.plus(POLL_INTERVAL));
             return None;
         }
         let process = self.env.id(index);
-        let step = self.scripts.get_mut(index.as_usize())?.next(self.env.now, process, &mut self.env.choices);
+        let step = self.scripts.get_mut(index.as_usize())?.next(
+            self.env.now,
+            process,
+            &mut self.env.choices,
+        );
         self.set_script_timer(index);
         match step? {
             ScriptStep::Start => {
-                // Faults that are due at the same instant fire first, so a fault may already have started the process.
+                // Faults that are due at the same instant fire first, so a fault may already have
+                // started the process.
                 if !self.slots[index].is_up {
                     self.start(index, CausalContext::NONE);
                 }
                 None
             }
             ScriptStep::Command(command) => {
-                if let Some(activity) = self.env.events.activity.as_mut().filter(|_| !matches!(command, Command::Send(_))) {
+                if let Some(activity) = self
+                    .env
+                    .events
+                    .activity
+                    .as_mut()
+                    .filter(|_| !matches!(command, Command::Send(_)))
+                {
                     activity.expect_commits();
                 }
                 self.deliver(index, PendingInput::Command(command))
@@ -436,13 +491,19 @@ impl World {
         let slot = &self.slots[self.env.index_of(ProcessId::Broker(broker))];
         // A broker in incarnation 0 is about to start at this instant.
         let is_stopped = (!slot.is_up && slot.incarnation.0 > 0) || slot.pauses > 0;
-        let is_partitioned = |controller| self.transport.links().separates(slot.index, self.env.index_of(controller));
+        let is_partitioned = |controller| {
+            self.transport.links().separates(slot.index, self.env.index_of(controller))
+        };
         is_stopped || self.env.roles.controller().is_some_and(is_partitioned)
     }
 
     pub(crate) fn finish(&mut self) {
         self.is_over = true;
         self.end_skip();
-        self.env.emit(ProcessId::World, CausalContext::NONE, WorldFact::RunEnded { turns: self.turns });
+        self.env.emit(
+            ProcessId::World,
+            CausalContext::NONE,
+            WorldFact::RunEnded { turns: self.turns },
+        );
     }
 }

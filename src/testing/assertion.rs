@@ -1,4 +1,5 @@
-//! Assertions that run a range of seeds and report a failure with the scenario and command that reproduce it.
+//! Assertions that run a range of seeds and report a failure with the scenario and command that
+//! reproduce it.
 
 use std::ops::{Range, RangeBounds};
 
@@ -11,8 +12,8 @@ use crate::trial::shrink::{TestOutcome, shrink_by};
 use crate::trial::verdict::Verdict;
 use crate::trial::{Outcome, TestFailure, Trial};
 
-/// The total number of events that shrinking may simulate. Simulating this many events takes a few seconds, even in an unoptimized
-/// build.
+/// The total number of events that shrinking may simulate. Simulating this many events takes a few
+/// seconds, even in an unoptimized build.
 const EVENTS_MAX: u64 = 300_000;
 
 /// A function that runs a scenario with a range of seeds.
@@ -33,18 +34,25 @@ pub(super) struct Subject<'a> {
 /// The way in which a test reports its result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Mode {
-    /// Returns the first failure as it is. Doubts are ignored, because a generated scenario often tests little.
+    /// Returns the first failure as it is. Doubts are ignored, because a generated scenario often
+    /// tests little.
     Check,
     /// Shrinks the first failure. The test also fails if every run has a doubt.
     Assert,
-    /// Shrinks the first failure and ignores doubts, as the assertions did under their former names.
+    /// Shrinks the first failure and ignores doubts, as the assertions did under their former
+    /// names.
     LegacyAssert,
 }
 
 impl Subject<'_> {
     /// Runs the seeds and returns the first failure.
     #[track_caller]
-    pub fn test(&self, scenario: &Scenario, seeds: Range<u64>, mode: Mode) -> Result<(), TestFailure> {
+    pub fn test(
+        &self,
+        scenario: &Scenario,
+        seeds: Range<u64>,
+        mode: Mode,
+    ) -> Result<(), TestFailure> {
         let first = seeds.start;
         let mut batch = (self.evaluate)(scenario, seeds);
         if mode == Mode::Check {
@@ -53,16 +61,27 @@ impl Subject<'_> {
         if mode == Mode::Assert && batch.failed == 0 {
             let verdict = Verdict::from_batch(&batch);
             for detail in verdict.doubts.iter().cloned() {
-                batch.add_failure(Failure { seed: first, check: "doubts", detail }, FailureKind::NothingTested);
+                batch.add_failure(
+                    Failure { seed: first, check: "doubts", detail },
+                    FailureKind::NothingTested,
+                );
             }
             if !batch.losses.is_empty() {
                 eprintln!("{}", verdict.conclusion());
             }
         }
         let Some((failure, kind)) = batch.failures_with_kinds().next() else { return Ok(()) };
-        let runs = format!("{} of {} seeds failed, starting with seed {}", batch.failed, batch.seeds, failure.seed);
-        let report =
-            |scenario| TestFailure::new(failure.clone(), (kind != Some(&FailureKind::NothingTested)).then_some(runs), scenario);
+        let runs = format!(
+            "{} of {} seeds failed, starting with seed {}",
+            batch.failed, batch.seeds, failure.seed
+        );
+        let report = |scenario| {
+            TestFailure::new(
+                failure.clone(),
+                (kind != Some(&FailureKind::NothingTested)).then_some(runs),
+                scenario,
+            )
+        };
         if !kind.is_none_or(FailureKind::can_be_rerun) {
             return Err(report(scenario.clone()));
         }
@@ -70,48 +89,71 @@ impl Subject<'_> {
         let report = match can_shrink.then(|| self.shrink(scenario, failure, kind)).flatten() {
             Some(shrunk) => report(shrunk).showing_scenario(true),
             None => {
-                // The scenario's text alone must reproduce the run. A scenario that cannot be expressed as text keeps its text.
-                let in_text = scenario.with_settings_in_text().and_then(|scenario| scenario.with_seed(failure.seed));
-                report(in_text.unwrap_or_else(|_| Scenario { seed: failure.seed, ..scenario.clone() }))
+                // The scenario's text alone must reproduce the run. A scenario that cannot be
+                // expressed as text keeps its text.
+                let in_text = scenario
+                    .with_settings_in_text()
+                    .and_then(|scenario| scenario.with_seed(failure.seed));
+                report(
+                    in_text.unwrap_or_else(|_| Scenario { seed: failure.seed, ..scenario.clone() }),
+                )
             }
         };
         Err(report.with_replay(self.trace))
     }
 
-    /// Shrinks the scenario so that it still fails the same check with the same kind of failure. Returns `None` if the run is not
-    /// reproducible. `ServiceTrial::verify` can diagnose that problem.
-    fn shrink(&self, scenario: &Scenario, failure: &Failure, kind: Option<&FailureKind>) -> Option<Scenario> {
+    /// Shrinks the scenario so that it still fails the same check with the same kind of failure.
+    /// Returns `None` if the run is not reproducible. `ServiceTrial::verify` can diagnose that
+    /// problem.
+    fn shrink(
+        &self,
+        scenario: &Scenario,
+        failure: &Failure,
+        kind: Option<&FailureKind>,
+    ) -> Option<Scenario> {
         let (evaluate, is_service) = (self.evaluate, self.is_service);
         let run = |scenario: &Scenario| {
             let batch = evaluate(scenario, scenario.seed..scenario.seed.saturating_add(1));
-            let found = batch.failures_with_kinds().find(|(other, other_kind)| other.check == failure.check && *other_kind == kind);
+            let found = batch
+                .failures_with_kinds()
+                .find(|(other, other_kind)| other.check == failure.check && *other_kind == kind);
             (found.map(|(failure, _)| failure.detail.clone()), batch.events)
         };
-        let permanent_faults = |scenario: &Scenario| scenario.faults.iter().filter(|fault| fault.lasts.is_none()).count();
+        let permanent_faults = |scenario: &Scenario| {
+            scenario.faults.iter().filter(|fault| fault.lasts.is_none()).count()
+        };
         let permanent_max = permanent_faults(scenario);
-        let without_faults = |scenario: &Scenario| Scenario { faults: Vec::new(), chaos: None, ..scenario.clone() };
-        let needs_faults = run(&Scenario { seed: failure.seed, ..without_faults(scenario) }).0.is_none();
+        let without_faults =
+            |scenario: &Scenario| Scenario { faults: Vec::new(), chaos: None, ..scenario.clone() };
+        let needs_faults =
+            run(&Scenario { seed: failure.seed, ..without_faults(scenario) }).0.is_none();
         let test = |scenario: &Scenario| {
-            // A service that never restarts leaves its work unfinished, which would mask the original bug.
+            // A service that never restarts leaves its work unfinished, which would mask the
+            // original bug.
             if is_service && permanent_faults(scenario) > permanent_max {
                 return TestOutcome::default();
             }
             let (found, mut events) = run(scenario);
-            // A cluster that is too small would also mask the bug. For example, no consumer group can start with only one broker.
+            // A cluster that is too small would also mask the bug. For example, no consumer group
+            // can start with only one broker.
             let is_other = found.is_some() && needs_faults && {
                 let (still_found, extra_events) = run(&without_faults(scenario));
                 events += extra_events;
                 still_found.is_some()
             };
             let found = found.filter(|_| !is_other);
-            TestOutcome { kind: found.is_some().then(|| failure.check.to_owned()), detail: found.unwrap_or_default(), events }
+            TestOutcome {
+                kind: found.is_some().then(|| failure.check.to_owned()),
+                detail: found.unwrap_or_default(),
+                events,
+            }
         };
         shrink_by(scenario, failure.seed, EVENTS_MAX, &test).ok().map(|shrunk| shrunk.scenario)
     }
 }
 
-/// Checks Kafka's guarantees for a range of seeds. The batch also fails if no record was acknowledged or read, because then no
-/// guarantee was tested.
+/// Checks Kafka's guarantees for a range of seeds. The batch also fails if no record was
+/// acknowledged or read, because then no guarantee was tested.
 fn check_guarantees(scenario: &Scenario, seeds: Range<u64>) -> Batch {
     let first = seeds.start;
     let mut batch = run_seeds(scenario, seeds);
@@ -135,20 +177,28 @@ fn test_with<C: CustomCheck>(
     mode: Mode,
     check: &(impl Fn() -> C + Sync),
 ) -> Result<(), TestFailure> {
-    let evaluate = |scenario: &Scenario, seeds: Range<u64>| Trial::new(scenario).with_check(check).run_seeds(seeds);
+    let evaluate = |scenario: &Scenario, seeds: Range<u64>| {
+        Trial::new(scenario).with_check(check).run_seeds(seeds)
+    };
     let trace = |scenario: &Scenario| Trial::new(scenario).with_check(check).run(scenario.seed);
-    Subject { evaluate: &evaluate, trace: &trace, is_service: false, custom_name: Some(check().name()) }.test(scenario, seeds, mode)
+    Subject {
+        evaluate: &evaluate,
+        trace: &trace,
+        is_service: false,
+        custom_name: Some(check().name()),
+    }
+    .test(scenario, seeds, mode)
 }
 
 /// Runs a scenario with every seed in `seeds` and checks Kafka's guarantees.
 ///
-/// Inside `proptest!`, propagate the error with `?` so that proptest shrinks the generated scenario. See the
-/// [module documentation](super) for an example.
+/// Inside `proptest!`, propagate the error with `?` so that proptest shrinks the generated
+/// scenario. See the [module documentation](super) for an example.
 ///
 /// # Errors
 ///
-/// Returns the first failure if a guarantee is violated, the scenario's expectation is not met, or nothing was tested. The error
-/// includes a command that replays the failing run.
+/// Returns the first failure if a guarantee is violated, the scenario's expectation is not met, or
+/// nothing was tested. The error includes a command that replays the failing run.
 #[track_caller]
 pub fn check_seeds(scenario: &Scenario, seeds: impl RangeBounds<u64>) -> Result<(), TestFailure> {
     GUARANTEES.test(scenario, seed_range(seeds), Mode::Check)
@@ -158,8 +208,9 @@ pub fn check_seeds(scenario: &Scenario, seeds: impl RangeBounds<u64>) -> Result<
 ///
 /// # Errors
 ///
-/// Returns an error in the same cases as [`check_seeds`]. Also returns an error if the custom check is violated or if no run
-/// exercises it. With the strategies of this module, that is decided for the [whole test](super::whole_test).
+/// Returns an error in the same cases as [`check_seeds`]. Also returns an error if the custom check
+/// is violated or if no run exercises it. With the strategies of this module, that is decided for
+/// the [whole test](super::whole_test).
 #[track_caller]
 pub fn check_seeds_with<C: CustomCheck>(
     scenario: &Scenario,
@@ -169,21 +220,30 @@ pub fn check_seeds_with<C: CustomCheck>(
     test_with(scenario, seed_range(seeds), Mode::Check, &check)
 }
 
-/// Runs a scenario with every seed in `seeds` on all cores, and panics with a shrunk scenario if a run fails.
+/// Runs a scenario with every seed in `seeds` on all cores, and panics with a shrunk scenario if a
+/// run fails.
 ///
-/// The panic message contains the smallest scenario that still fails in the same way, along with a command to replay it.
+/// The panic message contains the smallest scenario that still fails in the same way, along with a
+/// command to replay it.
 ///
-/// For scenarios generated by proptest, use [`check_seeds`] instead. This function would shrink every failing case a second time.
+/// For scenarios generated by proptest, use [`check_seeds`] instead. This function would shrink
+/// every failing case a second time.
 ///
 /// ```should_panic
 /// use tribunal::{Duration, Scenario, testing};
 ///
-/// // With acks=1, a power failure on the leader loses acknowledged records that were not yet replicated or synced.
+/// // With acks=1, a power failure on the leader loses acknowledged records that were not yet
+/// // replicated or synced.
 /// let scenario = Scenario::builder("orders")
 ///     .topic("orders", |topic| topic.replication_factor(3))
 ///     .producer("p1", "orders", |producer| producer.config("acks", 1).records_per_second(100))
 ///     .consumer("c1", |consumer| consumer.group("billing").subscribe(["orders"]))
-///     .fault(|fault| fault.at(Duration::from_secs(4)).power_off("leader(orders-0)").restart_after(Duration::from_secs(2)))
+///     .fault(|fault| {
+///         fault
+///             .at(Duration::from_secs(4))
+///             .power_off("leader(orders-0)")
+///             .restart_after(Duration::from_secs(2))
+///     })
 ///     .must_hold("any-ack-durable")
 ///     .build()?;
 /// testing::assert_passed(&scenario, 0..50);
@@ -192,7 +252,8 @@ pub fn check_seeds_with<C: CustomCheck>(
 ///
 /// # Panics
 ///
-/// Panics if [`check_seeds`] would return an error, or if every run has a [doubt](crate::Verdict::doubts).
+/// Panics if [`check_seeds`] would return an error, or if every run has a
+/// [doubt](crate::Verdict::doubts).
 #[track_caller]
 pub fn assert_passed(scenario: &Scenario, seeds: impl RangeBounds<u64>) {
     assert_ok(GUARANTEES.test(scenario, seed_range(seeds), Mode::Assert));
@@ -204,7 +265,11 @@ pub fn assert_passed(scenario: &Scenario, seeds: impl RangeBounds<u64>) {
 ///
 /// Panics if [`check_seeds_with`] would return an error.
 #[track_caller]
-pub fn assert_passed_with<C: CustomCheck>(scenario: &Scenario, seeds: impl RangeBounds<u64>, check: impl Fn() -> C + Sync) {
+pub fn assert_passed_with<C: CustomCheck>(
+    scenario: &Scenario,
+    seeds: impl RangeBounds<u64>,
+    check: impl Fn() -> C + Sync,
+) {
     assert_ok(test_with(scenario, seed_range(seeds), Mode::Assert, &check));
 }
 
@@ -216,7 +281,11 @@ pub fn assert_kept(scenario: &Scenario, seeds: Range<u64>) {
 
 #[doc(hidden)]
 #[track_caller]
-pub fn assert_kept_with<C: CustomCheck>(scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) {
+pub fn assert_kept_with<C: CustomCheck>(
+    scenario: &Scenario,
+    seeds: Range<u64>,
+    check: impl Fn() -> C + Sync,
+) {
     assert_ok(test_with(scenario, seeds, Mode::LegacyAssert, &check));
 }
 

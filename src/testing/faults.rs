@@ -1,15 +1,18 @@
 //! Strategies that generate faults for a scenario.
 //!
-//! Kafka guarantees nothing if enough disks fail at the same time, so unrestricted faults would make even correct code fail. The
-//! generated faults therefore follow these rules:
+//! Kafka guarantees nothing if enough disks fail at the same time, so unrestricted faults would
+//! make even correct code fail. The generated faults therefore follow these rules:
 //!
-//! * Server and link faults never overlap. Each fault starts after the cluster has recovered from the previous fault.
-//! * Power failures occur with any configuration, and they last until the controller has fenced the broker.
-//!   Otherwise, a replica that lost its unsynced data could stay in the ISR and become the leader, both here and in Apache Kafka.
+//! * Server and link faults never overlap. Each fault starts after the cluster has recovered from
+//!   the previous fault.
+//! * Power failures occur with any configuration, and they last until the controller has fenced the
+//!   broker. Otherwise, a replica that lost its unsynced data could stay in the ISR and become the
+//!   leader, both here and in Apache Kafka.
 //! * Clients can crash, stop or lose their connections at any time, even during another fault.
 //!
-//! Each generated case is a list of small numbers. Shrinking those numbers produces fewer faults that are simpler, earlier and
-//! shorter. Their targets shrink toward the leader of the first partition.
+//! Each generated case is a list of small numbers. Shrinking those numbers produces fewer faults
+//! that are simpler, earlier and shorter. Their targets shrink toward the leader of the first
+//! partition.
 
 use std::ops::Range;
 
@@ -40,22 +43,26 @@ pub(super) const KINDS: [ChaosKind; 14] = [
     ChaosKind::ClientClose,
     ChaosKind::ClockJump,
 ];
-/// The maximum number of generated faults. Additional faults rarely find more bugs, and they make a run harder to read.
+/// The maximum number of generated faults. Additional faults rarely find more bugs, and they make a
+/// run harder to read.
 const FAULTS_MAX: usize = 4;
-/// The granularity of generated times. A time such as `1.25s` is easier to read than `1.251738s`, and the seed still varies the
-/// exact timing.
+/// The granularity of generated times. A time such as `1.25s` is easier to read than `1.251738s`,
+/// and the seed still varies the exact timing.
 const TICK: Duration = Duration(50_000);
-/// The maximum number of partition leaders to target. Faults on additional leaders would not exercise any new behavior.
+/// The maximum number of partition leaders to target. Faults on additional leaders would not
+/// exercise any new behavior.
 const LEADERS_MAX: u32 = 3;
 
 /// Generates copies of `scenario` with one to four additional faults.
 ///
-/// The faults target the scenario's partition leaders, brokers, controller and clients, and every fault ends before the run does.
-/// If the scenario has services ([`ScenarioBuilder::service`](crate::ScenarioBuilder::service)), client faults target only the
+/// The faults target the scenario's partition leaders, brokers, controller and clients, and every
+/// fault ends before the run does. If the scenario has services
+/// ([`ScenarioBuilder::service`](crate::ScenarioBuilder::service)), client faults target only the
 /// services, and link faults also target the links between them.
 ///
-/// The scenario keeps its existing faults. Generated server faults do not overlap, so a topic with three replicas and
-/// `min.insync.replicas=2` survives them. To state which faults overlap, use [`faults_in`](super::faults_in).
+/// The scenario keeps its existing faults. Generated server faults do not overlap, so a topic with
+/// three replicas and `min.insync.replicas=2` survives them. To state which faults overlap, use
+/// [`faults_in`](super::faults_in).
 ///
 /// ```
 /// use proptest::prelude::*;
@@ -72,7 +79,10 @@ const LEADERS_MAX: u32 = 3;
 /// ```
 pub fn faults_for(scenario: &Scenario) -> impl Strategy<Value = GeneratedScenario> + use<> {
     let targets = FaultTargets::from_scenario(scenario);
-    faults_of(scenario, &KINDS.into_iter().filter(|kind| !targets.for_kind(*kind).is_empty()).collect::<Vec<_>>())
+    faults_of(
+        scenario,
+        &KINDS.into_iter().filter(|kind| !targets.for_kind(*kind).is_empty()).collect::<Vec<_>>(),
+    )
 }
 
 /// Like [`faults_for`], but generates only the given kinds of faults.
@@ -95,14 +105,23 @@ pub fn faults_for(scenario: &Scenario) -> impl Strategy<Value = GeneratedScenari
 ///
 /// # Panics
 ///
-/// Panics if `kinds` is empty, if this strategy does not support one of the kinds, or if the scenario has no target for one. To
-/// inject random faults of any kind, add a `[chaos]` table to the scenario.
-pub fn faults_of(scenario: &Scenario, kinds: &[ChaosKind]) -> impl Strategy<Value = GeneratedScenario> + use<> {
+/// Panics if `kinds` is empty, if this strategy does not support one of the kinds, or if the
+/// scenario has no target for one. To inject random faults of any kind, add a `[chaos]` table to
+/// the scenario.
+pub fn faults_of(
+    scenario: &Scenario,
+    kinds: &[ChaosKind],
+) -> impl Strategy<Value = GeneratedScenario> + use<> {
     assert!(!kinds.is_empty(), "cannot generate faults without any kind of fault");
     let targets = FaultTargets::from_scenario(scenario);
     for kind in kinds {
         let supported = || KINDS.map(ChaosKind::word).join(", ");
-        assert!(KINDS.contains(kind), "cannot generate faults of kind `{}`: expected one of {}", kind.word(), supported());
+        assert!(
+            KINDS.contains(kind),
+            "cannot generate faults of kind `{}`: expected one of {}",
+            kind.word(),
+            supported()
+        );
         assert!(
             !targets.for_kind(*kind).is_empty(),
             "cannot generate faults of kind `{}`: the scenario has no target for them",
@@ -110,20 +129,25 @@ pub fn faults_of(scenario: &Scenario, kinds: &[ChaosKind]) -> impl Strategy<Valu
         );
     }
     let (scenario, kinds, scope) = (scenario.clone(), kinds.to_vec(), TestScope::default());
-    params_strategy().prop_filter_map("the run has no time left for a generated fault; increase its duration", move |samples| {
-        scope.enter();
-        Some(with_faults(&scenario, &kinds, &samples))
-            .filter(|generated| samples.is_empty() || generated.faults.len() > scenario.faults.len())
-    })
+    params_strategy().prop_filter_map(
+        "the run has no time left for a generated fault; increase its duration",
+        move |samples| {
+            scope.enter();
+            Some(with_faults(&scenario, &kinds, &samples)).filter(|generated| {
+                samples.is_empty() || generated.faults.len() > scenario.faults.len()
+            })
+        },
+    )
 }
 
-/// A generated fault that is not yet tied to a scenario. The numeric fields are later mapped to a fault kind, a target and times
-/// that are valid in the scenario.
+/// A generated fault that is not yet tied to a scenario. The numeric fields are later mapped to a
+/// fault kind, a target and times that are valid in the scenario.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct FaultParams {
     kind: usize,
     target: usize,
-    /// The fault's start time, as a fraction (in thousandths) of the time window in which faults can start.
+    /// The fault's start time, as a fraction (in thousandths) of the time window in which faults
+    /// can start.
     at: u64,
     /// The fault's duration, as a fraction (in thousandths) of the maximum duration.
     duration: u64,
@@ -131,16 +155,23 @@ pub(super) struct FaultParams {
 
 pub(super) fn params_strategy() -> impl Strategy<Value = Vec<FaultParams>> + use<> {
     let params = (0..KINDS.len(), 0..16_usize, 0..1000_u64, 0..1000_u64);
-    let params = params.prop_map(|(kind, target, at, duration)| FaultParams { kind, target, at, duration });
+    let params =
+        params.prop_map(|(kind, target, at, duration)| FaultParams { kind, target, at, duration });
     // Every new case has a fault. Only shrinking tries the scenario without faults.
     (prop::bool::weighted(1.0), prop::collection::vec(params, 1..=FAULTS_MAX))
         .prop_map(|(has_faults, faults)| if has_faults { faults } else { Vec::new() })
 }
 
-/// Returns the scenario with the generated faults added. A fault is skipped if it has no target or does not fit into the run.
-pub(super) fn with_faults(scenario: &Scenario, kinds: &[ChaosKind], samples: &[FaultParams]) -> GeneratedScenario {
+/// Returns the scenario with the generated faults added. A fault is skipped if it has no target or
+/// does not fit into the run.
+pub(super) fn with_faults(
+    scenario: &Scenario,
+    kinds: &[ChaosKind],
+    samples: &[FaultParams],
+) -> GeneratedScenario {
     let targets = FaultTargets::from_scenario(scenario);
-    let kinds: Vec<_> = kinds.iter().filter(|kind| !targets.for_kind(**kind).is_empty()).copied().collect();
+    let kinds: Vec<_> =
+        kinds.iter().filter(|kind| !targets.for_kind(**kind).is_empty()).copied().collect();
     let mut schedule = FaultSchedule::from_scenario(scenario);
     let mut faults: Vec<(Duration, Document)> = Vec::new();
     for params in samples {
@@ -152,13 +183,17 @@ pub(super) fn with_faults(scenario: &Scenario, kinds: &[ChaosKind], samples: &[F
     }
     faults.sort_by(|(a_time, a), (b_time, b)| (a_time, a.text()).cmp(&(b_time, b.text())));
     // All names and times come from the scenario, so an error here is a bug in this module.
-    GeneratedScenario::with_entries(scenario, faults.into_iter().map(|(_, table)| ("faults", table)).collect())
-        .unwrap_or_else(|error| panic!("a generated fault is invalid: {error}"))
+    GeneratedScenario::with_entries(
+        scenario,
+        faults.into_iter().map(|(_, table)| ("faults", table)).collect(),
+    )
+    .unwrap_or_else(|error| panic!("a generated fault is invalid: {error}"))
 }
 
 /// Returns the keys of one fault.
 fn table(kind: ChaosKind, target: &str, other: &str, time: &Range<Duration>) -> Document {
-    let (fault, duration) = (Document::from_entry("at", time.start), Duration(time.end.0 - time.start.0));
+    let (fault, duration) =
+        (Document::from_entry("at", time.start), Duration(time.end.0 - time.start.0));
     let link = Document::from_entry("from", target).with("to", other);
     let fault = match kind {
         ChaosKind::Crash | ChaosKind::ClientCrash => fault.with("crash", target),
@@ -169,17 +204,24 @@ fn table(kind: ChaosKind, target: &str, other: &str, time: &Range<Duration>) -> 
         ChaosKind::Loss => fault.with("loss", link.with("percent", 20)),
         ChaosKind::Delay => fault.with("delay", link.with("by", "100ms")),
         ChaosKind::Jitter => fault.with("delay", link.with("by", "1ms").with("up-to", "200ms")),
-        ChaosKind::Stalls => fault.with("disk", Document::from_entry("of", target).with("fault", "stalls").with("stall", "300ms")),
+        ChaosKind::Stalls => fault.with(
+            "disk",
+            Document::from_entry("of", target).with("fault", "stalls").with("stall", "300ms"),
+        ),
         // A clock jump has no duration, so the generated duration is used as the size of the jump.
-        ChaosKind::ClockJump => return fault.with("clock-jump", Document::from_entry("process", target).with("by", duration)),
+        ChaosKind::ClockJump => {
+            return fault
+                .with("clock-jump", Document::from_entry("process", target).with("by", duration));
+        }
         _ => fault.with("cut", vec![target, other]),
     };
     let end = duration_key(&fault).expect("each of these faults has a duration");
     fault.with(end, duration)
 }
 
-/// The possible fault targets, simplest first. Each fault target is stored as two strings. For a link fault, the strings name the
-/// two ends of the link. Other faults have a single target and leave the second string empty.
+/// The possible fault targets, simplest first. Each fault target is stored as two strings. For a
+/// link fault, the strings name the two ends of the link. Other faults have a single target and
+/// leave the second string empty.
 struct FaultTargets {
     servers: Vec<[String; 2]>,
 
@@ -192,40 +234,56 @@ struct FaultTargets {
 
 impl FaultTargets {
     fn from_scenario(scenario: &Scenario) -> Self {
-        let without_peer = |names: Vec<String>| names.into_iter().map(|name| [name, String::new()]).collect::<Vec<_>>();
-        let leaders =
-            scenario.topics.iter().flat_map(|topic| (0..topic.partitions).map(move |index| format!("{}-{index}", topic.name)));
+        let without_peer = |names: Vec<String>| {
+            names.into_iter().map(|name| [name, String::new()]).collect::<Vec<_>>()
+        };
+        let leaders = scenario.topics.iter().flat_map(|topic| {
+            (0..topic.partitions).map(move |index| format!("{}-{index}", topic.name))
+        });
         let partitions: Vec<String> = leaders.take(LEADERS_MAX as usize).collect();
-        let mut brokers: Vec<String> = partitions.iter().map(|partition| format!("leader({partition})")).collect();
+        let mut brokers: Vec<String> =
+            partitions.iter().map(|partition| format!("leader({partition})")).collect();
         brokers.extend(scenario.cluster.broker_ids().map(|broker| broker.to_string()));
         let servers = brokers.iter().cloned().chain(["controller".to_owned()]).collect();
 
-        // In a scenario with services, faults do not target the other clients, which only supply the workload. If a producer
-        // crashed, its last batch could be stored after batches that it sent after restarting. A service test should not have to
-        // tolerate records that are reordered by a producer crash.
+        // In a scenario with services, faults do not target the other clients, which only supply
+        // the workload. If a producer crashed, its last batch could be stored after batches that it
+        // sent after restarting. A service test should not have to tolerate records that are
+        // reordered by a producer crash.
         let consumers = scenario.consumers.iter().map(|consumer| consumer.setup.process);
         let producers = scenario.producers.iter().map(|producer| producer.setup.process);
         let services = scenario.services.iter().map(|service| service.setup.process);
         let is_tested = |_: &ProcessId| scenario.services.is_empty();
         let closable: Vec<_> = services.chain(consumers.filter(is_tested)).collect();
         let names = scenario.processes();
-        let name = |process| names.iter().find(|(candidate, _)| *candidate == process).map(|(_, name)| name.clone());
+        let name = |process| {
+            names.iter().find(|(candidate, _)| *candidate == process).map(|(_, name)| name.clone())
+        };
         let closable: Vec<String> = closable.into_iter().filter_map(name).collect();
-        let clients: Vec<String> = closable.iter().cloned().chain(producers.filter(is_tested).filter_map(name)).collect();
+        let clients: Vec<String> =
+            closable.iter().cloned().chain(producers.filter(is_tested).filter_map(name)).collect();
 
-        let replicated = scenario
-            .topics
-            .iter()
-            .filter(|topic| topic.assignment.first().map_or(topic.replication_factor > 1, |assigned| assigned.len() > 1));
-        let replicas =
-            replicated.take(1).map(|topic| [format!("leader({}-0)", topic.name), format!("followers({}-0)", topic.name)]);
-        let reached = partitions
-            .first()
-            .map_or_else(|| scenario.cluster.first_broker().to_string(), |partition| format!("leader({partition})"));
+        let replicated = scenario.topics.iter().filter(|topic| {
+            topic
+                .assignment
+                .first()
+                .map_or(topic.replication_factor > 1, |assigned| assigned.len() > 1)
+        });
+        let replicas = replicated.take(1).map(|topic| {
+            [format!("leader({}-0)", topic.name), format!("followers({}-0)", topic.name)]
+        });
+        let reached = partitions.first().map_or_else(
+            || scenario.cluster.first_broker().to_string(),
+            |partition| format!("leader({partition})"),
+        );
         // Any service may be a dependency of any other service.
         let services = || scenario.services.iter().map(|service| service.setup.name.clone());
-        let calls = services().flat_map(|from| services().map(move |to| [from.clone(), to])).filter(|[from, to]| from != to);
-        let links = replicas.chain(calls).chain(clients.iter().map(|client| [client.clone(), reached.clone()]));
+        let calls = services()
+            .flat_map(|from| services().map(move |to| [from.clone(), to]))
+            .filter(|[from, to]| from != to);
+        let links = replicas
+            .chain(calls)
+            .chain(clients.iter().map(|client| [client.clone(), reached.clone()]));
 
         Self {
             links: links.collect(),
@@ -239,7 +297,9 @@ impl FaultTargets {
 
     fn for_kind(&self, kind: ChaosKind) -> &[[String; 2]] {
         match kind {
-            ChaosKind::Crash | ChaosKind::ShutDown | ChaosKind::Pause | ChaosKind::ClockJump => &self.servers,
+            ChaosKind::Crash | ChaosKind::ShutDown | ChaosKind::Pause | ChaosKind::ClockJump => {
+                &self.servers
+            }
             ChaosKind::Power | ChaosKind::Stalls => &self.brokers,
             ChaosKind::ClientCrash | ChaosKind::ClientPause => &self.clients,
             ChaosKind::ClientClose => &self.closable,
@@ -258,7 +318,8 @@ struct FaultSchedule {
     session: Duration,
     /// The duration of a fault that every timeout detects.
     longest: Duration,
-    /// The periods already taken by server and link faults, including the recovery after each fault.
+    /// The periods already taken by server and link faults, including the recovery after each
+    /// fault.
     busy: Vec<Range<Duration>>,
 }
 
@@ -266,7 +327,9 @@ impl FaultSchedule {
     fn from_scenario(scenario: &Scenario) -> Self {
         let session = scenario.cluster.config.broker_session_timeout;
         let scripted = scenario.faults.iter().filter_map(|fault| match fault.when {
-            When::At(at) | When::Bounded(at) => Some((at.since(Instant::ZERO), fault.lasts.unwrap_or_default())),
+            When::At(at) | When::Bounded(at) => {
+                Some((at.since(Instant::ZERO), fault.lasts.unwrap_or_default()))
+            }
             When::After(..) => None,
         });
         Self {
@@ -283,13 +346,19 @@ impl FaultSchedule {
         let span = self.until.0.checked_sub(self.from.0)?;
         let round_to_tick = |time: u64| Duration(time / TICK.0 * TICK.0);
 
-        let mut duration = round_to_tick(self.longest.0.min(span * 2 / 3) * params.duration / 1000).max(Duration(2 * TICK.0));
+        let mut duration = round_to_tick(self.longest.0.min(span * 2 / 3) * params.duration / 1000)
+            .max(Duration(2 * TICK.0));
         if kind == ChaosKind::Power {
-            // Wait for 1.5 session timeouts, because the controller checks for expired sessions only periodically.
+            // Wait for 1.5 session timeouts, because the controller checks for expired sessions
+            // only periodically.
             duration = duration.max(round_to_tick((self.session.0 * 3 / 2).min(span)));
         }
-        let mut start = round_to_tick(self.from.0 + span.saturating_sub(duration.0) * params.at / 1000);
-        let is_client_fault = matches!(kind, ChaosKind::ClientCrash | ChaosKind::ClientPause | ChaosKind::ClientClose);
+        let mut start =
+            round_to_tick(self.from.0 + span.saturating_sub(duration.0) * params.at / 1000);
+        let is_client_fault = matches!(
+            kind,
+            ChaosKind::ClientCrash | ChaosKind::ClientPause | ChaosKind::ClientClose
+        );
         if !is_client_fault {
             self.busy.sort_by_key(|busy| busy.start);
             for busy in &self.busy {

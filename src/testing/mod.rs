@@ -1,11 +1,12 @@
 //! Property testing with [proptest](https://docs.rs/proptest) (feature `testing`).
 //!
-//! This module provides strategies that generate and shrink scenarios, and assertions that report each failure with a command that
-//! replays it.
+//! This module provides strategies that generate and shrink scenarios, and assertions that report
+//! each failure with a command that replays it.
 //!
-//! To test a property of one scenario, [`Trial::check_random`](crate::Trial::check_random) is simpler. Use this module for services,
-//! or to generate the scenario as well. [`faults_in`] generates the faults of a model, and [`faults_for`] generates server faults
-//! that do not overlap. [`check_seeds`] runs a few seeds and returns an error, which `?` passes to proptest:
+//! To test a property of one scenario, [`Trial::check_random`](crate::Trial::check_random) is
+//! simpler. Use this module for services, or to generate the scenario as well. [`faults_in`]
+//! generates the faults of a model, and [`faults_for`] generates server faults that do not overlap.
+//! [`check_seeds`] runs a few seeds and returns an error, which `?` passes to proptest:
 //!
 //! ```
 //! use proptest::prelude::*;
@@ -22,8 +23,8 @@
 //! # Ok::<(), tribunal::ScenarioError>(())
 //! ```
 //!
-//! A scenario that already defines its faults does not need proptest. [`assert_passed`] runs many seeds and shrinks a failing run
-//! automatically:
+//! A scenario that already defines its faults does not need proptest. [`assert_passed`] runs many
+//! seeds and shrinks a failing run automatically:
 //!
 //! ```
 //! use tribunal::{Duration, Scenario, testing};
@@ -31,7 +32,12 @@
 //! let scenario = Scenario::builder("orders")
 //!     .topic("orders", |topic| topic.replication_factor(3).config("min.insync.replicas", 2))
 //!     .producer("p1", "orders", |producer| producer.records_per_second(50))
-//!     .fault(|fault| fault.at(Duration::from_secs(2)).power_off("leader(orders-0)").restart_after(Duration::from_secs(2)))
+//!     .fault(|fault| {
+//!         fault
+//!             .at(Duration::from_secs(2))
+//!             .power_off("leader(orders-0)")
+//!             .restart_after(Duration::from_secs(2))
+//!     })
 //!     .build()?;
 //! testing::assert_passed(&scenario, 0..20);
 //! # Ok::<(), tribunal::ScenarioError>(())
@@ -45,7 +51,8 @@
 //! | Kafka's guarantees and a custom check | [`check_seeds_with`] | [`assert_passed_with`] |
 //! | a service (feature `service`) | `ServiceTrial::check_seeds`, `ServiceTrial::check_seeds_with` | `ServiceTrial::assert_passed`, `ServiceTrial::assert_passed_with` |
 //!
-//! Every assertion also fails if the runs tested nothing, for example because no record was acknowledged or read.
+//! Every assertion also fails if the runs tested nothing, for example because no record was
+//! acknowledged or read.
 //!
 //! # Source layout
 //!
@@ -71,7 +78,9 @@ pub use crate::trial::TestFailure;
 pub use assertion::{assert_passed, assert_passed_with, check_seeds, check_seeds_with};
 // Aliases that keep the former names of the assertions working.
 #[doc(hidden)]
-pub use assertion::{assert_kept, assert_kept_with, check_seeds as kept, check_seeds_with as kept_with};
+pub use assertion::{
+    assert_kept, assert_kept_with, check_seeds as kept, check_seeds_with as kept_with,
+};
 pub use clusters::{clusters, scenarios};
 pub use faults::{faults_for, faults_of};
 pub use generated::GeneratedScenario;

@@ -10,10 +10,12 @@ use crate::trial::search::RandomCases;
 /// The number of times that shrinking can halve the rate of each producer.
 const HALVINGS: usize = 5;
 
-/// Generates copies of `scenario` with overlapping faults of a model. Shrinking removes faults and lowers the producers' rates.
+/// Generates copies of `scenario` with overlapping faults of a model. Shrinking removes faults and
+/// lowers the producers' rates.
 ///
-/// The faults are aimed at the protocol steps of the run with the scenario's own seed, so include that seed in the range that you
-/// check. The default seed is 1. Each copy runs longer than the original, so that the cluster can recover.
+/// The faults are aimed at the protocol steps of the run with the scenario's own seed, so include
+/// that seed in the range that you check. The default seed is 1. Each copy runs longer than the
+/// original, so that the cluster can recover.
 ///
 /// ```
 /// use proptest::prelude::*;
@@ -24,7 +26,8 @@ const HALVINGS: usize = 5;
 ///     .producer("till", "orders", |till| till.records_per_second(10))
 ///     .must_hold("any-ack-durable")
 ///     .build()?;
-/// proptest!(testing::config(5), |(scenario in testing::faults_in(&shop, &FaultModel::default()))| {
+/// let scenarios = testing::faults_in(&shop, &FaultModel::default());
+/// proptest!(testing::config(5), |(scenario in scenarios)| {
 ///     testing::check_seeds(&scenario, 1..=1)?;
 /// });
 /// # Ok::<(), tribunal::ScenarioError>(())
@@ -32,28 +35,42 @@ const HALVINGS: usize = 5;
 ///
 /// # Panics
 ///
-/// Panics if the model cannot be generated for the scenario, or if the scenario has no simulated producer or consumer.
-pub fn faults_in(scenario: &Scenario, model: &FaultModel) -> impl Strategy<Value = GeneratedScenario> + use<> {
+/// Panics if the model cannot be generated for the scenario, or if the scenario has no simulated
+/// producer or consumer.
+pub fn faults_in(
+    scenario: &Scenario,
+    model: &FaultModel,
+) -> impl Strategy<Value = GeneratedScenario> + use<> {
     let cases = RandomCases::new(scenario, model).unwrap_or_else(|error| panic!("{error}"));
-    // Proptest accepts any failure while it shrinks, and a test that counts records would fail merely because there are fewer.
+    // Proptest accepts any failure while it shrinks, and a test that counts records would fail
+    // merely because there are fewer.
     let may_count = !scenario.services.is_empty() || !scenario.expect.counts.is_empty();
     let flags = |count: usize| prop::collection::vec(prop::bool::weighted(1.0), count);
     let overlap = model.stated_overlap().unwrap_or(FaultModel::DEFAULT_OVERLAP) as usize;
     let scope = TestScope::default();
-    (any::<u64>().no_shrink(), flags(overlap), flags(if may_count { 0 } else { HALVINGS })).prop_map(move |(case, faults, load)| {
-        scope.enter();
-        let scenario = cases.scenario(case, &|index| faults.get(index) == Some(&true)).expect("the generated faults are valid");
-        let halvings = load.iter().filter(|is_kept| !**is_kept).count();
-        GeneratedScenario::new(with_lower_rates(&scenario, halvings).unwrap_or(scenario))
-    })
+    (any::<u64>().no_shrink(), flags(overlap), flags(if may_count { 0 } else { HALVINGS }))
+        .prop_map(move |(case, faults, load)| {
+            scope.enter();
+            let scenario = cases
+                .scenario(case, &|index| faults.get(index) == Some(&true))
+                .expect("the generated faults are valid");
+            let halvings = load.iter().filter(|is_kept| !**is_kept).count();
+            GeneratedScenario::new(with_lower_rates(&scenario, halvings).unwrap_or(scenario))
+        })
 }
 
 fn with_lower_rates(scenario: &Scenario, halvings: usize) -> Option<Scenario> {
     let mut keys = (halvings > 0).then(|| scenario.document())??;
     keys.edit_tables("producers", |table| {
-        let producer = scenario.producers.iter().find(|producer| table.string("id") == Some(&producer.setup.name));
-        if let Some(load) = producer.and_then(|producer| producer.load).filter(|load| load.rate > 1) {
-            table.edit_existing_table("load", |keys| keys.set("rate", (load.rate >> halvings).max(1)));
+        let producer = scenario
+            .producers
+            .iter()
+            .find(|producer| table.string("id") == Some(&producer.setup.name));
+        if let Some(load) = producer.and_then(|producer| producer.load).filter(|load| load.rate > 1)
+        {
+            table.edit_existing_table("load", |keys| {
+                keys.set("rate", (load.rate >> halvings).max(1))
+            });
         }
     });
     Some(scenario.copy_edits_to(keys.sorted().ok()?.read_generated(&scenario.file).ok()?))

@@ -4,11 +4,13 @@ use proptest::test_runner::{Config, RngSeed};
 
 use crate::trial::search::number_from_env;
 
-/// Returns a `proptest!` configuration that runs the given number of cases and generates the same cases every time.
+/// Returns a `proptest!` configuration that runs the given number of cases and generates the same
+/// cases every time.
 ///
-/// Simulating a cluster takes longer than a typical proptest case, so proptest's default of 256 cases is usually too many. To
-/// generate different cases, set the `PROPTEST_RNG_SEED` environment variable. `PROPTEST_CASES` overrides the number of cases, and
-/// proptest saves failed cases in its regression files.
+/// Simulating a cluster takes longer than a typical proptest case, so proptest's default of 256
+/// cases is usually too many. To generate different cases, set the `PROPTEST_RNG_SEED` environment
+/// variable. `PROPTEST_CASES` overrides the number of cases, and proptest saves failed cases in its
+/// regression files.
 ///
 /// ```
 /// use proptest::prelude::*;
@@ -29,7 +31,8 @@ pub fn config(cases: u32) -> Config {
     assert!(cases > 0, "a property test needs at least one case");
     let default = Config::default();
     // By default, proptest picks a new seed for each run, which would make tests flaky.
-    let rng_seed = if default.rng_seed == RngSeed::Random { RngSeed::Fixed(0) } else { default.rng_seed };
+    let rng_seed =
+        if default.rng_seed == RngSeed::Random { RngSeed::Fixed(0) } else { default.rng_seed };
     Config { cases, rng_seed, ..default }
 }
 

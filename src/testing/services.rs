@@ -10,18 +10,23 @@ use crate::trial::explore::seed_range;
 use crate::trial::{PanicGuard, TestFailure};
 
 impl ServiceTrial {
-    /// Runs the services with every seed in `seeds`, like [`ServiceTrial::run_seeds`]. Inside `proptest!`, propagate the error with
-    /// `?` so that proptest shrinks the generated scenario.
+    /// Runs the services with every seed in `seeds`, like [`ServiceTrial::run_seeds`]. Inside
+    /// `proptest!`, propagate the error with `?` so that proptest shrinks the generated scenario.
     ///
     /// # Errors
     ///
     /// Returns the first failure, including a command that replays the failing run.
     #[track_caller]
-    pub fn check_seeds(&self, scenario: &Scenario, seeds: impl RangeBounds<u64>) -> Result<(), TestFailure> {
+    pub fn check_seeds(
+        &self,
+        scenario: &Scenario,
+        seeds: impl RangeBounds<u64>,
+    ) -> Result<(), TestFailure> {
         self.test(scenario, seed_range(seeds), Mode::Check, None)
     }
 
-    /// Like [`ServiceTrial::check_seeds`], but also runs a custom check. At least one run must exercise the custom check.
+    /// Like [`ServiceTrial::check_seeds`], but also runs a custom check. At least one run must
+    /// exercise the custom check.
     ///
     /// # Errors
     ///
@@ -36,14 +41,16 @@ impl ServiceTrial {
         self.test(scenario, seed_range(seeds), Mode::Check, Some(&|| Box::new(check())))
     }
 
-    /// Runs the services with every seed in `seeds`, and panics with a shrunk scenario if a run fails.
+    /// Runs the services with every seed in `seeds`, and panics with a shrunk scenario if a run
+    /// fails.
     ///
-    /// Shrinking reruns the services in progressively smaller scenarios. The panic message contains the smallest scenario that
-    /// still fails in the same way, along with a command to replay it.
+    /// Shrinking reruns the services in progressively smaller scenarios. The panic message contains
+    /// the smallest scenario that still fails in the same way, along with a command to replay it.
     ///
     /// # Panics
     ///
-    /// Panics if [`ServiceTrial::check_seeds`] would return an error, or if every run has a [doubt](crate::Verdict::doubts).
+    /// Panics if [`ServiceTrial::check_seeds`] would return an error, or if every run has a
+    /// [doubt](crate::Verdict::doubts).
     #[track_caller]
     pub fn assert_passed(&self, scenario: &Scenario, seeds: impl RangeBounds<u64>) {
         assert_ok(self.test(scenario, seed_range(seeds), Mode::Assert, None));
@@ -61,7 +68,12 @@ impl ServiceTrial {
         seeds: impl RangeBounds<u64>,
         check: impl Fn() -> C + Sync,
     ) {
-        assert_ok(self.test(scenario, seed_range(seeds), Mode::Assert, Some(&|| Box::new(check()))));
+        assert_ok(self.test(
+            scenario,
+            seed_range(seeds),
+            Mode::Assert,
+            Some(&|| Box::new(check())),
+        ));
     }
 
     #[track_caller]
@@ -78,10 +90,17 @@ impl ServiceTrial {
         };
         let trace = |scenario: &Scenario| {
             let mut check = check.map(|check| PanicGuard(check()));
-            self.run_one(scenario, scenario.seed, true, check.as_mut().map(|check| check as &mut dyn CustomCheck)).outcome
+            self.run_one(
+                scenario,
+                scenario.seed,
+                true,
+                check.as_mut().map(|check| check as &mut dyn CustomCheck),
+            )
+            .outcome
         };
         let custom_name = check.map(|check| check().name());
-        Subject { evaluate: &evaluate, trace: &trace, is_service: true, custom_name }.test(scenario, seeds, mode)
+        Subject { evaluate: &evaluate, trace: &trace, is_service: true, custom_name }
+            .test(scenario, seeds, mode)
     }
 }
 
@@ -109,7 +128,12 @@ impl ServiceTrial {
     }
 
     #[track_caller]
-    pub fn assert_kept_with<C: CustomCheck>(&self, scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) {
+    pub fn assert_kept_with<C: CustomCheck>(
+        &self,
+        scenario: &Scenario,
+        seeds: Range<u64>,
+        check: impl Fn() -> C + Sync,
+    ) {
         assert_ok(self.test(scenario, seeds, Mode::LegacyAssert, Some(&|| Box::new(check()))));
     }
 }

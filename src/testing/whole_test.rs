@@ -1,7 +1,8 @@
 //! Decides over all cases of a property test whether a check was exercised.
 //!
-//! Proptest has no hook for the end of a test, but it drops its strategy at that point. Each strategy of this module therefore holds
-//! a [`TestScope`] from its first case onward, and the test fails when the last holder is dropped.
+//! Proptest has no hook for the end of a test, but it drops its strategy at that point. Each
+//! strategy of this module therefore holds a [`TestScope`] from its first case onward, and the test
+//! fails when the last holder is dropped.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -19,9 +20,13 @@ struct Exercised(Mutex<Option<BTreeMap<String, bool>>>);
 
 impl Drop for Exercised {
     fn drop(&mut self) {
-        let checks = self.0.get_mut().unwrap_or_else(PoisonError::into_inner).take().unwrap_or_default();
+        let checks =
+            self.0.get_mut().unwrap_or_else(PoisonError::into_inner).take().unwrap_or_default();
         if let Some((check, _)) = checks.iter().find(|(_, is_exercised)| !**is_exercised) {
-            assert!(std::thread::panicking(), "{check}: no case exercised this check, so nothing was tested");
+            assert!(
+                std::thread::panicking(),
+                "{check}: no case exercised this check, so nothing was tested"
+            );
         }
     }
 }
@@ -40,10 +45,12 @@ impl TestScope {
     }
 }
 
-/// Runs a property test whose scenarios come from your own strategy. Inside `test`, [`check_seeds`](super::check_seeds) accepts a
-/// case that does not exercise a custom check or a check that must hold.
+/// Runs a property test whose scenarios come from your own strategy. Inside `test`,
+/// [`check_seeds`](super::check_seeds) accepts a case that does not exercise a custom check or a
+/// check that must hold.
 ///
-/// The strategies of this module have the same effect until they are dropped, so they do not need this function.
+/// The strategies of this module have the same effect until they are dropped, so they do not need
+/// this function.
 ///
 /// # Panics
 ///
@@ -54,13 +61,23 @@ pub fn whole_test<T>(test: impl FnOnce() -> T) -> T {
     test()
 }
 
-/// Removes the failures for checks that a case did not exercise, if a test is running that reports them at its end.
-pub(super) fn defer_unexercised(batch: &mut Batch, scenario: &Scenario, custom_check: Option<&str>) {
+/// Removes the failures for checks that a case did not exercise, if a test is running that reports
+/// them at its end.
+pub(super) fn defer_unexercised(
+    batch: &mut Batch,
+    scenario: &Scenario,
+    custom_check: Option<&str>,
+) {
     let Some(test) = CURRENT.with_borrow(Weak::upgrade) else { return };
     let mut exercised = test.0.lock().unwrap_or_else(PoisonError::into_inner);
-    for check in scenario.listed_checks().into_iter().chain(custom_check.into_iter().chain(["records"]).map(str::to_owned)) {
-        let is_untested =
-            batch.failures_with_kinds().any(|(failure, kind)| failure.check == check && kind == Some(&FailureKind::NothingTested));
+    for check in scenario
+        .listed_checks()
+        .into_iter()
+        .chain(custom_check.into_iter().chain(["records"]).map(str::to_owned))
+    {
+        let is_untested = batch.failures_with_kinds().any(|(failure, kind)| {
+            failure.check == check && kind == Some(&FailureKind::NothingTested)
+        });
         batch.failures.retain(|failure| !is_untested || failure.check != check);
         if let Some(exercised) = exercised.as_mut() {
             *exercised.entry(check).or_default() |= !is_untested;

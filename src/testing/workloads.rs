@@ -6,8 +6,10 @@ use proptest::prelude::*;
 use super::generated::GeneratedScenario;
 use crate::scenario::{Document, Scenario};
 
-/// The producer modes, simplest first. Each entry holds the producer's `acks` and whether the producer uses transactions.
-const PRODUCER_MODES: [(Option<&str>, bool); 4] = [(None, false), (Some("1"), false), (Some("0"), false), (None, true)];
+/// The producer modes, simplest first. Each entry holds the producer's `acks` and whether the
+/// producer uses transactions.
+const PRODUCER_MODES: [(Option<&str>, bool); 4] =
+    [(None, false), (Some("1"), false), (Some("0"), false), (None, true)];
 /// The consumer commit modes, which are described under `commit` in `book/src/scenario-format.md`.
 const COMMIT_MODES: [&str; 5] = ["after", "each", "auto", "after-async", "before"];
 const PROTOCOLS: [&str; 2] = ["classic", "consumer"];
@@ -49,12 +51,17 @@ pub(super) fn params_strategy() -> impl Strategy<Value = LoadParams> + use<> {
     all.prop_map(|(producers, groups)| LoadParams { producers, groups })
 }
 
-/// Returns the scenario with the generated clients added. The new clients get IDs that the scenario does not already use.
+/// Returns the scenario with the generated clients added. The new clients get IDs that the scenario
+/// does not already use.
 pub(super) fn with_load(scenario: &Scenario, load: &LoadParams) -> GeneratedScenario {
-    let topic = |index: usize| scenario.topics.get(index % scenario.topics.len().max(1)).map(|topic| topic.name.as_str());
+    let topic = |index: usize| {
+        scenario.topics.get(index % scenario.topics.len().max(1)).map(|topic| topic.name.as_str())
+    };
     let taken: Vec<String> = scenario.processes().into_iter().map(|(_, name)| name).collect();
     let unused_ids = |prefix: char| {
-        let is_taken = |id: &String| taken.iter().any(|name| name == id || name.starts_with(&format!("{id}-")));
+        let is_taken = |id: &String| {
+            taken.iter().any(|name| name == id || name.starts_with(&format!("{id}-")))
+        };
         (1..).map(move |number| format!("{prefix}{number}")).filter(move |id| !is_taken(id))
     };
     // The consumer group protocol (KIP-848) requires Kafka 4.0 or later.
@@ -62,42 +69,65 @@ pub(super) fn with_load(scenario: &Scenario, load: &LoadParams) -> GeneratedScen
     let mut tables = Vec::new();
     for (producer, id) in load.producers.iter().zip(unused_ids('p')) {
         let Some(topic) = topic(producer.topic) else { continue };
-        let (acks, has_transactions) = PRODUCER_MODES.get(producer.mode).copied().unwrap_or_default();
-        let mut keys =
-            Document::from_entry("id", &id).with("topic", topic).with("load", Document::from_entry("rate", producer.rate));
+        let (acks, has_transactions) =
+            PRODUCER_MODES.get(producer.mode).copied().unwrap_or_default();
+        let mut keys = Document::from_entry("id", &id)
+            .with("topic", topic)
+            .with("load", Document::from_entry("rate", producer.rate));
         if has_transactions {
-            keys = keys.with("config", Document::from_entry("transactional.id", id).with("transaction.timeout.ms", 3000));
-            keys = keys.with("transactions", Document::from_entry("every", "200ms").with("records", 50).with("abort-every", 4));
+            keys = keys.with(
+                "config",
+                Document::from_entry("transactional.id", id).with("transaction.timeout.ms", 3000),
+            );
+            keys = keys.with(
+                "transactions",
+                Document::from_entry("every", "200ms").with("records", 50).with("abort-every", 4),
+            );
         }
-        tables.push(("producers", keys.with_some("config", acks.map(|acks| Document::from_entry("acks", acks)))));
+        tables.push((
+            "producers",
+            keys.with_some("config", acks.map(|acks| Document::from_entry("acks", acks))),
+        ));
     }
     for (group, id) in load.groups.iter().zip(unused_ids('c')) {
         let Some(topic) = topic(group.topic) else { continue };
         let commit = COMMIT_MODES.get(group.commit).copied().unwrap_or_default();
-        let protocol = PROTOCOLS.get(group.protocol).filter(|_| has_new_protocol).copied().unwrap_or("classic");
-        let config = Document::from_entry("auto.offset.reset", "earliest").with("group.protocol", protocol);
-        let config = config.with_some("isolation.level", group.reads_committed.then_some("read_committed"));
-        let keys = Document::from_entry("id", &id).with("count", group.members).with("group", format!("group-{id}"));
+        let protocol = PROTOCOLS
+            .get(group.protocol)
+            .filter(|_| has_new_protocol)
+            .copied()
+            .unwrap_or("classic");
+        let config =
+            Document::from_entry("auto.offset.reset", "earliest").with("group.protocol", protocol);
+        let config =
+            config.with_some("isolation.level", group.reads_committed.then_some("read_committed"));
+        let keys = Document::from_entry("id", &id)
+            .with("count", group.members)
+            .with("group", format!("group-{id}"));
         tables.push((
             "consumers",
-            keys.with("topics", vec![topic]).with("processing", Document::from_entry("commit", commit)).with("config", config),
+            keys.with("topics", vec![topic])
+                .with("processing", Document::from_entry("commit", commit))
+                .with("config", config),
         ));
     }
     // All names come from the scenario, so an error here is a bug in this module.
-    GeneratedScenario::with_entries(scenario, tables).unwrap_or_else(|error| panic!("the generated workload is invalid: {error}"))
+    GeneratedScenario::with_entries(scenario, tables)
+        .unwrap_or_else(|error| panic!("the generated workload is invalid: {error}"))
 }
 
-/// Generates copies of `scenario` with one or two additional producers and up to two additional consumer groups on the existing
-/// topics.
+/// Generates copies of `scenario` with one or two additional producers and up to two additional
+/// consumer groups on the existing topics.
 ///
-/// The producers vary in `acks`, send rate and use of transactions. The groups vary in size, commit mode, group protocol and
-/// isolation level.
+/// The producers vary in `acks`, send rate and use of transactions. The groups vary in size, commit
+/// mode, group protocol and isolation level.
 ///
 /// ```
 /// use proptest::prelude::*;
 /// use tribunal::{Scenario, testing};
 ///
-/// let cluster = Scenario::builder("mine").topic("orders", |topic| topic.replication_factor(3)).build()?;
+/// let cluster =
+///     Scenario::builder("mine").topic("orders", |topic| topic.replication_factor(3)).build()?;
 /// proptest!(testing::config(20), |(scenario in testing::loads_for(&cluster))| {
 ///     prop_assert!(!scenario.producers.is_empty());
 /// });
@@ -108,7 +138,11 @@ pub(super) fn with_load(scenario: &Scenario, load: &LoadParams) -> GeneratedScen
 ///
 /// Panics if the scenario has no topics.
 pub fn loads_for(scenario: &Scenario) -> impl Strategy<Value = GeneratedScenario> + use<> {
-    assert!(!scenario.topics.is_empty(), "cannot generate clients, because scenario `{}` has no topics", scenario.name);
+    assert!(
+        !scenario.topics.is_empty(),
+        "cannot generate clients, because scenario `{}` has no topics",
+        scenario.name
+    );
     let (scenario, scope) = (scenario.clone(), TestScope::default());
     params_strategy().prop_map(move |load| {
         scope.enter();

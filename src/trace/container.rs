@@ -1,8 +1,9 @@
-//! The container format shared by trace files and session files. A file consists of a magic number, a format version, the program
-//! version, the body length, the body and a checksum of the body.
+//! The container format shared by trace files and session files. A file consists of a magic number,
+//! a format version, the program version, the body length, the body and a checksum of the body.
 //!
-//! Invariant: a file is written under a temporary name and then renamed, so the file is either complete or absent. When a file is
-//! read, its body is not used until the checksum has been verified.
+//! Invariant: a file is written under a temporary name and then renamed, so the file is either
+//! complete or absent. When a file is read, its body is not used until the checksum has been
+//! verified.
 
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Seek as _, SeekFrom, Write as _};
@@ -50,10 +51,11 @@ pub struct ContainerWriter {
 }
 
 impl ContainerWriter {
-    /// Starts writing a file that will be renamed to `path`. If `path` is a symbolic link, the link's target is written.
+    /// Starts writing a file that will be renamed to `path`. If `path` is a symbolic link, the
+    /// link's target is written.
     ///
-    /// Returns an error if the file cannot be written, or if `path` is a device, a pipe or another special file that the rename
-    /// would replace.
+    /// Returns an error if the file cannot be written, or if `path` is a device, a pipe or another
+    /// special file that the rename would replace.
     pub fn create(path: &Path, kind: Kind, written_by: &str) -> io::Result<Self> {
         let target = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
         if fs::metadata(&target).is_ok_and(|metadata| !metadata.is_file()) {
@@ -66,8 +68,14 @@ impl ContainerWriter {
         kind.format.put(&mut header);
         written_by.to_owned().put(&mut header);
         let out = BufWriter::with_capacity(1 << 18, File::create(&temporary_path)?);
-        let mut file =
-            Self { out, target, temporary_path, length_position: header.len() as u64, length: 0, checksum: Xxh64::new(0) };
+        let mut file = Self {
+            out,
+            target,
+            temporary_path,
+            length_position: header.len() as u64,
+            length: 0,
+            checksum: Xxh64::new(0),
+        };
         file.out.write_all(&header)?;
         file.out.write_all(&0_u64.to_le_bytes())?;
         Ok(file)
@@ -92,7 +100,8 @@ impl ContainerWriter {
         self.out.seek(SeekFrom::Start(self.length_position))?;
         self.out.write_all(&self.length.to_le_bytes())?;
         self.out.flush()?;
-        // Sync before the rename. Otherwise, a power failure could leave an empty file under the final name.
+        // Sync before the rename. Otherwise, a power failure could leave an empty file under the
+        // final name.
         self.out.get_ref().sync_all()?;
         fs::rename(&self.temporary_path, &self.target)
     }
@@ -100,13 +109,14 @@ impl ContainerWriter {
 
 impl Drop for ContainerWriter {
     fn drop(&mut self) {
-        // Remove the partially written file. If the file has already been renamed, this call has no effect.
+        // Remove the partially written file. If the file has already been renamed, this call has no
+        // effect.
         drop(fs::remove_file(&self.temporary_path));
     }
 }
 
-/// Returns a file's body, together with the program version that wrote the file. Returns an error if the file is truncated, damaged
-/// or of a different kind or format.
+/// Returns a file's body, together with the program version that wrote the file. Returns an error
+/// if the file is truncated, damaged or of a different kind or format.
 pub fn body(bytes: &[u8], kind: Kind) -> Result<(String, &[u8]), ContainerError> {
     let mut input = bytes;
     if take_bytes(&mut input, kind.magic.len()).ok() != Some(kind.magic) {
@@ -121,14 +131,22 @@ pub fn body(bytes: &[u8], kind: Kind) -> Result<(String, &[u8]), ContainerError>
         return Err(ContainerError::OtherFormat { format, written_by });
     }
     let length = u64::take(&mut input).map_err(|_| too_short())?;
-    let expected_len = (actual_len - input.len() as u64).saturating_add(length).saturating_add(CHECKSUM_BYTES as u64);
+    let expected_len = (actual_len - input.len() as u64)
+        .saturating_add(length)
+        .saturating_add(CHECKSUM_BYTES as u64);
     if actual_len < expected_len {
         return Err(ContainerError::Truncated { has: actual_len, wants: expected_len });
     }
     if actual_len > expected_len {
-        return Err(ContainerError::Damaged(format!("{} unexpected bytes after the checksum", actual_len - expected_len)));
+        return Err(ContainerError::Damaged(format!(
+            "{} unexpected bytes after the checksum",
+            actual_len - expected_len
+        )));
     }
-    let body = usize::try_from(length).ok().and_then(|length| take_bytes(&mut input, length).ok()).ok_or_else(too_short)?;
+    let body = usize::try_from(length)
+        .ok()
+        .and_then(|length| take_bytes(&mut input, length).ok())
+        .ok_or_else(too_short)?;
     let checksum = u64::take(&mut input).map_err(|_| too_short())?;
     if xxh64(body, 0) != checksum {
         return Err(ContainerError::Damaged("the checksum does not match".to_owned()));

@@ -1,5 +1,5 @@
-//! Provides the [`View`] at any step of a run, so that a user can move forward and backward. Moving backward loads a checkpoint and
-//! replays the events after it.
+//! Provides the [`View`] at any step of a run, so that a user can move forward and backward. Moving
+//! backward loads a checkpoint and replays the events after it.
 //!
 //! Invariant: `view_at(k)` equals the result of applying all events up to and including step `k`.
 
@@ -43,11 +43,13 @@ impl Cursor {
         &self.checkpoints
     }
 
-    /// Returns the view after the event at `step`, or after the last event if `step` is past the end.
+    /// Returns the view after the event at `step`, or after the last event if `step` is past the
+    /// end.
     #[must_use]
     pub fn view_at(&self, events: &[Event], step: Step) -> View {
         let end = usize::try_from(step.0).unwrap_or(usize::MAX).saturating_add(1).min(events.len());
-        let nearest = (end.saturating_sub(1) / self.interval).min(self.checkpoints.len().saturating_sub(1));
+        let nearest =
+            (end.saturating_sub(1) / self.interval).min(self.checkpoints.len().saturating_sub(1));
         let mut view = self.checkpoints.get(nearest).cloned().unwrap_or_default();
         for event in events.get(nearest * self.interval..end).unwrap_or(&[]) {
             view.apply(event);
@@ -55,12 +57,15 @@ impl Cursor {
         view
     }
 
-    /// Returns the view at `step`. If the view `from` is at a slightly earlier step, events are replayed from that view instead of
-    /// from a checkpoint.
+    /// Returns the view at `step`. If the view `from` is at a slightly earlier step, events are
+    /// replayed from that view instead of from a checkpoint.
     #[must_use]
     pub fn view_from(&self, events: &[Event], from: &View, step: Step) -> View {
         match from.step() {
-            Some(at) if at <= step && usize::try_from(step.0 - at.0).is_ok_and(|steps| steps < self.interval) => {
+            Some(at)
+                if at <= step
+                    && usize::try_from(step.0 - at.0).is_ok_and(|steps| steps < self.interval) =>
+            {
                 let mut view = from.clone();
                 let mut next = at.next();
                 while let Some(event) = event_at(events, next).filter(|_| next <= step) {

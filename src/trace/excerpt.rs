@@ -1,12 +1,15 @@
-//! Selects the events that the short report of a run needs, so that its memory does not grow with heartbeats and empty fetches.
+//! Selects the events that the short report of a run needs, so that its memory does not grow with
+//! heartbeats and empty fetches.
 //!
-//! A description can refer to an earlier event, such as the message that was dropped. Routine events therefore stay in a window of
-//! recent events, and they are discarded when they leave the window unless a retained event refers to them.
+//! A description can refer to an earlier event, such as the message that was dropped. Routine
+//! events therefore stay in a window of recent events, and they are discarded when they leave the
+//! window unless a retained event refers to them.
 
 use std::collections::VecDeque;
 
 use tribunal_model::event::{
-    ApiKey, ClientFact, DropReason, Event, Fact, LogFact, Names, NetworkFact, RaftFact, ReplicaFact, ShareFact, event_at,
+    ApiKey, ClientFact, DropReason, Event, Fact, LogFact, Names, NetworkFact, RaftFact,
+    ReplicaFact, ShareFact, event_at,
 };
 use tribunal_model::ids::{ProcessId, Step, TopicPartition};
 use tribunal_model::sorted::SortedSet;
@@ -25,7 +28,8 @@ pub struct Selection {
     /// The number of recent events that are all retained.
     pub window: usize,
     pub steps: SortedSet<Step>,
-    /// Whether to retain the writes to the metadata log, which explain the loss of a metadata record.
+    /// Whether to retain the writes to the metadata log, which explain the loss of a metadata
+    /// record.
     pub has_metadata_log: bool,
 }
 
@@ -53,7 +57,9 @@ impl<'a> Excerpt<'a> {
     }
 
     pub fn observe(&mut self, event: &Event) {
-        let is_needed = self.explains_wait(event) || !self.is_routine(event) || self.selection.steps.contains(&event.step);
+        let is_needed = self.explains_wait(event)
+            || !self.is_routine(event)
+            || self.selection.steps.contains(&event.step);
         if is_needed
             && let Some(step) = reference(event)
             && let Ok(index) = self.window.binary_search_by_key(&step, |(earlier, _)| earlier.step)
@@ -81,8 +87,13 @@ impl<'a> Excerpt<'a> {
         let Fact::Network(fact) = &event.fact else { return false };
         match fact {
             NetworkFact::MessageSent { message, .. } => message.api == ApiKey::JoinGroup,
-            NetworkFact::MessageDelivered { sent, .. } | NetworkFact::MessageDropped { sent, .. } => self.held.remove(sent),
-            NetworkFact::MessageHeld { sent, why: DropReason::Cut | DropReason::Loss | DropReason::Forgotten, .. } => {
+            NetworkFact::MessageDelivered { sent, .. }
+            | NetworkFact::MessageDropped { sent, .. } => self.held.remove(sent),
+            NetworkFact::MessageHeld {
+                sent,
+                why: DropReason::Cut | DropReason::Loss | DropReason::Forgotten,
+                ..
+            } => {
                 self.held.insert(*sent);
                 true
             }
@@ -95,18 +106,23 @@ impl<'a> Excerpt<'a> {
         }
     }
 
-    /// Returns whether an idle cluster repeats the event, and no timeline or explanation of a loss depends on it.
+    /// Returns whether an idle cluster repeats the event, and no timeline or explanation of a loss
+    /// depends on it.
     fn is_routine(&self, event: &Event) -> bool {
         match &event.fact {
             _ if event.is_key_event() => false,
-            // The report on regions counts the batches that each consumer fetched, and a loss starts at a Produce response.
+            // The report on regions counts the batches that each consumer fetched, and a loss
+            // starts at a Produce response.
             Fact::Network(NetworkFact::MessageSent { to: ProcessId::Client(_), message }) => {
-                message.api != ApiKey::Produce && (message.api != ApiKey::Fetch || message.batches == 0)
+                message.api != ApiKey::Produce
+                    && (message.api != ApiKey::Fetch || message.batches == 0)
             }
             Fact::Network(_)
             | Fact::Raft(RaftFact::MetadataApplied { .. } | RaftFact::SnapshotTaken { .. })
             | Fact::Replica(ReplicaFact::FollowerProgressed { .. })
-            | Fact::Client(ClientFact::PollReturned { .. } | ClientFact::MetadataRefreshed { .. })
+            | Fact::Client(
+                ClientFact::PollReturned { .. } | ClientFact::MetadataRefreshed { .. },
+            )
             | Fact::Share(ShareFact::ShareRecordsPolled { .. })
             | Fact::Log(
                 LogFact::LogFlushed { partition: TopicPartition::METADATA, .. }
@@ -141,7 +157,8 @@ fn reference(event: &Event) -> Option<Step> {
     }
 }
 
-/// Returns the steps that the timeline of a run with these `violations` needs, but that `events` lack.
+/// Returns the steps that the timeline of a run with these `violations` needs, but that `events`
+/// lack.
 #[must_use]
 pub fn missing_steps(events: &[Event], violations: &[Step]) -> Vec<Step> {
     let mut steps = violations.to_vec();

@@ -1,34 +1,43 @@
-//! Finds the problem that made a client call fail. The problem can be a server that was down or paused, a link failure, a stalled
-//! disk or a lost message.
+//! Finds the problem that made a client call fail. The problem can be a server that was down or
+//! paused, a link failure, a stalled disk or a lost message.
 //!
-//! Timeouts and lost connections are not messages, so the trace does not link them to the underlying failure. This module therefore
-//! examines the servers that the client contacted, and any servers that the contacted servers depend on.
+//! Timeouts and lost connections are not messages, so the trace does not link them to the
+//! underlying failure. This module therefore examines the servers that the client contacted, and
+//! any servers that the contacted servers depend on.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tribunal_model::event::{ClientFact, CloseReason, ControllerFact, DiskFault, Event, Fact, FaultFact, NetworkFact, WorldFact};
+use tribunal_model::event::{
+    ClientFact, CloseReason, ControllerFact, DiskFault, Event, Fact, FaultFact, NetworkFact,
+    WorldFact,
+};
 use tribunal_model::ids::{ProcessId, Step, TopicPartition};
 use tribunal_model::time::{Duration, Instant};
 
-/// The duration that is assumed for a client call whose start time is not in the trace. The value is the default for
-/// `request.timeout.ms`.
+/// The duration that is assumed for a client call whose start time is not in the trace. The value
+/// is the default for `request.timeout.ms`.
 const DEFAULT_CALL_DURATION: Duration = Duration(30_000_000);
 
-/// Returns the step of the problem that caused a failed call or a lost connection. Returns `None` for other events, or if no
-/// problem is found.
+/// Returns the step of the problem that caused a failed call or a lost connection. Returns `None`
+/// for other events, or if no problem is found.
 pub(super) fn find_cause(events: &[Event], event: &Event) -> Option<Step> {
     let (before, _) = tribunal_model::event::split_at_step(events, event.step);
     match &event.fact {
         // The client may notice a crash only after the server has restarted.
-        Fact::Network(NetworkFact::ConnectionClosed { server, why: CloseReason::Reset | CloseReason::SetupTimedOut, .. }) => {
-            latest_problem(before, &BTreeSet::from([event.process, *server]), Instant::ZERO)
-        }
+        Fact::Network(NetworkFact::ConnectionClosed {
+            server,
+            why: CloseReason::Reset | CloseReason::SetupTimedOut,
+            ..
+        }) => latest_problem(before, &BTreeSet::from([event.process, *server]), Instant::ZERO),
         Fact::Client(fact) => {
             let partition = failed_call(fact)?;
-            // If a response or a closed connection made the call fail, that event is already a sufficient explanation.
-            let cause = event.trail.cause.to_option().and_then(|step| super::trace::event_at(before, step));
-            if let Some(Fact::Network(NetworkFact::ConnectionClosed { .. } | NetworkFact::MessageDelivered { .. })) =
-                cause.map(|cause| &cause.fact)
+            // If a response or a closed connection made the call fail, that event is already a
+            // sufficient explanation.
+            let cause =
+                event.trail.cause.to_option().and_then(|step| super::trace::event_at(before, step));
+            if let Some(Fact::Network(
+                NetworkFact::ConnectionClosed { .. } | NetworkFact::MessageDelivered { .. },
+            )) = cause.map(|cause| &cause.fact)
             {
                 return None;
             }
@@ -39,10 +48,13 @@ pub(super) fn find_cause(events: &[Event], event: &Event) -> Option<Step> {
     }
 }
 
-/// Returns `None` if the event is not a failed call. For a failed call, returns the partition that the call was for, if any.
+/// Returns `None` if the event is not a failed call. For a failed call, returns the partition that
+/// the call was for, if any.
 fn failed_call(fact: &ClientFact) -> Option<Option<TopicPartition>> {
     match fact {
-        ClientFact::SendUnknown { partition, .. } | ClientFact::SendFailed { partition, .. } => Some(Some(*partition)),
+        ClientFact::SendUnknown { partition, .. } | ClientFact::SendFailed { partition, .. } => {
+            Some(Some(*partition))
+        }
         ClientFact::CommitAnswered { code: Some(_), .. }
         | ClientFact::TransactionReturned { code: Some(_), .. }
         | ClientFact::AdminAnswered { code: Some(_), .. }
@@ -56,36 +68,56 @@ fn call_start(before: &[Event], event: &Event, fact: &ClientFact) -> Instant {
         _ if earlier.process != event.process => false,
         (
             Fact::Client(ClientFact::SendInvoked { send, .. }),
-            ClientFact::SendUnknown { send: failed_send, .. } | ClientFact::SendFailed { send: failed_send, .. },
+            ClientFact::SendUnknown { send: failed_send, .. }
+            | ClientFact::SendFailed { send: failed_send, .. },
         ) => send == failed_send,
         (Fact::Client(ClientFact::CommitInvoked { .. }), ClientFact::CommitAnswered { .. }) => true,
-        (Fact::Client(ClientFact::TransactionCalled { .. }), ClientFact::TransactionReturned { .. }) => true,
+        (
+            Fact::Client(ClientFact::TransactionCalled { .. }),
+            ClientFact::TransactionReturned { .. },
+        ) => true,
         _ => false,
     };
     let started_at = before.iter().rev().find(is_start).map(|earlier| earlier.at);
     started_at.unwrap_or(Instant(event.at.0.saturating_sub(DEFAULT_CALL_DURATION.0)))
 }
 
-/// Returns the client, the servers that the client has contacted since `since`, and the ISR members that the partition leader is
-/// waiting for.
-fn involved(before: &[Event], client: ProcessId, partition: Option<TopicPartition>, since: Instant) -> BTreeSet<ProcessId> {
+/// Returns the client, the servers that the client has contacted since `since`, and the ISR members
+/// that the partition leader is waiting for.
+fn involved(
+    before: &[Event],
+    client: ProcessId,
+    partition: Option<TopicPartition>,
+    since: Instant,
+) -> BTreeSet<ProcessId> {
     let recent = before.iter().rev().take_while(|event| event.at >= since);
-    let contacted = recent.filter(|event| event.process == client).filter_map(|event| match &event.fact {
-        Fact::Network(NetworkFact::MessageSent { to, .. }) => Some(*to),
-        _ => None,
-    });
+    let contacted =
+        recent.filter(|event| event.process == client).filter_map(|event| match &event.fact {
+            Fact::Network(NetworkFact::MessageSent { to, .. }) => Some(*to),
+            _ => None,
+        });
     let mut involved: BTreeSet<ProcessId> = contacted.chain([client]).collect();
     let facts = before.iter().rev().find_map(|event| match &event.fact {
-        Fact::Controller(ControllerFact::PartitionChanged { partition: changed, now }) if Some(*changed) == partition => Some(now),
+        Fact::Controller(ControllerFact::PartitionChanged { partition: changed, now })
+            if Some(*changed) == partition =>
+        {
+            Some(now)
+        }
         _ => None,
     });
     involved.extend(facts.into_iter().flat_map(|facts| facts.isr.iter()).map(ProcessId::Broker));
     involved
 }
 
-/// Returns the step of the most recent problem that affected the `involved` processes and had not ended before `since`.
-fn latest_problem(before: &[Event], involved: &BTreeSet<ProcessId>, since: Instant) -> Option<Step> {
-    // Track when each process and each link recovered. The events are scanned from newest to oldest.
+/// Returns the step of the most recent problem that affected the `involved` processes and had not
+/// ended before `since`.
+fn latest_problem(
+    before: &[Event],
+    involved: &BTreeSet<ProcessId>,
+    since: Instant,
+) -> Option<Step> {
+    // Track when each process and each link recovered. The events are scanned from newest to
+    // oldest.
     let mut recovered_at: BTreeMap<ProcessId, Instant> = BTreeMap::new();
     let mut healed_at: BTreeMap<(ProcessId, ProcessId), Instant> = BTreeMap::new();
     let overlaps_call = |end: Option<&Instant>| end.is_none_or(|end| *end >= since);
@@ -108,7 +140,9 @@ fn latest_problem(before: &[Event], involved: &BTreeSet<ProcessId>, since: Insta
             false
         }
         Fact::Fault(FaultFact::LinkCut { from, to, .. }) => {
-            involved.contains(from) && involved.contains(to) && overlaps_call(healed_at.get(&(*from, *to)))
+            involved.contains(from)
+                && involved.contains(to)
+                && overlaps_call(healed_at.get(&(*from, *to)))
         }
         Fact::Network(
             NetworkFact::MessageDropped { to, fault: Some(_), .. }

@@ -1,8 +1,8 @@
-//! Reads and writes trace files. The `--trace` option writes a trace file. The `watch`, `explain`, `check` and `diff` commands read
-//! trace files.
+//! Reads and writes trace files. The `--trace` option writes a trace file. The `watch`, `explain`,
+//! `check` and `diff` commands read trace files.
 //!
-//! The file's body (see [`container`]) contains a table of source locations, followed by the events, each with an index into that
-//! table.
+//! The file's body (see [`container`]) contains a table of source locations, followed by the
+//! events, each with an index into that table.
 //!
 //! Invariant: reading never panics, regardless of the file's contents.
 
@@ -25,7 +25,8 @@ use tribunal_model::event::canonical::Field;
 pub(super) const KIND: Kind = Kind { magic: b"TRIBUNAL", format: FORMAT };
 /// The magic number of a gzip file.
 const GZIP_MAGIC: &[u8] = &[0x1f, 0x8b];
-/// The maximum size of a decompressed trace. The limit is needed because a small compressed file can expand enormously.
+/// The maximum size of a decompressed trace. The limit is needed because a small compressed file
+/// can expand enormously.
 const DECOMPRESSED_MAX: u64 = 1 << 30;
 
 /// An error that occurs while reading or writing a trace.
@@ -43,8 +44,8 @@ pub enum TraceError {
     NotATrace { path: String },
     /// The trace uses an unsupported format version.
     #[error(
-        "{path}: the trace uses format {format} and was written by tribunal {written_by}, but this is tribunal \
-         {PROGRAM}, which reads format {FORMAT}"
+        "{path}: the trace uses format {format} and was written by tribunal {written_by}, but \
+         this is tribunal {PROGRAM}, which reads format {FORMAT}"
     )]
     OtherFormat { path: String, format: u32, written_by: String },
     /// The file is shorter than its header specifies.
@@ -57,7 +58,9 @@ pub enum TraceError {
         wants: u64,
     },
     /// The trace has no `RunEnded` event, because recording stopped before the run ended.
-    #[error("{path}: the trace is truncated (it stops after {events} events without a RunEnded event)")]
+    #[error(
+        "{path}: the trace is truncated (it stops after {events} events without a RunEnded event)"
+    )]
     Unfinished {
         path: String,
         /// The number of events in the trace.
@@ -76,11 +79,11 @@ pub enum TraceError {
 }
 
 impl Trace {
-    /// Writes the trace to a temporary file and then renames the file to `path`. If `path` is a symbolic link, the link's target is
-    /// written.
+    /// Writes the trace to a temporary file and then renames the file to `path`. If `path` is a
+    /// symbolic link, the link's target is written.
     ///
-    /// Returns [`TraceError::Unwritable`] if writing fails, or if `path` is a device, a pipe or another special file that the
-    /// rename would replace.
+    /// Returns [`TraceError::Unwritable`] if writing fails, or if `path` is a device, a pipe or
+    /// another special file that the rename would replace.
     pub fn write(&self, path: &Path) -> Result<(), TraceError> {
         self.write_to(path).map_err(|reason| write_error(path, &reason))
     }
@@ -95,27 +98,30 @@ impl Trace {
         Self::read(path.as_ref())
     }
 
-    /// Reads a trace file, which may be compressed with gzip. On failure, the error can be any [`TraceError`] variant except
-    /// `Unwritable`.
+    /// Reads a trace file, which may be compressed with gzip. On failure, the error can be any
+    /// [`TraceError`] variant except `Unwritable`.
     pub fn read(path: &Path) -> Result<Self, TraceError> {
         let path_text = path.display().to_string();
         let mut bytes = Vec::new();
-        File::open(path)
-            .and_then(|mut file| file.read_to_end(&mut bytes))
-            .map_err(|reason| TraceError::Unreadable { path: path_text.clone(), why: reason.to_string() })?;
+        File::open(path).and_then(|mut file| file.read_to_end(&mut bytes)).map_err(|reason| {
+            TraceError::Unreadable { path: path_text.clone(), why: reason.to_string() }
+        })?;
         Self::from_file_bytes(&bytes, &path_text)
     }
 
-    /// Like [`Trace::from_bytes`], but also accepts gzip-compressed bytes. Returns the same errors as [`Trace::read`].
+    /// Like [`Trace::from_bytes`], but also accepts gzip-compressed bytes. Returns the same errors
+    /// as [`Trace::read`].
     pub fn from_file_bytes(bytes: &[u8], path: &str) -> Result<Self, TraceError> {
         if !bytes.starts_with(GZIP_MAGIC) {
             return Self::from_bytes(bytes, path);
         }
-        let bytes = decompressed(bytes).map_err(|reason| TraceError::Damaged { path: path.to_owned(), why: reason })?;
+        let bytes = decompressed(bytes)
+            .map_err(|reason| TraceError::Damaged { path: path.to_owned(), why: reason })?;
         Self::from_bytes(&bytes, path)
     }
 
-    /// Decodes a trace from bytes, using `path` in error messages. Returns the same errors as [`Trace::read`].
+    /// Decodes a trace from bytes, using `path` in error messages. Returns the same errors as
+    /// [`Trace::read`].
     pub fn from_bytes(bytes: &[u8], path: &str) -> Result<Self, TraceError> {
         let damaged = |reason: String| TraceError::Damaged { path: path.to_owned(), why: reason };
         let (written_by, body) = container::body(bytes, KIND).map_err(|error| match error {
@@ -123,11 +129,13 @@ impl Trace {
             ContainerError::OtherFormat { format, written_by } => {
                 TraceError::OtherFormat { path: path.to_owned(), format, written_by }
             }
-            ContainerError::Truncated { has, wants } => TraceError::Truncated { path: path.to_owned(), has, wants },
+            ContainerError::Truncated { has, wants } => {
+                TraceError::Truncated { path: path.to_owned(), has, wants }
+            }
             ContainerError::Damaged(reason) => damaged(reason),
         })?;
-        let trace =
-            Self::from_body(body, written_by).map_err(|(event_index, reason)| damaged(format!("event {event_index}: {reason}")))?;
+        let trace = Self::from_body(body, written_by)
+            .map_err(|(event_index, reason)| damaged(format!("event {event_index}: {reason}")))?;
         if trace.is_complete() {
             Ok(trace)
         } else {
@@ -138,10 +146,13 @@ impl Trace {
     fn write_to(&self, path: &Path) -> io::Result<()> {
         let mut file = ContainerWriter::create(path, KIND, &self.written_by)?;
         let mut bytes = Vec::new();
-        let table: Vec<(String, u32)> = self.sources.iter().map(|source| (source.file.clone(), source.line)).collect();
+        let table: Vec<(String, u32)> =
+            self.sources.iter().map(|source| (source.file.clone(), source.line)).collect();
         table.put(&mut bytes);
         (self.events.len() as u64).put(&mut bytes);
-        for (event, source) in self.events.iter().zip(self.source_of.iter().chain(std::iter::repeat(&u16::MAX))) {
+        for (event, source) in
+            self.events.iter().zip(self.source_of.iter().chain(std::iter::repeat(&u16::MAX)))
+        {
             event.put(&mut bytes);
             source.put(&mut bytes);
             // Write in chunks so that a long run is never copied into memory all at once.
@@ -154,22 +165,23 @@ impl Trace {
         file.finish()
     }
 
-    /// Decodes the body, which lies between the header and the checksum. On failure, returns the index of the first invalid event
-    /// and the reason why that event is invalid.
+    /// Decodes the body, which lies between the header and the checksum. On failure, returns the
+    /// index of the first invalid event and the reason why that event is invalid.
     fn from_body(mut body: &[u8], written_by: String) -> Result<Self, (usize, StorageError)> {
         let header_error = |error: StorageError| (0, error);
         let table: Vec<(String, u32)> = Vec::take(&mut body).map_err(header_error)?;
         let count = u64::take(&mut body).map_err(header_error)?;
         let sources = table.into_iter().map(|(file, line)| Source { file, line }).collect();
-        let (mut events, mut source_indexes, mut checkpoints) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut events, mut source_indexes, mut checkpoints) =
+            (Vec::new(), Vec::new(), Vec::new());
         let mut hasher = Xxh64::new(0);
         for index in 0..count {
             let event_index = events.len();
             let before = body;
             let event = Event::take(&mut body).map_err(|error| (event_index, error))?;
             let used = before.len() - body.len();
-            // The hash must not depend on the build that recorded the run, so do not hash the source location index that follows
-            // each event.
+            // The hash must not depend on the build that recorded the run, so do not hash the
+            // source location index that follows each event.
             hasher.update(before.get(..used).unwrap_or_default());
             if u64::from(event.step.0) != index {
                 let reason = format!("the event is labeled as step {}", event.step.0);
@@ -184,10 +196,20 @@ impl Trace {
         if !body.is_empty() {
             return Err((
                 events.len(),
-                StorageError::Corrupt { what: "body", why: format!("{} unexpected bytes after the last event", body.len()) },
+                StorageError::Corrupt {
+                    what: "body",
+                    why: format!("{} unexpected bytes after the last event", body.len()),
+                },
             ));
         }
-        Ok(Self { events, sources, source_of: source_indexes, checkpoints, hash: hasher.digest(), written_by })
+        Ok(Self {
+            events,
+            sources,
+            source_of: source_indexes,
+            checkpoints,
+            hash: hasher.digest(),
+            written_by,
+        })
     }
 }
 
@@ -195,9 +217,13 @@ impl Trace {
 fn decompressed(bytes: &[u8]) -> Result<Vec<u8>, String> {
     let mut decompressed = Vec::new();
     let mut input = GzDecoder::new(bytes).take(DECOMPRESSED_MAX + 1);
-    input.read_to_end(&mut decompressed).map_err(|reason| format!("decompression failed: {reason}"))?;
+    input
+        .read_to_end(&mut decompressed)
+        .map_err(|reason| format!("decompression failed: {reason}"))?;
     if decompressed.len() as u64 > DECOMPRESSED_MAX {
-        return Err("the decompressed trace exceeds 1 GiB; decompress it with gunzip first".to_owned());
+        return Err(
+            "the decompressed trace exceeds 1 GiB; decompress it with gunzip first".to_owned()
+        );
     }
     Ok(decompressed)
 }

@@ -1,8 +1,9 @@
-//! Finds the next or previous event of a given kind. The terminal UI uses these searches for the `[` and `]` keys and for the
-//! markers on its timeline.
+//! Finds the next or previous event of a given kind. The terminal UI uses these searches for the
+//! `[` and `]` keys and for the markers on its timeline.
 
 use tribunal_model::event::{
-    ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, LogFact, NetworkFact, RaftFact, ReplicaFact, WorldFact,
+    ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, LogFact, NetworkFact, RaftFact,
+    ReplicaFact, WorldFact,
 };
 use tribunal_model::ids::{Step, TopicPartition};
 
@@ -63,7 +64,8 @@ kinds! {
 }
 
 impl Kind {
-    /// Returns whether an event is of this kind. Appends, truncations and high watermark changes in the metadata log never match.
+    /// Returns whether an event is of this kind. Appends, truncations and high watermark changes in
+    /// the metadata log never match.
     #[must_use]
     pub fn matches(self, event: &Event) -> bool {
         let is_data = |partition: &TopicPartition| *partition != TopicPartition::METADATA;
@@ -71,15 +73,29 @@ impl Kind {
             (Self::Election, Fact::Controller(ControllerFact::LeaderElected { .. }))
             | (
                 Self::Crash,
-                Fact::World(WorldFact::ProcessCrashed { .. } | WorldFact::ProcessHalted { .. } | WorldFact::AssertionFailed { .. }),
+                Fact::World(
+                    WorldFact::ProcessCrashed { .. }
+                    | WorldFact::ProcessHalted { .. }
+                    | WorldFact::AssertionFailed { .. },
+                ),
             )
-            | (Self::Fault, Fact::Fault(FaultFact::FaultStruck { .. } | FaultFact::FaultHealed { .. }))
+            | (
+                Self::Fault,
+                Fact::Fault(FaultFact::FaultStruck { .. } | FaultFact::FaultHealed { .. }),
+            )
             | (Self::Acknowledgement, Fact::Client(ClientFact::SendAcknowledged { .. }))
-            | (Self::Loss, Fact::Network(NetworkFact::MessageDropped { .. } | NetworkFact::MessageHeld { .. }))
+            | (
+                Self::Loss,
+                Fact::Network(NetworkFact::MessageDropped { .. } | NetworkFact::MessageHeld { .. }),
+            )
             | (Self::Refusal, Fact::Replica(ReplicaFact::RequestRefused { .. }))
             | (
                 Self::Unknown,
-                Fact::Client(ClientFact::SendUnknown { .. } | ClientFact::SendFailed { .. } | ClientFact::SendRefused { .. }),
+                Fact::Client(
+                    ClientFact::SendUnknown { .. }
+                    | ClientFact::SendFailed { .. }
+                    | ClientFact::SendRefused { .. },
+                ),
             ) => true,
             (
                 Self::Quorum,
@@ -98,7 +114,11 @@ impl Kind {
                     | WorldFact::DiskCorrupted { .. }
                     | WorldFact::DiskFaulted { .. },
                 )
-                | Fact::Log(LogFact::LogFenced { .. } | LogFact::LogRefused { .. } | LogFact::LogDirectoryFailed { .. }),
+                | Fact::Log(
+                    LogFact::LogFenced { .. }
+                    | LogFact::LogRefused { .. }
+                    | LogFact::LogDirectoryFailed { .. },
+                ),
             )
             | (
                 Self::Membership,
@@ -122,22 +142,39 @@ impl Kind {
                     | GroupFact::CoordinatorLoaded { .. },
                 ),
             )
-            | (Self::LetGo, Fact::Log(LogFact::SegmentDeleted { .. } | LogFact::SegmentCleaned { .. })) => true,
+            | (
+                Self::LetGo,
+                Fact::Log(LogFact::SegmentDeleted { .. } | LogFact::SegmentCleaned { .. }),
+            ) => true,
             // The first start of a process is not a restart.
-            (Self::Crash, Fact::World(WorldFact::ProcessStarted { incarnation })) => incarnation.0 > 1,
+            (Self::Crash, Fact::World(WorldFact::ProcessStarted { incarnation })) => {
+                incarnation.0 > 1
+            }
             (
                 Self::HighWatermark,
                 Fact::Replica(
-                    ReplicaFact::HighWatermarkAdvanced { partition, .. } | ReplicaFact::HighWatermarkLearned { partition, .. },
+                    ReplicaFact::HighWatermarkAdvanced { partition, .. }
+                    | ReplicaFact::HighWatermarkLearned { partition, .. },
                 ),
             )
             | (Self::Truncation, Fact::Log(LogFact::LogTruncated { partition, .. }))
-            | (Self::Isr, Fact::Replica(ReplicaFact::IsrAdopted { partition, .. } | ReplicaFact::IsrProposed { partition, .. }))
+            | (
+                Self::Isr,
+                Fact::Replica(
+                    ReplicaFact::IsrAdopted { partition, .. }
+                    | ReplicaFact::IsrProposed { partition, .. },
+                ),
+            )
             | (
                 Self::Append,
-                Fact::Log(LogFact::RecordsAppended { partition, .. } | LogFact::RecordsReplicated { partition, .. }),
+                Fact::Log(
+                    LogFact::RecordsAppended { partition, .. }
+                    | LogFact::RecordsReplicated { partition, .. },
+                ),
             ) => is_data(partition),
-            (Self::Poll, Fact::Client(ClientFact::PollReturned { poll })) => !poll.records.is_empty(),
+            (Self::Poll, Fact::Client(ClientFact::PollReturned { poll })) => {
+                !poll.records.is_empty()
+            }
             _ => false,
         }
     }

@@ -1,9 +1,11 @@
-//! Fingerprints, with which a replay command detects that it no longer produces the run for which it was printed.
+//! Fingerprints, with which a replay command detects that it no longer produces the run for which
+//! it was printed.
 //!
-//! A fingerprint such as `3f9a-3-7c01be-epoch-cache` has a digest of the scenario and the seed, the simulator revision, a digest of
-//! the run, and optionally the check that failed.
+//! A fingerprint such as `3f9a-3-7c01be-epoch-cache` has a digest of the scenario and the seed, the
+//! simulator revision, a digest of the run, and optionally the check that failed.
 //!
-//! Invariant: users save fingerprints, so neither the syntax nor the computation of the digests may change.
+//! Invariant: users save fingerprints, so neither the syntax nor the computation of the digests may
+//! change.
 
 use std::fmt;
 use std::str::FromStr;
@@ -20,8 +22,8 @@ const UNKNOWN: &str = "x";
 
 /// A digest of the type, the time and the cause of every event in a run.
 ///
-/// Unlike the trace hash, the digest does not depend on the program's version or the scenario's description, and a search can
-/// compute it without encoding the events.
+/// Unlike the trace hash, the digest does not depend on the program's version or the scenario's
+/// description, and a search can compute it without encoding the events.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RunDigest {
     state: u64,
@@ -58,7 +60,8 @@ impl RunDigest {
 pub struct ScenarioDigest(u64);
 
 impl ScenarioDigest {
-    /// Computes the digest. `run_text` is the text without comments and guides, as `RunStarted` stores it.
+    /// Computes the digest. `run_text` is the text without comments and guides, as `RunStarted`
+    /// stores it.
     #[must_use]
     pub fn new(run_text: &str, settings: &[(String, String)]) -> Self {
         let mut bytes = run_text.as_bytes().to_vec();
@@ -119,7 +122,12 @@ impl Fingerprint {
 
     /// Returns the fingerprint of a run that a results file describes.
     #[must_use]
-    pub fn stored(scenario: ScenarioDigest, seed: u64, revision: Option<u32>, run: RunIdentity) -> Self {
+    pub fn stored(
+        scenario: ScenarioDigest,
+        seed: u64,
+        revision: Option<u32>,
+        run: RunIdentity,
+    ) -> Self {
         Self { scenario: scenario.with_seed(seed), revision, run, check: None }
     }
 
@@ -135,7 +143,9 @@ impl Fingerprint {
     }
 
     fn parse(text: &str) -> Option<Self> {
-        let hex = |part: &str, digits| u64::from_str_radix(part, 16).ok().filter(|_| part.len() == digits);
+        let hex = |part: &str, digits| {
+            u64::from_str_radix(part, 16).ok().filter(|_| part.len() == digits)
+        };
         let mut parts = text.splitn(4, '-');
         let scenario = hex(parts.next()?, 4)?;
         let revision = match parts.next()? {
@@ -149,14 +159,23 @@ impl Fingerprint {
             None => RunIdentity::Digest(hex(run, 6)?),
         };
         let check = parts.next();
-        let is_name = |name: &str| !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
-        check.is_none_or(is_name).then(|| Self { scenario, revision, run, check: check.map(str::to_owned) })
+        let is_name = |name: &str| {
+            !name.is_empty()
+                && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
+        };
+        check.is_none_or(is_name).then(|| Self {
+            scenario,
+            revision,
+            run,
+            check: check.map(str::to_owned),
+        })
     }
 }
 
 impl fmt::Display for Fingerprint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let revision = self.revision.map_or_else(|| UNKNOWN.to_owned(), |revision| revision.to_string());
+        let revision =
+            self.revision.map_or_else(|| UNKNOWN.to_owned(), |revision| revision.to_string());
         write!(f, "{:04x}-{revision}-", self.scenario)?;
         match self.run {
             RunIdentity::Digest(value) => write!(f, "{value:06x}")?,
@@ -168,7 +187,10 @@ impl fmt::Display for Fingerprint {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("expected a fingerprint such as 3f9a-3-7c01be; copy the whole replay command, or remove --fingerprint")]
+#[error(
+    "expected a fingerprint such as 3f9a-3-7c01be; copy the whole replay command, or remove \
+     --fingerprint"
+)]
 #[non_exhaustive]
 pub struct InvalidFingerprint;
 

@@ -1,19 +1,21 @@
 //! Keeps the output of a run short by collapsing some key events into summary lines.
 //!
-//! Setup events are always collapsed, as is routine activity on internal topics. All other key events are shown if they fit within
-//! the line limit. If there are too many events, routine events are collapsed first, followed by more important events. For each
-//! kind of routine event, the first occurrences stay visible. For each kind of non-routine event, the first and last occurrences
-//! stay visible, and those in between are collapsed.
+//! Setup events are always collapsed, as is routine activity on internal topics. All other key
+//! events are shown if they fit within the line limit. If there are too many events, routine events
+//! are collapsed first, followed by more important events. For each kind of routine event, the
+//! first occurrences stay visible. For each kind of non-routine event, the first and last
+//! occurrences stay visible, and those in between are collapsed.
 //!
-//! Invariant: every key event belongs to exactly one [`Part`], and the parts are in chronological order.
+//! Invariant: every key event belongs to exactly one [`Part`], and the parts are in chronological
+//! order.
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
 use crate::find;
 use crate::narration::timeline::representative_event;
 use tribunal_model::event::{
-    ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, GroupState, LogFact, Names, RaftFact, ReplicaFact, SettleReason,
-    ShareFact, TransactionFact, WorldFact,
+    ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, GroupState, LogFact, Names,
+    RaftFact, ReplicaFact, SettleReason, ShareFact, TransactionFact, WorldFact,
 };
 use tribunal_model::event::{counted, event_at, is_internal};
 use tribunal_model::ids::{Step, TopicId, TopicPartition};
@@ -42,12 +44,16 @@ pub struct CollapsedEvents {
     pub text: String,
 }
 
-/// Returns the step of the first send or the first fault, whichever is earlier. All earlier events belong to the setup of the
-/// cluster.
+/// Returns the step of the first send or the first fault, whichever is earlier. All earlier events
+/// belong to the setup of the cluster.
 #[must_use]
 pub fn first_activity(events: &[Event]) -> Option<Step> {
     let is_activity = |event: &&Event| {
-        matches!(event.fact, Fact::Client(ClientFact::SendInvoked { .. }) | Fact::Fault(FaultFact::FaultStruck { .. }))
+        matches!(
+            event.fact,
+            Fact::Client(ClientFact::SendInvoked { .. })
+                | Fact::Fault(FaultFact::FaultStruck { .. })
+        )
     };
     events.iter().find(is_activity).map(|event| event.step)
 }
@@ -58,15 +64,20 @@ pub fn before_first_activity(events: &[Event]) -> Option<Step> {
     find::previous(events, first_activity(events)?, Event::is_key_event)
 }
 
-/// Divides a run's key events into individual events and summaries, and tries to fit them into `lines` lines. The steps in
-/// `violations` are always shown, even if they are not key events.
+/// Divides a run's key events into individual events and summaries, and tries to fit them into
+/// `lines` lines. The steps in `violations` are always shown, even if they are not key events.
 #[must_use]
 pub fn fold(events: &[Event], names: &Names, violations: &[Step], lines: usize) -> Vec<Part> {
-    split_into_parts(&classify(events, names, violations, first_activity(events)), events, names, lines)
+    split_into_parts(
+        &classify(events, names, violations, first_activity(events)),
+        events,
+        names,
+        lines,
+    )
 }
 
-/// Like [`fold`], but covers only the key events between the steps `after` (exclusive) and `until`. The summary lines do not
-/// include any events after `until`.
+/// Like [`fold`], but covers only the key events between the steps `after` (exclusive) and `until`.
+/// The summary lines do not include any events after `until`.
 #[must_use]
 pub fn fold_between(
     events: &[Event],
@@ -76,14 +87,21 @@ pub fn fold_between(
     after: Option<Step>,
     until: Step,
 ) -> Vec<Part> {
-    let prefix = events.get(..events.partition_point(|event| event.step <= until)).unwrap_or(events);
+    let prefix =
+        events.get(..events.partition_point(|event| event.step <= until)).unwrap_or(events);
     let mut key_events = classify(prefix, names, violations, first_activity(events));
     key_events.retain(|key_event| after.is_none_or(|after| key_event.step > after));
     split_into_parts(&key_events, prefix, names, lines)
 }
 
-fn split_into_parts(key_events: &[KeyEvent], events: &[Event], names: &Names, lines: usize) -> Vec<Part> {
-    let fitting = (0..=LIMITS.len()).map(Limits::after).find(|limits| limits.parts(key_events) <= lines);
+fn split_into_parts(
+    key_events: &[KeyEvent],
+    events: &[Event],
+    names: &Names,
+    lines: usize,
+) -> Vec<Part> {
+    let fitting =
+        (0..=LIMITS.len()).map(Limits::after).find(|limits| limits.parts(key_events) <= lines);
     let limits = fitting.unwrap_or_else(|| Limits::after(LIMITS.len()));
     let mut parts = Vec::new();
     for run in key_events.chunk_by(|current, next| !limits.shows(current) && !limits.shows(next)) {
@@ -93,7 +111,12 @@ fn split_into_parts(key_events: &[KeyEvent], events: &[Event], names: &Names, li
             [key_event] => parts.push(Part::Shown(key_event.step)),
             [first, .., last] => {
                 let text = describe(run, events, names);
-                parts.push(Part::Folded(CollapsedEvents { first: first.step, last: last.step, count: run.len(), text }));
+                parts.push(Part::Folded(CollapsedEvents {
+                    first: first.step,
+                    last: last.step,
+                    count: run.len(),
+                    text,
+                }));
             }
         }
     }
@@ -163,14 +186,22 @@ impl EventCategory {
     fn importance(self) -> Importance {
         match self {
             Self::Setup | Self::Internal => Importance::None,
-            Self::Sent | Self::Acknowledged | Self::Read | Self::Processed | Self::Commit | Self::Rebalance | Self::Replication => {
-                Importance::Routine
-            }
+            Self::Sent
+            | Self::Acknowledged
+            | Self::Read
+            | Self::Processed
+            | Self::Commit
+            | Self::Rebalance
+            | Self::Replication => Importance::Routine,
             Self::Stable | Self::Other | Self::Idle => Importance::Other,
             Self::Unprocessed | Self::Archiving => Importance::Key,
-            Self::Fault | Self::Recovery | Self::Election | Self::Isr | Self::Truncation | Self::Failure | Self::Rejection => {
-                Importance::Key
-            }
+            Self::Fault
+            | Self::Recovery
+            | Self::Election
+            | Self::Isr
+            | Self::Truncation
+            | Self::Failure
+            | Self::Rejection => Importance::Key,
         }
     }
 }
@@ -191,14 +222,14 @@ struct KeyEvent {
     step: Step,
     category: EventCategory,
     importance: Importance,
-    /// The number of events of the same kind that occur before or after this event, whichever is smaller. For a routine event, this
-    /// field counts only the earlier events of the same kind. As a result, the output shows just one example of a record's path
-    /// from producer to consumer.
+    /// The number of events of the same kind that occur before or after this event, whichever is
+    /// smaller. For a routine event, this field counts only the earlier events of the same kind. As
+    /// a result, the output shows just one example of a record's path from producer to consumer.
     from_end: usize,
 }
 
-/// The number of events of each kind to show at the start of the run. For events that are not routine, the same number of events is
-/// also shown at the end of the run.
+/// The number of events of each kind to show at the start of the run. For events that are not
+/// routine, the same number of events is also shown at the end of the run.
 #[derive(Clone, Copy)]
 struct Limits {
     routine: usize,
@@ -261,37 +292,56 @@ impl Limits {
     }
 }
 
-fn classify(events: &[Event], names: &Names, violations: &[Step], first_activity: Option<Step>) -> Vec<KeyEvent> {
-    let internal: SortedSet<TopicId> = names.topics().filter(|(_, name)| is_internal(name)).map(|(topic, _)| topic).collect();
+fn classify(
+    events: &[Event],
+    names: &Names,
+    violations: &[Step],
+    first_activity: Option<Step>,
+) -> Vec<KeyEvent> {
+    let internal: SortedSet<TopicId> =
+        names.topics().filter(|(_, name)| is_internal(name)).map(|(topic, _)| topic).collect();
     let violations: SortedSet<Step> = violations.iter().copied().collect();
     let first_activity = first_activity.unwrap_or(Step(0));
     let mut totals: SortedMap<u16, usize> = SortedMap::new();
     let mut key_events = Vec::new();
     let mut first_records = SortedSet::new();
-    for event in events.iter().filter(|event| event.is_key_event() || violations.contains(&event.step)) {
+    for event in
+        events.iter().filter(|event| event.is_key_event() || violations.contains(&event.step))
+    {
         let mut category = category(&event.fact);
-        let is_internal = partition(&event.fact).is_some_and(|partition| internal.contains(&partition.topic));
-        // Elections and truncations matter even for internal topics, because an election moves the group coordinator and a
-        // truncation loses offset commits.
+        let is_internal =
+            partition(&event.fact).is_some_and(|partition| internal.contains(&partition.topic));
+        // Elections and truncations matter even for internal topics, because an election moves the
+        // group coordinator and a truncation loses offset commits.
         if is_internal && !matches!(category, EventCategory::Election | EventCategory::Truncation) {
             category = EventCategory::Internal;
         }
         // Unfencing a broker before the first fault is part of setup, not a recovery.
         if event.step < first_activity
-            && !matches!(category, EventCategory::Fault | EventCategory::Truncation | EventCategory::Failure)
+            && !matches!(
+                category,
+                EventCategory::Fault | EventCategory::Truncation | EventCategory::Failure
+            )
         {
             category = EventCategory::Setup;
         }
-        let is_first_record = matches!(category, EventCategory::Sent | EventCategory::Acknowledged | EventCategory::Read)
-            && first_records.insert(category);
+        let is_first_record = matches!(
+            category,
+            EventCategory::Sent | EventCategory::Acknowledged | EventCategory::Read
+        ) && first_records.insert(category);
         let is_pinned = is_first_record || violations.contains(&event.step);
         let importance = if is_pinned { Importance::Pinned } else { category.importance() };
         let earlier = totals.entry(event.fact.tag()).or_default();
         key_events.push(KeyEvent { step: event.step, category, importance, from_end: *earlier });
         *earlier += 1;
     }
-    for key_event in key_events.iter_mut().filter(|key_event| key_event.importance != Importance::Routine) {
-        let total = event_at(events, key_event.step).and_then(|event| totals.get(&event.fact.tag())).copied().unwrap_or_default();
+    for key_event in
+        key_events.iter_mut().filter(|key_event| key_event.importance != Importance::Routine)
+    {
+        let total = event_at(events, key_event.step)
+            .and_then(|event| totals.get(&event.fact.tag()))
+            .copied()
+            .unwrap_or_default();
         key_event.from_end = key_event.from_end.min(total.saturating_sub(key_event.from_end + 1));
     }
     key_events
@@ -301,7 +351,9 @@ fn category(fact: &Fact) -> EventCategory {
     match fact {
         Fact::Client(fact) => client_category(fact),
         Fact::Group(fact) => match fact {
-            GroupFact::CommitRefused { .. } | GroupFact::MemberFenced { .. } => EventCategory::Rejection,
+            GroupFact::CommitRefused { .. } | GroupFact::MemberFenced { .. } => {
+                EventCategory::Rejection
+            }
             GroupFact::OffsetCommitted { .. } => EventCategory::Commit,
             // Show one line per rebalance, when the group becomes stable.
             GroupFact::GroupStateChanged { state: GroupState::Stable, .. } => EventCategory::Stable,
@@ -309,16 +361,17 @@ fn category(fact: &Fact) -> EventCategory {
         },
         Fact::Share(fact) => share_category(fact),
         Fact::Transaction(fact) => match fact {
-            TransactionFact::TransactionRefused { .. } | TransactionFact::TransactionTimedOut { .. } => EventCategory::Rejection,
+            TransactionFact::TransactionRefused { .. }
+            | TransactionFact::TransactionTimedOut { .. } => EventCategory::Rejection,
             _ => EventCategory::Other,
         },
         Fact::Replica(fact) => match fact {
             // The initial leader of a new partition does not count as an election.
             ReplicaFact::BecameLeader { epoch, .. } if epoch.0 > 0 => EventCategory::Election,
             ReplicaFact::IsrProposed { .. } | ReplicaFact::IsrAdopted { .. } => EventCategory::Isr,
-            ReplicaFact::IsrProposalRefused { .. } | ReplicaFact::RequestRefused { .. } | ReplicaFact::MarkersUnanswered { .. } => {
-                EventCategory::Rejection
-            }
+            ReplicaFact::IsrProposalRefused { .. }
+            | ReplicaFact::RequestRefused { .. }
+            | ReplicaFact::MarkersUnanswered { .. } => EventCategory::Rejection,
             ReplicaFact::ReplicaOffline { .. } => EventCategory::Fault,
             ReplicaFact::HighWatermarkAdvanced { .. }
             | ReplicaFact::HighWatermarkLearned { .. }
@@ -327,27 +380,39 @@ fn category(fact: &Fact) -> EventCategory {
             _ => EventCategory::Other,
         },
         Fact::Log(fact) => match fact {
-            LogFact::RecordsAppended { .. } | LogFact::RecordsReplicated { .. } => EventCategory::Replication,
+            LogFact::RecordsAppended { .. } | LogFact::RecordsReplicated { .. } => {
+                EventCategory::Replication
+            }
             LogFact::LogTruncated { .. } => EventCategory::Truncation,
             LogFact::LogRecovered { .. } => EventCategory::Recovery,
-            LogFact::LogFenced { .. } | LogFact::LogRefused { .. } | LogFact::LogDirectoryFailed { .. } => EventCategory::Fault,
+            LogFact::LogFenced { .. }
+            | LogFact::LogRefused { .. }
+            | LogFact::LogDirectoryFailed { .. } => EventCategory::Fault,
             _ => EventCategory::Other,
         },
-        Fact::Controller(fact) => match fact {
-            ControllerFact::LeaderElected { .. } | ControllerFact::ControllerActivated { .. } => EventCategory::Election,
-            ControllerFact::BrokerFenced { .. } | ControllerFact::UncleanShutdownFound { .. } => EventCategory::Fault,
-            ControllerFact::BrokerUnfenced { .. } => EventCategory::Recovery,
-            ControllerFact::RegistrationRefused { .. }
-            | ControllerFact::AlterPartitionRefused { .. }
-            | ControllerFact::AdminRefused { .. } => EventCategory::Rejection,
-            _ => EventCategory::Other,
-        },
-        Fact::Raft(RaftFact::QuorumLeaderElected { .. } | RaftFact::QuorumLeaderResigned { .. }) => EventCategory::Election,
-        Fact::Fault(FaultFact::FaultHealed { .. })
-        | Fact::World(WorldFact::ProcessStarted { .. } | WorldFact::ProcessResumed {}) => EventCategory::Recovery,
-        Fact::World(WorldFact::RunStarted { .. } | WorldFact::RunEnded { .. }) | Fact::Raft(_) | Fact::Network(_) => {
-            EventCategory::Other
+        Fact::Controller(fact) => {
+            match fact {
+                ControllerFact::LeaderElected { .. }
+                | ControllerFact::ControllerActivated { .. } => EventCategory::Election,
+                ControllerFact::BrokerFenced { .. }
+                | ControllerFact::UncleanShutdownFound { .. } => EventCategory::Fault,
+                ControllerFact::BrokerUnfenced { .. } => EventCategory::Recovery,
+                ControllerFact::RegistrationRefused { .. }
+                | ControllerFact::AlterPartitionRefused { .. }
+                | ControllerFact::AdminRefused { .. } => EventCategory::Rejection,
+                _ => EventCategory::Other,
+            }
         }
+        Fact::Raft(
+            RaftFact::QuorumLeaderElected { .. } | RaftFact::QuorumLeaderResigned { .. },
+        ) => EventCategory::Election,
+        Fact::Fault(FaultFact::FaultHealed { .. })
+        | Fact::World(WorldFact::ProcessStarted { .. } | WorldFact::ProcessResumed {}) => {
+            EventCategory::Recovery
+        }
+        Fact::World(WorldFact::RunStarted { .. } | WorldFact::RunEnded { .. })
+        | Fact::Raft(_)
+        | Fact::Network(_) => EventCategory::Other,
         Fact::World(WorldFact::IdleTimeSkipped { .. }) => EventCategory::Idle,
         Fact::Fault(_) | Fact::World(_) => EventCategory::Fault,
     }
@@ -358,10 +423,12 @@ fn share_category(fact: &ShareFact) -> EventCategory {
         ShareFact::AcknowledgmentRefused { .. }
         | ShareFact::ShareStateTopicUnavailable { .. }
         | ShareFact::ShareMembershipFailed { .. } => EventCategory::Rejection,
-        ShareFact::ShareAcknowledgmentFailed { .. } | ShareFact::ShareStartOffsetMovedBack { .. } => EventCategory::Failure,
+        ShareFact::ShareAcknowledgmentFailed { .. }
+        | ShareFact::ShareStartOffsetMovedBack { .. } => EventCategory::Failure,
         ShareFact::RecordsAcquired { .. } => EventCategory::Read,
         ShareFact::ShareRecordProcessed { .. } => EventCategory::Processed,
-        ShareFact::ShareRecordFailed { .. } | ShareFact::RecordsSettled { why: SettleReason::LockExpired, .. } => {
+        ShareFact::ShareRecordFailed { .. }
+        | ShareFact::RecordsSettled { why: SettleReason::LockExpired, .. } => {
             EventCategory::Unprocessed
         }
         ShareFact::SettlingStarted { .. } => EventCategory::Archiving,
@@ -377,7 +444,9 @@ fn client_category(fact: &ClientFact) -> EventCategory {
         ClientFact::RecordProcessed { .. } => EventCategory::Processed,
         ClientFact::RecordFailed { .. } => EventCategory::Unprocessed,
         ClientFact::TruncationDetected { .. } => EventCategory::Truncation,
-        ClientFact::CommitInvoked { .. } | ClientFact::CommitAnswered { code: None, .. } => EventCategory::Commit,
+        ClientFact::CommitInvoked { .. } | ClientFact::CommitAnswered { code: None, .. } => {
+            EventCategory::Commit
+        }
         ClientFact::PositionSet { .. }
         | ClientFact::Subscribed { .. }
         | ClientFact::GroupJoined { .. }
@@ -444,17 +513,26 @@ fn describe(key_events: &[KeyEvent], events: &[Event], names: &Names) -> String 
         }
     }
     if key_events.iter().all(|key_event| key_event.category == EventCategory::Internal) {
-        let topics: SortedSet<TopicId> =
-            folded().filter_map(|event| partition(&event.fact)).map(|partition| partition.topic).collect();
+        let topics: SortedSet<TopicId> = folded()
+            .filter_map(|event| partition(&event.fact))
+            .map(|partition| partition.topic)
+            .collect();
         let topics: Vec<_> = topics.into_iter().map(|topic| names.topic(topic)).collect();
-        return format!("{} on {}", counted(thousands(key_events.len()), "step"), topics.join(" and "));
+        return format!(
+            "{} on {}",
+            counted(thousands(key_events.len()), "step"),
+            topics.join(" and ")
+        );
     }
     let mut counts: SortedMap<EventCategory, usize> = SortedMap::new();
     for (key_event, event) in key_events.iter().zip(folded()) {
-        // A fault emits several events, but it counts once, and only if the event that represents it is collapsed too.
+        // A fault emits several events, but it counts once, and only if the event that represents
+        // it is collapsed too.
         let is_collapsed = |step| key_events.last().is_some_and(|last| step <= last.step);
         let category = match (key_event.category, &event.fact) {
-            (_, Fact::Fault(FaultFact::FaultStruck { .. })) if is_collapsed(representative_event(events, event).step) => {
+            (_, Fact::Fault(FaultFact::FaultStruck { .. }))
+                if is_collapsed(representative_event(events, event).step) =>
+            {
                 EventCategory::Fault
             }
             (EventCategory::Fault, _) => EventCategory::Other,
@@ -483,10 +561,14 @@ fn describe_setup<'e>(events: impl Iterator<Item = &'e Event>, names: &Names) ->
             Fact::Controller(ControllerFact::BrokerUnfenced { broker, .. }) => {
                 brokers.insert(*broker);
             }
-            Fact::Controller(ControllerFact::TopicCreated { topic }) if !is_internal(&topic.name) => {
+            Fact::Controller(ControllerFact::TopicCreated { topic })
+                if !is_internal(&topic.name) =>
+            {
                 topics.push(topic.name.as_str());
             }
-            Fact::Raft(RaftFact::QuorumLeaderElected { .. }) => leader = Some(names.process(event.process)),
+            Fact::Raft(RaftFact::QuorumLeaderElected { .. }) => {
+                leader = Some(names.process(event.process))
+            }
             _ => {}
         }
     }
@@ -509,10 +591,17 @@ fn describe_setup<'e>(events: impl Iterator<Item = &'e Event>, names: &Names) ->
 #[doc(hidden)]
 pub fn thousands(count: impl std::fmt::Display) -> String {
     let digits = count.to_string();
-    let groups: Vec<&str> = digits.as_bytes().rchunks(3).rev().filter_map(|group| std::str::from_utf8(group).ok()).collect();
+    let groups: Vec<&str> = digits
+        .as_bytes()
+        .rchunks(3)
+        .rev()
+        .filter_map(|group| std::str::from_utf8(group).ok())
+        .collect();
     groups.join(",")
 }
 
 // These former names remain available for existing programs.
 #[doc(hidden)]
-pub use self::{CollapsedEvents as Folded, before_first_activity as before_opening, first_activity as opening};
+pub use self::{
+    CollapsedEvents as Folded, before_first_activity as before_opening, first_activity as opening,
+};

@@ -1,8 +1,12 @@
-//! The former names of renamed methods and constants, kept so that existing programs still compile. Do not use them in new code.
+//! The former names of renamed methods and constants, kept so that existing programs still compile.
+//! Do not use them in new code.
 
 use crate::cursor::Cursor;
 use crate::dashboard::Dashboard;
-use crate::view::{ConsumerView, PagedMap, PartitionConsumer, PartitionView, ProcessView, RecordView, ReplicaView, RoleStatus};
+use crate::view::{
+    ConsumerView, PagedMap, PartitionConsumer, PartitionView, ProcessView, RecordView, ReplicaView,
+    RoleStatus,
+};
 use crate::{Trace, View};
 use tribunal_model::event::Event;
 use tribunal_model::ids::{BrokerId, Digest, Offset, ProcessId, TopicPartition};

@@ -1,16 +1,20 @@
-//! Computes Kafka's standard metrics over simulated time, as the dashboards of a real cluster would have shown them.
+//! Computes Kafka's standard metrics over simulated time, as the dashboards of a real cluster would
+//! have shown them.
 //!
-//! The metrics use Kafka's MBean names, so that existing alerts can be tested against a run. Gauges are read from the [`View`].
-//! Meters (`…PerSec`) report their `Count` since the process started. Request latencies cover the most recent interval.
+//! The metrics use Kafka's MBean names, so that existing alerts can be tested against a run. Gauges
+//! are read from the [`View`]. Meters (`…PerSec`) report their `Count` since the process started.
+//! Request latencies cover the most recent interval.
 //!
-//! Invariant: a process that is down or paused reports no metrics, just as its JMX port would not respond.
+//! Invariant: a process that is down or paused reports no metrics, just as its JMX port would not
+//! respond.
 //!
-//! Source: `ReplicaManager`, `Partition.isUnderReplicated`, `Partition.isUnderMinIsr`, `QuorumControllerMetrics`,
-//! `RequestChannel.Metrics`, `FetchMetricsManager`.
+//! Source: `ReplicaManager`, `Partition.isUnderReplicated`, `Partition.isUnderMinIsr`,
+//! `QuorumControllerMetrics`, `RequestChannel.Metrics`, `FetchMetricsManager`.
 //!
-//! Kafka differs: `UnderMinIsrPartitionCount` uses the topic's `min.insync.replicas` override. If the topic has no override, the
-//! metric uses the value in effect at the leader's most recent `acks=all` response. Until the leader has sent an `acks=all`
-//! response, the metric assumes that `min.insync.replicas` is 1.
+//! Kafka differs: `UnderMinIsrPartitionCount` uses the topic's `min.insync.replicas` override. If
+//! the topic has no override, the metric uses the value in effect at the leader's most recent
+//! `acks=all` response. Until the leader has sent an `acks=all` response, the metric assumes that
+//! `min.insync.replicas` is 1.
 
 use std::collections::BTreeSet;
 use std::fmt::{self, Display, Formatter};
@@ -19,7 +23,8 @@ use tribunal_model::sorted::{SortedMap, StableSort};
 use super::View;
 use super::view::{FencingState, PartitionView, ProcessState, ProcessView, ReplicaView};
 use tribunal_model::event::{
-    ApiKey, ControllerFact, Event, Fact, MessageFacts, Names, NetworkFact, Purpose, ReplicaFact, WorldFact,
+    ApiKey, ControllerFact, Event, Fact, MessageFacts, Names, NetworkFact, Purpose, ReplicaFact,
+    WorldFact,
 };
 use tribunal_model::ids::{BrokerId, BrokerSet, ProcessId, TopicPartition};
 use tribunal_model::time::{Duration, Instant};
@@ -31,7 +36,8 @@ pub struct Sample {
     pub process: ProcessId,
     /// The MBean, such as `kafka.server:type=ReplicaManager,name=UnderReplicatedPartitions`.
     pub metric: String,
-    /// The MBean's attribute: `Value`, `Count`, `99thPercentile`, `Max`, or the name of a client's metric.
+    /// The MBean's attribute: `Value`, `Count`, `99thPercentile`, `Max`, or the name of a client's
+    /// metric.
     pub attribute: &'static str,
     pub value: Value,
 }
@@ -52,15 +58,21 @@ impl Display for Value {
     }
 }
 
-/// Samples all metrics at the end of each `interval` in a run. Idle time that was skipped has only its first and last samples.
+/// Samples all metrics at the end of each `interval` in a run. Idle time that was skipped has only
+/// its first and last samples.
 #[must_use]
 pub fn sample(events: &[Event], interval: Duration) -> Vec<Sample> {
     sample_with(events, interval, &BTreeSet::new())
 }
 
-/// Like [`sample`], but takes the set of `read_committed` consumers. A trace does not record a consumer's `isolation.level`.
+/// Like [`sample`], but takes the set of `read_committed` consumers. A trace does not record a
+/// consumer's `isolation.level`.
 #[must_use]
-pub fn sample_with(events: &[Event], interval: Duration, read_committed: &BTreeSet<ProcessId>) -> Vec<Sample> {
+pub fn sample_with(
+    events: &[Event],
+    interval: Duration,
+    read_committed: &BTreeSet<ProcessId>,
+) -> Vec<Sample> {
     let mut meters = Meters::default();
     let mut view = View::new();
     let mut samples = Vec::new();
@@ -80,8 +92,8 @@ pub fn sample_with(events: &[Event], interval: Duration, read_committed: &BTreeS
     samples
 }
 
-/// Formats the samples as CSV with a header row. The columns are the time in milliseconds, the process, the metric, the attribute
-/// and the value.
+/// Formats the samples as CSV with a header row. The columns are the time in milliseconds, the
+/// process, the metric, the attribute and the value.
 #[must_use]
 pub fn to_csv(samples: &[Sample], names: &Names) -> String {
     let mut out = String::from("time_ms,process,metric,attribute,value\n");
@@ -94,7 +106,8 @@ pub fn to_csv(samples: &[Sample], names: &Names) -> String {
     out
 }
 
-/// The `min.insync.replicas` value that applied to the most recent `acks=all` response for each partition.
+/// The `min.insync.replicas` value that applied to the most recent `acks=all` response for each
+/// partition.
 pub(super) type MinInsync = SortedMap<TopicPartition, u32>;
 
 #[derive(Default)]
@@ -125,15 +138,18 @@ impl IsrMeter {
     pub(super) fn observe(&mut self, event: &Event) -> Option<IsrChange> {
         let process = event.process;
         match &event.fact {
-            Fact::World(WorldFact::ProcessStarted { .. }) => self.sizes.retain(|(owner, _), _| *owner != process),
+            Fact::World(WorldFact::ProcessStarted { .. }) => {
+                self.sizes.retain(|(owner, _), _| *owner != process)
+            }
             Fact::Replica(ReplicaFact::IsrProposed { partition, isr, .. }) => {
                 self.proposed.insert((process, *partition), *isr);
             }
-            // Count only changes that the leader itself proposed. Kafka's meters do not change when the controller removes a fenced
-            // broker from the ISR (`AlterPartitionListener`).
+            // Count only changes that the leader itself proposed. Kafka's meters do not change when
+            // the controller removes a fenced broker from the ISR (`AlterPartitionListener`).
             Fact::Replica(ReplicaFact::IsrAdopted { partition, isr, .. }) => {
                 let is_proposed = self.proposed.remove(&(process, *partition)) == Some(*isr);
-                let before = self.sizes.insert((process, *partition), isr.len()).unwrap_or(isr.len());
+                let before =
+                    self.sizes.insert((process, *partition), isr.len()).unwrap_or(isr.len());
                 return match isr.len().cmp(&before) {
                     std::cmp::Ordering::Less if is_proposed => Some(IsrChange::Shrink),
                     std::cmp::Ordering::Greater if is_proposed => Some(IsrChange::Expand),
@@ -157,8 +173,12 @@ impl Meters {
     fn observe(&mut self, event: &Event, events: &[Event]) {
         let process = event.process;
         match self.isr.observe(event) {
-            Some(IsrChange::Shrink) => self.count(process, "kafka.server:type=ReplicaManager,name=IsrShrinksPerSec"),
-            Some(IsrChange::Expand) => self.count(process, "kafka.server:type=ReplicaManager,name=IsrExpandsPerSec"),
+            Some(IsrChange::Shrink) => {
+                self.count(process, "kafka.server:type=ReplicaManager,name=IsrShrinksPerSec")
+            }
+            Some(IsrChange::Expand) => {
+                self.count(process, "kafka.server:type=ReplicaManager,name=IsrExpandsPerSec")
+            }
             None => {}
         }
         match &event.fact {
@@ -169,15 +189,31 @@ impl Meters {
             Fact::Replica(ReplicaFact::ProduceCommitted { partition, min_insync, .. }) => {
                 self.min_insync.insert(*partition, *min_insync);
             }
-            Fact::Controller(ControllerFact::LeaderElected { clean: false, leader: Some(_), .. }) => {
-                self.count(process, "kafka.controller:type=ControllerStats,name=UncleanLeaderElectionsPerSec");
+            Fact::Controller(ControllerFact::LeaderElected {
+                clean: false,
+                leader: Some(_),
+                ..
+            }) => {
+                self.count(
+                    process,
+                    "kafka.controller:type=ControllerStats,name=UncleanLeaderElectionsPerSec",
+                );
             }
             Fact::Network(NetworkFact::MessageSent { message, .. }) if message.is_response => {
                 let request = request_name(message);
-                self.count(process, &format!("kafka.network:type=RequestMetrics,name=RequestsPerSec,request={request}"));
-                let arrived = usize::try_from(event.trail.origin.0).ok().and_then(|step| events.get(step));
+                self.count(
+                    process,
+                    &format!(
+                        "kafka.network:type=RequestMetrics,name=RequestsPerSec,request={request}"
+                    ),
+                );
+                let arrived =
+                    usize::try_from(event.trail.origin.0).ok().and_then(|step| events.get(step));
                 if let Some(arrived) = arrived {
-                    self.latencies.entry((process, request)).or_default().push(event.at.since(arrived.at));
+                    self.latencies
+                        .entry((process, request))
+                        .or_default()
+                        .push(event.at.since(arrived.at));
                 }
             }
             _ => {}
@@ -186,18 +222,23 @@ impl Meters {
 
     /// Returns the cumulative counts and the latencies recorded since the previous call.
     fn take(&mut self, view: &View, at: Instant) -> Vec<Sample> {
-        let is_up = |process: &ProcessId| view.process(*process).is_some_and(|entry| entry.state == ProcessState::Up);
-        let counts = self.counts.iter().filter(|((process, _), _)| is_up(process)).map(|((process, metric), count)| Sample {
-            at,
-            process: *process,
-            metric: metric.clone(),
-            attribute: "Count",
-            value: Value::Count(*count),
-        });
+        let is_up = |process: &ProcessId| {
+            view.process(*process).is_some_and(|entry| entry.state == ProcessState::Up)
+        };
+        let counts = self.counts.iter().filter(|((process, _), _)| is_up(process)).map(
+            |((process, metric), count)| Sample {
+                at,
+                process: *process,
+                metric: metric.clone(),
+                attribute: "Count",
+                value: Value::Count(*count),
+            },
+        );
         let mut samples: Vec<Sample> = counts.collect();
         for ((process, request), mut latencies) in std::mem::take(&mut self.latencies) {
             latencies.stable_sort();
-            let metric = format!("kafka.network:type=RequestMetrics,name=TotalTimeMs,request={request}");
+            let metric =
+                format!("kafka.network:type=RequestMetrics,name=TotalTimeMs,request={request}");
             for (attribute, index) in [
                 ("50thPercentile", latencies.len() / 2),
                 ("99thPercentile", latencies.len() * 99 / 100),
@@ -211,22 +252,36 @@ impl Meters {
     }
 }
 
-/// Returns the request name used in metrics. Kafka counts follower fetches and consumer fetches separately.
+/// Returns the request name used in metrics. Kafka counts follower fetches and consumer fetches
+/// separately.
 pub(super) fn request_name(message: &MessageFacts) -> String {
     match (message.api, message.purpose) {
-        (ApiKey::Fetch, Purpose::Fetcher | Purpose::MetadataFetcher | Purpose::Quorum) => "FetchFollower".to_owned(),
+        (ApiKey::Fetch, Purpose::Fetcher | Purpose::MetadataFetcher | Purpose::Quorum) => {
+            "FetchFollower".to_owned()
+        }
         (ApiKey::Fetch, _) => "FetchConsumer".to_owned(),
         (api, _) => format!("{api:?}"),
     }
 }
 
 /// Returns the gauges of all running processes.
-pub(super) fn gauges(view: &View, min_insync: &MinInsync, read_committed: &BTreeSet<ProcessId>, at: Instant) -> Vec<Sample> {
+pub(super) fn gauges(
+    view: &View,
+    min_insync: &MinInsync,
+    read_committed: &BTreeSet<ProcessId>,
+    at: Instant,
+) -> Vec<Sample> {
     let mut samples = Vec::new();
     for process in view.processes().iter().filter(|process| process.state == ProcessState::Up) {
         let mut add = |metric: &str, attribute, count: usize| {
             let value = Value::Count(count as u64);
-            samples.push(Sample { at, process: process.process, metric: metric.to_owned(), attribute, value });
+            samples.push(Sample {
+                at,
+                process: process.process,
+                metric: metric.to_owned(),
+                attribute,
+                value,
+            });
         };
         if let ProcessId::Broker(broker) = process.process {
             broker_gauges(view, min_insync, broker, &mut |name, count| {
@@ -241,7 +296,9 @@ pub(super) fn gauges(view: &View, min_insync: &MinInsync, read_committed: &BTree
         }
         if let ProcessId::Client(_) = process.process {
             let is_read_committed = read_committed.contains(&process.process);
-            let lags = view.partitions().filter_map(|partition| lag(partition, process.process, is_read_committed));
+            let lags = view
+                .partitions()
+                .filter_map(|partition| lag(partition, process.process, is_read_committed));
             if let Some(lag) = lags.max() {
                 let lag = usize::try_from(lag).unwrap_or(usize::MAX);
                 add("kafka.consumer:type=consumer-fetch-manager-metrics", "records-lag-max", lag);
@@ -251,37 +308,57 @@ pub(super) fn gauges(view: &View, min_insync: &MinInsync, read_committed: &BTree
     samples
 }
 
-/// Returns a consumer's lag, measured against the high watermark, or against the last stable offset for a `read_committed` consumer
-/// (`SubscriptionState.partitionLag`).
+/// Returns a consumer's lag, measured against the high watermark, or against the last stable offset
+/// for a `read_committed` consumer (`SubscriptionState.partitionLag`).
 fn lag(partition: &PartitionView, consumer: ProcessId, is_read_committed: bool) -> Option<u64> {
     let consumer_view = partition.consumer_view(consumer)?;
     let high_watermark = consumer_view.high_watermark?;
     let leader = partition.leader().filter(|_| is_read_committed);
-    let end = leader.map_or(high_watermark, |leader| partition.transactions_of(leader).last_stable_offset(high_watermark));
+    let end = leader.map_or(high_watermark, |leader| {
+        partition.transactions_of(leader).last_stable_offset(high_watermark)
+    });
     Some(end.since(consumer_view.position))
 }
 
-/// The age at which a transaction counts as late, which is `transaction.max.timeout.ms` plus five minutes
-/// (`ProducerStateManager.LATE_TRANSACTION_BUFFER_MS`).
+/// The age at which a transaction counts as late, which is `transaction.max.timeout.ms` plus five
+/// minutes (`ProducerStateManager.LATE_TRANSACTION_BUFFER_MS`).
 const LATE_MS: u64 = 20 * 60 * 1_000;
 
-fn broker_gauges(view: &View, min_insync: &MinInsync, broker: BrokerId, add: &mut dyn FnMut(&str, usize)) {
-    let replicas = || view.partitions().filter(|entry| !entry.is_deleted).filter_map(|entry| Some((entry, entry.replica(broker)?)));
+fn broker_gauges(
+    view: &View,
+    min_insync: &MinInsync,
+    broker: BrokerId,
+    add: &mut dyn FnMut(&str, usize),
+) {
+    let replicas = || {
+        view.partitions()
+            .filter(|entry| !entry.is_deleted)
+            .filter_map(|entry| Some((entry, entry.replica(broker)?)))
+    };
     let leader_replicas = || replicas().filter(|(_, replica)| replica.leads());
     add("PartitionCount", replicas().filter(|(_, replica)| !replica.is_deleted).count());
     add("LeaderCount", leader_replicas().count());
     add(
         "UnderReplicatedPartitions",
-        leader_replicas().filter(|(partition, replica)| is_under_replicated(partition, replica)).count(),
+        leader_replicas()
+            .filter(|(partition, replica)| is_under_replicated(partition, replica))
+            .count(),
     );
     let under_min_isr = |(partition, replica): &(&PartitionView, &ReplicaView)| {
-        let entry = partition.min_insync.or(min_insync.get(&partition.partition).copied()).unwrap_or(1);
-        // The effective minimum ISR size cannot exceed the number of replicas (`Partition.effectiveMinIsr`).
-        isr_size(replica) < usize::try_from(entry).unwrap_or(usize::MAX).min(replica_count(partition))
+        let entry =
+            partition.min_insync.or(min_insync.get(&partition.partition).copied()).unwrap_or(1);
+        // The effective minimum ISR size cannot exceed the number of replicas
+        // (`Partition.effectiveMinIsr`).
+        isr_size(replica)
+            < usize::try_from(entry).unwrap_or(usize::MAX).min(replica_count(partition))
     };
     add("UnderMinIsrPartitionCount", leader_replicas().filter(under_min_isr).count());
     let open_too_long = |id| view.transaction_age(id).is_some_and(|age| age.as_millis() > LATE_MS);
-    let late: Vec<_> = view.transactions().filter(|(id, _)| open_too_long(*id)).flat_map(|(_, now)| &now.partitions).collect();
+    let late: Vec<_> = view
+        .transactions()
+        .filter(|(id, _)| open_too_long(*id))
+        .flat_map(|(_, now)| &now.partitions)
+        .collect();
     add(
         "PartitionsWithLateTransactionsCount",
         leader_replicas().filter(|(partition, _)| late.contains(&&partition.partition)).count(),
@@ -304,17 +381,21 @@ fn is_under_replicated(partition: &PartitionView, replica: &ReplicaView) -> bool
 
 fn controller_gauges(view: &View, process: &ProcessView, add: &mut dyn FnMut(&str, usize)) {
     add("ActiveControllerCount", usize::from(process.quorum.active.is_some()));
-    // In Kafka, every controller reports these metrics from its own metadata. In the simulator, only the active controller reports
-    // these metrics, because its metadata is complete.
+    // In Kafka, every controller reports these metrics from its own metadata. In the simulator,
+    // only the active controller reports these metrics, because its metadata is complete.
     if process.quorum.active.is_none() {
         return;
     }
-    let is_offline =
-        |partition: &&PartitionView| !partition.is_deleted && partition.committed.is_some() && partition.leader_id().is_none();
+    let is_offline = |partition: &&PartitionView| {
+        !partition.is_deleted && partition.committed.is_some() && partition.leader_id().is_none()
+    };
     add("OfflinePartitionsCount", view.partitions().filter(is_offline).count());
     let brokers = |fenced| {
-        let registered = view.processes().iter().filter_map(|process| process.registration.as_ref());
-        registered.filter(|registration| (registration.standing == FencingState::Fenced) == fenced).count()
+        let registered =
+            view.processes().iter().filter_map(|process| process.registration.as_ref());
+        registered
+            .filter(|registration| (registration.standing == FencingState::Fenced) == fenced)
+            .count()
     };
     add("ActiveBrokerCount", brokers(false));
     add("FencedBrokerCount", brokers(true));

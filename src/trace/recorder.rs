@@ -1,7 +1,9 @@
-//! The recorder, which computes a rolling hash of all events in a run and optionally retains the events.
+//! The recorder, which computes a rolling hash of all events in a run and optionally retains the
+//! events.
 //!
-//! Invariant: the hash is the xxh64 of the canonical encoding of all events, in order. The hash does not depend on source
-//! locations, event texts or the build, so two runs are identical exactly when their hashes are equal.
+//! Invariant: the hash is the xxh64 of the canonical encoding of all events, in order. The hash
+//! does not depend on source locations, event texts or the build, so two runs are identical exactly
+//! when their hashes are equal.
 //!
 //! The recorder handles every event, so its performance affects every run.
 
@@ -13,8 +15,8 @@ use xxhash_rust::xxh64::Xxh64;
 use super::trace::{Source, Trace};
 use tribunal_model::event::Event;
 
-/// The number of events between two hash checkpoints. The checkpoints make it possible to compare runs without retaining their
-/// events.
+/// The number of events between two hash checkpoints. The checkpoints make it possible to compare
+/// runs without retaining their events.
 pub const CHECKPOINT_EVENTS: u64 = 1_000;
 
 /// The approximate number of encoded bytes to hash in one chunk.
@@ -50,7 +52,11 @@ impl Recorder {
 
     /// Stores the next event and the source location that emitted it.
     pub fn observe(&mut self, event: &Event, line: &'static Location<'static>) {
-        assert_eq!(u64::from(event.step.0), self.count, "trace steps must be consecutive, starting at 0");
+        assert_eq!(
+            u64::from(event.step.0),
+            self.count,
+            "trace steps must be consecutive, starting at 0"
+        );
         event.put(&mut self.pending);
         self.count += 1;
         // Hashing many events in one call is faster and produces the same hash.
@@ -115,17 +121,21 @@ impl Recorder {
     }
 }
 
-/// Returns the distinct source locations in order of first use, and each event's index into that list.
+/// Returns the distinct source locations in order of first use, and each event's index into that
+/// list.
 ///
-/// One source line can have several `Location` values in a program, so locations are compared by file name and line number. Caching
-/// the result by `Location` address avoids millions of file name comparisons.
+/// One source line can have several `Location` values in a program, so locations are compared by
+/// file name and line number. Caching the result by `Location` address avoids millions of file name
+/// comparisons.
 fn source_table(lines: &[&'static Location<'static>]) -> (Vec<Source>, Vec<u16>) {
     let mut sources: Vec<Source> = Vec::new();
     let mut by_address: SortedMap<usize, u16> = SortedMap::new();
     let mut source_indexes = Vec::with_capacity(lines.len());
     for line in lines {
         let index = *by_address.entry(std::ptr::from_ref(*line).addr()).or_insert_with(|| {
-            let existing = sources.iter().position(|source| source.line == line.line() && source.file == line.file());
+            let existing = sources
+                .iter()
+                .position(|source| source.line == line.line() && source.file == line.file());
             let index = existing.unwrap_or_else(|| {
                 sources.push(Source { file: line.file().to_owned(), line: line.line() });
                 sources.len() - 1

@@ -1,11 +1,13 @@
 //! The simulator revision, and the form in which files store it.
 //!
-//! The header of a trace or a session names its writer as in `0.1.0+sim.2`. The revision is build metadata of the version, so earlier
-//! releases can read the header. No event contains the revision, so a new revision does not change the hashes of unaffected runs.
+//! The header of a trace or a session names its writer as in `0.1.0+sim.2`. The revision is build
+//! metadata of the version, so earlier releases can read the header. No event contains the
+//! revision, so a new revision does not change the hashes of unaffected runs.
 
 use super::PROGRAM;
 
-/// The simulator revision, which increases whenever an existing scenario and seed can produce a different run.
+/// The simulator revision, which increases whenever an existing scenario and seed can produce a
+/// different run.
 pub const REVISION: u32 = 3;
 
 const SEPARATOR: &str = "+sim.";
@@ -16,7 +18,8 @@ pub fn writer() -> String {
     format!("{PROGRAM}{SEPARATOR}{REVISION}")
 }
 
-/// Splits the writer of a file into its version and its revision. Files from earlier releases have no revision.
+/// Splits the writer of a file into its version and its revision. Files from earlier releases have
+/// no revision.
 #[must_use]
 pub fn split(written_by: &str) -> (&str, Option<u32>) {
     match written_by.split_once(SEPARATOR) {

@@ -1,8 +1,10 @@
-//! Writes a trace to disk while the run is in progress, so that a long session does not have to keep its events in memory.
+//! Writes a trace to disk while the run is in progress, so that a long session does not have to
+//! keep its events in memory.
 //!
-//! The events are stored in a temporary file. [`TraceStream::save`] writes the header of a trace file and then copies the events
-//! after it. The header cannot be written earlier, because it contains the source locations, the number of events and the names of
-//! processes that joined after the first event.
+//! The events are stored in a temporary file. [`TraceStream::save`] writes the header of a trace
+//! file and then copies the events after it. The header cannot be written earlier, because it
+//! contains the source locations, the number of events and the names of processes that joined after
+//! the first event.
 
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Read as _, Seek as _, SeekFrom, Write as _};
@@ -33,14 +35,17 @@ pub struct TraceStream {
     bytes: u64,
     bytes_max: u64,
     buffer: Vec<u8>,
-    /// Whether the stream has stopped accepting events because the file reached its size limit or could not be written.
+    /// Whether the stream has stopped accepting events because the file reached its size limit or
+    /// could not be written.
     is_closed: bool,
 }
 
-/// Creates a new temporary file. One process may serve several clusters, each with a separate stream.
+/// Creates a new temporary file. One process may serve several clusters, each with a separate
+/// stream.
 fn temporary_file() -> io::Result<(PathBuf, File)> {
     for number in 0..=u16::MAX {
-        let path = std::env::temp_dir().join(format!("tribunal-{}-{number}.events", std::process::id()));
+        let path =
+            std::env::temp_dir().join(format!("tribunal-{}-{number}.events", std::process::id()));
         match File::options().read(true).write(true).create_new(true).open(&path) {
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
             opened => return Ok((path, opened?)),
@@ -50,7 +55,8 @@ fn temporary_file() -> io::Result<(PathBuf, File)> {
 }
 
 impl TraceStream {
-    /// Creates a stream that stores at most `bytes_max` bytes. Returns an error if the temporary file cannot be created.
+    /// Creates a stream that stores at most `bytes_max` bytes. Returns an error if the temporary
+    /// file cannot be created.
     pub fn create(bytes_max: u64) -> io::Result<Self> {
         let (path, file) = temporary_file()?;
         Ok(Self {
@@ -88,7 +94,8 @@ impl TraceStream {
         event.put(&mut self.buffer);
         source.put(&mut self.buffer);
         self.bytes += self.buffer.len() as u64;
-        // A trace with a gap would be invalid, so close the stream after a write error, as if it had reached the size limit.
+        // A trace with a gap would be invalid, so close the stream after a write error, as if it
+        // had reached the size limit.
         self.is_closed = self.file.write_all(&self.buffer).is_err() || self.bytes > self.bytes_max;
         self.buffer.clear();
     }
@@ -101,16 +108,20 @@ impl TraceStream {
         })
     }
 
-    /// Writes the events recorded so far to a trace file. `run` describes the run. Returns [`TraceError::Unwritable`] on failure.
+    /// Writes the events recorded so far to a trace file. `run` describes the run. Returns
+    /// [`TraceError::Unwritable`] on failure.
     pub fn save(&mut self, path: &Path, run: RunFacts) -> Result<(), TraceError> {
         self.write_to(path, run).map_err(|reason| write_error(path, &reason))
     }
 
-    /// Reads back the events recorded so far as a trace without source locations or a hash. `run` describes the run.
+    /// Reads back the events recorded so far as a trace without source locations or a hash. `run`
+    /// describes the run.
     #[doc(hidden)]
     pub fn read(&mut self, run: RunFacts) -> io::Result<Trace> {
         self.file.flush()?;
-        let Some((first, _)) = &self.first else { return Err(io::Error::other("no events have been recorded yet")) };
+        let Some((first, _)) = &self.first else {
+            return Err(io::Error::other("no events have been recorded yet"));
+        };
         let (started, ended) = boundary_events(first, self.count, self.last, run);
         let bytes = fs::read(&self.path)?;
         let (mut rest, mut events) = (bytes.as_slice(), vec![started]);
@@ -124,11 +135,17 @@ impl TraceStream {
 
     fn write_to(&mut self, path: &Path, run: RunFacts) -> io::Result<()> {
         self.file.flush()?;
-        let Some((first, source)) = &self.first else { return Err(io::Error::other("no events have been recorded yet")) };
+        let Some((first, source)) = &self.first else {
+            return Err(io::Error::other("no events have been recorded yet"));
+        };
         let (started, ended) = boundary_events(first, self.count, self.last, run);
         let mut out = ContainerWriter::create(path, KIND, &super::revision::writer())?;
         let mut head = Vec::new();
-        self.sources.iter().map(|source| (source.file.clone(), source.line)).collect::<Vec<_>>().put(&mut head);
+        self.sources
+            .iter()
+            .map(|source| (source.file.clone(), source.line))
+            .collect::<Vec<_>>()
+            .put(&mut head);
         (self.count + 1).put(&mut head);
         started.put(&mut head);
         source.put(&mut head);
@@ -151,11 +168,13 @@ impl TraceStream {
     }
 }
 
-/// Builds the first and last events for the trace of an unfinished run. The `RunStarted` event is rebuilt from `run`, because the
-/// original event (`first`) does not list processes that joined later. `count` is the number of events so far.
+/// Builds the first and last events for the trace of an unfinished run. The `RunStarted` event is
+/// rebuilt from `run`, because the original event (`first`) does not list processes that joined
+/// later. `count` is the number of events so far.
 #[must_use]
 pub fn boundary_events(first: &Event, count: u64, last: Instant, run: RunFacts) -> (Event, Event) {
-    let started = Event { fact: Fact::World(WorldFact::RunStarted { run: Arc::new(run) }), ..first.clone() };
+    let started =
+        Event { fact: Fact::World(WorldFact::RunStarted { run: Arc::new(run) }), ..first.clone() };
     let step = Step(u32::try_from(count).unwrap_or(u32::MAX));
     let fact = Fact::World(WorldFact::RunEnded { turns: count });
     (started, Event { step, at: last, process: ProcessId::World, trail: CausalContext::NONE, fact })

@@ -1,6 +1,7 @@
 //! A recorded run, which consists of its events and the source location that emitted each event.
 //!
-//! Invariant: `events[k].step` is `k`, unless the trace holds an [excerpt](crate::excerpt) for a report.
+//! Invariant: `events[k].step` is `k`, unless the trace holds an [excerpt](crate::excerpt) for a
+//! report.
 
 use std::fmt;
 use std::sync::Arc;
@@ -37,7 +38,8 @@ pub struct Trace {
     pub checkpoints: Vec<u64>,
     /// The hash of all events.
     pub hash: u64,
-    /// The version of the program that recorded the trace, with its simulator revision as build metadata (`0.1.0+sim.2`).
+    /// The version of the program that recorded the trace, with its simulator revision as build
+    /// metadata (`0.1.0+sim.2`).
     pub written_by: String,
 }
 
@@ -48,7 +50,8 @@ impl Trace {
         super::revision::split(&self.written_by).0
     }
 
-    /// Returns the [simulator revision](crate::REVISION) that recorded the trace, or `None` if the trace predates revisions.
+    /// Returns the [simulator revision](crate::REVISION) that recorded the trace, or `None` if the
+    /// trace predates revisions.
     #[must_use]
     pub fn revision(&self) -> Option<u32> {
         super::revision::split(&self.written_by).1
@@ -84,7 +87,10 @@ impl Trace {
     /// Returns whether the run was recorded to its end.
     #[must_use]
     pub fn is_complete(&self) -> bool {
-        matches!(self.events.last().map(|event| &event.fact), Some(Fact::World(WorldFact::RunEnded { .. })))
+        matches!(
+            self.events.last().map(|event| &event.fact),
+            Some(Fact::World(WorldFact::RunEnded { .. }))
+        )
     }
 
     /// Returns the last step, or `None` if no events were retained.

@@ -26,11 +26,12 @@ impl RequestHeader {
         Some((i16::from_be_bytes([*key, *key2]), i16::from_be_bytes([*version, *version2])))
     }
 
-    /// Reads a request header. Flexible API versions use header version 2, which adds tagged fields. Returns an error if the header
-    /// is malformed.
+    /// Reads a request header. Flexible API versions use header version 2, which adds tagged
+    /// fields. Returns an error if the header is malformed.
     pub fn read(input: &mut Reader, is_flexible: bool) -> Result<Self, WireError> {
-        // The client ID has a two-byte length even in flexible versions. Every broker must be able to read the header of an
-        // ApiVersions request, because clients use that request to discover which versions the broker supports.
+        // The client ID has a two-byte length even in flexible versions. Every broker must be able
+        // to read the header of an ApiVersions request, because clients use that request to
+        // discover which versions the broker supports.
         let plain = Version { number: 0, is_flexible: false };
         let header = Self {
             api_key: Wire::read(input, plain)?,

@@ -1,23 +1,31 @@
 //! A macro that generates message structs from a table of fields and their version ranges.
 
-/// Generates structs with their encoding and decoding code. Each field is written as `name: Type [versions] = default`, and a `#N`
-/// prefix marks a field with tag `N`. The number after a struct's name is the first flexible version of its API.
+/// Generates structs with their encoding and decoding code. Each field is written as
+/// `name: Type [versions] = default`, and a `#N` prefix marks a field with tag `N`. The number
+/// after a struct's name is the first flexible version of its API.
 macro_rules! structs {
     ($($name:ident $flexible:literal {
         $($field:ident: $type:ty [$versions:expr] = $default:expr;)*
-        $(# $tag:literal $tagged:ident: $tagged_type:ty [$tagged_versions:expr] = $tagged_default:expr;)*
+        $(
+            # $tag:literal $tagged:ident: $tagged_type:ty [
+                $tagged_versions:expr
+            ] = $tagged_default:expr;
+        )*
     })*) => {
         $(#[derive(Clone, Debug, PartialEq)]
         pub struct $name {
             $(pub $field: $type,)*
             $(pub $tagged: $tagged_type,)*
-            /// Unrecognized tagged fields from newer versions, which are preserved when the struct is encoded again.
+            /// Unrecognized tagged fields from newer versions, which are preserved when the struct
+            /// is encoded again.
             pub unknown_tags: $crate::codec::Tags,
         }
 
         impl Default for $name {
             fn default() -> Self {
-                Self { $($field: $default,)* $($tagged: $tagged_default,)* unknown_tags: Vec::new() }
+                Self {
+                    $($field: $default,)* $($tagged: $tagged_default,)* unknown_tags: Vec::new()
+                }
             }
         }
 

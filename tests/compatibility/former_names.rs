@@ -1,4 +1,5 @@
-//! Tests that the old names of renamed items still work and have the same meaning as their replacements.
+//! Tests that the old names of renamed items still work and have the same meaning as their
+//! replacements.
 
 use tribunal::choice::Luck;
 use tribunal::{Event, Mistake, OwnCheck, RunState, Scenario, Status, Trial};
@@ -15,8 +16,13 @@ faults = [{ at = "0s", answer = "Produce=drop" }]
 chaos = { from = "2s", until = "3s", every = "1s", lasts = ["100ms", "200ms"], kinds = ["crash"], spare = "none" }
 "#;
 
-const RENAMED_KEYS: [(&str, &str); 5] =
-    [("luck", "randomness"), ("may", "acls"), ("may-not", "deny-acls"), ("answer", "response"), ("spare", "protect")];
+const RENAMED_KEYS: [(&str, &str); 5] = [
+    ("luck", "randomness"),
+    ("may", "acls"),
+    ("may-not", "deny-acls"),
+    ("answer", "response"),
+    ("spare", "protect"),
+];
 
 fn read(text: &str) -> Result<Scenario, Mistake> {
     Scenario::read(text, "names.toml")
@@ -39,13 +45,16 @@ fn deprecated_scenario_key_is_alias_of_current_key() -> Result<(), Mistake> {
 
 #[test]
 fn a_key_cannot_be_set_under_both_names() {
-    let error = read(&format!("randomness = \"seeded\"{FORMER}")).expect_err("the key is set twice");
+    let error =
+        read(&format!("randomness = \"seeded\"{FORMER}")).expect_err("the key is set twice");
     assert_eq!(error.message, "`luck` is the former name of `randomness`, and both are set");
 }
 
 #[test]
 fn a_setting_overrides_a_key_under_either_name() -> Result<(), Mistake> {
-    let with = |key: &str| read(FORMER)?.with_settings(&[(format!("user.shop.{key}"), "read topic orders".to_owned())]);
+    let with = |key: &str| {
+        read(FORMER)?.with_settings(&[(format!("user.shop.{key}"), "read topic orders".to_owned())])
+    };
     assert_eq!(without_text(with("may")?), without_text(with("acls")?));
     assert_ne!(without_text(with("may")?), without_text(read(FORMER)?));
     assert_eq!(read(FORMER)?.with_luck(Luck::Seeded)?.luck, Luck::Seeded);
@@ -56,7 +65,10 @@ fn a_setting_overrides_a_key_under_either_name() -> Result<(), Mistake> {
 fn schema_accepts_deprecated_keys_without_suggesting_them() {
     let schema = tribunal::scenario::schema();
     for (old, new) in RENAMED_KEYS {
-        assert!(schema.contains(&format!("\"^{old}$\"")) && schema.contains(&format!("\"{new}\"")), "{old}");
+        assert!(
+            schema.contains(&format!("\"^{old}$\"")) && schema.contains(&format!("\"{new}\"")),
+            "{old}"
+        );
         assert!(!schema.contains(&format!("\"{old}\":")), "{old}");
     }
 }

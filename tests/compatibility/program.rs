@@ -1,5 +1,6 @@
-//! What was offered once is still there: a program that uses the library as commit ce751cb documented it, and traces, a scenario
-//! and a saved session that it wrote. They are never edited: when one of them fails, the library is wrong.
+//! What was offered once is still there: a program that uses the library as commit ce751cb
+//! documented it, and traces, a scenario and a saved session that it wrote. They are never edited:
+//! when one of them fails, the library is wrong.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -9,7 +10,9 @@ use std::path::Path;
 
 use flate2::read::GzDecoder;
 use tribunal::check::{CLAIMS, CheckResult, Checks, Status, claim};
-use tribunal::config::{ConsumerConfig, ProducerConfig, Profile, TopicConfig, Truncation, Variants};
+use tribunal::config::{
+    ConsumerConfig, ProducerConfig, Profile, TopicConfig, Truncation, Variants,
+};
 use tribunal::event::{ClientFact, Event, Fact, WorldFact};
 use tribunal::ids::{BrokerId, Offset, PartitionIndex, ProcessId, Step};
 use tribunal::sim::explore::{Plan, explore};
@@ -30,7 +33,8 @@ fn statuses(checks: &[CheckResult]) -> BTreeSet<String> {
 }
 
 fn kept(name: &str) -> Trace {
-    let file = fs::File::open(format!("tests/compatibility/{name}.trace.gz")).expect("the trace is there");
+    let file =
+        fs::File::open(format!("tests/compatibility/{name}.trace.gz")).expect("the trace is there");
     let mut bytes = Vec::new();
     GzDecoder::new(file).read_to_end(&mut bytes).expect("it was packed whole");
     Trace::from_bytes(&bytes, name).expect("traces of format 1 open for ever")
@@ -46,7 +50,8 @@ fn old_traces_open_and_are_judged_as_they_were() {
         let mut checks = Checks::new(scenario.promises());
         trace.events.iter().for_each(|event| checks.observe(event));
         let now = statuses(&checks.finish());
-        let then = fs::read_to_string(format!("tests/compatibility/{name}.checks")).expect("its verdict is there");
+        let then = fs::read_to_string(format!("tests/compatibility/{name}.checks"))
+            .expect("its verdict is there");
         // A later release may have more checks.
         let missing: Vec<&str> = then.lines().filter(|row| !now.contains(*row)).collect();
         assert!(missing.is_empty(), "{name}: {missing:?} in {now:?}");
@@ -56,9 +61,12 @@ fn old_traces_open_and_are_judged_as_they_were() {
 #[test]
 fn old_scenarios_and_sessions_run_and_are_met() {
     for name in ["groups", "session"] {
-        let scenario =
-            Scenario::load(Path::new(&format!("tests/compatibility/{name}.toml"))).expect("what was accepted stays accepted");
-        let outcome = trial::hold(&scenario, &TrialOptions { host: HostKind::Plain, seed: scenario.seed, keep_trace: false });
+        let scenario = Scenario::load(Path::new(&format!("tests/compatibility/{name}.toml")))
+            .expect("what was accepted stays accepted");
+        let outcome = trial::hold(
+            &scenario,
+            &TrialOptions { host: HostKind::Plain, seed: scenario.seed, keep_trace: false },
+        );
         assert_ne!(outcome.met, Some(false), "{name}: {:?}", outcome.checks);
         assert!(outcome.counts.by_name("acked").is_some_and(|acked| acked > 0), "{name}");
     }
@@ -66,21 +74,30 @@ fn old_scenarios_and_sessions_run_and_are_met() {
 
 #[test]
 fn a_program_that_runs_scenarios_still_works() {
-    let (name, text) = Scenario::embedded("06-lost-ack").map(|scenario| ("06-lost-ack", scenario)).expect("a lesson");
+    let (name, text) = Scenario::embedded("06-lost-ack")
+        .map(|scenario| ("06-lost-ack", scenario))
+        .expect("a lesson");
     let scenario: Scenario = text.expect("it is well formed");
     assert_eq!((name, scenario.kind), ("06-lost-ack", ScenarioKind::Story));
-    let safe = scenario.with_settings(&[("producer.p1.acks".into(), "all".into())]).expect("a setting");
+    let safe =
+        scenario.with_settings(&[("producer.p1.acks".into(), "all".into())]).expect("a setting");
     let hold = |scenario: &Scenario, keep_trace| {
-        trial::hold(scenario, &TrialOptions { host: HostKind::Plain, seed: scenario.seed, keep_trace })
+        trial::hold(
+            scenario,
+            &TrialOptions { host: HostKind::Plain, seed: scenario.seed, keep_trace },
+        )
     };
     let (lost, kept) = (hold(&scenario, true), hold(&safe, false));
-    let is_violated = |check: &CheckResult| check.name == "any-ack-durable" && check.status == Status::Violated;
+    let is_violated =
+        |check: &CheckResult| check.name == "any-ack-durable" && check.status == Status::Violated;
     assert!(lost.checks.iter().any(is_violated) && !kept.checks.iter().any(is_violated));
     assert_eq!((lost.met, lost.miscounts.len(), kept.trace.is_none()), (Some(true), 0, true));
 
     let trace = lost.trace.expect("it was kept");
     assert_eq!((trace.hash, trace.events.len() as u64), (lost.hash, lost.summary.events));
-    let crash = find::next(&trace.events, Step(0), |event| matches!(event.fact, Fact::World(WorldFact::ProcessCrashed { .. })));
+    let crash = find::next(&trace.events, Step(0), |event| {
+        matches!(event.fact, Fact::World(WorldFact::ProcessCrashed { .. }))
+    });
     let crash = crash.expect("a leader crashes");
     assert!(!cause::why(&trace.events, crash).is_empty());
     let names: Names = trace.names();
@@ -94,7 +111,8 @@ fn a_program_that_runs_scenarios_still_works() {
 
 #[test]
 fn a_program_that_follows_a_run_still_works() {
-    let scenario = Scenario::load(Path::new("tests/compatibility/groups.toml")).expect("a scenario");
+    let scenario =
+        Scenario::load(Path::new("tests/compatibility/groups.toml")).expect("a scenario");
     let mut recorder = Recorder::new(false);
     let mut acked = 0;
     let summary = host::run(&scenario, &RunOptions::of(3), &mut |event: &Event, source| {
@@ -109,11 +127,16 @@ fn a_program_that_follows_a_run_still_works() {
     let mut rest: Vec<Event> = Vec::new();
     let _ = fork.run_to_end(&mut |event, _| rest.push(event.clone()));
     let mut ahead = rest.iter();
-    let _ = session.run_to_end(&mut |event, _| assert_eq!(ahead.next(), Some(event), "a fork runs as its origin does"));
+    let _ = session.run_to_end(&mut |event, _| {
+        assert_eq!(ahead.next(), Some(event), "a fork runs as its origin does")
+    });
     assert_eq!(fork.summary(), session.summary());
 
     let mut hashes = BTreeSet::new();
-    let one = |seed| trial::hold(&scenario, &TrialOptions { host: HostKind::Plain, seed, keep_trace: false }).hash;
+    let one = |seed| {
+        trial::hold(&scenario, &TrialOptions { host: HostKind::Plain, seed, keep_trace: false })
+            .hash
+    };
     explore(&Plan::of(0..4), one, |_, hash| {
         hashes.insert(hash);
         ControlFlow::Continue(())
@@ -126,7 +149,10 @@ fn words_times_and_settings_are_where_they_were() {
     assert!(CLAIMS.len() >= 35 && claim("acks-all-durable").is_some_and(|claim| !claim.advisory));
     assert_eq!(Instant(1_284_000).to_string(), "1.284s");
     assert_eq!(Instant(5).plus(Duration::from_millis(2)).since(Instant(5)), Duration(2_000));
-    assert_eq!((Offset(7).to_string(), PartitionIndex(0).to_string()), ("7".to_owned(), "0".to_owned()));
+    assert_eq!(
+        (Offset(7).to_string(), PartitionIndex(0).to_string()),
+        ("7".to_owned(), "0".to_owned())
+    );
     let mut variants = Variants::default();
     variants.set("truncation", "high-watermark").expect("a historical rule");
     assert_eq!(variants.truncation, Truncation::HighWatermark);

@@ -1,6 +1,12 @@
-//! Programs that were written for earlier releases of `tribunal-serve`. They must keep compiling and working.
+//! Programs that were written for earlier releases of `tribunal-serve`. They must keep compiling
+//! and working.
 #![allow(deprecated, reason = "old paths keep working, and these are the programs that use them")]
-#![allow(clippy::indexing_slicing, clippy::disallowed_methods, clippy::disallowed_types, reason = "a test may panic and wait")]
+#![allow(
+    clippy::indexing_slicing,
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "a test may panic and wait"
+)]
 
 #[allow(dead_code, reason = "these programs need only a part of the client")]
 #[path = "../../serve/tests/responses/client.rs"]
@@ -21,11 +27,17 @@ use tribunal_serve::application::{Applications, Findings, Seen, Watched};
 use tribunal_serve::{Host, Opened, compat};
 use tribunal_wire::messages::produce::ProduceResponse;
 
-/// Serves one broker to `application` until it returns. Returns the session and the handle that `watch` created.
-fn serve<G: Gate + 'static, H>(watch: impl FnOnce(Host) -> (G, H), application: fn(&Cluster)) -> (Live, H) {
-    let text = "name = \"one\"\nduration = \"10min\"\nprofile = \"kafka\"\ncluster = { brokers = 1 }";
+/// Serves one broker to `application` until it returns. Returns the session and the handle that
+/// `watch` created.
+fn serve<G: Gate + 'static, H>(
+    watch: impl FnOnce(Host) -> (G, H),
+    application: fn(&Cluster),
+) -> (Live, H) {
+    let text =
+        "name = \"one\"\nduration = \"10min\"\nprofile = \"kafka\"\ncluster = { brokers = 1 }";
     let scenario = Scenario::read(text, "one.toml").expect("the scenario is valid");
-    let (cluster, _) = ClusterText::served(Some(&scenario), tribunal_serve::now()).expect("the cluster can be served");
+    let (cluster, _) = ClusterText::served(Some(&scenario), tribunal_serve::now())
+        .expect("the cluster can be served");
     let mut live = Live::start_cluster(1, cluster).expect("the cluster starts");
     let mut handle = None;
     let opened = tribunal_serve::open(&mut live, "127.0.0.1", 0, |host| {
@@ -48,7 +60,11 @@ fn serve<G: Gate + 'static, H>(watch: impl FnOnce(Host) -> (G, H), application: 
 
 /// Sends one record. Returns the error code, or `None` if the broker closed the connection.
 fn send(cluster: &Cluster) -> Option<i16> {
-    cluster.leader("orders").try_send::<ProduceResponse>(0, 9, &produce_request(batch(None), None)).as_ref().map(produce_error)
+    cluster
+        .leader("orders")
+        .try_send::<ProduceResponse>(0, 9, &produce_request(batch(None), None))
+        .as_ref()
+        .map(produce_error)
 }
 
 fn send_one(cluster: &Cluster) {
@@ -57,7 +73,8 @@ fn send_one(cluster: &Cluster) {
 
 /// Destroys the only copy of all records.
 fn replace_disk(live: &mut Live) {
-    live.fault("replace-disk = \"b1\"\nrestart-after = \"100ms\"", None).expect("the fault is valid");
+    live.fault("replace-disk = \"b1\"\nrestart-after = \"100ms\"", None)
+        .expect("the fault is valid");
     live.wait(Duration::from_millis(500));
 }
 
@@ -72,7 +89,9 @@ fn served_cluster_rejects_drops_and_delays_responses() {
         (Harm::Drop, topic("orders"), 2),
         (Harm::Hold(DELAY), client, 3),
     ];
-    let faults = faults.map(|(harm, only, from)| AnswerFault::new("Produce", harm, only, from, 1).expect("Produce is an API"));
+    let faults = faults.map(|(harm, only, from)| {
+        AnswerFault::new("Produce", harm, only, from, 1).expect("Produce is an API")
+    });
     let watch = |mut host: Host| {
         host.harm_answers(faults.to_vec());
         Watched::new(host)
@@ -102,7 +121,10 @@ fn watched_host_handle_supports_legacy_and_current_api() {
     assert_eq!(count(&handle.borrow()), 1);
     let Findings { lost, is_cut_short, .. } = handle.borrow().findings(live.names());
     assert!(!is_cut_short && lost["orders-0"] == 1 && lost["orders-0"] > 0);
-    assert_eq!((lost.values().sum::<u64>(), format!("{} lost", lost["orders-0"])), (1, "1 lost".to_owned()));
+    assert_eq!(
+        (lost.values().sum::<u64>(), format!("{} lost", lost["orders-0"])),
+        (1, "1 lost".to_owned())
+    );
 
     // The later form: the handle is a `Seen`, and each loss has a cause.
     let seen: Rc<RefCell<Seen>> = handle;

@@ -1,8 +1,9 @@
-//! Compares the classic group assignors with 300 assignments from Kafka's own client (tests/data/kafka-vectors).
+//! Compares the classic group assignors with 300 assignments from Kafka's own client
+//! (tests/data/kafka-vectors).
 //!
-//! The range and round-robin assignors must match exactly. The sticky assignors must be at least as balanced and must not move more
-//! partitions. For cooperative-sticky, Kafka's file holds the first round's assignment, in which a partition that changes owner is
-//! unassigned.
+//! The range and round-robin assignors must match exactly. The sticky assignors must be at least as
+//! balanced and must not move more partitions. For cooperative-sticky, Kafka's file holds the first
+//! round's assignment, in which a partition that changes owner is unassigned.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -43,8 +44,13 @@ fn partitions(value: &Value) -> Vec<NamedPartition> {
 }
 
 fn vectors(assignor: &str) -> Vec<Vector> {
-    let lines = VECTORS.lines().map(|line| serde_json::from_str::<Value>(line).expect("one JSON object a line"));
-    lines.filter(|line| text(field(line, "assignor")) == assignor).map(|line| vector(&line)).collect()
+    let lines = VECTORS
+        .lines()
+        .map(|line| serde_json::from_str::<Value>(line).expect("one JSON object a line"));
+    lines
+        .filter(|line| text(field(line, "assignor")) == assignor)
+        .map(|line| vector(&line))
+        .collect()
 }
 
 fn vector(line: &Value) -> Vector {
@@ -53,7 +59,12 @@ fn vector(line: &Value) -> Vector {
         member: Arc::new(id.clone()),
         instance: field(member_json, "instance").as_str().map(|name| Arc::new(name.to_owned())),
         subscription: Subscription {
-            topics: field(member_json, "topics").as_array().expect("a list").iter().map(text).collect(),
+            topics: field(member_json, "topics")
+                .as_array()
+                .expect("a list")
+                .iter()
+                .map(text)
+                .collect(),
             owned: partitions(field(member_json, "owned")),
             generation: 1,
             ..Subscription::default()
@@ -62,7 +73,9 @@ fn vector(line: &Value) -> Vector {
     Vector {
         topics: entries("topics").map(|(name, count)| (name.clone(), number(count))).collect(),
         members: entries("members").map(member).collect(),
-        kafka: entries("assignment").map(|(id, assigned)| (Arc::new(id.clone()), partitions(assigned))).collect(),
+        kafka: entries("assignment")
+            .map(|(id, assigned)| (Arc::new(id.clone()), partitions(assigned)))
+            .collect(),
     }
 }
 
@@ -72,15 +85,17 @@ impl Vector {
     }
 
     fn subscribes_to(&self, member: &str, topic: &String) -> bool {
-        self.members.iter().any(|candidate| *candidate.member == member && candidate.subscription.topics.contains(topic))
+        self.members.iter().any(|candidate| {
+            *candidate.member == member && candidate.subscription.topics.contains(topic)
+        })
     }
 
     fn has_subscriber(&self, topic: &String) -> bool {
         self.members.iter().any(|member| member.subscription.topics.contains(topic))
     }
 
-    /// Returns whether Kafka's client assigned topics that no member subscribes to, in which case its per-member quotas are not
-    /// comparable.
+    /// Returns whether Kafka's client assigned topics that no member subscribes to, in which case
+    /// its per-member quotas are not comparable.
     fn assigns_unsubscribed(&self) -> bool {
         self.kafka.values().flatten().any(|partition| !self.has_subscriber(&partition.topic))
     }
@@ -88,16 +103,30 @@ impl Vector {
     fn subscribed_partitions(&self) -> BTreeSet<NamedPartition> {
         let topic_partitions = |(topic, count): (&String, &u32)| {
             let topic = topic.clone();
-            (0..*count).map(move |index| NamedPartition { topic: topic.clone(), partition: PartitionIndex(index) })
+            (0..*count).map(move |index| NamedPartition {
+                topic: topic.clone(),
+                partition: PartitionIndex(index),
+            })
         };
-        self.topics.iter().filter(|(topic, _)| self.has_subscriber(topic)).flat_map(topic_partitions).collect()
+        self.topics
+            .iter()
+            .filter(|(topic, _)| self.has_subscriber(topic))
+            .flat_map(topic_partitions)
+            .collect()
     }
 
     fn assert_complete(&self, assignment: &Assignment) {
         assert_eq!(assignment.len(), self.members.len(), "every member is in the plan");
         let all_assigned: Vec<&NamedPartition> = assignment.values().flatten().collect();
-        assert_eq!(all_assigned.len(), self.subscribed_partitions().len(), "nothing is given twice: {assignment:?}");
-        assert_eq!(all_assigned.into_iter().cloned().collect::<BTreeSet<_>>(), self.subscribed_partitions());
+        assert_eq!(
+            all_assigned.len(),
+            self.subscribed_partitions().len(),
+            "nothing is given twice: {assignment:?}"
+        );
+        assert_eq!(
+            all_assigned.into_iter().cloned().collect::<BTreeSet<_>>(),
+            self.subscribed_partitions()
+        );
         for (member, assigned) in assignment {
             assert!(
                 assigned.iter().all(|partition| self.subscribes_to(member, &partition.topic)),
@@ -111,41 +140,67 @@ impl Vector {
         let revoked = |member: &AssignorMember| {
             let kept = assignment.get(&member.member).expect("every member is in the plan");
             let owned = member.subscription.owned.iter();
-            owned.filter(|owned| member.subscription.topics.contains(&owned.topic) && !kept.contains(owned)).count()
+            owned
+                .filter(|owned| {
+                    member.subscription.topics.contains(&owned.topic) && !kept.contains(owned)
+                })
+                .count()
         };
         self.members.iter().map(revoked).sum()
     }
 
-    /// Asserts that the assignment is optimally balanced: no partition can move along a chain of members to a member with two fewer
-    /// partitions.
+    /// Asserts that the assignment is optimally balanced: no partition can move along a chain of
+    /// members to a member with two fewer partitions.
     fn assert_balanced(&self, assignment: &Assignment) {
         for (donor, assigned) in assignment {
             let mut reached: BTreeSet<&str> = BTreeSet::from([donor.as_str()]);
             let mut frontier = vec![donor.as_str()];
             while let Some(member) = frontier.pop() {
-                let held = assignment.iter().find(|(id, _)| id.as_str() == member).map(|(_, assigned)| assigned).expect("a member");
-                for next in assignment.keys().filter(|next| held.iter().any(|movable| self.subscribes_to(next, &movable.topic))) {
+                let held = assignment
+                    .iter()
+                    .find(|(id, _)| id.as_str() == member)
+                    .map(|(_, assigned)| assigned)
+                    .expect("a member");
+                for next in assignment.keys().filter(|next| {
+                    held.iter().any(|movable| self.subscribes_to(next, &movable.topic))
+                }) {
                     if reached.insert(next) {
                         frontier.push(next);
                     }
                 }
             }
-            for (recipient, other) in assignment.iter().filter(|(recipient, _)| reached.contains(recipient.as_str())) {
-                assert!(assigned.len() <= other.len() + 1, "{donor} could give {recipient} something: {assignment:?}");
+            for (recipient, other) in
+                assignment.iter().filter(|(recipient, _)| reached.contains(recipient.as_str()))
+            {
+                assert!(
+                    assigned.len() <= other.len() + 1,
+                    "{donor} could give {recipient} something: {assignment:?}"
+                );
             }
         }
     }
 
-    /// Returns the lowest imbalance that Kafka's assignment can reach once all remaining partitions are assigned. The imbalance is
-    /// the sum of the squares of the members' partition counts.
+    /// Returns the lowest imbalance that Kafka's assignment can reach once all remaining partitions
+    /// are assigned. The imbalance is the sum of the squares of the members' partition counts.
     fn min_imbalance(&self) -> usize {
-        let all_assigned: BTreeSet<NamedPartition> = self.kafka.values().flatten().cloned().collect();
-        let withheld: Vec<NamedPartition> = self.subscribed_partitions().difference(&all_assigned).cloned().collect();
-        self.min_imbalance_with(&mut self.kafka.iter().map(|(id, assigned)| (id.as_str(), assigned.len())).collect(), &withheld)
+        let all_assigned: BTreeSet<NamedPartition> =
+            self.kafka.values().flatten().cloned().collect();
+        let withheld: Vec<NamedPartition> =
+            self.subscribed_partitions().difference(&all_assigned).cloned().collect();
+        self.min_imbalance_with(
+            &mut self.kafka.iter().map(|(id, assigned)| (id.as_str(), assigned.len())).collect(),
+            &withheld,
+        )
     }
 
-    fn min_imbalance_with<'a>(&'a self, sizes: &mut BTreeMap<&'a str, usize>, withheld: &[NamedPartition]) -> usize {
-        let Some((first, rest)) = withheld.split_first() else { return sizes.values().map(|size| size * size).sum() };
+    fn min_imbalance_with<'a>(
+        &'a self,
+        sizes: &mut BTreeMap<&'a str, usize>,
+        withheld: &[NamedPartition],
+    ) -> usize {
+        let Some((first, rest)) = withheld.split_first() else {
+            return sizes.values().map(|size| size * size).sum();
+        };
         let recipients = self.kafka.keys().filter(|id| self.subscribes_to(id, &first.topic));
         let outcomes = recipients.map(|id| {
             *sizes.get_mut(id.as_str()).expect("a member") += 1;
@@ -192,7 +247,8 @@ fn compare_sticky(strategy: Assignor, count: usize) -> (usize, usize) {
         }
         let (ours, theirs) = (imbalance(&assignment), vector.min_imbalance());
         assert!(ours <= theirs, "Kafka's plan is more even: {assignment:?} and {:?}", vector.kafka);
-        let (moved, moved_by_kafka) = (vector.moved_count(&assignment), vector.moved_count(&vector.kafka));
+        let (moved, moved_by_kafka) =
+            (vector.moved_count(&assignment), vector.moved_count(&vector.kafka));
         assert!(
             moved <= moved_by_kafka || ours < theirs,
             "Kafka moves {moved_by_kafka}, not {moved}: {assignment:?}, {:?}",
@@ -215,16 +271,27 @@ fn round_robin_matches_kafka() {
 
 #[test]
 fn sticky_matches_kafka_balance_and_movement() {
-    assert_eq!(compare_sticky(Assignor::Sticky, 75), (66, 8), "one plan differs from Kafka's; eight deal unwanted topics");
+    assert_eq!(
+        compare_sticky(Assignor::Sticky, 75),
+        (66, 8),
+        "one plan differs from Kafka's; eight deal unwanted topics"
+    );
 }
 
 #[test]
 fn cooperative_sticky_matches_kafka_balance_and_movement() {
-    assert_eq!(compare_sticky(Assignor::CooperativeSticky, 75), (71, 2), "two plans differ; two deal unwanted topics");
+    assert_eq!(
+        compare_sticky(Assignor::CooperativeSticky, 75),
+        (71, 2),
+        "two plans differ; two deal unwanted topics"
+    );
 }
 
 fn new_member(id: &str, topics: &[&str], owned: &[(&str, u32)], generation: i32) -> AssignorMember {
-    let named = |(topic, index): &(&str, u32)| NamedPartition { topic: (*topic).to_owned(), partition: PartitionIndex(*index) };
+    let named = |(topic, index): &(&str, u32)| NamedPartition {
+        topic: (*topic).to_owned(),
+        partition: PartitionIndex(*index),
+    };
     let subscription = Subscription {
         topics: topics.iter().map(|topic| (*topic).to_owned()).collect(),
         owned: owned.iter().map(named).collect(),
@@ -235,12 +302,22 @@ fn new_member(id: &str, topics: &[&str], owned: &[(&str, u32)], generation: i32)
 }
 
 fn format_assignment(assignment: &Assignment) -> Vec<String> {
-    let names = |assigned: &Vec<NamedPartition>| assigned.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ");
+    let names = |assigned: &Vec<NamedPartition>| {
+        assigned.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ")
+    };
     assignment.iter().map(|(member, assigned)| format!("{member}: {}", names(assigned))).collect()
 }
 
-fn assign_and_format(strategy: Assignor, members: &[AssignorMember], topics: &[(&str, u32)]) -> Vec<String> {
-    format_assignment(&assign(strategy, members, &topics.iter().map(|(name, count)| ((*name).to_owned(), *count)).collect()))
+fn assign_and_format(
+    strategy: Assignor,
+    members: &[AssignorMember],
+    topics: &[(&str, u32)],
+) -> Vec<String> {
+    format_assignment(&assign(
+        strategy,
+        members,
+        &topics.iter().map(|(name, count)| ((*name).to_owned(), *count)).collect(),
+    ))
 }
 
 #[test]
@@ -250,40 +327,67 @@ fn contested_partition_stays_with_newest_generation_or_has_no_owner_if_tied() {
         new_member("b", &["t"], &[("t", 0), ("t", 2)], 5),
         new_member("c", &["t"], &[("t", 2), ("t", 3)], 5),
     ];
-    // Member `a` keeps partition 1, `b` keeps partition 0, and `c` keeps partition 3. Partition 2 has no owner and goes to the
-    // first member.
-    assert_eq!(assign_and_format(Assignor::Sticky, &members, &[("t", 4)]), ["a: t-1 t-2", "b: t-0", "c: t-3"]);
+    // Member `a` keeps partition 1, `b` keeps partition 0, and `c` keeps partition 3. Partition 2
+    // has no owner and goes to the first member.
+    assert_eq!(
+        assign_and_format(Assignor::Sticky, &members, &[("t", 4)]),
+        ["a: t-1 t-2", "b: t-0", "c: t-3"]
+    );
     // Both members that claim partition 2 must revoke it first.
-    assert_eq!(assign_and_format(Assignor::CooperativeSticky, &members, &[("t", 4)]), ["a: t-1", "b: t-0", "c: t-3"]);
+    assert_eq!(
+        assign_and_format(Assignor::CooperativeSticky, &members, &[("t", 4)]),
+        ["a: t-1", "b: t-0", "c: t-3"]
+    );
 }
 
 #[test]
 fn moved_partition_is_withheld_until_revoked() {
-    let first = [new_member("a", &["t"], &[("t", 0), ("t", 1), ("t", 2), ("t", 3)], 1), new_member("b", &["t"], &[], -1)];
-    assert_eq!(assign_and_format(Assignor::CooperativeSticky, &first, &[("t", 4)]), ["a: t-0 t-1", "b: "]);
-    let second = [new_member("a", &["t"], &[("t", 0), ("t", 1)], 2), new_member("b", &["t"], &[], 2)];
-    assert_eq!(assign_and_format(Assignor::CooperativeSticky, &second, &[("t", 4)]), ["a: t-0 t-1", "b: t-2 t-3"]);
+    let first = [
+        new_member("a", &["t"], &[("t", 0), ("t", 1), ("t", 2), ("t", 3)], 1),
+        new_member("b", &["t"], &[], -1),
+    ];
+    assert_eq!(
+        assign_and_format(Assignor::CooperativeSticky, &first, &[("t", 4)]),
+        ["a: t-0 t-1", "b: "]
+    );
+    let second =
+        [new_member("a", &["t"], &[("t", 0), ("t", 1)], 2), new_member("b", &["t"], &[], 2)];
+    assert_eq!(
+        assign_and_format(Assignor::CooperativeSticky, &second, &[("t", 4)]),
+        ["a: t-0 t-1", "b: t-2 t-3"]
+    );
 }
 
 #[test]
 fn sticky_assignor_balances_members_that_share_no_topic_via_third_member() {
-    // Member `a` has three partitions and `c` has none, but `c` only subscribes to the topic that `b` consumes. Member `b`
-    // therefore passes one partition to `c` and receives one partition from `a`.
+    // Member `a` has three partitions and `c` has none, but `c` only subscribes to the topic that
+    // `b` consumes. Member `b` therefore passes one partition to `c` and receives one partition
+    // from `a`.
     let members = [
         new_member("a", &["t"], &[("t", 0), ("t", 1), ("t", 2)], 1),
         new_member("b", &["t", "u"], &[("u", 0), ("u", 1)], 1),
         new_member("c", &["u"], &[], 1),
     ];
     let assignment = assign_and_format(Assignor::Sticky, &members, &[("t", 3), ("u", 2)]);
-    let sizes: Vec<usize> = assignment.iter().map(|line| line.split(' ').filter(|word| word.contains('-')).count()).collect();
+    let sizes: Vec<usize> = assignment
+        .iter()
+        .map(|line| line.split(' ').filter(|word| word.contains('-')).count())
+        .collect();
     assert_eq!(sizes, [2, 2, 1], "{assignment:?}");
 }
 
-/// Finds the optimal assignment by brute force. Returns the lowest possible imbalance (the sum of the squares of the members'
-/// partition counts) and the fewest partition moves needed to reach it.
-fn optimal_cost(vector: &Vector, left: &[NamedPartition], assignment: &mut Assignment) -> (usize, usize) {
-    let Some((first, rest)) = left.split_first() else { return (imbalance(assignment), vector.moved_count(assignment)) };
-    let recipients = vector.members.iter().filter(|member| member.subscription.topics.contains(&first.topic));
+/// Finds the optimal assignment by brute force. Returns the lowest possible imbalance (the sum of
+/// the squares of the members' partition counts) and the fewest partition moves needed to reach it.
+fn optimal_cost(
+    vector: &Vector,
+    left: &[NamedPartition],
+    assignment: &mut Assignment,
+) -> (usize, usize) {
+    let Some((first, rest)) = left.split_first() else {
+        return (imbalance(assignment), vector.moved_count(assignment));
+    };
+    let recipients =
+        vector.members.iter().filter(|member| member.subscription.topics.contains(&first.topic));
     let outcomes = recipients.map(|member| {
         assignment.entry(member.member.clone()).or_default().push(first.clone());
         let outcome = optimal_cost(vector, rest, assignment);
@@ -293,16 +397,30 @@ fn optimal_cost(vector: &Vector, left: &[NamedPartition], assignment: &mut Assig
     outcomes.min().expect("a member subscribes to it")
 }
 
-/// Builds a group from generated subscriptions (one bit per topic), partition counts, and previous partition owners.
-fn build_group(subscriptions: &[u32], counts: &[u32], owners: Vec<usize>) -> (BTreeMap<String, u32>, Vec<AssignorMember>) {
+/// Builds a group from generated subscriptions (one bit per topic), partition counts, and previous
+/// partition owners.
+fn build_group(
+    subscriptions: &[u32],
+    counts: &[u32],
+    owners: Vec<usize>,
+) -> (BTreeMap<String, u32>, Vec<AssignorMember>) {
     let names = ["t", "u", "v"];
-    let topics: BTreeMap<String, u32> = names.iter().zip(counts).map(|(name, count)| ((*name).to_owned(), *count)).collect();
-    let all_partitions = names.iter().zip(counts).flat_map(|(name, count)| (0..*count).map(move |index| (*name, index)));
+    let topics: BTreeMap<String, u32> =
+        names.iter().zip(counts).map(|(name, count)| ((*name).to_owned(), *count)).collect();
+    let all_partitions = names
+        .iter()
+        .zip(counts)
+        .flat_map(|(name, count)| (0..*count).map(move |index| (*name, index)));
     let owned: Vec<((&str, u32), usize)> = all_partitions.zip(owners).collect();
     let member = |(index, subscription): (usize, &u32)| {
-        let subscribed: Vec<&str> =
-            names.iter().zip(0..).filter(|(_, bit)| subscription >> bit & 1 == 1).map(|(name, _)| *name).collect();
-        let member_owned: Vec<(&str, u32)> = owned.iter().filter(|(_, owner)| *owner == index).map(|(named, _)| *named).collect();
+        let subscribed: Vec<&str> = names
+            .iter()
+            .zip(0..)
+            .filter(|(_, bit)| subscription >> bit & 1 == 1)
+            .map(|(name, _)| *name)
+            .collect();
+        let member_owned: Vec<(&str, u32)> =
+            owned.iter().filter(|(_, owner)| *owner == index).map(|(named, _)| *named).collect();
         new_member(&format!("m{index:02}"), &subscribed, &member_owned, 1)
     };
     (topics, subscriptions.iter().enumerate().map(member).collect())
@@ -318,12 +436,17 @@ proptest! {
         owners in proptest::collection::vec(0_usize..5, 12),
     ) {
         let (topics, members) = build_group(&subscriptions, &counts, owners);
-        let nothing: Assignment = members.iter().map(|member| (member.member.clone(), Vec::new())).collect();
+        let nothing: Assignment = members.iter()
+            .map(|member| (member.member.clone(), Vec::new()))
+            .collect();
         let vector = Vector { topics, members, kafka: Assignment::new() };
         let assignment = vector.assign(Assignor::Sticky);
         vector.assert_complete(&assignment);
         let subscribed: Vec<NamedPartition> = vector.subscribed_partitions().into_iter().collect();
-        prop_assert_eq!((imbalance(&assignment), vector.moved_count(&assignment)), optimal_cost(&vector, &subscribed, &mut nothing.clone()));
+        prop_assert_eq!(
+            (imbalance(&assignment), vector.moved_count(&assignment)),
+            optimal_cost(&vector, &subscribed, &mut nothing.clone())
+        );
     }
 }
 
@@ -341,8 +464,8 @@ proptest! {
         for strategy in [Assignor::Range, Assignor::RoundRobin, Assignor::Sticky] {
             vector.assert_complete(&vector.assign(strategy));
         }
-        // With cooperative-sticky, a partition that changes owner is unassigned for one rebalance. Once the old owner has revoked
-        // the partition, the next rebalance assigns every partition.
+        // With cooperative-sticky, a partition that changes owner is unassigned for one rebalance.
+        // Once the old owner has revoked the partition, the next rebalance assigns every partition.
         let first = vector.assign(Assignor::CooperativeSticky);
         let mut given: Vec<&NamedPartition> = first.values().flatten().collect();
         let all = given.len();

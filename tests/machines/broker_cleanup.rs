@@ -1,5 +1,5 @@
-//! Tests cleanup across all of a broker's logs: which log the cleaner picks, which data it leaves alone, and what an operator may
-//! delete.
+//! Tests cleanup across all of a broker's logs: which log the cleaner picks, which data it leaves
+//! alone, and what an operator may delete.
 
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test may fail loudly")]
 
@@ -8,8 +8,8 @@ use tribunal::error::ErrorCode;
 use tribunal::event::{Acks, Fact, LogFact};
 use tribunal::ids::{BrokerId, PartitionIndex, ProcessId, TopicId, TopicPartition};
 use tribunal::protocol::{
-    ConfigChange, ConfigResource, CreateTopicsRequest, DeleteRecordsRequest, IncrementalAlterConfigsRequest, NamedPartition,
-    NewTopic, Response,
+    ConfigChange, ConfigResource, CreateTopicsRequest, DeleteRecordsRequest,
+    IncrementalAlterConfigsRequest, NamedPartition, NewTopic, Response,
 };
 use tribunal::record::BatchBuilder;
 use tribunal::time::{Duration, Timestamp};
@@ -35,12 +35,18 @@ fn start(cluster: &mut Cluster) {
     cluster.run(millis(500));
 }
 
-/// Creates a single-partition topic whose name is `t` followed by `id`. Each of the topic's segments holds one batch from
-/// [`append`].
+/// Creates a single-partition topic whose name is `t` followed by `id`. Each of the topic's
+/// segments holds one batch from [`append`].
 fn topic(cluster: &mut Cluster, id: u32, config: &[(&str, &str)]) -> TopicPartition {
     let entries = config.iter().chain(&[("segment.bytes", "1024")]);
     let config = entries.map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
-    let topic = NewTopic { name: format!("t{id}"), partitions: 1, replication_factor: 1, assignment: Vec::new(), config };
+    let topic = NewTopic {
+        name: format!("t{id}"),
+        partitions: 1,
+        replication_factor: 1,
+        assignment: Vec::new(),
+        config,
+    };
     cluster.send_request(B1, CreateTopicsRequest { topics: vec![topic], timeout: millis(3_000) });
     cluster.run(millis(200));
     TopicPartition::new(TopicId(id), PartitionIndex(0))
@@ -54,7 +60,10 @@ fn append(cluster: &mut Cluster, partition: TopicPartition, (batches, records): 
         for _ in 0..records {
             builder.append(Timestamp::RUN_START, Some(b"key"), Some(&value), &[]);
         }
-        cluster.send_request(B1, produce_request(partition, builder.build(), Acks::All, millis(3_000)));
+        cluster.send_request(
+            B1,
+            produce_request(partition, builder.build(), Acks::All, millis(3_000)),
+        );
         cluster.run(millis(1));
     }
 }
@@ -87,7 +96,8 @@ fn dirtiest_log_is_cleaned_first() {
 #[test]
 fn dead_cleaner_stops_compacting() {
     for partial_map in [Switch::On, Switch::Off] {
-        let mut cluster = broker("log.cleaner.dedupe.buffer.size", "48"); // the deduplication buffer holds only one record key
+        // the deduplication buffer holds only one record key
+        let mut cluster = broker("log.cleaner.dedupe.buffer.size", "48");
         cluster.settings.variants.cleaner_partial_map = partial_map;
         start(&mut cluster);
         let first = topic(&mut cluster, 1, &COMPACTED);
@@ -108,10 +118,14 @@ fn retention_skips_compacted_log_if_cleaner_is_disabled() {
     let deleted = |cleaner_enable: &str| {
         let mut cluster = broker("log.cleaner.enable", cleaner_enable);
         start(&mut cluster);
-        let expired = topic(&mut cluster, 1, &[("cleanup.policy", "compact,delete"), ("retention.ms", "1")]);
+        let expired =
+            topic(&mut cluster, 1, &[("cleanup.policy", "compact,delete"), ("retention.ms", "1")]);
         append(&mut cluster, expired, (3, 1));
         cluster.run(millis(20_000));
-        cluster.facts_of(B1).filter(|fact| matches!(fact, Fact::Log(LogFact::SegmentDeleted { .. }))).count()
+        cluster
+            .facts_of(B1)
+            .filter(|fact| matches!(fact, Fact::Log(LogFact::SegmentDeleted { .. })))
+            .count()
     };
     assert!(deleted("true") > 0, "with a cleaner they go");
     assert_eq!(deleted("false"), 0);
@@ -119,7 +133,8 @@ fn retention_skips_compacted_log_if_cleaner_is_disabled() {
 
 fn set_policy(cluster: &mut Cluster, policy: &str) {
     let resource = ConfigResource::Topic("t1".to_owned());
-    let change = ConfigChange { resource, key: "cleanup.policy".to_owned(), value: Some(policy.to_owned()) };
+    let change =
+        ConfigChange { resource, key: "cleanup.policy".to_owned(), value: Some(policy.to_owned()) };
     cluster.send_request(B1, IncrementalAlterConfigsRequest { changes: vec![change] });
     cluster.run(millis(500));
 }
@@ -131,15 +146,20 @@ fn delete_records_rejects_internal_and_compacted_topics() {
     topic(&mut cluster, 1, &[]);
     let rejection = |cluster: &mut Cluster, topic: &str| {
         let partition = NamedPartition { topic: topic.to_owned(), partition: PartitionIndex(0) };
-        let correlation =
-            cluster.send_request(B1, DeleteRecordsRequest { partitions: vec![(partition, None)], timeout: millis(3_000) });
+        let correlation = cluster.send_request(
+            B1,
+            DeleteRecordsRequest { partitions: vec![(partition, None)], timeout: millis(3_000) },
+        );
         cluster.run(millis(1_000));
         match cluster.response(correlation) {
             Some(Response::DeleteRecords(response)) => response.partitions[0].1.err(),
             second => panic!("{second:?}"),
         }
     };
-    assert_eq!(rejection(&mut cluster, "__consumer_offsets"), Some(ErrorCode::InvalidTopicException));
+    assert_eq!(
+        rejection(&mut cluster, "__consumer_offsets"),
+        Some(ErrorCode::InvalidTopicException)
+    );
     assert_eq!(rejection(&mut cluster, "__drafts"), Some(ErrorCode::UnknownTopicOrPartition));
     assert_eq!(rejection(&mut cluster, "t1"), None);
     set_policy(&mut cluster, "compact,delete");

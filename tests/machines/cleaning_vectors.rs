@@ -1,6 +1,10 @@
-//! Compares the cleaner's output byte for byte with Apache Kafka's `MemoryRecords.filterTo`, on 120 sequences of batches.
+//! Compares the cleaner's output byte for byte with Apache Kafka's `MemoryRecords.filterTo`, on 120
+//! sequences of batches.
 
-#![allow(clippy::indexing_slicing, reason = "a test that panics has failed, which is what it is for")]
+#![allow(
+    clippy::indexing_slicing,
+    reason = "a test that panics has failed, which is what it is for"
+)]
 
 use std::collections::BTreeSet;
 
@@ -28,29 +32,43 @@ fn rule(policy: &Value) -> BatchRetention {
 /// Cleans the batches of one test vector, after compressing them with `compression`.
 fn clean_vector(vector: &Value, compression: Compression) -> Vec<Bytes> {
     let number = |name: &str| vector[name].as_i64().expect("a number");
-    let horizon = Timestamp(number("now")).plus(Duration::from_millis(number("delete_retention").cast_unsigned()));
-    let keep: BTreeSet<u64> =
-        vector["keep"].as_array().expect("a list").iter().map(|offset| offset.as_u64().expect("an offset")).collect();
+    let horizon = Timestamp(number("now"))
+        .plus(Duration::from_millis(number("delete_retention").cast_unsigned()));
+    let keep: BTreeSet<u64> = vector["keep"]
+        .as_array()
+        .expect("a list")
+        .iter()
+        .map(|offset| offset.as_u64().expect("an offset"))
+        .collect();
     let rules = vector["batch_policy"].as_array().expect("a list");
-    let batches: Vec<Bytes> =
-        batches_of(hex(&vector["in"])).map(|batch| compress_batch(&batch.expect("Kafka wrote it"), compression)).collect();
+    let batches: Vec<Bytes> = batches_of(hex(&vector["in"]))
+        .map(|batch| compress_batch(&batch.expect("Kafka wrote it"), compression))
+        .collect();
     assert_eq!(batches.len(), rules.len());
     let clean_one = |(batch, policy): (&Bytes, &Value)| {
         let header = BatchHeader::parse(batch).expect("it was read before");
-        let clean = clean(&header, batch, rule(policy), Some(horizon), |record| keep.contains(&record.offset.0));
+        let clean = clean(&header, batch, rule(policy), Some(horizon), |record| {
+            keep.contains(&record.offset.0)
+        });
         clean.expect("its records are sound").bytes
     };
     batches.iter().zip(rules).filter_map(clean_one).collect()
 }
 
-/// Returns a compressed copy of the batch. With LogAppendTime, the copy loses the producer's timestamps, which consumers never see
-/// anyway.
+/// Returns a compressed copy of the batch. With LogAppendTime, the copy loses the producer's
+/// timestamps, which consumers never see anyway.
 fn compress_batch(batch: &Bytes, compression: Compression) -> Bytes {
     let decoded = RecordBatch::decode(batch.clone()).expect("Kafka wrote it");
     if compression == Compression::None {
         return batch.clone();
     }
-    encode(&BatchHeader { attributes: decoded.header.attributes.with_compression(compression), ..decoded.header }, &decoded.records)
+    encode(
+        &BatchHeader {
+            attributes: decoded.header.attributes.with_compression(compression),
+            ..decoded.header
+        },
+        &decoded.records,
+    )
 }
 
 #[test]
@@ -70,14 +88,16 @@ fn cleaner_output_matches_kafka_bytes() {
 
 #[test]
 fn compressed_batch_is_cleaned_and_recompressed() {
-    for compression in [Compression::Gzip, Compression::Snappy, Compression::Lz4, Compression::Zstd] {
+    for compression in [Compression::Gzip, Compression::Snappy, Compression::Lz4, Compression::Zstd]
+    {
         for line in VECTORS.lines() {
             let vector: Value = serde_json::from_str(line).expect("a JSON object a line");
             let plain = clean_vector(&vector, Compression::None);
             let recompressed = clean_vector(&vector, compression);
             assert_eq!(plain.len(), recompressed.len());
             for (plain, recompressed) in plain.into_iter().zip(recompressed) {
-                let (plain, recompressed) = (RecordBatch::decode(plain), RecordBatch::decode(recompressed));
+                let (plain, recompressed) =
+                    (RecordBatch::decode(plain), RecordBatch::decode(recompressed));
                 let (plain, recompressed) = (plain.expect("sound"), recompressed.expect("sound"));
                 assert_eq!(plain.records, recompressed.records);
                 let is_emptied = recompressed.records.is_empty();

@@ -1,10 +1,13 @@
-//! Tests that brokers and a controller on a perfect network discover each other, replicate, fail over and recover.
+//! Tests that brokers and a controller on a perfect network discover each other, replicate, fail
+//! over and recover.
 
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test may fail loudly")]
 
 use tribunal::error::ErrorCode;
 use tribunal::event::{Acks, Fact, LogFact, ReplicaFact};
-use tribunal::ids::{BrokerId, CorrelationId, Offset, PartitionIndex, ProcessId, TopicId, TopicPartition};
+use tribunal::ids::{
+    BrokerId, CorrelationId, Offset, PartitionIndex, ProcessId, TopicId, TopicPartition,
+};
 use tribunal::protocol::{CreateTopicsRequest, FetchResponse, MetadataRequest, NewTopic, Response};
 use tribunal::time::Duration;
 use tribunal_tests::Cluster;
@@ -20,8 +23,8 @@ fn millis(ms: u64) -> Duration {
     Duration::from_millis(ms)
 }
 
-/// Creates three brokers that all host `orders-0`, with b1 as the preferred leader. Passing a truncation rule also enables unclean
-/// leader elections.
+/// Creates three brokers that all host `orders-0`, with b1 as the preferred leader. Passing a
+/// truncation rule also enables unclean leader elections.
 fn three_brokers(min_isr: &str, truncation: Option<tribunal::config::Truncation>) -> Cluster {
     let unclean = if truncation.is_some() { "true" } else { "false" };
     let mut cluster = Cluster::new();
@@ -39,18 +42,29 @@ fn three_brokers(min_isr: &str, truncation: Option<tribunal::config::Truncation>
             .map(|(key, value)| (key.to_owned(), value.to_owned()))
             .to_vec(),
     };
-    let correlation = cluster.send_request(broker(2), CreateTopicsRequest { topics: vec![topic], timeout: millis(3_000) });
+    let correlation = cluster.send_request(
+        broker(2),
+        CreateTopicsRequest { topics: vec![topic], timeout: millis(3_000) },
+    );
     cluster.run(millis(200));
-    let Some(Response::CreateTopics(created)) = cluster.response(correlation) else { panic!("no answer to CreateTopics") };
+    let Some(Response::CreateTopics(created)) = cluster.response(correlation) else {
+        panic!("no answer to CreateTopics")
+    };
     assert_eq!(created.topics[0].result, Ok(TopicId(1)));
     cluster
 }
 
 fn produce(cluster: &mut Cluster, server: u16, value: &'static str, acks: Acks) -> CorrelationId {
-    cluster.send_request(broker(server), produce_request(ORDERS, batch_of_one(value), acks, millis(3_000)))
+    cluster.send_request(
+        broker(server),
+        produce_request(ORDERS, batch_of_one(value), acks, millis(3_000)),
+    )
 }
 
-fn produce_result(cluster: &Cluster, correlation: CorrelationId) -> Option<Result<Offset, ErrorCode>> {
+fn produce_result(
+    cluster: &Cluster,
+    correlation: CorrelationId,
+) -> Option<Result<Offset, ErrorCode>> {
     match cluster.response(correlation)? {
         Response::Produce(response) => Some(response.partitions[0].result),
         other => panic!("{other:?}"),
@@ -58,7 +72,8 @@ fn produce_result(cluster: &Cluster, correlation: CorrelationId) -> Option<Resul
 }
 
 fn consume(cluster: &mut Cluster, server: u16, from: u64) -> FetchResponse {
-    let correlation = cluster.send_request(broker(server), fetch_request(fetch_from(ORDERS, Offset(from)), millis(50)));
+    let correlation = cluster
+        .send_request(broker(server), fetch_request(fetch_from(ORDERS, Offset(from)), millis(50)));
     cluster.run(millis(100));
     match cluster.response(correlation) {
         Some(Response::Fetch(response)) => response.clone(),
@@ -68,11 +83,15 @@ fn consume(cluster: &mut Cluster, server: u16, from: u64) -> FetchResponse {
 
 /// Returns the leader of `orders-0` according to the given broker.
 fn leader_at(cluster: &mut Cluster, server: u16) -> Option<BrokerId> {
-    let correlation =
-        cluster.send_request(broker(server), MetadataRequest { topics: vec!["orders".to_owned()], ..MetadataRequest::default() });
+    let correlation = cluster.send_request(
+        broker(server),
+        MetadataRequest { topics: vec!["orders".to_owned()], ..MetadataRequest::default() },
+    );
     cluster.run(millis(5));
     match cluster.response(correlation) {
-        Some(Response::Metadata(response)) => response.topics[0].partitions.first().and_then(|metadata| metadata.leader),
+        Some(Response::Metadata(response)) => {
+            response.topics[0].partitions.first().and_then(|metadata| metadata.leader)
+        }
         other => panic!("{other:?}"),
     }
 }
@@ -85,8 +104,9 @@ fn acks_all_waits_for_every_replica() {
     cluster.run(millis(20));
     assert_eq!(produce_result(&cluster, correlation), Some(Ok(Offset(0))));
     for follower in [2, 3] {
-        let is_replicated =
-            cluster.facts_of(broker(follower)).any(|fact| matches!(fact, Fact::Log(LogFact::RecordsReplicated { .. })));
+        let is_replicated = cluster
+            .facts_of(broker(follower))
+            .any(|fact| matches!(fact, Fact::Log(LogFact::RecordsReplicated { .. })));
         assert!(is_replicated, "b{follower} holds what was acknowledged");
     }
     let read = consume(&mut cluster, 1, 0);
@@ -115,7 +135,11 @@ fn isr_shrink_completes_delayed_produce() {
         Fact::Replica(ReplicaFact::IsrAdopted { isr, .. }) => Some(isr.len()),
         _ => None,
     });
-    assert_eq!(isr.collect::<Vec<_>>(), [2, 3], "out when its session ended, in again when it had caught up");
+    assert_eq!(
+        isr.collect::<Vec<_>>(),
+        [2, 3],
+        "out when its session ended, in again when it had caught up"
+    );
 }
 
 #[test]
@@ -139,9 +163,9 @@ fn old_leader_truncates_unreplicated_records() {
     assert_eq!(produce_result(&cluster, after), Some(Ok(Offset(1))));
     cluster.start(broker(1));
     cluster.run(millis(4_000));
-    let truncated = cluster
-        .facts_of(broker(1))
-        .any(|fact| matches!(fact, Fact::Log(LogFact::LogTruncated { from: Offset(2), to: Offset(1), .. })));
+    let truncated = cluster.facts_of(broker(1)).any(|fact| {
+        matches!(fact, Fact::Log(LogFact::LogTruncated { from: Offset(2), to: Offset(1), .. }))
+    });
     assert!(truncated, "b1 gives up what it alone had");
     let third = produce(&mut cluster, leader.0, "three", Acks::All);
     cluster.run(millis(100));
@@ -159,7 +183,10 @@ fn follower_truncates_to_leader_log_end_if_its_high_watermark_is_beyond_it() {
     for value in ["two", "three"] {
         let correlation = produce(&mut cluster, 1, value, Acks::All);
         cluster.run(millis(600));
-        assert!(matches!(produce_result(&cluster, correlation), Some(Ok(_))), "b1 is the whole ISR");
+        assert!(
+            matches!(produce_result(&cluster, correlation), Some(Ok(_))),
+            "b1 is the whole ISR"
+        );
     }
     cluster.crash(broker(1));
     cluster.run(millis(2_000));
@@ -168,10 +195,13 @@ fn follower_truncates_to_leader_log_end_if_its_high_watermark_is_beyond_it() {
     assert_eq!(leader_at(&mut cluster, 2), Some(BrokerId(2)), "unclean: b2 was not in the ISR");
     cluster.start(broker(1));
     cluster.run(millis(5_000));
-    let truncated = cluster
-        .facts_of(broker(1))
-        .any(|fact| matches!(fact, Fact::Log(LogFact::LogTruncated { from: Offset(3), to: Offset(1), .. })));
-    assert!(truncated, "its own high watermark, 3, lies beyond the leader's end, 1: the fetch is out of range");
+    let truncated = cluster.facts_of(broker(1)).any(|fact| {
+        matches!(fact, Fact::Log(LogFact::LogTruncated { from: Offset(3), to: Offset(1), .. }))
+    });
+    assert!(
+        truncated,
+        "its own high watermark, 3, lies beyond the leader's end, 1: the fetch is out of range"
+    );
 }
 
 #[test]
@@ -191,12 +221,20 @@ fn restarted_broker_waits_for_old_session_to_expire() {
     cluster.run(millis(20));
     cluster.start(broker(2));
     cluster.run(millis(400));
-    let request = MetadataRequest { topics: vec!["orders".to_owned()], ..MetadataRequest::default() };
+    let request =
+        MetadataRequest { topics: vec!["orders".to_owned()], ..MetadataRequest::default() };
     let correlation = cluster.send_request(broker(2), request);
     let sent = produce(&mut cluster, 1, "replicated by its former life's right", Acks::All);
     cluster.run(millis(20));
-    assert!(cluster.response(correlation).is_none(), "its port is closed before it is registered and unfenced");
-    assert_eq!(produce_result(&cluster, sent), Some(Ok(Offset(0))), "it is still in the ISR, and replicates");
+    assert!(
+        cluster.response(correlation).is_none(),
+        "its port is closed before it is registered and unfenced"
+    );
+    assert_eq!(
+        produce_result(&cluster, sent),
+        Some(Ok(Offset(0))),
+        "it is still in the ISR, and replicates"
+    );
     cluster.run(millis(3_000));
     assert_eq!(leader_at(&mut cluster, 2), Some(BrokerId(1)));
 }
@@ -204,13 +242,19 @@ fn restarted_broker_waits_for_old_session_to_expire() {
 #[test]
 fn delayed_fetch_completes_when_watermark_advances() {
     let mut cluster = three_brokers("2", None);
-    let waiting = cluster.send_request(broker(1), fetch_request(fetch_from(ORDERS, Offset(0)), millis(10_000)));
+    let waiting = cluster
+        .send_request(broker(1), fetch_request(fetch_from(ORDERS, Offset(0)), millis(10_000)));
     cluster.run(millis(500));
     assert!(cluster.response(waiting).is_none(), "there is nothing to read");
     produce(&mut cluster, 1, "one", Acks::Leader);
     cluster.run(millis(20));
-    let Some(Response::Fetch(read)) = cluster.response(waiting) else { panic!("it is answered when the record is committed") };
-    assert_eq!((read.partitions[0].batches.len(), read.partitions[0].high_watermark), (1, Offset(1)));
+    let Some(Response::Fetch(read)) = cluster.response(waiting) else {
+        panic!("it is answered when the record is committed")
+    };
+    assert_eq!(
+        (read.partitions[0].batches.len(), read.partitions[0].high_watermark),
+        (1, Offset(1))
+    );
 }
 
 #[test]
@@ -218,14 +262,19 @@ fn acked_records_survive_crashes_and_partitions() {
     for seed in 1..40_u64 {
         let mut rng_state = seed;
         let mut random_below = |bound: u64| {
-            rng_state = rng_state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+            rng_state = rng_state
+                .wrapping_mul(6_364_136_223_846_793_005)
+                .wrapping_add(1_442_695_040_888_963_407);
             (rng_state >> 33) % bound
         };
         let mut cluster = three_brokers("2", None);
         let mut requests = Vec::new();
         let mut down = None;
         for _ in 0..60 {
-            let (victim, other) = (u16::try_from(random_below(3)).unwrap() + 1, u16::try_from(random_below(4)).unwrap());
+            let (victim, other) = (
+                u16::try_from(random_below(3)).unwrap() + 1,
+                u16::try_from(random_below(4)).unwrap(),
+            );
             match random_below(6) {
                 0 if down.is_none() => {
                     cluster.crash(broker(victim));
@@ -253,7 +302,10 @@ fn acked_records_survive_crashes_and_partitions() {
             cluster.start(broker(number));
         }
         cluster.run(millis(20_000));
-        let acked: Vec<_> = requests.iter().filter_map(|requests| produce_result(&cluster, *requests)?.ok()).collect();
+        let acked: Vec<_> = requests
+            .iter()
+            .filter_map(|requests| produce_result(&cluster, *requests)?.ok())
+            .collect();
         assert!(acked.len() > 10, "seed {seed}: only {} were acknowledged", acked.len());
         let leader = leader_at(&mut cluster, 1).expect("there is a leader again");
         let end = consume(&mut cluster, leader.0, 0).partitions[0].high_watermark;
@@ -261,12 +313,22 @@ fn acked_records_survive_crashes_and_partitions() {
         let mut deduplicated = acked.clone();
         deduplicated.sort();
         deduplicated.dedup();
-        assert_eq!(deduplicated.len(), acked.len(), "seed {seed}: an offset was acknowledged twice");
+        assert_eq!(
+            deduplicated.len(),
+            acked.len(),
+            "seed {seed}: an offset was acknowledged twice"
+        );
         let last = produce(&mut cluster, leader.0, "last", Acks::All);
         cluster.run(millis(100));
-        assert_eq!(produce_result(&cluster, last), Some(Ok(end)), "seed {seed}: all replicas are back");
+        assert_eq!(
+            produce_result(&cluster, last),
+            Some(Ok(end)),
+            "seed {seed}: all replicas are back"
+        );
         let isr = cluster.facts_of(ProcessId::Broker(leader)).filter_map(|fact| match fact {
-            Fact::Replica(ReplicaFact::IsrAdopted { isr, .. } | ReplicaFact::BecameLeader { isr, .. }) => Some(isr.len()),
+            Fact::Replica(
+                ReplicaFact::IsrAdopted { isr, .. } | ReplicaFact::BecameLeader { isr, .. },
+            ) => Some(isr.len()),
             _ => None,
         });
         assert_eq!(isr.last(), Some(3), "seed {seed}: the ISR is whole again");

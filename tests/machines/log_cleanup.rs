@@ -1,6 +1,10 @@
-//! Tests retention and compaction on a single log, including a crash after each individual disk operation of a cleaner pass.
+//! Tests retention and compaction on a single log, including a crash after each individual disk
+//! operation of a cleaner pass.
 
-#![allow(clippy::indexing_slicing, reason = "a test that panics has failed, which is what it is for")]
+#![allow(
+    clippy::indexing_slicing,
+    reason = "a test that panics has failed, which is what it is for"
+)]
 
 use std::collections::BTreeMap;
 
@@ -16,7 +20,8 @@ use tribunal::time::Timestamp;
 use tribunal_tests::Harness;
 use tribunal_tests::fixtures::{CLEANER_RULES, topic_config};
 
-const PARTITION: TopicPartition = TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
+const PARTITION: TopicPartition =
+    TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
 const END: Offset = Offset(u64::MAX);
 
 fn append(log: &mut PartitionLog, records: &[(&str, Option<&str>)], cx: &mut Context<'_>) {
@@ -30,7 +35,8 @@ fn append(log: &mut PartitionLog, records: &[(&str, Option<&str>)], cx: &mut Con
 
 type KeyValueState = BTreeMap<Bytes, Bytes>;
 
-/// Returns the key-value state that a consumer builds by reading the log from offset `from` to the end.
+/// Returns the key-value state that a consumer builds by reading the log from offset `from` to the
+/// end.
 fn materialize(log: &PartitionLog, from: Offset, cx: &mut Context<'_>) -> KeyValueState {
     let mut state = KeyValueState::new();
     for bytes in log.read(from, END, u32::MAX, cx).expect("it is in the log") {
@@ -47,13 +53,21 @@ fn materialize(log: &PartitionLog, from: Offset, cx: &mut Context<'_>) -> KeyVal
 
 /// Builds a compacted log with several dirty segments.
 fn dirty_log(harness: &mut Harness) -> PartitionLog {
-    let config = topic_config(&[("cleanup.policy", "compact"), ("segment.bytes", "300"), ("min.cleanable.dirty.ratio", "0.01")]);
+    let config = topic_config(&[
+        ("cleanup.policy", "compact"),
+        ("segment.bytes", "300"),
+        ("min.cleanable.dirty.ratio", "0.01"),
+    ]);
     harness.with_context(|cx| {
         let mut log = PartitionLog::create(PARTITION, config, cx).expect("the disk is well");
         for round in 0..12 {
             let (first, second) = (format!("k{}", round % 4), format!("k{}", (round + 1) % 3));
             let value = format!("v{round}");
-            append(&mut log, &[(&first, Some(&value)), (&second, (round % 5 != 0).then_some(&value))], cx);
+            append(
+                &mut log,
+                &[(&first, Some(&value)), (&second, (round % 5 != 0).then_some(&value))],
+                cx,
+            );
         }
         log.flush(cx).expect("the disk is well");
         log
@@ -77,13 +91,19 @@ fn reading_from_any_offset_gives_same_latest_values_after_compaction() {
         let mut harness = Harness::new();
         let mut log = dirty_log(&mut harness);
         let (end, size) = (log.end_offset(), log.size_bytes());
-        let before: Vec<KeyValueState> =
-            (0..end.0).map(|from| harness.with_context(|cx| materialize(&log, Offset(from), cx))).collect();
-        let progress = harness.with_context(|cx| clean(&mut log, CleanerRules { map_keys, ..CLEANER_RULES }, cx));
+        let before: Vec<KeyValueState> = (0..end.0)
+            .map(|from| harness.with_context(|cx| materialize(&log, Offset(from), cx)))
+            .collect();
+        let progress = harness
+            .with_context(|cx| clean(&mut log, CleanerRules { map_keys, ..CLEANER_RULES }, cx));
         assert_eq!(progress, Some(Progress::Finished));
         assert_eq!(log.end_offset(), end);
         for (from, before) in (0..end.0).zip(before) {
-            assert_eq!(harness.with_context(|cx| materialize(&log, Offset(from), cx)), before, "from {from}, {map_keys} keys");
+            assert_eq!(
+                harness.with_context(|cx| materialize(&log, Offset(from), cx)),
+                before,
+                "from {from}, {map_keys} keys"
+            );
         }
         assert!(map_keys < 1_000 || log.size_bytes() < size);
     }
@@ -113,8 +133,12 @@ fn tombstone_is_removed_only_after_delete_horizon() {
             clean(&mut log, CLEANER_RULES, cx)
         });
         assert_eq!(progress, Some(Progress::Finished));
-        let batches = harness.with_context(|cx| log.read(Offset::ZERO, END, u32::MAX, cx)).expect("it is there");
-        let records = batches.into_iter().flat_map(|bytes| RecordBatch::decode(bytes).expect("sound").records);
+        let batches = harness
+            .with_context(|cx| log.read(Offset::ZERO, END, u32::MAX, cx))
+            .expect("it is there");
+        let records = batches
+            .into_iter()
+            .flat_map(|bytes| RecordBatch::decode(bytes).expect("sound").records);
         tombstones.push(records.filter(|record| record.value.is_none()).count());
     }
     assert_eq!(tombstones, [1, 1, 0]);
@@ -132,10 +156,18 @@ fn crash_during_compaction_loses_no_state() {
         let mut last = None;
         harness.run_until_killed(killed_at, |cx| last = clean(&mut log, CLEANER_RULES, cx));
         let checkpoints = LoadState { recovery_point: Offset::ZERO, ..LoadState::default() };
-        let loaded = harness.with_context(|cx| PartitionLog::load(PARTITION, config, checkpoints, cx)).expect("it can be read");
+        let loaded = harness
+            .with_context(|cx| PartitionLog::load(PARTITION, config, checkpoints, cx))
+            .expect("it can be read");
         assert_eq!(loaded.end_offset(), end, "killed at {killed_at}");
-        assert_eq!(harness.with_context(|cx| materialize(&loaded, Offset::ZERO, cx)), before, "killed at {killed_at}");
-        let swapped = |fact: &Fact| matches!(fact, Fact::Log(LogFact::SwapRecovered { was_completed: true, .. }));
+        assert_eq!(
+            harness.with_context(|cx| materialize(&loaded, Offset::ZERO, cx)),
+            before,
+            "killed at {killed_at}"
+        );
+        let swapped = |fact: &Fact| {
+            matches!(fact, Fact::Log(LogFact::SwapRecovered { was_completed: true, .. }))
+        };
         completed += usize::from(harness.facts().iter().any(swapped));
         killed_at += 1;
         if killed_at > 120 {
@@ -149,7 +181,8 @@ fn crash_during_compaction_loses_no_state() {
 fn retention_deletes_oldest_segment_first_and_active_segment_last() {
     let mut harness = Harness::new();
     let config = topic_config(&[("retention.ms", "1000"), ("segment.bytes", "100")]);
-    let mut log = harness.with_context(|cx| PartitionLog::create(PARTITION, config, cx).expect("the disk is well"));
+    let mut log = harness
+        .with_context(|cx| PartitionLog::create(PARTITION, config, cx).expect("the disk is well"));
     for ms in [0, 500, 900] {
         harness.wall_clock = Timestamp(Timestamp::RUN_START.0 + ms);
         harness.with_context(|cx| append(&mut log, &[("a", Some("1"))], cx));
@@ -157,7 +190,8 @@ fn retention_deletes_oldest_segment_first_and_active_segment_last() {
     let mut starts = Vec::new();
     for (ms, high_watermark) in [(1_000, 3), (1_001, 3), (5_000, 2), (5_000, 3)] {
         harness.wall_clock = Timestamp(Timestamp::RUN_START.0 + ms);
-        let view = RetentionView { high_watermark: Offset(high_watermark), by_record_time: Switch::On };
+        let view =
+            RetentionView { high_watermark: Offset(high_watermark), by_record_time: Switch::On };
         harness.with_context(|cx| log.delete_expired_segments(view, cx)).expect("the disk is well");
         starts.push(log.start_offset().0);
     }
@@ -180,11 +214,19 @@ fn disabling_compaction_aborts_cleaning() {
     let mut harness = Harness::new();
     let mut log = dirty_log(&mut harness);
     let (first_dirty, size) = (log.first_dirty(), log.size_bytes());
-    let plan = harness.with_context(|cx| log.cleaning_candidate(log.end_offset(), cx.wall(), cx)).expect("it is dirty");
+    let plan = harness
+        .with_context(|cx| log.cleaning_candidate(log.end_offset(), cx.wall(), cx))
+        .expect("it is dirty");
     let mut cleaning = harness.with_context(|cx| Cleaning::begin(plan, CLEANER_RULES, &log, cx));
-    assert_eq!(harness.with_context(|cx| cleaning.step(&mut log, cx)).ok(), Some(Progress::Continues));
+    assert_eq!(
+        harness.with_context(|cx| cleaning.step(&mut log, cx)).ok(),
+        Some(Progress::Continues)
+    );
     log.set_config(topic_config(&[("cleanup.policy", "delete")]));
-    assert_eq!(harness.with_context(|cx| cleaning.step(&mut log, cx)).ok(), Some(Progress::Aborted));
+    assert_eq!(
+        harness.with_context(|cx| cleaning.step(&mut log, cx)).ok(),
+        Some(Progress::Aborted)
+    );
     assert_eq!((log.first_dirty(), log.size_bytes()), (first_dirty, size));
 }
 
@@ -192,13 +234,25 @@ fn disabling_compaction_aborts_cleaning() {
 fn truncation_aborts_cleaning() {
     let mut harness = Harness::new();
     let mut log = dirty_log(&mut harness);
-    let plan = harness.with_context(|cx| log.cleaning_candidate(log.end_offset(), cx.wall(), cx)).expect("it is dirty");
+    let plan = harness
+        .with_context(|cx| log.cleaning_candidate(log.end_offset(), cx.wall(), cx))
+        .expect("it is dirty");
     let mut cleaning = harness.with_context(|cx| Cleaning::begin(plan, CLEANER_RULES, &log, cx));
-    assert_eq!(harness.with_context(|cx| cleaning.step(&mut log, cx)).ok(), Some(Progress::Continues));
-    harness.with_context(|cx| log.truncate_to(Offset(4), TruncationReason::DivergingEpoch, cx)).expect("the disk is well");
-    harness.with_context(|cx| append(&mut log, &[("k0", Some("another")), ("k1", Some("history"))], cx));
+    assert_eq!(
+        harness.with_context(|cx| cleaning.step(&mut log, cx)).ok(),
+        Some(Progress::Continues)
+    );
+    harness
+        .with_context(|cx| log.truncate_to(Offset(4), TruncationReason::DivergingEpoch, cx))
+        .expect("the disk is well");
+    harness.with_context(|cx| {
+        append(&mut log, &[("k0", Some("another")), ("k1", Some("history"))], cx)
+    });
     let before = harness.with_context(|cx| materialize(&log, Offset(0), cx));
-    assert_eq!(harness.with_context(|cx| cleaning.step(&mut log, cx)).ok(), Some(Progress::Aborted));
+    assert_eq!(
+        harness.with_context(|cx| cleaning.step(&mut log, cx)).ok(),
+        Some(Progress::Aborted)
+    );
     assert_eq!(harness.with_context(|cx| materialize(&log, Offset(0), cx)), before);
 }
 
@@ -206,13 +260,22 @@ fn truncation_aborts_cleaning() {
 fn records_appended_after_truncation_are_dirty() {
     let mut harness = Harness::new();
     let mut log = dirty_log(&mut harness);
-    assert_eq!(harness.with_context(|cx| clean(&mut log, CLEANER_RULES, cx)), Some(Progress::Finished));
+    assert_eq!(
+        harness.with_context(|cx| clean(&mut log, CLEANER_RULES, cx)),
+        Some(Progress::Finished)
+    );
     let first_dirty = log.first_dirty().expect("it was cleaned");
-    harness.with_context(|cx| log.truncate_to(Offset(4), TruncationReason::DivergingEpoch, cx)).expect("the disk is well");
+    harness
+        .with_context(|cx| log.truncate_to(Offset(4), TruncationReason::DivergingEpoch, cx))
+        .expect("the disk is well");
     while log.end_offset() <= first_dirty.next() {
-        harness.with_context(|cx| append(&mut log, &[("k0", Some("another")), ("k1", Some("history"))], cx));
+        harness.with_context(|cx| {
+            append(&mut log, &[("k0", Some("another")), ("k1", Some("history"))], cx)
+        });
     }
-    let found = harness.with_context(|cx| log.cleaning_candidate(log.end_offset(), cx.wall(), cx)).expect("it is dirty");
+    let found = harness
+        .with_context(|cx| log.cleaning_candidate(log.end_offset(), cx.wall(), cx))
+        .expect("it is dirty");
     assert!(found.first_dirty <= Offset(4), "{found:?}, and it was cleaned to {first_dirty}");
 }
 
@@ -220,13 +283,19 @@ fn records_appended_after_truncation_are_dirty() {
 fn ignores_cleaner_checkpoint_past_log_end() {
     let mut harness = Harness::new();
     let end = dirty_log(&mut harness).end_offset();
-    let settings = topic_config(&[("cleanup.policy", "compact"), ("segment.bytes", "300"), ("min.cleanable.dirty.ratio", "0.01")]);
+    let settings = topic_config(&[
+        ("cleanup.policy", "compact"),
+        ("segment.bytes", "300"),
+        ("min.cleanable.dirty.ratio", "0.01"),
+    ]);
     for (cleaned, first_dirty) in [(end.next(), Offset(0)), (Offset(4), Offset(4))] {
         let checkpoints = LoadState { cleaned: Some(cleaned), ..LoadState::default() };
         let log = harness
             .with_context(|cx| PartitionLog::load(PARTITION, settings.clone(), checkpoints, cx))
             .expect("its files are whole");
-        let found = harness.with_context(|cx| log.cleaning_candidate(log.end_offset(), cx.wall(), cx)).expect("it is dirty");
+        let found = harness
+            .with_context(|cx| log.cleaning_candidate(log.end_offset(), cx.wall(), cx))
+            .expect("it is dirty");
         assert_eq!(found.first_dirty, first_dirty, "cleaned to {cleaned}, as the checkpoint says");
     }
 }

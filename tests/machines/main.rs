@@ -1,7 +1,8 @@
-//! Tests the state machines and their components directly, using recorded Apache Kafka responses, golden scripts and property
-//! tests.
+//! Tests the state machines and their components directly, using recorded Apache Kafka responses,
+//! golden scripts and property tests.
 //!
-//! All of these tests share one binary, because cargo links each test binary separately and runs the binaries sequentially.
+//! All of these tests share one binary, because cargo links each test binary separately and runs
+//! the binaries sequentially.
 
 mod assignors;
 mod authorizer;

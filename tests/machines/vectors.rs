@@ -1,7 +1,10 @@
-//! Tests our record codec against 258 batches written by Apache Kafka's own client, decoding them and re-encoding them byte for
-//! byte.
+//! Tests our record codec against 258 batches written by Apache Kafka's own client, decoding them
+//! and re-encoding them byte for byte.
 
-#![allow(clippy::indexing_slicing, reason = "a test that panics has failed, which is what it is for")]
+#![allow(
+    clippy::indexing_slicing,
+    reason = "a test that panics has failed, which is what it is for"
+)]
 
 use bytes::Bytes;
 use serde_json::Value;
@@ -14,8 +17,12 @@ use tribunal::time::Timestamp;
 const VECTORS: &str = include_str!("../data/kafka-vectors/record-batches.jsonl");
 
 fn vectors() -> Vec<(Value, Bytes)> {
-    let lines = VECTORS.lines().map(|line| serde_json::from_str::<Value>(line).expect("a JSON object a line"));
-    lines.map(|vector| (vector.clone(), hex(&vector["hex"]).expect("every line has bytes"))).collect()
+    let lines = VECTORS
+        .lines()
+        .map(|line| serde_json::from_str::<Value>(line).expect("a JSON object a line"));
+    lines
+        .map(|vector| (vector.clone(), hex(&vector["hex"]).expect("every line has bytes")))
+        .collect()
 }
 
 pub(super) fn hex(value: &Value) -> Option<Bytes> {
@@ -71,10 +78,16 @@ fn assert_header(header: &BatchHeader, vector: &Value) {
     assert_eq!(Some(header.crc), as_u32(&vector["crc"]));
     assert_eq!(header.attributes.compression(), compression(&vector["compression"]));
     let is_create_time = header.attributes.timestamp_type() == TimestampType::CreateTime;
-    assert_eq!(vector["timestamp_type"], if is_create_time { "CreateTime" } else { "LogAppendTime" });
+    assert_eq!(
+        vector["timestamp_type"],
+        if is_create_time { "CreateTime" } else { "LogAppendTime" }
+    );
     assert_eq!(header.max_timestamp.0, number(&vector["max_timestamp"]));
     assert_eq!(header.producer_id, as_u64(&vector["producer_id"]).map(ProducerId));
-    assert_eq!(header.producer_epoch.map(|ProducerEpoch(epoch)| u32::from(epoch)), as_u32(&vector["producer_epoch"]));
+    assert_eq!(
+        header.producer_epoch.map(|ProducerEpoch(epoch)| u32::from(epoch)),
+        as_u32(&vector["producer_epoch"])
+    );
     assert_eq!(header.base_sequence, as_u32(&vector["base_sequence"]).map(Sequence));
     assert_eq!(header.attributes.is_transactional(), vector["transactional"]);
     assert_eq!(header.attributes.is_control(), vector["control"]);
@@ -102,7 +115,8 @@ fn encodes_uncompressed_batches_like_kafka() {
         if batch.header.attributes.compression() == Compression::None {
             let mut records = records(&vector);
             for (record, create_time) in records.iter_mut().zip(batch.create_times()) {
-                record.timestamp = create_time; // with LogAppendTime, the leader's timestamp hides this value
+                // with LogAppendTime, the leader's timestamp hides this value
+                record.timestamp = create_time;
             }
             assert_eq!(encode(&batch.header, &records), bytes);
             encoded += 1;
@@ -132,7 +146,9 @@ fn markers_and_leader_changes_round_trip() {
                 assert_eq!(vector["marker"], "commit");
                 seen[1] += 1;
             }
-            ControlRecord::SnapshotHeader { .. } | ControlRecord::SnapshotFooter | ControlRecord::Voters { .. } => {
+            ControlRecord::SnapshotHeader { .. }
+            | ControlRecord::SnapshotFooter
+            | ControlRecord::Voters { .. } => {
                 panic!("the vectors have none of these")
             }
             ControlRecord::LeaderChange { leader, .. } => {

@@ -1,8 +1,9 @@
-//! Compares adaptive partitioning (KIP-794) with the Java client 4.3.0. A producer sends 2,000 records without keys to three
-//! partitions, and cannot reach the leader of one partition after the first second.
+//! Compares adaptive partitioning (KIP-794) with the Java client 4.3.0. A producer sends 2,000
+//! records without keys to three partitions, and cannot reach the leader of one partition after the
+//! first second.
 //!
-//! The Java client was measured at least six times with each configuration, by running `tribunal test` with the same cluster and
-//! fault.
+//! The Java client was measured at least six times with each configuration, by running
+//! `tribunal test` with the same cluster and fault.
 
 use std::ops::{Range, RangeInclusive};
 
@@ -11,7 +12,8 @@ use tribunal::scenario::Scenario;
 use tribunal::trial::Trial;
 use tribunal_tests::run_text;
 
-/// Asserts that the median number of unsuccessful sends over five seeds is within the range that the Java client showed.
+/// Asserts that the median number of unsuccessful sends over five seeds is within the range that
+/// the Java client showed.
 #[track_caller]
 fn expect_failures(config: &str, measured: RangeInclusive<u64>) {
     let text = format!(
@@ -29,8 +31,9 @@ fn expect_failures(config: &str, measured: RangeInclusive<u64>) {
         load = {{ from = "2s", until = "22s", rate = 100, keys = 0, value-bytes = 2000 }}"#
     );
     let scenario = Scenario::read(&text, "adaptive.toml").unwrap_or_else(|error| panic!("{error}"));
-    let mut failures =
-        [1, 2, 3, 4, 5].map(|seed| Trial::new(&scenario).run(seed).counts).map(|counts| counts.failed + counts.unknown);
+    let mut failures = [1, 2, 3, 4, 5]
+        .map(|seed| Trial::new(&scenario).run(seed).counts)
+        .map(|counts| counts.failed + counts.unknown);
     failures.sort_unstable();
     let [_, _, median, _, _] = failures;
     assert!(measured.contains(&median), "{failures:?}");
@@ -66,18 +69,24 @@ fn leader_receives_records_again_once_it_is_available() {
         load = { rate = 100, keys = 0, value-bytes = 2000 }"#;
     let outcome = run_text(text, 1);
     let sent_to_b1 = |seconds: Range<u64>| {
-        let within = outcome.events().iter().filter(|event| seconds.contains(&(event.at.0 / 1_000_000)));
+        let within =
+            outcome.events().iter().filter(|event| seconds.contains(&(event.at.0 / 1_000_000)));
         let partitions = within.filter_map(|event| match &event.fact {
             Fact::Client(ClientFact::SendInvoked { partition, .. }) => Some(partition.partition.0),
             _ => None,
         });
         partitions.filter(|index| *index == 0).count()
     };
-    assert_eq!(sent_to_b1(3..7), 0, "the request timeout and the connection attempts do not make b1 available");
+    assert_eq!(
+        sent_to_b1(3..7),
+        0,
+        "the request timeout and the connection attempts do not make b1 available"
+    );
     assert!(sent_to_b1(9..12) > 80, "{}", sent_to_b1(9..12));
 }
 
-/// librdkafka changes the partition after `sticky.partitioning.linger.ms`, however large a batch may grow.
+/// librdkafka changes the partition after `sticky.partitioning.linger.ms`, however large a batch
+/// may grow.
 #[test]
 fn librdkafka_partitioner_spreads_records_without_filling_batch() {
     let text = r#"name = "sticky"
@@ -92,7 +101,16 @@ fn librdkafka_partitioner_spreads_records_without_filling_batch() {
         load = { from = "1s", until = "11s", rate = 40, keys = 0 }"#;
     let outcome = run_text(text, 1);
     for number in 0..3 {
-        let is_sent = |fact: &Fact| matches!(fact, Fact::Client(ClientFact::SendInvoked { partition, .. }) if partition.partition.0 == number);
-        assert!(outcome.events().iter().filter(|event| is_sent(&event.fact)).count() > 100, "partition {number}");
+        let is_sent = |fact: &Fact| {
+            matches!(
+                fact,
+                Fact::Client(ClientFact::SendInvoked { partition, .. })
+                    if partition.partition.0 == number
+            )
+        };
+        assert!(
+            outcome.events().iter().filter(|event| is_sent(&event.fact)).count() > 100,
+            "partition {number}"
+        );
     }
 }

@@ -16,7 +16,8 @@ const EXISTING_TOPIC: &str = "create-topic orders partitions=1 replication-facto
 fn verdict(keys: &str) -> Verdict {
     let scenario = parse_valid(&format!("{CLUSTER}{keys}"));
     let outcome = tribunal::run(&scenario, 1);
-    let (saved, ..) = Verdict::from_trace(&scenario, outcome.trace.as_ref().expect("the trace is kept"));
+    let (saved, ..) =
+        Verdict::from_trace(&scenario, outcome.trace.as_ref().expect("the trace is kept"));
     assert_eq!(saved.failures, outcome.verdict.failures);
     outcome.verdict
 }
@@ -36,8 +37,14 @@ fn command_without_effect_does_not_pass() {
         ("set client shop producer_byte_rate=1000", None),
         ("elect-preferred orders-0", None),
     ] {
-        for keys in [admin("0s", command), format!("faults = [{{ at = '1s', admin = '{command}' }}]")] {
-            assert_eq!(verdict(&keys).failures.first().map(|failure| &failure.kind), expected.as_ref(), "{keys}");
+        for keys in
+            [admin("0s", command), format!("faults = [{{ at = '1s', admin = '{command}' }}]")]
+        {
+            assert_eq!(
+                verdict(&keys).failures.first().map(|failure| &failure.kind),
+                expected.as_ref(),
+                "{keys}"
+            );
         }
     }
 }
@@ -67,9 +74,13 @@ fn active_fault_turns_only_valid_command_into_warning() {
 #[test]
 fn command_lost_in_crash_does_not_take_later_result() {
     let verdict = verdict(&format!(
-        "admin = [{{ at = '1s', do = '{EXISTING_TOPIC}' }}, {{ at = '2s', do = '{EXISTING_TOPIC}' }}]
+        "admin = [{{ at = '1s', do = '{EXISTING_TOPIC}' }}, {{ at = '2s', do = '{EXISTING_TOPIC}' \
+         }}]
         faults = [{{ at = '1.001s', crash = 'admin', restart-after = '100ms' }}]"
     ));
-    assert!(verdict.failures.iter().any(|failure| failure.summary.contains("at 2.000s")), "{verdict}");
+    assert!(
+        verdict.failures.iter().any(|failure| failure.summary.contains("at 2.000s")),
+        "{verdict}"
+    );
     assert!(verdict.not_tested.iter().any(|text| text.contains("at 1.000s")), "{verdict}");
 }

@@ -1,5 +1,5 @@
-//! Tests that each check fails when the protocol rule that it depends on is disabled, and passes in the same scenario when the rule
-//! is enabled.
+//! Tests that each check fails when the protocol rule that it depends on is disabled, and passes in
+//! the same scenario when the rule is enabled.
 
 use std::path::Path;
 

@@ -1,5 +1,6 @@
-//! Tests the client summary, which reports what clients experienced regardless of the checks. Also tests how admin responses are
-//! reported, and the search for a setting that would have prevented data loss.
+//! Tests the client summary, which reports what clients experienced regardless of the checks. Also
+//! tests how admin responses are reported, and the search for a setting that would have prevented
+//! data loss.
 use tribunal::check::client_summary::ClientSummary;
 use tribunal::check::loss::Verdict;
 use tribunal::check::{CheckResult, Status};
@@ -30,18 +31,29 @@ fn is_violated(check: &&CheckResult) -> bool {
 /// Builds a scenario with brokers, a topic and one producer, and appends the TOML in `extra_toml`.
 fn orders(brokers: u16, replicas: u16, extra_toml: &str) -> Scenario {
     parse_valid(&format!(
-        "name = \"orders\"\nduration = \"20s\"\nprofile = \"kafka\"\n[cluster]\nbrokers = {brokers}\n[[topics]]\nname = \"orders\"\n\
-         replication-factor = {replicas}\n[[producers]]\nid = \"p1\"\ntopic = \"orders\"\nconfig = {{ acks = \"all\" }}\n\
+        "name = \"orders\"\nduration = \"20s\"\nprofile = \"kafka\"\n[cluster]\n\
+         brokers = {brokers}\n[[topics]]\nname = \"orders\"\nreplication-factor = {replicas}\n\
+         [[producers]]\nid = \"p1\"\ntopic = \"orders\"\nconfig = {{ acks = \"all\" }}\n\
          load = {{ from = \"3s\", until = \"5s\", rate = 50 }}\n{extra_toml}"
     ))
 }
 
 #[test]
 fn losing_only_disk_is_reported_as_advisory_data_loss() {
-    let scenario = orders(1, 1, "[[faults]]\nat = \"7s\"\nreplace-disk = \"b1\"\nrestart-after = \"4s\"\n");
+    let scenario =
+        orders(1, 1, "[[faults]]\nat = \"7s\"\nreplace-disk = \"b1\"\nrestart-after = \"4s\"\n");
     let outcome = run_scenario(&scenario);
-    let violated: Vec<_> = outcome.checks.iter().filter(is_violated).map(|check| (check.name, check.decides)).collect();
-    assert_eq!(violated, [("any-ack-durable", false)], "only the advisory check covers a single disk");
+    let violated: Vec<_> = outcome
+        .checks
+        .iter()
+        .filter(is_violated)
+        .map(|check| (check.name, check.decides))
+        .collect();
+    assert_eq!(
+        violated,
+        [("any-ack-durable", false)],
+        "only the advisory check covers a single disk"
+    );
     assert!(outcome.counts.acked > 50);
     assert_eq!(client_summary(&outcome).lost_records(), outcome.counts.acked);
     let text = client_summary(&outcome).to_string();
@@ -67,7 +79,13 @@ fn summary_is_one_line_for_healthy_run_and_can_be_rebuilt_from_trace() {
     let outcome = run_scenario(&scenario);
     let mut checks = scenario.checks();
     checks.enable_client_summary();
-    outcome.trace.as_ref().expect("it was kept").events.iter().for_each(|event| checks.observe(event));
+    outcome
+        .trace
+        .as_ref()
+        .expect("it was kept")
+        .events
+        .iter()
+        .for_each(|event| checks.observe(event));
     assert_eq!(checks.client_summary().as_ref(), outcome.account.as_ref());
 }
 
@@ -75,10 +93,18 @@ fn summary_is_one_line_for_healthy_run_and_can_be_rebuilt_from_trace() {
 fn reports_records_skipped_by_reset_or_never_consumed() {
     let skipped = run_scenario(&embedded_scenario("c13-new-partition"));
     let consumer = client_summary(&skipped).readers.first().expect("there is a group");
-    assert!(consumer.passed_over.iter().any(|missing| missing.records > 0 && missing.why.contains("auto.offset.reset")));
+    assert!(
+        consumer
+            .passed_over
+            .iter()
+            .any(|missing| missing.records > 0 && missing.why.contains("auto.offset.reset"))
+    );
     let stuck = run_scenario(&embedded_scenario("c9-stuck-group"));
     let consumer = client_summary(&stuck).readers.first().expect("there is a group");
-    assert!(consumer.unread > 0 && consumer.without_reads.length > Duration::from_secs(10), "{consumer:?}");
+    assert!(
+        consumer.unread > 0 && consumer.without_reads.length > Duration::from_secs(10),
+        "{consumer:?}"
+    );
     assert!(consumer.longest_partition.starts_with("orders-"), "{consumer:?}");
 }
 
@@ -96,19 +122,33 @@ fn counts_rejected_sends_and_write_stalls_per_client() {
     let producer = client_summary(&outcome).producers.first().expect("there is a producer");
     let unsuccessful: u64 = producer.failed.values().chain(producer.unknown.values()).sum();
     assert_eq!(unsuccessful, outcome.counts.failed + outcome.counts.unknown);
-    assert!(unsuccessful > 0 && producer.without_writes.length > Duration::from_secs(3), "{producer:?}");
+    assert!(
+        unsuccessful > 0 && producer.without_writes.length > Duration::from_secs(3),
+        "{producer:?}"
+    );
 }
 
 #[test]
 fn suggested_fix_prevents_loss() {
-    for (name, fix) in [("06-lost-ack", "producer.shop.acks=all"), ("s1-power-failure", "topic.orders.flush.messages=1")] {
+    for (name, fix) in [
+        ("06-lost-ack", "producer.shop.acks=all"),
+        ("s1-power-failure", "topic.orders.flush.messages=1"),
+    ] {
         let scenario = embedded_scenario(name);
         let outcome = run_scenario(&scenario);
         let violated = outcome.checks.iter().find(is_violated).expect("a record is lost");
-        let verdict = Verdict::from_events(&outcome.trace.as_ref().expect("it was kept").events, violated, None);
+        let verdict = Verdict::from_events(
+            &outcome.trace.as_ref().expect("it was kept").events,
+            violated,
+            None,
+        );
         let verdict = fixes::confirm(verdict, violated, &scenario, scenario.seed);
         assert!(verdict.lines().len() <= Verdict::LINES_MAX);
-        let hint = verdict.lines().iter().find(|line| line.starts_with("  Fix ")).expect("there is a hint");
+        let hint = verdict
+            .lines()
+            .iter()
+            .find(|line| line.starts_with("  Fix "))
+            .expect("there is a hint");
         assert!(hint.contains(fix), "{verdict}");
         let (key, value) = fix.split_once('=').expect("it is a setting");
         let changed = scenario.with_settings(&[(key.into(), value.into())]).expect("it can be set");
@@ -122,12 +162,17 @@ fn does_not_recommend_current_setting() {
     let scenario = orders(
         2,
         2,
-        "[[faults]]\nat = \"7s\"\nreplace-disk = [\"b1\", \"b2\"]\nrestart-after = \"2s\"\n[expect]\nmay-violate = [\"any-ack-durable\"]\n",
+        "[[faults]]\nat = \"7s\"\nreplace-disk = [\"b1\", \"b2\"]\nrestart-after = \"2s\"\n\
+         [expect]\nmay-violate = [\"any-ack-durable\"]\n",
     );
     let outcome = run_scenario(&scenario);
     assert_eq!(client_summary(&outcome).lost_records(), outcome.counts.acked);
     for violated in outcome.checks.iter().filter(is_violated) {
-        let verdict = Verdict::from_events(&outcome.trace.as_ref().expect("it was kept").events, violated, None);
+        let verdict = Verdict::from_events(
+            &outcome.trace.as_ref().expect("it was kept").events,
+            violated,
+            None,
+        );
         let verdict = fixes::confirm(verdict, violated, &scenario, scenario.seed).to_string();
         assert!(!verdict.contains("acks=all:") && !verdict.contains("--set"), "{verdict}");
     }
@@ -139,14 +184,21 @@ fn trace_contains_admin_responses() {
     let outcome = run_scenario(&orders(
         3,
         3,
-        &(admin_command("describe-quorum") + &admin_command("describe-topic orders") + &admin_command("list-offsets orders")),
+        &(admin_command("describe-quorum")
+            + &admin_command("describe-topic orders")
+            + &admin_command("list-offsets orders")),
     ));
-    let rows = outcome.trace.as_ref().expect("it was kept").events.iter().filter_map(|event| match &event.fact {
-        Fact::Client(ClientFact::AdminInformed { row, .. }) => Some(row.to_string()),
-        _ => None,
-    });
+    let rows =
+        outcome.trace.as_ref().expect("it was kept").events.iter().filter_map(|event| match &event
+            .fact
+        {
+            Fact::Client(ClientFact::AdminInformed { row, .. }) => Some(row.to_string()),
+            _ => None,
+        });
     let rows: Vec<String> = rows.collect();
-    let assert_contains = |phrase: &str| assert!(rows.iter().any(|row| row.contains(phrase)), "{phrase} is not in {rows:?}");
+    let assert_contains = |phrase: &str| {
+        assert!(rows.iter().any(|row| row.contains(phrase)), "{phrase} is not in {rows:?}")
+    };
     assert_contains("Leader: k1 LeaderEpoch: 1");
     assert_contains("b2 LogEndOffset: ");
     assert_contains("orders-0 Leader: b");
@@ -159,19 +211,23 @@ fn summary_text(text: &str) -> String {
     client_summary(&run_scenario(&parse_valid(text))).to_string()
 }
 
-const SHOP: &str =
-    "edition = 2\n[cluster]\nbrokers = 3\n[[topics]]\nname = \"orders\"\n[[producers]]\nid = \"p1\"\ntopic = \"orders\"\n";
+const SHOP: &str = "edition = 2\n[cluster]\nbrokers = 3\n[[topics]]\nname = \"orders\"\n\
+                    [[producers]]\nid = \"p1\"\ntopic = \"orders\"\n";
 
-/// The producer is unreachable for longer than its `transaction.timeout.ms` and is not notified of the timeout.
+/// The producer is unreachable for longer than its `transaction.timeout.ms` and is not notified of
+/// the timeout.
 #[test]
 fn reports_transaction_timeout_and_rejected_commit() {
     let text = summary_text(&format!(
-        "name = \"late\"\nduration = \"40s\"\nprofile = \"kafka\"\n{SHOP}config = {{ \"transactional.id\" = \"shop\", \
-         \"transaction.timeout.ms\" = 5000 }}\ndo = [{{ at = \"1s\", call = \"init\" }}, {{ at = \"5s\", call = \"begin\" }}, \
-         {{ at = \"30s\", call = \"commit\" }}]\nsend = [{{ at = \"6s\", key = \"a\", value = \"1\" }}]\n"
+        "name = \"late\"\nduration = \"40s\"\nprofile = \"kafka\"\n\
+         {SHOP}config = {{ \"transactional.id\" = \"shop\", \"transaction.timeout.ms\" = 5000 \
+         }}\n\
+         do = [{{ at = \"1s\", call = \"init\" }}, {{ at = \"5s\", call = \"begin\" }}, {{ at = \
+         \"30s\", call = \"commit\" }}]\nsend = [{{ at = \"6s\", key = \"a\", value = \"1\" }}]\n"
     ));
     assert!(
-        text.contains("commitTransaction failed") && text.contains("1 transaction aborted after exceeding transaction.timeout.ms"),
+        text.contains("commitTransaction failed")
+            && text.contains("1 transaction aborted after exceeding transaction.timeout.ms"),
         "{text}"
     );
 }
@@ -180,54 +236,77 @@ fn reports_transaction_timeout_and_rejected_commit() {
 #[test]
 fn reports_hung_call_and_unsent_load() {
     let text = summary_text(&format!(
-        "name = \"one\"\nduration = \"5.5s\"\n{}config = {{ \"transactional.id\" = \"shop\" }}\nload = {{ rate = 100 }}\n",
+        "name = \"one\"\nduration = \"5.5s\"\n{}config = {{ \"transactional.id\" = \"shop\" }}\n\
+         load = {{ rate = 100 }}\n",
         SHOP.replace("brokers = 3", "brokers = 1")
     ));
     assert!(
-        text.contains("nothing sent for 5.5s") && text.contains("initTransactions") && text.contains("never returned"),
+        text.contains("nothing sent for 5.5s")
+            && text.contains("initTransactions")
+            && text.contains("never returned"),
         "{text}"
     );
 }
 
 #[test]
 fn reports_full_stall_of_client_that_is_isolated_from_start_of_run() {
-    let isolate = |client: &str| format!("[[faults]]\nat = \"0s\"\ncut = [\"{client}\", \"b1\"]\nheal-after = \"15s\"\n");
-    let head = format!("name = \"cut\"\nduration = \"20s\"\n{}", SHOP.replace("brokers = 3", "brokers = 1"));
+    let isolate = |client: &str| {
+        format!("[[faults]]\nat = \"0s\"\ncut = [\"{client}\", \"b1\"]\nheal-after = \"15s\"\n")
+    };
+    let head = format!(
+        "name = \"cut\"\nduration = \"20s\"\n{}",
+        SHOP.replace("brokers = 3", "brokers = 1")
+    );
     let consumer = "[[consumers]]\nid = \"c1\"\nassign = [\"orders-0\"]\nfrom = \"beginning\"\n";
-    let reads = summary_text(&format!("{head}load = {{ until = \"18s\", rate = 20 }}\n{consumer}{}", isolate("c1")));
+    let reads = summary_text(&format!(
+        "{head}load = {{ until = \"18s\", rate = 20 }}\n{consumer}{}",
+        isolate("c1")
+    ));
     // The first record became readable after 0.2 s.
     assert!(reads.contains("c1  orders-0: nothing read for 14.9s"), "{reads}");
-    let writes = summary_text(&format!("{head}load = {{ until = \"18s\", rate = 20 }}\n{}", isolate("p1")));
+    let writes =
+        summary_text(&format!("{head}load = {{ until = \"18s\", rate = 20 }}\n{}", isolate("p1")));
     assert!(writes.contains("nothing sent for 15."), "{writes}");
 }
 
-/// A broker with two disks loses the disk that holds its replica of orders-1. Writes to orders-1 stall, but the producer keeps
-/// writing to the other partition.
+/// A broker with two disks loses the disk that holds its replica of orders-1. Writes to orders-1
+/// stall, but the producer keeps writing to the other partition.
 #[test]
 fn reports_single_stalled_partition() {
     let text = summary_text(
-        "name = \"disks\"\nedition = 2\nduration = \"90s\"\nprofile = \"kafka\"\n[cluster]\nbrokers = 3\n\
-         config = { \"log.dirs\" = \"/data/a,/data/b\" }\n[[topics]]\nname = \"orders\"\nassignment = [[3, 1, 2], [2, 1, 3]]\n\
-         [[producers]]\nid = \"p1\"\ntopic = \"orders\"\nload = { from = \"1s\", until = \"80s\", rate = 10, keys = 16 }\n\
-         [[faults]]\nat = \"30s\"\ndisk = { of = \"b1\", fault = \"write-fails\", file = \"d1\" }\nheal-after = \"30s\"\n",
+        "name = \"disks\"\nedition = 2\nduration = \"90s\"\nprofile = \"kafka\"\n[cluster]\n\
+         brokers = 3\nconfig = { \"log.dirs\" = \"/data/a,/data/b\" }\n[[topics]]\n\
+         name = \"orders\"\nassignment = [[3, 1, 2], [2, 1, 3]]\n[[producers]]\nid = \"p1\"\n\
+         topic = \"orders\"\nload = { from = \"1s\", until = \"80s\", rate = 10, keys = 16 }\n\
+         [[faults]]\nat = \"30s\"\n\
+         disk = { of = \"b1\", fault = \"write-fails\", file = \"d1\" }\nheal-after = \"30s\"\n",
     );
     assert!(text.contains("orders-1: no write acknowledged for 30."), "{text}");
 }
 
-/// The first send attempt times out and the producer closes the connection, but TCP keeps retransmitting the request until it
-/// arrives.
+/// The first send attempt times out and the producer closes the connection, but TCP keeps
+/// retransmitting the request until it arrives.
 #[test]
 fn reports_write_stored_after_timeout() {
     let scenario = embedded_scenario("p5-old-price");
     let outcome = run_scenario(&scenario);
-    let [shop] = client_summary(&outcome).producers.as_slice() else { panic!("there is one producer") };
+    let [shop] = client_summary(&outcome).producers.as_slice() else {
+        panic!("there is one producer")
+    };
     assert_eq!(shop.stored_late, 1);
-    assert!((Duration::from_secs(3)..Duration::from_secs(4)).contains(&shop.latest), "{:?}", shop.latest);
+    assert!(
+        (Duration::from_secs(3)..Duration::from_secs(4)).contains(&shop.latest),
+        "{:?}",
+        shop.latest
+    );
     let expected = "1 record stored late, up to 3.4s after the producer had abandoned the attempt";
     assert!(client_summary(&outcome).to_string().contains(expected));
     let setting = ("producer.shop.enable.idempotence".to_owned(), "true".to_owned());
     let outcome = run_scenario(&scenario.with_settings(&[setting]).expect("it is a setting"));
-    assert!(!client_summary(&outcome).to_string().contains("stored late"), "the leader recognizes the duplicate");
+    assert!(
+        !client_summary(&outcome).to_string().contains("stored late"),
+        "the leader recognizes the duplicate"
+    );
 }
 
 #[test]
@@ -236,7 +315,12 @@ fn verdict_omits_ineffective_fixes() {
         let scenario = embedded_scenario(name);
         let outcome = tribunal::run(&scenario, scenario.seed);
         let violated = outcome.check("any-ack-durable").expect("a check");
-        let confirmed = fixes::confirm(Verdict::from_events(outcome.events(), violated, None), violated, &scenario, scenario.seed);
+        let confirmed = fixes::confirm(
+            Verdict::from_events(outcome.events(), violated, None),
+            violated,
+            &scenario,
+            scenario.seed,
+        );
         assert_eq!(outcome.verdict_with_command(violated, None), confirmed, "{name}");
     }
 }

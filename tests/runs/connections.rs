@@ -1,5 +1,5 @@
-//! Tests that a connection behaves like TCP: messages arrive in order and without gaps, and the setup timeout follows Kafka's
-//! rules.
+//! Tests that a connection behaves like TCP: messages arrive in order and without gaps, and the
+//! setup timeout follows Kafka's rules.
 
 use std::collections::BTreeMap;
 
@@ -8,18 +8,22 @@ use tribunal::ids::{ProcessId, Step};
 use tribunal::time::Duration;
 use tribunal_tests::run_text;
 
-/// Asserts that each connection delivers its messages in send order, and that it skips no message. Returns the number of messages
-/// that had to wait for a retransmission.
+/// Asserts that each connection delivers its messages in send order, and that it skips no message.
+/// Returns the number of messages that had to wait for a retransmission.
 fn assert_in_order(events: &[Event], label: &str) -> usize {
-    // Maps each message to the previous message in the same direction. A route has one open connection at a time, and a response
-    // uses the connection of its request.
+    // Maps each message to the previous message in the same direction. A route has one open
+    // connection at a time, and a response uses the connection of its request.
     let mut previous: BTreeMap<Step, Option<Step>> = BTreeMap::new();
     let mut last_sent: BTreeMap<(ProcessId, ProcessId, Purpose), Step> = BTreeMap::new();
-    let (mut last_delivered, mut last_response, mut connections) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
+    let (mut last_delivered, mut last_response, mut connections) =
+        (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
     for event in events {
         match &event.fact {
             Fact::Network(NetworkFact::MessageSent { to, message }) if !message.is_response => {
-                previous.insert(event.step, last_sent.insert((event.process, *to, message.purpose), event.step));
+                previous.insert(
+                    event.step,
+                    last_sent.insert((event.process, *to, message.purpose), event.step),
+                );
             }
             Fact::Network(NetworkFact::MessageSent { .. }) => {
                 if let Some(connection) = connections.get(&event.trail.origin) {
@@ -28,14 +32,23 @@ fn assert_in_order(events: &[Event], label: &str) -> usize {
             }
             Fact::Network(NetworkFact::MessageDelivered { sent, connection, .. }) => {
                 connections.insert(*sent, *connection);
-                let Some(before) = last_delivered.insert((*connection, event.process), *sent) else { continue };
+                let Some(before) = last_delivered.insert((*connection, event.process), *sent)
+                else {
+                    continue;
+                };
                 assert!(before < *sent, "{label}: {event:?} arrives after {before:?}");
-                assert!(previous.get(sent).is_none_or(|message| *message == Some(before)), "{label}: {event:?} follows a gap");
+                assert!(
+                    previous.get(sent).is_none_or(|message| *message == Some(before)),
+                    "{label}: {event:?} follows a gap"
+                );
             }
             _ => {}
         }
     }
-    events.iter().filter(|event| matches!(event.fact, Fact::Network(NetworkFact::MessageHeld { .. }))).count()
+    events
+        .iter()
+        .filter(|event| matches!(event.fact, Fact::Network(NetworkFact::MessageHeld { .. })))
+        .count()
 }
 
 #[test]
@@ -60,11 +73,13 @@ fn delayed_request_does_not_overtake_retransmissions() {
     assert!(outcome.counts.acked >= 8, "{:?}", outcome.counts);
 }
 
-/// Returns a scenario in which two producers pipeline their requests over a slow link that also has random faults.
+/// Returns a scenario in which two producers pipeline their requests over a slow link that also has
+/// random faults.
 fn unreliable_link(seed: u64) -> String {
     let mut state = seed;
     let mut random_below = |bound: u64| {
-        state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        state =
+            state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (state >> 33) % bound
     };
     let mut text = r#"name = "unreliable"
@@ -79,14 +94,19 @@ fn unreliable_link(seed: u64) -> String {
     .to_owned();
     for _ in 0..12 {
         let (client, lasts) = (format!("p{}", 1 + random_below(2)), 10 + random_below(400));
-        let (from, to) = if random_below(2) == 0 { (client.as_str(), "b1") } else { ("b1", client.as_str()) };
+        let (from, to) =
+            if random_below(2) == 0 { (client.as_str(), "b1") } else { ("b1", client.as_str()) };
         let link = format!("from = \"{from}\", to = \"{to}\"");
         let fault = match random_below(8) {
             0 | 1 => format!("cut = [\"{from}\", \"{to}\"]\nheal-after = \"{lasts}ms\""),
-            2 => format!("cut = [\"{from}\", \"{to}\"]\none-way = true\nheal-after = \"{lasts}ms\""),
+            2 => {
+                format!("cut = [\"{from}\", \"{to}\"]\none-way = true\nheal-after = \"{lasts}ms\"")
+            }
             3 => format!("loss = {{ {link}, percent = 30 }}\nheal-after = \"{lasts}ms\""),
             4 => format!("power-off = \"b1\"\nrestart-after = \"{lasts}ms\""),
-            _ => format!("delay = {{ {link}, by = \"1ms\", up-to = \"900ms\" }}\nheal-after = \"2s\""),
+            _ => format!(
+                "delay = {{ {link}, by = \"1ms\", up-to = \"900ms\" }}\nheal-after = \"2s\""
+            ),
         };
         text += &format!("[[faults]]\nat = \"{}ms\"\n{fault}\n", 300 + random_below(3_000));
     }
@@ -95,8 +115,14 @@ fn unreliable_link(seed: u64) -> String {
 
 #[test]
 fn every_connection_keeps_its_order_under_random_link_faults() {
-    let held: usize =
-        (0..300).map(|seed| assert_in_order(run_text(&unreliable_link(seed), seed).events(), &format!("seed {seed}"))).sum();
+    let held: usize = (0..300)
+        .map(|seed| {
+            assert_in_order(
+                run_text(&unreliable_link(seed), seed).events(),
+                &format!("seed {seed}"),
+            )
+        })
+        .sum();
     assert!(held > 1_000, "only {held} messages waited for a retransmission");
 }
 
@@ -108,7 +134,11 @@ fn setup_timeouts(text: &str) -> Vec<Duration> {
             Fact::Network(NetworkFact::ConnectionOpened { connection, .. }) => {
                 opened.insert(connection, event.at);
             }
-            Fact::Network(NetworkFact::ConnectionClosed { connection, why: CloseReason::SetupTimedOut, .. }) => {
+            Fact::Network(NetworkFact::ConnectionClosed {
+                connection,
+                why: CloseReason::SetupTimedOut,
+                ..
+            }) => {
                 timeouts.extend(opened.get(&connection).map(|at| event.at.since(*at)));
             }
             _ => {}

@@ -1,14 +1,16 @@
-//! Tests that the `readers` chaos scenario detects a disabled protocol rule for every kind of consumer.
+//! Tests that the `readers` chaos scenario detects a disabled protocol rule for every kind of
+//! consumer.
 //!
-//! Each run includes only one kind of consumer, to prove that each kind exposes the problem on its own.
+//! Each run includes only one kind of consumer, to prove that each kind exposes the problem on its
+//! own.
 
 use tribunal::check::Status;
 use tribunal::scenario::{Scenario, embedded};
 use tribunal::time::Duration;
 use tribunal::trial::Trial;
 
-/// Each entry holds the text that identifies one kind of consumer in the scenario file, the old protocol rule to enable, and the
-/// check that must fail.
+/// Each entry holds the text that identifies one kind of consumer in the scenario file, the old
+/// protocol rule to enable, and the check that must fail.
 const DISABLED_RULES: &[(&str, (&str, &str), &str)] = &[
     ("cooperative-sticky", ("commit-fencing", "off"), "no-stale-commit"),
     ("commit = \"each\"", ("commit-fencing", "off"), "no-stale-commit"),
@@ -26,14 +28,22 @@ fn detects_disabled_safety_mechanism_for_every_consumer_type() {
     let (head, rest) = text.split_once("[[consumers]]").expect("it has readers");
     let (consumers, tail) = rest.split_once("[chaos]").expect("it has faults");
     for (consumer_kind, (rule, variant), check) in DISABLED_RULES {
-        let consumer =
-            consumers.split("[[consumers]]").find(|consumer| consumer.contains(consumer_kind)).expect("it is in the storm");
+        let consumer = consumers
+            .split("[[consumers]]")
+            .find(|consumer| consumer.contains(consumer_kind))
+            .expect("it is in the storm");
         let chaos =
-            Scenario::read(&format!("{head}[[consumers]]{consumer}[chaos]{tail}"), "readers.toml").expect("it is well formed");
-        let broken = chaos.with_settings(&[((*rule).to_owned(), (*variant).to_owned())]).expect("a rule of old");
+            Scenario::read(&format!("{head}[[consumers]]{consumer}[chaos]{tail}"), "readers.toml")
+                .expect("it is well formed");
+        let broken = chaos
+            .with_settings(&[((*rule).to_owned(), (*variant).to_owned())])
+            .expect("a rule of old");
         let is_found = |seed: u64| {
             let outcome = Trial::new(&broken).keep_trace(false).run(seed);
-            outcome.checks.iter().any(|result| result.name == *check && result.status == Status::Violated)
+            outcome
+                .checks
+                .iter()
+                .any(|result| result.name == *check && result.status == Status::Violated)
         };
         assert!((0..SEEDS).any(is_found), "{rule}={variant} is not found by {consumer_kind}");
     }

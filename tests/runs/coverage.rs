@@ -1,4 +1,5 @@
-//! Tests named coverage points, and runs that omit some faults in order to reach more of those points.
+//! Tests named coverage points, and runs that omit some faults in order to reach more of those
+//! points.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +15,10 @@ fn coverage_points_have_unique_names_and_descriptions() {
     assert!(MARKS.len() >= 100, "{}", MARKS.len());
     for point in MARKS {
         assert!(point.text.ends_with('.') && point.text.len() > 20, "{point:?}");
-        assert!(point.name.chars().all(|letter| letter.is_ascii_lowercase() || letter == '-'), "{point:?}");
+        assert!(
+            point.name.chars().all(|letter| letter.is_ascii_lowercase() || letter == '-'),
+            "{point:?}"
+        );
     }
 }
 
@@ -39,16 +43,25 @@ fn run_reports_reached_coverage_points() {
     for name in ["leader-crashes", "nobody-at-home"] {
         assert!(with_crash.contains(&name), "{name}: {with_crash:?}");
     }
-    assert!(!with_crash.contains(&"disk-replaced") && !with_crash.contains(&"two-brokers-down"), "{with_crash:?}");
+    assert!(
+        !with_crash.contains(&"disk-replaced") && !with_crash.contains(&"two-brokers-down"),
+        "{with_crash:?}"
+    );
     let without_crash = coverage_of(&text.replace("faults = ", "# "));
-    assert!(!without_crash.contains(&"leader-crashes") && without_crash.len() < with_crash.len(), "{without_crash:?}");
+    assert!(
+        !without_crash.contains(&"leader-crashes") && without_crash.len() < with_crash.len(),
+        "{without_crash:?}"
+    );
 }
 
 #[test]
 fn search_reports_unreached_coverage_points() {
-    let scenario = Scenario::embedded("06-lost-ack").expect("it is embedded").expect("it is well formed");
+    let scenario =
+        Scenario::embedded("06-lost-ack").expect("it is embedded").expect("it is well formed");
     let batch = run_seeds(&scenario, 3..5);
-    assert!(batch.marks.values().all(|(first, runs)| (3..5).contains(first) && (1..=2).contains(runs)));
+    assert!(
+        batch.marks.values().all(|(first, runs)| (3..5).contains(first) && (1..=2).contains(runs))
+    );
     assert_eq!(batch.marks.len() + batch.unreached().count(), MARKS.len());
     assert!(batch.unreached().any(|point| point.name == "transaction-times-out"));
     assert_eq!(batch.done, [3, 4].into());
@@ -80,8 +93,11 @@ fn swarm_testing_omits_fault_types_deterministically_per_seed() {
             && all.iter().all(|omitted| !omitted.clients.contains(&"p1".to_owned()))
     );
     // An omitted client does nothing, and the other clients keep their IDs.
-    let seed = (0..100).find(|seed| scenario.omissions(*seed).clients == ["p2"]).expect("some run is without p2");
+    let seed = (0..100)
+        .find(|seed| scenario.omissions(*seed).clients == ["p2"])
+        .expect("some run is without p2");
     let outcome = tribunal::run(&scenario, seed);
-    let has = |number| outcome.events().iter().any(|event| event.process == ProcessId::Client(number));
+    let has =
+        |number| outcome.events().iter().any(|event| event.process == ProcessId::Client(number));
     assert!(has(1) && !has(2) && has(3));
 }

@@ -1,6 +1,8 @@
 //! Tests custom checks, which are defined by users of the library.
 
-use tribunal::{ClientFact, CustomCheck, Duration, Event, Fact, ReplicaFact, RunState, Scenario, Status, Trial};
+use tribunal::{
+    ClientFact, CustomCheck, Duration, Event, Fact, ReplicaFact, RunState, Scenario, Status, Trial,
+};
 
 fn scenario() -> Scenario {
     Scenario::builder("orders")
@@ -11,7 +13,8 @@ fn scenario() -> Scenario {
         .expect("a good scenario")
 }
 
-/// A check that compares each high watermark change with the cluster state before and after the change.
+/// A check that compares each high watermark change with the cluster state before and after the
+/// change.
 #[derive(Default)]
 struct Watermarks {
     cases: u64,
@@ -25,7 +28,10 @@ impl CustomCheck for Watermarks {
     }
 
     fn before(&mut self, event: &Event, state: RunState<'_>) -> Result<(), String> {
-        let Fact::Replica(ReplicaFact::HighWatermarkAdvanced { partition, new, .. }) = &event.fact else { return Ok(()) };
+        let Fact::Replica(ReplicaFact::HighWatermarkAdvanced { partition, new, .. }) = &event.fact
+        else {
+            return Ok(());
+        };
         if state.partitions().all(|tracked| tracked != *partition) {
             return Ok(()); // skip the metadata log
         }
@@ -34,12 +40,21 @@ impl CustomCheck for Watermarks {
     }
 
     fn after(&mut self, event: &Event, state: RunState<'_>) -> Result<(), String> {
-        let Fact::Replica(ReplicaFact::HighWatermarkAdvanced { partition, new, .. }) = &event.fact else { return Ok(()) };
+        let Fact::Replica(ReplicaFact::HighWatermarkAdvanced { partition, new, .. }) = &event.fact
+        else {
+            return Ok(());
+        };
         let Some(metadata) = state.metadata(*partition) else { return Ok(()) };
         self.cases += 1;
         let last = new.previous().expect("it advanced");
-        let is_replicated = metadata.isr.iter().all(|broker| state.log_end(broker, *partition).is_some_and(|end| end >= *new));
-        if !is_replicated || state.committed(*partition, last).is_none() || !state.is_readable(*partition, last) {
+        let is_replicated = metadata
+            .isr
+            .iter()
+            .all(|broker| state.log_end(broker, *partition).is_some_and(|end| end >= *new));
+        if !is_replicated
+            || state.committed(*partition, last).is_none()
+            || !state.is_readable(*partition, last)
+        {
             return Err(format!("{last} is not on the whole ISR"));
         }
         match self.limit {
@@ -58,14 +73,24 @@ fn custom_check_sees_state_before_and_after_event() {
     let outcome = Trial::new(&scenario()).with_check(Watermarks::default).run(1);
     let custom = outcome.check("watermarks").expect("it stands beside the others");
     assert_eq!(custom.status, Status::Ok, "{}", custom.detail);
-    let outcome = Trial::new(&scenario()).with_check(|| Watermarks { limit: Some(20), ..Watermarks::default() }).run(1);
+    let outcome = Trial::new(&scenario())
+        .with_check(|| Watermarks { limit: Some(20), ..Watermarks::default() })
+        .run(1);
     let custom = outcome.check("watermarks").expect("it stands beside the others");
-    assert!(custom.status == Status::Violated && custom.detail.contains("above the limit") && custom.step.is_some(), "{custom:?}");
+    assert!(
+        custom.status == Status::Violated
+            && custom.detail.contains("above the limit")
+            && custom.step.is_some(),
+        "{custom:?}"
+    );
 }
 
 #[test]
 fn custom_check_runs_on_many_seeds_and_must_be_exercised() {
-    assert_eq!(Trial::new(&scenario()).with_check(Watermarks::default).run_seeds(0..6).failures, []);
+    assert_eq!(
+        Trial::new(&scenario()).with_check(Watermarks::default).run_seeds(0..6).failures,
+        []
+    );
     let limited = || Watermarks { limit: Some(20), ..Watermarks::default() };
     let batch = Trial::new(&scenario()).with_check(limited).run_seeds(0..6);
     assert_eq!((batch.failed, batch.failures_by_check().len()), (6, 1));
@@ -80,7 +105,8 @@ fn custom_check_runs_on_many_seeds_and_must_be_exercised() {
         }
 
         fn after(&mut self, event: &Event, _state: RunState<'_>) -> Result<(), String> {
-            self.0 += u64::from(matches!(event.fact, Fact::Client(ClientFact::PollReturned { .. })));
+            self.0 +=
+                u64::from(matches!(event.fact, Fact::Client(ClientFact::PollReturned { .. })));
             Ok(())
         }
 
@@ -90,5 +116,9 @@ fn custom_check_runs_on_many_seeds_and_must_be_exercised() {
     }
 
     let batch = Trial::new(&scenario()).with_check(Reads::default).run_seeds(0..3);
-    assert!(batch.failed == 1 && batch.failures.iter().all(|failure| failure.detail.contains("nothing was tested")), "{batch:?}");
+    assert!(
+        batch.failed == 1
+            && batch.failures.iter().all(|failure| failure.detail.contains("nothing was tested")),
+        "{batch:?}"
+    );
 }

@@ -1,5 +1,6 @@
-//! Tests that a seed always produces the same run. Repeating a run, using another simulator backend, or replaying a saved fork must
-//! produce identical events. The binary's tests and CI also compare runs across processes and between debug and release builds.
+//! Tests that a seed always produces the same run. Repeating a run, using another simulator
+//! backend, or replaying a saved fork must produce identical events. The binary's tests and CI also
+//! compare runs across processes and between debug and release builds.
 
 use tribunal::event::Event;
 use tribunal::ids::Step;
@@ -11,11 +12,12 @@ fn hash(scenario: &Scenario, host: HostKind, seed: u64) -> u64 {
     Trial::new(scenario).host(host).keep_trace(false).run(seed).hash
 }
 
-/// Returns every eighth scenario. `.ci/full` checks all scenarios with more seeds in a release build, both against `hashes.tsv` and
-/// across simulator backends.
+/// Returns every eighth scenario. `.ci/full` checks all scenarios with more seeds in a release
+/// build, both against `hashes.tsv` and across simulator backends.
 fn scenarios() -> impl Iterator<Item = Scenario> {
     let sampled = builtin_scenarios().step_by(8);
-    sampled.map(|(name, text)| Scenario::read(text, name).expect("embedded scenarios are well formed"))
+    sampled
+        .map(|(name, text)| Scenario::read(text, name).expect("embedded scenarios are well formed"))
 }
 
 #[test]
@@ -33,7 +35,9 @@ fn seed_determines_run() {
 fn every_simulation_runtime_produces_same_run() {
     for scenario in scenarios() {
         let plain = hash(&scenario, HostKind::Plain, 0);
-        for host in [HostKind::Inline, HostKind::Nodes].into_iter().filter(|host| host.available().is_ok()) {
+        for host in
+            [HostKind::Inline, HostKind::Nodes].into_iter().filter(|host| host.available().is_ok())
+        {
             assert_eq!(plain, hash(&scenario, host, 0), "{} on {}", scenario.name, host.name());
         }
     }
@@ -59,15 +63,21 @@ fn hash_run(scenario: &Scenario, options: &RunOptions) -> u64 {
     event_hash.0.digest()
 }
 
-/// Forks `storm` after step `at` and crashes b2 in the fork. Returns the fork's hash and a scenario that reproduces the same run
-/// from the start.
+/// Forks `storm` after step `at` and crashes b2 in the fork. Returns the fork's hash and a scenario
+/// that reproduces the same run from the start.
 fn fork(storm: &Scenario, at: Step) -> (u64, Scenario) {
     let mut event_hash = EventHash::default();
     let mut session = Session::new(storm, &RunOptions::from_seed(7));
-    assert!(session.run_to_step(at, &mut |event, _| event_hash.observe(event)), "the run is longer than that");
-    let draft = storm.with_fault("at = \"1s\", crash = \"b2\", restart-after = \"900ms\"").expect("a fault as in a file");
+    assert!(
+        session.run_to_step(at, &mut |event, _| event_hash.observe(event)),
+        "the run is longer than that"
+    );
+    let draft = storm
+        .with_fault("at = \"1s\", crash = \"b2\", restart-after = \"900ms\"")
+        .expect("a fault as in a file");
     let mut forked = session.clone();
-    let injected_at = forked.world_mut().inject(draft.faults.last().expect("it was added just now").clone()).1;
+    let injected_at =
+        forked.world_mut().inject(draft.faults.last().expect("it was added just now").clone()).1;
     let injected_at = injected_at.expect("it strikes at a time").0;
     forked.run_to_end(&mut |event, _| event_hash.observe(event));
     let text = format!("at = \"{injected_at}us\", crash = \"b2\", restart-after = \"900ms\"");
@@ -79,8 +89,18 @@ fn forked_run_matches_saved_scenario_on_every_runtime() {
     let storm = Scenario::embedded("storm").expect("it is embedded").expect("it is well formed");
     for at in [Step(12_345)] {
         let (forked, saved) = fork(&storm, at);
-        assert_ne!(forked, hash_run(&storm, &RunOptions::from_seed(7)), "the fault at step {} changes the run", at.0);
-        for (host, madsim_seed) in [(HostKind::Plain, 0), (HostKind::Plain, 0), (HostKind::Inline, 3), (HostKind::Nodes, 9)] {
+        assert_ne!(
+            forked,
+            hash_run(&storm, &RunOptions::from_seed(7)),
+            "the fault at step {} changes the run",
+            at.0
+        );
+        for (host, madsim_seed) in [
+            (HostKind::Plain, 0),
+            (HostKind::Plain, 0),
+            (HostKind::Inline, 3),
+            (HostKind::Nodes, 9),
+        ] {
             let run = RunOptions { host, madsim_seed, ..RunOptions::from_seed(7) };
             assert_eq!(forked, hash_run(&saved, &run), "step {} on {}", at.0, host.name());
         }

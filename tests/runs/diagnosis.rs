@@ -18,39 +18,79 @@ fn diagnose(fault: &str, kind: IncidentKind, budget: u64) -> Option<Incident> {
         consumers = [{{ id = 'c1', group = 'g', topics = ['t'] }}]
         faults = [{{ at = '12s', pause = 'b3', resume-after = '20ms' }}, {{ at = '19s', {fault} }}]"
     );
-    let (scenario, trace) = (parse_valid(&text), run_text(&text, 1).trace.expect("the run keeps its trace"));
-    Diagnosis::from_trace(&scenario, &trace).tested(&scenario, budget).incidents.into_iter().find(|incident| incident.kind == kind)
+    let (scenario, trace) =
+        (parse_valid(&text), run_text(&text, 1).trace.expect("the run keeps its trace"));
+    Diagnosis::from_trace(&scenario, &trace)
+        .tested(&scenario, budget)
+        .incidents
+        .into_iter()
+        .find(|incident| incident.kind == kind)
 }
 
 #[test]
 fn names_rule_and_only_fault_that_matters() {
     let cases = [
-        ("crash = 'b1', restart-after = '30s'", IncidentKind::StalledWrites, "broker-session", true),
-        ("cut = ['b1', 'b2'], heal-after = '50s'", IncidentKind::StalledWrites, "replica-lag", true),
-        ("cut = ['p1', 'b1'], heal-after = '20s'", IncidentKind::StalledWrites, "network-partition", false),
-        ("crash = 'c1', restart-after = '1s'", IncidentKind::Reprocessed, "uncommitted-offset", true),
+        (
+            "crash = 'b1', restart-after = '30s'",
+            IncidentKind::StalledWrites,
+            "broker-session",
+            true,
+        ),
+        (
+            "cut = ['b1', 'b2'], heal-after = '50s'",
+            IncidentKind::StalledWrites,
+            "replica-lag",
+            true,
+        ),
+        (
+            "cut = ['p1', 'b1'], heal-after = '20s'",
+            IncidentKind::StalledWrites,
+            "network-partition",
+            false,
+        ),
+        (
+            "crash = 'c1', restart-after = '1s'",
+            IncidentKind::Reprocessed,
+            "uncommitted-offset",
+            true,
+        ),
     ];
     for (fault, kind, rule, has_fix) in cases {
-        let incident = diagnose(fault, kind, Experiments::DEFAULT_BUDGET).expect("the fault causes an incident");
+        let incident = diagnose(fault, kind, Experiments::DEFAULT_BUDGET)
+            .expect("the fault causes an incident");
         assert_eq!(incident.mechanism.as_ref().map(|mechanism| mechanism.rule), Some(rule));
         let is_trigger = |faults: &[String]| matches!(faults, [only] if only.starts_with("At 19"));
-        assert!(matches!(&incident.trigger, Trigger::Minimal(faults) if is_trigger(faults)), "{incident:?}");
-        assert_eq!(incident.fix.as_ref().is_some_and(Remedy::is_confirmed), has_fix, "{incident:?}");
+        assert!(
+            matches!(&incident.trigger, Trigger::Minimal(faults) if is_trigger(faults)),
+            "{incident:?}"
+        );
+        assert_eq!(
+            incident.fix.as_ref().is_some_and(Remedy::is_confirmed),
+            has_fix,
+            "{incident:?}"
+        );
     }
 }
 
 #[test]
 fn nothing_is_confirmed_without_experiments() {
-    let incident = diagnose("crash = 'b1'", IncidentKind::StalledWrites, 0).expect("the crash stalls the producer");
-    assert!(incident.trigger == Trigger::NotConfirmed && incident.fix.is_some_and(|fix| !fix.is_confirmed()));
-    assert!(diagnose("pause = 'b2', resume-after = '20ms'", IncidentKind::StalledWrites, 0).is_none());
+    let incident = diagnose("crash = 'b1'", IncidentKind::StalledWrites, 0)
+        .expect("the crash stalls the producer");
+    assert!(
+        incident.trigger == Trigger::NotConfirmed
+            && incident.fix.is_some_and(|fix| !fix.is_confirmed())
+    );
+    assert!(
+        diagnose("pause = 'b2', resume-after = '20ms'", IncidentKind::StalledWrites, 0).is_none()
+    );
 }
 
 #[test]
 fn record_that_is_truncated_before_its_acknowledgment_arrives_is_lost_through_acks_1() {
     let outcome = run_text(include_str!("../../scenarios/chaos/storm.toml"), 5);
     let check = outcome.check("any-ack-durable").expect("the check exists");
-    let explanation = tribunal::check::loss::Explanation::from_events(outcome.events(), check, None);
+    let explanation =
+        tribunal::check::loss::Explanation::from_events(outcome.events(), check, None);
     assert!(explanation.cause().is_some_and(|cause| cause.contains("acks=1")), "{explanation}");
 }
 
@@ -64,7 +104,9 @@ fn rules(incident: &Incident) -> Vec<&str> {
 
 #[test]
 fn names_known_causes_among_harmless_faults() {
-    for (name, template) in tribunal_tests::sample(causes::templates(&root().join("benches/detection/causes")), 4) {
+    for (name, template) in
+        tribunal_tests::sample(causes::templates(&root().join("benches/detection/causes")), 4)
+    {
         let (score, text) = causes::score(&template, 1);
         assert_eq!(score, causes::Score::Named, "{name}: {text}");
     }
@@ -74,7 +116,9 @@ fn names_known_causes_among_harmless_faults() {
 fn computed_cause_of_every_exhibit_agrees_with_its_page() {
     for (name, text) in causes::templates(&root().join("scenarios/museum")) {
         let id = name.split('-').next().expect("the name starts with the exhibit's ID");
-        let expected = include_str!("../data/museum-causes.txt").lines().find_map(|line| line.strip_prefix(id)?.strip_prefix(' '));
+        let expected = include_str!("../data/museum-causes.txt")
+            .lines()
+            .find_map(|line| line.strip_prefix(id)?.strip_prefix(' '));
         let scenario = Scenario {
             story: String::new(),
             fixed_by: String::new(),
@@ -83,14 +127,20 @@ fn computed_cause_of_every_exhibit_agrees_with_its_page() {
             ..parse_valid(&text)
         };
         let diagnosis = Diagnosis::from_seed(&scenario, scenario.seed);
-        let agrees = |incident: &Incident| rules(incident).contains(&expected.expect("every exhibit has an expected rule"));
+        let agrees = |incident: &Incident| {
+            rules(incident).contains(&expected.expect("every exhibit has an expected rule"))
+        };
         let is_proven = |incident: &Incident| {
             let mut incident = incident.clone();
             Experiments::new(&scenario, &diagnosis, 500_000).test(&mut incident);
             agrees(&incident)
         };
         let worst = || diagnosis.incidents.iter().take(3);
-        assert!(worst().any(agrees) || worst().filter(|incident| incident.has_hypothesis()).any(is_proven), "{name}: {diagnosis}");
+        assert!(
+            worst().any(agrees)
+                || worst().filter(|incident| incident.has_hypothesis()).any(is_proven),
+            "{name}: {diagnosis}"
+        );
     }
 }
 
@@ -102,22 +152,29 @@ fn group_scenario(config: &str, faults: &str) -> Scenario {
          duration = '30s'
          cluster = {{ brokers = 3, {config} }}
          topics = [{{ name = 't', assignment = [[1, 2, 3]] }}]
-         producers = [{{ id = 'p1', topic = 't', load = {{ from = '2s', until = '20s', rate = 5 }} }}]
-         consumers = [{{ id = 'c1', group = 'g', topics = ['t'], config = {{ 'auto.offset.reset' = 'earliest' }} }}]
+         producers = [{{ id = 'p1', topic = 't', load = {{ from = '2s', until = '20s', rate = 5 }} \
+         }}]
+         consumers = [{{ id = 'c1', group = 'g', topics = ['t'], config = {{ 'auto.offset.reset' = \
+         'earliest' }} }}]
          faults = [{faults}]"
     ))
 }
 
 #[test]
 fn separate_incidents_keep_their_times_and_triggers() {
-    let faults = "{ at = '4s', cut = ['b1', 'b2'], heal-after = '1.5s' }, { at = '12s', cut = ['p1', 'b1'], heal-after = '6s' }";
+    let faults = "{ at = '4s', cut = ['b1', 'b2'], heal-after = '1.5s' }, { at = '12s', cut = \
+                  ['p1', 'b1'], heal-after = '6s' }";
     let scenario = group_scenario("kafka = '2.8', config = { 'min.insync.replicas' = 1 }", faults)
         .with_settings(&[("producer.p1.acks".to_owned(), "all".to_owned())])
         .expect("the setting is valid");
-    let mut stalls = Diagnosis::from_seed(&scenario, 1).tested(&scenario, Experiments::DEFAULT_BUDGET).incidents;
+    let mut stalls =
+        Diagnosis::from_seed(&scenario, 1).tested(&scenario, Experiments::DEFAULT_BUDGET).incidents;
     stalls.retain(|incident| incident.kind == IncidentKind::StalledWrites);
     // None of the older behaviors of this release takes part.
-    assert_eq!(stalls.iter().map(rules).collect::<Vec<_>>(), [vec!["network-partition"], vec!["replica-lag", "network-partition"]]);
+    assert_eq!(
+        stalls.iter().map(rules).collect::<Vec<_>>(),
+        [vec!["network-partition"], vec!["replica-lag", "network-partition"]]
+    );
     for (stall, fault) in stalls.iter().zip(scenario.faults.iter().rev()) {
         assert_eq!(stall.trigger, Trigger::Minimal(vec![scenario.describe_fault(fault)]));
     }
@@ -125,22 +182,37 @@ fn separate_incidents_keep_their_times_and_triggers() {
 
 #[test]
 fn session_timeout_does_not_explain_wait_for_missing_coordinator() {
-    let faults = "{ at = '4s', crash = 'coordinator(g)' }, { at = '6s', crash = 'c1', restart-after = '1s' }";
+    let faults = "{ at = '4s', crash = 'coordinator(g)' }, { at = '6s', crash = 'c1', \
+                  restart-after = '1s' }";
     for (factor, rule) in [(1, "group-coordinator"), (3, "member-session")] {
         let diagnosis = Diagnosis::from_seed(
-            &group_scenario(&format!("config = {{ 'offsets.topic.replication.factor' = {factor} }}"), faults),
+            &group_scenario(
+                &format!("config = {{ 'offsets.topic.replication.factor' = {factor} }}"),
+                faults,
+            ),
             1,
         );
-        let stall = diagnosis.incidents.iter().find(|incident| incident.kind == IncidentKind::StalledReads);
-        assert_eq!(stall.and_then(|stall| rules(stall).first().copied()), Some(rule), "{diagnosis}");
+        let stall =
+            diagnosis.incidents.iter().find(|incident| incident.kind == IncidentKind::StalledReads);
+        assert_eq!(
+            stall.and_then(|stall| rules(stall).first().copied()),
+            Some(rule),
+            "{diagnosis}"
+        );
     }
 }
 
 #[test]
 fn idle_time_before_reprocessing_is_no_stall() {
-    let faults = "{ at = '25s', shutdown = 'c1', restart-after = '2s' }, { at = '26s', admin = 'reset-offsets g t to-earliest' }";
+    let faults = "{ at = '25s', shutdown = 'c1', restart-after = '2s' }, { at = '26s', admin = \
+                  'reset-offsets g t to-earliest' }";
     let kinds = |faults| {
-        Vec::from_iter(Diagnosis::from_seed(&group_scenario("controllers = 1", faults), 1).incidents.iter().map(|it| it.kind))
+        Vec::from_iter(
+            Diagnosis::from_seed(&group_scenario("controllers = 1", faults), 1)
+                .incidents
+                .iter()
+                .map(|it| it.kind),
+        )
     };
     assert_eq!((kinds(faults), kinds("")), (vec![IncidentKind::Reprocessed], vec![]));
 }
@@ -151,11 +223,15 @@ fn excerpt_has_same_causes_as_complete_trace() {
     let mut selection = tribunal::trace::excerpt::Selection::default();
     selection.window = 10_000;
     let trial = tribunal::Trial::new(&scenario);
-    let [complete, excerpt] = [trial.run(1), trial.run_with_excerpt(1, selection).0].map(|outcome| {
-        Vec::from_iter(
-            Diagnosis::from_outcome(&scenario, &outcome).incidents.iter().map(|it| format!("{} {}", it.symptom, it.cause())),
-        )
-    });
+    let [complete, excerpt] =
+        [trial.run(1), trial.run_with_excerpt(1, selection).0].map(|outcome| {
+            Vec::from_iter(
+                Diagnosis::from_outcome(&scenario, &outcome)
+                    .incidents
+                    .iter()
+                    .map(|it| format!("{} {}", it.symptom, it.cause())),
+            )
+        });
     assert!(!complete.is_empty());
     assert_eq!(complete, excerpt);
 }
@@ -170,7 +246,8 @@ fn isolated_member_explains_only_stalls_of_its_own_partitions() {
          cluster = { brokers = 3, config = { 'offsets.topic.num.partitions' = 1 } }
          topics = [{ name = 'idle' }, { name = 't' }]
          producers = [{ id = 'p1', topic = 't', load = { from = '10s', until = '35s', rate = 5 } }]
-         consumers = [{ id = 'c1', group = 'g', topics = ['idle'] }, { id = 'c2', group = 'g', topics = ['t'] }]
+         consumers = [{ id = 'c1', group = 'g', topics = ['idle'] }, { id = 'c2', group = 'g', \
+             topics = ['t'] }]
          faults = [
              { at = '15s', cut = ['c1', ['b1', 'b2', 'b3']], heal-after = '20s' },
              { at = '16s', pause = 'c2', resume-after = '5s' },
@@ -179,15 +256,26 @@ fn isolated_member_explains_only_stalls_of_its_own_partitions() {
         ),
         1,
     );
-    let stall = diagnosis.incidents.iter().find(|incident| incident.kind == IncidentKind::StalledReads);
-    assert!(stall.is_some_and(|stall| stall.cause().contains("c2") && !stall.cause().contains("c1")), "{diagnosis}");
+    let stall =
+        diagnosis.incidents.iter().find(|incident| incident.kind == IncidentKind::StalledReads);
+    assert!(
+        stall.is_some_and(|stall| stall.cause().contains("c2") && !stall.cause().contains("c1")),
+        "{diagnosis}"
+    );
 }
 
 #[test]
 fn names_crash_loop_and_random_faults() {
-    let diagnosis = Diagnosis::from_seed(&parse_valid(include_str!("../../scenarios/chaos/elections.toml")), 4402);
-    assert!(diagnosis.incidents.first().is_some_and(|worst| rules(worst).contains(&"crash-loop")), "{diagnosis}");
+    let diagnosis = Diagnosis::from_seed(
+        &parse_valid(include_str!("../../scenarios/chaos/elections.toml")),
+        4402,
+    );
+    assert!(
+        diagnosis.incidents.first().is_some_and(|worst| rules(worst).contains(&"crash-loop")),
+        "{diagnosis}"
+    );
     assert!(!diagnosis.to_string().contains("a fault is injected"), "{diagnosis}");
-    let single_crash = diagnose("crash = 'b1', restart-after = '1s'", IncidentKind::StalledWrites, 0);
+    let single_crash =
+        diagnose("crash = 'b1', restart-after = '1s'", IncidentKind::StalledWrites, 0);
     assert!(single_crash.is_some_and(|stall| !rules(&stall).contains(&"crash-loop")));
 }

@@ -19,8 +19,13 @@ fn window(events: usize) -> Selection {
 fn report(outcome: &Outcome) -> (Vec<TimelineLine>, Vec<Explanation>) {
     let (events, names) = (outcome.events(), Names::from_events(outcome.events()));
     let violated = || outcome.checks.iter().filter(|check| check.status == Status::Violated);
-    let explanations: Vec<_> = violated().map(|check| Explanation::from_events(events, check, None)).collect();
-    let mut lines = timeline::for_run(events, &names, &violated().filter_map(|check| check.step).collect::<Vec<_>>());
+    let explanations: Vec<_> =
+        violated().map(|check| Explanation::from_events(events, check, None)).collect();
+    let mut lines = timeline::for_run(
+        events,
+        &names,
+        &violated().filter_map(|check| check.step).collect::<Vec<_>>(),
+    );
     for record in explanations.iter().filter_map(Explanation::lost_record) {
         lines.extend(timeline::for_record(events, &names, &record.history));
     }
@@ -35,7 +40,11 @@ fn excerpt_gives_same_timelines_and_explanations() {
         let trial = Trial::new(&scenario);
         let (whole, digest) = trial.run_with_digest(scenario.seed);
         let (excerpt, excerpt_digest) = trial.run_with_excerpt(scenario.seed, window(16));
-        assert_eq!((report(&excerpt), excerpt.hash, excerpt_digest), (report(&whole), whole.hash, digest), "{name}");
+        assert_eq!(
+            (report(&excerpt), excerpt.hash, excerpt_digest),
+            (report(&whole), whole.hash, digest),
+            "{name}"
+        );
     }
 }
 
@@ -52,8 +61,10 @@ fn idle_cluster_adds_no_events_and_runs_once() {
             producers = [{{ id = "p1", topic = "o", send = [{{ at = "20s", value = "1" }}] }}]
             consumers = [{{ id = "c1", group = "g", topics = ["o"], processing = {{ commit = "each" }} }}]"#
         );
-        let (scenario, runs) = (Scenario::read(&text, "idle.toml").expect("a valid scenario"), AtomicU32::new(0));
-        let trial = Trial::new(&scenario).at_end("counted", |_| _ = runs.fetch_add(1, Ordering::Relaxed));
+        let (scenario, runs) =
+            (Scenario::read(&text, "idle.toml").expect("a valid scenario"), AtomicU32::new(0));
+        let trial =
+            Trial::new(&scenario).at_end("counted", |_| _ = runs.fetch_add(1, Ordering::Relaxed));
         let (outcome, _) = trial.run_with_excerpt(1, window(100));
         assert_eq!(runs.load(Ordering::Relaxed), 1);
         outcome.events().len()

@@ -6,7 +6,9 @@ use tribunal::trial::Trial;
 use tribunal_tests::parse_valid;
 
 fn read(body: &str) -> Scenario {
-    parse_valid(&format!("name = \"loss\"\nedition = 2\nprofile = \"kafka\"\nduration = \"130s\"\n{body}"))
+    parse_valid(&format!(
+        "name = \"loss\"\nedition = 2\nprofile = \"kafka\"\nduration = \"130s\"\n{body}"
+    ))
 }
 
 /// Returns the explanation of a violated check and the client summary.
@@ -14,15 +16,26 @@ fn explain(scenario: &Scenario, check: &str) -> (Explanation, String) {
     let outcome = Trial::new(scenario).with_client_summary().run(scenario.seed);
     let check = outcome.check(check).expect("the check exists");
     assert_eq!(check.status, Status::Violated, "{check:?}");
-    (outcome.verdict_with_command(check, None), outcome.account.as_ref().expect("the summary was kept").to_string())
+    (
+        outcome.verdict_with_command(check, None),
+        outcome.account.as_ref().expect("the summary was kept").to_string(),
+    )
 }
 
 #[test]
 fn record_is_lost_when_last_disk_that_holds_it_is_lost() {
     for (replicas, faults, loss) in [
         (1, r#"{ at = "10s", replace-disk = "b1" }"#, "b1 lost its disk at 10.000s"),
-        (1, r#"{ at = "10s", replace-disk = "b1", restart-after = "20s" }"#, "b1 lost its disk at 10.000s"),
-        (2, r#"{ at = "8s", replace-disk = "b1" }, { at = "10s", replace-disk = "b2" }"#, "b2 lost its disk at 10.000s"),
+        (
+            1,
+            r#"{ at = "10s", replace-disk = "b1", restart-after = "20s" }"#,
+            "b1 lost its disk at 10.000s",
+        ),
+        (
+            2,
+            r#"{ at = "8s", replace-disk = "b1" }, { at = "10s", replace-disk = "b2" }"#,
+            "b2 lost its disk at 10.000s",
+        ),
     ] {
         let scenario = read(&format!(
             r#"cluster = {{ brokers = {replicas} }}
@@ -32,7 +45,11 @@ fn record_is_lost_when_last_disk_that_holds_it_is_lost() {
         ));
         let (verdict, summary) = explain(&scenario, "any-ack-durable");
         assert!(summary.contains(loss), "{summary}");
-        let lost = verdict.lines().iter().find(|line| line.starts_with("  Lost")).expect("the verdict has the time of the loss");
+        let lost = verdict
+            .lines()
+            .iter()
+            .find(|line| line.starts_with("  Lost"))
+            .expect("the verdict has the time of the loss");
         assert!(lost.contains("(10.000s)") && lost.contains("lost its disk"), "{verdict}");
         assert!(!verdict.to_string().contains("still on"), "{verdict}");
     }
@@ -48,7 +65,11 @@ fn explanation_of_loss_on_old_leader_states_when_new_leader_was_elected() {
     );
     let (verdict, summary) = explain(&scenario, "any-ack-durable");
     for text in [verdict.cause().expect("the loss has a cause"), &summary] {
-        assert!(text.contains("b1 was no longer the leader") && text.contains("b2 had been elected at 17.1"), "{text}");
+        assert!(
+            text.contains("b1 was no longer the leader")
+                && text.contains("b2 had been elected at 17.1"),
+            "{text}"
+        );
     }
     let fix = verdict.fix().expect("there is a fix");
     assert!(fix.is_confirmed && fix.settings == ["producer.shop.acks=all"], "{fix:?}");
@@ -62,13 +83,17 @@ fn suggests_lowering_min_isr_if_it_exceeds_replication_factor() {
         producers = [{ id = "shop", topic = "orders", send = [{ at = "5s", value = "a pan" }] }]"#,
     );
     let (verdict, _) = explain(&scenario, "healthy");
-    assert_eq!(verdict.fix().expect("there is a fix").action(), "Set topic.orders.min.insync.replicas=2");
+    assert_eq!(
+        verdict.fix().expect("there is a fix").action(),
+        "Set topic.orders.min.insync.replicas=2"
+    );
 }
 
 #[test]
 fn suggested_upgrade_names_kafka_release_and_replaces_old_setting() {
     let (name, text) = embedded("r10-last-replica-standing").expect("the exhibit is built in");
-    let scenario = Scenario::read(text, name).and_then(|it| it.with_settings(&[("elr".to_owned(), "off".to_owned())]));
+    let scenario = Scenario::read(text, name)
+        .and_then(|it| it.with_settings(&[("elr".to_owned(), "off".to_owned())]));
     let (verdict, _) = explain(&scenario.expect("the exhibit is valid"), "any-ack-durable");
     let action = verdict.fix().expect("there is a fix").action();
     assert_eq!(action, "Use Kafka 4.1 or later (KIP-966), which Tribunal simulates as elr=on");
@@ -80,9 +105,13 @@ fn suggested_upgrade_names_kafka_release_and_replaces_old_setting() {
 fn power_failure_of_last_in_sync_replica_is_not_blamed_on_the_election() {
     let scenario = parse_valid(include_str!("../data/counterexamples/all-lost.toml"));
     let outcome = tribunal::run(&scenario, 0);
-    let explanation = format!("{:?}", outcome.explain(outcome.check("any-ack-durable").expect("the check exists")));
+    let explanation = format!(
+        "{:?}",
+        outcome.explain(outcome.check("any-ack-durable").expect("the check exists"))
+    );
     assert!(
-        explanation.contains("last in-sync replica lost power") && explanation.contains("min.insync.replicas=2"),
+        explanation.contains("last in-sync replica lost power")
+            && explanation.contains("min.insync.replicas=2"),
         "{explanation}"
     );
     assert!(outcome.verdict.doubts.is_empty(), "{}", outcome.verdict);

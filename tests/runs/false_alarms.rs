@@ -1,4 +1,5 @@
-//! Tests situations that look like violations but are not, and a leaderless partition that must not look like a recovery.
+//! Tests situations that look like violations but are not, and a leaderless partition that must not
+//! look like a recovery.
 use tribunal::check::{KnownKafkaBug, Status};
 use tribunal::event::{Fact, LogFact};
 use tribunal::scenario::Scenario;
@@ -6,7 +7,8 @@ use tribunal::trial::{Outcome, Trial};
 
 fn run(body: &str) -> Outcome {
     let text = format!("name = \"alarm\"\nedition = 2\nrandomness = \"none\"\n{body}");
-    Trial::new(&Scenario::read(&text, "alarm.toml").unwrap_or_else(|error| panic!("{error}"))).run(1)
+    Trial::new(&Scenario::read(&text, "alarm.toml").unwrap_or_else(|error| panic!("{error}")))
+        .run(1)
 }
 
 fn status(outcome: &Outcome, check: &str) -> Status {
@@ -14,11 +16,13 @@ fn status(outcome: &Outcome, check: &str) -> Status {
 }
 
 fn assert_nothing_is_violated(outcome: &Outcome) {
-    let violated: Vec<_> = outcome.checks.iter().filter(|check| check.status == Status::Violated).collect();
+    let violated: Vec<_> =
+        outcome.checks.iter().filter(|check| check.status == Status::Violated).collect();
     assert!(violated.is_empty(), "{violated:?}");
 }
 
-/// The group is downgraded when new1 stops and upgraded when new1 returns. The classic generation in between moves orders-1.
+/// The group is downgraded when new1 stops and upgraded when new1 returns. The classic generation
+/// in between moves orders-1.
 #[test]
 fn commit_after_downgrade_and_upgrade_is_not_stale() {
     let outcome = run(r#"duration = "2.4s"
@@ -30,12 +34,16 @@ fn commit_after_downgrade_and_upgrade_is_not_stale() {
             { id = "back2", group = "g", topics = ["orders"] },
         ]
         faults = [{ at = "0.5s", shutdown = "b1" }, { at = "1s", restart-after = "1s", shutdown = "new1" }]"#);
-    assert!(outcome.events().iter().filter(|event| event.fact.name() == "GroupProtocolChanged").count() >= 2);
+    assert!(
+        outcome.events().iter().filter(|event| event.fact.name() == "GroupProtocolChanged").count()
+            >= 2
+    );
     assert_eq!(status(&outcome, "no-stale-commit"), Status::Ok);
 }
 
-/// The first power failure makes b2 recreate its metadata directory, whose entry it never syncs. The second power failure removes
-/// that directory after a short read has marked the log as corrupted.
+/// The first power failure makes b2 recreate its metadata directory, whose entry it never syncs.
+/// The second power failure removes that directory after a short read has marked the log as
+/// corrupted.
 #[test]
 fn corrupted_log_that_was_never_synced_may_vanish_in_power_failure() {
     let outcome = run(r#"duration = "8s"
@@ -46,12 +54,18 @@ fn corrupted_log_that_was_never_synced_may_vanish_in_power_failure() {
             { at = "5.4s", disk = { of = "b2", fault = "short-read", times = 1 } },
             { at = "5.6s", power-off = "b2", restart-after = "200ms" },
         ]"#);
-    let after_short_read = outcome.events().iter().skip_while(|event| event.fact.name() != "DiskFaulted");
-    assert_eq!(after_short_read.filter(|event| event.fact.name() == "LogCreated").count(), 1, "the directory was lost");
+    let after_short_read =
+        outcome.events().iter().skip_while(|event| event.fact.name() != "DiskFaulted");
+    assert_eq!(
+        after_short_read.filter(|event| event.fact.name() == "LogCreated").count(),
+        1,
+        "the directory was lost"
+    );
     assert_eq!(status(&outcome, "recovery-prefix"), Status::Ok);
 }
 
-/// The third record of the first incarnation is delayed, and is stored between the two records of the second incarnation.
+/// The third record of the first incarnation is delayed, and is stored between the two records of
+/// the second incarnation.
 #[test]
 fn order_is_not_compared_across_incarnations_of_producer() {
     for idempotence in [true, false] {
@@ -72,7 +86,9 @@ fn order_is_not_compared_across_incarnations_of_producer() {
                 {{ at = "1.3s", value = "c" }}, {{ at = "2s", value = "d" }}]"#
         ));
         let sent = outcome.events().iter().filter_map(|event| match &event.fact {
-            Fact::Client(tribunal::event::ClientFact::SendInvoked { record, .. }) => Some(record.digest),
+            Fact::Client(tribunal::event::ClientFact::SendInvoked { record, .. }) => {
+                Some(record.digest)
+            }
             _ => None,
         });
         let sent: Vec<_> = sent.collect();
@@ -80,7 +96,9 @@ fn order_is_not_compared_across_incarnations_of_producer() {
             Fact::Log(LogFact::RecordsAppended { batch, .. }) => batch.records.as_slice(),
             _ => &[],
         });
-        let order: Vec<usize> = stored.filter_map(|record| sent.iter().position(|digest| *digest == record.digest)).collect();
+        let order: Vec<usize> = stored
+            .filter_map(|record| sent.iter().position(|digest| *digest == record.digest))
+            .collect();
         assert_eq!(order, [0, 1, 3, 2, 4]);
         assert_eq!(status(&outcome, "offset-order"), Status::Ok);
         assert_nothing_is_violated(&outcome);
@@ -109,7 +127,10 @@ fn share_group_stall_on_leaderless_partition_is_reported_as_known_kafka_bug() {
         group-config = {{ "share.auto.offset.reset" = "earliest" }}"#
     ));
     let check = outcome.check("share-completes").expect("the check exists");
-    assert_eq!((check.status, check.known), (Status::NotPromised, Some(KnownKafkaBug::NoEligibleLeader)));
+    assert_eq!(
+        (check.status, check.known),
+        (Status::NotPromised, Some(KnownKafkaBug::NoEligibleLeader))
+    );
 }
 
 #[test]
@@ -118,17 +139,25 @@ fn leaderless_partition_with_live_replicas_fails_check() {
     for duration in ["400s", "60s"] {
         let tolerated = run(&format!("duration = \"{duration}\"\n{LEADERLESS}"));
         let check = tolerated.check("converges").expect("the check exists");
-        assert_eq!((check.status, check.known), (Status::NotPromised, Some(KnownKafkaBug::NoEligibleLeader)));
-        let required = run(&format!("duration = \"{duration}\"\n{LEADERLESS}expect = {{ holds = [\"converges\"] }}"));
+        assert_eq!(
+            (check.status, check.known),
+            (Status::NotPromised, Some(KnownKafkaBug::NoEligibleLeader))
+        );
+        let required = run(&format!(
+            "duration = \"{duration}\"\n{LEADERLESS}expect = {{ holds = [\"converges\"] }}"
+        ));
         assert_eq!((status(&required, "converges"), required.met), (Status::Violated, Some(false)));
     }
 }
 
 #[test]
 fn leaderless_partition_does_not_hide_group_that_never_converges() {
-    let (_, stuck) = tribunal::scenario::embedded("c9-stuck-group").expect("the exhibit is built in");
-    let extra = "[[topics]]\nname = \"offline\"\nassignment = [[1]]\n[[faults]]\nat = \"0.8s\"\ncrash = \"b1\"\n";
-    let scenario = Scenario::read(&format!("{stuck}\n{extra}"), "stuck.toml").unwrap_or_else(|error| panic!("{error}"));
+    let (_, stuck) =
+        tribunal::scenario::embedded("c9-stuck-group").expect("the exhibit is built in");
+    let extra = "[[topics]]\nname = \"offline\"\nassignment = [[1]]\n[[faults]]\nat = \"0.8s\"\n\
+                 crash = \"b1\"\n";
+    let scenario = Scenario::read(&format!("{stuck}\n{extra}"), "stuck.toml")
+        .unwrap_or_else(|error| panic!("{error}"));
     let outcome = Trial::new(&scenario).run(scenario.seed);
     let check = outcome.check("converges").expect("the check exists");
     assert!(check.status == Status::Violated && check.detail.contains("group"), "{check:?}");
@@ -152,16 +181,21 @@ fn only_isr_member_may_lose_data_if_an_eligible_leader_has_it() {
     }
 }
 
-/// The uncleanly elected b1 keeps a record from epoch 0, while the deposed b2 still commits its records from epoch 1.
+/// The uncleanly elected b1 keeps a record from epoch 0, while the deposed b2 still commits its
+/// records from epoch 1.
 #[test]
 fn unclean_election_explains_loss_of_the_more_recent_record() {
-    let scenario = tribunal_tests::parse_valid(include_str!("../data/counterexamples/deposed-leader.toml"));
+    let scenario =
+        tribunal_tests::parse_valid(include_str!("../data/counterexamples/deposed-leader.toml"));
     let verdict = tribunal::run(&scenario, 0).verdict;
     assert!(
-        verdict.failures.is_empty() && verdict.violations.iter().any(|violation| violation.kind.0 == "overwritten"),
+        verdict.failures.is_empty()
+            && verdict.violations.iter().any(|violation| violation.kind.0 == "overwritten"),
         "{verdict}"
     );
     // With KIP-101 alone, the logs also stay different, which the election does not explain.
-    let diverging = scenario.with_settings(&[("truncation".to_owned(), "kip-101".to_owned())]).expect("the setting is valid");
+    let diverging = scenario
+        .with_settings(&[("truncation".to_owned(), "kip-101".to_owned())])
+        .expect("the setting is valid");
     assert_eq!(status(&tribunal::run(&diverging, 0), "strong-isr"), Status::Violated);
 }

@@ -5,8 +5,9 @@ use tribunal::event::{ApiKey, Event, Fact, GroupFact, NetworkFact, WorldFact};
 use tribunal::trace::cause::causal_chain;
 use tribunal::{Outcome, ProcessId, Scenario, Step, run};
 
-/// A shrunk scenario that ends about a second after its violation. The group is converted to the classic protocol while its
-/// coordinator moves, and from 2.907 s onward the group is Stable although no member owns the partition.
+/// A shrunk scenario that ends about a second after its violation. The group is converted to the
+/// classic protocol while its coordinator moves, and from 2.907 s onward the group is Stable
+/// although no member owns the partition.
 pub(crate) const LOST_CONVERSION: &str = r#"
 name = "lost-conversion"
 duration = "19s"
@@ -31,7 +32,8 @@ topics = ["orders"]
 "#;
 
 fn run_embedded(name: &str) -> Outcome {
-    let scenario = Scenario::embedded(name).expect("the scenario is built in").expect("the scenario is valid");
+    let scenario =
+        Scenario::embedded(name).expect("the scenario is built in").expect("the scenario is valid");
     run(&scenario, scenario.seed)
 }
 
@@ -50,8 +52,10 @@ fn is_replica_fetch(event: &Event) -> bool {
 
 #[test]
 fn report_on_stuck_group_lists_state_load_protocol_change_and_member_joins() {
-    let outcome = run(&Scenario::read(LOST_CONVERSION, "test.toml").expect("the scenario is valid"), 1);
-    let GroupFailure { group, causes, history, .. } = failure(&outcome, "converges").expect("the group does not converge");
+    let outcome =
+        run(&Scenario::read(LOST_CONVERSION, "test.toml").expect("the scenario is valid"), 1);
+    let GroupFailure { group, causes, history, .. } =
+        failure(&outcome, "converges").expect("the group does not converge");
     assert_eq!((group.as_str(), causes), ("g", Vec::new()));
     let milestones = events(&outcome, &history).filter_map(|event| match &event.fact {
         Fact::Group(GroupFact::GroupLoaded { .. }) => Some("load"),
@@ -62,10 +66,17 @@ fn report_on_stuck_group_lists_state_load_protocol_change_and_member_joins() {
     });
     assert_eq!(milestones.collect::<Vec<_>>(), ["load", "conversion", "leave", "join", "join"]);
 
-    let load = events(&outcome, &history).find(|event| matches!(event.fact, Fact::Group(GroupFact::GroupLoaded { .. })));
+    let load = events(&outcome, &history)
+        .find(|event| matches!(event.fact, Fact::Group(GroupFact::GroupLoaded { .. })));
     let chain = causal_chain(outcome.events(), load.expect("the group was loaded").step);
     let election = events(&outcome, &chain).nth(3).map(|event| &event.fact);
-    assert!(matches!(election, Some(Fact::Controller(tribunal::event::ControllerFact::LeaderElected { .. }))), "{election:?}");
+    assert!(
+        matches!(
+            election,
+            Some(Fact::Controller(tribunal::event::ControllerFact::LeaderElected { .. }))
+        ),
+        "{election:?}"
+    );
 }
 
 #[test]
@@ -82,9 +93,13 @@ fn report_on_group_failure_omits_replica_fetches() {
     ] {
         let outcome = run_embedded(name);
         let GroupFailure { causes, history, .. } = failure(&outcome, check).expect(name);
-        assert!(!events(&outcome, &causes).chain(events(&outcome, &history)).any(is_replica_fetch), "{name}");
         assert!(
-            events(&outcome, &history).any(|event| matches!(event.fact, Fact::Group(GroupFact::MemberJoined { .. }))),
+            !events(&outcome, &causes).chain(events(&outcome, &history)).any(is_replica_fetch),
+            "{name}"
+        );
+        assert!(
+            events(&outcome, &history)
+                .any(|event| matches!(event.fact, Fact::Group(GroupFact::MemberJoined { .. }))),
             "{name}"
         );
     }
@@ -93,10 +108,20 @@ fn report_on_group_failure_omits_replica_fetches() {
 #[test]
 fn stale_commit_report_includes_request_and_consumer_pause() {
     let outcome = run_embedded("c4-zombie-commit");
-    let GroupFailure { causes, history, .. } = failure(&outcome, "no-stale-commit").expect("the commit is stale");
-    let is_request = |event: &Event| matches!(&event.fact, Fact::Network(NetworkFact::MessageSent { message, .. }) if message.api == ApiKey::OffsetCommit);
+    let GroupFailure { causes, history, .. } =
+        failure(&outcome, "no-stale-commit").expect("the commit is stale");
+    let is_request = |event: &Event| {
+        matches!(
+            &event.fact,
+            Fact::Network(NetworkFact::MessageSent { message, .. })
+                if message.api == ApiKey::OffsetCommit
+        )
+    };
     assert!(events(&outcome, &causes).any(is_request));
-    assert!(events(&outcome, &history).any(|event| matches!(event.fact, Fact::World(WorldFact::ProcessPaused {}))));
+    assert!(
+        events(&outcome, &history)
+            .any(|event| matches!(event.fact, Fact::World(WorldFact::ProcessPaused {})))
+    );
 }
 
 #[test]

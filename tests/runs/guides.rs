@@ -1,4 +1,5 @@
-//! Tests that every question in a lesson can be answered in every run of its scenario, and that the answer varies between runs.
+//! Tests that every question in a lesson can be answered in every run of its scenario, and that the
+//! answer varies between runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,19 +10,25 @@ use tribunal::scenario::{LESSONS, Layer, Scenario, builtin_scenarios};
 /// The seeds to try in addition to the scenario's own seed.
 const SEEDS: [u64; 2] = [101, 102];
 
-/// Returns the runs that are used to compare the answers to a lesson's questions. The runs cover other seeds, the scenario's
-/// alternative configurations, and the settings that the lesson's guide suggests.
+/// Returns the runs that are used to compare the answers to a lesson's questions. The runs cover
+/// other seeds, the scenario's alternative configurations, and the settings that the lesson's guide
+/// suggests.
 fn runs(scenario: &Scenario) -> Vec<(Scenario, u64)> {
     let rules = scenario.rules.iter().map(|rule| &rule.set);
-    let proposed = scenario.guide.iter().filter_map(|guide_step| Some(&guide_step.question.as_ref()?.settings_to_try));
-    let mut settings: Vec<&Vec<(String, String)>> = rules.chain(proposed).filter(|settings| !settings.is_empty()).collect();
+    let proposed = scenario
+        .guide
+        .iter()
+        .filter_map(|guide_step| Some(&guide_step.question.as_ref()?.settings_to_try));
+    let mut settings: Vec<&Vec<(String, String)>> =
+        rules.chain(proposed).filter(|settings| !settings.is_empty()).collect();
     settings.dedup();
     let changed = settings.into_iter().map(|settings| {
         let changed = scenario.with_settings(settings).unwrap_or_else(|error| panic!("{error}"));
         (changed, scenario.seed)
     });
     // Without randomness, the seed only affects the generated record keys.
-    let seeds = SEEDS.into_iter().take(if scenario.luck == Randomness::None { 1 } else { SEEDS.len() });
+    let seeds =
+        SEEDS.into_iter().take(if scenario.luck == Randomness::None { 1 } else { SEEDS.len() });
     let seeds = [scenario.seed].into_iter().chain(seeds);
     seeds.map(|seed| (scenario.clone(), seed)).chain(changed).collect()
 }
@@ -33,20 +40,25 @@ fn guide(scenario: &Scenario, seed: u64) -> Guide {
 
 /// Returns a description of each problem found in a lesson's questions.
 fn find_problems(scenario: &Scenario) -> Vec<String> {
-    let question_steps = scenario.guide.iter().filter(|guide_step| guide_step.question.is_some()).count();
+    let question_steps =
+        scenario.guide.iter().filter(|guide_step| guide_step.question.is_some()).count();
     let mut answers: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     let mut problems = Vec::new();
     for (scenario, seed) in runs(scenario) {
         let guide = guide(&scenario, seed);
         let run = format!("seed {seed}, {:?}", scenario.settings);
-        problems.extend(scenario.notes.iter().chain(&guide.notes).map(|note| format!("{run}: {note}")));
+        problems
+            .extend(scenario.notes.iter().chain(&guide.notes).map(|note| format!("{run}: {note}")));
         for question in guide.questions() {
             assert!(question.choices.contains(&question.answer.right), "{run}: {question:?}");
             answers.entry(question.text.clone()).or_default().insert(question.answer.right.clone());
         }
     }
     if answers.len() != question_steps {
-        problems.push(format!("{question_steps} questions are asked, and {} are different", answers.len()));
+        problems.push(format!(
+            "{question_steps} questions are asked, and {} are different",
+            answers.len()
+        ));
     }
     let constant = answers.iter().filter(|(_, answers)| answers.len() == 1);
     problems.extend(constant.map(|(text, answers)| format!("always {answers:?}: {text}")));
@@ -59,7 +71,9 @@ fn every_quiz_answer_is_computable_and_not_constant() {
     for (name, text) in tribunal_tests::sample(builtin_scenarios(), 4) {
         let scenario = Scenario::read(text, name).expect("embedded scenarios are well formed");
         if !scenario.guide.is_empty() {
-            problems.extend(find_problems(&scenario).into_iter().map(|error| format!("{name}: {error}")));
+            problems.extend(
+                find_problems(&scenario).into_iter().map(|error| format!("{name}: {error}")),
+            );
         }
     }
     assert!(problems.is_empty(), "{}", problems.join("\n"));
@@ -67,29 +81,46 @@ fn every_quiz_answer_is_computable_and_not_constant() {
 
 #[test]
 fn detects_unreachable_quiz_questions_and_constant_answers() {
-    let head = "name = \"calm\"\nduration = \"3s\"\n[cluster]\nbrokers = 3\n[[topics]]\nname = \"orders\"\nreplication-factor = 3\n\
-                [[producers]]\nid = \"p1\"\ntopic = \"orders\"\nsend = [{ at = \"1s\", value = \"1\" }]\n";
+    let head = "name = \"calm\"\nduration = \"3s\"\n[cluster]\nbrokers = 3\n[[topics]]\n\
+                name = \"orders\"\nreplication-factor = 3\n[[producers]]\nid = \"p1\"\n\
+                topic = \"orders\"\nsend = [{ at = \"1s\", value = \"1\" }]\n";
     let with_guide = |guide: &str| {
-        let scenario = Scenario::read(&format!("{head}[[guide]]\ntext = \"A record.\"\n{guide}"), "calm.toml");
+        let scenario =
+            Scenario::read(&format!("{head}[[guide]]\ntext = \"A record.\"\n{guide}"), "calm.toml");
         find_problems(&scenario.unwrap_or_else(|error| panic!("{error}")))
     };
     let sent = "at = \"0.5s\"\nask = \"records acknowledged to p1\"\n";
-    assert_eq!(with_guide(sent), ["always {\"1\"}: How many records from p1 have been acknowledged at the end of the run?"]);
-    assert_eq!(with_guide(&format!("{sent}by = \"2s\"\ntry = {{ \"producer.p1.max.request.size\" = 1 }}\n")), [""; 0]);
+    assert_eq!(
+        with_guide(sent),
+        ["always {\"1\"}: How many records from p1 have been acknowledged at the end of the run?"]
+    );
+    assert_eq!(
+        with_guide(&format!(
+            "{sent}by = \"2s\"\ntry = {{ \"producer.p1.max.request.size\" = 1 }}\n"
+        )),
+        [""; 0]
+    );
     let missing = with_guide("after = \"p1 ack 2\"\nask = \"leader of orders-0\"\n");
     assert!(
-        missing.iter().any(|error| error.ends_with("line 12: this guide stop waits for an event that does not occur in this run")),
+        missing.iter().any(|error| error.ends_with(
+            "line 12: this guide stop waits for an event that does not occur in this run"
+        )),
         "{missing:?}"
     );
     let late = with_guide("after = \"p1 ack 1\"\nask = \"leader of orders-0\"\nby = \"0.5s\"\n");
-    assert!(late.iter().any(|error| error.contains("the guide stop is reached after the time given in its question")), "{late:?}");
+    assert!(
+        late.iter().any(|error| error
+            .contains("the guide stop is reached after the time given in its question")),
+        "{late:?}"
+    );
 }
 
 #[test]
 fn every_lesson_asks_at_least_two_questions() {
     for (name, text) in LESSONS {
         let scenario = Scenario::read(text, name).expect("embedded scenarios are well formed");
-        let questions = scenario.guide.iter().filter(|guide_step| guide_step.question.is_some()).count();
+        let questions =
+            scenario.guide.iter().filter(|guide_step| guide_step.question.is_some()).count();
         assert!(questions >= 2, "{name} asks {questions}");
     }
 }
@@ -103,12 +134,20 @@ fn every_lesson_question_has_own_wording_and_feedback_for_suggested_settings() {
             assert!(question.text.is_some(), "{name}: {question:?}");
             suggestions.insert(question.settings_to_try.clone());
         }
-        let written: BTreeSet<String> =
-            lesson.lesson().questions.into_values().flat_map(|options| options.feedback.into_values()).collect();
+        let written: BTreeSet<String> = lesson
+            .lesson()
+            .questions
+            .into_values()
+            .flat_map(|options| options.feedback.into_values())
+            .collect();
         let mut shown = BTreeSet::new();
         for settings in suggestions {
             let scenario = lesson.with_settings(&settings).expect("the suggestion is valid");
-            shown.extend(guide(&scenario, lesson.seed).questions().map(|question| question.answer.statement.clone()));
+            shown.extend(
+                guide(&scenario, lesson.seed)
+                    .questions()
+                    .map(|question| question.answer.statement.clone()),
+            );
         }
         assert_eq!(shown, written, "{name}");
     }
@@ -116,21 +155,36 @@ fn every_lesson_question_has_own_wording_and_feedback_for_suggested_settings() {
 
 #[test]
 fn feedback_is_generated_for_changes_that_lesson_does_not_suggest() {
-    let lesson = Scenario::embedded("06-lost-ack").expect("it is embedded").expect("it is well formed");
+    let lesson =
+        Scenario::embedded("06-lost-ack").expect("it is embedded").expect("it is well formed");
     let is_generated = |scenario: &Scenario| {
         let guide = guide(scenario, lesson.seed);
-        guide.questions().last().expect("it has questions").answer.statement.starts_with("At the end of the run, ")
+        guide
+            .questions()
+            .last()
+            .expect("it has questions")
+            .answer
+            .statement
+            .starts_with("At the end of the run, ")
     };
     assert!(!is_generated(&lesson));
-    assert!(is_generated(&lesson.with_fault("at = \"3s\", crash = \"b2\"").expect("the fault is valid")));
-    assert!(is_generated(&lesson.with_settings(&[("replica.lag.time.max.ms".into(), "900".into())]).expect("the key exists")));
+    assert!(is_generated(
+        &lesson.with_fault("at = \"3s\", crash = \"b2\"").expect("the fault is valid")
+    ));
+    assert!(is_generated(
+        &lesson
+            .with_settings(&[("replica.lag.time.max.ms".into(), "900".into())])
+            .expect("the key exists")
+    ));
 }
 
 #[test]
 fn tour_elects_new_leader_about_nine_seconds_after_crash() {
     let tour = Scenario::embedded("00-tour").expect("it is embedded").expect("it is well formed");
     let outcome = tribunal::run(&tour, tour.seed);
-    let micros = |name: &str| outcome.events().iter().rfind(|event| event.fact.name() == name).expect(name).at.0;
+    let micros = |name: &str| {
+        outcome.events().iter().rfind(|event| event.fact.name() == name).expect(name).at.0
+    };
     assert!((8_500_000..9_500_000).contains(&(micros("LeaderElected") - micros("ProcessCrashed"))));
 }
 
@@ -140,7 +194,10 @@ fn invalid_question_options_are_rejected() {
         ("feedback.yes = \"x\"", "`feedback` requires `ask`"),
         ("ask = \"topic late\"\nfeedback.yes = \" \"", "`yes` must not be empty"),
         ("ask = \"topic late\"\nsince = \"1s\"", "`since` requires a question"),
-        ("ask = \"partitions revoked in g1\"\nby = \"2s\"\nsince = \"2s\"", "`since` must be earlier than `by`"),
+        (
+            "ask = \"partitions revoked in g1\"\nby = \"2s\"\nsince = \"2s\"",
+            "`since` must be earlier than `by`",
+        ),
     ] {
         let text = format!("{MEASURED}[[guide]]\nat = \"1s\"\ntext = \"x\"\n{keys}\n");
         let error = Scenario::read(&text, "lesson.toml").expect_err(keys).to_string();
@@ -148,8 +205,8 @@ fn invalid_question_options_are_rejected() {
     }
 }
 
-/// A scenario in which the leader crashes at 3 s and restarts at 5 s. A consumer group processes three records and reprocesses one
-/// of them.
+/// A scenario in which the leader crashes at 3 s and restarts at 5 s. A consumer group processes
+/// three records and reprocesses one of them.
 const MEASURED: &str = r#"
 name = "measured"
 duration = "8s"
@@ -221,10 +278,13 @@ fn computed_quiz_answers_match_run() {
         format!("[[guide]]\nat = \"0.9s\"\ntext = \"x\"\nask = \"{measure}\"\nby = \"{by}\"\n")
     };
     let text: String = cases.iter().map(guide_step).collect();
-    let scenario = Scenario::read(&format!("{MEASURED}{text}"), "measured.toml").unwrap_or_else(|error| panic!("{error}"));
+    let scenario = Scenario::read(&format!("{MEASURED}{text}"), "measured.toml")
+        .unwrap_or_else(|error| panic!("{error}"));
     let guide = guide(&scenario, 1);
-    let answers: Vec<(&str, &str)> =
-        guide.questions().map(|question| (question.text.as_str(), question.answer.right.as_str())).collect();
+    let answers: Vec<(&str, &str)> = guide
+        .questions()
+        .map(|question| (question.text.as_str(), question.answer.right.as_str()))
+        .collect();
     assert_eq!(answers.len(), cases.len(), "{:?}", guide.notes);
     for ((measure, by, expected), (text, right)) in cases.iter().zip(&answers) {
         assert_eq!(expected, right, "{measure} at {by}: {text}");
@@ -233,9 +293,11 @@ fn computed_quiz_answers_match_run() {
 
 #[test]
 fn quiz_grades_letter_text_or_numeric_answers_and_cites_supporting_events() {
-    let guide_toml = "[[guide]]\nat = \"2s\"\ntext = \"x\"\nask = \"leader of orders-0\"\nby = \"4.9s\"\n\
-                 [[guide]]\nat = \"2s\"\ntext = \"x\"\nask = \"log end of orders-0\"\n";
-    let scenario = Scenario::read(&format!("{MEASURED}{guide_toml}"), "measured.toml").unwrap_or_else(|error| panic!("{error}"));
+    let guide_toml = "[[guide]]\nat = \"2s\"\ntext = \"x\"\nask = \"leader of orders-0\"\n\
+                      by = \"4.9s\"\n[[guide]]\nat = \"2s\"\ntext = \"x\"\n\
+                      ask = \"log end of orders-0\"\n";
+    let scenario = Scenario::read(&format!("{MEASURED}{guide_toml}"), "measured.toml")
+        .unwrap_or_else(|error| panic!("{error}"));
     let outcome = tribunal::run(&scenario, 1);
     let guide = Guide::from_run(&scenario, outcome.events(), &outcome.checks);
     let questions: Vec<_> = guide.questions().collect();
@@ -263,24 +325,30 @@ fn quiz_grades_letter_text_or_numeric_answers_and_cites_supporting_events() {
 
 #[test]
 fn guide_does_not_affect_run_and_is_restored_when_trace_is_loaded() {
-    let with_guide = Scenario::embedded("06-lost-ack").expect("it is embedded").expect("it is well formed");
+    let with_guide =
+        Scenario::embedded("06-lost-ack").expect("it is embedded").expect("it is well formed");
     let (text, _) = with_guide.text.split_once("[[guide]]").expect("it has a guide");
     let without_guide = Scenario::read(text, "lost-ack.toml").expect("it is a scenario without it");
     let (first, second) = (tribunal::run(&with_guide, 3), tribunal::run(&without_guide, 3));
     assert_eq!(first.hash, second.hash);
-    let run = first.trace.as_ref().and_then(|trace| trace.run()).expect("a trace begins with its run");
+    let run =
+        first.trace.as_ref().and_then(|trace| trace.run()).expect("a trace begins with its run");
     assert!(!run.text.contains("guide"), "{}", run.text);
     assert_eq!(Scenario::from_run(run).map(|scenario| scenario.guide), Ok(with_guide.guide));
 }
 
 #[test]
 fn skips_and_reports_inapplicable_guide_step() {
-    let text = "name = \"few\"\nduration = \"2s\"\n[cluster]\nbrokers = 1\n[[topics]]\nname = \"orders\"\npartitions = 2\n\
-                [[guide]]\nat = \"1s\"\ntext = \"one\"\nask = \"leader of orders-1\"\n[[guide]]\nat = \"1s\"\ntext = \"two\"\n";
+    let text = "name = \"few\"\nduration = \"2s\"\n[cluster]\nbrokers = 1\n[[topics]]\n\
+                name = \"orders\"\npartitions = 2\n[[guide]]\nat = \"1s\"\ntext = \"one\"\n\
+                ask = \"leader of orders-1\"\n[[guide]]\nat = \"1s\"\ntext = \"two\"\n";
     let scenario = Scenario::read(text, "few.toml").unwrap_or_else(|error| panic!("{error}"));
     let fewer = scenario.with_settings(&[("topic.orders.partitions".to_owned(), "1".to_owned())]);
     let fewer = fewer.unwrap_or_else(|error| panic!("{error}"));
-    assert_eq!(fewer.guide.iter().map(|guide_step| guide_step.text.as_str()).collect::<Vec<_>>(), ["two"]);
+    assert_eq!(
+        fewer.guide.iter().map(|guide_step| guide_step.text.as_str()).collect::<Vec<_>>(),
+        ["two"]
+    );
     assert_eq!(fewer.notes, ["line 11: skipped a guide stop: unknown partition `orders-1`"]);
 }
 
@@ -293,23 +361,35 @@ fn guide_has_at_most_1000_steps() {
 
 #[test]
 fn questions_about_rebalance_distinguish_protocols() {
-    let scenario = Scenario::embedded("10-rebalance").expect("it is embedded").expect("it is well formed");
+    let scenario =
+        Scenario::embedded("10-rebalance").expect("it is embedded").expect("it is well formed");
     let guide = guide(&scenario, scenario.seed);
-    let answers: Vec<&str> = guide.questions().map(|question| question.answer.right.as_str()).collect();
+    let answers: Vec<&str> =
+        guide.questions().map(|question| question.answer.right.as_str()).collect();
     assert_eq!(answers, ["e1 and e2", "no consumer", "1", "8"]);
 }
 
 #[test]
 fn lesson_display_options_are_parsed_and_do_not_affect_run() {
-    let lesson = "[lesson]\ntitle = \"T\"\nlayers = [\"time\"]\npartitions = [\"orders\"]\nnext = \"Next.\"\n\
-                  [[guide]]\nat = \"1s\"\ntext = \"One.\"\nlayers = [\"keys\"]\n[[guide]]\nat = \"2s\"\ntext = \"Two.\"\n";
-    let read = |text: &str| Scenario::read(&format!("{MEASURED}{text}"), "measured.toml").unwrap_or_else(|error| panic!("{error}"));
+    let lesson = "[lesson]\ntitle = \"T\"\nlayers = [\"time\"]\npartitions = [\"orders\"]\n\
+                  next = \"Next.\"\n[[guide]]\nat = \"1s\"\ntext = \"One.\"\n\
+                  layers = [\"keys\"]\n[[guide]]\nat = \"2s\"\ntext = \"Two.\"\n";
+    let read = |text: &str| {
+        Scenario::read(&format!("{MEASURED}{text}"), "measured.toml")
+            .unwrap_or_else(|error| panic!("{error}"))
+    };
     let scenario = read(lesson);
     let spec = scenario.lesson();
     assert_eq!((spec.title.as_str(), spec.flow.layers), ("T", Some(vec![Layer::Time])));
     assert_eq!(spec.flow.partitions, Some(vec![("orders".to_owned(), None)]));
-    assert_eq!(spec.stops.into_iter().map(|stop| stop.layers).collect::<Vec<_>>(), [Some(vec![Layer::Keys]), None]);
-    assert_eq!(guide(&scenario, 1).moments.into_iter().map(|stop| stop.text).collect::<Vec<_>>(), ["One.", "Two. Next."]);
+    assert_eq!(
+        spec.stops.into_iter().map(|stop| stop.layers).collect::<Vec<_>>(),
+        [Some(vec![Layer::Keys]), None]
+    );
+    assert_eq!(
+        guide(&scenario, 1).moments.into_iter().map(|stop| stop.text).collect::<Vec<_>>(),
+        ["One.", "Two. Next."]
+    );
     assert_eq!(tribunal::run(&scenario, 1).hash, tribunal::run(&read(""), 1).hash);
 }
 
@@ -319,9 +399,14 @@ fn lesson_with_unknown_layer_or_partition_is_rejected() {
         ("[lesson]\nlayers = [\"replica\"]", "did you mean \"replicas\"?"),
         ("[lesson]\npartitions = [\"orders-9\"]", "orders-9"),
         ("[lesson]\npartitions = []", "`partitions` must not be empty"),
-        ("[[guide]]\nat = \"1s\"\ntext = \"x\"\nlayers = [\"clocks\"]", "`layers` cannot be \"clocks\""),
+        (
+            "[[guide]]\nat = \"1s\"\ntext = \"x\"\nlayers = [\"clocks\"]",
+            "`layers` cannot be \"clocks\"",
+        ),
     ] {
-        let error = Scenario::read(&format!("{MEASURED}{table}\n"), "lesson.toml").expect_err(table).to_string();
+        let error = Scenario::read(&format!("{MEASURED}{table}\n"), "lesson.toml")
+            .expect_err(table)
+            .to_string();
         assert!(error.contains(expected), "{error}");
     }
 }
@@ -329,14 +414,23 @@ fn lesson_with_unknown_layer_or_partition_is_rejected() {
 #[test]
 fn former_client_names_work_in_settings_and_faults() {
     let lesson = Scenario::embedded("02-grow").expect("it is embedded").expect("it is well formed");
-    let set = |id: &str| lesson.with_settings(&[(format!("consumer.{id}.metadata.max.age.ms"), "2000".to_owned())]).expect(id);
+    let set = |id: &str| {
+        lesson
+            .with_settings(&[(format!("consumer.{id}.metadata.max.age.ms"), "2000".to_owned())])
+            .expect(id)
+    };
     assert_eq!(set("c").settings, set("warehouse").settings);
     assert_eq!(set("c-2").settings, set("warehouse-2").settings);
     assert!(set("c").rule().is_some());
     let crash = |id: &str| lesson.with_fault(&format!("at = \"2.5s\", crash = \"{id}\""));
     let crashed = |id: &str| {
         let outcome = tribunal::run(&crash(id).expect(id), 1);
-        outcome.events().iter().filter(|event| event.fact.name() == "ProcessCrashed").map(|event| event.process).collect::<Vec<_>>()
+        outcome
+            .events()
+            .iter()
+            .filter(|event| event.fact.name() == "ProcessCrashed")
+            .map(|event| event.process)
+            .collect::<Vec<_>>()
     };
     for (former, current) in [("p1", "shop"), ("c", "warehouse"), ("c-2", "warehouse-2")] {
         assert_eq!(crashed(former), crashed(current));
@@ -346,7 +440,8 @@ fn former_client_names_work_in_settings_and_faults() {
 
 #[test]
 fn former_name_does_not_hide_current_client() {
-    let text = format!("{MEASURED}[former-names]\nclients = {{ c1 = \"c2\", old = \"removed\" }}\n");
+    let text =
+        format!("{MEASURED}[former-names]\nclients = {{ c1 = \"c2\", old = \"removed\" }}\n");
     let scenario = Scenario::read(&text, "renamed.toml").unwrap_or_else(|error| panic!("{error}"));
     let setting = |id: &str| [(format!("consumer.{id}.max.poll.records"), "1".to_owned())];
     assert_eq!(scenario.with_settings(&setting("c1")).expect("c1 exists").settings, setting("c1"));

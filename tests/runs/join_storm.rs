@@ -1,5 +1,5 @@
-//! Tests 200 members joining a group with 400 partitions at the same time. Under both protocols, the group must stabilize with two
-//! partitions per member.
+//! Tests 200 members joining a group with 400 partitions at the same time. Under both protocols,
+//! the group must stabilize with two partitions per member.
 
 use tribunal::event::{Fact, GroupFact, GroupState};
 use tribunal_tests::run_text;
@@ -7,11 +7,13 @@ use tribunal_tests::run_text;
 const MEMBERS: usize = 200;
 const PARTITIONS: usize = 400;
 
-/// Returns the partition count per member in the group's final stable assignment, and the total number of assignments computed.
+/// Returns the partition count per member in the group's final stable assignment, and the total
+/// number of assignments computed.
 fn storm(config: &str) -> (Vec<usize>, usize) {
     let text = format!(
-        "name = \"join-storm\"\nduration = \"12s\"\nprofile = \"fast\"\nluck = \"none\"\n[cluster]\nbrokers = 3\n[[topics]]\nname = \"orders\"\n\
-         partitions = {PARTITIONS}\nreplication-factor = 1\n[[consumers]]\nid = \"c\"\ncount = {MEMBERS}\nstart = \"3s\"\n\
+        "name = \"join-storm\"\nduration = \"12s\"\nprofile = \"fast\"\nluck = \"none\"\n\
+         [cluster]\nbrokers = 3\n[[topics]]\nname = \"orders\"\npartitions = {PARTITIONS}\n\
+         replication-factor = 1\n[[consumers]]\nid = \"c\"\ncount = {MEMBERS}\nstart = \"3s\"\n\
          group = \"g1\"\ntopics = [\"orders\"]\nconfig = {{ {config} }}\n"
     );
     let outcome = run_text(&text, 1);
@@ -20,10 +22,13 @@ fn storm(config: &str) -> (Vec<usize>, usize) {
     for event in &outcome.trace.as_ref().expect("it was kept").events {
         match &event.fact {
             Fact::Group(GroupFact::AssignmentDecided { assignment, .. }) => {
-                assignment_sizes = assignment.members.iter().map(|(_, assigned)| assigned.len()).collect();
+                assignment_sizes =
+                    assignment.members.iter().map(|(_, assigned)| assigned.len()).collect();
                 assignment_count += 1;
             }
-            Fact::Group(GroupFact::GroupStateChanged { state, .. }) => is_stable = *state == GroupState::Stable,
+            Fact::Group(GroupFact::GroupStateChanged { state, .. }) => {
+                is_stable = *state == GroupState::Stable
+            }
             _ => {}
         }
     }
@@ -40,7 +45,8 @@ fn join_storm_of_classic_protocol_converges() {
 
 #[test]
 fn cooperative_join_storm_converges() {
-    let (assignment_sizes, assignment_count) = storm("\"partition.assignment.strategy\" = \"cooperative-sticky\"");
+    let (assignment_sizes, assignment_count) =
+        storm("\"partition.assignment.strategy\" = \"cooperative-sticky\"");
     assert_eq!(assignment_sizes, vec![PARTITIONS / MEMBERS; MEMBERS]);
     assert!(assignment_count <= 8, "{assignment_count} plans for one storm");
 }

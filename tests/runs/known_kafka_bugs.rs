@@ -1,31 +1,44 @@
-//! Tests that when a run hits a known Apache Kafka bug, the bug is reported but does not make the run fail.
+//! Tests that when a run hits a known Apache Kafka bug, the bug is reported but does not make the
+//! run fail.
 use tribunal::check::{KnownKafkaBug, Status};
 use tribunal::scenario::{Scenario, embedded};
 use tribunal::trial::Trial;
 use tribunal_tests::parse_valid;
 
-/// Returns an embedded scenario with its expected results removed, like a scenario that a user would write.
+/// Returns an embedded scenario with its expected results removed, like a scenario that a user
+/// would write.
 fn without_expectations(scenario_name: &str) -> Scenario {
     without_expectations_omitting(scenario_name, |_| false)
 }
 
-fn without_expectations_omitting(scenario_name: &str, is_omitted: impl Fn(&str) -> bool) -> Scenario {
-    let (name, text) = embedded(scenario_name).unwrap_or_else(|| panic!("{scenario_name} is built in"));
+fn without_expectations_omitting(
+    scenario_name: &str,
+    is_omitted: impl Fn(&str) -> bool,
+) -> Scenario {
+    let (name, text) =
+        embedded(scenario_name).unwrap_or_else(|| panic!("{scenario_name} is built in"));
     let lines = text.lines().filter(|line| !line.starts_with("expect") && !is_omitted(line));
-    Scenario::read(&lines.collect::<Vec<_>>().join("\n"), name).unwrap_or_else(|error| panic!("{error}"))
+    Scenario::read(&lines.collect::<Vec<_>>().join("\n"), name)
+        .unwrap_or_else(|error| panic!("{error}"))
 }
 
 #[test]
 fn known_bugs_are_reported_without_failing() {
     for &fault in KnownKafkaBug::ALL {
-        // A late ISR change is excused only if it loses no record, so its scenario runs without the sends that would be lost.
+        // A late ISR change is excused only if it loses no record, so its scenario runs without the
+        // sends that would be lost.
         let is_lost = |line: &str| fault == KnownKafkaBug::LateIsrChange && line.contains("Alice");
         let scenario = without_expectations_omitting(fault.scenario_name(), is_lost);
         let outcome = Trial::new(&scenario).keep_trace(false).run(scenario.seed);
-        let violated = outcome.checks.iter().filter(|check| check.decides && check.status == Status::Violated);
+        let violated =
+            outcome.checks.iter().filter(|check| check.decides && check.status == Status::Violated);
         assert_eq!(violated.map(|check| check.name).collect::<Vec<_>>(), [""; 0], "{fault}");
         assert!(outcome.checks.iter().any(|check| check.known == Some(fault)), "{fault}");
-        assert!(outcome.warnings.iter().any(|warning| warning.starts_with(&fault.to_string())), "{:?}", outcome.warnings);
+        assert!(
+            outcome.warnings.iter().any(|warning| warning.starts_with(&fault.to_string())),
+            "{:?}",
+            outcome.warnings
+        );
     }
 }
 
@@ -37,7 +50,8 @@ fn data_loss_from_late_isr_change_fails_run_and_is_attributed_to_kafka_bug() {
     assert_eq!((check.status, check.decides, outcome.lost_records), (Status::Violated, true, 3));
     let explanation = outcome.verdict_with_command(check, None).to_string();
     assert!(
-        explanation.contains("A late AlterPartition request") && explanation.contains("known bug in Apache Kafka"),
+        explanation.contains("A late AlterPartition request")
+            && explanation.contains("known bug in Apache Kafka"),
         "{explanation}"
     );
 }
@@ -47,17 +61,29 @@ fn summary_reports_record_skipped_by_late_share_state_initialization() {
     let scenario = without_expectations(KnownKafkaBug::LateShareInitialization.scenario_name());
     let outcome = Trial::new(&scenario).keep_trace(false).with_client_summary().run(scenario.seed);
     let summary = outcome.account.as_ref().expect("the summary was kept").to_string();
-    assert!(summary.contains("1 record skipped when a leader applied share.auto.offset.reset again"), "{summary}");
+    assert!(
+        summary.contains("1 record skipped when a leader applied share.auto.offset.reset again"),
+        "{summary}"
+    );
     assert_eq!((outcome.verdict.skipped_records, outcome.verdict.failures.len()), (1, 1));
 }
 
-/// The first five sends are one second apart, so only the first one times out. The producer resends the other four in a new epoch.
+/// The first five sends are one second apart, so only the first one times out. The producer resends
+/// the other four in a new epoch.
 #[test]
 fn retry_stored_after_later_batch_is_reported_as_known_kafka_bug() {
-    let (_, text) = embedded(KnownKafkaBug::AnyFirstSequence.scenario_name()).expect("the scenario is built in");
-    let text = (2..=5).fold(text.to_owned(), |text, send| text.replace(&format!("10.{send}s"), &format!("1{send}s")));
-    let scenario = parse_valid(&text.lines().filter(|line| !line.starts_with("expect")).collect::<Vec<_>>().join("\n"));
+    let (_, text) = embedded(KnownKafkaBug::AnyFirstSequence.scenario_name())
+        .expect("the scenario is built in");
+    let text = (2..=5).fold(text.to_owned(), |text, send| {
+        text.replace(&format!("10.{send}s"), &format!("1{send}s"))
+    });
+    let scenario = parse_valid(
+        &text.lines().filter(|line| !line.starts_with("expect")).collect::<Vec<_>>().join("\n"),
+    );
     let outcome = Trial::new(&scenario).keep_trace(false).run(scenario.seed);
     let check = outcome.check("offset-order").expect("the check exists");
-    assert_eq!((check.status, check.known), (Status::NotPromised, Some(KnownKafkaBug::AnyFirstSequence)));
+    assert_eq!(
+        (check.status, check.known),
+        (Status::NotPromised, Some(KnownKafkaBug::AnyFirstSequence))
+    );
 }

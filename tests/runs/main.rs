@@ -1,6 +1,7 @@
 //! End-to-end tests of scenario runs, covering the scenario format, the output and the guarantees.
 //!
-//! All of these tests share one binary, because cargo links each test binary separately and runs the binaries sequentially.
+//! All of these tests share one binary, because cargo links each test binary separately and runs
+//! the binaries sequentially.
 
 mod adaptive_partitioning;
 mod admin_results;

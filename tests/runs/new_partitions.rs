@@ -3,7 +3,8 @@
 use tribunal::{FailureKind, Verdict};
 use tribunal_tests::run_text;
 
-/// Creates `notes-b` after 3 s and its second partition after 9 s. A producer writes to `partition` from second `from`.
+/// Creates `notes-b` after 3 s and its second partition after 9 s. A producer writes to `partition`
+/// from second `from`.
 fn verdict(consumers: &str, partition: &str, from: u32) -> Verdict {
     let text = format!(
         r#"name = "new-partitions"
@@ -23,18 +24,23 @@ fn verdict(consumers: &str, partition: &str, from: u32) -> Verdict {
 
 #[test]
 fn skipping_start_of_new_partition_fails() {
-    for (pattern, partition, from) in [("notes-.*", "notes-b-0", 4), ("notes-b.*", "notes-b-0", 4), ("notes-.*", "notes-b-1", 10)] {
-        let consumer =
-            format!(r#"{{ id = "c", group = "g", pattern = "{pattern}", config = {{ "metadata.max.age.ms" = 7000 }} }}"#);
+    for (pattern, partition, from) in
+        [("notes-.*", "notes-b-0", 4), ("notes-b.*", "notes-b-0", 4), ("notes-.*", "notes-b-1", 10)]
+    {
+        let consumer = format!(
+            r#"{{ id = "c", group = "g", pattern = "{pattern}", config = {{ "metadata.max.age.ms" = 7000 }} }}"#
+        );
         let verdict = verdict(&consumer, partition, from);
-        assert!(verdict.failures.iter().any(|it| it.kind == FailureKind::SkippedRecords), "{pattern}, {partition}: {verdict}");
+        assert!(
+            verdict.failures.iter().any(|it| it.kind == FailureKind::SkippedRecords),
+            "{pattern}, {partition}: {verdict}"
+        );
     }
 }
 
 #[test]
 fn later_subscription_may_start_at_end() {
-    let consumers =
-        r#"{ id = "a", group = "g", topics = ["notes-a"] }, { id = "b", group = "g", topics = ["notes-b"], start = "6s" }"#;
+    let consumers = r#"{ id = "a", group = "g", topics = ["notes-a"] }, { id = "b", group = "g", topics = ["notes-b"], start = "6s" }"#;
     let verdict = verdict(consumers, "notes-b-0", 4);
     assert!(verdict.is_passed(), "{verdict}");
 }

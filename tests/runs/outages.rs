@@ -24,7 +24,13 @@ fn after_idling(config: &str, fault: &str) -> ProducerSummary {
         config = {{ "metadata.max.age.ms" = 900000, {config} }}
         send = [{{ at = "10s", value = "1" }}, {{ at = "400s", value = "2" }}]"#
     ));
-    Trial::new(&scenario).with_client_summary().run(1).account.expect("the summary was requested").producers.remove(0)
+    Trial::new(&scenario)
+        .with_client_summary()
+        .run(1)
+        .account
+        .expect("the summary was requested")
+        .producers
+        .remove(0)
 }
 
 const IDLE: &str = r#"at = "0s", idle-timeout = "350s", heal = "never""#;
@@ -34,7 +40,10 @@ fn silently_dropped_connection_costs_one_request_timeout() {
     for fault in [IDLE, r#"at = "100s""#] {
         let producer = after_idling(r#"acks = "all""#, fault);
         let wait = producer.longest_send.length;
-        assert!((Duration::from_secs(30)..Duration::from_secs(31)).contains(&wait), "{fault}: {wait}");
+        assert!(
+            (Duration::from_secs(30)..Duration::from_secs(31)).contains(&wait),
+            "{fault}: {wait}"
+        );
         assert!(producer.failed.is_empty() && producer.unknown.is_empty());
     }
 }
@@ -70,13 +79,23 @@ fn filling_disk(topic_config: &str) -> String {
 #[test]
 fn broker_halts_when_its_disk_is_full_and_recovers_with_more_space() {
     let outcome = run_text(&filling_disk(""), 1);
-    let first = |is_match: fn(&Fact) -> bool| outcome.events().iter().find(|event| is_match(&event.fact)).map(|event| event.at);
-    let full = first(|fact| matches!(fact, Fact::World(WorldFact::DiskFaulted { fault: DiskFault::Full, .. })))
-        .expect("the disk fills up");
+    let first = |is_match: fn(&Fact) -> bool| {
+        outcome.events().iter().find(|event| is_match(&event.fact)).map(|event| event.at)
+    };
+    let full = first(|fact| {
+        matches!(fact, Fact::World(WorldFact::DiskFaulted { fault: DiskFault::Full, .. }))
+    })
+    .expect("the disk fills up");
     // About 11 kB arrive each second.
     assert!((10_000_000..16_000_000).contains(&full.0), "{full}");
-    assert_eq!(first(|fact| matches!(fact, Fact::World(WorldFact::ProcessHalted { .. }))), Some(full));
-    assert_eq!(tribunal::trial::failures(&parse_valid(&filling_disk("")), &outcome.checks).count(), 0);
+    assert_eq!(
+        first(|fact| matches!(fact, Fact::World(WorldFact::ProcessHalted { .. }))),
+        Some(full)
+    );
+    assert_eq!(
+        tribunal::trial::failures(&parse_valid(&filling_disk("")), &outcome.checks).count(),
+        0
+    );
     assert_eq!(outcome.lost_records, 0);
 }
 
@@ -96,17 +115,26 @@ fn count_key_creates_producers_that_settings_and_faults_can_target() {
         topics = [{ name = "orders" }]
         producers = [{ id = "p", count = 3, topic = "orders", config = { "transactional.id" = "t" }, load = { rate = 10, until = "3s" } }]"#,
     );
-    let settings =
-        [("producer.p.linger.ms", "1"), ("producer.p-2.linger.ms", "2")].map(|(key, value)| (key.to_owned(), value.to_owned()));
-    let scenario =
-        scenario.with_settings(&settings).and_then(|it| it.with_fault(r#"at = "5s", crash = "p""#)).expect("both are valid");
+    let settings = [("producer.p.linger.ms", "1"), ("producer.p-2.linger.ms", "2")]
+        .map(|(key, value)| (key.to_owned(), value.to_owned()));
+    let scenario = scenario
+        .with_settings(&settings)
+        .and_then(|it| it.with_fault(r#"at = "5s", crash = "p""#))
+        .expect("both are valid");
     let described = scenario
         .producers
         .iter()
         .map(|it| &it.setup)
         .map(|it| format!("{} {} {:?}", it.name, it.config.linger, it.config.transactional_id));
-    assert_eq!(described.collect::<Vec<_>>(), [r#"p-1 1ms Some("t-1")"#, r#"p-2 2ms Some("t-2")"#, r#"p-3 1ms Some("t-3")"#]);
+    assert_eq!(
+        described.collect::<Vec<_>>(),
+        [r#"p-1 1ms Some("t-1")"#, r#"p-2 2ms Some("t-2")"#, r#"p-3 1ms Some("t-3")"#]
+    );
     let outcome = tribunal::run(&scenario, 1);
     assert_eq!(outcome.summary.faults[0].effect.killed, 3);
-    assert!(outcome.counts.acked > 60 && outcome.counts.acked == outcome.counts.sends && outcome.stored_again == 0);
+    assert!(
+        outcome.counts.acked > 60
+            && outcome.counts.acked == outcome.counts.sends
+            && outcome.stored_again == 0
+    );
 }

@@ -38,35 +38,55 @@ kinds = ["crash", "power-off", "cut"]
 #[test]
 fn random_loss_becomes_inevitable_during_run() {
     let scenario = Scenario::read(RANDOM_CRASHES, "luck.toml").expect("a good scenario");
-    let loses = |seed: &u64| run(&scenario, *seed).check("any-ack-durable").is_some_and(|check| check.status == Status::Violated);
+    let loses = |seed: &u64| {
+        run(&scenario, *seed)
+            .check("any-ack-durable")
+            .is_some_and(|check| check.status == Status::Violated)
+    };
     let seed = (0..100).find(loses).expect("some seed loses a record");
-    let analysis = point_of_no_return(&scenario, seed, "any-ack-durable", CONTINUATIONS).expect("this one does");
+    let analysis = point_of_no_return(&scenario, seed, "any-ack-durable", CONTINUATIONS)
+        .expect("this one does");
     let failing: Vec<u64> = analysis.moments.iter().map(|probe| probe.failing).collect();
     // At the last fork point the failure has already happened, so every forked run fails.
     assert_eq!(failing.last(), Some(&CONTINUATIONS), "{failing:?}");
     assert!(failing.first() < Some(&(CONTINUATIONS - 1)), "{failing:?}");
     let (last_avoidable, first_inevitable) = analysis.decided.expect("it was open");
-    assert!(last_avoidable <= first_inevitable && first_inevitable <= analysis.moments.last().expect("there are some").step);
+    assert!(
+        last_avoidable <= first_inevitable
+            && first_inevitable <= analysis.moments.last().expect("there are some").step
+    );
     assert_eq!(point_of_no_return(&scenario, seed, "no-such-check", CONTINUATIONS), None);
 }
 
 #[test]
 fn forks_of_short_scenario_run_long_enough_to_reproduce_failure() {
     let scenario = Scenario::read(LOST_CONVERSION, "test.toml").expect("the scenario is valid");
-    let analysis = point_of_no_return(&scenario, 1, "converges", 4).expect("the group does not converge");
+    let analysis =
+        point_of_no_return(&scenario, 1, "converges", 4).expect("the group does not converge");
     let stuck: Vec<_> = analysis.moments.iter().filter(|probe| probe.at.0 > 2_907_000).collect();
     assert!(stuck.len() > 10 && stuck.iter().all(|probe| probe.failing == 4), "{analysis:?}");
     assert!(
-        analysis.decided.is_none_or(|(_, first_inevitable)| stuck.iter().all(|probe| first_inevitable < probe.step)),
+        analysis.decided.is_none_or(|(_, first_inevitable)| stuck
+            .iter()
+            .all(|probe| first_inevitable < probe.step)),
         "{analysis:?}"
     );
 }
 
 #[test]
 fn result_does_not_depend_on_number_of_jobs() {
-    let scenario = Scenario::embedded("06-lost-ack").expect("the scenario is built in").expect("the scenario is valid");
+    let scenario = Scenario::embedded("06-lost-ack")
+        .expect("the scenario is built in")
+        .expect("the scenario is valid");
     let [one_job, three_jobs] = [1, 3].map(|jobs| {
-        point_of_no_return_with_jobs(&scenario, scenario.seed, "any-ack-durable", 4, jobs, &mut |_| ControlFlow::Continue(()))
+        point_of_no_return_with_jobs(
+            &scenario,
+            scenario.seed,
+            "any-ack-durable",
+            4,
+            jobs,
+            &mut |_| ControlFlow::Continue(()),
+        )
     });
     assert!(one_job.is_some() && one_job == three_jobs, "{one_job:?}, {three_jobs:?}");
 }

@@ -1,5 +1,6 @@
 //! The example test shown in the README. The book's tests verify that the README matches this file.
 
+// ANCHOR: test
 use tribunal::{Acks, FaultModel, Scenario, Trial};
 
 #[test]
@@ -9,8 +10,11 @@ fn no_acknowledged_record_is_lost() -> Result<(), Box<dyn std::error::Error>> {
         .producer("till", "orders", |till| till.acks(Acks::All).records_per_second(10))
         .build()?;
     Trial::new(&shop)
-        .at_end("durable", |run| run.acknowledged("orders").all(|record| run.times_stored(record) > 0))
+        .at_end("durable", |run| {
+            run.acknowledged("orders").all(|record| run.times_stored(record) > 0)
+        })
         .cases(50)
         .check_random(&FaultModel::default())?;
     Ok(())
 }
+// ANCHOR_END: test

@@ -1,4 +1,5 @@
-//! Tests that a record's history can be traced through a run, from the `send` call to the record's final state.
+//! Tests that a record's history can be traced through a run, from the `send` call to the record's
+//! final state.
 
 use tribunal::trace::record_history::{at_offset, record_history, with_key};
 use tribunal::trace::{Names, Trace};
@@ -11,19 +12,27 @@ fn events(scenario: &Scenario) -> Vec<Event> {
 }
 
 fn texts(events: &[Event], record: tribunal::trace::record_history::RecordId) -> Vec<String> {
-    record_history(events, record, &Names::from_events(events)).into_iter().map(|entry| entry.text).collect()
+    record_history(events, record, &Names::from_events(events))
+        .into_iter()
+        .map(|entry| entry.text)
+        .collect()
 }
 
 #[test]
 fn history_of_lost_record_ends_with_truncation_of_last_replica() {
-    let events = events(&Scenario::embedded("06-lost-ack").expect("a story of the program").expect("a good scenario"));
+    let events = events(
+        &Scenario::embedded("06-lost-ack")
+            .expect("a story of the program")
+            .expect("a good scenario"),
+    );
     let [lost] = with_key(&events, b"Bob")[..] else { panic!("one record has the key Bob") };
     let texts = texts(&events, lost);
     let expected = [
         "shop sends the record to orders-0 with acks=1 (key \"Bob\", value \"5\")",
         "b3 appends the record at offset 1 in epoch 0",
         "shop receives the acknowledgment for the record",
-        "b3 truncates its log to offset 1, which removes the record. No replica has the record anymore",
+        "b3 truncates its log to offset 1, which removes the record. No replica has the record \
+         anymore",
     ];
     assert_eq!(texts, expected);
 }
@@ -34,7 +43,9 @@ fn history_of_consumed_record_ends_with_offset_commit() {
         .duration(Duration::from_secs(6))
         .topic("orders", |topic| topic.replication_factor(3))
         .producer("p1", "orders", |producer| producer.config("acks", "all").records_per_second(10))
-        .consumer("c1", |consumer| consumer.group("billing").subscribe(["orders"]).config("auto.offset.reset", "earliest"))
+        .consumer("c1", |consumer| {
+            consumer.group("billing").subscribe(["orders"]).config("auto.offset.reset", "earliest")
+        })
         .build()
         .expect("a good scenario");
     let events = events(&scenario);
@@ -96,23 +107,33 @@ send = [{ at = "2.1s", key = "a" }, { at = "2.2s", key = "b" }, { at = "3.1s", k
             .map(|text| text.split_once(' ').unwrap_or_default().1.to_owned())
             .collect::<Vec<_>>()
     };
-    let committed = "commits the record's transaction (producer 0, epoch 1) with a marker at offset 2, \
-                     so read_committed consumers can read the record once the marker is committed";
+    let committed = "commits the record's transaction (producer 0, epoch 1) with a marker at \
+                     offset 2, so read_committed consumers can read the record once the marker is \
+                     committed";
     let replicated = |end: u64| {
         let waits = "read_committed consumers must wait until its transaction ends";
         format!("advances the high watermark to {end}, so the record is replicated, but {waits}")
     };
     assert_eq!(
         leader_lines(b"a"),
-        ["opens a transaction for producer 0 (epoch 0), starting with this record", &replicated(1), committed]
+        [
+            "opens a transaction for producer 0 (epoch 0), starting with this record",
+            &replicated(1),
+            committed
+        ]
     );
-    let appended = "appends the record at offset 1 in epoch 0, as part of a transaction by producer 0 (epoch 0)";
+    let appended = "appends the record at offset 1 in epoch 0, as part of a transaction by \
+                    producer 0 (epoch 0)";
     assert_eq!(leader_lines(b"b"), [appended, &replicated(2), committed]);
-    let aborted = "aborts the record's transaction (producer 0, epoch 2) with a marker at offset 4, \
-                   so read_committed consumers will skip the record";
+    let aborted = "aborts the record's transaction (producer 0, epoch 2) with a marker at offset \
+                   4, so read_committed consumers will skip the record";
     assert_eq!(
         leader_lines(b"c"),
-        ["opens a transaction for producer 0 (epoch 1), starting with this record", &replicated(4), aborted]
+        [
+            "opens a transaction for producer 0 (epoch 1), starting with this record",
+            &replicated(4),
+            aborted
+        ]
     );
 }
 
@@ -123,11 +144,15 @@ fn history_has_one_send_even_if_restarted_producer_reuses_send_id() {
         .duration(Duration::from_secs(5))
         .topic("orders", |topic| topic.replication_factor(3))
         .producer("p1", "orders", |producer| producer.config("acks", "all").records_per_second(10))
-        .fault(|fault| fault.at(Duration::from_secs(2)).crash("p1").restart_after(Duration::from_millis(500)))
+        .fault(|fault| {
+            fault.at(Duration::from_secs(2)).crash("p1").restart_after(Duration::from_millis(500))
+        })
         .build()
         .expect("a good scenario");
     let events = events(&scenario);
-    let [first, ..] = with_key(&events, b"k2")[..] else { panic!("there is a record with this key") };
+    let [first, ..] = with_key(&events, b"k2")[..] else {
+        panic!("there is a record with this key")
+    };
     let is_sent = |text: &&String| text.contains("sends the record to");
     assert_eq!(texts(&events, first).iter().filter(is_sent).count(), 1);
 }

@@ -1,10 +1,10 @@
 //! Tests that runs change only together with the simulator revision.
 //!
-//! The scenarios in `tests/data/frozen` never change. `hashes.tsv` in that directory has one row for each revision and scenario, and
-//! rows are only ever added.
+//! The scenarios in `tests/data/frozen` never change. `hashes.tsv` in that directory has one row
+//! for each revision and scenario, and rows are only ever added.
 //!
-//! `tests/data/frozen/1e06a8d5` has every scenario file of that commit as one compressed JSON object, with the trace hashes that
-//! simulator revision 3 computes for two seeds.
+//! `tests/data/frozen/1e06a8d5` has every scenario file of that commit as one compressed JSON
+//! object, with the trace hashes that simulator revision 3 computes for two seeds.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -26,7 +26,8 @@ const RECORD: &str = "RECORD_REVISION=1 cargo test --test runs frozen";
 
 fn frozen_scenarios() -> Vec<PathBuf> {
     let entries = fs::read_dir(DIRECTORY).expect("the directory exists");
-    let mut files: Vec<PathBuf> = entries.map(|entry| entry.expect("the directory is readable").path()).collect();
+    let mut files: Vec<PathBuf> =
+        entries.map(|entry| entry.expect("the directory is readable").path()).collect();
     files.retain(|file| file.extension().is_some_and(|extension| extension == "toml"));
     files.sort();
     files
@@ -45,9 +46,11 @@ fn frozen_runs_change_only_with_revision() {
     let (mut changed, mut new_rows) = (Vec::new(), String::new());
     for file in frozen_scenarios() {
         let name = file.file_name().expect("a file has a name").display().to_string();
-        let actual = hash(run_text(&fs::read_to_string(&file).expect("the file is text"), SEED).events());
+        let actual =
+            hash(run_text(&fs::read_to_string(&file).expect("the file is text"), SEED).events());
         let key = format!("{REVISION}\t{name}\t");
-        let expected: Vec<&str> = recorded.lines().filter_map(|row| row.strip_prefix(&key)).collect();
+        let expected: Vec<&str> =
+            recorded.lines().filter_map(|row| row.strip_prefix(&key)).collect();
         if expected.is_empty() {
             new_rows += &format!("{key}{actual}\n");
         } else if expected != [actual] {
@@ -56,26 +59,36 @@ fn frozen_runs_change_only_with_revision() {
     }
     assert!(
         changed.is_empty(),
-        "the runs of {changed:?} differ from simulator revision {REVISION}. If the change is intended, increase REVISION in \
-         src/trace/revision.rs and run `{RECORD}`"
+        "the runs of {changed:?} differ from simulator revision {REVISION}. If the change is \
+         intended, increase REVISION in src/trace/revision.rs and run `{RECORD}`"
     );
     if !new_rows.is_empty() {
-        assert!(std::env::var_os("RECORD_REVISION").is_some(), "revision {REVISION} lacks some hashes; run `{RECORD}`");
+        assert!(
+            std::env::var_os("RECORD_REVISION").is_some(),
+            "revision {REVISION} lacks some hashes; run `{RECORD}`"
+        );
         fs::write(HASHES, recorded + &new_rows).expect("the file is writable");
     }
 }
 
 #[test]
 fn released_scenario_files_keep_their_hashes() {
-    let archive = fs::File::open("data/frozen/1e06a8d5/scenarios.json.gz").expect("the file exists");
-    let json = std::io::read_to_string(GzDecoder::new(archive)).expect("the file is compressed text");
-    let texts: BTreeMap<String, String> = serde_json::from_str(&json).expect("the file maps paths to texts");
+    let archive =
+        fs::File::open("data/frozen/1e06a8d5/scenarios.json.gz").expect("the file exists");
+    let json =
+        std::io::read_to_string(GzDecoder::new(archive)).expect("the file is compressed text");
+    let texts: BTreeMap<String, String> =
+        serde_json::from_str(&json).expect("the file maps paths to texts");
     let rows = fs::read_to_string("data/frozen/1e06a8d5/hashes.tsv").expect("the file exists");
     assert_eq!(rows.lines().skip(1).count(), 2 * texts.len());
     let mut changed = Vec::new();
     for row in sample(rows.lines().skip(1), 37) {
-        let [file, seed, expected] = row.split('\t').collect::<Vec<_>>().try_into().expect("a row has three columns");
-        let outcome = run_text(texts.get(file).expect("the archive has the file"), seed.parse().expect("a seed"));
+        let [file, seed, expected] =
+            row.split('\t').collect::<Vec<_>>().try_into().expect("a row has three columns");
+        let outcome = run_text(
+            texts.get(file).expect("the archive has the file"),
+            seed.parse().expect("a seed"),
+        );
         let mut bytes = Vec::new();
         for mut event in outcome.trace.expect("the trace is kept").events {
             // The trace hash includes the version of the program.
@@ -88,12 +101,17 @@ fn released_scenario_files_keep_their_hashes() {
             changed.push(format!("{file} with seed {seed}"));
         }
     }
-    assert!(changed.is_empty(), "these runs have changed, so limit the new behavior to a new scenario edition: {changed:#?}");
+    assert!(
+        changed.is_empty(),
+        "these runs have changed, so limit the new behavior to a new scenario edition: \
+         {changed:#?}"
+    );
 }
 
 #[test]
 fn digest_in_saved_fingerprints_never_changes() {
-    let trace = Trace::read(Path::new("compatibility/lost-ack.trace.gz")).expect("an old trace opens");
+    let trace =
+        Trace::read(Path::new("compatibility/lost-ack.trace.gz")).expect("an old trace opens");
     assert_eq!(format!("{:06x}", RunDigest::from_events(&trace.events).value()), "63b100");
 }
 
@@ -101,21 +119,37 @@ fn digest_in_saved_fingerprints_never_changes() {
 fn committed_hashes_are_never_replaced() {
     let recorded = fs::read_to_string(HASHES).expect("the file exists");
     for name in recorded.lines().filter_map(|row| row.split('\t').nth(1)) {
-        assert!(Path::new(DIRECTORY).join(name).is_file(), "the frozen scenario {name} was removed");
+        assert!(
+            Path::new(DIRECTORY).join(name).is_file(),
+            "the frozen scenario {name} was removed"
+        );
     }
     // A source archive has no history to compare with.
-    let Ok(log) = Command::new("git").args(["log", "--patch", "--no-color", "--format=", "--", HASHES]).output() else { return };
+    let Ok(log) = Command::new("git")
+        .args(["log", "--patch", "--no-color", "--format=", "--", HASHES])
+        .output()
+    else {
+        return;
+    };
     let log = String::from_utf8_lossy(&log.stdout);
-    for row in log.lines().filter_map(|line| line.strip_prefix('+')).filter(|row| !row.starts_with('+')) {
-        assert!(recorded.lines().any(|line| line == row), "restore the row `{row}` in {HASHES}, and increase REVISION instead");
+    for row in
+        log.lines().filter_map(|line| line.strip_prefix('+')).filter(|row| !row.starts_with('+'))
+    {
+        assert!(
+            recorded.lines().any(|line| line == row),
+            "restore the row `{row}` in {HASHES}, and increase REVISION instead"
+        );
     }
 }
 
 #[test]
 fn trace_file_keeps_its_revision() {
     let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join("revision.trace");
-    let new = run_text("name = \"idle\"\nduration = \"1s\"\ncluster = { brokers = 1 }", 1).trace.expect("the trace is kept");
-    let old = Trace::read(Path::new("compatibility/lost-ack.trace.gz")).expect("an old trace opens");
+    let new = run_text("name = \"idle\"\nduration = \"1s\"\ncluster = { brokers = 1 }", 1)
+        .trace
+        .expect("the trace is kept");
+    let old =
+        Trace::read(Path::new("compatibility/lost-ack.trace.gz")).expect("an old trace opens");
     for (trace, expected) in [(new, (PROGRAM, Some(REVISION))), (old, ("0.1.0", None))] {
         trace.write(&file).expect("the directory is writable");
         let saved = Trace::read(&file).expect("the trace opens");

@@ -262,17 +262,23 @@ fn errors_have_location_and_suggestion() {
 /// Tests the lookalike characters that word processors, web pages and some editors insert.
 #[test]
 fn reports_lookalike_characters() {
-    let help = |text: &str| Scenario::read(text, "s.toml").expect_err("it is not TOML").help.unwrap_or_default();
+    let help = |text: &str| {
+        Scenario::read(text, "s.toml").expect_err("it is not TOML").help.unwrap_or_default()
+    };
     assert!(help("name = “quotes”\n").contains("`“` is a typographic quote"));
     assert!(help("name\u{a0}= \"x\"\n").contains("U+00A0"));
     let text = "name = \"wide\"\nduration = \"1s\"\n[cluster]\nbrokers = 1\n";
     let directory = std::env::temp_dir().join(format!("tribunal-utf16-{}", std::process::id()));
     std::fs::create_dir_all(&directory).expect("a folder for the test");
-    for (name, bytes) in [("le", u16::to_le_bytes as fn(u16) -> [u8; 2]), ("be", u16::to_be_bytes)] {
+    for (name, bytes) in [("le", u16::to_le_bytes as fn(u16) -> [u8; 2]), ("be", u16::to_be_bytes)]
+    {
         let file = directory.join(format!("{name}.toml"));
         let units = std::iter::once(0xFEFF).chain(text.encode_utf16());
         std::fs::write(&file, units.flat_map(bytes).collect::<Vec<u8>>()).expect("it is written");
-        assert_eq!(Scenario::load(&file).map(|scenario| scenario.name).map_err(|error| error.to_string()), Ok("wide".to_owned()));
+        assert_eq!(
+            Scenario::load(&file).map(|scenario| scenario.name).map_err(|error| error.to_string()),
+            Ok("wide".to_owned())
+        );
     }
     std::fs::remove_dir_all(&directory).expect("it was made above");
 }

@@ -1,4 +1,5 @@
-//! Tests that every example on the book's scenario format page parses, and that the JSON Schema agrees with the parser.
+//! Tests that every example on the book's scenario format page parses, and that the JSON Schema
+//! agrees with the parser.
 
 use std::fs;
 use std::path::Path;
@@ -11,8 +12,10 @@ const HEAD: &str = "name = \"snippet\"\nduration = \"4s\"\n[cluster]\nbrokers = 
 
 /// Returns the page's examples as complete files.
 fn examples() -> Vec<(String, String)> {
-    let page = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../book/src/scenario-format.md"))
-        .expect("the page is there");
+    let page = fs::read_to_string(
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("../book/src/scenario-format.md"),
+    )
+    .expect("the page is there");
     let mut examples = Vec::new();
     for (number, block) in page.split("```toml").skip(1).enumerate() {
         let (kind, rest) = block.split_once('\n').expect("a block has lines");
@@ -44,14 +47,16 @@ fn examples_show_every_key_of_format() {
     let mut keys = Vec::new();
     collect_keys(&schema_value(), &mut keys);
     for key in keys {
-        let is_shown = texts.split(|ch: char| !ch.is_ascii_alphanumeric() && ch != '-').any(|word| word == key)
+        let is_shown = texts
+            .split(|ch: char| !ch.is_ascii_alphanumeric() && ch != '-')
+            .any(|word| word == key)
             || texts.contains(&format!("\"{key}\" = "));
         assert!(is_shown, "no example shows `{key}`");
     }
 }
 
-/// Collects the keys that the scenario format itself defines. Kafka's configuration keys are excluded, because they all appear
-/// under `config`.
+/// Collects the keys that the scenario format itself defines. Kafka's configuration keys are
+/// excluded, because they all appear under `config`.
 fn collect_keys(schema: &Value, keys: &mut Vec<String>) {
     if let Some(properties) = schema.get("properties").and_then(Value::as_object) {
         for (name, subschema) in properties {
@@ -64,7 +69,12 @@ fn collect_keys(schema: &Value, keys: &mut Vec<String>) {
     for subschema in ["items", "additionalProperties"] {
         schema.get(subschema).into_iter().for_each(|subschema| collect_keys(subschema, keys));
     }
-    schema.get("anyOf").and_then(Value::as_array).into_iter().flatten().for_each(|subschema| collect_keys(subschema, keys));
+    schema
+        .get("anyOf")
+        .and_then(Value::as_array)
+        .into_iter()
+        .flatten()
+        .for_each(|subschema| collect_keys(subschema, keys));
 }
 
 #[test]
@@ -91,8 +101,10 @@ fn schema_rejects_unknown_mistyped_and_missing_keys() {
         "name = \"x\"\nduration = \"1s\"\n[cluster]\nbrokers = 1\nconfig = { acks = 1 }\n",
         "name = \"x\"\nduration = \"1s\"\n[cluster]\nbrokers = 1\n[expect]\nviolated = [\"all\"]\n",
         "name = \"x\"\nduration = \"1s\"\n[cluster]\nbrokers = 1\nkafka = \"5.0\"\n",
-        "name = \"x\"\nduration = \"1s\"\n[cluster]\nbrokers = 1\n[expect]\ncounts = { elections = \"two\" }\n",
-        "name = \"x\"\nduration = \"1s\"\n[cluster]\nbrokers = 1\n[expect]\ncounts = { everything = \"> 1\" }\n",
+        "name = \"x\"\nduration = \"1s\"\n[cluster]\nbrokers = 1\n[expect]\n\
+         counts = { elections = \"two\" }\n",
+        "name = \"x\"\nduration = \"1s\"\n[cluster]\nbrokers = 1\n[expect]\n\
+         counts = { everything = \"> 1\" }\n",
     ] {
         let value: Value = toml::from_str(invalid).expect("it is TOML");
         assert!(accepts(&schema, &value, "").is_err(), "{invalid}");
@@ -104,14 +116,19 @@ fn schema_rejects_unknown_mistyped_and_missing_keys() {
 fn schema_documents_every_modeled_kafka_key() {
     let schema = schema_value();
     let find = |list: &str, key: &str| {
-        let subschema = schema.pointer(&format!("/properties/{list}/items/properties/config/properties/{key}/description"));
+        let subschema = schema.pointer(&format!(
+            "/properties/{list}/items/properties/config/properties/{key}/description"
+        ));
         subschema.and_then(Value::as_str).map(str::to_owned)
     };
     for key in tribunal::config::ProducerConfig::KEYS {
         let doc = find("producers", key.name).unwrap_or_else(|| panic!("{} is missing", key.name));
         assert!(doc.starts_with(key.doc.trim()), "{doc}");
     }
-    assert_eq!(find("topics", "remote.storage.enable").as_deref(), Some("This key has no effect in the simulator."));
+    assert_eq!(
+        find("topics", "remote.storage.enable").as_deref(),
+        Some("This key has no effect in the simulator.")
+    );
     let mut names = CHECKS.to_vec();
     names.sort_unstable();
     names.dedup();
@@ -119,8 +136,9 @@ fn schema_documents_every_modeled_kafka_key() {
 }
 
 /// A scenario fragment with one consumer of each kind, for testing setting overrides.
-const SETTABLE: &str = "[[topics]]\nname = \"orders\"\n[[consumers]]\nid = \"c1\"\ngroup = \"g\"\ntopics = [\"orders\"]\n\
-                        processing = { writes = { topic = \"orders\" } }\n[[consumers]]\nid = \"c2\"\nassign = [\"orders-0\"]\n";
+const SETTABLE: &str = "[[topics]]\nname = \"orders\"\n[[consumers]]\nid = \"c1\"\ngroup = \"g\"\n\
+                        topics = [\"orders\"]\nprocessing = { writes = { topic = \"orders\" } }\n\
+                        [[consumers]]\nid = \"c2\"\nassign = [\"orders-0\"]\n";
 
 /// Applies one setting and returns either the scenario or the error message with its hint.
 fn apply_setting(key: &str, value: &str) -> Result<Scenario, String> {
@@ -129,14 +147,21 @@ fn apply_setting(key: &str, value: &str) -> Result<Scenario, String> {
     set.map_err(|error| format!("{} ({})", error.message, error.help.unwrap_or_default()))
 }
 
-/// For each key of a `[[consumers]]` table, a valid override value or the expected error. The test fails if a new key is not added
-/// to this list.
+/// For each key of a `[[consumers]]` table, a valid override value or the expected error. The test
+/// fails if a new key is not added to this list.
 const CONSUMER_KEYS: &[(&str, Result<&str, &str>)] = &[
     ("id", Err("`id` cannot be changed by a setting")),
     ("count", Err("`count` cannot be changed by a setting")),
     ("number", Err("`number` cannot be changed by a setting")),
-    ("group", Err("`group` has a different name when used as a setting (use `consumer.NAME.group.id`)")),
-    ("instance", Err("`instance` has a different name when used as a setting (use `consumer.NAME.group.instance.id`)")),
+    (
+        "group",
+        Err("`group` has a different name when used as a setting (use `consumer.NAME.group.id`)"),
+    ),
+    (
+        "instance",
+        Err("`instance` has a different name when used as a setting (use \
+             `consumer.NAME.group.instance.id`)"),
+    ),
     ("share-group", Err("`share-group` cannot be changed by a setting")),
     ("group-config", Err("`group-config` cannot be changed by a setting")),
     ("topics", Err("`topics` cannot be changed by a setting")),
@@ -148,8 +173,15 @@ const CONSUMER_KEYS: &[(&str, Result<&str, &str>)] = &[
     ("stop", Ok("3s")),
     ("kafka", Ok("3.9")),
     ("disabled", Err("`disabled` cannot be changed by a setting")),
-    ("config", Err("`config` has a different name when used as a setting (use `consumer.NAME.KEY`)")),
-    ("processing", Err("`processing` has a different name when used as a setting (use `consumer.NAME.processing.KEY`)")),
+    (
+        "config",
+        Err("`config` has a different name when used as a setting (use `consumer.NAME.KEY`)"),
+    ),
+    (
+        "processing",
+        Err("`processing` has a different name when used as a setting (use \
+             `consumer.NAME.processing.KEY`)"),
+    ),
     ("do", Err("`do` cannot be changed by a setting")),
     ("processing.per-record", Ok("3ms")),
     ("processing.per-poll", Ok("3ms")),
@@ -161,18 +193,16 @@ const CONSUMER_KEYS: &[(&str, Result<&str, &str>)] = &[
     ("processing.renew-every", Err("`1` has no valid time unit")),
     (
         "processing.writes",
-        Err(
-            "`processing.writes` is a table, so its keys must be set individually (`processing.writes.topic`, `processing.writes.above`)",
-        ),
+        Err("`processing.writes` is a table, so its keys must be set individually \
+             (`processing.writes.topic`, `processing.writes.above`)"),
     ),
     ("user", Err("unknown user `1`")),
     ("processing.writes.topic", Ok("orders-0")),
     ("processing.writes.above", Ok("-7")),
     (
         "processing.writes.config",
-        Err(
-            "`processing.writes.config` is a table, so its keys must be set individually (omit the table name when setting a Kafka key, as in `processing.writes.KEY`)",
-        ),
+        Err("`processing.writes.config` is a table, so its keys must be set individually (omit \
+             the table name when setting a Kafka key, as in `processing.writes.KEY`)"),
     ),
 ];
 
@@ -180,22 +210,31 @@ const CONSUMER_KEYS: &[(&str, Result<&str, &str>)] = &[
 fn consumer_keys_are_settable_or_rejected_with_hint() {
     let schema = schema_value();
     let mut keys = Vec::new();
-    let consumer = schema.pointer("/properties/consumers/items/properties").expect("the schema has consumers");
-    let names = |table: &Value| table.as_object().map(|keys| keys.keys().cloned().collect::<Vec<_>>()).unwrap_or_default();
+    let consumer =
+        schema.pointer("/properties/consumers/items/properties").expect("the schema has consumers");
+    let names = |table: &Value| {
+        table.as_object().map(|keys| keys.keys().cloned().collect::<Vec<_>>()).unwrap_or_default()
+    };
     keys.extend(names(consumer));
-    for (table, prefix) in
-        [("/processing/properties", "processing"), ("/processing/properties/writes/properties", "processing.writes")]
-    {
+    for (table, prefix) in [
+        ("/processing/properties", "processing"),
+        ("/processing/properties/writes/properties", "processing.writes"),
+    ] {
         let inner = consumer.pointer(table).unwrap_or_else(|| panic!("the schema has no {table}"));
         keys.extend(names(inner).into_iter().map(|key| format!("{prefix}.{key}")));
     }
     for key in &keys {
-        let (_, outcome) = CONSUMER_KEYS.iter().find(|(listed, _)| listed == key).unwrap_or_else(|| panic!("may `{key}` be set?"));
+        let (_, outcome) = CONSUMER_KEYS
+            .iter()
+            .find(|(listed, _)| listed == key)
+            .unwrap_or_else(|| panic!("may `{key}` be set?"));
         let name = if key == "from" { "c2" } else { "c1" };
         let message = apply_setting(&format!("consumer.{name}.{key}"), outcome.unwrap_or("1"));
         match (outcome, message) {
             (Ok(_), Ok(_)) => {}
-            (Err(expected), Err(message)) => assert!(message.starts_with(expected), "{key}: {message}"),
+            (Err(expected), Err(message)) => {
+                assert!(message.starts_with(expected), "{key}: {message}")
+            }
             (Ok(_), Err(message)) => panic!("{key}: {message}"),
             (Err(_), Ok(_)) => panic!("{key} is set"),
         }
@@ -224,43 +263,96 @@ fn every_modeled_kafka_key_is_settable() {
 
 #[test]
 fn application_output_settings_are_validated() {
-    let written = apply_setting("consumer.c1.processing.writes.acks", "1").expect("a key of a producer");
-    let writes =
-        |scenario: &Scenario, index: usize| scenario.consumers.get(index).and_then(|spec| spec.setup.application.writes.clone());
-    assert_eq!(writes(&written, 0).map(|writes| writes.config.acks), Some(tribunal::event::Acks::Leader));
-    let added = apply_setting("consumer.c2.processing.writes.topic", "orders-0").expect("one that wrote nothing writes");
-    assert_eq!(writes(&added, 1).map(|writes| (writes.topic, writes.partition.is_some())), Some(("orders".to_owned(), true)));
+    let written =
+        apply_setting("consumer.c1.processing.writes.acks", "1").expect("a key of a producer");
+    let writes = |scenario: &Scenario, index: usize| {
+        scenario.consumers.get(index).and_then(|spec| spec.setup.application.writes.clone())
+    };
+    assert_eq!(
+        writes(&written, 0).map(|writes| writes.config.acks),
+        Some(tribunal::event::Acks::Leader)
+    );
+    let added = apply_setting("consumer.c2.processing.writes.topic", "orders-0")
+        .expect("one that wrote nothing writes");
+    assert_eq!(
+        writes(&added, 1).map(|writes| (writes.topic, writes.partition.is_some())),
+        Some(("orders".to_owned(), true))
+    );
     let later = apply_setting("consumer.c1.start", "1s").expect("a time");
     assert_eq!(later.consumers.first().map(|spec| spec.start.0), Some(1_000_000));
     for (key, value, expected) in [
-        ("c2.processing.writes.above", "3", "`writes` requires a topic (also set `processing.writes.topic`)"),
+        (
+            "c2.processing.writes.above",
+            "3",
+            "`writes` requires a topic (also set `processing.writes.topic`)",
+        ),
         (
             "c1.processing.writes.above",
             "much",
-            "`processing.writes.above` must be an integer of at least -9223372036854775808, not the string \"much\" ()",
+            "`processing.writes.above` must be an integer of at least -9223372036854775808, not \
+             the string \"much\" ()",
         ),
         ("c1.processing.writes.topic", "order", "unknown topic `order` (did you mean `orders`?)"),
-        ("c1.processing.writes.topics", "orders", "`writes` has no key `topics` (did you mean `processing.writes.topic`?)"),
-        ("c1.processing.writes.acsk", "1", "Kafka has no producer configuration key `acsk` (did you mean `acks`?)"),
-        ("c1.processing.writes.linger.ms", "-4", "`linger.ms` cannot be `-4`: the value must be at least 0 ()"),
-        ("c1.processing.comit", "each", "`processing` has no key `comit` (did you mean `processing.commit`?)"),
-        ("c1.processing.commit", "aftr", "`processing.commit` cannot be \"aftr\" (did you mean \"after\"?)"),
-        ("c1.processing.hands-over", "maybe", "`processing.hands-over` must be true or false, not the string \"maybe\" ()"),
-        ("c1.start", "9s", "`start` is 9s, but the run ends at 4s (increase `duration`, or choose an earlier time)"),
+        (
+            "c1.processing.writes.topics",
+            "orders",
+            "`writes` has no key `topics` (did you mean `processing.writes.topic`?)",
+        ),
+        (
+            "c1.processing.writes.acsk",
+            "1",
+            "Kafka has no producer configuration key `acsk` (did you mean `acks`?)",
+        ),
+        (
+            "c1.processing.writes.linger.ms",
+            "-4",
+            "`linger.ms` cannot be `-4`: the value must be at least 0 ()",
+        ),
+        (
+            "c1.processing.comit",
+            "each",
+            "`processing` has no key `comit` (did you mean `processing.commit`?)",
+        ),
+        (
+            "c1.processing.commit",
+            "aftr",
+            "`processing.commit` cannot be \"aftr\" (did you mean \"after\"?)",
+        ),
+        (
+            "c1.processing.hands-over",
+            "maybe",
+            "`processing.hands-over` must be true or false, not the string \"maybe\" ()",
+        ),
+        (
+            "c1.start",
+            "9s",
+            "`start` is 9s, but the run ends at 4s (increase `duration`, or choose an earlier \
+             time)",
+        ),
         ("c1.stop", "0s", "`stop` must be later than the start of `c1` ()"),
         (
             "c1.from",
             "end",
-            "`from` requires `assign`, because a group member starts at its committed offset (use `auto.offset.reset` to choose the position when there is no committed offset)",
+            "`from` requires `assign`, because a group member starts at its committed offset (use \
+             `auto.offset.reset` to choose the position when there is no committed offset)",
         ),
-        ("c2.from", "middle", "`from` cannot be \"middle\" (expected one of \"beginning\", \"end\")"),
+        (
+            "c2.from",
+            "middle",
+            "`from` cannot be \"middle\" (expected one of \"beginning\", \"end\")",
+        ),
         (
             "c1.config.max.poll.records",
             "3",
-            "`config.max.poll.records` has a different name when used as a setting (use `consumer.NAME.max.poll.records`)",
+            "`config.max.poll.records` has a different name when used as a setting (use \
+             `consumer.NAME.max.poll.records`)",
         ),
     ] {
-        assert_eq!(apply_setting(&format!("consumer.{key}"), value).err().as_deref(), Some(expected), "{key}={value}");
+        assert_eq!(
+            apply_setting(&format!("consumer.{key}"), value).err().as_deref(),
+            Some(expected),
+            "{key}={value}"
+        );
     }
 }
 
@@ -278,16 +370,21 @@ fn accepts(schema: &Value, value: &Value, path: &str) -> Result<(), String> {
             return invalid("wrong type");
         }
     }
-    if schema.get("enum").and_then(Value::as_array).is_some_and(|allowed| !allowed.contains(value)) {
+    if schema.get("enum").and_then(Value::as_array).is_some_and(|allowed| !allowed.contains(value))
+    {
         return invalid("not one of the words");
     }
     let choices = schema.get("anyOf").and_then(Value::as_array);
-    if choices.is_some_and(|choices| !choices.iter().any(|choice| accepts(choice, value, path).is_ok())) {
+    if choices
+        .is_some_and(|choices| !choices.iter().any(|choice| accepts(choice, value, path).is_ok()))
+    {
         return invalid("none of the shapes");
     }
     let number = |name: &str| schema.get(name).and_then(Value::as_f64);
-    let is_out_of_range =
-        |actual: f64| number("minimum").is_some_and(|low| actual < low) || number("maximum").is_some_and(|high| actual > high);
+    let is_out_of_range = |actual: f64| {
+        number("minimum").is_some_and(|low| actual < low)
+            || number("maximum").is_some_and(|high| actual > high)
+    };
     if value.as_f64().is_some_and(is_out_of_range) {
         return invalid("out of bounds");
     }
@@ -298,7 +395,9 @@ fn accepts(schema: &Value, value: &Value, path: &str) -> Result<(), String> {
     if let Some(members) = value.as_array() {
         let count = |name: &str| schema.get(name).and_then(Value::as_u64);
         let length = members.len() as u64;
-        if count("minItems").is_some_and(|low| length < low) || count("maxItems").is_some_and(|high| length > high) {
+        if count("minItems").is_some_and(|low| length < low)
+            || count("maxItems").is_some_and(|high| length > high)
+        {
             return invalid("wrong length");
         }
         let items = schema.get("items").unwrap_or(&Value::Bool(true));
@@ -307,8 +406,18 @@ fn accepts(schema: &Value, value: &Value, path: &str) -> Result<(), String> {
     value.as_object().map_or(Ok(()), |members| accepts_members(schema, members, path))
 }
 
-fn accepts_members(schema: &Value, members: &serde_json::Map<String, Value>, path: &str) -> Result<(), String> {
-    for name in schema.get("required").and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str) {
+fn accepts_members(
+    schema: &Value,
+    members: &serde_json::Map<String, Value>,
+    path: &str,
+) -> Result<(), String> {
+    for name in schema
+        .get("required")
+        .and_then(Value::as_array)
+        .into_iter()
+        .flatten()
+        .filter_map(Value::as_str)
+    {
         if !members.contains_key(name) {
             return Err(format!("{path}: `{name}` is missing"));
         }
@@ -316,12 +425,15 @@ fn accepts_members(schema: &Value, members: &serde_json::Map<String, Value>, pat
     for (name, member) in members {
         let path = format!("{path}/{name}");
         let names = schema.pointer("/propertyNames/enum").and_then(Value::as_array);
-        if names.is_some_and(|names| !names.iter().any(|candidate| candidate.as_str() == Some(name))) {
+        if names
+            .is_some_and(|names| !names.iter().any(|candidate| candidate.as_str() == Some(name)))
+        {
             return Err(format!("{path}: unknown key"));
         }
         let current = schema.get("properties").and_then(|properties| properties.get(name));
         // The schema lists a key's former name as a pattern that matches only that name.
-        let deprecated = schema.get("patternProperties").and_then(|patterns| patterns.get(format!("^{name}$")));
+        let deprecated =
+            schema.get("patternProperties").and_then(|patterns| patterns.get(format!("^{name}$")));
         match current.or(deprecated).or_else(|| schema.get("additionalProperties")) {
             Some(Value::Bool(false)) => return Err(format!("{path}: unknown key")),
             Some(subschema) => accepts(subschema, member, &path)?,
@@ -337,9 +449,16 @@ fn matches_pattern(text: &str, pattern: &str) -> bool {
         let number = text.trim_start_matches(['<', '>', '=', '!']);
         return number != text && number.trim().parse::<u64>().is_ok();
     }
-    if let Some(series) = pattern.strip_prefix("^(").and_then(|rest| rest.strip_suffix(r")(\.[0-9]+)?$")) {
-        let is_patch = |rest: &str| rest.is_empty() || rest.strip_prefix('.').is_some_and(|patch| patch.parse::<u32>().is_ok());
-        return series.split('|').any(|series| text.strip_prefix(&series.replace('\\', "")).is_some_and(is_patch));
+    if let Some(series) =
+        pattern.strip_prefix("^(").and_then(|rest| rest.strip_suffix(r")(\.[0-9]+)?$"))
+    {
+        let is_patch = |rest: &str| {
+            rest.is_empty()
+                || rest.strip_prefix('.').is_some_and(|patch| patch.parse::<u32>().is_ok())
+        };
+        return series
+            .split('|')
+            .any(|series| text.strip_prefix(&series.replace('\\', "")).is_some_and(is_patch));
     }
     is_time(text)
 }

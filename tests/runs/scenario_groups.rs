@@ -1,5 +1,5 @@
-//! Tests the scenario features for consumers and their applications. Each test parses a small scenario, or runs it and inspects its
-//! events.
+//! Tests the scenario features for consumers and their applications. Each test parses a small
+//! scenario, or runs it and inspects its events.
 mod pipelines;
 
 use std::collections::BTreeMap;
@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 use tribunal::client::application::CommitMode;
 use tribunal::client::consumer::StartFrom;
 use tribunal::event::{
-    ClientFact, Event, Fact, FaultFact, GroupFact, GroupState, NetworkFact, PositionReason, ReplicaFact, WorldFact,
+    ClientFact, Event, Fact, FaultFact, GroupFact, GroupState, NetworkFact, PositionReason,
+    ReplicaFact, WorldFact,
 };
 use tribunal::ids::{BrokerId, Offset, ProcessId};
 use tribunal::scenario::Scenario;
@@ -16,8 +17,9 @@ use tribunal::trial::{Outcome, Trial};
 use tribunal_tests::parse_valid;
 
 /// The common prefix of every test scenario.
-const HEAD: &str = "name = \"group\"\nduration = \"8s\"\nluck = \"none\"\n[cluster]\nbrokers = 3\n[[topics]]\nname = \"orders\"\n\
-                    partitions = 2\nreplication-factor = 3\n[[producers]]\nid = \"p1\"\ntopic = \"orders\"\n\
+const HEAD: &str = "name = \"group\"\nduration = \"8s\"\nluck = \"none\"\n[cluster]\nbrokers = 3\n\
+                    [[topics]]\nname = \"orders\"\npartitions = 2\nreplication-factor = 3\n\
+                    [[producers]]\nid = \"p1\"\ntopic = \"orders\"\n\
                     load = { from = \"1s\", until = \"4s\", rate = 50 }\n";
 
 fn read(body: &str) -> Scenario {
@@ -43,8 +45,9 @@ fn at_ms(ms: u64) -> Instant {
 #[test]
 fn count_key_creates_consumers_with_distinct_names() {
     let scenario = read(
-        "[[consumers]]\nid = \"c\"\ncount = 3\nstart = \"1s\"\nstart-every = \"200ms\"\ngroup = \"g1\"\ninstance = \"till\"\n\
-         topics = [\"orders\"]\n[[consumers]]\nid = \"d\"\ngroup = \"g1\"\npattern = \"ord.*\"\n",
+        "[[consumers]]\nid = \"c\"\ncount = 3\nstart = \"1s\"\nstart-every = \"200ms\"\n\
+         group = \"g1\"\ninstance = \"till\"\ntopics = [\"orders\"]\n[[consumers]]\nid = \"d\"\n\
+         group = \"g1\"\npattern = \"ord.*\"\n",
     );
     let settings = [("consumer.c.max.poll.records", "7"), ("consumer.c-2.max.poll.records", "9")];
     let settings = settings.map(|(key, value)| (key.to_owned(), value.to_owned()));
@@ -66,7 +69,11 @@ fn count_key_creates_consumers_with_distinct_names() {
     ];
     assert_eq!(message, expected);
     assert!(scenario.consumers.iter().all(|consumer| consumer.setup.from == StartFrom::Configured));
-    assert!(scenario.with_settings(&[("consumer.c-4.max.poll.records".to_owned(), "1".to_owned())]).is_err());
+    assert!(
+        scenario
+            .with_settings(&[("consumer.c-4.max.poll.records".to_owned(), "1".to_owned())])
+            .is_err()
+    );
 }
 
 #[test]
@@ -87,7 +94,11 @@ fn commit_mode_determines_auto_commit_setting_and_processing_guarantees() {
         "[[consumers]]\nid = \"c7\"\ngroup = \"g6\"\ntopics = [\"orders\"]\n".to_owned(),
     ];
     let scenario = read(&body.concat());
-    let auto: Vec<_> = scenario.consumers.iter().map(|consumer| consumer.setup.config.enable_auto_commit).collect();
+    let auto: Vec<_> = scenario
+        .consumers
+        .iter()
+        .map(|consumer| consumer.setup.config.enable_auto_commit)
+        .collect();
     assert_eq!(auto, [true, false, false, false, true, true, true]);
     let guarantees = scenario.guarantees();
     let guaranteed: Vec<_> = guarantees
@@ -105,10 +116,20 @@ fn commit_mode_determines_auto_commit_setting_and_processing_guarantees() {
         (5, false, false),
     ];
     assert_eq!(guaranteed, expected);
-    let later = scenario.with_settings(&[("consumer.c4.processing.commit".to_owned(), "each".to_owned())]).expect("it is one");
-    assert_eq!(later.consumers.get(3).map(|consumer| consumer.setup.application.commit), Some(CommitMode::EachRecord));
+    let later = scenario
+        .with_settings(&[("consumer.c4.processing.commit".to_owned(), "each".to_owned())])
+        .expect("it is one");
+    assert_eq!(
+        later.consumers.get(3).map(|consumer| consumer.setup.application.commit),
+        Some(CommitMode::EachRecord)
+    );
     assert!(
-        later.guarantees().processing.values().nth(3).is_some_and(|processing| processing.at_least_once),
+        later
+            .guarantees()
+            .processing
+            .values()
+            .nth(3)
+            .is_some_and(|processing| processing.at_least_once),
         "now all of g3 promise it"
     );
 }
@@ -116,50 +137,70 @@ fn commit_mode_determines_auto_commit_setting_and_processing_guarantees() {
 #[test]
 fn load_can_send_old_timestamps() {
     let outcome = run("[[producers]]\nid = \"p2\"\ntopic = \"orders\"\n\
-                       load = { from = \"1s\", until = \"4s\", rate = 50, keys = 4, timestamps = \"-2h\" }\n");
+                       load = { from = \"1s\", until = \"4s\", rate = 50, keys = 4, timestamps = \
+                       \"-2h\" }\n");
     let sent: Vec<_> = client_events(&outcome, 2)
         .filter_map(|event| match &event.fact {
-            Fact::Client(ClientFact::SendInvoked { record, .. }) => Some((event.at, record.timestamp)),
+            Fact::Client(ClientFact::SendInvoked { record, .. }) => {
+                Some((event.at, record.timestamp))
+            }
             _ => None,
         })
         .collect();
     assert!(sent.len() > 100);
     for (at, timestamp) in &sent {
         let now = Timestamp::RUN_START.0 + i64::try_from(at.0 / 1_000).expect("a short run");
-        assert!((7_199_000..=7_200_010).contains(&(now - timestamp.0)), "{} ms old", now - timestamp.0);
+        assert!(
+            (7_199_000..=7_200_010).contains(&(now - timestamp.0)),
+            "{} ms old",
+            now - timestamp.0
+        );
     }
 }
 
 #[test]
 fn application_pauses_resumes_and_seeks_on_command() {
-    let outcome = run("[[consumers]]\nid = \"c1\"\nassign = [\"orders-0\", \"orders-1\"]\nfrom = \"beginning\"\n\
-                       do = [{ at = \"2s\", pause = [\"orders-0\"] }, { at = \"3s\", resume = true },\n\
-                       { at = \"5s\", seek = { partition = \"orders-1\", to = { offset = 2 } } }]\n");
+    let outcome = run("[[consumers]]\nid = \"c1\"\nassign = [\"orders-0\", \"orders-1\"]\n\
+                       from = \"beginning\"\n\
+                       do = [{ at = \"2s\", pause = [\"orders-0\"] }, { at = \"3s\", resume = \
+                       true },\n\
+                       { at = \"5s\", seek = { partition = \"orders-1\", to = { offset = 2 } } \
+                       }]\n");
     let message: Vec<_> = client_events(&outcome, 2)
         .filter_map(|event| match &event.fact {
-            Fact::Client(ClientFact::PartitionsPaused { partitions }) => Some((event.at, "paused", partitions.len())),
-            Fact::Client(ClientFact::PartitionsResumed { partitions }) => Some((event.at, "resumed", partitions.len())),
-            Fact::Client(ClientFact::PositionSet { why: PositionReason::Seek, offset: Offset(2), .. }) => {
-                Some((event.at, "sought", 1))
+            Fact::Client(ClientFact::PartitionsPaused { partitions }) => {
+                Some((event.at, "paused", partitions.len()))
             }
+            Fact::Client(ClientFact::PartitionsResumed { partitions }) => {
+                Some((event.at, "resumed", partitions.len()))
+            }
+            Fact::Client(ClientFact::PositionSet {
+                why: PositionReason::Seek,
+                offset: Offset(2),
+                ..
+            }) => Some((event.at, "sought", 1)),
             _ => None,
         })
         .collect();
     let near = |at: Instant, ms: u64| at >= at_ms(ms) && at < at_ms(ms + 100);
     let expected = [(2_000, "paused", 1), (3_000, "resumed", 1), (5_000, "sought", 1)];
     assert_eq!(message.len(), expected.len(), "{message:?}");
-    for ((at, action, count), (ms, expected_action, expected_count)) in message.iter().zip(expected) {
-        assert!(near(*at, ms) && *action == expected_action && *count == expected_count, "{action} {count} at {at}");
+    for ((at, action, count), (ms, expected_action, expected_count)) in message.iter().zip(expected)
+    {
+        assert!(
+            near(*at, ms) && *action == expected_action && *count == expected_count,
+            "{action} {count} at {at}"
+        );
     }
 }
 
 #[test]
 fn fault_triggers_on_poll_and_processed_record() {
-    let outcome = run(
-        "[[consumers]]\nid = \"c1\"\nassign = [\"orders-0\", \"orders-1\"]\nfrom = \"beginning\"\nprocessing = { per-record = \"1ms\" }\n\
-         [[faults]]\nafter = \"c1 poll 2\"\npause = \"b1\"\nresume-after = \"50ms\"\n\
-         [[faults]]\nafter = \"c1 processed 10\"\ncrash = \"c1\"\nrestart-after = \"500ms\"\n",
-    );
+    let outcome = run("[[consumers]]\nid = \"c1\"\nassign = [\"orders-0\", \"orders-1\"]\n\
+                       from = \"beginning\"\nprocessing = { per-record = \"1ms\" }\n[[faults]]\n\
+                       after = \"c1 poll 2\"\npause = \"b1\"\nresume-after = \"50ms\"\n\
+                       [[faults]]\nafter = \"c1 processed 10\"\ncrash = \"c1\"\n\
+                       restart-after = \"500ms\"\n");
     let polls: Vec<_> = client_events(&outcome, 2)
         .filter(|event| matches!(event.fact, Fact::Client(ClientFact::PollReturned { .. })))
         .map(|event| event.at)
@@ -168,8 +209,11 @@ fn fault_triggers_on_poll_and_processed_record() {
         .filter(|event| matches!(event.fact, Fact::Client(ClientFact::RecordProcessed { .. })))
         .map(|event| event.at)
         .collect();
-    let paused = first(&outcome, |event| matches!(event.fact, Fact::World(WorldFact::ProcessPaused {})));
-    let crashed = first(&outcome, |event| matches!(event.fact, Fact::World(WorldFact::ProcessCrashed { .. })));
+    let paused =
+        first(&outcome, |event| matches!(event.fact, Fact::World(WorldFact::ProcessPaused {})));
+    let crashed = first(&outcome, |event| {
+        matches!(event.fact, Fact::World(WorldFact::ProcessCrashed { .. }))
+    });
     assert_eq!(Some(paused.at), polls.get(1).map(|at| at.plus(Duration(1))));
     assert_eq!(Some(crashed.at), processed.get(9).map(|at| at.plus(Duration(1))));
     assert_eq!(crashed.process, ProcessId::Client(2));
@@ -177,9 +221,10 @@ fn fault_triggers_on_poll_and_processed_record() {
 
 #[test]
 fn consumer_closes_and_restarts_after_shutdown() {
-    let outcome = run("[[consumers]]\nid = \"c\"\ncount = 2\nassign = [\"orders-0\"]\nfrom = \"beginning\"\n\
-         [[faults]]\nat = \"2s\"\nshutdown = \"c\"\nrestart-after = \"300ms\"\n\
-         [[consumers]]\nid = \"d\"\nassign = [\"orders-1\"]\nstop = \"3s\"\n");
+    let outcome = run("[[consumers]]\nid = \"c\"\ncount = 2\nassign = [\"orders-0\"]\n\
+                       from = \"beginning\"\n[[faults]]\nat = \"2s\"\nshutdown = \"c\"\n\
+                       restart-after = \"300ms\"\n[[consumers]]\nid = \"d\"\n\
+                       assign = [\"orders-1\"]\nstop = \"3s\"\n");
     for client in [2, 3] {
         let lifecycle: Vec<_> = client_events(&outcome, client)
             .filter_map(|event| match &event.fact {
@@ -188,42 +233,70 @@ fn consumer_closes_and_restarts_after_shutdown() {
                 _ => None,
             })
             .collect();
-        let [("started", _), ("stopped", ended), ("started", restarted)] = lifecycle[..] else { panic!("{lifecycle:?}") };
-        assert!(ended >= at_ms(2_000) && restarted == ended.plus(Duration::from_millis(300)), "{lifecycle:?}");
+        let [("started", _), ("stopped", ended), ("started", restarted)] = lifecycle[..] else {
+            panic!("{lifecycle:?}")
+        };
+        assert!(
+            ended >= at_ms(2_000) && restarted == ended.plus(Duration::from_millis(300)),
+            "{lifecycle:?}"
+        );
     }
-    let stopped = client_events(&outcome, 4).filter(|event| matches!(event.fact, Fact::World(WorldFact::ProcessStopped { .. })));
+    let stopped = client_events(&outcome, 4)
+        .filter(|event| matches!(event.fact, Fact::World(WorldFact::ProcessStopped { .. })));
     assert!(stopped.map(|event| event.at).all(|at| at >= at_ms(3_000) && at < at_ms(3_100)));
     assert_eq!(outcome.summary.faults.first().map(|fault| fault.effect.asked), Some(2));
 }
 
-/// In the trace, the fetch response causes the poll, and the poll causes the processing of each record that it returned. These
-/// causal links are the same no matter which other events occur in between.
+/// In the trace, the fetch response causes the poll, and the poll causes the processing of each
+/// record that it returned. These causal links are the same no matter which other events occur in
+/// between.
 #[test]
 fn trace_links_each_processed_record_to_poll_that_returned_it() {
     let outcome = run("[[consumers]]\nid = \"c1\"\ngroup = \"g1\"\ntopics = [\"orders\"]\n\
-                       config = { \"auto.offset.reset\" = \"earliest\", \"max.poll.records\" = 7 }\n\
-                       processing = { per-record = \"3ms\", commit = \"after\" }\n");
-    let cause = |event: &Event| outcome.events().iter().find(|other| other.step == event.trail.cause).expect("it has a cause");
+                       config = { \"auto.offset.reset\" = \"earliest\", \"max.poll.records\" = 7 \
+                       }\nprocessing = { per-record = \"3ms\", commit = \"after\" }\n");
+    let cause = |event: &Event| {
+        outcome
+            .events()
+            .iter()
+            .find(|other| other.step == event.trail.cause)
+            .expect("it has a cause")
+    };
     let mut processed = 0;
     for event in client_events(&outcome, 2) {
-        let Fact::Client(ClientFact::RecordProcessed { partition, offset, .. }) = &event.fact else { continue };
-        let Fact::Client(ClientFact::PollReturned { poll }) = &cause(event).fact else { panic!("{event:?}") };
+        let Fact::Client(ClientFact::RecordProcessed { partition, offset, .. }) = &event.fact
+        else {
+            continue;
+        };
+        let Fact::Client(ClientFact::PollReturned { poll }) = &cause(event).fact else {
+            panic!("{event:?}")
+        };
         assert_eq!(poll.partition, *partition);
-        assert!(poll.records.iter().any(|record| record.offset == *offset), "{offset} was not in that poll");
-        let Fact::Network(NetworkFact::MessageDelivered { .. }) = &cause(cause(event)).fact else { panic!("{event:?}") };
+        assert!(
+            poll.records.iter().any(|record| record.offset == *offset),
+            "{offset} was not in that poll"
+        );
+        let Fact::Network(NetworkFact::MessageDelivered { .. }) = &cause(cause(event)).fact else {
+            panic!("{event:?}")
+        };
         processed += 1;
     }
     assert!(processed > 100, "{processed} records");
 }
 
-/// Three consumers with zero processing time. Two consumers belong to the classic group `g1`, and the third belongs to `g2`, which
-/// uses the consumer protocol.
-const MEMBERS: &str = "[[consumers]]\nid = \"c\"\ncount = 2\ngroup = \"g1\"\ntopics = [\"orders\"]\n\
-                       config = { \"auto.offset.reset\" = \"earliest\" }\n[[consumers]]\nid = \"d\"\ngroup = \"g2\"\n\
-                       topics = [\"orders\"]\nconfig = { \"auto.offset.reset\" = \"earliest\", \"group.protocol\" = \"consumer\" }\n";
+/// Three consumers with zero processing time. Two consumers belong to the classic group `g1`, and
+/// the third belongs to `g2`, which uses the consumer protocol.
+const MEMBERS: &str = "[[consumers]]\nid = \"c\"\ncount = 2\ngroup = \"g1\"\n\
+                       topics = [\"orders\"]\nconfig = { \"auto.offset.reset\" = \"earliest\" }\n\
+                       [[consumers]]\nid = \"d\"\ngroup = \"g2\"\ntopics = [\"orders\"]\n\
+                       config = { \"auto.offset.reset\" = \"earliest\", \"group.protocol\" = \
+                       \"consumer\" }\n";
 
 fn crashes(outcome: &Outcome) -> Vec<(Instant, ProcessId)> {
-    let crashed = outcome.events().iter().filter(|event| matches!(event.fact, Fact::World(WorldFact::ProcessCrashed { .. })));
+    let crashed = outcome
+        .events()
+        .iter()
+        .filter(|event| matches!(event.fact, Fact::World(WorldFact::ProcessCrashed { .. })));
     crashed.map(|event| (event.at, event.process)).collect()
 }
 
@@ -238,31 +311,44 @@ fn fault_targets_coordinator_and_partition_owner() {
     let mut coordinator = None;
     for event in before {
         match &event.fact {
-            Fact::Client(ClientFact::PartitionsAssigned { group, partitions, .. }) if group.as_str() == "g1" => {
-                owner = if partitions.iter().any(|assigned| assigned.partition.0 == 1) { Some(event.process) } else { owner };
+            Fact::Client(ClientFact::PartitionsAssigned { group, partitions, .. })
+                if group.as_str() == "g1" =>
+            {
+                owner = if partitions.iter().any(|assigned| assigned.partition.0 == 1) {
+                    Some(event.process)
+                } else {
+                    owner
+                };
             }
-            Fact::Group(GroupFact::OffsetCommitted { group, .. }) if group.as_str() == "g1" => coordinator = Some(event.process),
+            Fact::Group(GroupFact::OffsetCommitted { group, .. }) if group.as_str() == "g1" => {
+                coordinator = Some(event.process)
+            }
             _ => {}
         }
     }
-    let mut crashed: Vec<_> = crashes(&outcome).into_iter().map(|(_, process)| Some(process)).collect();
+    let mut crashed: Vec<_> =
+        crashes(&outcome).into_iter().map(|(_, process)| Some(process)).collect();
     crashed.sort();
     let mut expected = vec![coordinator, owner];
     expected.sort();
     assert_eq!(crashed, expected);
     let loaded = outcome.events().iter().filter(|event| event.at > at_ms(4_000));
-    let successors = loaded.filter(|event| matches!(event.fact, Fact::Group(GroupFact::CoordinatorLoaded { .. }))).count();
+    let successors = loaded
+        .filter(|event| matches!(event.fact, Fact::Group(GroupFact::CoordinatorLoaded { .. })))
+        .count();
     assert!(successors > 0, "a successor takes the groups over");
     assert_eq!(outcome.met, Some(true));
 }
 
 #[test]
 fn fault_can_be_triggered_by_rebalance_events_and_offset_commits() {
-    let pause =
-        |after: &str, target: &str| format!("[[faults]]\nafter = \"{after}\"\npause = \"{target}\"\nresume-after = \"1ms\"\n");
+    let pause = |after: &str, target: &str| {
+        format!("[[faults]]\nafter = \"{after}\"\npause = \"{target}\"\nresume-after = \"1ms\"\n")
+    };
     let body = [
         MEMBERS.to_owned(),
-        "[[consumers]]\nid = \"late\"\ngroup = \"g1\"\ntopics = [\"orders\"]\nstart = \"3s\"\n".to_owned(),
+        "[[consumers]]\nid = \"late\"\ngroup = \"g1\"\ntopics = [\"orders\"]\nstart = \"3s\"\n"
+            .to_owned(),
         pause("g1 stable", "b1"),
         pause("g1 generation 2", "b2"),
         pause("g2 stable", "b3"),
@@ -271,14 +357,21 @@ fn fault_can_be_triggered_by_rebalance_events_and_offset_commits() {
         pause("d commit 1", "p1"),
     ];
     let outcome = run(&body.concat());
-    let time_of = |predicate: &dyn Fn(&Event) -> bool| first(&outcome, predicate).at.plus(Duration(1));
+    let time_of =
+        |predicate: &dyn Fn(&Event) -> bool| first(&outcome, predicate).at.plus(Duration(1));
     let paused = |process: ProcessId| {
-        first(&outcome, |event| event.process == process && matches!(event.fact, Fact::World(WorldFact::ProcessPaused {}))).at
+        first(&outcome, |event| {
+            event.process == process
+                && matches!(event.fact, Fact::World(WorldFact::ProcessPaused {}))
+        })
+        .at
     };
     let state = |name: &'static str, epoch: i32| {
         move |event: &Event| match &event.fact {
             Fact::Group(GroupFact::GroupStateChanged { group, state, epoch: now, .. }) => {
-                group.as_str() == name && (epoch > 0 || *state == GroupState::Stable) && *now >= epoch
+                group.as_str() == name
+                    && (epoch > 0 || *state == GroupState::Stable)
+                    && *now >= epoch
             }
             _ => false,
         }
@@ -288,22 +381,31 @@ fn fault_can_be_triggered_by_rebalance_events_and_offset_commits() {
     assert_eq!(paused(broker(2)), time_of(&state("g1", 2)));
     assert_eq!(paused(broker(3)), time_of(&state("g2", 0)));
     let (c1, d) = (ProcessId::Client(2), ProcessId::Client(4));
-    let assigned = |event: &Event| event.process == d && matches!(event.fact, Fact::Client(ClientFact::PartitionsAssigned { .. }));
+    let assigned = |event: &Event| {
+        event.process == d
+            && matches!(event.fact, Fact::Client(ClientFact::PartitionsAssigned { .. }))
+    };
     assert_eq!(paused(d), time_of(&assigned));
-    let revoked = |event: &Event| event.process == c1 && matches!(event.fact, Fact::Client(ClientFact::PartitionsRevoked { .. }));
+    let revoked = |event: &Event| {
+        event.process == c1
+            && matches!(event.fact, Fact::Client(ClientFact::PartitionsRevoked { .. }))
+    };
     assert_eq!(paused(c1), time_of(&revoked));
-    let stored =
-        |event: &Event| event.process == d && matches!(event.fact, Fact::Client(ClientFact::CommitAnswered { code: None, .. }));
+    let stored = |event: &Event| {
+        event.process == d
+            && matches!(event.fact, Fact::Client(ClientFact::CommitAnswered { code: None, .. }))
+    };
     assert_eq!(paused(ProcessId::Client(1)), time_of(&stored));
 }
 
 #[test]
 fn admin_describes_groups_and_resets_empty_ones() {
-    let admin_command = |at: &str, command: &str| format!("[[admin]]\nat = \"{at}\"\ndo = \"{command}\"\n");
+    let admin_command =
+        |at: &str, command: &str| format!("[[admin]]\nat = \"{at}\"\ndo = \"{command}\"\n");
     let body = [
         "[[consumers]]\nid = \"c\"\ngroup = \"g1\"\ntopics = [\"orders\"]\nstop = \"5s\"\n\
-         config = { \"auto.offset.reset\" = \"earliest\" }\n\
-         [[consumers]]\nid = \"d\"\ngroup = \"g2\"\ntopics = [\"orders\"]\nconfig = { \"group.protocol\" = \"consumer\" }\n"
+         config = { \"auto.offset.reset\" = \"earliest\" }\n[[consumers]]\nid = \"d\"\n\
+         group = \"g2\"\ntopics = [\"orders\"]\nconfig = { \"group.protocol\" = \"consumer\" }\n"
             .to_owned(),
         admin_command("3s", "list-groups"),
         admin_command("3.1s", "describe-group g1"),
@@ -339,29 +441,40 @@ fn admin_describes_groups_and_resets_empty_ones() {
         "done",
     ];
     assert_eq!(responses.collect::<Vec<_>>(), expected);
-    let stored = outcome.events().iter().filter(|event| event.at > at_ms(5_900)).filter_map(|event| match &event.fact {
-        Fact::Group(GroupFact::OffsetCommitted { group, partition, offset, .. }) if group.as_str() == "g1" => {
-            Some((partition.partition.0, *offset))
-        }
-        _ => None,
-    });
+    let stored =
+        outcome.events().iter().filter(|event| event.at > at_ms(5_900)).filter_map(|event| {
+            match &event.fact {
+                Fact::Group(GroupFact::OffsetCommitted { group, partition, offset, .. })
+                    if group.as_str() == "g1" =>
+                {
+                    Some((partition.partition.0, *offset))
+                }
+                _ => None,
+            }
+        });
     let stored: Vec<_> = stored.collect();
     let total: u64 = stored.iter().take(2).map(|(_, offset)| offset.0).sum();
-    assert_eq!(total, outcome.counts.acked, "both ends: an offset beyond the end is brought within the log");
+    assert_eq!(
+        total, outcome.counts.acked,
+        "both ends: an offset beyond the end is brought within the log"
+    );
     assert_eq!(stored.get(2..), Some([(1, Offset::ZERO)].as_slice()));
 }
 
 #[test]
 fn fault_can_be_triggered_by_record_count_or_group_state() {
-    let body = "[[consumers]]\nid = \"c1\"\ngroup = \"g1\"\ntopics = [\"orders\"]\n\
-                [[faults]]\nafter = \"40 records in orders\"\npause = \"b1\"\nresume-after = \"1ms\"\n\
-                [[faults]]\nafter = \"group g1 is PreparingRebalance\"\npause = \"b2\"\nresume-after = \"1ms\"\n\
-                [[faults]]\nafter = \"group payments is Stable\"\ncrash = \"b3\"\nrestart-after = \"1ms\"\n";
+    let body = "[[consumers]]\nid = \"c1\"\ngroup = \"g1\"\ntopics = [\"orders\"]\n[[faults]]\n\
+                after = \"40 records in orders\"\npause = \"b1\"\nresume-after = \"1ms\"\n\
+                [[faults]]\nafter = \"group g1 is PreparingRebalance\"\npause = \"b2\"\n\
+                resume-after = \"1ms\"\n[[faults]]\nafter = \"group payments is Stable\"\n\
+                crash = \"b3\"\nrestart-after = \"1ms\"\n";
     let outcome = run(body);
     let mut ends = BTreeMap::new();
     let has_forty = outcome.events().iter().find(|event| {
-        if let Fact::Replica(ReplicaFact::HighWatermarkAdvanced { partition, new, .. }) = &event.fact
-            && outcome.trace.as_ref().expect("it was kept").names().topic(partition.topic) == "orders"
+        if let Fact::Replica(ReplicaFact::HighWatermarkAdvanced { partition, new, .. }) =
+            &event.fact
+            && outcome.trace.as_ref().expect("it was kept").names().topic(partition.topic)
+                == "orders"
         {
             ends.insert(*partition, new.0);
         }
@@ -374,7 +487,10 @@ fn fault_can_be_triggered_by_record_count_or_group_state() {
         .map(|event| event.at)
         .collect();
     let rebalance = first(&outcome, |event| {
-        matches!(event.fact, Fact::Group(GroupFact::GroupStateChanged { state: GroupState::PreparingRebalance, .. }))
+        matches!(
+            event.fact,
+            Fact::Group(GroupFact::GroupStateChanged { state: GroupState::PreparingRebalance, .. })
+        )
     });
     let after = |event: &Event| event.at.plus(Duration(1));
     let mut expected = vec![after(has_forty.expect("they were sent")), after(rebalance)];

@@ -1,4 +1,5 @@
-//! Tests scenario overrides from `--set`, `[[rules]]`, `--fault` and `--choose`, as well as files that are not valid text.
+//! Tests scenario overrides from `--set`, `[[rules]]`, `--fault` and `--choose`, as well as files
+//! that are not valid text.
 
 use std::fs;
 use std::path::PathBuf;
@@ -8,7 +9,9 @@ use tribunal::choice::{ChoiceKind, Pin, Subject};
 use tribunal::config::Truncation;
 use tribunal::event::{Acks, CrashKind};
 use tribunal::ids::{BrokerId, PartitionIndex, ProcessId};
-use tribunal::scenario::{FaultAction, Role, Scenario, ScenarioError, Target, When, builtin_scenarios};
+use tribunal::scenario::{
+    FaultAction, Role, Scenario, ScenarioError, Target, When, builtin_scenarios,
+};
 use tribunal::time::{Duration, Instant};
 
 fn lost_ack() -> Scenario {
@@ -29,8 +32,12 @@ fn parses_lost_ack_scenario() {
     let [producer] = &scenario.producers[..] else { panic!("one producer") };
     assert_eq!(producer.setup.process, ProcessId::Client(1));
     assert_eq!(producer.setup.config.acks, Acks::Leader);
-    assert_eq!(producer.sends.iter().map(|(at, _)| *at).collect::<Vec<_>>(), [Instant(1_000_000), Instant(1_190_000)]);
-    let texts: Vec<_> = scenario.faults.iter().map(|fault| (fault.line, fault.text.as_str())).collect();
+    assert_eq!(
+        producer.sends.iter().map(|(at, _)| *at).collect::<Vec<_>>(),
+        [Instant(1_000_000), Instant(1_190_000)]
+    );
+    let texts: Vec<_> =
+        scenario.faults.iter().map(|fault| (fault.line, fault.text.as_str())).collect();
     assert_eq!(
         texts,
         [
@@ -41,7 +48,10 @@ fn parses_lost_ack_scenario() {
     let leader = Target::Role(Role::Leader("orders".to_owned(), PartitionIndex(0)));
     let crash = FaultAction::Crash { targets: vec![leader], kind: CrashKind::Process };
     assert_eq!(scenario.faults.last().map(|fault| &fault.action), Some(&crash));
-    assert_eq!(scenario.faults.last().and_then(|fault| fault.lasts), Some(Duration::from_millis(1_200)));
+    assert_eq!(
+        scenario.faults.last().and_then(|fault| fault.lasts),
+        Some(Duration::from_millis(1_200))
+    );
 }
 
 #[test]
@@ -58,12 +68,24 @@ fn overrides_apply_to_their_targets() {
     ]);
     let scenario = lost_ack().with_settings(&settings).expect("all are settings");
     assert_eq!(scenario.variants.truncation, Truncation::HighWatermark);
-    assert_eq!(scenario.producers.first().map(|producer| producer.setup.config.acks), Some(Acks::All));
-    assert_eq!(scenario.topics.first().map(|topic| topic.config.clone()), Some(set(&[("min.insync.replicas", "2")])));
-    assert_eq!(scenario.consumers.first().map(|consumer| consumer.setup.config.max_poll_records), Some(7));
+    assert_eq!(
+        scenario.producers.first().map(|producer| producer.setup.config.acks),
+        Some(Acks::All)
+    );
+    assert_eq!(
+        scenario.topics.first().map(|topic| topic.config.clone()),
+        Some(set(&[("min.insync.replicas", "2")]))
+    );
+    assert_eq!(
+        scenario.consumers.first().map(|consumer| consumer.setup.config.max_poll_records),
+        Some(7)
+    );
     assert_eq!(scenario.cluster.config.replica_lag_time_max, Duration::from_secs(4));
     assert_eq!(scenario.cluster.topic_defaults.segment_ms, Duration::from_secs(7_200));
-    assert_eq!(scenario.no_effect, ["producer.id.expiration.check.interval.ms", "topic.orders.remote.storage.enable"]);
+    assert_eq!(
+        scenario.no_effect,
+        ["producer.id.expiration.check.interval.ms", "topic.orders.remote.storage.enable"]
+    );
     assert_eq!(scenario.settings, settings);
 }
 
@@ -82,30 +104,42 @@ fn overrides_topic_size_and_producer_load() {
     let producer = scenario.producers.first().expect("one is listed");
     assert_eq!(producer.start, Instant(300_000));
     let load = producer.load.as_ref().expect("it has one now");
-    assert_eq!((load.rate, load.from, load.until, load.keys), (20, Instant(2_500_000), Instant(4_000_000), 16));
+    assert_eq!(
+        (load.rate, load.from, load.until, load.keys),
+        (20, Instant(2_500_000), Instant(4_000_000), 16)
+    );
     let message = |key: &str, value: &str| match lost_ack().with_settings(&set(&[(key, value)])) {
         Ok(_) => panic!("{key}={value} is taken"),
-        Err(ScenarioError { message, help, .. }) => format!("{message} ({})", help.unwrap_or_default()),
+        Err(ScenarioError { message, help, .. }) => {
+            format!("{message} ({})", help.unwrap_or_default())
+        }
     };
-    assert_eq!(message("producer.p1.load.keys", "3"), "`load` requires `rate` (also set `load.rate`)");
+    assert_eq!(
+        message("producer.p1.load.keys", "3"),
+        "`load` requires `rate` (also set `load.rate`)"
+    );
     assert_eq!(
         message("producer.p1.load", "3"),
         "`load` has a different name when used as a setting (use `producer.NAME.load.KEY`)"
     );
     assert_eq!(
         message("producer.p1.topic", "bills"),
-        "`topic` cannot be changed by a setting (the available settings for a producer are `start`, `user`, `kafka`, `load.KEY` and Kafka's configuration keys)"
+        "`topic` cannot be changed by a setting (the available settings for a producer are \
+         `start`, `user`, `kafka`, `load.KEY` and Kafka's configuration keys)"
     );
     assert_eq!(
         message("topic.orders.replication-factor", "4"),
-        "a replication factor of 4 requires 4 brokers, but there are only 3 brokers (a broker can host at most one replica of each partition)"
+        "a replication factor of 4 requires 4 brokers, but there are only 3 brokers (a broker can \
+         host at most one replica of each partition)"
     );
 }
 
 #[test]
 fn expected_result_applies_only_if_overrides_match_exactly() {
     let scenario = lost_ack();
-    let violated = |settings: &[(&str, &str)]| scenario.expectation_for(&set(settings)).map(|expect| expect.violated.clone());
+    let violated = |settings: &[(&str, &str)]| {
+        scenario.expectation_for(&set(settings)).map(|expect| expect.violated.clone())
+    };
     assert_eq!(violated(&[]), Some(vec!["any-ack-durable".to_owned()]));
     assert_eq!(violated(&[("producer.p1.acks", "all")]), Some(Vec::new()));
     assert_eq!(violated(&[("producer.p1.acks", "0")]), None);
@@ -123,16 +157,18 @@ fn invalid_setting_error_points_at_input() {
     };
     assert_eq!(
         message("producer.p1.acsk", "all"),
-        "--set producer.p1.acsk=all [producer.p1.acsk] Kafka has no producer configuration key `acsk` (did you mean `acks`?)"
+        "--set producer.p1.acsk=all [producer.p1.acsk] Kafka has no producer configuration key \
+         `acsk` (did you mean `acks`?)"
     );
     assert_eq!(
         message("topic.order.min.insync.replicas", "2"),
-        "--set topic.order.min.insync.replicas=2 [topic.order.min.insync.replicas] unknown topic `order` \
-         (did you mean `orders`?)"
+        "--set topic.order.min.insync.replicas=2 [topic.order.min.insync.replicas] unknown topic \
+         `order` (did you mean `orders`?)"
     );
     assert_eq!(
         message("producer.p1.linger.ms", "-4"),
-        "--set producer.p1.linger.ms=-4 [-4] `linger.ms` cannot be `-4`: the value must be at least 0 ()"
+        "--set producer.p1.linger.ms=-4 [-4] `linger.ms` cannot be `-4`: the value must be at \
+         least 0 ()"
     );
     assert_eq!(message("", ""), "--set = [] Kafka has no broker configuration key `` ()");
 }
@@ -141,7 +177,9 @@ fn invalid_setting_error_points_at_input() {
 fn added_fault_survives_reparsing() {
     let settings = set(&[("producer.p1.acks", "all")]);
     let before = lost_ack().with_settings(&settings).expect("a setting");
-    let scenario = before.with_fault(r#"at = "1.5s", power-off = "b2", restart-after = "1s""#).expect("a fault");
+    let scenario = before
+        .with_fault(r#"at = "1.5s", power-off = "b2", restart-after = "1s""#)
+        .expect("a fault");
     let added = scenario.faults.last().expect("it is there");
     assert_eq!(added.text, "1.5s power off b2, restart after 1s");
     assert_eq!(added.when, When::At(Instant(1_500_000)));
@@ -174,7 +212,8 @@ fn invalid_fault_error_points_at_input() {
     };
     assert_eq!(
         message(r#"at = "1s", crash = "b7""#),
-        "--fault:1:20: unknown process `b7` (the processes are b1 to b3, k1, p1, c1, admin) [\"b7\"]"
+        "--fault:1:20: unknown process `b7` (the processes are b1 to b3, k1, p1, c1, admin) \
+         [\"b7\"]"
     );
     assert_eq!(
         message(r#"at = "1s", crush = "b1""#),
@@ -186,16 +225,23 @@ fn invalid_fault_error_points_at_input() {
     );
     assert_eq!(
         message(""),
-        "--fault: a fault requires `at` or `after` (add a key such as at = \"1.2s\" or after = \"p1 ack 2\") []"
+        "--fault: a fault requires `at` or `after` (add a key such as at = \"1.2s\" or after = \
+         \"p1 ack 2\") []"
     );
 }
 
 #[test]
 fn rejects_adding_fault_to_inline_list() {
-    let text = "name = \"x\"\nduration = \"4s\"\nfaults = [{ at = \"1s\", crash = \"b1\" }]\n[cluster]\nbrokers = 1\n";
+    let text = "name = \"x\"\nduration = \"4s\"\nfaults = [{ at = \"1s\", crash = \"b1\" }]\n\
+                [cluster]\nbrokers = 1\n";
     let scenario = Scenario::read(text, "x.toml").expect("a list is a list of tables");
-    let error = scenario.with_fault(r#"at = "2s", restart = "b1""#).expect_err("TOML does not extend lists");
-    assert_eq!(error.help.as_deref(), Some("to add an entry, rewrite the inline list as [[faults]] tables"));
+    let error = scenario
+        .with_fault(r#"at = "2s", restart = "b1""#)
+        .expect_err("TOML does not extend lists");
+    assert_eq!(
+        error.help.as_deref(),
+        Some("to add an entry, rewrite the inline list as [[faults]] tables")
+    );
 }
 
 #[test]
@@ -228,7 +274,10 @@ fn overrides_of_random_choices_round_trip_through_text() {
         ("loss b1->b2 = drop", "`loss` requires a message type"),
         ("loss b1->b2 fetch fetch = drop", "unexpected word `fetch`"),
         ("loss b1->b2 fetsh = drop", "unknown message type `fetsh`"),
-        ("loss b1->b2 fetch #x = drop", "`#x` is not a valid occurrence: occurrences are numbered from `#0`"),
+        (
+            "loss b1->b2 fetch #x = drop",
+            "`#x` is not a valid occurrence: occurrences are numbered from `#0`",
+        ),
         ("latency b1->b2 fetch = soon", "`latency` cannot be `soon`"),
     ] {
         assert_eq!(scenario.pin(invalid).map_err(|error| error.message), Err(message.to_owned()));
@@ -247,19 +296,30 @@ fn rejects_non_scenario_files_with_clear_error() {
         let error = Scenario::load(&path).expect_err("it is no scenario").to_string();
         error.replace(&path.display().to_string(), name)
     };
-    let empty = "empty.toml: the file is empty (a scenario requires at least `name`, `duration` and [cluster])";
+    let empty = "empty.toml: the file is empty (a scenario requires at least `name`, `duration` \
+                 and [cluster])";
     assert_eq!(message("empty.toml", Some(b"")), empty);
     assert_eq!(message("empty.toml", Some(b" \n\n")), empty);
     assert_eq!(message("missing.toml", None), "missing.toml: no such file");
     let directory = Scenario::load(&temp_dir).expect_err("a directory").message;
     assert_eq!(directory, "expected a TOML file, but this path is a directory");
-    assert_eq!(message("large.toml", Some(&vec![b'#'; 50 << 20])), "large.toml: the file is larger than 16 MiB");
-    assert_eq!(message("binary.toml", Some(b"name = \"\xff\"")), "binary.toml: the file is not UTF-8 text: byte 8 is invalid");
+    assert_eq!(
+        message("large.toml", Some(&vec![b'#'; 50 << 20])),
+        "large.toml: the file is larger than 16 MiB"
+    );
+    assert_eq!(
+        message("binary.toml", Some(b"name = \"\xff\"")),
+        "binary.toml: the file is not UTF-8 text: byte 8 is invalid"
+    );
     fs::remove_dir_all(&temp_dir).expect("the test's own folder");
 }
 
 fn mutated() -> impl Strategy<Value = String> {
-    let text = builtin_scenarios().next().map(|(_, text)| text).expect("one scenario is embedded").to_owned();
+    let text = builtin_scenarios()
+        .next()
+        .map(|(_, text)| text)
+        .expect("one scenario is embedded")
+        .to_owned();
     let piece = prop_oneof![
         "\\PC{0,8}",
         Just("[[faults]]".to_owned()),
@@ -281,7 +341,9 @@ fn mutated() -> impl Strategy<Value = String> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 512, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(
+        ProptestConfig { cases: 512, failure_persistence: None, ..ProptestConfig::default() }
+    )]
 
     #[test]
     fn parser_never_panics_on_arbitrary_text(text in "\\PC{0,200}") {

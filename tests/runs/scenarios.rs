@@ -11,11 +11,16 @@ fn run_scenario(scenario: &Scenario) -> Outcome {
 #[test]
 fn scenarios_meet_expectations_and_all_faults_fire() {
     for (name, text) in builtin_scenarios().chain(FOUND.iter().chain(EXERCISES).copied()) {
-        let outcome = run_scenario(&Scenario::read(text, name).expect("embedded scenarios are well formed"));
+        let outcome =
+            run_scenario(&Scenario::read(text, name).expect("embedded scenarios are well formed"));
         let violated = outcome.checks.iter().filter(|check| check.status.as_str() == "violated");
         let violated: Vec<_> = violated.map(|check| (check.name, &check.detail)).collect();
         assert_eq!(outcome.met, Some(true), "{name}: violated {violated:#?}");
-        let ineffective = outcome.summary.faults.iter().filter(|fault| !fault.is_random && fault.effect.is_empty());
+        let ineffective = outcome
+            .summary
+            .faults
+            .iter()
+            .filter(|fault| !fault.is_random && fault.effect.is_empty());
         let ineffective: Vec<_> = ineffective.map(|fault| &fault.text).collect();
         assert!(ineffective.is_empty(), "{name}: {ineffective:?}");
     }
@@ -28,10 +33,18 @@ fn use_case_fails_if_feature_that_it_relies_on_is_disabled() {
     for (name, text) in USE_CASES {
         let scenario = Scenario::read(text, name).expect("embedded scenarios are well formed");
         for rule in &scenario.rules {
-            let mut without = scenario.with_settings(&rule.set).expect("its own rules are well formed");
-            without.settings.clear(); // use the scenario's expected result, not the one from its `[[rules]]` entry
+            let mut without =
+                scenario.with_settings(&rule.set).expect("its own rules are well formed");
+            // use the scenario's expected result, not the one from its `[[rules]]` entry
+            without.settings.clear();
             let outcome = run_scenario(&without);
-            assert_eq!(outcome.met, Some(false), "{name} under {}: {:?}", rule.name, outcome.miscounts);
+            assert_eq!(
+                outcome.met,
+                Some(false),
+                "{name} under {}: {:?}",
+                rule.name,
+                outcome.miscounts
+            );
             switched_off += 1;
         }
     }

@@ -1,12 +1,14 @@
-//! End-to-end tests of users, ACLs, passwords, tokens and certificates. Individual authorizer decisions are tested in
-//! `machines/authorizer`, and the errors that real clients receive are tested in `clients/security`.
+//! End-to-end tests of users, ACLs, passwords, tokens and certificates. Individual authorizer
+//! decisions are tested in `machines/authorizer`, and the errors that real clients receive are
+//! tested in `clients/security`.
 use tribunal::check::Status;
 use tribunal::event::{ControllerFact, Event, Fact, FaultFact, NetworkFact, WorldFact};
 use tribunal::scenario::Scenario;
 use tribunal::trace::cause;
 use tribunal::trial::{Outcome, Trial};
 
-/// A scenario in which the user `shop` sends ten orders between 2 s and 7 s, and the user `packer` consumes them.
+/// A scenario in which the user `shop` sends ten orders between 2 s and 7 s, and the user `packer`
+/// consumes them.
 const SHOP: &str = r#"
 name = "shop"
 duration = "11s"
@@ -21,8 +23,10 @@ consumers = [{ id = "c1", user = "packer", group = "packers", topics = ["orders"
 "#;
 
 fn scenario(extra: &str, settings: &[(&str, &str)]) -> Scenario {
-    let settings: Vec<_> = settings.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
-    let read = Scenario::read(&format!("{SHOP}{extra}"), "shop.toml").and_then(|scenario| scenario.with_settings(&settings));
+    let settings: Vec<_> =
+        settings.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
+    let read = Scenario::read(&format!("{SHOP}{extra}"), "shop.toml")
+        .and_then(|scenario| scenario.with_settings(&settings));
     read.unwrap_or_else(|error| panic!("{error}"))
 }
 
@@ -44,14 +48,22 @@ fn first_rejection(outcome: &Outcome) -> Option<&Event> {
     let is_rejection = |event: &&Event| {
         matches!(
             event.fact,
-            Fact::Network(AccessDenied { .. } | LoginRefused { .. } | CertificateRefused { .. } | TokenRefused { .. })
+            Fact::Network(
+                AccessDenied { .. }
+                    | LoginRefused { .. }
+                    | CertificateRefused { .. }
+                    | TokenRefused { .. }
+            )
         )
     };
     outcome.events().iter().find(is_rejection)
 }
 
 fn rejection_is_explained_by(outcome: &Outcome, predicate: impl Fn(&Fact) -> bool) -> bool {
-    let chain = cause::causal_chain(outcome.events(), first_rejection(outcome).expect("somebody is refused").step);
+    let chain = cause::causal_chain(
+        outcome.events(),
+        first_rejection(outcome).expect("somebody is refused").step,
+    );
     outcome.events().iter().any(|event| predicate(&event.fact) && chain.contains(&event.step))
 }
 
@@ -91,27 +103,39 @@ fn denied_writes_fail_but_denied_reads_resume_when_acl_is_restored() {
     assert_eq!(acked_and_processed(&run(&revoke("packer read topic ord*"), &[])), (10, 10));
 }
 
-/// With the ACL creation events removed, the trace looks as if the brokers had skipped authorization.
+/// With the ACL creation events removed, the trace looks as if the brokers had skipped
+/// authorization.
 #[test]
 fn detects_broker_that_skips_authorization() {
     let scenario = scenario("", &[]);
     let mut checks = scenario.checks();
     let outcome = Trial::new(&scenario).run(1);
-    let kept = outcome.events().iter().filter(|event| !matches!(event.fact, Fact::Controller(ControllerFact::AclChanged { .. })));
+    let kept = outcome
+        .events()
+        .iter()
+        .filter(|event| !matches!(event.fact, Fact::Controller(ControllerFact::AclChanged { .. })));
     kept.for_each(|event| checks.observe(event));
     let results = checks.finish();
-    let violated: Vec<&str> = results.iter().filter(|result| result.status == Status::Violated).map(|result| result.name).collect();
+    let violated: Vec<&str> = results
+        .iter()
+        .filter(|result| result.status == Status::Violated)
+        .map(|result| result.name)
+        .collect();
     assert_eq!(violated, ["no-read-without-right", "refused-write-not-stored"]);
 }
 
 #[test]
 fn password_change_applies_at_reauthentication() {
-    let change = |end: &str| format!(r#"faults = [{{ at = "3.2s", change-password = "shop", {end} }}]"#);
+    let change =
+        |end: &str| format!(r#"faults = [{{ at = "3.2s", change-password = "shop", {end} }}]"#);
     let (never, short) = (change(r#"heal = "never""#), [("connections.max.reauth.ms", "200")]);
     assert_eq!(first_rejection(&run(&never, &[])), None);
     let rejected = run(&never, &short);
     assert_eq!(acked_and_processed(&rejected), (3, 3));
-    assert!(rejection_is_explained_by(&rejected, |fact| matches!(fact, Fact::Controller(ControllerFact::PasswordChanged { .. }))));
+    assert!(rejection_is_explained_by(&rejected, |fact| matches!(
+        fact,
+        Fact::Controller(ControllerFact::PasswordChanged { .. })
+    )));
     assert_eq!(acked_and_processed(&run(&change(r#"heal-after = "1s""#), &short)), (10, 10));
 }
 
@@ -122,8 +146,17 @@ fn expired_certificate_affects_only_new_connections() {
         assert_eq!(first_rejection(&run(&expires, &[])), None);
         let restart = r#"{ at = "4.2s", crash = "b1", restart-after = "100ms" }"#;
         let rejected = run(&format!("{expires}faults = [{restart}]"), &[]);
-        assert!(rejection_is_explained_by(&rejected, |fact| matches!(fact, Fact::World(WorldFact::CertificateExpired { .. }))));
-        let renewed = run(&format!("{expires}faults = [{{ at = \"2.5s\", renew-certificate = \"{holder}\" }}, {restart}]"), &[]);
+        assert!(rejection_is_explained_by(&rejected, |fact| matches!(
+            fact,
+            Fact::World(WorldFact::CertificateExpired { .. })
+        )));
+        let renewed = run(
+            &format!(
+                "{expires}faults = [{{ at = \"2.5s\", renew-certificate = \"{holder}\" }}, \
+                 {restart}]"
+            ),
+            &[],
+        );
         assert_eq!((renewed.counts.acked, first_rejection(&renewed)), (10, None));
     }
 }
@@ -132,14 +165,23 @@ fn expired_certificate_affects_only_new_connections() {
 fn client_rejects_new_certificate_if_its_clock_is_behind() {
     let new = "certificates = [{ of = \"b1\", from = \"-1min\" }]\n";
     assert_eq!(run(new, &[]).counts.acked, 10);
-    let behind = run(&format!("{new}faults = [{{ at = \"1ms\", clock-jump = {{ process = \"p1\", by = \"-5min\" }} }}]"), &[]);
+    let behind = run(
+        &format!(
+            "{new}faults = [{{ at = \"1ms\", clock-jump = {{ process = \"p1\", by = \"-5min\" }} \
+             }}]"
+        ),
+        &[],
+    );
     assert!(behind.counts.acked == 0 && first_rejection(&behind).is_some());
 }
 
 const TOKENS: (&str, &str) = ("user.shop.token-lifetime", "4s");
 
 fn times_of(outcome: &Outcome, name: &str) -> Vec<u64> {
-    let events = outcome.events().iter().filter(|event| matches!(&event.fact, Fact::World(fact) if fact.name() == name));
+    let events = outcome
+        .events()
+        .iter()
+        .filter(|event| matches!(&event.fact, Fact::World(fact) if fact.name() == name));
     events.map(|event| event.at.0 / 1_000).collect()
 }
 
@@ -152,10 +194,20 @@ fn client_that_refreshes_its_token_is_never_rejected() {
 
 #[test]
 fn token_expiry_closes_open_connections_and_is_reported_as_cause() {
-    let outcome = run("expect = { counts = { acked = \">= 10\" } }", &[TOKENS, ("user.shop.token-refresh", "false")]);
+    let outcome = run(
+        "expect = { counts = { acked = \">= 10\" } }",
+        &[TOKENS, ("user.shop.token-refresh", "false")],
+    );
     assert_eq!((outcome.counts.acked, times_of(&outcome, "TokenExpired")), (4, vec![4_000]));
-    assert!(rejection_is_explained_by(&outcome, |fact| matches!(fact, Fact::World(WorldFact::TokenExpired { .. }))));
-    assert!(outcome.verdict.conclusion().contains("the token of shop expired"), "{}", outcome.verdict);
+    assert!(rejection_is_explained_by(&outcome, |fact| matches!(
+        fact,
+        Fact::World(WorldFact::TokenExpired { .. })
+    )));
+    assert!(
+        outcome.verdict.conclusion().contains("the token of shop expired"),
+        "{}",
+        outcome.verdict
+    );
 }
 
 #[test]
@@ -166,27 +218,52 @@ fn outage_of_identity_provider_matters_only_if_it_outlasts_token() {
         Trial::new(&Scenario::read(&text, "shop.toml").expect("it is valid")).run(1)
     };
     let short = outage(r#"heal-after = "900ms""#);
-    assert_eq!((short.counts.acked, first_rejection(&short), times_of(&short, "TokenRefreshFailed")), (10, None, vec![3_200]));
+    assert_eq!(
+        (short.counts.acked, first_rejection(&short), times_of(&short, "TokenRefreshFailed")),
+        (10, None, vec![3_200])
+    );
     let long = outage(r#"heal-after = "2s""#);
     assert_eq!((long.counts.acked, times_of(&long, "TokenExpired")), (10, vec![4_000]));
-    assert!(rejection_is_explained_by(&long, |fact| matches!(fact, Fact::Fault(FaultFact::FaultStruck { .. }))));
-    assert!(long.verdict.is_passed() && !long.verdict.conclusion().contains("token"), "{}", long.verdict);
+    assert!(rejection_is_explained_by(&long, |fact| matches!(
+        fact,
+        Fact::Fault(FaultFact::FaultStruck { .. })
+    )));
+    assert!(
+        long.verdict.is_passed() && !long.verdict.conclusion().contains("token"),
+        "{}",
+        long.verdict
+    );
     assert_eq!(outage(r#"heal = "never""#).counts.acked, 4);
 }
 
 #[test]
 fn broker_checks_token_against_its_own_clock() {
     for skew in ["5min", "-5min"] {
-        let outcome =
-            run(&format!("faults = [{{ at = \"1s\", clock-jump = {{ process = \"b1\", by = \"{skew}\" }} }}]"), &[TOKENS]);
-        assert!(outcome.counts.acked < 10 && times_of(&outcome, "TokenExpired").is_empty(), "{skew}");
-        assert!(rejection_is_explained_by(&outcome, |fact| matches!(fact, Fact::World(WorldFact::ClockJumped { .. }))), "{skew}");
+        let outcome = run(
+            &format!(
+                "faults = [{{ at = \"1s\", clock-jump = {{ process = \"b1\", by = \"{skew}\" }} \
+                 }}]"
+            ),
+            &[TOKENS],
+        );
+        assert!(
+            outcome.counts.acked < 10 && times_of(&outcome, "TokenExpired").is_empty(),
+            "{skew}"
+        );
+        assert!(
+            rejection_is_explained_by(&outcome, |fact| matches!(
+                fact,
+                Fact::World(WorldFact::ClockJumped { .. })
+            )),
+            "{skew}"
+        );
     }
 }
 
 #[test]
 fn token_lifetime_can_be_varied_per_seed() {
-    let outcome = run(r#"vary = [{ setting = "user.shop.token-lifetime", values = ["10s"] }]"#, &[]);
+    let outcome =
+        run(r#"vary = [{ setting = "user.shop.token-lifetime", values = ["10s"] }]"#, &[]);
     assert_eq!(times_of(&outcome, "TokenRefreshed"), [8_000]);
 }
 
@@ -195,10 +272,19 @@ fn invalid_token_settings_are_rejected() {
     for (keys, extra, expected) in [
         (r#"token-lifetime = "10ms","#, "", "between 1s and 365d"),
         ("token-refresh = false,", "", "requires `token-lifetime`"),
-        ("", r#"faults = [{ at = "1s", token-outage = "shop", heal = "never" }]"#, "does not authenticate with a token"),
-        (r#"token-lifetime = "1s","#, r#"certificates = [{ of = "shop" }]"#, "both a certificate and"),
+        (
+            "",
+            r#"faults = [{ at = "1s", token-outage = "shop", heal = "never" }]"#,
+            "does not authenticate with a token",
+        ),
+        (
+            r#"token-lifetime = "1s","#,
+            r#"certificates = [{ of = "shop" }]"#,
+            "both a certificate and",
+        ),
     ] {
-        let text = SHOP.replace(r#"name = "shop", "#, &format!(r#"name = "shop", {keys} "#)) + extra;
+        let text =
+            SHOP.replace(r#"name = "shop", "#, &format!(r#"name = "shop", {keys} "#)) + extra;
         let error = Scenario::read(&text, "shop.toml").expect_err("it is invalid").to_string();
         assert!(error.contains(expected), "{error}");
     }

@@ -1,4 +1,5 @@
-//! Compares the settings that edition 3 accepts with those that the configuration classes of Apache Kafka 4.3.0 accept.
+//! Compares the settings that edition 3 accepts with those that the configuration classes of Apache
+//! Kafka 4.3.0 accept.
 
 use tribunal::config::{Lookup, Owner};
 use tribunal::scenario::{Scenario, ScenarioError};
@@ -8,16 +9,21 @@ const BASE: &str = include_str!("../data/differences/base.toml");
 
 fn with(text: &str, settings: &str) -> Result<Scenario, ScenarioError> {
     let pairs = settings.split(' ').filter_map(|setting| setting.split_once('='));
-    Scenario::read(text, "base")?.with_settings(&pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect::<Vec<_>>())
+    Scenario::read(text, "base")?.with_settings(
+        &pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect::<Vec<_>>(),
+    )
 }
 
 /// Returns whether `book/src/editions.md` lists the difference.
 fn is_deliberate(owner: Owner, key: &str, value: &str, kafka_accepts: bool) -> bool {
     if key.ends_with("segment.bytes") {
-        return value.parse::<i32>().is_ok_and(|bytes| bytes > 0 && kafka_accepts == (bytes < 1024));
+        return value
+            .parse::<i32>()
+            .is_ok_and(|bytes| bytes > 0 && kafka_accepts == (bytes < 1024));
     }
     // `tests/machines/kafka_config.rs` lists each range that is narrower than Kafka's.
-    let is_outside_range = matches!(owner.lookup(key), Lookup::Modelled(_)) && owner.check_range(key, value).is_err();
+    let is_outside_range =
+        matches!(owner.lookup(key), Lookup::Modelled(_)) && owner.check_range(key, value).is_err();
     let is_conflict = matches!(
         (owner, key, value),
         (Owner::Broker, "log.cleaner.io.buffer.load.factor", "1.5" | "-0.1")
@@ -35,14 +41,25 @@ fn is_deliberate(owner: Owner, key: &str, value: &str, kafka_accepts: bool) -> b
 fn single_values_are_valid_as_in_kafka() {
     let mut mismatches = Vec::new();
     for row in include_str!("../data/kafka-settings/validity.tsv").lines() {
-        let [owner, key, accepted, rejected] = row.split('\t').collect::<Vec<_>>()[..] else { panic!("invalid row: {row}") };
+        let [owner, key, accepted, rejected] = row.split('\t').collect::<Vec<_>>()[..] else {
+            panic!("invalid row: {row}")
+        };
         let anchors = ["brokers = 3", "partitions = 2", "id = \"p1\"", "id = \"c1\""];
-        let (owner, anchor) = Owner::ALL.into_iter().zip(anchors).find(|(it, _)| it.as_str() == owner).expect("the owner exists");
+        let (owner, anchor) = Owner::ALL
+            .into_iter()
+            .zip(anchors)
+            .find(|(it, _)| it.as_str() == owner)
+            .expect("the owner exists");
         for (values, kafka_accepts) in [(accepted, true), (rejected, false)] {
-            for value in values.trim_matches(['[', ']']).split('|').filter(|value| !value.is_empty()) {
-                let text = BASE.replace(anchor, &format!("{anchor}, config = {{ {key:?} = {value:?} }}"));
+            for value in
+                values.trim_matches(['[', ']']).split('|').filter(|value| !value.is_empty())
+            {
+                let text =
+                    BASE.replace(anchor, &format!("{anchor}, config = {{ {key:?} = {value:?} }}"));
                 let error = Scenario::read(&text, "base").err().map(|error| error.message);
-                if error.is_none() != kafka_accepts && !is_deliberate(owner, key, value, kafka_accepts) {
+                if error.is_none() != kafka_accepts
+                    && !is_deliberate(owner, key, value, kafka_accepts)
+                {
                     mismatches.push(format!("{owner:?} {key}={value}: {error:?}"));
                 }
             }
@@ -81,9 +98,20 @@ fn accepted_values_take_effect() {
     };
     valid("group.consumer.session.timeout.ms=10000 group.consumer.min.session.timeout.ms=10000");
     assert_eq!(valid("log.retention.hours=-1").cluster.topic_defaults.retention_ms, Duration::MAX);
-    let defaults =
-        valid("kafka=3.6 log.message.timestamp.difference.max.ms=7 log.message.timestamp.after.max.ms=9").cluster.topic_defaults;
-    assert_eq!([defaults.message_timestamp_before_max, defaults.message_timestamp_after_max], [7, 9].map(Duration::from_millis));
-    assert!(valid("kafka=3.6 topic.t.message.timestamp.difference.max.ms=1000").topics.iter().all(|topic| topic.config.len() == 2));
+    let defaults = valid(
+        "kafka=3.6 log.message.timestamp.difference.max.ms=7 log.message.timestamp.after.max.ms=9",
+    )
+    .cluster
+    .topic_defaults;
+    assert_eq!(
+        [defaults.message_timestamp_before_max, defaults.message_timestamp_after_max],
+        [7, 9].map(Duration::from_millis)
+    );
+    assert!(
+        valid("kafka=3.6 topic.t.message.timestamp.difference.max.ms=1000")
+            .topics
+            .iter()
+            .all(|topic| topic.config.len() == 2)
+    );
     assert!(with(BASE, "topic.t.message.timestamp.difference.max.ms=1000").is_err());
 }

@@ -14,10 +14,15 @@ fn embedded(name: &str) -> Scenario {
 
 #[test]
 fn data_loss_under_random_faults_shrinks_to_small_reproducible_scenario() {
-    let chaos =
-        embedded("storm-plain").with_settings(&[("truncation".to_owned(), "high-watermark".to_owned())]).expect("an old rule");
+    let chaos = embedded("storm-plain")
+        .with_settings(&[("truncation".to_owned(), "high-watermark".to_owned())])
+        .expect("an old rule");
     let batch = run_seeds(&chaos, 1..2);
-    let failure = batch.failures.iter().find(|failure| failure.check == "acks-all-durable").expect("this seed loses a record");
+    let failure = batch
+        .failures
+        .iter()
+        .find(|failure| failure.check == "acks-all-durable")
+        .expect("this seed loses a record");
     let shrunk = failure.shrink(&chaos).expect("it fails");
     assert!(shrunk.size.events * 20 < shrunk.before, "{:?}", shrunk.size);
     assert!(shrunk.size.faults <= 4 && shrunk.size.clients == 1, "{}", shrunk.scenario.text);
@@ -32,11 +37,18 @@ fn data_loss_under_random_faults_shrinks_to_small_reproducible_scenario() {
 #[test]
 fn shrinks_data_loss_and_stalls_that_violate_no_guarantee() {
     let scenario = embedded("06-lost-ack");
-    let shrunk = shrink(&scenario, scenario.seed, &Goal::lost(), &mut |_| ControlFlow::Continue(())).expect("it loses a record");
-    assert!(shrunk.size.events * 2 < shrunk.before && shrunk.size.faults <= 2, "{}", shrunk.scenario.text);
+    let shrunk =
+        shrink(&scenario, scenario.seed, &Goal::lost(), &mut |_| ControlFlow::Continue(()))
+            .expect("it loses a record");
+    assert!(
+        shrunk.size.events * 2 < shrunk.before && shrunk.size.faults <= 2,
+        "{}",
+        shrunk.scenario.text
+    );
     let waits = Goal::Waited(Duration::from_secs(1));
     let outage = embedded("05-two-seconds");
-    let shrunk = shrink(&outage, outage.seed, &waits, &mut |_| ControlFlow::Continue(())).expect("a producer waits");
+    let shrunk = shrink(&outage, outage.seed, &waits, &mut |_| ControlFlow::Continue(()))
+        .expect("a producer waits");
     assert!(shrunk.size.events < shrunk.before, "{}", shrunk.scenario.text);
 }
 
@@ -58,11 +70,18 @@ fn shrinking_rejects_passing_run_and_keeps_best_result_if_stopped() {
     assert_eq!(outcome.check("any-ack-durable").map(|check| check.status), Some(Status::Violated));
 }
 
-/// Shrinks the scenario and runs the text of the result, which must meet its own expectation without any warning.
+/// Shrinks the scenario and runs the text of the result, which must meet its own expectation
+/// without any warning.
 fn shrink_and_run(scenario: &Scenario, seed: u64, goal: &Goal) -> (Shrunk, Outcome) {
-    let shrunk = shrink(scenario, seed, goal, &mut |_| ControlFlow::Continue(())).expect("the run meets the goal");
+    let shrunk = shrink(scenario, seed, goal, &mut |_| ControlFlow::Continue(()))
+        .expect("the run meets the goal");
     let outcome = rerun(&shrunk);
-    assert_eq!((outcome.met, outcome.summary.events), (Some(true), shrunk.size.events), "{}", shrunk.scenario.text);
+    assert_eq!(
+        (outcome.met, outcome.summary.events),
+        (Some(true), shrunk.size.events),
+        "{}",
+        shrunk.scenario.text
+    );
     assert_eq!(outcome.warnings, [""; 0], "{}", shrunk.scenario.text);
     (shrunk, outcome)
 }
@@ -81,7 +100,11 @@ fn is_violated(outcome: &Outcome, check: &str) -> bool {
 }
 
 fn longest_wait(scenario: &Scenario) -> Duration {
-    let client_summary = Trial::new(scenario).with_client_summary().run(scenario.seed).account.expect("the summary was requested");
+    let client_summary = Trial::new(scenario)
+        .with_client_summary()
+        .run(scenario.seed)
+        .account
+        .expect("the summary was requested");
     client_summary.longest_wait().map_or(Duration::ZERO, |(length, _)| length)
 }
 
@@ -99,24 +122,38 @@ const POWER_FAILURE: &str = r#"faults = [{ at = "1.5s", power-off = "b1", restar
 
 #[test]
 fn violation_can_be_shrunk_if_only_expect_table_enables_its_check() {
-    let scenario = parse_valid(&format!("{ONE_RECORD}{DROPPED_RESPONSE}\nexpect = {{ violated = [\"no-duplicates\"] }}"));
-    let (shrunk, outcome) = shrink_and_run(&scenario, 1, &Goal::Violated("no-duplicates".to_owned()));
-    assert!(is_violated(&outcome, "no-duplicates") && shrunk.size.events < shrunk.before, "{}", shrunk.scenario.text);
+    let scenario = parse_valid(&format!(
+        "{ONE_RECORD}{DROPPED_RESPONSE}\nexpect = {{ violated = [\"no-duplicates\"] }}"
+    ));
+    let (shrunk, outcome) =
+        shrink_and_run(&scenario, 1, &Goal::Violated("no-duplicates".to_owned()));
+    assert!(
+        is_violated(&outcome, "no-duplicates") && shrunk.size.events < shrunk.before,
+        "{}",
+        shrunk.scenario.text
+    );
 }
 
 #[test]
 fn known_kafka_bug_is_still_cause_after_shrinking() {
     let scenario = embedded("sixth-first");
-    let known_bug = |outcome: &Outcome| outcome.check("producer-sequences").and_then(|check| check.known);
-    let (shrunk, outcome) = shrink_and_run(&scenario, scenario.seed, &Goal::Violated("producer-sequences".to_owned()));
-    assert!(is_violated(&outcome, "producer-sequences") && known_bug(&outcome).is_some(), "{}", shrunk.scenario.text);
+    let known_bug =
+        |outcome: &Outcome| outcome.check("producer-sequences").and_then(|check| check.known);
+    let (shrunk, outcome) =
+        shrink_and_run(&scenario, scenario.seed, &Goal::Violated("producer-sequences".to_owned()));
+    assert!(
+        is_violated(&outcome, "producer-sequences") && known_bug(&outcome).is_some(),
+        "{}",
+        shrunk.scenario.text
+    );
     assert_eq!(known_bug(&outcome), known_bug(&run(&scenario, scenario.seed)));
 }
 
 #[test]
 fn shrunk_scenario_lists_violated_advisory_check_as_expected() {
     let scenario = embedded("11-clock-skew");
-    let (shrunk, _) = shrink_and_run(&scenario, scenario.seed, &Goal::Violated("healthy".to_owned()));
+    let (shrunk, _) =
+        shrink_and_run(&scenario, scenario.seed, &Goal::Violated("healthy".to_owned()));
     assert_eq!(shrunk.scenario.expect.violated, ["healthy"]);
 }
 
@@ -126,7 +163,11 @@ fn shrunk_scenario_reproduces_failure_with_seed_near_u64_max() {
     let seeded = scenario.with_randomness(Randomness::Seeded).expect("the mode is valid");
     let shrunk = shrink_nothing(&seeded, u64::MAX - 1, &Goal::Twice);
     assert!(rerun(&shrunk).stored_again > 0, "{}", shrunk.scenario.text);
-    assert!(shrunk.scenario.seed == u64::MAX - 1 || shrunk.scenario.luck == Randomness::None, "{}", shrunk.scenario.text);
+    assert!(
+        shrunk.scenario.seed == u64::MAX - 1 || shrunk.scenario.luck == Randomness::None,
+        "{}",
+        shrunk.scenario.text
+    );
 }
 
 #[test]
@@ -135,17 +176,28 @@ fn losses_and_duplicates_that_violate_no_check_are_shrunk() {
     let lost = parse_valid(&format!("{ONE_RECORD}{POWER_FAILURE}"));
     assert!(run(&lost, 1).checks.iter().all(|check| check.status != Status::Violated));
     let (shrunk, outcome) = shrink_and_run(&lost, 1, &Goal::lost());
-    assert!(client_summary(outcome).lost_records() == 1 && shrunk.size.events < shrunk.before, "{}", shrunk.scenario.text);
+    assert!(
+        client_summary(outcome).lost_records() == 1 && shrunk.size.events < shrunk.before,
+        "{}",
+        shrunk.scenario.text
+    );
 
-    let (shrunk, outcome) = shrink_and_run(&parse_valid(&lost.text.replace("\"all\"", "\"0\"")), 1, &Goal::lost());
+    let (shrunk, outcome) =
+        shrink_and_run(&parse_valid(&lost.text.replace("\"all\"", "\"0\"")), 1, &Goal::lost());
     let is_lost = |producer: &ProducerSummary| producer.never_stored + producer.stored_and_lost > 0;
     assert!(client_summary(outcome).producers.iter().any(is_lost), "{}", shrunk.scenario.text);
 
-    let (shrunk, outcome) = shrink_and_run(&parse_valid(&format!("{ONE_RECORD}{DROPPED_RESPONSE}")), 1, &Goal::Twice);
-    assert!(outcome.stored_again == 1 && shrunk.size.events < shrunk.before, "{}", shrunk.scenario.text);
+    let (shrunk, outcome) =
+        shrink_and_run(&parse_valid(&format!("{ONE_RECORD}{DROPPED_RESPONSE}")), 1, &Goal::Twice);
+    assert!(
+        outcome.stored_again == 1 && shrunk.size.events < shrunk.before,
+        "{}",
+        shrunk.scenario.text
+    );
 }
 
-/// A group that waits because its coordinator is paused. With fewer than three brokers, the group would never form.
+/// A group that waits because its coordinator is paused. With fewer than three brokers, the group
+/// would never form.
 const PAUSED_COORDINATOR: &str = r#"
 name = "paused-coordinator"
 edition = 2
@@ -162,7 +214,11 @@ faults = [{ at = "20s", pause = "coordinator(packers)", resume-after = "30s" }]
 fn shrinking_keeps_fault_that_causes_stall() {
     let length = Duration::from_secs(20);
     let (shrunk, _) = shrink_and_run(&parse_valid(PAUSED_COORDINATOR), 1, &Goal::Waited(length));
-    assert!(longest_wait(&shrunk.scenario) >= length && shrunk.scenario.text.contains("pause = "), "{}", shrunk.scenario.text);
+    assert!(
+        longest_wait(&shrunk.scenario) >= length && shrunk.scenario.text.contains("pause = "),
+        "{}",
+        shrunk.scenario.text
+    );
     let without_faults = Scenario { faults: Vec::new(), ..shrunk.scenario.clone() };
     assert!(longest_wait(&without_faults) <= Duration::from_secs(10), "{}", shrunk.scenario.text);
     assert_eq!(shrunk.notes, [""; 0]);
@@ -170,41 +226,67 @@ fn shrinking_keeps_fault_that_causes_stall() {
 
 #[test]
 fn shrinking_removes_all_faults_if_none_causes_stall() {
-    let text = PAUSED_COORDINATOR.replace("brokers = 3", "brokers = 2").replace("factor = 3", "factor = 2");
+    let text = PAUSED_COORDINATOR
+        .replace("brokers = 3", "brokers = 2")
+        .replace("factor = 3", "factor = 2");
     let length = Duration::from_secs(20);
-    let (shrunk, _) =
-        shrink_and_run(&parse_valid(&text.replace("coordinator(packers)", "b1").replace("30s", "1s")), 1, &Goal::Waited(length));
-    assert!(shrunk.size.faults == 0 && longest_wait(&shrunk.scenario) >= length, "{}", shrunk.scenario.text);
-    assert!(shrunk.notes.iter().any(|note| note.starts_with("No fault causes this wait")), "{:?}", shrunk.notes);
+    let (shrunk, _) = shrink_and_run(
+        &parse_valid(&text.replace("coordinator(packers)", "b1").replace("30s", "1s")),
+        1,
+        &Goal::Waited(length),
+    );
+    assert!(
+        shrunk.size.faults == 0 && longest_wait(&shrunk.scenario) >= length,
+        "{}",
+        shrunk.scenario.text
+    );
+    assert!(
+        shrunk.notes.iter().any(|note| note.starts_with("No fault causes this wait")),
+        "{:?}",
+        shrunk.notes
+    );
 }
 
 #[test]
 fn fault_count_of_shrunk_scenario_includes_random_faults() {
     let chaos = r#"chaos = { from = "1.1s", until = "4s", every = "300ms", lasts = ["200ms", "300ms"], kinds = ["pause"] }"#;
-    let scenario = parse_valid(&format!("{ONE_RECORD}{DROPPED_RESPONSE}\n{chaos}").replace("\"none\"", "\"seeded\""));
+    let scenario = parse_valid(
+        &format!("{ONE_RECORD}{DROPPED_RESPONSE}\n{chaos}").replace("\"none\"", "\"seeded\""),
+    );
     let mut first = None;
     let shrunk = shrink(&scenario, 1, &Goal::Twice, &mut |size| {
         first.get_or_insert(*size);
         ControlFlow::Break(())
     });
-    let (shrunk, first) = (shrunk.expect("the record is stored twice"), first.expect("the original run is reported"));
+    let (shrunk, first) =
+        (shrunk.expect("the record is stored twice"), first.expect("the original run is reported"));
     assert!(first.random_faults > 0 && first.faults == first.random_faults + 1, "{first:?}");
     assert_eq!(shrunk.size.faults, rerun(&shrunk).summary.faults.len(), "{}", shrunk.scenario.text);
-    assert_eq!(shrunk.scenario.chaos.is_some(), shrunk.notes.iter().any(|note| note.contains("[chaos]")));
+    assert_eq!(
+        shrunk.scenario.chaos.is_some(),
+        shrunk.notes.iter().any(|note| note.contains("[chaos]"))
+    );
 }
 
 #[test]
 fn interrupted_shrinking_still_removes_faults_that_never_fire() {
     let faults = r#"faults = [{ at = "5s", answer = "JoinGroup=drop" }, { at = "0.5s", answer = "Produce=drop" }]"#;
     let shrunk = shrink_nothing(&parse_valid(&format!("{ONE_RECORD}{faults}")), 1, &Goal::Twice);
-    assert_eq!((shrunk.size.faults, rerun(&shrunk).warnings), (1, Vec::new()), "{}", shrunk.scenario.text);
+    assert_eq!(
+        (shrunk.size.faults, rerun(&shrunk).warnings),
+        (1, Vec::new()),
+        "{}",
+        shrunk.scenario.text
+    );
 }
 
 #[test]
 fn result_does_not_depend_on_number_of_jobs() {
     let scenario = embedded("06-lost-ack");
     let [one_job, five_jobs] = [1, 5].map(|jobs| {
-        let shrunk = shrink_with_jobs(&scenario, scenario.seed, &Goal::lost(), jobs, &mut |_| ControlFlow::Continue(()));
+        let shrunk = shrink_with_jobs(&scenario, scenario.seed, &Goal::lost(), jobs, &mut |_| {
+            ControlFlow::Continue(())
+        });
         shrunk.map(|shrunk| (shrunk.scenario.text, shrunk.size)).expect("the run loses a record")
     });
     assert_eq!(one_job, five_jobs);

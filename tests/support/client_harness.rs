@@ -10,9 +10,22 @@ use tribunal::time::{CausalContext, Instant, Timestamp};
 pub const CLIENT_ID: ProcessId = ProcessId::Client(1);
 
 /// Delivers one input to the state machine at `now`, with no clock skew.
-pub fn step_client(machine: &mut dyn Machine, input: Input, now: Instant, choices: &mut Choices) -> Outbox {
-    let wall = Timestamp(Timestamp::RUN_START.0 + i64::try_from(now.0 / 1_000).expect("a test is short"));
-    let moment = StepInfo { at: now, process: CLIENT_ID, incarnation: Incarnation(1), mono: now, wall, trail: CausalContext::NONE };
+pub fn step_client(
+    machine: &mut dyn Machine,
+    input: Input,
+    now: Instant,
+    choices: &mut Choices,
+) -> Outbox {
+    let wall =
+        Timestamp(Timestamp::RUN_START.0 + i64::try_from(now.0 / 1_000).expect("a test is short"));
+    let moment = StepInfo {
+        at: now,
+        process: CLIENT_ID,
+        incarnation: Incarnation(1),
+        mono: now,
+        wall,
+        trail: CausalContext::NONE,
+    };
     let mut out = Outbox::default();
     machine.step(input, &mut Context::new(moment, &mut SimDisk::default(), choices, &mut out));
     out

@@ -1,5 +1,6 @@
-//! A cluster of servers on a perfect network, where every message has the same latency and is only lost if a test drops it. A test
-//! can also deliver messages manually and advance one server's clock independently.
+//! A cluster of servers on a perfect network, where every message has the same latency and is only
+//! lost if a test drops it. A test can also deliver messages manually and advance one server's
+//! clock independently.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,8 +17,8 @@ use tribunal::time::{Duration, Instant};
 
 use super::Server;
 
-/// The process ID that the test uses when it acts as a client. The test also stands in for every other process that is not a server
-/// in the cluster.
+/// The process ID that the test uses when it acts as a client. The test also stands in for every
+/// other process that is not a server in the cluster.
 pub const CLIENT: ProcessId = ProcessId::Client(1);
 
 /// The servers' configuration.
@@ -33,8 +34,8 @@ pub struct Settings {
 
 /// A state machine that a test cluster can start.
 pub trait ClusterNode: Machine {
-    /// The kind of connection that is reset immediately when a process of this type crashes. If this is `None`, peers do not detect
-    /// the crash until they next send a message to the process.
+    /// The kind of connection that is reset immediately when a process of this type crashes. If
+    /// this is `None`, peers do not detect the crash until they next send a message to the process.
     const RESET: Option<Purpose> = None;
 
     fn build(process: ProcessId, settings: &Settings) -> Self;
@@ -67,7 +68,8 @@ pub struct Cluster<M = Node> {
     pub now: Instant,
     pub settings: Settings,
     pub events: Vec<Event>,
-    /// The responses sent to processes that the test impersonates, each with its time, sender and recipient.
+    /// The responses sent to processes that the test impersonates, each with its time, sender and
+    /// recipient.
     pub responses: Vec<ReceivedResponse>,
     /// The reasons why servers halted, collected only if the test expects halts.
     pub halts: Option<Vec<(ProcessId, String)>>,
@@ -94,8 +96,8 @@ struct ServerSlot<M> {
     server: Server<M>,
     is_up: bool,
     crash_count: u32,
-    /// The simulated time at which the server's own clock read zero. This time is negative if the test has moved the server's clock
-    /// ahead of the cluster's clock.
+    /// The simulated time at which the server's own clock read zero. This time is negative if the
+    /// test has moved the server's clock ahead of the cluster's clock.
     clock_origin: i64,
 }
 
@@ -105,7 +107,11 @@ impl<M: ClusterNode> ServerSlot<M> {
     }
 
     fn next_deadline(&self) -> Option<i64> {
-        self.server.machine.next_deadline().filter(|_| self.is_up).map(|due| signed(due) + self.clock_origin)
+        self.server
+            .machine
+            .next_deadline()
+            .filter(|_| self.is_up)
+            .map(|due| signed(due) + self.clock_origin)
     }
 }
 
@@ -128,7 +134,8 @@ impl Cluster {
     }
 }
 
-/// Returns a configuration in which an idle controller writes no records, which keeps small tests small.
+/// Returns a configuration in which an idle controller writes no records, which keeps small tests
+/// small.
 #[must_use]
 pub fn quiet_config() -> BrokerConfig {
     BrokerConfig { metadata_max_idle_interval: Duration::ZERO, ..BrokerConfig::of(Profile::Fast) }
@@ -166,13 +173,17 @@ impl<M: ClusterNode> Cluster<M> {
         let clock_origin = signed(self.now);
         match self.servers.get_mut(&process) {
             Some(slot) => {
-                (slot.server.machine, slot.server.incarnation) = (machine, slot.server.incarnation.next());
+                (slot.server.machine, slot.server.incarnation) =
+                    (machine, slot.server.incarnation.next());
                 (slot.is_up, slot.clock_origin) = (true, clock_origin);
                 slot.server.kill_after(None);
             }
             None => {
                 let server = Server::with_choices(process, machine, self.choices.clone());
-                self.servers.insert(process, ServerSlot { server, is_up: true, crash_count: 0, clock_origin });
+                self.servers.insert(
+                    process,
+                    ServerSlot { server, is_up: true, crash_count: 0, clock_origin },
+                );
             }
         }
         self.step(process, Input::Started);
@@ -185,13 +196,18 @@ impl<M: ClusterNode> Cluster<M> {
         self.in_flight.retain(|envelope| envelope.to != process);
     }
 
-    /// Limits a server's remaining side effects to `effects`. Any further side effects are suppressed until the server is
-    /// restarted.
+    /// Limits a server's remaining side effects to `effects`. Any further side effects are
+    /// suppressed until the server is restarted.
     pub fn kill_after(&mut self, process: ProcessId, effects: u32) {
-        self.servers.get_mut(&process).expect("it was started once").server.kill_after(Some(effects));
+        self.servers
+            .get_mut(&process)
+            .expect("it was started once")
+            .server
+            .kill_after(Some(effects));
     }
 
-    /// Crashes a process and drops its in-flight messages. If `resets_connections` is true, connected peers are notified.
+    /// Crashes a process and drops its in-flight messages. If `resets_connections` is true,
+    /// connected peers are notified.
     pub fn kill(&mut self, process: ProcessId, resets_connections: bool) {
         self.crash(process);
         self.in_flight.retain(|envelope| envelope.from != process);
@@ -202,9 +218,15 @@ impl<M: ClusterNode> Cluster<M> {
 
     fn reset(&mut self, process: ProcessId) {
         let Some(purpose) = M::RESET else { return };
-        let others: Vec<ProcessId> = self.servers.keys().copied().filter(|second| *second != process).collect();
+        let others: Vec<ProcessId> =
+            self.servers.keys().copied().filter(|second| *second != process).collect();
         for second in others {
-            self.enqueue(process, second, ConnectionNumber(0), Message::Disconnected { from: process, purpose });
+            self.enqueue(
+                process,
+                second,
+                ConnectionNumber(0),
+                Message::Disconnected { from: process, purpose },
+            );
         }
     }
 
@@ -238,16 +260,31 @@ impl<M: ClusterNode> Cluster<M> {
     }
 
     /// Sends a client's request to a server.
-    pub fn send_request(&mut self, server: ProcessId, request: impl Into<Request>) -> CorrelationId {
+    pub fn send_request(
+        &mut self,
+        server: ProcessId,
+        request: impl Into<Request>,
+    ) -> CorrelationId {
         self.send_request_as(CLIENT, server, request.into())
     }
 
     /// Sends a request on behalf of a process that the test impersonates.
-    pub fn send_request_as(&mut self, from: ProcessId, server: ProcessId, request: Request) -> CorrelationId {
+    pub fn send_request_as(
+        &mut self,
+        from: ProcessId,
+        server: ProcessId,
+        request: Request,
+    ) -> CorrelationId {
         self.next_correlation += 1;
         let correlation = CorrelationId(self.next_correlation);
         let connection = ConnectionNumber(0);
-        let reply_to = ReplyTo { client: from, connection, purpose: Purpose::Client, correlation, origin: Step::NONE };
+        let reply_to = ReplyTo {
+            client: from,
+            connection,
+            purpose: Purpose::Client,
+            correlation,
+            origin: Step::NONE,
+        };
         self.enqueue(from, server, connection, Message::Request { from, reply_to, request });
         correlation
     }
@@ -261,17 +298,31 @@ impl<M: ClusterNode> Cluster<M> {
 
     /// Returns the response to a request, if it has arrived.
     pub fn response(&self, correlation: CorrelationId) -> Option<&Response> {
-        self.responses.iter().find(|response| response.correlation == correlation).map(|response| &response.response)
+        self.responses
+            .iter()
+            .find(|response| response.correlation == correlation)
+            .map(|response| &response.response)
     }
 
     /// Advances time by `duration`, processing messages and deadlines in order.
     pub fn run(&mut self, duration: Duration) {
         let until = self.now.plus(duration);
         loop {
-            let arrives_at = self.in_flight.iter().enumerate().map(|(nth, envelope)| (envelope.arrives_at, nth)).min();
-            let due = self.servers.iter().filter_map(|(id, slot)| Some((slot.next_deadline()?, *id))).min();
+            let arrives_at = self
+                .in_flight
+                .iter()
+                .enumerate()
+                .map(|(nth, envelope)| (envelope.arrives_at, nth))
+                .min();
+            let due = self
+                .servers
+                .iter()
+                .filter_map(|(id, slot)| Some((slot.next_deadline()?, *id)))
+                .min();
             match (arrives_at, due) {
-                (Some((at, nth)), due) if at <= until && due.is_none_or(|(due, _)| signed(at) < due) => {
+                (Some((at, nth)), due)
+                    if at <= until && due.is_none_or(|(due, _)| signed(at) < due) =>
+                {
                     self.now = self.now.max(at);
                     let envelope = self.in_flight.remove(nth);
                     self.deliver(envelope);
@@ -298,7 +349,11 @@ impl<M: ClusterNode> Cluster<M> {
     pub fn elapse(&mut self, process: ProcessId, duration: Duration) {
         let now = self.now;
         let mut left = i64::try_from(duration.0).expect("short runs");
-        while let Some(wait) = self.servers.get(&process).and_then(ServerSlot::next_deadline).map(|due| (due - signed(now)).max(0))
+        while let Some(wait) = self
+            .servers
+            .get(&process)
+            .and_then(ServerSlot::next_deadline)
+            .map(|due| (due - signed(now)).max(0))
         {
             if wait > left {
                 break;
@@ -335,14 +390,23 @@ impl<M: ClusterNode> Cluster<M> {
             }
         } else if self.node(to).is_some() {
             let is_stale = match &message {
-                Message::Response { purpose, .. } => self.connection(to, from, *purpose) != connection,
-                Message::Request { .. } | Message::Disconnected { .. } | Message::Unconnected { .. } => false,
+                Message::Response { purpose, .. } => {
+                    self.connection(to, from, *purpose) != connection
+                }
+                Message::Request { .. }
+                | Message::Disconnected { .. }
+                | Message::Unconnected { .. } => false,
             };
             if !is_stale {
                 self.step(to, Input::Message(message));
             }
         } else if let Message::Request { reply_to, .. } = message {
-            self.enqueue(to, from, connection, Message::Disconnected { from: to, purpose: reply_to.purpose });
+            self.enqueue(
+                to,
+                from,
+                connection,
+                Message::Disconnected { from: to, purpose: reply_to.purpose },
+            );
         }
     }
 
@@ -369,45 +433,86 @@ impl<M: ClusterNode> Cluster<M> {
             Effect::Send(sent) => match sent.payload {
                 Payload::Request { purpose, correlation, request } => {
                     let connection = self.connection(from, sent.to, purpose);
-                    let reply_to = ReplyTo { client: from, connection, purpose, correlation, origin: sent.origin };
-                    self.enqueue(from, sent.to, connection, Message::Request { from, reply_to, request });
+                    let reply_to = ReplyTo {
+                        client: from,
+                        connection,
+                        purpose,
+                        correlation,
+                        origin: sent.origin,
+                    };
+                    self.enqueue(
+                        from,
+                        sent.to,
+                        connection,
+                        Message::Request { from, reply_to, request },
+                    );
                 }
-                Payload::Response { reply_to: ReplyTo { client, purpose, correlation, connection, .. }, response } => {
-                    self.enqueue(from, client, connection, Message::Response { from, purpose, correlation, response });
+                Payload::Response {
+                    reply_to: ReplyTo { client, purpose, correlation, connection, .. },
+                    response,
+                } => {
+                    self.enqueue(
+                        from,
+                        client,
+                        connection,
+                        Message::Response { from, purpose, correlation, response },
+                    );
                 }
             },
-            Effect::Close { server, purpose } => *self.closed.entry((from, server, purpose)).or_insert(0) += 1,
+            Effect::Close { server, purpose } => {
+                *self.closed.entry((from, server, purpose)).or_insert(0) += 1
+            }
             Effect::Disconnect { reply_to: ReplyTo { client, purpose, connection, .. } } => {
                 self.enqueue(from, client, connection, Message::Disconnected { from, purpose });
             }
             Effect::RefuseLogin { .. } => unreachable!("nobody logs in here"),
             Effect::Mute { .. } => unreachable!("these tests set no quotas"),
             Effect::Watch(_) => unreachable!("these tests have no share sessions"),
-            Effect::HandOver(reply) => unreachable!("no service is tested here, and one got {reply:?}"),
+            Effect::HandOver(reply) => {
+                unreachable!("no service is tested here, and one got {reply:?}")
+            }
             Effect::Halt { why } => {
-                self.halts.as_mut().unwrap_or_else(|| panic!("{from} halted: {why}")).push((from, why));
+                self.halts
+                    .as_mut()
+                    .unwrap_or_else(|| panic!("{from} halted: {why}"))
+                    .push((from, why));
                 self.crash(from);
                 self.reset(from);
             }
             Effect::Exit => {
-                self.halts.iter_mut().for_each(|halts| halts.push((from, "ends in order".to_owned())));
+                self.halts
+                    .iter_mut()
+                    .for_each(|halts| halts.push((from, "ends in order".to_owned())));
                 self.crash(from);
                 self.reset(from);
             }
         }
     }
 
-    /// Returns the number that identifies a client's connection to a server. A new connection number is used after every crash or
-    /// disconnect.
-    fn connection(&self, client: ProcessId, server: ProcessId, purpose: Purpose) -> ConnectionNumber {
+    /// Returns the number that identifies a client's connection to a server. A new connection
+    /// number is used after every crash or disconnect.
+    fn connection(
+        &self,
+        client: ProcessId,
+        server: ProcessId,
+        purpose: Purpose,
+    ) -> ConnectionNumber {
         let crash_count = |process| self.servers.get(&process).map_or(0, |slot| slot.crash_count);
         let closed = self.closed.get(&(client, server, purpose)).copied().unwrap_or(0);
         ConnectionNumber(closed + crash_count(client) + crash_count(server))
     }
 
-    fn enqueue(&mut self, from: ProcessId, to: ProcessId, connection: ConnectionNumber, message: Message) {
-        let envelope = Envelope { from, to, connection, message, arrives_at: self.now.plus(self.latency) };
-        // Even when the test delivers messages manually, responses to the test itself are delivered automatically.
+    fn enqueue(
+        &mut self,
+        from: ProcessId,
+        to: ProcessId,
+        connection: ConnectionNumber,
+        message: Message,
+    ) {
+        let envelope =
+            Envelope { from, to, connection, message, arrives_at: self.now.plus(self.latency) };
+        // Even when the test delivers messages manually, responses to the test itself are delivered
+        // automatically.
         if self.latency == Duration::ZERO && !self.servers.contains_key(&to) {
             self.deliver(envelope);
         } else {

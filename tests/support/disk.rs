@@ -1,4 +1,5 @@
-//! Test-only disk operations for listing files, corrupting data, injecting failures and cutting the power.
+//! Test-only disk operations for listing files, corrupting data, injecting failures and cutting the
+//! power.
 
 use tribunal::context::{Disk, DiskView};
 use tribunal::event::{DiskFault, FaultIndex};
@@ -17,12 +18,13 @@ pub trait TestDisk {
     fn change(&mut self, file: FilePath, change: impl FnOnce(&mut Vec<u8>));
     /// Sets whether all subsequent writes and syncs fail.
     fn set_failing(&mut self, fails: bool);
-    /// Simulates a power failure. Unsynced directory entries are reverted, and `keep` decides how many of each file's unsynced
-    /// bytes survive.
+    /// Simulates a power failure. Unsynced directory entries are reverted, and `keep` decides how
+    /// many of each file's unsynced bytes survive.
     fn lose_power_keeping(&mut self, keep: impl FnMut(u64) -> u64);
 }
 
-/// Returns an empty disk whose log directory is already durable, as on a broker that has run before.
+/// Returns an empty disk whose log directory is already durable, as on a broker that has run
+/// before.
 pub fn empty_disk() -> SimDisk {
     let mut disk = SimDisk::default();
     disk.sync_folder(DirectoryPath::Root(LogDirectory::FIRST)).expect("a new disk works");
@@ -46,14 +48,24 @@ impl TestDisk for SimDisk {
     fn change(&mut self, file: FilePath, change: impl FnOnce(&mut Vec<u8>)) {
         let mut bytes = self.content(file).expect("the file exists").to_vec();
         change(&mut bytes);
-        let written = self.truncate(file, 0).and_then(|()| self.append(file, bytes.into())).and_then(|_| self.sync(file));
+        let written = self
+            .truncate(file, 0)
+            .and_then(|()| self.append(file, bytes.into()))
+            .and_then(|_| self.sync(file));
         written.expect("a test changes files of a disk that works");
     }
 
     fn set_failing(&mut self, fails: bool) {
         self.remove_rule(FaultIndex(0));
         for kind in [DiskFault::WriteFailed, DiskFault::SyncFailed].into_iter().filter(|_| fails) {
-            self.add_rule(DiskRule { kind, only: None, left: None, id: FaultIndex(0), luck: 0, stall: Duration::ZERO });
+            self.add_rule(DiskRule {
+                kind,
+                only: None,
+                left: None,
+                id: FaultIndex(0),
+                luck: 0,
+                stall: Duration::ZERO,
+            });
         }
     }
 

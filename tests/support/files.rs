@@ -3,7 +3,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Returns the sorted paths of the files with the given extension in a directory and its subdirectories.
+/// Returns the sorted paths of the files with the given extension in a directory and its
+/// subdirectories.
 pub fn files_below(directory: &Path, extension: &str) -> Vec<PathBuf> {
     let mut found = Vec::new();
     for entry in fs::read_dir(directory).expect("the folder is there") {

@@ -9,7 +9,8 @@ use tribunal::protocol::{FetchPartition, FetchRequest, ProducePartition, Produce
 use tribunal::record::BatchBuilder;
 use tribunal::time::{Duration, Timestamp};
 
-/// The cleaner of current Kafka, with a buffer that is small enough to need several steps for each pass.
+/// The cleaner of current Kafka, with a buffer that is small enough to need several steps for each
+/// pass.
 pub const CLEANER_RULES: CleanerRules = CleanerRules {
     map_keys: 1_000,
     buffer_bytes: 128,
@@ -37,7 +38,12 @@ pub fn batch_of_one(value: &str) -> Bytes {
 }
 
 /// Builds a Produce request that is not part of a transaction.
-pub fn produce_request(partition: TopicPartition, batch: Bytes, acks: Acks, timeout: Duration) -> ProduceRequest {
+pub fn produce_request(
+    partition: TopicPartition,
+    batch: Bytes,
+    acks: Acks,
+    timeout: Duration,
+) -> ProduceRequest {
     let partitions = vec![ProducePartition { partition, batch }];
     ProduceRequest { transactional_id: None, adds_own_partitions: false, acks, timeout, partitions }
 }
@@ -57,5 +63,13 @@ pub fn fetch_from(partition: TopicPartition, fetch_offset: Offset) -> FetchParti
 /// Builds the Fetch request of a `read_uncommitted` consumer.
 pub fn fetch_request(item: FetchPartition, max_wait: Duration) -> FetchRequest {
     let isolation = IsolationLevel::ReadUncommitted;
-    FetchRequest { replica: None, max_wait, min_bytes: 1, max_bytes: 1 << 20, rack: None, isolation, partitions: vec![item] }
+    FetchRequest {
+        replica: None,
+        max_wait,
+        min_bytes: 1,
+        max_bytes: 1 << 20,
+        rack: None,
+        isolation,
+        partitions: vec![item],
+    }
 }

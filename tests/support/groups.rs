@@ -1,12 +1,14 @@
-//! A standalone coordinator for one group that uses the consumer protocol. The coordinator applies records immediately and tracks
-//! deadlines. After each decision, the coordinator asserts that no partition has two owners, that epochs increase, and that
-//! replaying the log yields the same state.
+//! A standalone coordinator for one group that uses the consumer protocol. The coordinator applies
+//! records immediately and tracks deadlines. After each decision, the coordinator asserts that no
+//! partition has two owners, that epochs increase, and that replaying the log yields the same
+//! state.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal::config::{BrokerConfig, GroupTimings, Profile};
 use tribunal::coordinator::group::consumer::{
-    ClassicHandover, ConsumerGroup, ConsumerRecord, Decision, Environment, LEAVE_GROUP_STATIC_MEMBER_EPOCH, TimerUpdate,
+    ClassicHandover, ConsumerGroup, ConsumerRecord, Decision, Environment,
+    LEAVE_GROUP_STATIC_MEMBER_EPOCH, TimerUpdate,
 };
 use tribunal::coordinator::topics::TopicsView;
 use tribunal::error::ErrorCode;
@@ -43,9 +45,12 @@ impl GroupHarness {
         Self {
             group: ConsumerGroup::new(GroupId::new("g1".to_owned())),
             topics: TopicsView::default(),
-            // Compute assignments without delay, because most golden scripts and property tests check the assignment and not its
-            // timing.
-            config: BrokerConfig { group_consumer_assignment_interval: Duration::ZERO, ..BrokerConfig::of(Profile::Kafka) },
+            // Compute assignments without delay, because most golden scripts and property tests
+            // check the assignment and not its timing.
+            config: BrokerConfig {
+                group_consumer_assignment_interval: Duration::ZERO,
+                ..BrokerConfig::of(Profile::Kafka)
+            },
             now: Instant::ZERO,
             facts: Vec::new(),
             downgraded: None,
@@ -55,7 +60,10 @@ impl GroupHarness {
         }
     }
 
-    pub fn heartbeat(&mut self, request: &ConsumerGroupHeartbeatRequest) -> Result<ConsumerGroupHeartbeatResponse, ErrorCode> {
+    pub fn heartbeat(
+        &mut self,
+        request: &ConsumerGroupHeartbeatRequest,
+    ) -> Result<ConsumerGroupHeartbeatResponse, ErrorCode> {
         let decision = self.group.heartbeat(request, self.environment())?;
         let response = self.apply(decision);
         if let Some(owned) = &request.owned {
@@ -95,8 +103,12 @@ impl GroupHarness {
 
     fn update_timer(&mut self, update: TimerUpdate) {
         match update {
-            TimerUpdate::Session(member, timeout) => self.set_timer(TimerKind::Session, member, timeout),
-            TimerUpdate::Rebalance(member, timeout) => self.set_timer(TimerKind::Rebalance, member, timeout),
+            TimerUpdate::Session(member, timeout) => {
+                self.set_timer(TimerKind::Session, member, timeout)
+            }
+            TimerUpdate::Rebalance(member, timeout) => {
+                self.set_timer(TimerKind::Rebalance, member, timeout)
+            }
             TimerUpdate::CancelRebalance(member) => self.cancel_timer(TimerKind::Rebalance, member),
             TimerUpdate::Join(member, timeout) => {
                 if !self.timers.contains_key(&(TimerKind::Join, member.clone())) {
@@ -121,7 +133,9 @@ impl GroupHarness {
     /// Advances time and handles the expired deadlines in order.
     pub fn advance(&mut self, duration: Duration) {
         let end = self.now.plus(duration);
-        while let Some((key, at)) = self.timers.iter().min_by_key(|(_, at)| **at).map(|(key, at)| (key.clone(), *at)) {
+        while let Some((key, at)) =
+            self.timers.iter().min_by_key(|(_, at)| **at).map(|(key, at)| (key.clone(), *at))
+        {
             if at > end {
                 break;
             }
@@ -130,8 +144,12 @@ impl GroupHarness {
             let (kind, member) = key;
             let decision = match kind {
                 TimerKind::Session => self.group.on_session_timeout(&member, self.environment()),
-                TimerKind::Rebalance => self.group.on_rebalance_timeout(&member, self.environment()),
-                TimerKind::Join | TimerKind::Sync => self.group.on_classic_timeout(&member, self.environment()),
+                TimerKind::Rebalance => {
+                    self.group.on_rebalance_timeout(&member, self.environment())
+                }
+                TimerKind::Join | TimerKind::Sync => {
+                    self.group.on_classic_timeout(&member, self.environment())
+                }
             };
             if let Some(decision) = decision {
                 self.apply(decision);
@@ -145,7 +163,11 @@ impl GroupHarness {
         for (id, member) in self.group.members() {
             for partition in member.current.held() {
                 assert!(held.insert(partition), "{partition} is held by two members");
-                assert_eq!(self.group.holder(partition), Some(id), "{partition} is booked for its holder");
+                assert_eq!(
+                    self.group.holder(partition),
+                    Some(id),
+                    "{partition} is booked for its holder"
+                );
             }
             let epoch = member.current.epoch;
             if epoch != LEAVE_GROUP_STATIC_MEMBER_EPOCH {
@@ -156,8 +178,14 @@ impl GroupHarness {
         }
         self.epochs.retain(|id, _| self.group.members().contains_key(id));
         assert!(self.group.target_epoch() <= self.group.epoch(), "no plan is ahead of its group");
-        let target_count = self.group.members().keys().map(|member| self.group.target(member).len()).sum::<usize>();
-        let distinct: BTreeSet<_> = self.group.members().keys().flat_map(|member| self.group.target(member)).collect();
+        let target_count = self
+            .group
+            .members()
+            .keys()
+            .map(|member| self.group.target(member).len())
+            .sum::<usize>();
+        let distinct: BTreeSet<_> =
+            self.group.members().keys().flat_map(|member| self.group.target(member)).collect();
         assert_eq!(target_count, distinct.len(), "a plan gives each partition once");
     }
 

@@ -1,5 +1,5 @@
-//! A test harness for calling one component of a state machine. The harness provides a disk, a clock and a buffer for the
-//! component's output.
+//! A test harness for calling one component of a state machine. The harness provides a disk, a
+//! clock and a buffer for the component's output.
 
 use tribunal::choice::{Choices, Randomness};
 use tribunal::context::{Context, Outbox, StepInfo};
@@ -44,9 +44,13 @@ impl Harness {
         action(&mut Context::new(moment, &mut self.disk, &mut self.choices, &mut self.out))
     }
 
-    /// Runs `action`, kills the process partway through, and discards the emitted events. `effects` is the number of side effects that
-    /// the process performs before it is killed.
-    pub fn run_until_killed<T>(&mut self, effects: u32, action: impl FnOnce(&mut Context<'_>) -> T) {
+    /// Runs `action`, kills the process partway through, and discards the emitted events. `effects`
+    /// is the number of side effects that the process performs before it is killed.
+    pub fn run_until_killed<T>(
+        &mut self,
+        effects: u32,
+        action: impl FnOnce(&mut Context<'_>) -> T,
+    ) {
         self.out = Outbox { last_effect: Some(effects), ..Outbox::default() };
         self.with_context(action);
         self.out = Outbox::default();

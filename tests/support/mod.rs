@@ -1,5 +1,5 @@
-//! Shared helpers for the state machine tests, such as an in-memory disk and a `Context` that uses that disk. The tests of the
-//! `tribunal` binary also use the `traces` and `verdict_rules` modules.
+//! Shared helpers for the state machine tests, such as an in-memory disk and a `Context` that uses
+//! that disk. The tests of the `tribunal` binary also use the `traces` and `verdict_rules` modules.
 
 #![allow(clippy::new_without_default, reason = "a test says what it begins with")]
 

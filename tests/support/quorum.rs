@@ -1,5 +1,5 @@
-//! A metadata quorum that runs Raft without the controller logic. Each server simply collects the committed records with their
-//! offsets.
+//! A metadata quorum that runs Raft without the controller logic. Each server simply collects the
+//! committed records with their offsets.
 
 use bytes::Bytes;
 use tribunal::choice::{Choices, Randomness};
@@ -44,7 +44,13 @@ impl ClusterNode for RaftServer {
     fn build(process: ProcessId, settings: &Settings) -> Self {
         let Settings { controllers: voters, config, variants, .. } = settings.clone();
         let raft = RaftNode::new(RaftSetup { me: process, voters, config, variants });
-        Self { raft, applied: Vec::new(), applied_end: Offset::ZERO, is_leader: false, snapshots_while_leading: 0 }
+        Self {
+            raft,
+            applied: Vec::new(),
+            applied_end: Offset::ZERO,
+            is_leader: false,
+            snapshots_while_leading: 0,
+        }
     }
 }
 
@@ -53,11 +59,15 @@ impl Machine for RaftServer {
         match input {
             Input::Started => self.raft.start(cx),
             Input::Deadline => self.raft.handle_deadline(cx),
-            Input::Message(Message::Request { from, reply_to, request }) => self.raft.handle_request(from, reply_to, request, cx),
+            Input::Message(Message::Request { from, reply_to, request }) => {
+                self.raft.handle_request(from, reply_to, request, cx)
+            }
             Input::Message(Message::Response { from, correlation, response, .. }) => {
                 self.raft.handle_response(from, correlation, response, cx);
             }
-            Input::Message(Message::Disconnected { from, .. } | Message::Unconnected { from, .. }) => {
+            Input::Message(
+                Message::Disconnected { from, .. } | Message::Unconnected { from, .. },
+            ) => {
                 self.raft.handle_disconnect(from, cx);
             }
             Input::Heartbeat(_) | Input::Command(_) => unreachable!("a quorum takes neither"),
@@ -77,7 +87,9 @@ impl RaftServer {
             match notification {
                 RaftNotification::Committed(commit) => {
                     assert!(commit.end >= self.applied_end, "the committed end only grows");
-                    self.applied.extend(self.raft.read(self.applied_end, commit.end, cx).unwrap_or_default());
+                    self.applied.extend(
+                        self.raft.read(self.applied_end, commit.end, cx).unwrap_or_default(),
+                    );
                     self.applied_end = commit.end;
                     self.raft.complete_delayed_fetches(commit.step, cx);
                 }
@@ -85,7 +97,8 @@ impl RaftServer {
                     self.snapshots_while_leading += u32::from(self.is_leader);
                     let (id, records) = self.raft.snapshot(cx).expect("it was just loaded");
                     assert_eq!(id.end, end);
-                    (self.applied, self.applied_end) = (records.iter().map(decode_entry).collect(), end);
+                    (self.applied, self.applied_end) =
+                        (records.iter().map(decode_entry).collect(), end);
                 }
                 RaftNotification::BecameLeader { .. } => self.is_leader = true,
                 RaftNotification::StoppedLeading { .. } => self.is_leader = false,
@@ -98,7 +111,11 @@ impl RaftServer {
 
     /// Writes a snapshot of all applied records.
     pub fn write_snapshot(&mut self, cx: &mut Context<'_>) {
-        self.raft.write_snapshot(self.applied_end, self.applied.iter().map(encode_entry).collect(), cx);
+        self.raft.write_snapshot(
+            self.applied_end,
+            self.applied.iter().map(encode_entry).collect(),
+            cx,
+        );
     }
 }
 
@@ -110,7 +127,9 @@ impl Quorum {
 
     /// Returns the leader with the highest epoch.
     pub fn leader(&self) -> Option<ProcessId> {
-        let up = self.nodes().filter_map(|(process, server)| Some((server?.raft.epoch(), process, server?.raft.role())));
+        let up = self.nodes().filter_map(|(process, server)| {
+            Some((server?.raft.epoch(), process, server?.raft.role()))
+        });
         up.filter(|(.., role)| *role == QuorumRole::Leader)
             .max_by_key(|(epoch, process, _)| (*epoch, *process))
             .map(|(_, process, _)| process)
@@ -118,7 +137,8 @@ impl Quorum {
 
     /// Appends records on a server if it is the leader.
     pub fn append(&mut self, process: ProcessId, records: &[&str]) {
-        let records: Vec<Bytes> = records.iter().map(|record| Bytes::copy_from_slice(record.as_bytes())).collect();
+        let records: Vec<Bytes> =
+            records.iter().map(|record| Bytes::copy_from_slice(record.as_bytes())).collect();
         self.with_raft(process, |raft, cx| {
             if raft.is_leader() {
                 raft.append(records, cx);
@@ -127,7 +147,11 @@ impl Quorum {
     }
 
     /// Runs `action` on a server's Raft node.
-    pub fn with_raft(&mut self, process: ProcessId, action: impl FnOnce(&mut RaftNode, &mut Context<'_>)) {
+    pub fn with_raft(
+        &mut self,
+        process: ProcessId,
+        action: impl FnOnce(&mut RaftNode, &mut Context<'_>),
+    ) {
         self.with_node(process, |server, cx| {
             action(&mut server.raft, cx);
             server.apply_notifications(cx);
@@ -135,12 +159,16 @@ impl Quorum {
     }
 }
 
-/// Serializes a record and its offset for storage in a snapshot, so that tests can compare histories.
+/// Serializes a record and its offset for storage in a snapshot, so that tests can compare
+/// histories.
 fn encode_entry((offset, record): &(Offset, Bytes)) -> Bytes {
     Bytes::from([&offset.0.to_le_bytes(), record.as_ref()].concat())
 }
 
 fn decode_entry(encoded: &Bytes) -> (Offset, Bytes) {
     let (offset, record) = encoded.split_at(8);
-    (Offset(u64::from_le_bytes(offset.try_into().expect("eight bytes"))), Bytes::copy_from_slice(record))
+    (
+        Offset(u64::from_le_bytes(offset.try_into().expect("eight bytes"))),
+        Bytes::copy_from_slice(record),
+    )
 }

@@ -1,4 +1,5 @@
-//! Lets a slow test run a sample of its cases in `cargo test`, and all of them in `.ci/full thorough`.
+//! Lets a slow test run a sample of its cases in `cargo test`, and all of them in
+//! `.ci/full thorough`.
 
 /// Returns whether the tests should run all of their cases.
 #[allow(clippy::disallowed_methods, reason = "the variable selects only the number of cases")]

@@ -35,8 +35,13 @@ impl<M> Server<M> {
         self.with_context_at(self.now, action)
     }
 
-    /// Runs `action` at the simulated time `at`, which may differ from the time on the process's own clock.
-    pub(super) fn with_context_at<T>(&mut self, at: Instant, action: impl FnOnce(&mut M, &mut Context<'_>) -> T) -> T {
+    /// Runs `action` at the simulated time `at`, which may differ from the time on the process's
+    /// own clock.
+    pub(super) fn with_context_at<T>(
+        &mut self,
+        at: Instant,
+        action: impl FnOnce(&mut M, &mut Context<'_>) -> T,
+    ) -> T {
         self.out.effect_count = 0;
         let moment = StepInfo {
             at,
@@ -46,10 +51,14 @@ impl<M> Server<M> {
             wall: Timestamp(Timestamp::RUN_START.0 + i64::try_from(at.0 / 1_000).expect("small")),
             trail: CausalContext::NONE,
         };
-        action(&mut self.machine, &mut Context::new(moment, &mut self.disk, &mut self.choices, &mut self.out))
+        action(
+            &mut self.machine,
+            &mut Context::new(moment, &mut self.disk, &mut self.choices, &mut self.out),
+        )
     }
 
-    /// Kills the process after it has performed the given number of further side effects. Passing `None` keeps the process alive.
+    /// Kills the process after it has performed the given number of further side effects. Passing
+    /// `None` keeps the process alive.
     pub fn kill_after(&mut self, effects: Option<u32>) {
         self.out.last_effect = effects;
         self.out.is_dead = false;

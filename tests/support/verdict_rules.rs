@@ -1,9 +1,11 @@
 //! The table of verdict rules that every front end must apply.
 //!
-//! Each row is a test that must not pass, apart from the control rows. `tui/tests/program/verdicts.rs` runs the table through the
-//! commands, the library and `Served`. `rdkafka/tests/services/verdicts.rs` runs it through services and `tribunal::testing`.
+//! Each row is a test that must not pass, apart from the control rows.
+//! `tui/tests/program/verdicts.rs` runs the table through the commands, the library and `Served`.
+//! `rdkafka/tests/services/verdicts.rs` runs it through services and `tribunal::testing`.
 
-/// What the clients do. Each kind of front end implements the workloads with its own kind of client.
+/// What the clients do. Each kind of front end implements the workloads with its own kind of
+/// client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Workload {
     /// A producer writes four records, and the group `packers` reads all of them.
@@ -12,9 +14,11 @@ pub enum Workload {
     Idle,
     /// The group reads one record and is then away while retention deletes the next two.
     Retention,
-    /// The group reads one record and restarts without a committed offset, so that it skips the next two.
+    /// The group reads one record and restarts without a committed offset, so that it skips the
+    /// next two.
     OffsetReset,
-    /// The group reads one record. The topic is then recreated, and the group starts after the new topic's first two records.
+    /// The group reads one record. The topic is then recreated, and the group starts after the new
+    /// topic's first two records.
     RecreatedTopic,
     /// Like `Steady`, but the application's code fails.
     Panic,
@@ -23,7 +27,8 @@ pub enum Workload {
 /// The kind of client that a front end tests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Clients {
-    /// The scenario's simulated consumer, as in `run`, `explore`, `check`, `learn` and `tribunal::testing`.
+    /// The scenario's simulated consumer, as in `run`, `explore`, `check`, `learn` and
+    /// `tribunal::testing`.
     Simulated,
     Service,
     /// An application that connects over sockets, as in `test`, `replay` and `Served`.
@@ -44,11 +49,19 @@ pub struct Rule {
 }
 
 const ALL: &[Clients] = &[Clients::Simulated, Clients::Service, Clients::External];
-const STEADY: Rule = Rule { name: "", failure: None, workload: Workload::Steady, expect: "", tables: "", clients: ALL };
+const STEADY: Rule = Rule {
+    name: "",
+    failure: None,
+    workload: Workload::Steady,
+    expect: "",
+    tables: "",
+    clients: ALL,
+};
 const NEVER_FIRES: &str = "[[faults]]\nafter = \"1000 records in orders\"\ncrash = \"b1\"";
 
-/// Both replicas of `stock` shut down, and the operator lowers `min.insync.replicas` in the meantime. The controller then forgets
-/// the eligible leader replicas, so it elects no leader when the brokers return.
+/// Both replicas of `stock` shut down, and the operator lowers `min.insync.replicas` in the
+/// meantime. The controller then forgets the eligible leader replicas, so it elects no leader when
+/// the brokers return.
 const LEADERLESS: &str = r#"
 [[topics]]
 name = "stock"
@@ -71,8 +84,18 @@ restart = ["b2", "b3"]
 pub const RULES: &[Rule] = &[
     Rule { name: "control", expect: "counts = { acked = \"= 4\" }", ..STEADY },
     Rule { name: "allowed-fault", expect: "allow = [\"unused\"]", tables: NEVER_FIRES, ..STEADY },
-    Rule { name: "allowed-skip", expect: "allow = [\"skipped\"]", workload: Workload::Retention, ..STEADY },
-    Rule { name: "fault-never-fires", failure: Some("fault-not-fired"), tables: NEVER_FIRES, ..STEADY },
+    Rule {
+        name: "allowed-skip",
+        expect: "allow = [\"skipped\"]",
+        workload: Workload::Retention,
+        ..STEADY
+    },
+    Rule {
+        name: "fault-never-fires",
+        failure: Some("fault-not-fired"),
+        tables: NEVER_FIRES,
+        ..STEADY
+    },
     Rule {
         name: "fault-matches-no-request",
         failure: Some("fault-not-fired"),
@@ -82,22 +105,50 @@ pub const RULES: &[Rule] = &[
     Rule {
         name: "fault-matches-no-process",
         failure: Some("fault-missed"),
-        tables: "[[faults]]\nafter = \"1 records in orders\"\npause = \"follower(orders-0)\"\nresume-after = \"1s\"",
+        tables: "[[faults]]\nafter = \"1 records in orders\"\npause = \"follower(orders-0)\"\n\
+                 resume-after = \"1s\"",
         ..STEADY
     },
     Rule {
         name: "fault-names-no-group",
         failure: Some("unknown-group"),
-        // The parser rejects a group that no simulated consumer declares, so this group has a consumer that never joins or commits.
-        tables: "[[faults]]\nafter = \"4 records in orders\"\npause = \"coordinator(audit)\"\nresume-after = \"10ms\"\n\
-            [[consumers]]\nid = \"auditor\"\ngroup = \"audit\"\nassign = [\"orders-0\"]\nconfig = { \"enable.auto.commit\" = false }",
+        // The parser rejects a group that no simulated consumer declares, so this group has a
+        // consumer that never joins or commits.
+        tables: "[[faults]]\nafter = \"4 records in orders\"\npause = \"coordinator(audit)\"\n\
+                 resume-after = \"10ms\"\n[[consumers]]\nid = \"auditor\"\ngroup = \"audit\"\n\
+                 assign = [\"orders-0\"]\nconfig = { \"enable.auto.commit\" = false }",
         ..STEADY
     },
-    Rule { name: "wrong-count", failure: Some("wrong-count"), expect: "counts = { acked = \"= 5\" }", ..STEADY },
-    Rule { name: "nothing-tested", failure: Some("nothing-tested"), workload: Workload::Idle, ..STEADY },
-    Rule { name: "retention", failure: Some("skipped-records"), workload: Workload::Retention, ..STEADY },
-    Rule { name: "offset-reset", failure: Some("skipped-records"), workload: Workload::OffsetReset, ..STEADY },
-    Rule { name: "recreated-topic", failure: Some("skipped-records"), workload: Workload::RecreatedTopic, ..STEADY },
+    Rule {
+        name: "wrong-count",
+        failure: Some("wrong-count"),
+        expect: "counts = { acked = \"= 5\" }",
+        ..STEADY
+    },
+    Rule {
+        name: "nothing-tested",
+        failure: Some("nothing-tested"),
+        workload: Workload::Idle,
+        ..STEADY
+    },
+    Rule {
+        name: "retention",
+        failure: Some("skipped-records"),
+        workload: Workload::Retention,
+        ..STEADY
+    },
+    Rule {
+        name: "offset-reset",
+        failure: Some("skipped-records"),
+        workload: Workload::OffsetReset,
+        ..STEADY
+    },
+    Rule {
+        name: "recreated-topic",
+        failure: Some("skipped-records"),
+        workload: Workload::RecreatedTopic,
+        ..STEADY
+    },
     Rule { name: "leaderless", failure: Some("no-leader"), tables: LEADERLESS, ..STEADY },
     // An external application takes the place of a declared service.
     Rule {
@@ -124,7 +175,11 @@ pub fn rules_for(clients: Clients) -> impl Iterator<Item = &'static Rule> {
 impl Rule {
     /// Returns the `auto.offset.reset` of the group.
     pub fn offset_reset(&self) -> &'static str {
-        if matches!(self.workload, Workload::OffsetReset | Workload::RecreatedTopic) { "latest" } else { "earliest" }
+        if matches!(self.workload, Workload::OffsetReset | Workload::RecreatedTopic) {
+            "latest"
+        } else {
+            "earliest"
+        }
     }
 
     /// Returns the text of the scenario.
@@ -151,31 +206,50 @@ config = {{ "retention.ms" = {retention} }}
 "#,
             self.name, self.expect, self.tables
         );
-        if clients == Clients::External { cluster } else { cluster + &self.simulated_clients(clients) }
+        if clients == Clients::External {
+            cluster
+        } else {
+            cluster + &self.simulated_clients(clients)
+        }
     }
 
-    /// Returns the tables that implement the workload with a simulated producer, and with a simulated consumer or a service.
+    /// Returns the tables that implement the workload with a simulated producer, and with a
+    /// simulated consumer or a service.
     fn simulated_clients(&self, clients: Clients) -> String {
-        let times: &[&str] = if self.workload == Workload::Idle { &["13.99999s"] } else { &["4s", "6s", "6.1s", "12s"] };
-        let sends: Vec<String> = times.iter().map(|at| format!("{{ at = \"{at}\", value = \"order at {at}\" }}")).collect();
+        let times: &[&str] = if self.workload == Workload::Idle {
+            &["13.99999s"]
+        } else {
+            &["4s", "6s", "6.1s", "12s"]
+        };
+        let sends: Vec<String> = times
+            .iter()
+            .map(|at| format!("{{ at = \"{at}\", value = \"order at {at}\" }}"))
+            .collect();
         let start = if self.workload == Workload::Idle { "13.99999s" } else { "0s" };
-        let mut text =
-            format!("[[producers]]\nid = \"shop\"\ntopic = \"orders\"\nstart = \"{start}\"\nsend = [{}]\n", sends.join(", "));
+        let mut text = format!(
+            "[[producers]]\nid = \"shop\"\ntopic = \"orders\"\nstart = \"{start}\"\nsend = [{}]\n",
+            sends.join(", ")
+        );
         text += &match clients {
             Clients::Service => "[[services]]\nid = \"packer\"\n".to_owned(),
             _ => format!(
-                "[[consumers]]\nid = \"packer\"\ngroup = \"packers\"\ntopics = [\"orders\"]\nprocessing = {{ commit = \"after\" }}\n\
+                "[[consumers]]\nid = \"packer\"\ngroup = \"packers\"\ntopics = [\"orders\"]\n\
+                 processing = {{ commit = \"after\" }}\n\
                  config = {{ \"auto.offset.reset\" = \"{}\" }}\n",
                 self.offset_reset()
             ),
         };
-        if matches!(self.workload, Workload::Retention | Workload::OffsetReset | Workload::RecreatedTopic) {
+        if matches!(
+            self.workload,
+            Workload::Retention | Workload::OffsetReset | Workload::RecreatedTopic
+        ) {
             text += "[[faults]]\nat = \"4.5s\"\nshutdown = \"packer\"\nrestart-after = \"4.5s\"\n";
         }
         text + match self.workload {
             Workload::OffsetReset => "[[admin]]\nat = \"8.5s\"\ndo = \"delete-group packers\"\n",
             Workload::RecreatedTopic => {
-                "[[admin]]\nat = \"5s\"\ndo = \"delete-topic orders\"\n[[admin]]\nat = \"5.2s\"\ndo = \"create-topic orders\"\n"
+                "[[admin]]\nat = \"5s\"\ndo = \"delete-topic orders\"\n[[admin]]\nat = \"5.2s\"\n\
+                 do = \"create-topic orders\"\n"
             }
             _ => "",
         }
@@ -185,6 +259,10 @@ config = {{ "retention.ms" = {retention} }}
     #[track_caller]
     pub fn assert_kinds(&self, front_end: &str, kinds: &[&str]) {
         let is_expected = self.failure.map_or(kinds.is_empty(), |failure| kinds.contains(&failure));
-        assert!(is_expected, "{} through {front_end}: expected {:?}, but the failures are {kinds:?}", self.name, self.failure);
+        assert!(
+            is_expected,
+            "{} through {front_end}: expected {:?}, but the failures are {kinds:?}",
+            self.name, self.failure
+        );
     }
 }

@@ -1,9 +1,15 @@
-//! Measures the time and the peak memory of `tribunal audit` for six brokers and 500 topics, on two threads.
+//! Measures the time and the peak memory of `tribunal audit` for six brokers and 500 topics, on two
+//! threads.
 //!
-//! Run with `cargo bench --bench audit`. The topics have 12 partitions, 6 combinations of the settings that affect durability and
-//! 25 retention times. Several combinations are unsafe, so the time includes the search for fixes.
+//! Run with `cargo bench --bench audit`. The topics have 12 partitions, 6 combinations of the
+//! settings that affect durability and 25 retention times. Several combinations are unsafe, so the
+//! time includes the search for fixes.
 
-#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a benchmark reads the real clock")]
+#![allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "a benchmark reads the real clock"
+)]
 
 use std::fmt::Write as _;
 use std::process::{Command, Stdio};
@@ -24,20 +30,34 @@ fn description() -> Result<String, std::fmt::Error> {
         let retention = 3_600_000 * (1 + topic % 25);
         writeln!(
             text,
-            "Topic: topic{topic}\tPartitionCount: 12\tReplicationFactor: {factor}\tConfigs: {config},retention.ms={retention}"
+            "Topic: topic{topic}\tPartitionCount: 12\tReplicationFactor: {factor}\tConfigs: \
+             {config},retention.ms={retention}"
         )?;
         for partition in 0..12 {
-            let replicas: Vec<String> = (0..factor).map(|replica| ((topic + partition + replica) % 6 + 1).to_string()).collect();
-            writeln!(text, "\tTopic: topic{topic}\tPartition: {partition}\tReplicas: {0}\tIsr: {0}", replicas.join(","))?;
+            let replicas: Vec<String> = (0..factor)
+                .map(|replica| ((topic + partition + replica) % 6 + 1).to_string())
+                .collect();
+            writeln!(
+                text,
+                "\tTopic: topic{topic}\tPartition: {partition}\tReplicas: {0}\tIsr: {0}",
+                replicas.join(",")
+            )?;
         }
     }
     Ok(text)
 }
 
-/// Returns the peak resident memory of a running process in kB. The figure is available only on Linux.
+/// Returns the peak resident memory of a running process in kB. The figure is available only on
+/// Linux.
 fn peak_kilobytes(process: u32) -> Option<u64> {
     let status = std::fs::read_to_string(format!("/proc/{process}/status")).ok()?;
-    status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?.trim().trim_end_matches(" kB").parse().ok()
+    status
+        .lines()
+        .find_map(|line| line.strip_prefix("VmHWM:"))?
+        .trim()
+        .trim_end_matches(" kB")
+        .parse()
+        .ok()
 }
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -51,7 +71,10 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     command.current_dir(&directory).args(["audit", "--jobs", "2", "topics.txt"]);
     for broker in 1..=6 {
         let name = format!("server-{broker}.properties");
-        std::fs::write(directory.path().join(&name), format!("node.id={broker}\nbroker.rack=zone-{}\n", broker % 3))?;
+        std::fs::write(
+            directory.path().join(&name),
+            format!("node.id={broker}\nbroker.rack=zone-{}\n", broker % 3),
+        )?;
         command.arg(name);
     }
     let report = directory.path().join("report.txt");
@@ -65,7 +88,11 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let (elapsed, report) = (started.elapsed(), std::fs::read_to_string(report)?);
     assert!(child.wait()?.success(), "the audit failed");
     report.lines().take(10).for_each(|line| println!("{line}"));
-    let memory = peak.map_or_else(|| "not measured".to_owned(), |kilobytes| format!("{} MB", kilobytes / 1_000));
-    println!("\n{} problems, {elapsed:.1?}, peak memory {memory}", report.matches("    Replay  ").count());
+    let memory = peak
+        .map_or_else(|| "not measured".to_owned(), |kilobytes| format!("{} MB", kilobytes / 1_000));
+    println!(
+        "\n{} problems, {elapsed:.1?}, peak memory {memory}",
+        report.matches("    Replay  ").count()
+    );
     Ok(())
 }

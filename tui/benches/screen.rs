@@ -1,7 +1,12 @@
-//! Benchmarks the terminal UI on long runs. Run it with `cargo bench -p tribunal-tui --bench screen`. The benchmark prints median
-//! and maximum times. Slow results never fail the benchmark, because the times depend on the machine.
+//! Benchmarks the terminal UI on long runs. Run it with
+//! `cargo bench -p tribunal-tui --bench screen`. The benchmark prints median and maximum times.
+//! Slow results never fail the benchmark, because the times depend on the machine.
 
-#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a benchmark measures wall-clock time")]
+#![allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "a benchmark measures wall-clock time"
+)]
 
 use std::hint::black_box;
 use std::sync::Arc;
@@ -39,7 +44,8 @@ fn main() {
     println!("run with {events} events (median and maximum, in ms)");
     print("time to the first frame", opened.collect(), 1_000, "1000");
 
-    let recording = |settings| Arc::new(Recording::new(storm(LONG_RUN_EVENTS, settings), &[], Vec::new()));
+    let recording =
+        |settings| Arc::new(Recording::new(storm(LONG_RUN_EVENTS, settings), &[], Vec::new()));
     let run = recording(&[]);
     println!("run with {} events (median and maximum, in µs)", run.events().len());
     measure(Model::new(Arc::clone(&run)));
@@ -52,13 +58,27 @@ fn main() {
     measure(model.compared_with(run));
 
     let wide = Arc::new(Recording::new(large_cluster_trace(), &[], Vec::new()));
-    println!("run with {} events, 20 brokers and 2,000 partitions (median and maximum, in µs)", wide.events().len());
+    println!(
+        "run with {} events, 20 brokers and 2,000 partitions (median and maximum, in µs)",
+        wide.events().len()
+    );
     let mut model = Model::new(wide);
-    print("building the Flow index, in ms", vec![micros(|| model.flow().steps().len())], 1_000, "none");
+    print(
+        "building the Flow index, in ms",
+        vec![micros(|| model.flow().steps().len())],
+        1_000,
+        "none",
+    );
     model.shows = ViewKind::Flow;
-    // The steps of the Flow view are the expensive frames, because they have captions and moving records.
-    let steps: Vec<Step> =
-        model.flow().steps().iter().map(|step| step.step).step_by(1 + model.flow().steps().len() / 100).collect();
+    // The steps of the Flow view are the expensive frames, because they have captions and moving
+    // records.
+    let steps: Vec<Step> = model
+        .flow()
+        .steps()
+        .iter()
+        .map(|step| step.step)
+        .step_by(1 + model.flow().steps().len() / 100)
+        .collect();
     let frames = steps.into_iter().chain(positions()).filter_map(|position| {
         model.move_to(position);
         (0..3).map(|_| micros(|| frame(&model, LARGE_SCREEN))).min()
@@ -66,7 +86,8 @@ fn main() {
     print("200x60 frame: 0 Flow", frames.collect(), 1, "2000");
 }
 
-/// Runs a cluster with 20 brokers and 2,000 partitions, in which one broker crashes, until the run has [`LONG_RUN_EVENTS`] events.
+/// Runs a cluster with 20 brokers and 2,000 partitions, in which one broker crashes, until the run
+/// has [`LONG_RUN_EVENTS`] events.
 fn large_cluster_trace() -> Trace {
     let text = r#"
 name = "wide"
@@ -83,8 +104,11 @@ consumers = [{ id = "packer", count = 8, group = "packers", topics = ["orders", 
 faults = [{ at = "15s", crash = "b7", restart-after = "12s" }]
 "#;
     let scenario = Scenario::read(text, "wide").expect("the scenario is valid");
-    let (mut session, mut recorder) = (Session::new(&scenario, &RunOptions::from_seed(1)), Recorder::new(true));
-    while session.world().next_step().0 < LONG_RUN_EVENTS && session.turn(&mut |event, source| recorder.observe(event, source)) {}
+    let (mut session, mut recorder) =
+        (Session::new(&scenario, &RunOptions::from_seed(1)), Recorder::new(true));
+    while session.world().next_step().0 < LONG_RUN_EVENTS
+        && session.turn(&mut |event, source| recorder.observe(event, source))
+    {}
     recorder.into_trace()
 }
 
@@ -109,7 +133,8 @@ fn measure(mut model: Model) {
         }
         for (view_kind, times) in ViewKind::ALL.into_iter().zip(&mut frames) {
             model.shows = view_kind;
-            // Take the fastest of three attempts, because a busy machine often interrupts one attempt.
+            // Take the fastest of three attempts, because a busy machine often interrupts one
+            // attempt.
             let fastest = (0..3).map(|_| micros(|| frame(&model, LARGE_SCREEN))).min();
             times.extend(fastest);
         }
@@ -123,10 +148,12 @@ fn measure(mut model: Model) {
     }
 }
 
-/// Returns steps scattered across the run. To avoid repeats, the distance between successive steps is coprime with the number of
-/// steps in the run.
+/// Returns steps scattered across the run. To avoid repeats, the distance between successive steps
+/// is coprime with the number of steps in the run.
 fn positions() -> impl Iterator<Item = Step> {
-    (1..=SAMPLE_POSITIONS).map(|index| Step(u32::try_from(u64::from(index) * 618_033 % u64::from(LONG_RUN_EVENTS)).unwrap_or(0)))
+    (1..=SAMPLE_POSITIONS).map(|index| {
+        Step(u32::try_from(u64::from(index) * 618_033 % u64::from(LONG_RUN_EVENTS)).unwrap_or(0))
+    })
 }
 
 fn micros<T>(work: impl FnOnce() -> T) -> u128 {
@@ -138,23 +165,32 @@ fn micros<T>(work: impl FnOnce() -> T) -> u128 {
 fn print(label: &str, mut times: Vec<u128>, unit: u128, goal: &str) {
     times.sort_unstable();
     let at = |position: usize| times.get(position).map_or(0, |time| time / unit);
-    println!("  {label:<36} {:>7} {:>7}   (goal {goal})", at(times.len() / 2), at(times.len().saturating_sub(1)));
+    println!(
+        "  {label:<36} {:>7} {:>7}   (goal {goal})",
+        at(times.len() / 2),
+        at(times.len().saturating_sub(1))
+    );
 }
 
-/// Runs the `storm-plain` scenario with the given settings, extending its load and faults until the run has at least `events` events. The
-/// trace includes the run's final event, which is expensive to explain because the UI must examine every record.
+/// Runs the `storm-plain` scenario with the given settings, extending its load and faults until the
+/// run has at least `events` events. The trace includes the run's final event, which is expensive
+/// to explain because the UI must examine every record.
 fn storm(events: u32, settings: &[(&str, &str)]) -> Trace {
     // One minute of `storm-plain` produces more than 40,000 events.
     let extra_seconds = (events / 40_000) * 60;
-    let (_, text) = scenario::embedded("storm-plain").expect("`storm-plain` is an embedded scenario");
-    let extend =
-        |text: String, seconds: u32| text.replace(&format!("\"{seconds}s\""), &format!("\"{}s\"", seconds + extra_seconds));
+    let (_, text) =
+        scenario::embedded("storm-plain").expect("`storm-plain` is an embedded scenario");
+    let extend = |text: String, seconds: u32| {
+        text.replace(&format!("\"{seconds}s\""), &format!("\"{}s\"", seconds + extra_seconds))
+    };
     let text = [60, 40, 42].into_iter().fold(text.to_owned(), extend);
-    let settings: Vec<_> = settings.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
+    let settings: Vec<_> =
+        settings.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
     let scenario = Scenario::read(&text, "storm-plain")
         .and_then(|scenario| scenario.with_settings(&settings))
         .expect("the extended scenario is valid");
     let mut recorder = Recorder::new(true);
-    Session::new(&scenario, &RunOptions::from_seed(1)).run_to_end(&mut |event, source| recorder.observe(event, source));
+    Session::new(&scenario, &RunOptions::from_seed(1))
+        .run_to_end(&mut |event, source| recorder.observe(event, source));
     recorder.into_trace()
 }

@@ -1,5 +1,5 @@
-//! The parts of the `tribunal` binary that other programs and tests can use. Each module is implemented in one of the program's
-//! other crates.
+//! The parts of the `tribunal` binary that other programs and tests can use. Each module is
+//! implemented in one of the program's other crates.
 
 pub use tribunal_console::catalog;
 #[doc(hidden)]

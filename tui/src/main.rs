@@ -1,13 +1,14 @@
 //! The `tribunal` binary, which provides the command-line interface and the terminal UI.
 //!
-//! The exit status is 0 if the run passes, 1 if the run fails and 2 if the input is invalid. The status is 141 if the output pipe
-//! was closed before there was a verdict.
+//! The exit status is 0 if the run passes, 1 if the run fails and 2 if the input is invalid. The
+//! status is 141 if the output pipe was closed before there was a verdict.
 
 mod commands;
 
 use std::process::ExitCode;
 
-/// A fast allocator. Every event in a run allocates memory, and most allocations are small and short-lived.
+/// A fast allocator. Every event in a run allocates memory, and most allocations are small and
+/// short-lived.
 #[cfg(unix)]
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -1,11 +1,11 @@
-//! Tribunal's web page as a WebAssembly module with no imports. The logic lives in `web/site/src/page`, and this crate only passes
-//! strings in and out.
+//! Tribunal's web page as a WebAssembly module with no imports. The logic lives in
+//! `web/site/src/page`, and this crate only passes strings in and out.
 //!
-//! The caller allocates a buffer with [`room`], writes a request into it, calls [`answer`], and reads [`length`] bytes from the
-//! returned pointer.
+//! The caller allocates a buffer with [`room`], writes a request into it, calls [`answer`], and
+//! reads [`length`] bytes from the returned pointer.
 //!
-//! The exports use `no_mangle`, which is an unsafe attribute because two symbols with the same name would cause undefined behavior.
-//! The crate contains no other unsafe code.
+//! The exports use `no_mangle`, which is an unsafe attribute because two symbols with the same name
+//! would cause undefined behavior. The crate contains no other unsafe code.
 
 use std::cell::RefCell;
 use std::panic::set_hook;
@@ -53,12 +53,14 @@ pub extern "C" fn panicked() -> *const u8 {
     put(PANIC.take())
 }
 
-/// Runs the scenario in the buffer and returns its trace hash, or 0 if the scenario is invalid. A test compares this hash with the
-/// hash that the native binary computes.
+/// Runs the scenario in the buffer and returns its trace hash, or 0 if the scenario is invalid. A
+/// test compares this hash with the hash that the native binary computes.
 #[unsafe(no_mangle)]
 pub extern "C" fn hash(seed: u64) -> u64 {
     let text = TEXT.take();
-    let Ok(scenario) = Scenario::read(&String::from_utf8_lossy(&text), "scenario.toml") else { return 0 };
+    let Ok(scenario) = Scenario::read(&String::from_utf8_lossy(&text), "scenario.toml") else {
+        return 0;
+    };
     let mut recorder = Recorder::new(false);
     run(&scenario, &RunOptions::of(seed), &mut |event, line| recorder.observe(event, line));
     recorder.hash()

@@ -21,7 +21,8 @@ use super::{Failure, Setting};
 pub enum Damage {
     /// The amount is 1 if writes, reads or admin requests still failed long after the repair.
     NoRecovery,
-    /// Acknowledged records that the cluster lost. With `acks=0`, every record that was sent counts as acknowledged.
+    /// Acknowledged records that the cluster lost. With `acks=0`, every record that was sent counts
+    /// as acknowledged.
     Lost,
     /// Stored records that a consumer group never processed.
     Skipped,
@@ -31,16 +32,25 @@ pub enum Damage {
     Duplicated,
     /// The longest time without an acknowledgment for a partition, in milliseconds.
     WriteStall,
-    /// The longest time for which a partition had unread records and none were read, in milliseconds.
+    /// The longest time for which a partition had unread records and none were read, in
+    /// milliseconds.
     ReadStall,
     /// Records that a consumer group processed more than once.
     Reprocessed,
 }
 
 impl Damage {
-    /// The kinds of damage in the first audit. The length is part of the type, so this array cannot grow.
+    /// The kinds of damage in the first audit. The length is part of the type, so this array cannot
+    /// grow.
     #[doc(hidden)]
-    pub const ALL: [Self; 6] = [Self::Lost, Self::Skipped, Self::Duplicated, Self::Reprocessed, Self::WriteStall, Self::ReadStall];
+    pub const ALL: [Self; 6] = [
+        Self::Lost,
+        Self::Skipped,
+        Self::Duplicated,
+        Self::Reprocessed,
+        Self::WriteStall,
+        Self::ReadStall,
+    ];
     /// All kinds of damage, starting with the worst.
     pub const RANKED: [Self; 8] = [
         Self::NoRecovery,
@@ -61,7 +71,8 @@ impl Damage {
         matches!(self, Self::Lost | Self::Skipped)
     }
 
-    /// Returns whether a run with this lag measures the damage. The lag itself stalls writes, and can make them time out.
+    /// Returns whether a run with this lag measures the damage. The lag itself stalls writes, and
+    /// can make them time out.
     pub(super) fn is_measured(self, lag: Lag) -> bool {
         lag == Lag::None || !(self.is_stall() || self == Self::FailedSends)
     }
@@ -69,7 +80,9 @@ impl Damage {
     /// Returns the worst incident that shows this damage.
     pub(super) fn incident(self, diagnosis: &Diagnosis) -> Option<&Incident> {
         let kinds: &[IncidentKind] = match self {
-            Self::NoRecovery => &[IncidentKind::StalledWrites, IncidentKind::NoLeader, IncidentKind::StalledReads],
+            Self::NoRecovery => {
+                &[IncidentKind::StalledWrites, IncidentKind::NoLeader, IncidentKind::StalledReads]
+            }
             Self::Lost => &[IncidentKind::Lost],
             Self::Skipped => &[IncidentKind::Skipped],
             Self::FailedSends => &[IncidentKind::FailedSends],
@@ -78,8 +91,13 @@ impl Damage {
             Self::ReadStall => &[IncidentKind::StalledReads],
             Self::Reprocessed => &[IncidentKind::Reprocessed],
         };
-        let mut matching = diagnosis.incidents.iter().filter(|incident| kinds.contains(&incident.kind));
-        if self == Self::NoRecovery { matching.max_by_key(|incident| incident.size()) } else { matching.next() }
+        let mut matching =
+            diagnosis.incidents.iter().filter(|incident| kinds.contains(&incident.kind));
+        if self == Self::NoRecovery {
+            matching.max_by_key(|incident| incident.size())
+        } else {
+            matching.next()
+        }
     }
 
     /// Returns the key in the JSON report.
@@ -101,7 +119,8 @@ impl Damage {
 pub(super) struct Measurement {
     /// The value for each kind of damage, in the order of [`Damage::RANKED`].
     values: [u64; 8],
-    /// Whether the failure had an effect and every client worked before it, so that the absence of damage means something.
+    /// Whether the failure had an effect and every client worked before it, so that the absence of
+    /// damage means something.
     pub is_valid: bool,
     /// A clause that describes the first client that did not work before the failure.
     pub broken_client: Option<String>,
@@ -118,7 +137,11 @@ pub(super) struct Measurement {
 
 impl Measurement {
     pub fn amount(&self, damage: Damage) -> u64 {
-        self.values.get(damage as usize).copied().filter(|_| damage.is_measured(self.lag)).unwrap_or(0)
+        self.values
+            .get(damage as usize)
+            .copied()
+            .filter(|_| damage.is_measured(self.lag))
+            .unwrap_or(0)
     }
 
     /// Returns the number of records that were lost or skipped.
@@ -133,7 +156,12 @@ fn total(missing: &[MissingRecords]) -> u64 {
 
 impl Subject {
     /// Returns the text of the scenario for one run of an audit.
-    pub fn scenario_text(&self, settings: &[Setting], failure: Failure, seed: u64) -> Result<String, Problem> {
+    pub fn scenario_text(
+        &self,
+        settings: &[Setting],
+        failure: Failure,
+        seed: u64,
+    ) -> Result<String, Problem> {
         let cluster = self.with_settings(settings)?;
         if !cluster.allows(failure) {
             return Err(match failure {
@@ -141,11 +169,15 @@ impl Subject {
                     "the brokers have no racks, so no rack can be lost",
                     "set `broker.rack`, or add --set racks=3",
                 ),
-                Failure::NewConsumerCrash => Problem::with_help("no file configures a consumer", "also pass a consumer's file"),
+                Failure::NewConsumerCrash => Problem::with_help(
+                    "no file configures a consumer",
+                    "also pass a consumer's file",
+                ),
                 _ => Problem::with_help("the cluster has only one broker", "add --set brokers=3"),
             });
         }
-        let recovery_time = cluster.measure(failure, seed).map_or(RECOVERY_TIMES[0], |run| run.recovery_time);
+        let recovery_time =
+            cluster.measure(failure, seed).map_or(RECOVERY_TIMES[0], |run| run.recovery_time);
         Ok(cluster.plan(failure, seed)?.scenario(recovery_time).sorted_text())
     }
 }
@@ -163,8 +195,14 @@ impl AuditedCluster {
         Ok(run)
     }
 
-    /// Repeats a measured run and diagnoses it. The audit verifies its own fixes, so the diagnosis runs no experiments.
-    pub fn diagnose(&self, failure: Failure, seed: u64, run: &Measurement) -> Result<Diagnosis, Problem> {
+    /// Repeats a measured run and diagnoses it. The audit verifies its own fixes, so the diagnosis
+    /// runs no experiments.
+    pub fn diagnose(
+        &self,
+        failure: Failure,
+        seed: u64,
+        run: &Measurement,
+    ) -> Result<Diagnosis, Problem> {
         let scenario = parse_scenario(&self.plan(failure, seed)?.scenario(run.recovery_time))?;
         Ok(Diagnosis::from_seed(&scenario, scenario.seed))
     }
@@ -174,8 +212,13 @@ impl AuditedCluster {
         let (observer, outcome) = Observer::run(&scenario, scenario.seed);
         if let Some(message) = &outcome.summary.failed_assertion {
             let (failure, seed) = (plan.failure.name(), scenario.seed);
-            let help = format!("this is a bug in Tribunal; to audit the other failures, add --skip {failure}");
-            return Err(Problem::with_help(format!("the run of {failure} with seed {seed} failed an assertion: {message}"), help));
+            let help = format!(
+                "this is a bug in Tribunal; to audit the other failures, add --skip {failure}"
+            );
+            return Err(Problem::with_help(
+                format!("the run of {failure} with seed {seed} failed an assertion: {message}"),
+                help,
+            ));
         }
         let summary = outcome.account.unwrap_or_default();
         let broken_client = self.broken_client(&scenario, &summary, &observer, Instant(plan.at.0));
@@ -186,37 +229,61 @@ impl AuditedCluster {
 
         let probes = Instant(plan.probe_time(recovery_time).0);
         let is_rolling = plan.failure == Failure::RollingRestart && self.ephemeral.is_empty();
-        let is_probed = |process| scenario.producers.iter().any(|producer| producer.setup.process == process);
+        let is_probed =
+            |process| scenario.producers.iter().any(|producer| producer.setup.process == process);
         let has_recovered = observer.config_changed >= probes
-            && observer.acknowledgments.iter().all(|((process, _), (_, last))| *last >= probes || !is_probed(*process))
+            && observer
+                .acknowledgments
+                .iter()
+                .all(|((process, _), (_, last))| *last >= probes || !is_probed(*process))
             && summary.readers.iter().all(|group| group.unread == 0)
-            && !(is_rolling && effect.is_some_and(|effect| effect.started < self.servers().len() as u64));
+            && !(is_rolling
+                && effect.is_some_and(|effect| effect.started < self.servers().len() as u64));
 
-        let (mut lost, mut failed, mut write_stall, mut lossy_topics) = (0, 0, Duration::ZERO, BTreeSet::new());
+        let (mut lost, mut failed, mut write_stall, mut lossy_topics) =
+            (0, 0, Duration::ZERO, BTreeSet::new());
         for producer in &summary.producers {
             let records = total(&producer.lost) + producer.never_stored + producer.stored_and_lost;
-            let spec = scenario.producers.iter().find(|spec| records > 0 && spec.setup.name == producer.client);
+            let spec = scenario
+                .producers
+                .iter()
+                .find(|spec| records > 0 && spec.setup.name == producer.client);
             lossy_topics.extend(spec.map(|spec| spec.setup.topic.clone()));
             lost += records;
             failed += producer.failed.values().chain(producer.unknown.values()).sum::<u64>();
-            for span in [producer.partition_without_writes, producer.without_writes, producer.without_sends] {
+            for span in
+                [producer.partition_without_writes, producer.without_writes, producer.without_sends]
+            {
                 write_stall = write_stall.max(span.length);
             }
         }
         let values = Damage::RANKED.map(|damage| match damage {
             Damage::NoRecovery => u64::from(is_valid && !has_recovered),
             Damage::Lost => lost,
-            Damage::Skipped => summary.readers.iter().map(|group| total(&group.passed_over) + group.never_processed).sum(),
+            Damage::Skipped => summary
+                .readers
+                .iter()
+                .map(|group| total(&group.passed_over) + group.never_processed)
+                .sum(),
             Damage::Duplicated => summary.duplicates,
             Damage::Reprocessed => observer.reprocessed,
             // The errors and pauses of a client that never worked say nothing about the failure.
             _ if broken_client.is_some() => 0,
             Damage::FailedSends => failed,
             Damage::WriteStall => write_stall.as_millis(),
-            Damage::ReadStall => summary.readers.iter().map(|group| group.without_reads.length.as_millis()).max().unwrap_or(0),
+            Damage::ReadStall => summary
+                .readers
+                .iter()
+                .map(|group| group.without_reads.length.as_millis())
+                .max()
+                .unwrap_or(0),
         });
         Ok(Measurement {
-            fingerprint: Fingerprint::new(scenario_digest(&scenario), scenario.seed, observer.digest),
+            fingerprint: Fingerprint::new(
+                scenario_digest(&scenario),
+                scenario.seed,
+                observer.digest,
+            ),
             values,
             is_valid,
             broken_client,
@@ -224,21 +291,40 @@ impl AuditedCluster {
             lag: plan.lag,
             acknowledged: outcome.counts.acked,
             lossy_topics,
-            has_lost_offsets: outcome.verdict.violations.iter().any(|violation| violation.check == "fetched-offset"),
+            has_lost_offsets: outcome
+                .verdict
+                .violations
+                .iter()
+                .any(|violation| violation.check == "fetched-offset"),
             recovery_time,
         })
     }
 
-    /// Describes a producer that could not write to all of its partitions before `failure`, or a group that never read a record.
-    fn broken_client(&self, scenario: &Scenario, summary: &ClientSummary, observer: &Observer, failure: Instant) -> Option<String> {
+    /// Describes a producer that could not write to all of its partitions before `failure`, or a
+    /// group that never read a record.
+    fn broken_client(
+        &self,
+        scenario: &Scenario,
+        summary: &ClientSummary,
+        observer: &Observer,
+        failure: Instant,
+    ) -> Option<String> {
         for setup in scenario.producers.iter().map(|producer| &producer.setup) {
-            let written =
-                observer.acknowledgments.iter().filter(|((process, _), (first, _))| *process == setup.process && *first < failure);
+            let written = observer
+                .acknowledgments
+                .iter()
+                .filter(|((process, _), (first, _))| *process == setup.process && *first < failure);
             if (written.count() as u64) < self.partition_count(&setup.topic) {
-                let producer = summary.producers.iter().find(|producer| producer.client == setup.name);
-                let error = producer.and_then(|producer| producer.behind_timeouts.keys().chain(producer.failed.keys()).next());
+                let producer =
+                    summary.producers.iter().find(|producer| producer.client == setup.name);
+                let error = producer.and_then(|producer| {
+                    producer.behind_timeouts.keys().chain(producer.failed.keys()).next()
+                });
                 let error = error.map(|code| format!(" ({code})")).unwrap_or_default();
-                return Some(format!("the producer `{}` cannot write to {}{error}", setup.name, setup.topic));
+                return Some(format!(
+                    "the producer `{}` cannot write to {}{error}",
+                    setup.name, setup.topic
+                ));
             }
         }
         match summary.readers.iter().find(|group| group.received == 0) {

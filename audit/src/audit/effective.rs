@@ -26,8 +26,11 @@ struct Listing<'l> {
 
 impl Listing<'_> {
     fn source(&self, scope: &str, name: &str, key: &str) -> Option<String> {
-        let paths =
-            if name.is_empty() { vec![key.to_owned()] } else { vec![format!("{scope}.{name}.{key}"), format!("{scope}.*.{key}")] };
+        let paths = if name.is_empty() {
+            vec![key.to_owned()]
+        } else {
+            vec![format!("{scope}.{name}.{key}"), format!("{scope}.*.{key}")]
+        };
         if self.options.iter().any(|(option, _)| paths.contains(option)) {
             return Some("--set".to_owned());
         }
@@ -38,12 +41,13 @@ impl Listing<'_> {
     fn add(&mut self, scope: &'static str, name: &str, key: &'static str, value: Option<String>) {
         let value = value.unwrap_or_default();
         let is_assumed = ["kafka", "brokers", "controllers"].contains(&key);
-        let source = self.source(scope, name, key).unwrap_or_else(|| if is_assumed { "assumed" } else { "default" }.to_owned());
+        let source = self
+            .source(scope, name, key)
+            .unwrap_or_else(|| if is_assumed { "assumed" } else { "default" }.to_owned());
         let names = Vec::from_iter((!name.is_empty()).then(|| name.to_owned()));
-        let same = self
-            .settings
-            .iter_mut()
-            .find(|other| (other.scope, other.key, &other.value, &other.source) == (scope, key, &value, &source));
+        let same = self.settings.iter_mut().find(|other| {
+            (other.scope, other.key, &other.value, &other.source) == (scope, key, &value, &source)
+        });
         match same {
             Some(same) => same.names.extend(names),
             None => self.settings.push(EffectiveSetting { scope, key, value, source, names }),
@@ -52,7 +56,11 @@ impl Listing<'_> {
 }
 
 /// Returns the deciding settings. `options` are the user's `--set` options.
-pub(super) fn effective_settings(subject: &Subject, audited: &AuditedCluster, options: &[Setting]) -> Vec<EffectiveSetting> {
+pub(super) fn effective_settings(
+    subject: &Subject,
+    audited: &AuditedCluster,
+    options: &[Setting],
+) -> Vec<EffectiveSetting> {
     let mut listing = Listing { subject, options, settings: Vec::new() };
     let (scenario, cluster) = (&audited.scenario, &audited.scenario.cluster);
     let sizes = [
@@ -60,7 +68,10 @@ pub(super) fn effective_settings(subject: &Subject, audited: &AuditedCluster, op
         ("brokers", cluster.initial_brokers().to_string()),
         ("controllers", cluster.voters.to_string()),
         ("racks", cluster.all_racks().len().to_string()),
-        ("storage", if audited.ephemeral.is_empty() { "persistent" } else { "ephemeral" }.to_owned()),
+        (
+            "storage",
+            if audited.ephemeral.is_empty() { "persistent" } else { "ephemeral" }.to_owned(),
+        ),
         ("min.insync.replicas", cluster.topic_defaults.min_insync_replicas.to_string()),
     ];
     for (key, value) in sizes {
@@ -73,9 +84,16 @@ pub(super) fn effective_settings(subject: &Subject, audited: &AuditedCluster, op
     for key in keys {
         listing.add("cluster", "", key, cluster.config.get(key));
     }
-    for key in ["replication-factor", "min.insync.replicas", "unclean.leader.election.enable", "flush.messages"] {
+    for key in [
+        "replication-factor",
+        "min.insync.replicas",
+        "unclean.leader.election.enable",
+        "flush.messages",
+    ] {
         for topic in &scenario.topics {
-            let value = effective_config(scenario, topic).get(key).unwrap_or_else(|| topic.replication_factor.to_string());
+            let value = effective_config(scenario, topic)
+                .get(key)
+                .unwrap_or_else(|| topic.replication_factor.to_string());
             listing.add("topic", &topic.name, key, Some(value));
         }
     }
@@ -84,8 +102,11 @@ pub(super) fn effective_settings(subject: &Subject, audited: &AuditedCluster, op
             listing.add("producer", &id, key, config.get(key));
         }
     }
-    let consumers: BTreeMap<_, _> =
-        scenario.consumers.iter().map(|spec| (spec.crew.as_ref().unwrap_or(&spec.setup.name), &spec.setup.config)).collect();
+    let consumers: BTreeMap<_, _> = scenario
+        .consumers
+        .iter()
+        .map(|spec| (spec.crew.as_ref().unwrap_or(&spec.setup.name), &spec.setup.config))
+        .collect();
     for key in ["enable.auto.commit", "auto.offset.reset"] {
         for (id, config) in &consumers {
             listing.add("consumer", id, key, config.get(key));

@@ -20,7 +20,8 @@ pub enum Failure {
 }
 
 impl Failure {
-    /// The single failures of the first audit. The length is part of the type, so this array cannot grow.
+    /// The single failures of the first audit. The length is part of the type, so this array cannot
+    /// grow.
     #[doc(hidden)]
     pub const ALL: [Self; 7] = [
         Self::BrokerCrash,
@@ -73,7 +74,8 @@ impl Failure {
         }
     }
 
-    /// Returns the longest pause in seconds that a fully replicated cluster has with Kafka's default timeouts.
+    /// Returns the longest pause in seconds that a fully replicated cluster has with Kafka's
+    /// default timeouts.
     pub(super) fn normal_pause(self, damage: Damage) -> u64 {
         match (self, damage) {
             // Consumers keep fetching from the former leader until they refresh their metadata.
@@ -87,7 +89,10 @@ impl Failure {
             // The controller waits for broker.session.timeout.ms before it elects new leaders.
             (Self::BrokerCrash, _) => 15,
             // Clients need time to find a partition's leader.
-            (Self::None | Self::RollingRestart | Self::ConsumerCrash | Self::NewConsumerCrash, _) => 2,
+            (
+                Self::None | Self::RollingRestart | Self::ConsumerCrash | Self::NewConsumerCrash,
+                _,
+            ) => 2,
         }
     }
 }

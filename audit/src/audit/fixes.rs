@@ -1,8 +1,9 @@
 //! Searches for the settings that prevent one kind of damage.
 //!
-//! The search applies every change that could help, and then takes back each change that the worst run does not need, starting with
-//! the least desirable change. The remaining changes are verified with all of the failure's runs. If another run still has the
-//! damage, the search repeats with that run too. A fix is dropped if it increases the loss in any failure.
+//! The search applies every change that could help, and then takes back each change that the worst
+//! run does not need, starting with the least desirable change. The remaining changes are verified
+//! with all of the failure's runs. If another run still has the damage, the search repeats with
+//! that run too. A fix is dropped if it increases the loss in any failure.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -30,7 +31,12 @@ pub(super) struct Fix {
 
 pub(super) fn settings_of(changes: &[Change]) -> Vec<Setting> {
     let mut seen = BTreeSet::new();
-    changes.iter().flat_map(|change| &change.settings).filter(|setting| seen.insert(*setting)).cloned().collect()
+    changes
+        .iter()
+        .flat_map(|change| &change.settings)
+        .filter(|setting| seen.insert(*setting))
+        .cloned()
+        .collect()
 }
 
 /// Results that several threads share, and that are computed only once.
@@ -38,7 +44,9 @@ struct Cache<K, V>(Mutex<BTreeMap<K, Arc<OnceLock<V>>>>);
 
 impl<K: Ord, V: Clone> Cache<K, V> {
     fn get(&self, key: K, compute: impl FnOnce() -> V) -> V {
-        let cell = Arc::clone(self.0.lock().unwrap_or_else(PoisonError::into_inner).entry(key).or_default());
+        let cell = Arc::clone(
+            self.0.lock().unwrap_or_else(PoisonError::into_inner).entry(key).or_default(),
+        );
         cell.get_or_init(compute).clone()
     }
 }
@@ -55,32 +63,61 @@ pub(super) struct FixSearch<'s> {
 }
 
 impl<'s> FixSearch<'s> {
-    pub fn new(subject: &'s Subject, settings: &'s [Setting], rows: &'s [Row], has_fixed_runs: bool) -> Self {
-        Self { subject, settings, rows, has_fixed_runs, clusters: Cache(Mutex::default()), runs: Cache(Mutex::default()) }
+    pub fn new(
+        subject: &'s Subject,
+        settings: &'s [Setting],
+        rows: &'s [Row],
+        has_fixed_runs: bool,
+    ) -> Self {
+        Self {
+            subject,
+            settings,
+            rows,
+            has_fixed_runs,
+            clusters: Cache(Mutex::default()),
+            runs: Cache(Mutex::default()),
+        }
     }
 
-    /// Returns a fix for each of the findings of one failure, which must be ordered by seriousness. Lesser damage is often a
-    /// symptom of the same cause, so the earlier fixes are tried first.
+    /// Returns a fix for each of the findings of one failure, which must be ordered by seriousness.
+    /// Lesser damage is often a symptom of the same cause, so the earlier fixes are tried first.
     pub fn fix_all(&self, findings: &[Finding]) -> Vec<Option<Fix>> {
         let mut fixes: Vec<Option<Fix>> = Vec::new();
         for finding in findings {
-            let is_cured = |fix: &&Fix| !finding.is_normal && self.damage(&fix.changes, finding, finding.seed) <= finding.goal;
-            let mut earlier = fixes.iter().rev().flatten().filter(is_cured).filter_map(|fix| self.verify(&fix.changes, finding));
+            let is_cured = |fix: &&Fix| {
+                !finding.is_normal
+                    && self.damage(&fix.changes, finding, finding.seed) <= finding.goal
+            };
+            let mut earlier = fixes
+                .iter()
+                .rev()
+                .flatten()
+                .filter(is_cured)
+                .filter_map(|fix| self.verify(&fix.changes, finding));
             let reused = earlier.find(|(fix, _)| fix.remaining <= finding.goal).map(|(fix, _)| fix);
-            fixes.push(reused.or_else(|| self.search(finding).filter(|fix| !self.worsens_loss(&fix.changes, finding))));
+            fixes.push(reused.or_else(|| {
+                self.search(finding).filter(|fix| !self.worsens_loss(&fix.changes, finding))
+            }));
         }
         fixes
     }
 
     fn search(&self, finding: &Finding) -> Option<Fix> {
-        let mut candidates = candidates(self.cluster(&[])?.as_ref(), finding.damage, finding.is_normal);
+        let mut candidates =
+            candidates(self.cluster(&[])?.as_ref(), finding.damage, finding.is_normal);
 
         candidates.retain(|change| self.cluster(std::slice::from_ref(change)).is_some());
-        // A change that removes only a small part of the damage is not worth reporting, and neither is one that still loses records.
-        let worthwhile = if finding.damage <= Damage::Skipped { 0 } else { finding.goal.max(finding.worst * 3 / 4) };
+        // A change that removes only a small part of the damage is not worth reporting, and neither
+        // is one that still loses records.
+        let worthwhile = if finding.damage <= Damage::Skipped {
+            0
+        } else {
+            finding.goal.max(finding.worst * 3 / 4)
+        };
         let (mut seeds, mut best) = (vec![finding.seed], None::<Fix>);
         for _ in 0..ROUNDS_MAX {
-            let reachable = seeds.iter().map(|seed| self.damage(&candidates, finding, *seed)).max()?;
+            let reachable =
+                seeds.iter().map(|seed| self.damage(&candidates, finding, *seed)).max()?;
             if reachable > worthwhile {
                 break;
             }
@@ -89,13 +126,17 @@ impl<'s> FixSearch<'s> {
             for index in (0..candidates.len()).rev() {
                 let mut reduced = changes.clone();
                 reduced.remove(index);
-                if !reduced.is_empty() && seeds.iter().rev().all(|seed| self.damage(&reduced, finding, *seed) <= goal) {
+                if !reduced.is_empty()
+                    && seeds.iter().rev().all(|seed| self.damage(&reduced, finding, *seed) <= goal)
+                {
                     changes = reduced;
                 }
             }
             let (fix, seed) = self.verify(&changes, finding)?;
             let is_final = fix.remaining <= goal || seeds.contains(&seed);
-            if fix.remaining <= worthwhile && best.as_ref().is_none_or(|best| fix.remaining < best.remaining) {
+            if fix.remaining <= worthwhile
+                && best.as_ref().is_none_or(|best| fix.remaining < best.remaining)
+            {
                 best = Some(fix);
             }
             if is_final {
@@ -106,14 +147,16 @@ impl<'s> FixSearch<'s> {
         best
     }
 
-    /// Repeats the runs that measure a finding's damage. Returns the result and the seed of the worst run.
+    /// Repeats the runs that measure a finding's damage. Returns the result and the seed of the
+    /// worst run.
     fn verify(&self, changes: &[Change], finding: &Finding) -> Option<(Fix, u64)> {
         let count = if self.has_fixed_runs || finding.failure == Failure::None {
             self.row(finding.failure)?.runs.len() as u64
         } else {
             self.cluster(changes)?.runs_needed()
         };
-        let seeds: Vec<u64> = (0..count).filter(|seed| finding.damage.is_measured(Lag::of_seed(*seed))).collect();
+        let seeds: Vec<u64> =
+            (0..count).filter(|seed| finding.damage.is_measured(Lag::of_seed(*seed))).collect();
         let mut worst = (0, finding.seed);
         for seed in &seeds {
             worst = worst.max((self.damage(changes, finding, *seed), *seed));
@@ -122,21 +165,39 @@ impl<'s> FixSearch<'s> {
             }
         }
         let (remaining, seed) = worst;
-        Some((Fix { changes: changes.to_vec(), remaining, is_complete: remaining <= finding.limit, runs: seeds.len() }, seed))
+        Some((
+            Fix {
+                changes: changes.to_vec(),
+                remaining,
+                is_complete: remaining <= finding.limit,
+                runs: seeds.len(),
+            },
+            seed,
+        ))
     }
 
-    /// Returns whether the changes increase the loss in the run of each failure that is most likely to lose records.
+    /// Returns whether the changes increase the loss in the run of each failure that is most likely
+    /// to lose records.
     fn worsens_loss(&self, changes: &[Change], finding: &Finding) -> bool {
         let Some(cluster) = self.cluster(&[]) else { return true };
         Failure::SINGLE.into_iter().filter(|failure| cluster.allows(*failure)).any(|failure| {
             let runs = self.row(failure).into_iter().flat_map(|row| &row.runs);
             let worst = runs.map(Measurement::loss).zip(0..).max().filter(|(loss, _)| *loss > 0);
-            let seed = worst.map_or(if failure == finding.failure { finding.seed } else { RUNS_PER_TARGET - 1 }, |(_, seed)| seed);
-            let Some(after) = self.run(changes, failure, seed).map(|run| run.loss()) else { return true };
-            let Some(before) = self.run(&[], failure, seed).filter(|run| after > 0 && run.amount(Damage::NoRecovery) == 0) else {
+            let seed = worst.map_or(
+                if failure == finding.failure { finding.seed } else { RUNS_PER_TARGET - 1 },
+                |(_, seed)| seed,
+            );
+            let Some(after) = self.run(changes, failure, seed).map(|run| run.loss()) else {
+                return true;
+            };
+            let Some(before) = self
+                .run(&[], failure, seed)
+                .filter(|run| after > 0 && run.amount(Damage::NoRecovery) == 0)
+            else {
                 return false;
             };
-            // Any change shifts the timing of a run, and the loss in a power failure is random unless every write is flushed.
+            // Any change shifts the timing of a run, and the loss in a power failure is random
+            // unless every write is flushed.
             match failure {
                 Failure::PowerLoss => cluster.flushes_every_write() && before.loss() == 0,
                 _ => after > before.loss() + before.loss() / 5,
@@ -150,24 +211,37 @@ impl<'s> FixSearch<'s> {
 
     fn cluster(&self, changes: &[Change]) -> Option<Arc<AuditedCluster>> {
         let settings = [self.settings, &settings_of(changes)].concat();
-        self.clusters.get(settings.clone(), || self.subject.with_settings(&settings).ok().map(Arc::new))
+        self.clusters
+            .get(settings.clone(), || self.subject.with_settings(&settings).ok().map(Arc::new))
     }
 
     fn run(&self, changes: &[Change], failure: Failure, seed: u64) -> Option<Measurement> {
-        let original = self.row(failure).filter(|_| changes.is_empty()).and_then(|row| row.runs.get(usize::try_from(seed).ok()?));
+        let original = self
+            .row(failure)
+            .filter(|_| changes.is_empty())
+            .and_then(|row| row.runs.get(usize::try_from(seed).ok()?));
         let measure = || self.cluster(changes)?.measure(failure, seed).ok();
         original.cloned().or_else(|| self.runs.get((settings_of(changes), failure, seed), measure))
     }
 
     /// Returns a finding's damage in one run with these changes.
     fn damage(&self, changes: &[Change], finding: &Finding, seed: u64) -> u64 {
-        // More replicas can add a lag to a run that had none, and the run would then no longer measure pauses.
-        let seed = if finding.damage.is_measured(Lag::of_seed(seed)) { seed } else { seed - seed % RUNS_PER_TARGET };
-        let is_new = |damage: Damage| self.row(finding.failure).is_some_and(|row| row.worst(damage).0 == 0);
+        // More replicas can add a lag to a run that had none, and the run would then no longer
+        // measure pauses.
+        let seed = if finding.damage.is_measured(Lag::of_seed(seed)) {
+            seed
+        } else {
+            seed - seed % RUNS_PER_TARGET
+        };
+        let is_new =
+            |damage: Damage| self.row(finding.failure).is_some_and(|row| row.worst(damage).0 == 0);
         match self.run(changes, finding.failure, seed) {
             Some(run) if !run.is_valid || run.amount(Damage::NoRecovery) > 0 => BROKEN,
             Some(run)
-                if run.loss() > 0 && is_new(Damage::Lost) && is_new(Damage::Skipped) && finding.damage != Damage::NoRecovery =>
+                if run.loss() > 0
+                    && is_new(Damage::Lost)
+                    && is_new(Damage::Skipped)
+                    && finding.damage != Damage::NoRecovery =>
             {
                 BROKEN
             }

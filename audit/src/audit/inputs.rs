@@ -1,4 +1,5 @@
-//! Reads what an audit must know about a scenario's origin: where its settings came from, and which parts were not understood.
+//! Reads what an audit must know about a scenario's origin: where its settings came from, and which
+//! parts were not understood.
 
 use std::collections::BTreeMap;
 
@@ -12,11 +13,15 @@ fn text(table: &Document, key: &str) -> String {
     table.string(key).unwrap_or_default().to_owned()
 }
 
-/// Returns the gaps of the import, and the parts of the scenario that the audit leaves out although they can change its result.
+/// Returns the gaps of the import, and the parts of the scenario that the audit leaves out although
+/// they can change its result.
 pub(super) fn gaps(root: &Document, file: &str, edition: u32) -> Vec<Gap> {
     let imported = root.table("audit").unwrap_or_default();
-    let gap =
-        |table: Document| Gap { item: text(&table, "item"), location: text(&table, "location"), reason: text(&table, "reason") };
+    let gap = |table: Document| Gap {
+        item: text(&table, "item"),
+        location: text(&table, "location"),
+        reason: text(&table, "reason"),
+    };
     let mut gaps: Vec<Gap> = imported.tables("not-understood").map(gap).collect();
     for (owner, key) in [
         (Owner::Broker, "cluster"),
@@ -25,7 +30,9 @@ pub(super) fn gaps(root: &Document, file: &str, edition: u32) -> Vec<Gap> {
         (Owner::Producer, "producers"),
         (Owner::Consumer, "consumers"),
     ] {
-        for config in root.tables(key).chain(root.table(key)).filter_map(|table| table.table("config")) {
+        for config in
+            root.tables(key).chain(root.table(key)).filter_map(|table| table.table("config"))
+        {
             gaps.extend(unmodeled_settings(owner, &config, file, edition));
         }
     }
@@ -34,7 +41,8 @@ pub(super) fn gaps(root: &Document, file: &str, edition: u32) -> Vec<Gap> {
         let words: Vec<&str> = command.split_whitespace().collect();
         matches!(
             words[..],
-            ["set" | "unset", "topic" | "broker" | "cluster", ..] | ["create-topic" | "reassign" | "remove-voter", ..]
+            ["set" | "unset", "topic" | "broker" | "cluster", ..]
+                | ["create-topic" | "reassign" | "remove-voter", ..]
         )
     };
     let omitted = [
@@ -44,7 +52,11 @@ pub(super) fn gaps(root: &Document, file: &str, edition: u32) -> Vec<Gap> {
             "The audit does not run the commands that change the cluster.",
         ),
         ("vary", root.has("vary"), "The audit does not vary settings. Pass each value with --set."),
-        ("services", root.has("services"), "The audit does not run services, so it does not know the settings of their clients."),
+        (
+            "services",
+            root.has("services"),
+            "The audit does not run services, so it does not know the settings of their clients.",
+        ),
         (
             "share-group",
             root.tables("consumers").any(|consumer| consumer.has("share-group")),
@@ -52,22 +64,34 @@ pub(super) fn gaps(root: &Document, file: &str, edition: u32) -> Vec<Gap> {
         ),
     ];
     for (item, _, reason) in omitted.into_iter().filter(|(_, applies, _)| *applies) {
-        gaps.push(Gap { item: item.to_owned(), location: file.to_owned(), reason: reason.to_owned() });
+        gaps.push(Gap {
+            item: item.to_owned(),
+            location: file.to_owned(),
+            reason: reason.to_owned(),
+        });
     }
     gaps
 }
 
 pub(super) fn defects(root: &Document) -> Vec<Defect> {
-    let defect = |table: Document| Defect { location: text(&table, "location"), description: text(&table, "description") };
+    let defect = |table: Document| Defect {
+        location: text(&table, "location"),
+        description: text(&table, "description"),
+    };
     root.table("audit").unwrap_or_default().tables("cannot-work").map(defect).collect()
 }
 
-/// Returns the scenario's file as the source of every setting that the scenario states, keyed as in `--set`.
+/// Returns the scenario's file as the source of every setting that the scenario states, keyed as in
+/// `--set`.
 pub(super) fn sources(root: &Document, scenario: &Scenario) -> BTreeMap<String, String> {
-    let mut tables =
-        vec![(String::new(), root.table("cluster").unwrap_or_default()), (String::new(), root.table("audit").unwrap_or_default())];
+    let mut tables = vec![
+        (String::new(), root.table("cluster").unwrap_or_default()),
+        (String::new(), root.table("audit").unwrap_or_default()),
+    ];
     for (section, list, id) in OWNERS {
-        tables.extend(root.tables(list).map(|table| (format!("{section}.{}.", text(&table, id)), table)));
+        tables.extend(
+            root.tables(list).map(|table| (format!("{section}.{}.", text(&table, id)), table)),
+        );
     }
     let mut sources = BTreeMap::new();
     for (prefix, table) in tables {
@@ -75,7 +99,11 @@ pub(super) fn sources(root: &Document, scenario: &Scenario) -> BTreeMap<String, 
             let key = match key {
                 "assignment" => "replication-factor",
                 "ephemeral-storage" => "storage",
-                _ => Owner::Broker.synonyms().iter().find(|synonym| synonym.server == key).map_or(key, |synonym| synonym.topic),
+                _ => Owner::Broker
+                    .synonyms()
+                    .iter()
+                    .find(|synonym| synonym.server == key)
+                    .map_or(key, |synonym| synonym.topic),
             };
             sources.insert(format!("{prefix}{key}"), scenario.file.clone());
         }

@@ -1,11 +1,13 @@
 //! Tests a cluster against the failures that operators plan for.
 //!
-//! `subject` takes the cluster, the topics and the client settings from a scenario. `plan` adds a load and one failure, which it aims at
-//! one of the `targets`, and `damage` measures the result. For each kind of damage, `fixes` searches among the `changes` for those
-//! that prevent it, and [`report`] ranks and prints the problems.
+//! `subject` takes the cluster, the topics and the client settings from a scenario. `plan` adds a
+//! load and one failure, which it aims at one of the `targets`, and `damage` measures the result.
+//! For each kind of damage, `fixes` searches among the `changes` for those that prevent it, and
+//! [`report`] ranks and prints the problems.
 //!
-//! Invariant: an audit is complete only if all of its input was understood, and if in every run the clients worked before the failure
-//! and the failure had an effect. A fix is reported only with the result of all runs that measure its damage.
+//! Invariant: an audit is complete only if all of its input was understood, and if in every run the
+//! clients worked before the failure and the failure had an effect. A fix is reported only with the
+//! result of all runs that measure its damage.
 
 mod changes;
 mod damage;
@@ -45,10 +47,12 @@ pub type Setting = (String, String);
 #[derive(Clone, Debug)]
 pub struct AuditOptions {
     pub failures: Vec<Failure>,
-    /// The number of runs for each failure, or `None` for at least 12 and enough to hit every target.
+    /// The number of runs for each failure, or `None` for at least 12 and enough to hit every
+    /// target.
     pub runs: Option<u64>,
     pub settings: Vec<Setting>,
-    /// The longest pause in writes or reads that is not reported as a problem, or `None` for 20 s (2 s in the `fast` profile).
+    /// The longest pause in writes or reads that is not reported as a problem, or `None` for 20 s
+    /// (2 s in the `fast` profile).
     pub max_stall: Option<Duration>,
     pub jobs: Option<usize>,
 }
@@ -57,7 +61,8 @@ pub struct AuditOptions {
 #[derive(Clone, Debug)]
 struct Row {
     failure: Failure,
-    /// The result of each run, by seed. The list is empty if the failure cannot happen in this cluster.
+    /// The result of each run, by seed. The list is empty if the failure cannot happen in this
+    /// cluster.
     runs: Vec<Measurement>,
 }
 
@@ -73,17 +78,33 @@ impl Row {
         by_seed.max_by_key(|(value, seed)| (*value, std::cmp::Reverse(*seed))).unwrap_or((0, 0))
     }
 
-    fn finding(&self, damage: Damage, cluster: &AuditedCluster, max_stall: Duration) -> Option<Finding> {
+    fn finding(
+        &self,
+        damage: Damage,
+        cluster: &AuditedCluster,
+        max_stall: Duration,
+    ) -> Option<Finding> {
         let (failure, (worst, seed)) = (self.failure, self.worst(damage));
-        let unavoidable = cluster.seconds(if failure == Failure::PowerLoss { plan::POWER_OUTAGE } else { 0 });
+        let unavoidable =
+            cluster.seconds(if failure == Failure::PowerLoss { plan::POWER_OUTAGE } else { 0 });
         let limit = if damage.is_stall() { max_stall.plus(unavoidable).as_millis() } else { 0 };
-        let bad_runs: Vec<&Measurement> = self.runs.iter().filter(|run| run.amount(damage) > limit).collect();
-        let normal = if damage.is_stall() { cluster.seconds(failure.normal_pause(damage)).as_millis() } else { 0 };
+        let bad_runs: Vec<&Measurement> =
+            self.runs.iter().filter(|run| run.amount(damage) > limit).collect();
+        let normal = if damage.is_stall() {
+            cluster.seconds(failure.normal_pause(damage)).as_millis()
+        } else {
+            0
+        };
         let is_normal = match damage {
             Damage::Reprocessed => bad_runs.iter().all(|run| !run.has_lost_offsets),
             _ => worst <= normal,
         };
-        let topics = bad_runs.iter().flat_map(|run| &run.lossy_topics).filter(|_| damage == Damage::Lost).cloned().collect();
+        let topics = bad_runs
+            .iter()
+            .flat_map(|run| &run.lossy_topics)
+            .filter(|_| damage == Damage::Lost)
+            .cloned()
+            .collect();
         (worst > limit).then_some(Finding {
             failure,
             damage,
@@ -111,7 +132,8 @@ struct Finding {
     fingerprint: Fingerprint,
     /// The largest acceptable damage.
     limit: u64,
-    /// The largest damage that a fix may leave. A fix for an abnormal pause only needs to make the pause normal.
+    /// The largest damage that a fix may leave. A fix for an abnormal pause only needs to make the
+    /// pause normal.
     goal: u64,
     bad_runs: usize,
     /// Whether a fully replicated cluster with Kafka's defaults has the same damage.
@@ -140,21 +162,32 @@ pub struct Audit {
     counts_overlapping: bool,
 }
 
-/// Runs an audit. `progress` receives the name of the current stage, and the number of its finished and of all its steps.
-pub fn audit(subject: &Subject, options: &AuditOptions, progress: &mut dyn FnMut(&str, u64, u64)) -> Result<Audit, Problem> {
+/// Runs an audit. `progress` receives the name of the current stage, and the number of its finished
+/// and of all its steps.
+pub fn audit(
+    subject: &Subject,
+    options: &AuditOptions,
+    progress: &mut dyn FnMut(&str, u64, u64),
+) -> Result<Audit, Problem> {
     let mut audit = audit_without_fixes(subject, options, progress)?;
     let search = FixSearch::new(subject, &options.settings, &audit.rows, options.runs.is_some());
-    let by_failure: Vec<&[Finding]> = audit.findings.chunk_by(|first, second| first.failure == second.failure).collect();
+    let by_failure: Vec<&[Finding]> =
+        audit.findings.chunk_by(|first, second| first.failure == second.failure).collect();
     progress("fixes", 0, by_failure.len() as u64);
-    let fixes =
-        in_parallel(options.jobs, &by_failure, |findings| search.fix_all(findings), |done, all| progress("fixes", done, all));
+    let fixes = in_parallel(
+        options.jobs,
+        &by_failure,
+        |findings| search.fix_all(findings),
+        |done, all| progress("fixes", done, all),
+    );
     for (finding, fix) in audit.findings.iter_mut().zip(fixes.into_iter().flatten()) {
         finding.fix = fix;
     }
     Ok(audit)
 }
 
-/// Like [`audit`], but skips the search for fixes, which takes most of the time and does not affect the verdict.
+/// Like [`audit`], but skips the search for fixes, which takes most of the time and does not affect
+/// the verdict.
 pub fn audit_without_fixes(
     subject: &Subject,
     options: &AuditOptions,
@@ -168,12 +201,19 @@ pub fn audit_without_fixes(
     if let Some(client) = control.broken_client.as_ref().filter(|_| defects.is_empty()) {
         defects.push(Defect {
             location: String::new(),
-            description: format!("Even without a failure, {client}. Use --replay none to see that run."),
+            description: format!(
+                "Even without a failure, {client}. Use --replay none to see that run."
+            ),
         });
     }
-    let count = |failure: Failure| if cluster.allows(failure) { options.runs.unwrap_or(runs_needed) } else { 0 };
-    let jobs: Vec<(Failure, u64)> =
-        options.failures.iter().flat_map(|failure| (0..count(*failure)).map(|seed| (*failure, seed))).collect();
+    let count = |failure: Failure| {
+        if cluster.allows(failure) { options.runs.unwrap_or(runs_needed) } else { 0 }
+    };
+    let jobs: Vec<(Failure, u64)> = options
+        .failures
+        .iter()
+        .flat_map(|failure| (0..count(*failure)).map(|seed| (*failure, seed)))
+        .collect();
     let results = in_parallel(
         options.jobs,
         &jobs,
@@ -183,16 +223,29 @@ pub fn audit_without_fixes(
     let mut results = results.into_iter();
     let mut rows = vec![Row { failure: Failure::None, runs: vec![control] }];
     for &failure in &options.failures {
-        let runs = results.by_ref().take(usize::try_from(count(failure)).unwrap_or(0)).collect::<Result<_, _>>()?;
+        let runs = results
+            .by_ref()
+            .take(usize::try_from(count(failure)).unwrap_or(0))
+            .collect::<Result<_, _>>()?;
         rows.push(Row { failure, runs });
     }
-    let mut findings: Vec<Finding> =
-        rows.iter().flat_map(|row| Damage::RANKED.map(|damage| row.finding(damage, &cluster, max_stall))).flatten().collect();
+    let mut findings: Vec<Finding> = rows
+        .iter()
+        .flat_map(|row| Damage::RANKED.map(|damage| row.finding(damage, &cluster, max_stall)))
+        .flatten()
+        .collect();
     // Several findings often have the same worst run.
     let mut worst_runs = Vec::new();
     for row in &rows {
-        let is_worst = |seed: u64| findings.iter().any(|finding| (finding.failure, finding.seed) == (row.failure, seed));
-        worst_runs.extend((0..).zip(&row.runs).filter(|(seed, _)| is_worst(*seed)).map(|(seed, run)| (row.failure, seed, run)));
+        let is_worst = |seed: u64| {
+            findings.iter().any(|finding| (finding.failure, finding.seed) == (row.failure, seed))
+        };
+        worst_runs.extend(
+            (0..)
+                .zip(&row.runs)
+                .filter(|(seed, _)| is_worst(*seed))
+                .map(|(seed, run)| (row.failure, seed, run)),
+        );
     }
     let diagnoses = in_parallel(
         options.jobs,
@@ -202,7 +255,9 @@ pub fn audit_without_fixes(
     );
     for ((failure, seed, _), diagnosis) in worst_runs.into_iter().zip(diagnoses) {
         let diagnosis = diagnosis?;
-        for finding in findings.iter_mut().filter(|finding| (finding.failure, finding.seed) == (failure, seed)) {
+        for finding in
+            findings.iter_mut().filter(|finding| (finding.failure, finding.seed) == (failure, seed))
+        {
             finding.incident = finding.damage.incident(&diagnosis).cloned();
         }
     }
@@ -220,7 +275,8 @@ pub fn audit_without_fixes(
     })
 }
 
-/// Applies `work` to every item on several threads, and returns the results in the order of the items.
+/// Applies `work` to every item on several threads, and returns the results in the order of the
+/// items.
 fn in_parallel<T: Sync, R: Send>(
     jobs: Option<usize>,
     items: &[T],
@@ -258,10 +314,12 @@ impl Audit {
         self.findings.iter().any(|finding| finding.damage == damage && self.counts(finding.failure))
     }
 
-    /// Returns whether the audit tested at least one failure, and whether every run tested its failure.
+    /// Returns whether the audit tested at least one failure, and whether every run tested its
+    /// failure.
     fn is_tested(&self) -> bool {
         let rows = || self.rows.iter().filter(|row| self.counts(row.failure));
-        rows().any(|row| row.failure != Failure::None && row.tested() > 0) && rows().all(|row| row.tested() == row.runs.len())
+        rows().any(|row| row.failure != Failure::None && row.tested() > 0)
+            && rows().all(|row| row.tested() == row.runs.len())
     }
 
     /// Returns whether all of the input was understood and every failure was tested.
@@ -270,7 +328,8 @@ impl Audit {
         self.gaps.is_empty() && self.is_tested()
     }
 
-    /// Returns whether the audit is complete, the cluster works and always recovers, and no run had any of the `forbidden` damage.
+    /// Returns whether the audit is complete, the cluster works and always recovers, and no run had
+    /// any of the `forbidden` damage.
     #[must_use]
     pub fn passes(&self, forbidden: &[Damage]) -> bool {
         self.is_complete()

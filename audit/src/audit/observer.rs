@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_core::check::{CustomCheck, RunState};
 use tribunal_core::event::{ClientFact, ControllerFact, Event, Fact};
-use tribunal_core::ids::{BrokerId, Digest, Offset, PartitionIndex, ProcessId, TopicId, TopicPartition};
+use tribunal_core::ids::{
+    BrokerId, Digest, Offset, PartitionIndex, ProcessId, TopicId, TopicPartition,
+};
 use tribunal_core::scenario::Scenario;
 use tribunal_core::time::Instant;
 use tribunal_core::trace::fingerprint::RunDigest;
@@ -25,13 +27,15 @@ pub(super) struct Observer {
     pub active_consumers: BTreeSet<ProcessId>,
     /// The time at which the controller last changed a setting.
     pub config_changed: Instant,
-    /// The number of times that a group processed a record again. A record that was only polled twice does not count.
+    /// The number of times that a group processed a record again. A record that was only polled
+    /// twice does not count.
     pub reprocessed: u64,
     /// The time at which each follower first left the ISR of a partition with these replicas.
     pub isr_exits: BTreeMap<(Vec<BrokerId>, BrokerId), Instant>,
     topics: BTreeMap<String, TopicId>,
     replicas: BTreeMap<TopicPartition, Vec<BrokerId>>,
-    /// The first member of each consumer's group. Transactional consumers are absent, because an abort undoes their processing.
+    /// The first member of each consumer's group. Transactional consumers are absent, because an
+    /// abort undoes their processing.
     groups: BTreeMap<ProcessId, ProcessId>,
     processed: BTreeSet<(ProcessId, TopicPartition, Offset, Digest)>,
 }
@@ -41,11 +45,22 @@ impl Observer {
         let mut observer = Self::default();
         let mut first_members = BTreeMap::new();
         for setup in scenario.consumers.iter().map(|consumer| &consumer.setup) {
-            if setup.application.writes.as_ref().is_none_or(|writes| writes.config.transactional_id.is_none()) {
-                observer.groups.insert(setup.process, *first_members.entry(&setup.config.group_id).or_insert(setup.process));
+            if setup
+                .application
+                .writes
+                .as_ref()
+                .is_none_or(|writes| writes.config.transactional_id.is_none())
+            {
+                observer.groups.insert(
+                    setup.process,
+                    *first_members.entry(&setup.config.group_id).or_insert(setup.process),
+                );
             }
         }
-        let outcome = Trial::new(scenario).keep_trace(false).with_client_summary().run_checked(seed, Some(&mut observer));
+        let outcome = Trial::new(scenario)
+            .keep_trace(false)
+            .with_client_summary()
+            .run_checked(seed, Some(&mut observer));
         (observer, outcome)
     }
 
@@ -63,27 +78,46 @@ impl CustomCheck for Observer {
     fn after(&mut self, event: &Event, _state: RunState<'_>) -> Result<(), String> {
         self.digest.observe(event);
         match &event.fact {
-            Fact::Controller(ControllerFact::ControllerActivated { .. }) => self.controller = Some(event.process),
-            Fact::Controller(ControllerFact::ConfigChanged { .. }) => self.config_changed = event.at,
-            Fact::Controller(ControllerFact::TopicCreated { topic }) => _ = self.topics.insert(topic.name.clone(), topic.id),
+            Fact::Controller(ControllerFact::ControllerActivated { .. }) => {
+                self.controller = Some(event.process)
+            }
+            Fact::Controller(ControllerFact::ConfigChanged { .. }) => {
+                self.config_changed = event.at
+            }
+            Fact::Controller(ControllerFact::TopicCreated { topic }) => {
+                _ = self.topics.insert(topic.name.clone(), topic.id)
+            }
             Fact::Controller(ControllerFact::PartitionChanged { partition, now }) => {
                 let mut replicas = now.replicas.clone();
                 replicas.sort_by_key(|broker| Some(*broker) != now.leader);
-                let is_internal = self.topics.iter().any(|(name, id)| *id == partition.topic && name.starts_with("__"));
-                for follower in replicas.iter().filter(|broker| !is_internal && !now.isr.contains(**broker)) {
+                let is_internal = self
+                    .topics
+                    .iter()
+                    .any(|(name, id)| *id == partition.topic && name.starts_with("__"));
+                for follower in
+                    replicas.iter().filter(|broker| !is_internal && !now.isr.contains(**broker))
+                {
                     self.isr_exits.entry((replicas.clone(), *follower)).or_insert(event.at);
                 }
                 self.replicas.insert(*partition, replicas);
             }
             Fact::Client(ClientFact::SendAcknowledged { partition, .. }) => {
-                self.acknowledgments.entry((event.process, *partition)).or_insert((event.at, event.at)).1 = event.at;
+                self.acknowledgments
+                    .entry((event.process, *partition))
+                    .or_insert((event.at, event.at))
+                    .1 = event.at;
             }
-            Fact::Client(ClientFact::PositionSet { .. }) => _ = self.first_positions.entry(event.process).or_insert(event.at),
-            Fact::Client(ClientFact::CommitInvoked { .. }) => _ = self.commits.insert(event.process, event.at),
+            Fact::Client(ClientFact::PositionSet { .. }) => {
+                _ = self.first_positions.entry(event.process).or_insert(event.at)
+            }
+            Fact::Client(ClientFact::CommitInvoked { .. }) => {
+                _ = self.commits.insert(event.process, event.at)
+            }
             Fact::Client(ClientFact::RecordProcessed { partition, offset, digest }) => {
                 self.active_consumers.insert(event.process);
                 if let Some(group) = self.groups.get(&event.process) {
-                    self.reprocessed += u64::from(!self.processed.insert((*group, *partition, *offset, *digest)));
+                    self.reprocessed +=
+                        u64::from(!self.processed.insert((*group, *partition, *offset, *digest)));
                 }
             }
             _ => {}

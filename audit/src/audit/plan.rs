@@ -1,11 +1,12 @@
 //! Writes the scenario for one run of an audit.
 //!
-//! A run has a light load throughout, and a burst at the moment of the failure, because some records are at risk for only a few
-//! milliseconds. After the repair, every producer writes to every partition and an operator changes a setting. These probes show
-//! whether the cluster has recovered.
+//! A run has a light load throughout, and a burst at the moment of the failure, because some
+//! records are at risk for only a few milliseconds. After the repair, every producer writes to
+//! every partition and an operator changes a setting. These probes show whether the cluster has
+//! recovered.
 //!
-//! The cluster elects its coordinators and its controller. To aim at one of them, the audit first simulates the start of the run,
-//! which the later faults cannot change.
+//! The cluster elects its coordinators and its controller. To aim at one of them, the audit first
+//! simulates the start of the run, which the later faults cannot change.
 
 use std::collections::BTreeMap;
 
@@ -21,12 +22,15 @@ use super::targets::{Lag, Replicas, Target, pick};
 
 /// The times of a run in seconds, for Kafka's real timeouts.
 const CLIENTS_START: u64 = 4;
-/// The consumer groups need time to form. With `auto.offset.reset=latest`, they would skip any earlier record.
+/// The consumer groups need time to form. With `auto.offset.reset=latest`, they would skip any
+/// earlier record.
 const LOAD_START: u64 = 14;
 const FAILURE_AT: u64 = 21;
-/// The outage is longer than the 45 s of a consumer's session timeout, so a failover ends well before the repair does.
+/// The outage is longer than the 45 s of a consumer's session timeout, so a failover ends well
+/// before the repair does.
 const OUTAGE: u64 = 60;
-/// The pauses of a run with lag are not measured, so its outage only needs to outlast the failover by this time.
+/// The pauses of a run with lag are not measured, so its outage only needs to outlast the failover
+/// by this time.
 const OUTAGE_AFTER_FAILOVER: u64 = 15;
 pub(super) const POWER_OUTAGE: u64 = 10;
 /// The time between the replacements of two servers with ephemeral storage.
@@ -34,8 +38,8 @@ const REPLACEMENT_INTERVAL: u64 = 15;
 const SETTLE_TIME: u64 = 7;
 /// The longest time by which a timeout of the cluster or of a client prolongs a run.
 const TIMEOUT_MAX: u64 = 600;
-/// The times that a cluster gets to recover. Each time is tried only if the cluster has not recovered within the previous time. The
-/// last one exceeds the 300 s of `metadata.max.age.ms`.
+/// The times that a cluster gets to recover. Each time is tried only if the cluster has not
+/// recovered within the previous time. The last one exceeds the 300 s of `metadata.max.age.ms`.
 pub(super) const RECOVERY_TIMES: [u64; 3] = [10, 60, 360];
 
 /// The time in which a commit reaches the coordinator.
@@ -73,11 +77,15 @@ fn stop(kind: &str, victims: impl Into<Literal>, at: Duration, outage: Duration)
 }
 
 fn lost_fetches(from: Vec<String>, to: BrokerId, at: Duration, until: Duration) -> Document {
-    let loss = Document::from_entry("from", from).with("to", to.to_string()).with("percent", 100).with("api", "fetch");
+    let loss = Document::from_entry("from", from)
+        .with("to", to.to_string())
+        .with("percent", 100)
+        .with("api", "fetch");
     timed(at).with("loss", loss).with("heal-after", format_time(Duration(until.0 - at.0)))
 }
 
-/// Returns whether a consumer can commit the offset of a record that it is still processing, as librdkafka does by default.
+/// Returns whether a consumer can commit the offset of a record that it is still processing, as
+/// librdkafka does by default.
 pub(super) fn commits_in_background(consumer: &ConsumerSpec) -> bool {
     consumer.setup.application.hands_over && consumer.setup.config.enable_auto_commit
 }
@@ -96,14 +104,22 @@ impl AuditedCluster {
         timeout.min(self.seconds(TIMEOUT_MAX))
     }
 
-    /// Returns a time in the run, postponed if the cluster makes new groups wait longer than by default.
+    /// Returns a time in the run, postponed if the cluster makes new groups wait longer than by
+    /// default.
     fn after_start(&self, seconds: u64) -> Duration {
         let delay = self.capped(self.scenario.cluster.config.group_initial_rebalance_delay);
         self.seconds(seconds).plus(Duration(2 * delay.0.saturating_sub(self.seconds(3).0)))
     }
 
     fn linger(&self) -> Duration {
-        self.capped(self.scenario.producers.iter().map(|producer| producer.setup.config.linger).max().unwrap_or_default())
+        self.capped(
+            self.scenario
+                .producers
+                .iter()
+                .map(|producer| producer.setup.config.linger)
+                .max()
+                .unwrap_or_default(),
+        )
     }
 
     /// Returns the time after which the controller has replaced a failed leader.
@@ -111,34 +127,53 @@ impl AuditedCluster {
         self.capped(self.scenario.cluster.config.broker_session_timeout).plus(self.seconds(3))
     }
 
-    /// Returns the time after which every consumer has committed an offset, so that a failure meets a group in its steady state.
+    /// Returns the time after which every consumer has committed an offset, so that a failure meets
+    /// a group in its steady state.
     fn warm_up_time(&self) -> Duration {
         let configs = self.scenario.consumers.iter().map(|consumer| &consumer.setup.config);
-        let interval = configs.filter(|config| config.enable_auto_commit).map(|config| config.auto_commit_interval).max();
-        let first_commit = self.after_start(LOAD_START + 2).plus(self.capped(interval.unwrap_or_default()));
+        let interval = configs
+            .filter(|config| config.enable_auto_commit)
+            .map(|config| config.auto_commit_interval)
+            .max();
+        let first_commit =
+            self.after_start(LOAD_START + 2).plus(self.capped(interval.unwrap_or_default()));
         self.after_start(FAILURE_AT).max(first_commit).plus(self.linger())
     }
 
     pub fn partition_count(&self, topic: &str) -> u64 {
-        self.scenario.topics.iter().find(|other| other.name == topic).map_or(1, |topic| topic.assignment.len() as u64)
+        self.scenario
+            .topics
+            .iter()
+            .find(|other| other.name == topic)
+            .map_or(1, |topic| topic.assignment.len() as u64)
     }
 
-    /// Returns the scenario without faults. Each producer writes to every partition at the start and at `until`, and sends one
-    /// more record at each of the times in `burst`.
+    /// Returns the scenario without faults. Each producer writes to every partition at the start
+    /// and at `until`, and sends one more record at each of the times in `burst`.
     fn with_load(&self, burst: &[Duration], until: Duration, duration: Duration) -> Document {
         let from = self.after_start(LOAD_START);
         let rate = i64::try_from(1_000_000 / self.seconds(1).0).unwrap_or(1);
-        let load = Document::from_entry("from", format_time(from)).with("until", format_time(until)).with("rate", rate);
+        let load = Document::from_entry("from", format_time(from))
+            .with("until", format_time(until))
+            .with("rate", rate);
         let start = format_time(self.seconds(CLIENTS_START));
         let mut table = self.table.clone();
         table.edit_tables("producers", |producer| {
             let partitions = self.partition_count(producer.string("topic").unwrap_or_default());
             let id = producer.string("id").unwrap_or_default();
-            let times = (0..partitions).map(|_| from).chain(burst.iter().copied()).chain((0..partitions).map(|_| until));
+            let times = (0..partitions)
+                .map(|_| from)
+                .chain(burst.iter().copied())
+                .chain((0..partitions).map(|_| until));
             let mut records = Vec::new();
             for (number, at) in (0_u64..).zip(times) {
                 let partition = i64::try_from(number % partitions).unwrap_or(0);
-                records.push(timed(at).with("key", format!("r{number}")).with("value", id).with("partition", partition));
+                records.push(
+                    timed(at)
+                        .with("key", format!("r{number}"))
+                        .with("value", id)
+                        .with("partition", partition),
+                );
             }
             producer.set("start", &start);
             producer.set("load", load.clone());
@@ -146,9 +181,11 @@ impl AuditedCluster {
         });
         table.edit_tables("consumers", |consumer| {
             consumer.set("start", &start);
-            // Processing takes time, so that a consumer can crash between processing a record and committing its offset.
+            // Processing takes time, so that a consumer can crash between processing a record and
+            // committing its offset.
             consumer.edit_table("processing", |processing| {
-                let has_worker = processing.get("hands-over").is_some_and(|value| value.sorted_text() == "true");
+                let has_worker =
+                    processing.get("hands-over").is_some_and(|value| value.sorted_text() == "true");
                 processing.set_default("per-record", if has_worker { "40ms" } else { "3ms" });
             });
         });
@@ -160,20 +197,34 @@ impl AuditedCluster {
         let target = self.target(seed);
         let warm = self.warm_up_time();
         let mut before = Observer::default();
-        if target.is_elected() || matches!(failure, Failure::ConsumerCrash | Failure::NewConsumerCrash) {
-            let end = if failure == Failure::ConsumerCrash { warm } else { self.after_start(LOAD_START + 1) };
-            before = Observer::run(&parse_scenario(&self.with_load(&[], Duration(end.0 - 1), end))?, seed).0;
+        if target.is_elected()
+            || matches!(failure, Failure::ConsumerCrash | Failure::NewConsumerCrash)
+        {
+            let end = if failure == Failure::ConsumerCrash {
+                warm
+            } else {
+                self.after_start(LOAD_START + 1)
+            };
+            before = Observer::run(
+                &parse_scenario(&self.with_load(&[], Duration(end.0 - 1), end))?,
+                seed,
+            )
+            .0;
         }
         let (victim, replicas) = self.resolve(&target, &before);
         let lagging = self.lagging_followers(&replicas, Lag::of_seed(seed));
         let lag = if lagging.is_empty() { Lag::None } else { Lag::of_seed(seed) };
         // The offset moves the failure relative to heartbeats, commits and checkpoints.
-        let lag_start = warm.plus(Duration(seed.wrapping_mul(self.seconds(37).0 / 100) % self.seconds(5).0));
+        let lag_start =
+            warm.plus(Duration(seed.wrapping_mul(self.seconds(37).0 / 100) % self.seconds(5).0));
         let lag_max = self.capped(self.scenario.cluster.config.replica_lag_time_max);
         let at = lag_start.plus(match lag {
             Lag::None => Duration::ZERO,
-            Lag::Brief => self.seconds(1).plus(Duration(2 * self.linger().0)).min(Duration(lag_max.0 / 2)),
-            // A leader removes a follower from the ISR after at most 1.5 times `replica.lag.time.max.ms`.
+            Lag::Brief => {
+                self.seconds(1).plus(Duration(2 * self.linger().0)).min(Duration(lag_max.0 / 2))
+            }
+            // A leader removes a follower from the ISR after at most 1.5 times
+            // `replica.lag.time.max.ms`.
             Lag::OutOfIsr => Duration(lag_max.0 / 2 * 3).plus(self.seconds(3)),
         });
         let consumer_crashes = match failure {
@@ -181,45 +232,84 @@ impl AuditedCluster {
             Failure::NewConsumerCrash => self.early_crashes(&before),
             _ => Vec::new(),
         };
-        Ok(RunPlan { cluster: self, failure, seed, target, lag, victim, replicas, lagging, lag_start, at, consumer_crashes })
+        Ok(RunPlan {
+            cluster: self,
+            failure,
+            seed,
+            target,
+            lag,
+            victim,
+            replicas,
+            lagging,
+            lag_start,
+            at,
+            consumer_crashes,
+        })
     }
 
-    /// Crashes each configured consumer as soon as it has a position, and therefore before it can commit that position.
+    /// Crashes each configured consumer as soon as it has a position, and therefore before it can
+    /// commit that position.
     fn early_crashes(&self, before: &Observer) -> Vec<(String, Duration)> {
         let mut crashes = Vec::new();
         for ConsumerSpec { crew, setup, .. } in &self.scenario.consumers {
             if self.configured_consumers.contains(crew.as_ref().unwrap_or(&setup.name)) {
-                crashes.extend(before.first_positions.get(&setup.process).map(|at| (setup.name.clone(), Duration(at.0 + 1))));
+                crashes.extend(
+                    before
+                        .first_positions
+                        .get(&setup.process)
+                        .map(|at| (setup.name.clone(), Duration(at.0 + 1))),
+                );
             }
         }
         crashes
     }
 
-    /// Selects a member of each group that has partitions. A member that commits in the background crashes just after a commit.
-    fn consumer_crashes(&self, before: &Observer, seed: u64, at: Duration) -> Vec<(String, Duration)> {
+    /// Selects a member of each group that has partitions. A member that commits in the background
+    /// crashes just after a commit.
+    fn consumer_crashes(
+        &self,
+        before: &Observer,
+        seed: u64,
+        at: Duration,
+    ) -> Vec<(String, Duration)> {
         let mut groups: BTreeMap<_, Vec<&ConsumerSpec>> = BTreeMap::new();
-        for consumer in self.scenario.consumers.iter().filter(|consumer| before.active_consumers.contains(&consumer.setup.process))
+        for consumer in self
+            .scenario
+            .consumers
+            .iter()
+            .filter(|consumer| before.active_consumers.contains(&consumer.setup.process))
         {
             groups.entry(&consumer.setup.config.group_id).or_default().push(consumer);
         }
         let mut crashes = Vec::new();
         for member in groups.values().filter_map(|members| pick(members, seed)) {
             let interval = self.capped(member.setup.config.auto_commit_interval).0;
-            let commit = before.commits.get(&member.setup.process).filter(|_| commits_in_background(member));
-            let next_commit = commit.map(|commit| Duration(commit.0 + ((at.0 - commit.0) / interval + 1) * interval));
-            crashes.push((member.setup.name.clone(), next_commit.map_or(at, |commit| commit.plus(COMMIT_TIME))));
+            let commit =
+                before.commits.get(&member.setup.process).filter(|_| commits_in_background(member));
+            let next_commit = commit
+                .map(|commit| Duration(commit.0 + ((at.0 - commit.0) / interval + 1) * interval));
+            crashes.push((
+                member.setup.name.clone(),
+                next_commit.map_or(at, |commit| commit.plus(COMMIT_TIME)),
+            ));
         }
         crashes
     }
 }
 
 impl RunPlan<'_> {
-    /// Returns whether the followers of the targeted partition left the ISR before the failure, if the plan requires that.
+    /// Returns whether the followers of the targeted partition left the ISR before the failure, if
+    /// the plan requires that.
     pub fn has_planned_lag(&self, observer: &Observer) -> bool {
         let has_left = |follower: &BrokerId| {
-            observer.isr_exits.get(&(self.replicas.brokers.clone(), *follower)).is_some_and(|left| left.0 < self.at.0)
+            observer
+                .isr_exits
+                .get(&(self.replicas.brokers.clone(), *follower))
+                .is_some_and(|left| left.0 < self.at.0)
         };
-        self.lag != Lag::OutOfIsr || !matches!(self.target, Target::Leader(_)) || self.lagging.iter().all(has_left)
+        self.lag != Lag::OutOfIsr
+            || !matches!(self.target, Target::Leader(_))
+            || self.lagging.iter().all(has_left)
     }
 
     fn after_failure(&self, seconds: u64) -> Duration {
@@ -232,7 +322,9 @@ impl RunPlan<'_> {
         let servers = cluster.servers().len() as u64;
         match self.failure {
             Failure::None => Duration::ZERO,
-            Failure::RollingRestart if cluster.ephemeral.is_empty() => cluster.seconds(10 + 4 * servers),
+            Failure::RollingRestart if cluster.ephemeral.is_empty() => {
+                cluster.seconds(10 + 4 * servers)
+            }
             Failure::RollingRestart => cluster.seconds(REPLACEMENT_INTERVAL * servers),
             Failure::PowerLoss => cluster.seconds(3 * POWER_OUTAGE),
             Failure::Overlapping => short.plus(cluster.failover_time()),
@@ -245,15 +337,18 @@ impl RunPlan<'_> {
 
     /// Returns the time of the probes, which follow the repair after `recovery_time` seconds.
     pub fn probe_time(&self, recovery_time: u64) -> Duration {
-        let last_failure = self.consumer_crashes.iter().map(|(_, at)| *at).fold(self.at, Duration::max);
-        // A group notices that its offsets are lost only after its requests to the coordinator have timed out.
+        let last_failure =
+            self.consumer_crashes.iter().map(|(_, at)| *at).fold(self.at, Duration::max);
+        // A group notices that its offsets are lost only after its requests to the coordinator have
+        // timed out.
         let rejoin_time = if self.target == Target::GroupCoordinator { 20 } else { 0 };
         last_failure.plus(self.outage()).plus(self.cluster.seconds(recovery_time + rejoin_time))
     }
 
     /// Returns the times of the additional records.
     fn burst(&self) -> Vec<Duration> {
-        let mut windows = vec![(self.at.0.saturating_sub(BURST_RECORDS * BURST_INTERVAL.0), self.at.0)];
+        let mut windows =
+            vec![(self.at.0.saturating_sub(BURST_RECORDS * BURST_INTERVAL.0), self.at.0)];
         if self.lag == Lag::Brief {
             windows = vec![(self.lag_start.0, self.at.0)];
         }
@@ -261,8 +356,10 @@ impl RunPlan<'_> {
             let end = crash.0.saturating_sub(self.cluster.linger().0 + COMMIT_TIME.0);
             windows.push((end.saturating_sub(COMMIT_TIME.0), end));
         }
-        let spread =
-            |(from, to): (u64, u64)| (0..BURST_RECORDS).map(move |number| Duration(from + (to - from) * number / BURST_RECORDS));
+        let spread = |(from, to): (u64, u64)| {
+            (0..BURST_RECORDS)
+                .map(move |number| Duration(from + (to - from) * number / BURST_RECORDS))
+        };
         windows.into_iter().flat_map(spread).collect()
     }
 
@@ -273,7 +370,12 @@ impl RunPlan<'_> {
         let end = probes.plus(cluster.linger()).plus(Duration::from_secs(SETTLE_TIME));
         let mut table = cluster.with_load(&self.burst(), probes, end);
         let topic = cluster.scenario.topics.first().map_or("", |topic| &topic.name);
-        table.set("admin", vec![timed(probes).with("do", format!("set topic {topic} delete.retention.ms=86400001"))]);
+        table.set(
+            "admin",
+            vec![
+                timed(probes).with("do", format!("set topic {topic} delete.retention.ms=86400001")),
+            ],
+        );
         table.set("name", format!("audit-{}", self.failure.name()));
         table.set("seed", i64::try_from(self.seed).unwrap_or(i64::MAX));
         let lag = match self.lag {
@@ -284,7 +386,11 @@ impl RunPlan<'_> {
         table.set("story", format!("{}{lag}.", self.failure.title()));
         let mut faults = self.faults();
         if self.lag != Lag::None {
-            let last_failure = if self.failure == Failure::Overlapping { cluster.failover_time() } else { Duration::ZERO };
+            let last_failure = if self.failure == Failure::Overlapping {
+                cluster.failover_time()
+            } else {
+                Duration::ZERO
+            };
             faults.push(lost_fetches(
                 names(&self.lagging),
                 self.replicas.leader(),
@@ -294,11 +400,19 @@ impl RunPlan<'_> {
         }
         // A group that loses its offsets skips records only if it is behind at that moment.
         if self.target == Target::GroupCoordinator && Lag::of_seed(self.seed) != Lag::None {
-            let consumers = names(cluster.scenario.consumers.iter().map(|consumer| &consumer.setup.name));
-            let delay = Document::from_entry("from", names(cluster.scenario.cluster.initial_broker_ids())).with("to", consumers);
-            let delay = delay.with("api", "fetch").with("responses", true).with("by", format_time(cluster.seconds(2)));
+            let consumers =
+                names(cluster.scenario.consumers.iter().map(|consumer| &consumer.setup.name));
+            let delay =
+                Document::from_entry("from", names(cluster.scenario.cluster.initial_broker_ids()))
+                    .with("to", consumers);
+            let delay = delay
+                .with("api", "fetch")
+                .with("responses", true)
+                .with("by", format_time(cluster.seconds(2)));
             faults.push(
-                timed(self.at).with("delay", delay).with("heal-after", format_time(Duration(self.probe_time(5).0 - self.at.0))),
+                timed(self.at)
+                    .with("delay", delay)
+                    .with("heal-after", format_time(Duration(self.probe_time(5).0 - self.at.0))),
             );
         }
         table.set("faults", faults);
@@ -315,23 +429,33 @@ impl RunPlan<'_> {
             Failure::DiskLoss => vec![stop("replace-disk", victim, at, outage)],
             Failure::RackLoss => {
                 let rack = scenario.cluster.rack_of(self.victim);
-                let is_lost =
-                    |server: &&ProcessId| **server == self.victim || rack.is_some() && scenario.cluster.rack_of(**server) == rack;
+                let is_lost = |server: &&ProcessId| {
+                    **server == self.victim
+                        || rack.is_some() && scenario.cluster.rack_of(**server) == rack
+                };
                 vec![stop("replace-disk", names(servers.iter().filter(is_lost)), at, outage)]
             }
             Failure::LeaderPartition => {
-                // The clients still reach the leader, which keeps acknowledging records that need no follower.
+                // The clients still reach the leader, which keeps acknowledging records that need
+                // no follower.
                 let mut others = names(servers.iter().filter(|server| **server != self.victim));
                 if others.is_empty() {
                     others = names(scenario.producers.iter().map(|producer| &producer.setup.name));
                 }
-                vec![timed(at).with("cut", vec![Literal::from(victim), others.into()]).with("heal-after", format_time(outage))]
+                vec![
+                    timed(at)
+                        .with("cut", vec![Literal::from(victim), others.into()])
+                        .with("heal-after", format_time(outage)),
+                ]
             }
-            Failure::ConsumerCrash | Failure::NewConsumerCrash => {
-                self.consumer_crashes.iter().map(|(name, at)| stop("crash", name, *at, outage)).collect()
-            }
+            Failure::ConsumerCrash | Failure::NewConsumerCrash => self
+                .consumer_crashes
+                .iter()
+                .map(|(name, at)| stop("crash", name, *at, outage))
+                .collect(),
             Failure::RollingRestart if self.cluster.ephemeral.is_empty() => {
-                // A rolling restart has a fixed order, so the target restarts once before it, during the burst.
+                // A rolling restart has a fixed order, so the target restarts once before it,
+                // during the burst.
                 let rolling = timed(self.after_failure(10))
                     .with("rolling-restart", true)
                     .with("pause-between", format_time(self.cluster.seconds(2)));
@@ -343,49 +467,83 @@ impl RunPlan<'_> {
         }
     }
 
-    /// Replaces the servers one at a time, as Kubernetes does when it drains nodes. Kubernetes waits until a broker is ready, but not
-    /// until it has copied its replicas. In a run with followers outside the ISR, the copying takes longer than the replacements.
+    /// Replaces the servers one at a time, as Kubernetes does when it drains nodes. Kubernetes
+    /// waits until a broker is ready, but not until it has copied its replicas. In a run with
+    /// followers outside the ISR, the copying takes longer than the replacements.
     fn replacements(&self, mut servers: Vec<ProcessId>) -> Vec<Document> {
         servers.sort_by_key(|server| *server != self.victim);
         let mut faults = Vec::new();
         for (number, server) in (0..).zip(&servers) {
             let start = number * REPLACEMENT_INTERVAL;
-            faults.push(stop("shutdown", server.to_string(), self.after_failure(start), self.cluster.seconds(6)));
+            faults.push(stop(
+                "shutdown",
+                server.to_string(),
+                self.after_failure(start),
+                self.cluster.seconds(6),
+            ));
             if !self.cluster.ephemeral.contains(&server.to_string()) {
                 continue;
             }
-            faults.push(timed(self.after_failure(start + 5)).with("replace-disk", server.to_string()));
+            faults.push(
+                timed(self.after_failure(start + 5)).with("replace-disk", server.to_string()),
+            );
             if self.lag == Lag::OutOfIsr && matches!(server, ProcessId::Broker(_)) {
-                for leader in self.replicas.brokers.iter().filter(|leader| ProcessId::Broker(**leader) != *server) {
-                    faults.push(lost_fetches(names([server]), *leader, self.after_failure(start + 5), self.at.plus(self.outage())));
+                for leader in self
+                    .replicas
+                    .brokers
+                    .iter()
+                    .filter(|leader| ProcessId::Broker(**leader) != *server)
+                {
+                    faults.push(lost_fetches(
+                        names([server]),
+                        *leader,
+                        self.after_failure(start + 5),
+                        self.at.plus(self.outage()),
+                    ));
                 }
             }
         }
         faults
     }
 
-    /// Powers off all servers. Followers that left the ISR return before the other brokers, which invites an unclean election.
+    /// Powers off all servers. Followers that left the ISR return before the other brokers, which
+    /// invites an unclean election.
     fn power_loss(&self, servers: &[ProcessId]) -> Vec<Document> {
         let mut groups: BTreeMap<(Duration, &str), Vec<String>> = BTreeMap::new();
         for server in servers {
-            let is_late = self.lag == Lag::OutOfIsr && matches!(server, ProcessId::Broker(id) if !self.lagging.contains(id));
+            let is_late = self.lag == Lag::OutOfIsr
+                && matches!(server, ProcessId::Broker(id) if !self.lagging.contains(id));
             let outage = if is_late { self.outage() } else { self.cluster.seconds(POWER_OUTAGE) };
-            let kind = if self.cluster.ephemeral.contains(&server.to_string()) { "replace-disk" } else { "power-off" };
+            let kind = if self.cluster.ephemeral.contains(&server.to_string()) {
+                "replace-disk"
+            } else {
+                "power-off"
+            };
             groups.entry((outage, kind)).or_default().push(server.to_string());
         }
-        groups.into_iter().map(|((outage, kind), group)| stop(kind, group, self.at, outage)).collect()
+        groups
+            .into_iter()
+            .map(|((outage, kind), group)| stop(kind, group, self.at, outage))
+            .collect()
     }
 
-    /// Crashes an in-sync replica and then the target. The replica returns first, without the records that it missed.
+    /// Crashes an in-sync replica and then the target. The replica returns first, without the
+    /// records that it missed.
     fn overlapping_crashes(&self, servers: &[ProcessId]) -> Vec<Document> {
         let mut replicas = self.replicas.brokers.clone();
         replicas.sort_by_key(|broker| self.lagging.contains(broker));
-        let mut candidates = replicas.into_iter().map(ProcessId::Broker).chain(servers.iter().copied());
+        let mut candidates =
+            replicas.into_iter().map(ProcessId::Broker).chain(servers.iter().copied());
         let first = candidates.find(|server| *server != self.victim).unwrap_or(self.victim);
         let failover = self.cluster.failover_time();
         vec![
             stop("crash", first.to_string(), self.at, failover.plus(self.cluster.seconds(5))),
-            stop("crash", self.victim.to_string(), self.at.plus(failover), Duration(self.outage().0 - failover.0)),
+            stop(
+                "crash",
+                self.victim.to_string(),
+                self.at.plus(failover),
+                Duration(self.outage().0 - failover.0),
+            ),
         ]
     }
 }

@@ -1,8 +1,9 @@
-//! The part of a scenario that an audit tests: the cluster, the topics and the settings of the clients.
+//! The part of a scenario that an audit tests: the cluster, the topics and the settings of the
+//! clients.
 //!
-//! The scenario's own faults, loads and expectations are left out. Topics that every failure affects in the same way are tested
-//! once, and each topic is tested with at most three partitions, so the time of an audit depends on the number of distinct
-//! configurations.
+//! The scenario's own faults, loads and expectations are left out. Topics that every failure
+//! affects in the same way are tested once, and each topic is tested with at most three partitions,
+//! so the time of an audit depends on the number of distinct configurations.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,12 +35,14 @@ const RETAINED_KEYS: [&str; 12] = [
     "producers",
     "consumers",
 ];
-const RETAINED_PRODUCER_KEYS: [&str; 6] = ["id", "topic", "count", "kafka", "config", "transactions"];
+const RETAINED_PRODUCER_KEYS: [&str; 6] =
+    ["id", "topic", "count", "kafka", "config", "transactions"];
 const RETAINED_CONSUMER_KEYS: [&str; 9] =
     ["id", "count", "kafka", "config", "group", "instance", "topics", "pattern", "processing"];
 
 const PARTITIONS_MAX: usize = 3;
-/// The most partitions of an internal topic. An idle partition costs as much simulation time as a busy one.
+/// The most partitions of an internal topic. An idle partition costs as much simulation time as a
+/// busy one.
 const INTERNAL_PARTITIONS_MAX: u32 = 3;
 /// A retention limit above these values cannot delete anything during a run.
 const RETENTION_MS_THRESHOLD: i64 = 600_000;
@@ -67,14 +70,17 @@ pub(super) struct AuditedCluster {
     pub scenario: Scenario,
     /// The names of the servers that lose their data when they are replaced.
     pub ephemeral: Vec<String>,
-    /// The IDs of the consumers that have a setting or a group name. The other consumers were only added to read the topics.
+    /// The IDs of the consumers that have a setting or a group name. The other consumers were only
+    /// added to read the topics.
     pub configured_consumers: BTreeSet<String>,
     all_topics: usize,
 }
 
-/// Parses a generated scenario. An error is reported without a snippet, because the user has never seen this text.
+/// Parses a generated scenario. An error is reported without a snippet, because the user has never
+/// seen this text.
 pub(super) fn parse_scenario(table: &Document) -> Result<Scenario, Problem> {
-    Scenario::read(&table.sorted_text(), "audit").map_err(|error| Problem::Other { message: error.message, help: error.help })
+    Scenario::read(&table.sorted_text(), "audit")
+        .map_err(|error| Problem::Other { message: error.message, help: error.help })
 }
 
 pub(super) fn effective_config(scenario: &Scenario, topic: &NewTopic) -> TopicConfig {
@@ -89,7 +95,10 @@ fn limit_below(config: &TopicConfig, key: &str, threshold: i64) -> Option<i64> {
 }
 
 fn short_retention(config: &TopicConfig) -> [Option<i64>; 2] {
-    [limit_below(config, "retention.ms", RETENTION_MS_THRESHOLD), limit_below(config, "retention.bytes", RETENTION_BYTES_THRESHOLD)]
+    [
+        limit_below(config, "retention.ms", RETENTION_MS_THRESHOLD),
+        limit_below(config, "retention.bytes", RETENTION_BYTES_THRESHOLD),
+    ]
 }
 
 pub(super) fn has_short_retention(config: &TopicConfig) -> bool {
@@ -99,22 +108,38 @@ pub(super) fn has_short_retention(config: &TopicConfig) -> bool {
 impl Subject {
     pub fn new(scenario: &Scenario) -> Result<Self, Problem> {
         if scenario.topics.is_empty() {
-            return Err(Problem::with_help(format!("{} has no topics to audit", scenario.file), "add a [[topics]] table"));
+            return Err(Problem::with_help(
+                format!("{} has no topics to audit", scenario.file),
+                "add a [[topics]] table",
+            ));
         }
-        let mut table = scenario.document().ok_or_else(|| Problem::new(format!("{} is not valid TOML", scenario.file)))?;
+        let mut table = scenario
+            .document()
+            .ok_or_else(|| Problem::new(format!("{} is not valid TOML", scenario.file)))?;
         let mut assumptions = Vec::new();
         let omitted: Vec<&str> =
-            ["faults", "chaos", "admin", "users", "clocks", "services", "vary"].into_iter().filter(|key| table.has(key)).collect();
+            ["faults", "chaos", "admin", "users", "clocks", "services", "vary"]
+                .into_iter()
+                .filter(|key| table.has(key))
+                .collect();
         if !omitted.is_empty() {
-            assumptions.push(format!("The audit leaves out these parts of the scenario: {}.", omitted.join(", ")));
+            assumptions.push(format!(
+                "The audit leaves out these parts of the scenario: {}.",
+                omitted.join(", ")
+            ));
         }
-        let (gaps, defects, sources) =
-            (inputs::gaps(&table, &scenario.file, scenario.edition), inputs::defects(&table), inputs::sources(&table, scenario));
+        let (gaps, defects, sources) = (
+            inputs::gaps(&table, &scenario.file, scenario.edition),
+            inputs::defects(&table),
+            inputs::sources(&table, scenario),
+        );
         table.edit_existing_table("audit", |audit| audit.retain(|key| key == "ephemeral-storage"));
         table.retain_tables("consumers", |consumer| !consumer.has("share-group"));
         let is_configured = |consumer: &Document| {
             consumer.has("group")
-                && (consumer.has("config") || consumer.has("processing") || consumer.string("group") != consumer.string("id"))
+                && (consumer.has("config")
+                    || consumer.has("processing")
+                    || consumer.string("group") != consumer.string("id"))
         };
         let configured_consumers = table
             .tables("consumers")
@@ -130,16 +155,28 @@ impl Subject {
         });
         let audited_topics = representatives(scenario);
         keep_clients(&mut table, scenario, &audited_topics, &mut assumptions);
-        table.retain_tables("topics", |topic| topic.string("name").is_some_and(|name| audited_topics.contains(name)));
-        let names: BTreeSet<String> = ["producers", "consumers"].into_iter().flat_map(|list| table.names(list, "id")).collect();
+        table.retain_tables("topics", |topic| {
+            topic.string("name").is_some_and(|name| audited_topics.contains(name))
+        });
+        let names: BTreeSet<String> = ["producers", "consumers"]
+            .into_iter()
+            .flat_map(|list| table.names(list, "id"))
+            .collect();
         let is_known = |name: &str| {
             names.contains(name)
                 || scenario.cluster.servers().any(|server| server.to_string() == name)
                 || name.rsplit_once('-').is_some_and(|(id, _)| names.contains(id))
         };
-        table.edit_tables("regions", |region| region.retain_items("machines", |name| name.as_str().is_some_and(is_known)));
+        table.edit_tables("regions", |region| {
+            region.retain_items("machines", |name| name.as_str().is_some_and(is_known))
+        });
         if audited_topics.len() < scenario.topics.len() {
-            assumptions.push(format!("The audit runs {} of the scenario's {} topics, because the others differ only in settings that these failures do not involve.", audited_topics.len(), scenario.topics.len()));
+            assumptions.push(format!(
+                "The audit runs {} of the scenario's {} topics, because the others differ only in \
+                 settings that these failures do not involve.",
+                audited_topics.len(),
+                scenario.topics.len()
+            ));
         }
         Ok(Self {
             table,
@@ -160,11 +197,15 @@ impl Subject {
         Self { sources, files: notes.files().map(|(name, _)| name.to_owned()).collect(), ..self }
     }
 
-    /// Turns the gaps with this name into assumptions, so that they no longer make the audit incomplete.
+    /// Turns the gaps with this name into assumptions, so that they no longer make the audit
+    /// incomplete.
     pub fn accept(&mut self, item: &str) {
         let first = self.gaps.iter().find(|gap| gap.item == item);
         self.assumptions.push(match first {
-            Some(gap) => format!("{}: `{item}` does not affect the result, because --accept names it.", gap.location),
+            Some(gap) => format!(
+                "{}: `{item}` does not affect the result, because --accept names it.",
+                gap.location
+            ),
             None => format!("--accept {item} has no effect, because no such item was found."),
         });
         self.gaps.retain(|gap| gap.item != item);
@@ -182,23 +223,32 @@ impl Subject {
         let unplaced = parse_scenario(&table)?;
         let cluster = &unplaced.cluster;
         let rack_of = |broker: &BrokerId| cluster.rack_of(ProcessId::Broker(*broker));
-        let brokers: Vec<_> = cluster.initial_broker_ids().map(|broker| (broker, rack_of(&broker))).collect();
+        let brokers: Vec<_> =
+            cluster.initial_broker_ids().map(|broker| (broker, rack_of(&broker))).collect();
         let mut leaders = 0..;
         let mut entries: Vec<Document> = table.tables("topics").collect();
         for (entry, topic) in entries.iter_mut().zip(&unplaced.topics) {
             let mut assignment = riskiest_partitions(&topic.assignment, PARTITIONS_MAX, rack_of);
             if assignment.is_empty() {
-                let first_replicas = leaders.by_ref().take(PARTITIONS_MAX.min(topic.partitions as usize));
-                assignment =
-                    first_replicas.map(|first| spread_replicas(&brokers, first, topic.replication_factor.into())).collect();
+                let first_replicas =
+                    leaders.by_ref().take(PARTITIONS_MAX.min(topic.partitions as usize));
+                assignment = first_replicas
+                    .map(|first| spread_replicas(&brokers, first, topic.replication_factor.into()))
+                    .collect();
             }
-            // Any replica can become the leader, and a leader that shares its rack with a follower is the worst case.
+            // Any replica can become the leader, and a leader that shares its rack with a follower
+            // is the worst case.
             for replicas in &mut assignment {
                 let racks: Vec<&str> = replicas.iter().filter_map(rack_of).collect();
-                replicas
-                    .sort_by_key(|broker| std::cmp::Reverse(racks.iter().filter(|rack| Some(**rack) == rack_of(broker)).count()));
+                replicas.sort_by_key(|broker| {
+                    std::cmp::Reverse(
+                        racks.iter().filter(|rack| Some(**rack) == rack_of(broker)).count(),
+                    )
+                });
             }
-            let ids = |replicas: Vec<BrokerId>| replicas.into_iter().map(|broker| i64::from(broker.0)).collect::<Vec<_>>();
+            let ids = |replicas: Vec<BrokerId>| {
+                replicas.into_iter().map(|broker| i64::from(broker.0)).collect::<Vec<_>>()
+            };
             entry.retain(|key| key == "name" || key == "config");
             entry.set("assignment", assignment.into_iter().map(ids).collect::<Vec<_>>());
         }
@@ -208,21 +258,39 @@ impl Subject {
             ("transaction.state.log.num.partitions", cluster.config.transactions_topic_partitions),
         ];
         for (key, count) in sizes {
-            overrides::set_on_all_servers(&mut table, key, count.min(INTERNAL_PARTITIONS_MAX).into());
+            overrides::set_on_all_servers(
+                &mut table,
+                key,
+                count.min(INTERNAL_PARTITIONS_MAX).into(),
+            );
         }
-        // A retention check can coincide with any outage, but with the default interval it would not happen during a run.
-        if unplaced.topics.iter().any(|topic| has_short_retention(&effective_config(&unplaced, topic))) {
-            overrides::set_on_all_servers(&mut table, "log.retention.check.interval.ms", 1_000.into());
+        // A retention check can coincide with any outage, but with the default interval it would
+        // not happen during a run.
+        if unplaced
+            .topics
+            .iter()
+            .any(|topic| has_short_retention(&effective_config(&unplaced, topic)))
+        {
+            overrides::set_on_all_servers(
+                &mut table,
+                "log.retention.check.interval.ms",
+                1_000.into(),
+            );
         }
         let ephemeral = table.table("audit").unwrap_or_default().list("ephemeral-storage");
-        let ephemeral: Vec<String> = ephemeral.iter().filter_map(|name| Some(name.as_str()?.to_owned())).collect();
-        if let Some(name) = ephemeral.iter().find(|name| cluster.servers().all(|server| server.to_string() != **name)) {
+        let ephemeral: Vec<String> =
+            ephemeral.iter().filter_map(|name| Some(name.as_str()?.to_owned())).collect();
+        if let Some(name) = ephemeral
+            .iter()
+            .find(|name| cluster.servers().all(|server| server.to_string() != **name))
+        {
             return Err(Problem::with_help(
                 format!("`ephemeral-storage` names `{name}`, which is not a server"),
                 "use a name such as b1 or k1",
             ));
         }
-        // Controllers without persistent storage can only run in a static quorum, which accepts a voter with a new disk.
+        // Controllers without persistent storage can only run in a static quorum, which accepts a
+        // voter with a new disk.
         if cluster.controllers().iter().any(|voter| ephemeral.contains(&voter.to_string())) {
             table.edit_table("variants", |variants| variants.set_default("voter-uuid", "off"));
         }
@@ -249,7 +317,8 @@ fn representatives(scenario: &Scenario) -> BTreeSet<&str> {
     }
     let mut audited_topics = BTreeSet::new();
     for consumer in scenario.consumers.iter().map(|consumer| &consumer.setup) {
-        audited_topics.extend(consumer.application.writes.as_ref().map(|writes| writes.topic.as_str()));
+        audited_topics
+            .extend(consumer.application.writes.as_ref().map(|writes| writes.topic.as_str()));
         for topic in &consumer.subscribe {
             clients.entry(topic).or_default().insert(format!("{:?}", consumer.config.group_id));
         }
@@ -258,30 +327,55 @@ fn representatives(scenario: &Scenario) -> BTreeSet<&str> {
     for topic in &scenario.topics {
         let config = effective_config(scenario, topic);
         let policy = config.get("cleanup.policy").filter(|_| has_short_retention(&config));
-        let retention = (short_retention(&config), policy, limit_below(&config, "max.message.bytes", 1 << 16));
+        let retention =
+            (short_retention(&config), policy, limit_below(&config, "max.message.bytes", 1 << 16));
         let rack_of = |broker: &BrokerId| scenario.cluster.rack_of(ProcessId::Broker(*broker));
-        let exposure = topic.assignment.iter().map(|replicas| max_replicas_per_rack(replicas, rack_of)).max();
-        let durability = (config.min_insync_replicas, config.unclean_leader_election, config.flush_messages, config.flush_interval);
-        if seen.insert((topic.replication_factor, exposure, durability, retention, clients.get(topic.name.as_str()))) {
+        let exposure =
+            topic.assignment.iter().map(|replicas| max_replicas_per_rack(replicas, rack_of)).max();
+        let durability = (
+            config.min_insync_replicas,
+            config.unclean_leader_election,
+            config.flush_messages,
+            config.flush_interval,
+        );
+        if seen.insert((
+            topic.replication_factor,
+            exposure,
+            durability,
+            retention,
+            clients.get(topic.name.as_str()),
+        )) {
             audited_topics.insert(&topic.name);
         }
     }
     audited_topics
 }
 
-/// Keeps the settings of the clients of the `audited_topics` topics, and adds clients for the topics that have none.
-fn keep_clients(table: &mut Document, scenario: &Scenario, audited_topics: &BTreeSet<&str>, assumptions: &mut Vec<String>) {
+/// Keeps the settings of the clients of the `audited_topics` topics, and adds clients for the
+/// topics that have none.
+fn keep_clients(
+    table: &mut Document,
+    scenario: &Scenario,
+    audited_topics: &BTreeSet<&str>,
+    assumptions: &mut Vec<String>,
+) {
     let mut without_producer = audited_topics.clone();
     table.retain_tables("producers", |producer| {
         producer.retain(|key| RETAINED_PRODUCER_KEYS.contains(&key));
-        // A producer that names a partition writes to the whole topic instead, because the audit selects the partitions.
+        // A producer that names a partition writes to the whole topic instead, because the audit
+        // selects the partitions.
         let topic_name = producer.string("topic").unwrap_or_default();
         let is_topic = scenario.topics.iter().any(|topic| topic.name == topic_name);
         let topic = audited_topics
-            .get(if is_topic { topic_name } else { topic_name.rsplit_once('-').map_or(topic_name, |(topic, _)| topic) })
+            .get(if is_topic {
+                topic_name
+            } else {
+                topic_name.rsplit_once('-').map_or(topic_name, |(topic, _)| topic)
+            })
             .copied();
         let Some(topic) = topic else { return false };
-        // A transactional producer stops while its coordinator's followers lag, and the followers of an idle topic stay in the ISR.
+        // A transactional producer stops while its coordinator's followers lag, and the followers
+        // of an idle topic stay in the ISR.
         if !producer.table("config").is_some_and(|config| config.has("transactional.id")) {
             without_producer.remove(topic);
         }
@@ -295,24 +389,37 @@ fn keep_clients(table: &mut Document, scenario: &Scenario, audited_topics: &BTre
             return consumer.has("pattern");
         };
         topics.retain(|topic| topic.as_str().is_some_and(|topic| audited_topics.contains(topic)));
-        topics.iter().filter_map(Literal::as_str).for_each(|topic| _ = without_consumer.remove(topic));
+        topics
+            .iter()
+            .filter_map(Literal::as_str)
+            .for_each(|topic| _ = without_consumer.remove(topic));
         consumer.set("topics", topics);
         consumer.count("topics") > 0
     });
     if !without_producer.is_empty() {
-        assumptions.push("A topic without a nontransactional producer gets an idempotent producer with `acks=all`.".to_owned());
+        assumptions.push(
+            "A topic without a nontransactional producer gets an idempotent producer with \
+             `acks=all`."
+                .to_owned(),
+        );
     }
     let producers = (1..).zip(without_producer).map(|(number, topic)| {
         let config = Document::from_entry("acks", "all").with("enable.idempotence", true);
-        Document::from_entry("id", format!("audit-producer{number}")).with("topic", topic).with("config", config)
+        Document::from_entry("id", format!("audit-producer{number}"))
+            .with("topic", topic)
+            .with("config", config)
     });
     table.append("producers", producers);
     if !without_consumer.is_empty() {
         assumptions.push(
-            "A topic without a consumer group in the scenario gets a group of two consumers with the default settings.".to_owned(),
+            "A topic without a consumer group in the scenario gets a group of two consumers with \
+             the default settings."
+                .to_owned(),
         );
         let topics: Vec<&str> = without_consumer.into_iter().collect();
-        let consumers = Document::from_entry("id", "audit-consumer").with("count", 2).with("group", "audit-consumers");
+        let consumers = Document::from_entry("id", "audit-consumer")
+            .with("count", 2)
+            .with("group", "audit-consumers");
         table.append("consumers", [consumers.with("topics", topics)]);
     }
 }
@@ -320,28 +427,44 @@ fn keep_clients(table: &mut Document, scenario: &Scenario, audited_topics: &BTre
 impl AuditedCluster {
     /// Returns a time that is meant for Kafka's real timeouts, scaled to the scenario's profile.
     pub fn seconds(&self, seconds: u64) -> Duration {
-        Duration::from_millis(seconds * if self.scenario.profile == Profile::Fast { 100 } else { 1_000 })
+        Duration::from_millis(
+            seconds * if self.scenario.profile == Profile::Fast { 100 } else { 1_000 },
+        )
     }
 
     /// Returns the ID and the settings of each entry in `[[producers]]`.
     pub fn producers(&self) -> Vec<(String, &ProducerConfig)> {
-        let find = |name: &str| self.scenario.producers.iter().find(|producer| producer.setup.name == name);
-        let with_config = |id: String| find(&id).or_else(|| find(&format!("{id}-1"))).map(|producer| (id, &producer.setup.config));
+        let find = |name: &str| {
+            self.scenario.producers.iter().find(|producer| producer.setup.name == name)
+        };
+        let with_config = |id: String| {
+            find(&id)
+                .or_else(|| find(&format!("{id}-1")))
+                .map(|producer| (id, &producer.setup.config))
+        };
         self.table.names("producers", "id").into_iter().filter_map(with_config).collect()
     }
 
     pub fn flushes_every_write(&self) -> bool {
-        self.scenario.topics.iter().all(|topic| effective_config(&self.scenario, topic).flush_messages == 1)
+        self.scenario
+            .topics
+            .iter()
+            .all(|topic| effective_config(&self.scenario, topic).flush_messages == 1)
     }
 
     pub fn description(&self) -> String {
         let cluster = &self.scenario.cluster;
-        let ids: Vec<String> = cluster.initial_broker_ids().map(|broker| broker.to_string()).collect();
+        let ids: Vec<String> =
+            cluster.initial_broker_ids().map(|broker| broker.to_string()).collect();
         let ids = match ids.as_slice() {
             [first, _, _, _, _, _, .., last] => format!("{first} to {last}"),
             all => all.join(", "),
         };
         let release = cluster.release.unwrap_or_else(Release::latest);
-        format!("{} ({ids}), Kafka {release}, {}", counted(cluster.initial_brokers(), "broker"), counted(self.all_topics, "topic"))
+        format!(
+            "{} ({ids}), Kafka {release}, {}",
+            counted(cluster.initial_brokers(), "broker"),
+            counted(self.all_topics, "topic")
+        )
     }
 }

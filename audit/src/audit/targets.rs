@@ -1,7 +1,8 @@
 //! Decides which server a run hits, and which followers lag at that moment.
 //!
-//! Each target gets three consecutive seeds, one for each kind of [`Lag`]. A seed has the same target and lag in every failure, so
-//! `rack-loss` destroys the disk that `disk-loss` destroys, together with the rest of its rack.
+//! Each target gets three consecutive seeds, one for each kind of [`Lag`]. A seed has the same
+//! target and lag in every failure, so `rack-loss` destroys the disk that `disk-loss` destroys,
+//! together with the rest of its rack.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -20,9 +21,11 @@ const RUNS_MIN: u64 = 12;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Lag {
     None,
-    /// All followers have just stopped fetching, and are still in the ISR. This lag reveals `acks=1` and retries without idempotence.
+    /// All followers have just stopped fetching, and are still in the ISR. This lag reveals
+    /// `acks=1` and retries without idempotence.
     Brief,
-    /// As many followers have left the ISR as `min.insync.replicas` allows. This lag reveals a low minimum and unclean elections.
+    /// As many followers have left the ISR as `min.insync.replicas` allows. This lag reveals a low
+    /// minimum and unclean elections.
     OutOfIsr,
 }
 
@@ -74,7 +77,8 @@ impl Target {
         }
     }
 
-    /// Returns whether the cluster itself chooses the server, so that only a run can show which server it is.
+    /// Returns whether the cluster itself chooses the server, so that only a run can show which
+    /// server it is.
     pub fn is_elected(&self) -> bool {
         !matches!(self, Self::Leader(_) | Self::Server(_))
     }
@@ -93,29 +97,49 @@ impl AuditedCluster {
     /// Returns the servers that run from the start.
     pub fn servers(&self) -> Vec<ProcessId> {
         let cluster = &self.scenario.cluster;
-        let is_spare =
-            |server: &ProcessId| matches!(server, ProcessId::Broker(id) if cluster.initial_broker_ids().all(|other| other != *id));
+        let is_spare = |server: &ProcessId| {
+            matches!(
+                server,
+                ProcessId::Broker(id) if cluster.initial_broker_ids().all(|other| other != *id)
+            )
+        };
         cluster.servers().filter(|server| !is_spare(server)).collect()
     }
 
-    /// Returns the riskiest partition of each topic, starting with the riskiest topic. The leaders differ if possible.
+    /// Returns the riskiest partition of each topic, starting with the riskiest topic. The leaders
+    /// differ if possible.
     fn partitions(&self) -> Vec<Replicas> {
-        let exposure = |brokers: &[BrokerId]| Reverse(max_replicas_per_rack(brokers, |broker| self.rack_of(*broker)));
+        let exposure = |brokers: &[BrokerId]| {
+            Reverse(max_replicas_per_rack(brokers, |broker| self.rack_of(*broker)))
+        };
         let mut chosen: Vec<Replicas> = Vec::new();
         for topic in &self.scenario.topics {
-            let hits = |brokers: &[BrokerId]| chosen.iter().filter(|other| other.brokers.first() == brokers.first()).count();
-            let brokers =
-                topic.assignment.iter().min_by_key(|brokers| (exposure(brokers), hits(brokers))).cloned().unwrap_or_default();
-            chosen.push(Replicas { brokers, min_isr: effective_config(&self.scenario, topic).min_insync_replicas });
+            let hits = |brokers: &[BrokerId]| {
+                chosen.iter().filter(|other| other.brokers.first() == brokers.first()).count()
+            };
+            let brokers = topic
+                .assignment
+                .iter()
+                .min_by_key(|brokers| (exposure(brokers), hits(brokers)))
+                .cloned()
+                .unwrap_or_default();
+            chosen.push(Replicas {
+                brokers,
+                min_isr: effective_config(&self.scenario, topic).min_insync_replicas,
+            });
         }
         chosen.sort_by_key(|replicas| (replicas.min_isr, exposure(&replicas.brokers)));
         chosen
     }
 
     fn transactional_id(&self) -> Option<&str> {
-        let outputs =
-            self.scenario.consumers.iter().filter_map(|consumer| Some(&consumer.setup.application.writes.as_ref()?.config));
-        let mut configs = self.scenario.producers.iter().map(|producer| &producer.setup.config).chain(outputs);
+        let outputs = self
+            .scenario
+            .consumers
+            .iter()
+            .filter_map(|consumer| Some(&consumer.setup.application.writes.as_ref()?.config));
+        let mut configs =
+            self.scenario.producers.iter().map(|producer| &producer.setup.config).chain(outputs);
         configs.find_map(|config| Some(config.transactional_id.as_ref()?.as_str()))
     }
 
@@ -125,11 +149,15 @@ impl AuditedCluster {
 
     fn targets(&self) -> Vec<Target> {
         let partitions = self.partitions();
-        let mut racks: BTreeSet<_> = partitions.iter().map(|replicas| self.rack_of(replicas.leader())).collect();
+        let mut racks: BTreeSet<_> =
+            partitions.iter().map(|replicas| self.rack_of(replicas.leader())).collect();
         let mut targets: Vec<Target> = partitions.into_iter().map(Target::Leader).collect();
         targets.extend([Target::GroupCoordinator, Target::ActiveController]);
         targets.extend(self.has_transactions().then_some(Target::TransactionCoordinator));
-        let other_racks = self.servers().into_iter().filter(|server| racks.insert(self.scenario.cluster.rack_of(*server)));
+        let other_racks = self
+            .servers()
+            .into_iter()
+            .filter(|server| racks.insert(self.scenario.cluster.rack_of(*server)));
         targets.extend(other_racks.map(Target::Server));
         targets
     }
@@ -143,11 +171,15 @@ impl AuditedCluster {
         RUNS_MIN.max(self.targets().len() as u64 * RUNS_PER_TARGET)
     }
 
-    /// Returns the server that fails, and the partition whose followers lag. `before` has observed the run up to the failure.
+    /// Returns the server that fails, and the partition whose followers lag. `before` has observed
+    /// the run up to the failure.
     pub fn resolve(&self, target: &Target, before: &Observer) -> (ProcessId, Replicas) {
         let cluster = &self.scenario.cluster;
         let internal = |topic: &str, key: Option<&str>, partitions: u32, min_isr: u32| {
-            Some(Replicas { brokers: before.replicas(topic, offsets_partition(key?, partitions))?, min_isr })
+            Some(Replicas {
+                brokers: before.replicas(topic, offsets_partition(key?, partitions))?,
+                min_isr,
+            })
         };
         let (server, replicas) = match target {
             Target::Leader(replicas) => (None, Some(replicas.clone())),
@@ -155,7 +187,9 @@ impl AuditedCluster {
             Target::ActiveController => (before.controller, None),
             Target::GroupCoordinator => {
                 let group =
-                    self.scenario.consumers.iter().find_map(|consumer| Some(consumer.setup.config.group_id.as_ref()?.as_str()));
+                    self.scenario.consumers.iter().find_map(|consumer| {
+                        Some(consumer.setup.config.group_id.as_ref()?.as_str())
+                    });
                 (
                     None,
                     internal(
@@ -179,14 +213,17 @@ impl AuditedCluster {
                 )
             }
         };
-        let replicas = replicas.or_else(|| self.partitions().into_iter().next()).unwrap_or_default();
+        let replicas =
+            replicas.or_else(|| self.partitions().into_iter().next()).unwrap_or_default();
         (server.unwrap_or(ProcessId::Broker(replicas.leader())), replicas)
     }
 
-    /// Returns the followers that stop fetching. The followers in the leader's rack are the last to leave the ISR.
+    /// Returns the followers that stop fetching. The followers in the leader's rack are the last to
+    /// leave the ISR.
     pub fn lagging_followers(&self, replicas: &Replicas, lag: Lag) -> Vec<BrokerId> {
         let mut followers = replicas.followers().to_vec();
-        followers.sort_by_key(|follower| self.rack_of(*follower) == self.rack_of(replicas.leader()));
+        followers
+            .sort_by_key(|follower| self.rack_of(*follower) == self.rack_of(replicas.leader()));
         followers.truncate(match lag {
             Lag::None => 0,
             Lag::Brief => followers.len(),

@@ -1,6 +1,7 @@
 //! Writes the producers, the consumers and the quotas of an imported scenario.
 //!
-//! A client's configuration does not name its topics, so every producer writes to every topic, and every consumer reads all topics.
+//! A client's configuration does not name its topics, so every producer writes to every topic, and
+//! every consumer reads all topics.
 
 use std::collections::BTreeSet;
 
@@ -24,7 +25,11 @@ struct ImportedClient {
     commit: Option<&'static str>,
 }
 
-pub(super) fn to_toml(inventory: &Inventory, topics: &[ImportedTopic], notes: &mut Notes) -> Result<String, Problem> {
+pub(super) fn to_toml(
+    inventory: &Inventory,
+    topics: &[ImportedTopic],
+    notes: &mut Notes,
+) -> Result<String, Problem> {
     let mut ids = BTreeSet::new();
     let mut text = String::new();
     let mut transactional_ids = BTreeSet::new();
@@ -32,14 +37,19 @@ pub(super) fn to_toml(inventory: &Inventory, topics: &[ImportedTopic], notes: &m
         text += &format!("\n# {}", producer.origin);
         for topic in topics {
             let id = unique_name(
-                if topics.len() == 1 { producer.id.clone() } else { format!("{}-{}", producer.id, sanitize_name(&topic.name)) },
+                if topics.len() == 1 {
+                    producer.id.clone()
+                } else {
+                    format!("{}-{}", producer.id, sanitize_name(&topic.name))
+                },
                 &mut ids,
             );
             settings::add_sources(&format!("producer.{id}."), &producer.settings, notes);
             let mut client_settings = producer.settings.clone();
             // Producers that share a transactional ID would fence each other.
             if let Some(setting) = client_settings.get_mut("transactional.id") {
-                setting.entry.value = unique_name(setting.entry.value.clone(), &mut transactional_ids);
+                setting.entry.value =
+                    unique_name(setting.entry.value.clone(), &mut transactional_ids);
             }
             text += &format!(
                 "\n[[producers]]\nid = \"{id}\"\ntopic = {}\n{}",
@@ -54,18 +64,39 @@ pub(super) fn to_toml(inventory: &Inventory, topics: &[ImportedTopic], notes: &m
     for mut consumer in distinct_clients(Owner::Consumer, inventory, notes)? {
         let id = unique_name(consumer.id, &mut ids);
         settings::add_sources(&format!("consumer.{id}."), &consumer.settings, notes);
-        let group =
-            unique_name(consumer.settings.remove("group.id").map_or_else(|| id.clone(), |group| group.entry.value), &mut groups);
-        text += &format!("\n# {}\n[[consumers]]\nid = \"{id}\"\ncount = 2\ngroup = {}\n", consumer.origin, quoted(&group));
-        text += &format!("topics = [{}]\n{}", names.join(", "), settings::config_line(&consumer.settings));
-        let commits_manually = consumer.settings.get("enable.auto.commit").is_some_and(|setting| setting.canonical == "false");
+        let group = unique_name(
+            consumer
+                .settings
+                .remove("group.id")
+                .map_or_else(|| id.clone(), |group| group.entry.value),
+            &mut groups,
+        );
+        text += &format!(
+            "\n# {}\n[[consumers]]\nid = \"{id}\"\ncount = 2\ngroup = {}\n",
+            consumer.origin,
+            quoted(&group)
+        );
+        text += &format!(
+            "topics = [{}]\n{}",
+            names.join(", "),
+            settings::config_line(&consumer.settings)
+        );
+        let commits_manually = consumer
+            .settings
+            .get("enable.auto.commit")
+            .is_some_and(|setting| setting.canonical == "false");
         if consumer.commit.is_none() && commits_manually {
-            notes.assume("A consumer with `enable.auto.commit=false` commits after it has processed the records of each poll.");
+            notes.assume(
+                "A consumer with `enable.auto.commit=false` commits after it has processed the \
+                 records of each poll.",
+            );
         }
         let (key, value, source) = match consumer.commit {
-            Some(BACKGROUND_COMMIT) => {
-                ("hands-over", "true".to_owned(), Location::outside_files("librdkafka's background commits"))
-            }
+            Some(BACKGROUND_COMMIT) => (
+                "hands-over",
+                "true".to_owned(),
+                Location::outside_files("librdkafka's background commits"),
+            ),
             Some(mode) => ("commit", quoted(mode), consumer.location),
             None if commits_manually => ("commit", quoted("after"), Location::assumed()),
             None => continue,
@@ -73,31 +104,56 @@ pub(super) fn to_toml(inventory: &Inventory, topics: &[ImportedTopic], notes: &m
         notes.add_source(format!("consumer.{id}.processing.{key}"), &source);
         text += &format!("processing = {{ {key} = {value} }}\n");
     }
-    notes.assume("Every producer writes to every topic, and every consumer group has two members that read all topics.");
+    notes.assume(
+        "Every producer writes to every topic, and every consumer group has two members that read \
+         all topics.",
+    );
     Ok(text + &quotas(inventory, notes)?)
 }
 
-/// Returns one client for each distinct configuration, or a client with the defaults if the files describe none.
-fn distinct_clients(owner: Owner, inventory: &Inventory, notes: &mut Notes) -> Result<Vec<ImportedClient>, Problem> {
+/// Returns one client for each distinct configuration, or a client with the defaults if the files
+/// describe none.
+fn distinct_clients(
+    owner: Owner,
+    inventory: &Inventory,
+    notes: &mut Notes,
+) -> Result<Vec<ImportedClient>, Problem> {
     let mut clients = Vec::new();
     let mut seen = BTreeSet::new();
     for client in inventory.all_clients().filter(|client| client.owner == owner) {
         let ClientFile { location, config, commit, .. } = &*client;
         let mut client_settings = settings::accept(owner, config, notes)?;
         adapt_to_java_consumer(&mut client_settings, notes);
-        let values: Vec<_> = client_settings.iter().map(|(name, setting)| (*name, setting.canonical.clone())).collect();
+        let values: Vec<_> = client_settings
+            .iter()
+            .map(|(name, setting)| (*name, setting.canonical.clone()))
+            .collect();
         let client_id = last_entry(config, "client.id")
             .filter(|entry| placeholder_in(&entry.value).is_none())
             .filter(|it| is_usable_id(&it.value));
         client_id.inspect(|entry| notes.add_used(&entry.location, &entry.key));
         if seen.insert((values, *commit)) {
-            let id = client_id.map_or_else(|| owner.as_str().to_owned(), |entry| sanitize_name(&entry.value));
-            let origin = format!("The {} from {}.", owner.as_str(), tribunal_console::output::escape_line(&location.file));
-            clients.push(ImportedClient { id, origin, location: location.clone(), settings: client_settings, commit: *commit });
+            let id = client_id
+                .map_or_else(|| owner.as_str().to_owned(), |entry| sanitize_name(&entry.value));
+            let origin = format!(
+                "The {} from {}.",
+                owner.as_str(),
+                tribunal_console::output::escape_line(&location.file)
+            );
+            clients.push(ImportedClient {
+                id,
+                origin,
+                location: location.clone(),
+                settings: client_settings,
+                commit: *commit,
+            });
         }
     }
     if clients.is_empty() {
-        notes.assume(format!("No file describes a {0}, so the {0} has the defaults of the Java client.", owner.as_str()));
+        notes.assume(format!(
+            "No file describes a {0}, so the {0} has the defaults of the Java client.",
+            owner.as_str()
+        ));
         let origin = format!("A {} with the defaults of the Java client.", owner.as_str());
         clients.push(ImportedClient {
             id: owner.as_str().to_owned(),
@@ -110,40 +166,56 @@ fn distinct_clients(owner: Owner, inventory: &Inventory, notes: &mut Notes) -> R
     Ok(clients)
 }
 
-/// Removes or changes the settings that a member of a consumer group rejects in Java. The file may belong to a share consumer or to
-/// another library.
+/// Removes or changes the settings that a member of a consumer group rejects in Java. The file may
+/// belong to a share consumer or to another library.
 fn adapt_to_java_consumer(settings: &mut Settings, notes: &mut Notes) {
-    let is_classic = settings.get("group.protocol").is_none_or(|protocol| protocol.canonical == "classic");
+    let is_classic =
+        settings.get("group.protocol").is_none_or(|protocol| protocol.canonical == "classic");
     settings.retain(|name, setting| {
-        let is_rejected = name.starts_with("share.") || (is_classic && *name == "group.remote.assignor");
+        let is_rejected =
+            name.starts_with("share.") || (is_classic && *name == "group.remote.assignor");
         if is_rejected {
             let location = &setting.entry.location;
             notes.assume(format!(
-                "{location}: `{name}` is left out, because the Java consumer rejects it with this group protocol."
+                "{location}: `{name}` is left out, because the Java consumer rejects it with this \
+                 group protocol."
             ));
         }
         !is_rejected
     });
     if let Some(instance) = settings.get_mut("group.instance.id") {
-        instance.entry.value = instance.entry.value.split('.').map(sanitize_name).collect::<Vec<_>>().join(".");
+        instance.entry.value =
+            instance.entry.value.split('.').map(sanitize_name).collect::<Vec<_>>().join(".");
     }
 }
 
-/// Returns whether a `client.id` can name a simulated client. Short words could be the names of servers or roles.
+/// Returns whether a `client.id` can name a simulated client. Short words could be the names of
+/// servers or roles.
 fn is_usable_id(id: &str) -> bool {
-    let is_server = id.strip_prefix(['b', 'k']).is_some_and(|rest| rest.bytes().all(|byte| byte.is_ascii_digit()));
+    let is_server = id
+        .strip_prefix(['b', 'k'])
+        .is_some_and(|rest| rest.bytes().all(|byte| byte.is_ascii_digit()));
     // A value with one of these characters may contain another setting, such as a password.
     let is_joined = id.contains(['=', '[', '\n']) || id.contains(": ");
-    !is_joined && id.starts_with(|ch: char| ch.is_ascii_alphabetic()) && id.len() <= 60 && !is_reserved(id) && !is_server
+    !is_joined
+        && id.starts_with(|ch: char| ch.is_ascii_alphabetic())
+        && id.len() <= 60
+        && !is_reserved(id)
+        && !is_server
 }
 
 fn sanitize_name(name: &str) -> String {
     name.chars().map(|ch| if ch.is_ascii_alphanumeric() || ch == '_' { ch } else { '-' }).collect()
 }
 
-/// Returns `requested`, with a number appended if the name is taken. An underscore separates the number, because `count` appends `-1`.
+/// Returns `requested`, with a number appended if the name is taken. An underscore separates the
+/// number, because `count` appends `-1`.
 fn unique_name(requested: String, taken: &mut BTreeSet<String>) -> String {
-    let name = if taken.contains(&requested) { format!("{requested}_{}", taken.len() + 1) } else { requested };
+    let name = if taken.contains(&requested) {
+        format!("{requested}_{}", taken.len() + 1)
+    } else {
+        requested
+    };
     taken.insert(name.clone());
     name
 }
@@ -152,16 +224,31 @@ fn quotas(inventory: &Inventory, notes: &mut Notes) -> Result<String, Problem> {
     let mut text = String::new();
     for (entity, entries) in &inventory.quotas {
         for entry in entries {
-            if ![QuotaEntity::PRODUCER_BYTE_RATE, QuotaEntity::CONSUMER_BYTE_RATE].contains(&&*entry.key) {
-                notes.add_no_effect(entry, ["request_percentage", "controller_mutation_rate"].contains(&&*entry.key));
+            if ![QuotaEntity::PRODUCER_BYTE_RATE, QuotaEntity::CONSUMER_BYTE_RATE]
+                .contains(&&*entry.key)
+            {
+                notes.add_no_effect(
+                    entry,
+                    ["request_percentage", "controller_mutation_rate"].contains(&&*entry.key),
+                );
                 continue;
             }
-            let rate = entry.value.parse::<f64>().ok().filter(|rate| *rate >= 1.0 && rate.is_finite());
             let rate =
-                rate.ok_or_else(|| entry.location.error(format!("`{}` is not a positive number", entry.key), "correct the value"))?;
+                entry.value.parse::<f64>().ok().filter(|rate| *rate >= 1.0 && rate.is_finite());
+            let rate = rate.ok_or_else(|| {
+                entry
+                    .location
+                    .error(format!("`{}` is not a positive number", entry.key), "correct the value")
+            })?;
             notes.add_used(&entry.location, &entry.key);
-            notes.assume("A quota applies to a simulated client whose `id` is the quota's client ID. Its user is ANONYMOUS.");
-            text += &format!("\n[[admin]]\nat = \"0s\"\ndo = {}\n", quoted(&format!("set {entity} {}={rate:.0}", entry.key)));
+            notes.assume(
+                "A quota applies to a simulated client whose `id` is the quota's client ID. Its \
+                 user is ANONYMOUS.",
+            );
+            text += &format!(
+                "\n[[admin]]\nat = \"0s\"\ndo = {}\n",
+                quoted(&format!("set {entity} {}={rate:.0}", entry.key))
+            );
         }
     }
     Ok(text)

@@ -3,7 +3,8 @@
 use super::Notes;
 use super::settings::quoted;
 
-/// A part of the files that could affect the result of an audit, and that was not applied or is not simulated.
+/// A part of the files that could affect the result of an audit, and that was not applied or is not
+/// simulated.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub struct Gap {
@@ -35,7 +36,8 @@ pub struct SettingSource {
     pub source: String,
 }
 
-/// Writes the `[audit]` table, so that an audit of the saved scenario has the same verdict as an audit of the files.
+/// Writes the `[audit]` table, so that an audit of the saved scenario has the same verdict as an
+/// audit of the files.
 pub(super) fn to_toml(notes: &Notes) -> String {
     let mut text = String::new();
     if !notes.ephemeral_servers.is_empty() {
@@ -45,16 +47,30 @@ pub(super) fn to_toml(notes: &Notes) -> String {
     let gaps: Vec<&Gap> = notes.gaps().collect();
     for places in gaps.chunk_by(|first, second| first.item == second.item) {
         let Some((Gap { item, location, reason }, others)) = places.split_first() else { continue };
-        let location = if others.is_empty() { location.clone() } else { format!("{location} and {} more", others.len()) };
+        let location = if others.is_empty() {
+            location.clone()
+        } else {
+            format!("{location} and {} more", others.len())
+        };
         let [item, location, reason] = [item, &location, reason].map(|text| quoted(text));
-        text += &format!("\n[[audit.not-understood]]\nitem = {item}\nlocation = {location}\nreason = {reason}\n");
+        text += &format!(
+            "\n[[audit.not-understood]]\nitem = {item}\nlocation = {location}\nreason = {reason}\n"
+        );
     }
     for Defect { location, description } in notes.defects() {
-        text += &format!("\n[[audit.cannot-work]]\nlocation = {}\ndescription = {}\n", quoted(location), quoted(description));
+        text += &format!(
+            "\n[[audit.cannot-work]]\nlocation = {}\ndescription = {}\n",
+            quoted(location),
+            quoted(description)
+        );
     }
     if text.is_empty() {
         text
     } else {
-        format!("\n# Only `tribunal audit` reads the following entries. Delete an entry when it no longer applies.{text}")
+        format!(
+            "\n\
+             # Only `tribunal audit` reads the following entries. Delete an entry when it no \
+             longer applies.{text}"
+        )
     }
 }

@@ -43,7 +43,11 @@ impl Location {
 
 impl fmt::Display for Location {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.is_in_file() { write!(f, "{}:{}", self.file, self.line) } else { f.write_str(&self.file) }
+        if self.is_in_file() {
+            write!(f, "{}:{}", self.file, self.line)
+        } else {
+            f.write_str(&self.file)
+        }
     }
 }
 
@@ -85,7 +89,8 @@ pub(super) fn overlay(entries: &mut Vec<Entry>, overrides: Vec<Entry>) {
 pub(super) struct ServerFile {
     pub config: Vec<Entry>,
     pub release: Option<Release>,
-    /// Whether the file lists all servers of the cluster, as a Compose file or a Strimzi resource does.
+    /// Whether the file lists all servers of the cluster, as a Compose file or a Strimzi resource
+    /// does.
     pub is_in_full_list: bool,
     /// The release of the cluster's `metadata.version`, if the file states it.
     pub metadata_version: Option<Release>,
@@ -107,7 +112,14 @@ pub(super) struct TopicFile {
 impl TopicFile {
     pub fn new(name: &str, location: Location) -> Self {
         let name = name.to_owned();
-        Self { name, location, partitions: None, replication_factor: None, assignment: BTreeMap::new(), config: Vec::new() }
+        Self {
+            name,
+            location,
+            partitions: None,
+            replication_factor: None,
+            assignment: BTreeMap::new(),
+            config: Vec::new(),
+        }
     }
 
     pub fn is_legal_name(name: &str) -> bool {
@@ -116,7 +128,8 @@ impl TopicFile {
     }
 }
 
-/// The commit mode of a consumer that commits automatically while its application is still processing the records.
+/// The commit mode of a consumer that commits automatically while its application is still
+/// processing the records.
 pub(super) const BACKGROUND_COMMIT: &str = "background";
 
 #[derive(Clone, Debug)]
@@ -124,13 +137,16 @@ pub(super) struct ClientFile {
     pub owner: Owner,
     pub location: Location,
     pub config: Vec<Entry>,
-    /// The value of `processing.commit` for a consumer whose framework commits the offsets, or [`BACKGROUND_COMMIT`].
+    /// The value of `processing.commit` for a consumer whose framework commits the offsets, or
+    /// [`BACKGROUND_COMMIT`].
     pub commit: Option<&'static str>,
 }
 
 impl ClientFile {
     pub fn is_transactional(&self) -> bool {
-        self.owner == Owner::Producer && last_entry(&self.config, "transactional.id").is_some_and(|entry| !entry.value.is_empty())
+        self.owner == Owner::Producer
+            && last_entry(&self.config, "transactional.id")
+                .is_some_and(|entry| !entry.value.is_empty())
     }
 }
 
@@ -149,11 +165,14 @@ pub(super) struct ConnectFiles {
 impl ConnectFiles {
     fn clients(&self) -> Vec<ClientFile> {
         let mut clients = self.workers.clone();
-        clients.retain(|worker| self.connectors.iter().all(|connector| connector.owner != worker.owner));
+        clients.retain(|worker| {
+            self.connectors.iter().all(|connector| connector.owner != worker.owner)
+        });
         let workers = if self.workers.is_empty() { &self.defaults } else { &self.workers };
         for connector in &self.connectors {
             for worker in workers.iter().filter(|worker| worker.owner == connector.owner) {
-                let mut client = ClientFile { location: connector.location.clone(), ..worker.clone() };
+                let mut client =
+                    ClientFile { location: connector.location.clone(), ..worker.clone() };
                 overlay(&mut client.config, connector.config.clone());
                 clients.push(client);
             }
@@ -174,9 +193,11 @@ pub(super) struct Inventory {
     pub connect: ConnectFiles,
     /// The quotas of each entity. The entity is written as in an `[[admin]]` command.
     pub quotas: Vec<(String, Vec<Entry>)>,
-    /// The environment variables of each Compose service that has a `SPRING_` variable, with the name of the service.
+    /// The environment variables of each Compose service that has a `SPRING_` variable, with the
+    /// name of the service.
     pub spring_environments: Vec<(String, Vec<Entry>)>,
-    /// The number and the total size of the files that were read because another file refers to them.
+    /// The number and the total size of the files that were read because another file refers to
+    /// them.
     pub referenced: (usize, u64),
     pub notes: Notes,
 }
@@ -184,12 +205,20 @@ pub(super) struct Inventory {
 impl Inventory {
     /// Returns every client, including those of Kafka Connect.
     pub fn all_clients(&self) -> impl Iterator<Item = Cow<'_, ClientFile>> {
-        self.clients.iter().map(Cow::Borrowed).chain(self.connect.clients().into_iter().map(Cow::Owned))
+        self.clients
+            .iter()
+            .map(Cow::Borrowed)
+            .chain(self.connect.clients().into_iter().map(Cow::Owned))
     }
 
     pub fn entries(&self) -> impl Iterator<Item = &Entry> {
-        let server_configs = self.servers.iter().map(|server| &server.config).chain(self.dynamic.iter().map(|(_, config)| config));
-        let clients = self.clients.iter().chain(&self.connect.connectors).chain(&self.connect.workers);
+        let server_configs = self
+            .servers
+            .iter()
+            .map(|server| &server.config)
+            .chain(self.dynamic.iter().map(|(_, config)| config));
+        let clients =
+            self.clients.iter().chain(&self.connect.connectors).chain(&self.connect.workers);
         clients.map(|client| &client.config).chain(server_configs).flatten()
     }
 }

@@ -1,11 +1,12 @@
 //! Turns the configuration files of a real cluster into a scenario.
 //!
-//! The readers in `formats` collect servers, topics and clients in an `Inventory`, where every value keeps its file and line.
-//! `cluster`, `topics` and `clients` then merge the inventory, reject contradictions and fill the gaps, and each of them writes its
-//! part of the scenario. Every decision is recorded in the [`Notes`].
+//! The readers in `formats` collect servers, topics and clients in an `Inventory`, where every
+//! value keeps its file and line. `cluster`, `topics` and `clients` then merge the inventory,
+//! reject contradictions and fill the gaps, and each of them writes its part of the scenario. Every
+//! decision is recorded in the [`Notes`].
 //!
-//! Invariant: a value reaches the scenario or a message only if the simulator models its key, and no such key holds a secret. An
-//! error never quotes a line of the input.
+//! Invariant: a value reaches the scenario or a message only if the simulator models its key, and
+//! no such key holds a secret. An error never quotes a line of the input.
 
 mod clients;
 mod cluster;
@@ -56,25 +57,41 @@ pub fn import(files: &[PathBuf], options: &ImportOptions) -> Result<Imported, Pr
     let topics = topics::resolve(&inventory, &cluster, &mut notes)?;
     let clients = clients::to_toml(&inventory, &topics, &mut notes)?;
     let text = format!(
-        "{}\nname = \"imported\"\nedition = 3\nprofile = \"kafka\"                      # Kafka's real timeouts\nduration = \"3min\"\n\n\
-         {}{}{clients}{}{}",
+        "{}\nname = \"imported\"\nedition = 3\n\
+         profile = \"kafka\"                      # Kafka's real timeouts\nduration = \"3min\"\n\
+         \n{}{}{clients}{}{}",
         notes.as_comment(),
         cluster.to_toml(),
         topics::to_toml(&topics),
         findings::to_toml(&notes),
         fault_example(&topics),
     );
-    // Each value has been validated on its own, so a remaining error is a conflict between several settings.
+    // Each value has been validated on its own, so a remaining error is a conflict between several
+    // settings.
     Scenario::read(&text, "imported").map_err(|error| {
-        let culprit = inventory.entries().find(|entry| error.message.starts_with(&format!("`{}`", entry.key)));
-        let location = culprit.map_or_else(|| "the imported settings are invalid".to_owned(), |entry| entry.location.to_string());
-        Problem::with_help(format!("{location}: {}", error.message), error.help.as_deref().unwrap_or("correct one of the settings"))
+        let culprit = inventory
+            .entries()
+            .find(|entry| error.message.starts_with(&format!("`{}`", entry.key)));
+        let location = culprit.map_or_else(
+            || "the imported settings are invalid".to_owned(),
+            |entry| entry.location.to_string(),
+        );
+        Problem::with_help(
+            format!("{location}: {}", error.message),
+            error.help.as_deref().unwrap_or("correct one of the settings"),
+        )
     })?;
     Ok(Imported { text, notes })
 }
 
-/// Returns the gaps in a `config` table of a scenario, which can contain keys that the simulator accepts but does not model.
-pub(crate) fn unmodeled_settings(owner: Owner, config: &Document, file: &str, edition: u32) -> Vec<Gap> {
+/// Returns the gaps in a `config` table of a scenario, which can contain keys that the simulator
+/// accepts but does not model.
+pub(crate) fn unmodeled_settings(
+    owner: Owner,
+    config: &Document,
+    file: &str,
+    edition: u32,
+) -> Vec<Gap> {
     let mut notes = Notes::default();
     let is_modeled = |key: &str| {
         owner.keys().iter().any(|known| known.name == key)
@@ -83,7 +100,11 @@ pub(crate) fn unmodeled_settings(owner: Owner, config: &Document, file: &str, ed
     };
     for (key, value) in config.entries().filter(|(key, _)| !is_modeled(key)) {
         let value = value.as_str().map_or_else(|| value.sorted_text(), str::to_owned);
-        settings::unmodeled::report(owner, &Entry::new(key, &value, Location::outside_files(file)), &mut notes);
+        settings::unmodeled::report(
+            owner,
+            &Entry::new(key, &value, Location::outside_files(file)),
+            &mut notes,
+        );
     }
     notes.gaps().cloned().collect()
 }
@@ -91,7 +112,7 @@ pub(crate) fn unmodeled_settings(owner: Owner, config: &Document, file: &str, ed
 fn fault_example(topics: &[topics::ImportedTopic]) -> String {
     let topic = topics.first().map_or("", |topic| &topic.name);
     format!(
-        "\n# To replay an outage, describe it as one or more faults. For example:\n# [[faults]]\n# at = \"60s\"\n\
-         # shutdown = \"leader({topic}-0)\"\n# restart-after = \"70s\"\n"
+        "\n# To replay an outage, describe it as one or more faults. For example:\n# [[faults]]\n\
+         # at = \"60s\"\n# shutdown = \"leader({topic}-0)\"\n# restart-after = \"70s\"\n"
     )
 }

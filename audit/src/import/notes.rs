@@ -11,7 +11,8 @@ use super::inventory::{Entry, Location};
 
 /// The width of the notes, without the comment marker.
 const COLUMNS: i32 = 110;
-/// The maximum number of names that are listed for one file, and the maximum number of assumptions that are printed.
+/// The maximum number of names that are listed for one file, and the maximum number of assumptions
+/// that are printed.
 const LISTED_MAX: usize = 60;
 
 #[derive(Clone, Debug, Default)]
@@ -32,21 +33,27 @@ struct FileNotes {
     kind: &'static str,
     used: BTreeSet<String>,
     no_effect: BTreeSet<String>,
-    /// The lines whose keys are not shown, because they may be a part of a password or a private key.
+    /// The lines whose keys are not shown, because they may be a part of a password or a private
+    /// key.
     redacted: BTreeSet<usize>,
 }
 
 impl FileNotes {
     fn no_effect(&self) -> Vec<String> {
-        let redacted = (!self.redacted.is_empty()).then(|| counted(self.redacted.len(), "other setting"));
+        let redacted =
+            (!self.redacted.is_empty()).then(|| counted(self.redacted.len(), "other setting"));
         self.no_effect.difference(&self.used).cloned().chain(redacted).collect()
     }
 }
 
-/// Returns whether a key is safe to print. A broken continuation line can turn a part of a secret into a key.
+/// Returns whether a key is safe to print. A broken continuation line can turn a part of a secret
+/// into a key.
 pub(super) fn is_printable_key(key: &str) -> bool {
     let is_word = |word: &str| {
-        word.len() <= 24 && word.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'-' || byte.is_ascii_digit())
+        word.len() <= 24
+            && word
+                .bytes()
+                .all(|byte| byte.is_ascii_lowercase() || byte == b'-' || byte.is_ascii_digit())
     };
     key.contains('.') && key.len() <= 120 && key.split(['.', '_']).all(is_word)
 }
@@ -96,15 +103,18 @@ impl Notes {
         }
     }
 
-    /// Records that `item` could affect the result of an audit and was not applied. The audit is then incomplete.
+    /// Records that `item` could affect the result of an audit and was not applied. The audit is
+    /// then incomplete.
     pub(super) fn add_gap(&mut self, location: &Location, item: &str, reason: impl Into<String>) {
-        let [item, location, reason] = [item, &location.to_string(), &reason.into()].map(|text| escape_line(text).into_owned());
+        let [item, location, reason] = [item, &location.to_string(), &reason.into()]
+            .map(|text| escape_line(text).into_owned());
         self.gaps.insert(Gap { item, location, reason });
     }
 
     /// Records that the configuration cannot work.
     pub(super) fn add_defect(&mut self, location: &Location, description: impl Into<String>) {
-        let [location, description] = [location.to_string(), description.into()].map(|text| escape_line(&text).into_owned());
+        let [location, description] =
+            [location.to_string(), description.into()].map(|text| escape_line(&text).into_owned());
         self.defects.insert(Defect { location, description });
     }
 
@@ -122,7 +132,9 @@ impl Notes {
     }
 
     pub fn sources(&self) -> impl Iterator<Item = SettingSource> {
-        self.sources.iter().map(|(key, source)| SettingSource { key: key.clone(), source: source.clone() })
+        self.sources
+            .iter()
+            .map(|(key, source)| SettingSource { key: key.clone(), source: source.clone() })
     }
 
     /// Returns the name and the kind of every file that was read.
@@ -140,7 +152,10 @@ impl Notes {
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
         let format_list = |names: Vec<String>| {
-            let rest = names.len().checked_sub(LISTED_MAX + 1).map(|rest| format!("and {} more", rest + 1));
+            let rest = names
+                .len()
+                .checked_sub(LISTED_MAX + 1)
+                .map(|rest| format!("and {} more", rest + 1));
             names.into_iter().take(LISTED_MAX).chain(rest).collect::<Vec<_>>()
         };
         let used = self.files.iter().map(|(name, file)| {
@@ -151,27 +166,48 @@ impl Notes {
             };
             format!("{name} ({}): {names}", file.kind)
         });
-        let no_effect = self.files.iter().map(|(name, file)| (name, file.no_effect())).filter(|(_, names)| !names.is_empty());
-        let no_effect = no_effect.map(|(name, names)| format!("{name}: {}", format_list(names).join(", ")));
+        let no_effect = self
+            .files
+            .iter()
+            .map(|(name, file)| (name, file.no_effect()))
+            .filter(|(_, names)| !names.is_empty());
+        let no_effect =
+            no_effect.map(|(name, names)| format!("{name}: {}", format_list(names).join(", ")));
         let sections = [
             (
                 "Cannot work",
-                format_list(self.defects().map(|defect| format!("{}: {}", defect.location, defect.description)).collect()),
+                format_list(
+                    self.defects()
+                        .map(|defect| format!("{}: {}", defect.location, defect.description))
+                        .collect(),
+                ),
             ),
             (
                 "Not understood",
-                format_list(self.gaps().map(|gap| format!("{}: `{}`: {}", gap.location, gap.item, gap.reason)).collect()),
+                format_list(
+                    self.gaps()
+                        .map(|gap| format!("{}: `{}`: {}", gap.location, gap.item, gap.reason))
+                        .collect(),
+                ),
             ),
             ("Used", used.collect()),
             ("No effect on the simulation", no_effect.collect()),
             ("Assumed", format_list(self.assumptions.clone())),
         ];
-        sections.into_iter().filter(|(_, items)| !items.is_empty()).flat_map(|(title, items)| section(title, &items)).collect()
+        sections
+            .into_iter()
+            .filter(|(_, items)| !items.is_empty())
+            .flat_map(|(title, items)| section(title, &items))
+            .collect()
     }
 
     pub(super) fn as_comment(&self) -> String {
         let title = ["This scenario was written by `tribunal import`.".to_owned(), String::new()];
-        title.into_iter().chain(self.lines()).map(|line| format!("{}\n", format!("# {line}").trim_end())).collect()
+        title
+            .into_iter()
+            .chain(self.lines())
+            .map(|line| format!("{}\n", format!("# {line}").trim_end()))
+            .collect()
     }
 }
 
@@ -179,7 +215,9 @@ impl Notes {
 fn section(title: &str, items: &[String]) -> Vec<String> {
     let item = |item: &String| {
         let lines = wrapped(&escape_line(item), COLUMNS).into_iter().enumerate();
-        lines.map(|(index, line)| format!("  {} {line}", if index == 0 { '-' } else { ' ' })).collect::<Vec<_>>()
+        lines
+            .map(|(index, line)| format!("  {} {line}", if index == 0 { '-' } else { ' ' }))
+            .collect::<Vec<_>>()
     };
     [title.to_owned()].into_iter().chain(items.iter().flat_map(item)).collect()
 }

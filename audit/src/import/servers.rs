@@ -13,9 +13,17 @@ use super::variables::placeholder_in;
 const VOTERS: &str = "controller.quorum.voters";
 const BOOTSTRAP_SERVERS: &str = "controller.quorum.bootstrap.servers";
 
-/// The keys that describe a node's place in the cluster, and that do not become settings of the scenario.
-const TOPOLOGY_KEYS: [&str; 7] =
-    ["node.id", "broker.id", "process.roles", VOTERS, BOOTSTRAP_SERVERS, "zookeeper.connect", "broker.rack"];
+/// The keys that describe a node's place in the cluster, and that do not become settings of the
+/// scenario.
+const TOPOLOGY_KEYS: [&str; 7] = [
+    "node.id",
+    "broker.id",
+    "process.roles",
+    VOTERS,
+    BOOTSTRAP_SERVERS,
+    "zookeeper.connect",
+    "broker.rack",
+];
 
 /// The prefixes of the keys that take effect on a dedicated controller.
 const CONTROLLER_KEY_PREFIXES: [&str; 9] = [
@@ -73,33 +81,50 @@ pub(super) fn is_controller_key(key: &str) -> bool {
 }
 
 pub(super) fn collect(inventory: &Inventory, notes: &mut Notes) -> Result<Nodes, Problem> {
-    if let Some(entry) = inventory.servers.iter().skip(NODES_MAX).find_map(|server| server.config.first()) {
-        return Err(entry.location.error("the files describe more than 1,000 servers", "import one cluster at a time"));
+    if let Some(entry) =
+        inventory.servers.iter().skip(NODES_MAX).find_map(|server| server.config.first())
+    {
+        return Err(entry
+            .location
+            .error("the files describe more than 1,000 servers", "import one cluster at a time"));
     }
     let mut nodes = Nodes::default();
     for server in &inventory.servers {
         nodes.add_server(server, notes)?;
     }
-    // The other voters of a combined node are most likely combined nodes too, unless a file says that they are not.
-    let described: BTreeSet<u32> =
-        inventory.servers.iter().filter_map(|server| node_id(&server.config, &mut Notes::default())).collect();
+    // The other voters of a combined node are most likely combined nodes too, unless a file says
+    // that they are not.
+    let described: BTreeSet<u32> = inventory
+        .servers
+        .iter()
+        .filter_map(|server| node_id(&server.config, &mut Notes::default()))
+        .collect();
     for voter in nodes.combined_voters.difference(&described) {
         nodes.brokers.entry(*voter).or_default();
     }
-    let in_topics =
-        inventory.topics.iter().flat_map(|topic| topic.assignment.values().flatten().map(move |id| (*id, &topic.location)));
+    let in_topics = inventory.topics.iter().flat_map(|topic| {
+        topic.assignment.values().flatten().map(move |id| (*id, &topic.location))
+    });
     for (id, location) in in_topics {
         if nodes.is_complete && nodes.unnumbered.is_empty() && !nodes.brokers.contains_key(&id) {
-            let message = format!("the topic has a replica on broker {id}, but the other files define no such broker");
+            let message = format!(
+                "the topic has a replica on broker {id}, but the other files define no such broker"
+            );
             return Err(location.error(message, "import only files that describe the same cluster"));
         }
         nodes.brokers.entry(id).or_default();
     }
-    inventory.dynamic.iter().filter_map(|(id, _)| *id).for_each(|id| _ = nodes.brokers.entry(id).or_default());
+    inventory
+        .dynamic
+        .iter()
+        .filter_map(|(id, _)| *id)
+        .for_each(|id| _ = nodes.brokers.entry(id).or_default());
     for (broker, controller) in std::mem::take(&mut nodes.unnumbered) {
-        let mentioned = nodes.brokers.iter().find(|(_, candidate)| !candidate.is_described).map(|(id, _)| *id);
-        let voter =
-            nodes.controllers.keys().find(|id| controller.is_some() && !nodes.brokers.contains_key(id) && !described.contains(id));
+        let mentioned =
+            nodes.brokers.iter().find(|(_, candidate)| !candidate.is_described).map(|(id, _)| *id);
+        let voter = nodes.controllers.keys().find(|id| {
+            controller.is_some() && !nodes.brokers.contains_key(id) && !described.contains(id)
+        });
         let id = mentioned.or(voter.copied()).unwrap_or_else(|| nodes.next_broker_id());
         notes.assume(format!("A broker without an ID in the files is b{id}."));
         nodes.brokers.insert(id, broker);
@@ -134,7 +159,9 @@ impl Nodes {
         let (is_broker, is_controller) = roles(&topology)?;
         let (id, voters) = (node_id(&topology, notes), voters(&topology));
         let quorum = stated(VOTERS).or(stated(BOOTSTRAP_SERVERS));
-        if let Some(entry) = stated("zookeeper.connect").filter(|_| !is_controller && voters.is_empty()) {
+        if let Some(entry) =
+            stated("zookeeper.connect").filter(|_| !is_controller && voters.is_empty())
+        {
             self.zookeeper = Some(entry.location.clone());
             use_zookeeper_session(&mut rest, notes);
         } else if let Some(entry) = quorum.or(stated("process.roles")) {
@@ -163,9 +190,15 @@ impl Nodes {
             notes.add_source("storage", location);
         }
         let (release, is_ephemeral) = (server.release, server.ephemeral_storage.is_some());
-        let controller = Controller { rack: rack.as_ref().map(|entry| entry.value.clone()), release, is_ephemeral };
+        let controller = Controller {
+            rack: rack.as_ref().map(|entry| entry.value.clone()),
+            release,
+            is_ephemeral,
+        };
         if is_controller {
-            self.controller_settings.push(settings.clone().into_iter().filter(|(name, _)| is_controller_key(name)).collect());
+            self.controller_settings.push(
+                settings.clone().into_iter().filter(|(name, _)| is_controller_key(name)).collect(),
+            );
             let unnumbered = || {
                 voters
                     .get(self.controller_settings.len() - 1)
@@ -190,14 +223,16 @@ impl Nodes {
         Ok(())
     }
 
-    /// Adds the controllers that the files list by address only, as the files of a dynamic quorum do (KIP-853).
+    /// Adds the controllers that the files list by address only, as the files of a dynamic quorum
+    /// do (KIP-853).
     fn complete_quorum(&mut self, inventory: &Inventory, notes: &mut Notes) {
         if self.zookeeper.is_some() || (self.is_complete && !self.controllers.is_empty()) {
             return;
         }
         let is_combined = self.controllers.keys().any(|id| self.brokers.contains_key(id));
         for server in &inventory.servers {
-            let stated = |key| last_entry(&server.config, key).filter(|entry| !entry.value.is_empty());
+            let stated =
+                |key| last_entry(&server.config, key).filter(|entry| !entry.value.is_empty());
             let Some(entry) = stated(VOTERS).or(stated(BOOTSTRAP_SERVERS)) else { continue };
             if !entry.value.contains([',', '@']) && placeholder_in(&entry.value).is_some() {
                 notes.add_gap(
@@ -207,13 +242,22 @@ impl Nodes {
                 );
                 continue;
             }
-            let addresses: BTreeSet<&str> =
-                entry.value.split(',').map(str::trim).filter(|it| !it.is_empty()).take(NODES_MAX).collect();
+            let addresses: BTreeSet<&str> = entry
+                .value
+                .split(',')
+                .map(str::trim)
+                .filter(|it| !it.is_empty())
+                .take(NODES_MAX)
+                .collect();
             while self.controllers.len() < addresses.len() {
-                notes.assume(format!("{}: each address in `{}` is one voter of the metadata quorum.", entry.location, entry.key));
+                notes.assume(format!(
+                    "{}: each address in `{}` is one voter of the metadata quorum.",
+                    entry.location, entry.key
+                ));
                 let id = if is_combined {
-                    let mentioned =
-                        self.brokers.iter().find(|(id, broker)| !broker.is_described && !self.controllers.contains_key(id));
+                    let mentioned = self.brokers.iter().find(|(id, broker)| {
+                        !broker.is_described && !self.controllers.contains_key(id)
+                    });
                     let id = mentioned.map_or_else(|| self.next_broker_id(), |(id, _)| *id);
                     self.brokers.entry(id).or_default();
                     id
@@ -227,8 +271,11 @@ impl Nodes {
 
     fn add(&mut self, id: u32, new: Broker) -> Result<(), Problem> {
         let (existing, subject) = (self.brokers.entry(id).or_default(), format!("broker {id}"));
-        if let Some((first, second)) =
-            existing.rack.as_ref().zip(new.rack.as_ref()).filter(|(first, second)| first.value != second.value)
+        if let Some((first, second)) = existing
+            .rack
+            .as_ref()
+            .zip(new.rack.as_ref())
+            .filter(|(first, second)| first.value != second.value)
         {
             return Err(settings::conflict_error(first, second, &subject));
         }
@@ -240,7 +287,8 @@ impl Nodes {
     }
 }
 
-/// Replaces KRaft's session timeout with ZooKeeper's, which also determines how soon a failed broker is detected.
+/// Replaces KRaft's session timeout with ZooKeeper's, which also determines how soon a failed
+/// broker is detected.
 fn use_zookeeper_session(config: &mut Vec<Entry>, notes: &mut Notes) {
     let kraft_keys = ["broker.session.timeout.ms", "broker.heartbeat.interval.ms"];
     for entry in config.iter().filter(|entry| kraft_keys.contains(&&*entry.key)) {
@@ -251,20 +299,32 @@ fn use_zookeeper_session(config: &mut Vec<Entry>, notes: &mut Notes) {
     if let Ok(timeout) = entry.value.parse::<u32>() {
         notes.add_used(&entry.location, &entry.key);
         // ZooKeeper grants at least two ticks, which are usually 2 s each.
-        config.push(Entry::new("broker.session.timeout.ms", &timeout.max(4_000).to_string(), entry.location));
+        config.push(Entry::new(
+            "broker.session.timeout.ms",
+            &timeout.max(4_000).to_string(),
+            entry.location,
+        ));
     } else {
-        notes.add_gap(&entry.location, &entry.key, "The value is not a number, so the time to detect a failed broker is unknown.");
+        notes.add_gap(
+            &entry.location,
+            &entry.key,
+            "The value is not a number, so the time to detect a failed broker is unknown.",
+        );
     }
 }
 
 fn report_memory_storage(config: &[Entry], notes: &mut Notes) {
     let logs = last_entry(config, "log.dirs").or(last_entry(config, "log.dir"));
     for entry in logs.into_iter().chain(last_entry(config, "metadata.log.dir")) {
-        if ["/dev/shm", "/run/shm", "ramdisk", "tmpfs"].iter().any(|part| entry.value.contains(part)) {
+        if ["/dev/shm", "/run/shm", "ramdisk", "tmpfs"]
+            .iter()
+            .any(|part| entry.value.contains(part))
+        {
             notes.add_gap(
                 &entry.location,
                 &entry.key,
-                "The directory appears to be in memory, whereas a simulated disk survives a reboot.",
+                "The directory appears to be in memory, whereas a simulated disk survives a \
+                 reboot.",
             );
         }
     }
@@ -272,12 +332,23 @@ fn report_memory_storage(config: &[Entry], notes: &mut Notes) {
 
 /// Returns whether a node is a broker, and whether it is a controller.
 fn roles(config: &[Entry]) -> Result<(bool, bool), Problem> {
-    let Some(entry) = last_entry(config, "process.roles").filter(|entry| !entry.value.is_empty()) else { return Ok((true, false)) };
-    let roles: Vec<String> = entry.value.split(',').map(|role| role.trim().to_lowercase()).collect();
+    let Some(entry) = last_entry(config, "process.roles").filter(|entry| !entry.value.is_empty())
+    else {
+        return Ok((true, false));
+    };
+    let roles: Vec<String> =
+        entry.value.split(',').map(|role| role.trim().to_lowercase()).collect();
     if roles.iter().all(|role| role == "broker" || role == "controller") {
-        return Ok((roles.iter().any(|role| role == "broker"), roles.iter().any(|role| role == "controller")));
+        return Ok((
+            roles.iter().any(|role| role == "broker"),
+            roles.iter().any(|role| role == "controller"),
+        ));
     }
-    let invalid = || entry.location.error("`process.roles` is invalid", "expected broker, controller or broker,controller");
+    let invalid = || {
+        entry
+            .location
+            .error("`process.roles` is invalid", "expected broker, controller or broker,controller")
+    };
     Err(settings::placeholder_error(entry).unwrap_or_else(invalid))
 }
 
@@ -285,8 +356,15 @@ fn node_id(config: &[Entry], notes: &mut Notes) -> Option<u32> {
     let entry = last_entry(config, "node.id").or(last_entry(config, "broker.id"))?;
     let id = entry.value.parse().ok();
     if id.is_none() && entry.value != "-1" {
-        let description = if placeholder_in(&entry.value).is_some() { "has an unresolved placeholder" } else { "is not a number" };
-        notes.assume(format!("{}: `{}` {description}, so the server gets an unused ID.", entry.location, entry.key));
+        let description = if placeholder_in(&entry.value).is_some() {
+            "has an unresolved placeholder"
+        } else {
+            "is not a number"
+        };
+        notes.assume(format!(
+            "{}: `{}` {description}, so the server gets an unused ID.",
+            entry.location, entry.key
+        ));
     }
     id
 }
@@ -294,5 +372,8 @@ fn node_id(config: &[Entry], notes: &mut Notes) -> Option<u32> {
 /// Returns the IDs in `controller.quorum.voters`, such as `1@kafka-1:9093,2@kafka-2:9093`.
 fn voters(config: &[Entry]) -> Vec<u32> {
     let listed = last_entry(config, VOTERS).into_iter().flat_map(|entry| entry.value.split(','));
-    listed.filter_map(|voter| voter.split_once('@')?.0.trim().parse().ok()).take(NODES_MAX).collect()
+    listed
+        .filter_map(|voter| voter.split_once('@')?.0.trim().parse().ok())
+        .take(NODES_MAX)
+        .collect()
 }

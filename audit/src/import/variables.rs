@@ -1,13 +1,14 @@
 //! Replaces placeholders such as `${NAME}`, and recognizes the placeholders that remain.
 //!
-//! The values come from `--var` and from the files. The environment of the process is never read, so the same files always give the
-//! same scenario, and no secret can enter from there.
+//! The values come from `--var` and from the files. The environment of the process is never read,
+//! so the same files always give the same scenario, and no secret can enter from there.
 
 use std::collections::BTreeMap;
 
 use super::inventory::{Entry, Location};
 
-/// The maximum number of placeholders that are replaced in one value, which also ends circular references.
+/// The maximum number of placeholders that are replaced in one value, which also ends circular
+/// references.
 const REPLACEMENTS_MAX: u32 = 32;
 /// A longer value of a variable is not inserted. No simulated setting has such a value.
 const VALUE_BYTES_MAX: usize = 1_024;
@@ -29,9 +30,11 @@ impl Variables {
         self.0.iter()
     }
 
-    /// Creates an entry whose value has its placeholders replaced: `${NAME}`, `${NAME:-default}` and Kafka's `${env:NAME}`.
+    /// Creates an entry whose value has its placeholders replaced: `${NAME}`, `${NAME:-default}`
+    /// and Kafka's `${env:NAME}`.
     pub fn entry(&self, key: &str, value: &str, location: Location) -> Entry {
-        let mut expansion = Expansion { variables: self, budget: REPLACEMENTS_MAX, default_source: None };
+        let mut expansion =
+            Expansion { variables: self, budget: REPLACEMENTS_MAX, default_source: None };
         let value = expansion.expand(value);
         Entry { default_source: expansion.default_source, ..Entry::new(key, &value, location) }
     }
@@ -64,8 +67,10 @@ impl Expansion<'_> {
     fn replace(&mut self, inner: &str) -> Option<String> {
         let inner = inner.strip_prefix("env:").unwrap_or(inner);
         let is_name_char = |ch: char| is_name_char(ch) || ch == '.';
-        let (name, rest) = inner.split_at(inner.find(|ch| !is_name_char(ch)).unwrap_or(inner.len()));
-        let default = rest.strip_prefix(":-").or(rest.strip_prefix(":=")).or(rest.strip_prefix('-'));
+        let (name, rest) =
+            inner.split_at(inner.find(|ch| !is_name_char(ch)).unwrap_or(inner.len()));
+        let default =
+            rest.strip_prefix(":-").or(rest.strip_prefix(":=")).or(rest.strip_prefix('-'));
         match self.variables.get(name) {
             Some(value) => Some(value.to_owned()),
             None => {
@@ -107,11 +112,19 @@ pub(super) enum Placeholder<'t> {
 pub(super) fn placeholder_in(value: &str) -> Option<Placeholder<'_>> {
     if let Some((_, rest)) = value.split_once("${") {
         let rest = rest.strip_prefix("env:").unwrap_or(rest);
-        let (name, tail) = rest.split_at(rest.find(|ch| !is_name_char(ch) && !matches!(ch, '.' | '-')).unwrap_or(rest.len()));
-        let is_variable = !name.is_empty() && name.len() <= 100 && (tail.starts_with(['}', '?']) || tail.starts_with(":?"));
+        let (name, tail) = rest.split_at(
+            rest.find(|ch| !is_name_char(ch) && !matches!(ch, '.' | '-')).unwrap_or(rest.len()),
+        );
+        let is_variable = !name.is_empty()
+            && name.len() <= 100
+            && (tail.starts_with(['}', '?']) || tail.starts_with(":?"));
         return Some(if is_variable { Placeholder::Variable(name) } else { Placeholder::Template });
     }
-    let is_enclosed = |(open, close): (char, char)| value.split_once(open).is_some_and(|(_, rest)| rest.contains(close));
-    let has_template = [('{', '}'), ('<', '>'), ('%', '%'), ('@', '@')].into_iter().any(is_enclosed) || value.starts_with('$');
+    let is_enclosed = |(open, close): (char, char)| {
+        value.split_once(open).is_some_and(|(_, rest)| rest.contains(close))
+    };
+    let has_template =
+        [('{', '}'), ('<', '>'), ('%', '%'), ('@', '@')].into_iter().any(is_enclosed)
+            || value.starts_with('$');
     has_template.then_some(Placeholder::Template)
 }

@@ -1,6 +1,11 @@
-//! Pairs of a false property and its true twin, which `Trial::check_random` tests with the default model and number of cases.
+//! Pairs of a false property and its true twin, which `Trial::check_random` tests with the default
+//! model and number of cases.
 
-#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "the benchmark measures real time")]
+#![allow(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "the benchmark measures real time"
+)]
 
 mod set_1;
 mod set_2;
@@ -22,13 +27,20 @@ pub struct Property {
 }
 
 fn refutation(property: &Property, is_true: bool) -> Option<String> {
-    let scenario = (property.scenario)(is_true).build().unwrap_or_else(|error| panic!("{}: {error}", property.name));
-    let (trial, start) = ((property.state)(Trial::new(&scenario)).save_regressions(false).shrink_failures(false), Instant::now());
+    let scenario = (property.scenario)(is_true)
+        .build()
+        .unwrap_or_else(|error| panic!("{}: {error}", property.name));
+    let (trial, start) = (
+        (property.state)(Trial::new(&scenario)).save_regressions(false).shrink_failures(false),
+        Instant::now(),
+    );
     let failure = trial.check_random(&FaultModel::default()).err()?;
-    // A test that fails without a counterexample has refuted nothing, but it is a false alarm for the twin.
+    // A test that fails without a counterexample has refuted nothing, but it is a false alarm for
+    // the twin.
     let found = failure.failure();
-    (is_true || failure.command().is_some())
-        .then(|| format!("{} in case {} after {:.1?}", found.check, found.seed + 1, start.elapsed()))
+    (is_true || failure.command().is_some()).then(|| {
+        format!("{} in case {} after {:.1?}", found.check, found.seed + 1, start.elapsed())
+    })
 }
 
 pub fn pairs() -> Vec<Pair> {
@@ -37,7 +49,9 @@ pub fn pairs() -> Vec<Pair> {
         let result = OnceCell::new();
         Subject {
             name: format!("{set}/{}", property.name),
-            attempt: Box::new(move |_| result.get_or_init(|| refutation(property, is_true)).clone()),
+            attempt: Box::new(move |_| {
+                result.get_or_init(|| refutation(property, is_true)).clone()
+            }),
         }
     };
     let mut pairs = Vec::new();
@@ -48,7 +62,8 @@ pub fn pairs() -> Vec<Pair> {
         ("properties-4", set_4::PROPERTIES),
     ] {
         for property in properties {
-            let [unsafe_subject, safe_subject] = [false, true].map(|is_true| subject(set, property, is_true));
+            let [unsafe_subject, safe_subject] =
+                [false, true].map(|is_true| subject(set, property, is_true));
             pairs.push(Pair { family: "property tests", unsafe_subject, safe_subject });
         }
     }

@@ -1,10 +1,14 @@
-//! Twenty false properties and their true twins, written from the documentation alone (model-labelled).
+//! Twenty false properties and their true twins, written from the documentation alone
+//! (model-labelled).
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tribunal::config::IsolationLevel;
 use tribunal::scenario::Allowance;
-use tribunal::{Acks, Commit, ConsumerBuilder, ProducerBuilder, Record, RunState, Scenario, ScenarioBuilder, TopicBuilder};
+use tribunal::{
+    Acks, Commit, ConsumerBuilder, ProducerBuilder, Record, RunState, Scenario, ScenarioBuilder,
+    TopicBuilder,
+};
 
 use super::Property;
 
@@ -21,7 +25,9 @@ fn replicated(topic: TopicBuilder) -> TopicBuilder {
 }
 
 fn shop(define: impl FnOnce(TopicBuilder) -> TopicBuilder) -> ScenarioBuilder {
-    cluster().server_config("min.insync.replicas", 2).topic("orders", |topic| define(replicated(topic)))
+    cluster()
+        .server_config("min.insync.replicas", 2)
+        .topic("orders", |topic| define(replicated(topic)))
 }
 
 fn patient(producer: ProducerBuilder) -> ProducerBuilder {
@@ -64,39 +70,59 @@ pub const PROPERTIES: &[Property] = &[
     Property {
         name: "unique-offsets",
         scenario: |twin| {
-            shop(|t| t).producer("p1", "orders", |p| load(p).idempotence(false).acks(if twin { Acks::All } else { Acks::Leader }))
+            shop(|t| t).producer("p1", "orders", |p| {
+                load(p).idempotence(false).acks(if twin { Acks::All } else { Acks::Leader })
+            })
         },
         state: |trial| {
             trial.at_end("p-unique-offsets", |run| {
                 let mut seen = BTreeSet::new();
-                run.acknowledged("orders").filter_map(Record::offset).all(|offset| seen.insert(offset))
+                run.acknowledged("orders")
+                    .filter_map(Record::offset)
+                    .all(|offset| seen.insert(offset))
             })
         },
     },
     // The only replica loses its unsynced records in a power failure.
     Property {
         name: "single-replica-durable",
-        scenario: |twin| cluster().topic("orders", |t| if twin { t.flush_messages(1) } else { t }).producer("p1", "orders", load),
+        scenario: |twin| {
+            cluster()
+                .topic("orders", |t| if twin { t.flush_messages(1) } else { t })
+                .producer("p1", "orders", load)
+        },
         state: |trial| trial.at_end("p-single-replica-durable", is_durable),
     },
     // Both replicas can lose power before either replica syncs.
     Property {
         name: "two-replicas-durable",
-        scenario: |twin| shop(|t| t.replication_factor(if twin { 3 } else { 2 })).producer("p1", "orders", load),
+        scenario: |twin| {
+            shop(|t| t.replication_factor(if twin { 3 } else { 2 })).producer("p1", "orders", load)
+        },
         state: |trial| trial.at_end("p-two-replicas-durable", is_durable),
     },
-    // With min.insync.replicas=1, the ISR can shrink to the leader, which then acknowledges records alone.
+    // With min.insync.replicas=1, the ISR can shrink to the leader, which then acknowledges records
+    // alone.
     Property {
         name: "acknowledged-is-replicated",
-        scenario: |twin| shop(|t| t.flush_messages(1).min_insync_replicas(if twin { 2 } else { 1 })).producer("p1", "orders", load),
-        state: |trial| trial.always("p-replicated", |run| run.acknowledged("orders").all(|record| run.replicas_with(record) >= 2)),
+        scenario: |twin| {
+            shop(|t| t.flush_messages(1).min_insync_replicas(if twin { 2 } else { 1 }))
+                .producer("p1", "orders", load)
+        },
+        state: |trial| {
+            trial.always("p-replicated", |run| {
+                run.acknowledged("orders").all(|record| run.replicas_with(record) >= 2)
+            })
+        },
     },
     // An unclean election discards records that a consumer has already read.
     Property {
         name: "reads-survive-elections",
         scenario: |twin| {
             cluster()
-                .topic("orders", |t| t.replication_factor(2).flush_messages(1).unclean_leader_election(!twin))
+                .topic("orders", |t| {
+                    t.replication_factor(2).flush_messages(1).unclean_leader_election(!twin)
+                })
                 .producer("p1", "orders", load)
                 .consumer("c1", |c| c.assign(["orders-0"]).read_from_earliest())
                 .allow(Allowance::Skipped)
@@ -113,18 +139,26 @@ pub const PROPERTIES: &[Property] = &[
     Property {
         name: "send-order",
         scenario: |twin| {
-            shop(|t| t).producer("p1", "orders", |p| load(p).idempotence(false).max_in_flight(if twin { 1 } else { 5 }))
+            shop(|t| t).producer("p1", "orders", |p| {
+                load(p).idempotence(false).max_in_flight(if twin { 1 } else { 5 })
+            })
         },
         state: |trial| trial.at_end("p-send-order", |run| is_ordered(run.stored("orders"))),
     },
-    // Even with one request in flight, a timed-out request can arrive late and overwrite a key's newer value.
+    // Even with one request in flight, a timed-out request can arrive late and overwrite a key's
+    // newer value.
     Property {
         name: "values-never-regress",
-        scenario: |twin| shop(|t| t).producer("p1", "orders", |p| load(p).keys(1).max_in_flight(1).idempotence(twin)),
+        scenario: |twin| {
+            shop(|t| t)
+                .producer("p1", "orders", |p| load(p).keys(1).max_in_flight(1).idempotence(twin))
+        },
         state: |trial| {
             trial.at_end("p-values-never-regress", |run| {
                 let mut latest = BTreeMap::new();
-                run.stored("orders").all(|record| latest.insert(record.key(), record.number()) <= Some(record.number()))
+                run.stored("orders").all(|record| {
+                    latest.insert(record.key(), record.number()) <= Some(record.number())
+                })
             })
         },
     },
@@ -133,15 +167,23 @@ pub const PROPERTIES: &[Property] = &[
         name: "sends-succeed",
         scenario: |twin| {
             let timeout = ms(if twin { 300_000 } else { 1500 });
-            shop(|t| t).producer("p1", "orders", |p| load(p).request_timeout(ms(1000)).delivery_timeout(timeout))
+            shop(|t| t).producer("p1", "orders", |p| {
+                load(p).request_timeout(ms(1000)).delivery_timeout(timeout)
+            })
         },
-        state: |trial| trial.at_end("p-sends-succeed", |run| run.sent("orders").all(|record| run.is_acknowledged(record))),
+        state: |trial| {
+            trial.at_end("p-sends-succeed", |run| {
+                run.sent("orders").all(|record| run.is_acknowledged(record))
+            })
+        },
     },
     // Without retries, a lost response makes the producer report an error for a stored record.
     Property {
         name: "failed-is-not-stored",
         scenario: |twin| {
-            shop(|t| t).producer("p1", "orders", |p| load(p).idempotence(false).retries(if twin { 1_000_000 } else { 0 }))
+            shop(|t| t).producer("p1", "orders", |p| {
+                load(p).idempotence(false).retries(if twin { 1_000_000 } else { 0 })
+            })
         },
         state: |trial| {
             trial.at_end("p-failed-is-not-stored", |run| {
@@ -163,7 +205,8 @@ pub const PROPERTIES: &[Property] = &[
         },
         state: |trial| trial.at_end("p-at-least-once", is_all_processed),
     },
-    // A crash before the commit repeats the order. There is one record, so a delayed commit cannot rewind the twin.
+    // A crash before the commit repeats the order. There is one record, so a delayed commit cannot
+    // rewind the twin.
     Property {
         name: "at-most-once",
         scenario: |twin| {
@@ -183,19 +226,28 @@ pub const PROPERTIES: &[Property] = &[
             let processing = format!("processing = {{ hands-over = {} }}", !twin);
             shop(|t| t)
                 .producer("p1", "orders", load)
-                .consumer("c1", |c| billing(c).commit(Commit::Auto).processing_time(ms(40)).max_poll_records(10).toml(&processing))
+                .consumer("c1", |c| {
+                    billing(c)
+                        .commit(Commit::Auto)
+                        .processing_time(ms(40))
+                        .max_poll_records(10)
+                        .toml(&processing)
+                })
                 .allow(Allowance::Skipped)
         },
         state: |trial| trial.at_end("p-worker-thread", is_all_processed),
     },
-    // With auto.offset.reset=latest, a consumer that restarts before its first commit skips records.
+    // With auto.offset.reset=latest, a consumer that restarts before its first commit skips
+    // records.
     Property {
         name: "offset-reset",
         scenario: |twin| {
             let reset = if twin { "earliest" } else { "latest" };
             shop(|t| t)
                 .producer("p1", "orders", |p| load(p).during(ms(3000)..ms(7000)))
-                .consumer("c1", |c| billing(c).commit(Commit::AfterProcessing).config("auto.offset.reset", reset))
+                .consumer("c1", |c| {
+                    billing(c).commit(Commit::AfterProcessing).config("auto.offset.reset", reset)
+                })
                 .allow(Allowance::Skipped)
         },
         state: |trial| trial.at_end("p-offset-reset", is_all_processed),
@@ -212,12 +264,16 @@ pub const PROPERTIES: &[Property] = &[
         },
         state: |trial| trial.at_end("p-retention-outlasts-outage", is_all_processed),
     },
-    // After an outage, a consumer catches up one partition at a time, which breaks the order across partitions.
+    // After an outage, a consumer catches up one partition at a time, which breaks the order across
+    // partitions.
     Property {
         name: "global-order",
         scenario: |twin| {
             shop(|t| t.partitions(if twin { 1 } else { 3 }))
-                .producer("p1", "orders", |p| (0..10).fold(patient(p), |p, n| p.send(ms(3000 + 400 * n), &format!("k{n}"), "1")))
+                .producer("p1", "orders", |p| {
+                    (0..10)
+                        .fold(patient(p), |p, n| p.send(ms(3000 + 400 * n), &format!("k{n}"), "1"))
+                })
                 .consumer("c1", |c| billing(c).commit(Commit::AfterProcessing))
         },
         state: |trial| trial.at_end("p-global-order", |run| is_ordered(run.processed("orders"))),
@@ -226,34 +282,54 @@ pub const PROPERTIES: &[Property] = &[
     Property {
         name: "no-dirty-reads",
         scenario: |twin| {
-            let level = if twin { IsolationLevel::ReadCommitted } else { IsolationLevel::ReadUncommitted };
+            let level =
+                if twin { IsolationLevel::ReadCommitted } else { IsolationLevel::ReadUncommitted };
             shop(|t| t)
-                .producer("p1", "orders", |p| load(p).transactions("till", ms(300)).config("transaction.timeout.ms", 1500))
-                .consumer("c1", |c| c.assign(["orders-0"]).read_from_earliest().isolation_level(level))
+                .producer("p1", "orders", |p| {
+                    load(p).transactions("till", ms(300)).config("transaction.timeout.ms", 1500)
+                })
+                .consumer("c1", |c| {
+                    c.assign(["orders-0"]).read_from_earliest().isolation_level(level)
+                })
         },
         state: |trial| trial.at_end("p-no-dirty-reads", is_received_stored),
     },
-    // Without a transaction, a crash between the output and the offset commit writes the invoice again.
+    // Without a transaction, a crash between the output and the offset commit writes the invoice
+    // again.
     Property {
         name: "one-invoice-per-order",
         scenario: |twin| {
             let commit = if twin { Commit::InTransaction } else { Commit::AfterProcessing };
-            shop(|t| t).topic("invoices", replicated).producer("p1", "orders", load).consumer("c1", |c| {
-                billing(c).isolation_level(IsolationLevel::ReadCommitted).commit(commit).writes_to("invoices", patient)
-            })
+            shop(|t| t).topic("invoices", replicated).producer("p1", "orders", load).consumer(
+                "c1",
+                |c| {
+                    billing(c)
+                        .isolation_level(IsolationLevel::ReadCommitted)
+                        .commit(commit)
+                        .writes_to("invoices", patient)
+                },
+            )
         },
         state: |trial| {
-            trial.at_end("p-one-invoice", |run| is_unique(run.stored("invoices").filter_map(|output| run.input_of(output))))
+            trial.at_end("p-one-invoice", |run| {
+                is_unique(run.stored("invoices").filter_map(|output| run.input_of(output)))
+            })
         },
     },
-    // With acks=1 for the output, a failover loses an invoice whose input offset is already committed.
+    // With acks=1 for the output, a failover loses an invoice whose input offset is already
+    // committed.
     Property {
         name: "every-order-invoiced",
         scenario: |twin| {
             let acks = if twin { Acks::All } else { Acks::Leader };
-            shop(|t| t).topic("invoices", replicated).producer("p1", "orders", load).consumer("c1", |c| {
-                billing(c).commit(Commit::AfterProcessing).writes_to("invoices", |p| patient(p).idempotence(false).acks(acks))
-            })
+            shop(|t| t).topic("invoices", replicated).producer("p1", "orders", load).consumer(
+                "c1",
+                |c| {
+                    billing(c)
+                        .commit(Commit::AfterProcessing)
+                        .writes_to("invoices", |p| patient(p).idempotence(false).acks(acks))
+                },
+            )
         },
         state: |trial| {
             trial.at_end("p-every-order-invoiced", |run| {

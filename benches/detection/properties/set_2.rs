@@ -1,11 +1,15 @@
-//! A second set of twenty false properties and their true twins, written from the documentation alone (model-labelled).
+//! A second set of twenty false properties and their true twins, written from the documentation
+//! alone (model-labelled).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tribunal::config::IsolationLevel;
 use tribunal::scenario::Allowance;
-use tribunal::{Acks, Commit, ConsumerBuilder, ProducerBuilder, Record, RunState, Scenario, ScenarioBuilder, TopicBuilder};
+use tribunal::{
+    Acks, Commit, ConsumerBuilder, ProducerBuilder, Record, RunState, Scenario, ScenarioBuilder,
+    TopicBuilder,
+};
 
 use super::Property;
 
@@ -22,9 +26,12 @@ fn unsynced_cluster() -> ScenarioBuilder {
     Scenario::builder("shop").duration(ms(8000))
 }
 
-/// Returns a cluster in which all topics, including the internal topics, survive two overlapping power failures.
+/// Returns a cluster in which all topics, including the internal topics, survive two overlapping
+/// power failures.
 fn cluster() -> ScenarioBuilder {
-    unsynced_cluster().server_config("min.insync.replicas", 2).server_config("log.flush.interval.messages", 1)
+    unsynced_cluster()
+        .server_config("min.insync.replicas", 2)
+        .server_config("log.flush.interval.messages", 1)
 }
 
 fn durable(topic: TopicBuilder) -> TopicBuilder {
@@ -44,7 +51,12 @@ fn shop(producer: impl FnOnce(ProducerBuilder) -> ProducerBuilder) -> ScenarioBu
 }
 
 fn member(consumer: ConsumerBuilder) -> ConsumerBuilder {
-    consumer.group("billing").subscribe([ORDERS]).read_from_earliest().max_poll_records(10).processing_time(ms(10))
+    consumer
+        .group("billing")
+        .subscribe([ORDERS])
+        .read_from_earliest()
+        .max_poll_records(10)
+        .processing_time(ms(10))
 }
 
 fn two_members(configure: impl Fn(ConsumerBuilder) -> ConsumerBuilder) -> ScenarioBuilder {
@@ -55,13 +67,20 @@ fn two_members(configure: impl Fn(ConsumerBuilder) -> ConsumerBuilder) -> Scenar
         .consumer("c2", |consumer| configure(member(consumer)))
 }
 
-fn pipeline(commit: Commit, output: impl FnOnce(ProducerBuilder) -> ProducerBuilder) -> ScenarioBuilder {
+fn pipeline(
+    commit: Commit,
+    output: impl FnOnce(ProducerBuilder) -> ProducerBuilder,
+) -> ScenarioBuilder {
     shop(load).topic(INVOICES, durable).consumer("c1", |consumer| {
-        member(consumer).isolation_level(IsolationLevel::ReadCommitted).commit(commit).writes_to(INVOICES, output)
+        member(consumer)
+            .isolation_level(IsolationLevel::ReadCommitted)
+            .commit(commit)
+            .writes_to(INVOICES, output)
     })
 }
 
-/// Returns a scenario with frequent retention checks and compaction. The load starts after the consumer has joined its group.
+/// Returns a scenario with frequent retention checks and compaction. The load starts after the
+/// consumer has joined its group.
 fn cleaned(configure: impl FnOnce(TopicBuilder) -> TopicBuilder) -> ScenarioBuilder {
     cluster()
         .server_config("log.retention.check.interval.ms", 200)
@@ -112,20 +131,34 @@ pub const PROPERTIES: &[Property] = &[
                 })
                 .producer("till", ORDERS, load)
         },
-        state: |trial| trial.at_end("p-durable", |run| run.acknowledged(ORDERS).all(|record| run.times_stored(record) > 0)),
+        state: |trial| {
+            trial.at_end("p-durable", |run| {
+                run.acknowledged(ORDERS).all(|record| run.times_stored(record) > 0)
+            })
+        },
     },
     // With acks=1, a new leader reuses offsets that the old leader acknowledged.
     Property {
         name: "unique-offsets",
-        scenario: |twin| shop(|till| load(till).idempotence(false).acks(if twin { Acks::All } else { Acks::Leader })),
-        state: |trial| trial.at_end("p-unique-offsets", |run| is_unique(run.acknowledged(ORDERS).filter_map(Record::offset))),
+        scenario: |twin| {
+            shop(|till| {
+                load(till).idempotence(false).acks(if twin { Acks::All } else { Acks::Leader })
+            })
+        },
+        state: |trial| {
+            trial.at_end("p-unique-offsets", |run| {
+                is_unique(run.acknowledged(ORDERS).filter_map(Record::offset))
+            })
+        },
     },
     // An unclean election discards records that a consumer has already received.
     Property {
         name: "received-records-survive",
         scenario: |twin| {
             cluster()
-                .topic(ORDERS, |topic| durable(topic).min_insync_replicas(1).unclean_leader_election(!twin))
+                .topic(ORDERS, |topic| {
+                    durable(topic).min_insync_replicas(1).unclean_leader_election(!twin)
+                })
                 .producer("till", ORDERS, load)
                 .consumer("c1", member)
                 .allow(Allowance::Skipped)
@@ -137,50 +170,82 @@ pub const PROPERTIES: &[Property] = &[
         name: "acknowledged-on-two-replicas",
         scenario: |twin| {
             let minimum = if twin { 2 } else { 1 };
-            cluster().topic(ORDERS, |topic| durable(topic).min_insync_replicas(minimum)).producer("till", ORDERS, load)
+            cluster()
+                .topic(ORDERS, |topic| durable(topic).min_insync_replicas(minimum))
+                .producer("till", ORDERS, load)
         },
-        state: |trial| trial.always("p-two-replicas", |run| run.acknowledged(ORDERS).all(|record| run.replicas_with(record) >= 2)),
+        state: |trial| {
+            trial.always("p-two-replicas", |run| {
+                run.acknowledged(ORDERS).all(|record| run.replicas_with(record) >= 2)
+            })
+        },
     },
     // Without idempotence, even one retry after a lost response creates a duplicate.
     Property {
         name: "stored-at-most-once",
         scenario: |twin| shop(|till| load(till).idempotence(false).retries(u32::from(!twin))),
-        state: |trial| trial.at_end("p-stored-at-most-once", |run| is_unique(run.stored(ORDERS).map(Record::number))),
+        state: |trial| {
+            trial.at_end("p-stored-at-most-once", |run| {
+                is_unique(run.stored(ORDERS).map(Record::number))
+            })
+        },
     },
-    // With several requests in flight, a later batch can succeed before a rejected batch is retried.
+    // With several requests in flight, a later batch can succeed before a rejected batch is
+    // retried.
     Property {
         name: "partition-order",
-        scenario: |twin| shop(|till| load(till).idempotence(false).max_in_flight(if twin { 1 } else { 5 })),
-        state: |trial| trial.at_end("p-partition-order", |run| is_in_send_order(run.stored(ORDERS))),
+        scenario: |twin| {
+            shop(|till| load(till).idempotence(false).max_in_flight(if twin { 1 } else { 5 }))
+        },
+        state: |trial| {
+            trial.at_end("p-partition-order", |run| is_in_send_order(run.stored(ORDERS)))
+        },
     },
-    // Even with one request in flight, a request that timed out can arrive late and overwrite a newer value.
+    // Even with one request in flight, a request that timed out can arrive late and overwrite a
+    // newer value.
     Property {
         name: "last-write-wins",
         scenario: |twin| shop(|till| load(till).max_in_flight(1).idempotence(twin)),
         state: |trial| {
             trial.at_end("p-last-write-wins", |run| {
-                let latest: BTreeMap<_, _> = run.stored(ORDERS).map(|record| (record.key(), record.number())).collect();
-                run.acknowledged(ORDERS).all(|record| latest.get(record.key()).is_some_and(|last| *last >= record.number()))
+                let latest: BTreeMap<_, _> =
+                    run.stored(ORDERS).map(|record| (record.key(), record.number())).collect();
+                run.acknowledged(ORDERS).all(|record| {
+                    latest.get(record.key()).is_some_and(|last| *last >= record.number())
+                })
             })
         },
     },
-    // An outage of one partition delays its records while the consumer receives later records from other partitions.
+    // An outage of one partition delays its records while the consumer receives later records from
+    // other partitions.
     Property {
         name: "order-across-keys",
         scenario: |twin| {
             cluster()
                 .topic(ORDERS, |topic| durable(topic).partitions(if twin { 1 } else { 3 }))
                 .producer("till", ORDERS, |till| {
-                    (5..19).fold(long_timeouts(till), |till, n| till.send(ms(400 * n), &format!("k{n}"), &format!("v{n}")))
+                    (5..19).fold(long_timeouts(till), |till, n| {
+                        till.send(ms(400 * n), &format!("k{n}"), &format!("v{n}"))
+                    })
                 })
                 .consumer("c1", member)
         },
-        state: |trial| trial.at_end("p-order-across-keys", |run| is_in_send_order(run.received(ORDERS))),
+        state: |trial| {
+            trial.at_end("p-order-across-keys", |run| is_in_send_order(run.received(ORDERS)))
+        },
     },
     // The delivery timeout can expire after the leader has appended the record.
     Property {
         name: "failed-means-not-stored",
-        scenario: |twin| shop(|till| load(till).request_timeout(ms(1000)).delivery_timeout(ms(if twin { LONG_MS } else { 2000 }))),
+        scenario: |twin| {
+            shop(|till| {
+                load(till).request_timeout(ms(1000)).delivery_timeout(ms(if twin {
+                    LONG_MS
+                } else {
+                    2000
+                }))
+            })
+        },
         state: |trial| {
             trial.at_end("p-failed-means-not-stored", |run| {
                 let failed: BTreeSet<_> = run.failed(ORDERS).map(Record::number).collect();
@@ -191,24 +256,45 @@ pub const PROPERTIES: &[Property] = &[
     // The producer exhausts five retries while the ISR is too small.
     Property {
         name: "every-send-succeeds",
-        scenario: |twin| shop(|till| load(till).during(ms(1000)..ms(8000)).retries(if twin { 1_000_000 } else { 5 })),
-        state: |trial| trial.at_end("p-every-send-succeeds", |run| run.sent(ORDERS).all(|record| run.is_acknowledged(record))),
+        scenario: |twin| {
+            shop(|till| {
+                load(till).during(ms(1000)..ms(8000)).retries(if twin { 1_000_000 } else { 5 })
+            })
+        },
+        state: |trial| {
+            trial.at_end("p-every-send-succeeds", |run| {
+                run.sent(ORDERS).all(|record| run.is_acknowledged(record))
+            })
+        },
     },
     // A consumer can crash after it commits records and before it processes them.
     Property {
         name: "group-processes-all",
         scenario: |twin| {
-            two_members(|consumer| consumer.commit(if twin { Commit::AfterProcessingAsync } else { Commit::BeforeProcessing }))
-                .allow(Allowance::Skipped)
+            two_members(|consumer| {
+                consumer.commit(if twin {
+                    Commit::AfterProcessingAsync
+                } else {
+                    Commit::BeforeProcessing
+                })
+            })
+            .allow(Allowance::Skipped)
         },
         state: |trial| trial.at_end("p-group-processes-all", all_processed),
     },
-    // A consumer that commits after each record can still crash or lose its partition before a commit.
+    // A consumer that commits after each record can still crash or lose its partition before a
+    // commit.
     Property {
         name: "group-never-reprocesses",
         scenario: |twin| {
-            two_members(|consumer| consumer.commit(if twin { Commit::BeforeProcessing } else { Commit::AfterEachRecord }))
-                .allow(Allowance::Skipped)
+            two_members(|consumer| {
+                consumer.commit(if twin {
+                    Commit::BeforeProcessing
+                } else {
+                    Commit::AfterEachRecord
+                })
+            })
+            .allow(Allowance::Skipped)
         },
         state: |trial| trial.at_end("p-group-never-reprocesses", none_reprocessed),
     },
@@ -217,7 +303,12 @@ pub const PROPERTIES: &[Property] = &[
         name: "worker-processes-all",
         scenario: |twin| {
             shop(load)
-                .consumer("c1", |consumer| member(consumer).processing_time(ms(30)).commit(Commit::Auto).worker_thread(!twin))
+                .consumer("c1", |consumer| {
+                    member(consumer)
+                        .processing_time(ms(30))
+                        .commit(Commit::Auto)
+                        .worker_thread(!twin)
+                })
                 .allow(Allowance::Skipped)
         },
         state: |trial| trial.at_end("p-worker-processes-all", all_processed),
@@ -228,16 +319,25 @@ pub const PROPERTIES: &[Property] = &[
         scenario: |twin| {
             let reset = if twin { "earliest" } else { "latest" };
             shop(|till| load(till).during(ms(2500)..ms(8000)))
-                .consumer("c1", |consumer| member(consumer).commit(Commit::AfterProcessing).config("auto.offset.reset", reset))
+                .consumer("c1", |consumer| {
+                    member(consumer)
+                        .commit(Commit::AfterProcessing)
+                        .config("auto.offset.reset", reset)
+                })
                 .allow(Allowance::Skipped)
         },
         state: |trial| trial.at_end("p-new-group-processes-all", all_processed),
     },
-    // If both replicas of the offsets topic lose unsynced commits, an at-most-once consumer can resume at an older offset.
+    // If both replicas of the offsets topic lose unsynced commits, an at-most-once consumer can
+    // resume at an older offset.
     Property {
         name: "commits-survive",
         scenario: |twin| {
-            let cluster = if twin { cluster() } else { unsynced_cluster().server_config("min.insync.replicas", 2) };
+            let cluster = if twin {
+                cluster()
+            } else {
+                unsynced_cluster().server_config("min.insync.replicas", 2)
+            };
             cluster
                 .server_config("offsets.topic.replication.factor", 2)
                 .topic(ORDERS, durable)
@@ -247,24 +347,31 @@ pub const PROPERTIES: &[Property] = &[
         },
         state: |trial| trial.at_end("p-commits-survive", none_reprocessed),
     },
-    // A crash between the output and the commit duplicates the output, even with an idempotent producer.
+    // A crash between the output and the commit duplicates the output, even with an idempotent
+    // producer.
     Property {
         name: "invoiced-at-most-once",
         scenario: |twin| {
             if twin {
-                pipeline(Commit::InTransaction, |output| output.config("transactional.id", "invoicer"))
+                pipeline(Commit::InTransaction, |output| {
+                    output.config("transactional.id", "invoicer")
+                })
             } else {
                 pipeline(Commit::AfterProcessing, |output| output)
             }
         },
-        state: |trial| trial.at_end("p-invoiced-at-most-once", |run| is_unique(invoiced(run).into_iter())),
+        state: |trial| {
+            trial.at_end("p-invoiced-at-most-once", |run| is_unique(invoiced(run).into_iter()))
+        },
     },
     // With acks=1, a failover can lose an output record whose input offset is already committed.
     Property {
         name: "every-order-invoiced",
         scenario: |twin| {
             let acks = if twin { Acks::All } else { Acks::Leader };
-            pipeline(Commit::AfterProcessing, |output| long_timeouts(output).idempotence(false).acks(acks))
+            pipeline(Commit::AfterProcessing, |output| {
+                long_timeouts(output).idempotence(false).acks(acks)
+            })
         },
         state: |trial| {
             trial.at_end("p-every-order-invoiced", |run| {
@@ -273,13 +380,19 @@ pub const PROPERTIES: &[Property] = &[
             })
         },
     },
-    // The application never chooses to abort, but a transaction can time out after a consumer has received its records.
+    // The application never chooses to abort, but a transaction can time out after a consumer has
+    // received its records.
     Property {
         name: "no-dirty-reads",
         scenario: |twin| {
-            let level = if twin { IsolationLevel::ReadCommitted } else { IsolationLevel::ReadUncommitted };
-            shop(|till| till.records_per_second(20).transactions("till", ms(500)).config("transaction.timeout.ms", 2000))
-                .consumer("c1", |consumer| member(consumer).isolation_level(level))
+            let level =
+                if twin { IsolationLevel::ReadCommitted } else { IsolationLevel::ReadUncommitted };
+            shop(|till| {
+                till.records_per_second(20)
+                    .transactions("till", ms(500))
+                    .config("transaction.timeout.ms", 2000)
+            })
+            .consumer("c1", |consumer| member(consumer).isolation_level(level))
         },
         state: |trial| trial.at_end("p-no-dirty-reads", all_received_are_stored),
     },
@@ -292,7 +405,11 @@ pub const PROPERTIES: &[Property] = &[
     // Compaction removes the intermediate values of a key during a consumer outage.
     Property {
         name: "every-update-processed",
-        scenario: |twin| cleaned(|topic| topic.compacted().config("min.compaction.lag.ms", if twin { LONG_MS } else { 1000 })),
+        scenario: |twin| {
+            cleaned(|topic| {
+                topic.compacted().config("min.compaction.lag.ms", if twin { LONG_MS } else { 1000 })
+            })
+        },
         state: |trial| trial.at_end("p-every-update-processed", all_processed),
     },
 ];

@@ -1,4 +1,5 @@
-//! A fourth set of twenty false properties and their true twins, written from the documentation alone (model-labelled).
+//! A fourth set of twenty false properties and their true twins, written from the documentation
+//! alone (model-labelled).
 use super::Property;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -6,7 +7,10 @@ use std::time::Duration;
 
 use tribunal::config::IsolationLevel;
 use tribunal::scenario::Allowance;
-use tribunal::{Acks, Commit, ConsumerBuilder, ProducerBuilder, Record, RunState, Scenario, ScenarioBuilder, TopicBuilder};
+use tribunal::{
+    Acks, Commit, ConsumerBuilder, ProducerBuilder, Record, RunState, Scenario, ScenarioBuilder,
+    TopicBuilder,
+};
 
 const ORDERS: &str = "orders";
 const INVOICES: &str = "invoices";
@@ -48,11 +52,21 @@ fn short_timeouts(producer: ProducerBuilder) -> ProducerBuilder {
 }
 
 fn member(consumer: ConsumerBuilder) -> ConsumerBuilder {
-    consumer.group("billing").subscribe([ORDERS]).read_from_earliest().processing_time(ms(20)).max_poll_records(10)
+    consumer
+        .group("billing")
+        .subscribe([ORDERS])
+        .read_from_earliest()
+        .processing_time(ms(20))
+        .max_poll_records(10)
 }
 
-fn shop(partitions: u32, producer: impl FnOnce(ProducerBuilder) -> ProducerBuilder) -> ScenarioBuilder {
-    synced_cluster().topic(ORDERS, |t| durable(t).partitions(partitions)).producer("p1", ORDERS, producer)
+fn shop(
+    partitions: u32,
+    producer: impl FnOnce(ProducerBuilder) -> ProducerBuilder,
+) -> ScenarioBuilder {
+    synced_cluster()
+        .topic(ORDERS, |t| durable(t).partitions(partitions))
+        .producer("p1", ORDERS, producer)
 }
 
 fn pipeline(stage: impl FnOnce(ConsumerBuilder) -> ConsumerBuilder) -> ScenarioBuilder {
@@ -67,7 +81,9 @@ fn distinct<T: Ord>(mut items: impl Iterator<Item = T>) -> bool {
 /// Returns whether the first occurrences of the records of each key are in send order.
 fn in_key_order<'a>(records: impl Iterator<Item = &'a Record>) -> bool {
     let (mut seen, mut latest) = (BTreeSet::new(), BTreeMap::new());
-    records.filter(|r| seen.insert(r.number())).all(|r| latest.insert(r.key(), r.number()) < Some(r.number()))
+    records
+        .filter(|r| seen.insert(r.number()))
+        .all(|r| latest.insert(r.key(), r.number()) < Some(r.number()))
 }
 
 fn all_processed(run: RunState<'_>) -> bool {
@@ -75,7 +91,8 @@ fn all_processed(run: RunState<'_>) -> bool {
 }
 
 fn all_invoiced(run: RunState<'_>) -> bool {
-    let invoiced: BTreeSet<_> = run.stored(INVOICES).filter_map(|r| run.input_of(r)).map(Record::number).collect();
+    let invoiced: BTreeSet<_> =
+        run.stored(INVOICES).filter_map(|r| run.input_of(r)).map(Record::number).collect();
     run.acknowledged(ORDERS).all(|r| invoiced.contains(&r.number()))
 }
 
@@ -87,32 +104,54 @@ pub const PROPERTIES: &[Property] = &[
     // With acks=1, a new leader reuses offsets that the old leader has acknowledged.
     Property {
         name: "unique-offsets",
-        scenario: |twin| shop(1, |p| load(p).idempotence(false).acks(if twin { Acks::All } else { Acks::Leader })),
-        state: |trial| trial.always("p-unique-offsets", |run| distinct(run.acknowledged(ORDERS).filter_map(Record::offset))),
+        scenario: |twin| {
+            shop(1, |p| {
+                load(p).idempotence(false).acks(if twin { Acks::All } else { Acks::Leader })
+            })
+        },
+        state: |trial| {
+            trial.always("p-unique-offsets", |run| {
+                distinct(run.acknowledged(ORDERS).filter_map(Record::offset))
+            })
+        },
     },
     // Both replicas lose power before they sync an acknowledged record.
     Property {
         name: "two-replicas-durable",
         scenario: |twin| {
             let servers = if twin { synced_cluster() } else { cluster() };
-            servers.topic(ORDERS, |t| t.replication_factor(2).min_insync_replicas(2)).producer("p1", ORDERS, load)
+            servers
+                .topic(ORDERS, |t| t.replication_factor(2).min_insync_replicas(2))
+                .producer("p1", ORDERS, load)
         },
-        state: |trial| trial.at_end("p-two-replicas-durable", |run| run.acknowledged(ORDERS).all(|r| run.times_stored(r) > 0)),
+        state: |trial| {
+            trial.at_end("p-two-replicas-durable", |run| {
+                run.acknowledged(ORDERS).all(|r| run.times_stored(r) > 0)
+            })
+        },
     },
     // The ISR shrinks to the leader, which then acknowledges unreplicated records despite acks=all.
     Property {
         name: "acks-are-replicated",
         scenario: |twin| {
-            cluster().topic(ORDERS, |t| durable(t).min_insync_replicas(if twin { 2 } else { 1 })).producer("p1", ORDERS, load)
+            cluster()
+                .topic(ORDERS, |t| durable(t).min_insync_replicas(if twin { 2 } else { 1 }))
+                .producer("p1", ORDERS, load)
         },
-        state: |trial| trial.always("p-acks-are-replicated", |run| run.acknowledged(ORDERS).all(|r| run.replicas_with(r) >= 2)),
+        state: |trial| {
+            trial.always("p-acks-are-replicated", |run| {
+                run.acknowledged(ORDERS).all(|r| run.replicas_with(r) >= 2)
+            })
+        },
     },
     // An unclean election removes records that a consumer has already received.
     Property {
         name: "no-phantom-reads",
         scenario: |twin| {
             synced_cluster()
-                .topic(ORDERS, |t| t.replication_factor(2).min_insync_replicas(1).unclean_leader_election(!twin))
+                .topic(ORDERS, |t| {
+                    t.replication_factor(2).min_insync_replicas(1).unclean_leader_election(!twin)
+                })
                 .producer("p1", ORDERS, load)
                 .consumer("c1", |c| c.assign(["orders-0"]).read_from_earliest())
                 .allow(Allowance::Skipped)
@@ -122,18 +161,32 @@ pub const PROPERTIES: &[Property] = &[
     // Even one retry after a lost response duplicates a batch.
     Property {
         name: "stored-at-most-once",
-        scenario: |twin| shop(1, |p| load(p).idempotence(false).max_in_flight(1).retries(u32::from(!twin))),
-        state: |trial| trial.at_end("p-stored-at-most-once", |run| distinct(run.stored(ORDERS).map(Record::number))),
+        scenario: |twin| {
+            shop(1, |p| load(p).idempotence(false).max_in_flight(1).retries(u32::from(!twin)))
+        },
+        state: |trial| {
+            trial.at_end("p-stored-at-most-once", |run| {
+                distinct(run.stored(ORDERS).map(Record::number))
+            })
+        },
     },
-    // A timed-out request arrives after its retry and later batches, even with one request in flight.
+    // A timed-out request arrives after its retry and later batches, even with one request in
+    // flight.
     Property {
         name: "no-stale-overwrite",
-        scenario: |twin| shop(1, |p| load(p).keys(1).max_in_flight(1).request_timeout(ms(1000)).idempotence(twin)),
+        scenario: |twin| {
+            shop(1, |p| {
+                load(p).keys(1).max_in_flight(1).request_timeout(ms(1000)).idempotence(twin)
+            })
+        },
         state: |trial| {
             trial.at_end("p-no-stale-overwrite", |run| {
-                // A whole batch may repeat, but no record may follow one that was sent after its acknowledgment.
-                let sent: BTreeMap<_, _> = run.sent(ORDERS).map(|r| (r.number(), r.time())).collect();
-                let acknowledged: BTreeMap<_, _> = run.acknowledged(ORDERS).map(|r| (r.number(), r.time())).collect();
+                // A whole batch may repeat, but no record may follow one that was sent after its
+                // acknowledgment.
+                let sent: BTreeMap<_, _> =
+                    run.sent(ORDERS).map(|r| (r.number(), r.time())).collect();
+                let acknowledged: BTreeMap<_, _> =
+                    run.acknowledged(ORDERS).map(|r| (r.number(), r.time())).collect();
                 let mut newest = None;
                 run.stored(ORDERS).all(|r| {
                     newest = newest.max(sent.get(&r.number()).copied());
@@ -146,28 +199,48 @@ pub const PROPERTIES: &[Property] = &[
     Property {
         name: "total-order",
         scenario: |twin| {
-            let spaced = |p| (0..16_u64).fold(retrying(p), |p, n| p.send(ms(2000 + 350 * n), &format!("k{n}"), &format!("v{n}")));
-            shop(if twin { 1 } else { 3 }, spaced).consumer("c1", |c| member(c).commit(Commit::AfterProcessing))
+            let spaced = |p| {
+                (0..16_u64).fold(retrying(p), |p, n| {
+                    p.send(ms(2000 + 350 * n), &format!("k{n}"), &format!("v{n}"))
+                })
+            };
+            shop(if twin { 1 } else { 3 }, spaced)
+                .consumer("c1", |c| member(c).commit(Commit::AfterProcessing))
         },
         state: |trial| {
             trial.always("p-total-order", |run| {
                 let mut seen = BTreeSet::new();
-                run.processed(ORDERS).map(Record::number).filter(|number| seen.insert(*number)).is_sorted()
+                run.processed(ORDERS)
+                    .map(Record::number)
+                    .filter(|number| seen.insert(*number))
+                    .is_sorted()
             })
         },
     },
     // An outage outlasts the delivery timeout, so some records expire and later records are stored.
     Property {
         name: "no-gaps",
-        scenario: |twin| shop(1, |p| short_timeouts(p).delivery_timeout(if twin { LONG } else { ms(2500) })),
+        scenario: |twin| {
+            shop(1, |p| short_timeouts(p).delivery_timeout(if twin { LONG } else { ms(2500) }))
+        },
         state: |trial| {
-            trial.at_end("p-no-gaps", |run| run.stored(ORDERS).zip(run.sent(ORDERS)).all(|(a, b)| a.number() == b.number()))
+            trial.at_end("p-no-gaps", |run| {
+                run.stored(ORDERS).zip(run.sent(ORDERS)).all(|(a, b)| a.number() == b.number())
+            })
         },
     },
     // A send can time out after its append, and only an aborted transaction hides that record.
     Property {
         name: "failed-means-absent",
-        scenario: |twin| shop(1, |p| if twin { short_timeouts(p).transactions("shop", ms(300)) } else { short_timeouts(p) }),
+        scenario: |twin| {
+            shop(1, |p| {
+                if twin {
+                    short_timeouts(p).transactions("shop", ms(300))
+                } else {
+                    short_timeouts(p)
+                }
+            })
+        },
         state: |trial| {
             trial.at_end("p-failed-means-absent", |run| {
                 let failed: BTreeSet<_> = run.failed(ORDERS).map(Record::number).collect();
@@ -179,9 +252,14 @@ pub const PROPERTIES: &[Property] = &[
     Property {
         name: "no-dirty-reads",
         scenario: |twin| {
-            let level = if twin { IsolationLevel::ReadCommitted } else { IsolationLevel::ReadUncommitted };
-            shop(2, |p| load(p).transactions("shop", ms(400)).config("transaction.timeout.ms", 2000))
-                .consumer("c1", |c| c.assign(["orders-0", "orders-1"]).read_from_earliest().isolation_level(level))
+            let level =
+                if twin { IsolationLevel::ReadCommitted } else { IsolationLevel::ReadUncommitted };
+            shop(2, |p| {
+                load(p).transactions("shop", ms(400)).config("transaction.timeout.ms", 2000)
+            })
+            .consumer("c1", |c| {
+                c.assign(["orders-0", "orders-1"]).read_from_earliest().isolation_level(level)
+            })
         },
         state: |trial| trial.at_end("p-no-dirty-reads", received_are_stored),
     },
@@ -189,8 +267,15 @@ pub const PROPERTIES: &[Property] = &[
     Property {
         name: "worker-processes-all",
         scenario: |twin| {
-            let automatic = |c| member(c).commit(Commit::Auto).config("auto.commit.interval.ms", 200).processing_time(ms(50));
-            shop(1, load).consumer("c1", |c| automatic(c).worker_thread(!twin)).allow(Allowance::Skipped)
+            let automatic = |c| {
+                member(c)
+                    .commit(Commit::Auto)
+                    .config("auto.commit.interval.ms", 200)
+                    .processing_time(ms(50))
+            };
+            shop(1, load)
+                .consumer("c1", |c| automatic(c).worker_thread(!twin))
+                .allow(Allowance::Skipped)
         },
         state: |trial| trial.at_end("p-worker-processes-all", all_processed),
     },
@@ -198,12 +283,26 @@ pub const PROPERTIES: &[Property] = &[
     Property {
         name: "charged-at-most-once",
         scenario: |twin| {
-            let define = |c| member(c).commit(if twin { Commit::BeforeProcessing } else { Commit::AfterEachRecord });
-            shop(2, late_load).consumer("c1", define).consumer("c2", define).allow(Allowance::Skipped)
+            let define = |c| {
+                member(c).commit(if twin {
+                    Commit::BeforeProcessing
+                } else {
+                    Commit::AfterEachRecord
+                })
+            };
+            shop(2, late_load)
+                .consumer("c1", define)
+                .consumer("c2", define)
+                .allow(Allowance::Skipped)
         },
-        state: |trial| trial.always("p-charged-at-most-once", |run| distinct(run.processed(ORDERS).map(Record::number))),
+        state: |trial| {
+            trial.always("p-charged-at-most-once", |run| {
+                distinct(run.processed(ORDERS).map(Record::number))
+            })
+        },
     },
-    // The only replica of the offsets topic loses unsynced commits, and the consumer resumes at an older offset.
+    // The only replica of the offsets topic loses unsynced commits, and the consumer resumes at an
+    // older offset.
     Property {
         name: "commits-survive",
         scenario: |twin| {
@@ -216,7 +315,11 @@ pub const PROPERTIES: &[Property] = &[
                 .consumer("c1", |c| member(c).commit(Commit::BeforeProcessing))
                 .allow(Allowance::Skipped)
         },
-        state: |trial| trial.always("p-commits-survive", |run| distinct(run.processed(ORDERS).map(Record::number))),
+        state: |trial| {
+            trial.always("p-commits-survive", |run| {
+                distinct(run.processed(ORDERS).map(Record::number))
+            })
+        },
     },
     // The consumer restarts before its first commit and resets its position to the end of the log.
     Property {
@@ -224,27 +327,43 @@ pub const PROPERTIES: &[Property] = &[
         scenario: |twin| {
             let reset = if twin { "earliest" } else { "latest" };
             shop(2, late_load)
-                .consumer("c1", |c| member(c).commit(Commit::AfterProcessing).config("auto.offset.reset", reset))
+                .consumer("c1", |c| {
+                    member(c).commit(Commit::AfterProcessing).config("auto.offset.reset", reset)
+                })
                 .allow(Allowance::Skipped)
         },
         state: |trial| trial.at_end("p-new-group-reads-all", all_processed),
     },
-    // A paused member processes records that it has already committed after the new owner has processed later ones.
+    // A paused member processes records that it has already committed after the new owner has
+    // processed later ones.
     Property {
         name: "handover-keeps-order",
         scenario: |twin| {
-            let define = |c| member(c).commit(if twin { Commit::AfterProcessing } else { Commit::BeforeProcessing });
-            shop(2, late_load).consumer("c1", define).consumer("c2", define).allow(Allowance::Skipped)
+            let define = |c| {
+                member(c).commit(if twin {
+                    Commit::AfterProcessing
+                } else {
+                    Commit::BeforeProcessing
+                })
+            };
+            shop(2, late_load)
+                .consumer("c1", define)
+                .consumer("c2", define)
+                .allow(Allowance::Skipped)
         },
-        state: |trial| trial.always("p-handover-keeps-order", |run| in_key_order(run.processed(ORDERS))),
+        state: |trial| {
+            trial.always("p-handover-keeps-order", |run| in_key_order(run.processed(ORDERS)))
+        },
     },
-    // The application crashes between its output and its commit, and idempotence does not span a restart.
+    // The application crashes between its output and its commit, and idempotence does not span a
+    // restart.
     Property {
         name: "one-invoice-per-order",
         scenario: |twin| {
             pipeline(|c| {
                 if twin {
-                    c.commit(Commit::InTransaction).writes_to(INVOICES, |p| retrying(p).config("transactional.id", "billing"))
+                    c.commit(Commit::InTransaction)
+                        .writes_to(INVOICES, |p| retrying(p).config("transactional.id", "billing"))
                 } else {
                     c.commit(Commit::AfterProcessing).writes_to(INVOICES, retrying)
                 }
@@ -261,7 +380,8 @@ pub const PROPERTIES: &[Property] = &[
         name: "every-order-invoiced",
         scenario: |twin| {
             let commit = if twin { Commit::AfterProcessing } else { Commit::Auto };
-            pipeline(|c| c.commit(commit).writes_to(INVOICES, |p| retrying(p).linger(ms(30)))).allow(Allowance::Skipped)
+            pipeline(|c| c.commit(commit).writes_to(INVOICES, |p| retrying(p).linger(ms(30))))
+                .allow(Allowance::Skipped)
         },
         state: |trial| trial.at_end("p-every-order-invoiced", all_invoiced),
     },
@@ -270,7 +390,10 @@ pub const PROPERTIES: &[Property] = &[
         name: "invoices-survive-failover",
         scenario: |twin| {
             let acks = if twin { Acks::All } else { Acks::Leader };
-            pipeline(|c| c.commit(Commit::AfterProcessing).writes_to(INVOICES, |p| retrying(p).idempotence(false).acks(acks)))
+            pipeline(|c| {
+                c.commit(Commit::AfterProcessing)
+                    .writes_to(INVOICES, |p| retrying(p).idempotence(false).acks(acks))
+            })
         },
         state: |trial| trial.at_end("p-invoices-survive-failover", all_invoiced),
     },
@@ -280,7 +403,9 @@ pub const PROPERTIES: &[Property] = &[
         scenario: |twin| {
             synced_cluster()
                 .server_config("log.retention.check.interval.ms", 200)
-                .topic(ORDERS, |t| durable(t).segment_time(ms(500)).retention(if twin { LONG } else { ms(2000) }))
+                .topic(ORDERS, |t| {
+                    durable(t).segment_time(ms(500)).retention(if twin { LONG } else { ms(2000) })
+                })
                 .producer("p1", ORDERS, late_load)
                 .consumer("c1", |c| member(c).commit(Commit::AfterProcessing))
                 .allow(Allowance::Skipped)
@@ -292,7 +417,12 @@ pub const PROPERTIES: &[Property] = &[
         name: "sees-every-update",
         scenario: |twin| {
             let lag = if twin { LONG } else { ms(1000) };
-            let changelog = |t| durable(t).compacted().segment_time(ms(500)).config("min.cleanable.dirty.ratio", "0.01");
+            let changelog = |t| {
+                durable(t)
+                    .compacted()
+                    .segment_time(ms(500))
+                    .config("min.cleanable.dirty.ratio", "0.01")
+            };
             synced_cluster()
                 .server_config("log.cleaner.backoff.ms", 200)
                 .topic(ORDERS, |t| changelog(t).config("min.compaction.lag.ms", lag.as_millis()))

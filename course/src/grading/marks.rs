@@ -35,7 +35,8 @@ pub(super) struct Grader {
     oldest_version: u32,
     has_compiler: bool,
     runs_programs: bool,
-    /// Many answers in a class differ only in their explanations and comments, and grading one answer can take hundreds of runs.
+    /// Many answers in a class differ only in their explanations and comments, and grading one
+    /// answer can take hundreds of runs.
     cache: Mutex<BTreeMap<String, Arc<OnceLock<Mark>>>>,
 }
 
@@ -61,8 +62,15 @@ impl Mark {
         Self {
             status: if report.is_passed() { Status::Passed } else { Status::Missed },
             points: exercise.points(report),
-            goals: report.goals.iter().map(|goal| (goal.text.clone(), goal.miss.is_none())).collect(),
-            feedback: report.first_failure().map(|(goal, failure)| format!("{}\n{}", goal.text, failure.found)).unwrap_or_default(),
+            goals: report
+                .goals
+                .iter()
+                .map(|goal| (goal.text.clone(), goal.miss.is_none()))
+                .collect(),
+            feedback: report
+                .first_failure()
+                .map(|(goal, failure)| format!("{}\n{}", goal.text, failure.found))
+                .unwrap_or_default(),
         }
     }
 }
@@ -91,10 +99,14 @@ impl Grader {
         }
         let mut earlier = exercise.earlier_versions();
         earlier.sort_by_key(|(version, _)| std::cmp::Reverse(*version));
-        let mut marks = earlier.iter().map(|(version, earlier)| (*version, self.mark_version(earlier, answer)));
+        let mut marks =
+            earlier.iter().map(|(version, earlier)| (*version, self.mark_version(earlier, answer)));
         match marks.find(|(_, mark)| mark.status == Status::Passed) {
-            // The versions of the built-in course are unrelated to those of a pack that includes its exercises.
-            Some((version, passed)) if version >= self.oldest_version && exercise.pack.is_same(&self.pack) => {
+            // The versions of the built-in course are unrelated to those of a pack that includes
+            // its exercises.
+            Some((version, passed))
+                if version >= self.oldest_version && exercise.pack.is_same(&self.pack) =>
+            {
                 Mark { points: exercise.max_points(), ..passed }
             }
             Some(_) => Mark { status: Status::Earlier, ..mark },
@@ -105,15 +117,21 @@ impl Grader {
     fn mark_version(&self, exercise: &Exercise, text: &str) -> Mark {
         let seed = first_seed(exercise.salt.as_deref());
         if exercise.is_lab() {
-            let report = Project::parse(text).map(|project| lab::grade_project(exercise, &project, seed));
+            let report =
+                Project::parse(text).map(|project| lab::grade_project(exercise, &project, seed));
             return match report {
                 Ok(Ok(report)) => Mark::from_report(exercise, &report),
-                Ok(Err(problem)) => Mark::without_report(Status::Ungraded, crate::student::message(&problem)),
+                Ok(Err(problem)) => {
+                    Mark::without_report(Status::Ungraded, crate::student::message(&problem))
+                }
                 Err(error) => Mark::without_report(Status::Unreadable, error),
             };
         }
-        let read =
-            |text: &str| exercise.scenario().and_then(|scenario| StudentAnswer::read(exercise, &scenario, &exercise.file(), text));
+        let read = |text: &str| {
+            exercise.scenario().and_then(|scenario| {
+                StudentAnswer::read(exercise, &scenario, &exercise.file(), text)
+            })
+        };
         let answer = match read(text) {
             Ok(answer) => answer,
             Err(error) => return Mark::without_report(Status::Unreadable, error.message),
@@ -121,15 +139,25 @@ impl Grader {
         // The student's seed range matters only if the answer is a seed or Rust code.
         let own_seed = (exercise.may.seed || exercise.rust.is_some()).then_some(seed);
         let Exercise { id, story, set, faults, on_call, seed_range, goals, .. } = exercise;
-        let key =
-            format!("{id} {story} {set:?} {faults:?} {on_call:?} {goals:?} {own_seed:?} {seed_range:?} {}", normalized(&answer));
-        let cell = Arc::clone(self.cache.lock().unwrap_or_else(PoisonError::into_inner).entry(key).or_default());
+        let key = format!(
+            "{id} {story} {set:?} {faults:?} {on_call:?} {goals:?} {own_seed:?} {seed_range:?} {}",
+            normalized(&answer)
+        );
+        let cell = Arc::clone(
+            self.cache.lock().unwrap_or_else(PoisonError::into_inner).entry(key).or_default(),
+        );
         let evaluate = || match grade(exercise, &answer, seed) {
             Ok(report) => {
-                // An answer that the student has not written can meet some goals, but earns nothing.
-                let is_starter = read(&text::starter(exercise)).is_ok_and(|starter| normalized(&starter) == normalized(&answer));
+                // An answer that the student has not written can meet some goals, but earns
+                // nothing.
+                let is_starter = read(&text::starter(exercise))
+                    .is_ok_and(|starter| normalized(&starter) == normalized(&answer));
                 let mark = Mark::from_report(exercise, &report);
-                if (is_starter || answer.is_empty()) && !report.is_passed() { Mark { points: 0, ..mark } } else { mark }
+                if (is_starter || answer.is_empty()) && !report.is_passed() {
+                    Mark { points: 0, ..mark }
+                } else {
+                    mark
+                }
             }
             Err(error) => Mark::without_report(Status::Unreadable, error.message),
         };
@@ -138,8 +166,12 @@ impl Grader {
     }
 }
 
-/// Returns a text that is equal for two answers that differ only in their explanations, comments and layout.
+/// Returns a text that is equal for two answers that differ only in their explanations, comments
+/// and layout.
 fn normalized(answer: &StudentAnswer) -> String {
-    let scenario = answer.scenario.as_ref().and_then(|text| Some(format!("{:?}", toml::from_str::<toml::Table>(text).ok()?)));
+    let scenario = answer
+        .scenario
+        .as_ref()
+        .and_then(|text| Some(format!("{:?}", toml::from_str::<toml::Table>(text).ok()?)));
     format!("{:?}", StudentAnswer { because: None, scenario, ..answer.clone() })
 }

@@ -22,44 +22,74 @@ use crate::learn::{Exercise, RunSpec};
 const TIME_MAX: Duration = Duration::from_secs(900);
 /// The placeholder in a goal's arguments for the directory of the input files.
 const FILES: &str = "$files";
-/// The placeholder in the input files for a word that depends on the program's source, so that a program cannot contain its output.
+/// The placeholder in the input files for a word that depends on the program's source, so that a
+/// program cannot contain its output.
 const TOKEN: &str = "$token";
-const UNTESTED: &str = "This goal could not be tested. Its fault waits for a request such as an offset commit, so your program must \
-    send that request while records are still arriving.";
+const UNTESTED: &str = "This goal could not be tested. Its fault waits for a request such as an \
+                        offset commit, so your program must send that request while records are \
+                        still arriving.";
 
-/// Evaluates a goal. The input files are written to `inputs`, which is absolute or relative to the project.
+/// Evaluates a goal. The input files are written to `inputs`, which is absolute or relative to the
+/// project.
 pub(super) fn evaluate(
     exercise: &Exercise,
     launcher: &Launcher,
     (goal, options): (&Goal, &GoalOptions),
     inputs: &Path,
 ) -> Result<Option<GoalFailure>, Problem> {
-    let trace = launcher.directory.parent().unwrap_or(&launcher.directory).join(format!("{}.trace", exercise.id));
+    let trace = launcher
+        .directory
+        .parent()
+        .unwrap_or(&launcher.directory)
+        .join(format!("{}.trace", exercise.id));
     write_inputs(exercise, launcher, &launcher.directory.join(inputs))?;
     let previous_trace = fs::metadata(&trace).and_then(|file| file.modified()).ok();
     for first in [0].iter().chain(&exercise.private_seeds) {
         let results = tempfile::NamedTempFile::new()?.into_temp_path();
         let mut command = Command::new(std::env::current_exe()?);
-        command.current_dir(&launcher.directory).arg("test").arg("--until-failure").arg("--record").arg(&trace);
+        command
+            .current_dir(&launcher.directory)
+            .arg("test")
+            .arg("--until-failure")
+            .arg("--record")
+            .arg(&trace);
         command.arg("--results").arg(&results);
-        command.args(tribunal_serve::lockstep::unavailability().is_none().then_some("--simulated-time"));
-        command.args(options.arguments.iter().map(|argument| argument.replace(FILES, &inputs.to_string_lossy())));
+        command.args(
+            tribunal_serve::lockstep::unavailability().is_none().then_some("--simulated-time"),
+        );
+        command.args(
+            options
+                .arguments
+                .iter()
+                .map(|argument| argument.replace(FILES, &inputs.to_string_lossy())),
+        );
         command.args(["--seeds", &format!("{first}..{}", first.saturating_add(goal.seeds.max(2)))]);
         // Only the first seeds are certain to try every outage.
         command.args(["--allow", "unused"].iter().filter(|_| *first > 0));
-        command.arg("--").args(&launcher.run).args(exercise.lab.iter().flat_map(|lab| &lab.program));
+        command
+            .arg("--")
+            .args(&launcher.run)
+            .args(exercise.lab.iter().flat_map(|lab| &lab.program));
         let (status, report) = finish(&mut command, TIME_MAX)?;
         // A test without a verdict also exits with status 0.
         let has_no_failure = status.is_some_and(|status| status.success());
         let found = match (status, report) {
             _ if has_no_failure && (*first > 0 || has_passed(&results)?) => continue,
             (Some(_), report) => {
-                format!("`tribunal test` reports the following. Its commands work in {}.\n{report}", exercise.file())
+                format!(
+                    "`tribunal test` reports the following. Its commands work in {}.\n{report}",
+                    exercise.file()
+                )
             }
-            (None, _) => "The test of your program took more than 15 minutes or printed more than 16 MB.".to_owned(),
+            (None, _) => "The test of your program took more than 15 minutes or printed more than \
+                          16 MB."
+                .to_owned(),
         };
         let is_new = fs::metadata(&trace).and_then(|file| file.modified()).ok() != previous_trace;
-        let run = Trace::read(&trace).ok().filter(|_| is_new).map(|trace| recorded_run(exercise, trace, None));
+        let run = Trace::read(&trace)
+            .ok()
+            .filter(|_| is_new)
+            .map(|trace| recorded_run(exercise, trace, None));
         let why = if has_no_failure { UNTESTED.to_owned() } else { goal.why.clone() };
         return Ok(Some(GoalFailure { run, found, why, ..GoalFailure::default() }));
     }
@@ -79,7 +109,11 @@ fn write_inputs(exercise: &Exercise, launcher: &Launcher, directory: &Path) -> R
 }
 
 /// Returns a run that the student can open once the report has saved its trace.
-pub(super) fn recorded_run(exercise: &Exercise, trace: Trace, at: Option<tribunal_core::ids::Step>) -> RunSpec {
+pub(super) fn recorded_run(
+    exercise: &Exercise,
+    trace: Trace,
+    at: Option<tribunal_core::ids::Step>,
+) -> RunSpec {
     RunSpec {
         story: format!("{}.trace", exercise.id),
         seed: 0,

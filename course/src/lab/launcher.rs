@@ -1,6 +1,10 @@
 //! Builds a student's project, and creates the commands that run it.
 
-#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "the limits for a student's program use real time")]
+#![allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "the limits for a student's program use real time"
+)]
 
 use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
@@ -40,12 +44,19 @@ impl Launcher {
     /// Reads the project's manifest and runs its build command. An error is a complete sentence.
     pub fn build(directory: &Path) -> Result<Self, String> {
         let file = directory.join(MANIFEST);
-        let text = answer_files::read(&file).map_err(|error| format!("The project needs a {MANIFEST}, but {error}."))?;
-        let manifest: Manifest = toml::from_str(&text).map_err(|error| format!("{MANIFEST} is invalid: {}.", error.message()))?;
+        let text = answer_files::read(&file)
+            .map_err(|error| format!("The project needs a {MANIFEST}, but {error}."))?;
+        let manifest: Manifest = toml::from_str(&text)
+            .map_err(|error| format!("{MANIFEST} is invalid: {}.", error.message()))?;
         if manifest.run.is_empty() {
-            return Err(format!("Set `run` in {MANIFEST} to the command that starts your program."));
+            return Err(format!(
+                "Set `run` in {MANIFEST} to the command that starts your program."
+            ));
         }
-        let launcher = Self { directory: std::path::absolute(directory).map_err(|error| error.to_string())?, run: manifest.run };
+        let launcher = Self {
+            directory: std::path::absolute(directory).map_err(|error| error.to_string())?,
+            run: manifest.run,
+        };
         if manifest.build.is_empty() {
             return Ok(launcher);
         }
@@ -53,7 +64,9 @@ impl Launcher {
         match finish(&mut launcher.command(&manifest.build), BUILD_TIME_MAX) {
             Ok((Some(status), _)) if status.success() => Ok(launcher),
             Ok((Some(_), output)) => Err(format!("The build command `{name}` failed:\n{output}")),
-            Ok((None, _)) => Err(format!("The build command `{name}` took more than 5 minutes or printed more than 16 MB.")),
+            Ok((None, _)) => Err(format!(
+                "The build command `{name}` took more than 5 minutes or printed more than 16 MB."
+            )),
             Err(error) => Err(format!("The build command `{name}` cannot be started: {error}.")),
         }
     }
@@ -61,18 +74,30 @@ impl Launcher {
     /// Returns a command that runs in the project's directory.
     pub fn command(&self, words: &[String]) -> Command {
         let program = words.first().map_or("", String::as_str);
-        // Whether a relative path is resolved before or after the change of directory depends on the platform.
-        let mut command = Command::new(if program.contains('/') { self.directory.join(program) } else { program.into() });
-        // Without a fixed hash seed, Python iterates over a set of strings in a different order in each process.
+        // Whether a relative path is resolved before or after the change of directory depends on
+        // the platform.
+        let mut command = Command::new(if program.contains('/') {
+            self.directory.join(program)
+        } else {
+            program.into()
+        });
+        // Without a fixed hash seed, Python iterates over a set of strings in a different order in
+        // each process.
         command.args(words.iter().skip(1)).current_dir(&self.directory).env("PYTHONHASHSEED", "0");
         command
     }
 }
 
-/// Runs a command, and returns its status and the end of its output. The status is `None` if the command exceeded a limit.
-pub(super) fn finish(command: &mut Command, time_max: Duration) -> io::Result<(Option<ExitStatus>, String)> {
+/// Runs a command, and returns its status and the end of its output. The status is `None` if the
+/// command exceeded a limit.
+pub(super) fn finish(
+    command: &mut Command,
+    time_max: Duration,
+) -> io::Result<(Option<ExitStatus>, String)> {
     let (mut output, start) = (tempfile::tempfile()?, Instant::now());
-    let mut group = ProcessGroup::start(command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output.try_clone()?))?;
+    let mut group = ProcessGroup::start(
+        command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output.try_clone()?),
+    )?;
     let status = loop {
         let status = group.exit_status();
         if status.is_some() || start.elapsed() > time_max || output.metadata()?.len() > OUTPUT_MAX {
@@ -87,7 +112,8 @@ pub(super) fn finish(command: &mut Command, time_max: Duration) -> io::Result<(O
     Ok((status, last_lines(&String::from_utf8_lossy(&bytes), SHOWN_LINES)))
 }
 
-/// Returns the last lines of a program's output. They are indented, so that a report does not wrap them.
+/// Returns the last lines of a program's output. They are indented, so that a report does not wrap
+/// them.
 pub(super) fn last_lines(text: &str, count: usize) -> String {
     let lines: Vec<&str> = text.trim_end().lines().collect();
     let shown = lines.iter().skip(lines.len().saturating_sub(count));

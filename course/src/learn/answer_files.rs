@@ -12,7 +12,8 @@ use super::exercise::Exercise;
 use super::project::Project;
 use super::{rust, shop, text};
 
-/// The maximum size of an answer file. Answers are short, so a larger file is almost certainly the wrong file.
+/// The maximum size of an answer file. Answers are short, so a larger file is almost certainly the
+/// wrong file.
 const BYTES_MAX: u64 = 1 << 20;
 
 /// The reason why a student's file cannot be read.
@@ -36,7 +37,8 @@ pub fn read(path: &Path) -> Result<String, UnreadableFile> {
         io::ErrorKind::NotFound => UnreadableFile::Missing(name()),
         _ => UnreadableFile::Other(name(), error.to_string()),
     };
-    // Check the file type before opening the file, because opening a named pipe blocks until another process writes to it.
+    // Check the file type before opening the file, because opening a named pipe blocks until
+    // another process writes to it.
     if !fs::metadata(path).map_err(other)?.is_file() {
         return Err(UnreadableFile::NotAFile(name()));
     }
@@ -47,21 +49,34 @@ pub fn read(path: &Path) -> Result<String, UnreadableFile> {
     })
 }
 
-/// Reads the answer to an exercise from the student's directory. The answer to a lab contains all files of its project.
+/// Reads the answer to an exercise from the student's directory. The answer to a lab contains all
+/// files of its project.
 pub fn read_answer(directory: &Path, exercise: &Exercise) -> Result<String, UnreadableFile> {
     let path = directory.join(exercise.file());
     if exercise.is_lab() { Project::read(&path).map(|project| project.text()) } else { read(&path) }
 }
 
-/// Writes the starter project of a lab unless its directory exists. Returns whether anything was written.
-pub(crate) fn write_project(directory: &Path, exercise: &Exercise, language: Option<&str>) -> io::Result<bool> {
+/// Writes the starter project of a lab unless its directory exists. Returns whether anything was
+/// written.
+pub(crate) fn write_project(
+    directory: &Path,
+    exercise: &Exercise,
+    language: Option<&str>,
+) -> io::Result<bool> {
     let Some(lab) = &exercise.lab else { return Ok(false) };
-    let (starter, path) = (lab.starter(exercise, language).map_err(io::Error::other)?, directory.join(exercise.file()));
-    if fs::symlink_metadata(&path).is_ok() { Ok(false) } else { starter.write(&path).map(|()| true) }
+    let (starter, path) = (
+        lab.starter(exercise, language).map_err(io::Error::other)?,
+        directory.join(exercise.file()),
+    );
+    if fs::symlink_metadata(&path).is_ok() {
+        Ok(false)
+    } else {
+        starter.write(&path).map(|()| true)
+    }
 }
 
-/// Writes an exercise's starter file if the file does not exist. If the shop file already exists, any missing sections are appended
-/// to it. Returns whether anything was written.
+/// Writes an exercise's starter file if the file does not exist. If the shop file already exists,
+/// any missing sections are appended to it. Returns whether anything was written.
 pub fn write_starter(directory: &Path, exercise: &Exercise) -> io::Result<bool> {
     if !directory.as_os_str().is_empty() {
         fs::create_dir_all(directory)?;
@@ -76,16 +91,20 @@ pub fn write_starter(directory: &Path, exercise: &Exercise) -> io::Result<bool> 
         Ok(mut file) => file.write_all(text::starter(exercise).as_bytes()).map(|()| true),
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
             let file = directory.join(exercise.file());
-            // Leave an unreadable file unchanged. The read error is reported when the answer is graded.
-            let extended = exercise.shop.as_ref().and_then(|stage| shop::append_missing_sections(&read(&file).ok()?, stage));
+            // Leave an unreadable file unchanged. The read error is reported when the answer is
+            // graded.
+            let extended = exercise
+                .shop
+                .as_ref()
+                .and_then(|stage| shop::append_missing_sections(&read(&file).ok()?, stage));
             extended.map_or(Ok(false), |text| files::replace(&file, &text).map(|()| true))
         }
         Err(error) => Err(error),
     }
 }
 
-/// Renames the student's file to a backup with the first unused number, such as `06-durable.toml.1`. Returns the backup's path, or
-/// `None` if the file does not exist.
+/// Renames the student's file to a backup with the first unused number, such as
+/// `06-durable.toml.1`. Returns the backup's path, or `None` if the file does not exist.
 pub fn back_up(directory: &Path, exercise: &Exercise) -> io::Result<Option<PathBuf>> {
     let file = directory.join(exercise.file());
     if fs::symlink_metadata(&file).is_err() {

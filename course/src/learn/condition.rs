@@ -2,8 +2,8 @@
 
 use std::cmp::Ordering;
 
-/// The comparison operators, with their descriptions and the orderings that they accept. `<=` must come before `<`, because the
-/// first matching prefix is used.
+/// The comparison operators, with their descriptions and the orderings that they accept. `<=` must
+/// come before `<`, because the first matching prefix is used.
 const OPERATORS: [(&str, &str, &[Ordering]); 6] = [
     ("<=", "at most", &[Ordering::Less, Ordering::Equal]),
     (">=", "at least", &[Ordering::Greater, Ordering::Equal]),
@@ -13,24 +13,27 @@ const OPERATORS: [(&str, &str, &[Ordering]); 6] = [
     ("=", "exactly", &[Ordering::Equal]),
 ];
 
-/// Returns an error unless a condition has an operator, and a number if the operator compares sizes.
+/// Returns an error unless a condition has an operator, and a number if the operator compares
+/// sizes.
 pub(super) fn validate(condition: &str) -> Result<(), String> {
     let (operand, _, orderings) = parse(condition);
     if orderings.is_empty() {
         return Err(format!("the condition `{condition}` must start with <, <=, =, !=, >= or >"));
     }
     if condition.starts_with(['<', '>']) && operand.parse::<u64>().is_err() {
-        return Err(format!("the condition `{condition}` must compare with a non-negative integer"));
+        return Err(format!(
+            "the condition `{condition}` must compare with a non-negative integer"
+        ));
     }
     Ok(())
 }
 
-/// Parses a condition into its operand, the operator's description and the orderings that the operator accepts. A condition without
-/// an operator accepts nothing.
+/// Parses a condition into its operand, the operator's description and the orderings that the
+/// operator accepts. A condition without an operator accepts nothing.
 fn parse(condition: &str) -> (&str, &'static str, &'static [Ordering]) {
-    let found = OPERATORS
-        .iter()
-        .find_map(|(operator, description, orderings)| Some((condition.strip_prefix(operator)?.trim(), *description, *orderings)));
+    let found = OPERATORS.iter().find_map(|(operator, description, orderings)| {
+        Some((condition.strip_prefix(operator)?.trim(), *description, *orderings))
+    });
     found.unwrap_or((condition, "", &[]))
 }
 
@@ -40,7 +43,8 @@ pub(super) fn describe(condition: &str) -> String {
     format!("{description} {limit}")
 }
 
-/// Returns whether a value satisfies a condition. Numbers are compared numerically, and all other values are compared as strings.
+/// Returns whether a value satisfies a condition. Numbers are compared numerically, and all other
+/// values are compared as strings.
 pub(super) fn is_met(condition: &str, value: &str) -> bool {
     let (limit, _, orderings) = parse(condition);
     let order = match (value.parse::<u64>(), limit.parse::<u64>()) {

@@ -17,7 +17,8 @@ pub enum EventCounter {
     ClosedSegments,
     /// The reauthentications on the connection that had the most.
     Reauthentications,
-    /// The records that were sent with `acks=0`. Other counts treat such a record as acknowledged as soon as it is sent.
+    /// The records that were sent with `acks=0`. Other counts treat such a record as acknowledged
+    /// as soon as it is sent.
     SendsWithoutAcks,
 }
 
@@ -37,19 +38,31 @@ impl EventCounter {
         let names = trace.names();
         let is_internal = |partition| names.partition(partition).starts_with("__");
         let matching = |is_counted: &dyn Fn(&Fact) -> bool| {
-            trace.events.iter().filter(|event| is_counted(&event.fact)).map(|event| event.step).collect()
+            trace
+                .events
+                .iter()
+                .filter(|event| is_counted(&event.fact))
+                .map(|event| event.step)
+                .collect()
         };
         match self {
-            Self::Batches => {
-                matching(&|fact| matches!(fact, Fact::Log(LogFact::RecordsAppended { partition, .. }) if !is_internal(*partition)))
-            }
-            Self::ClosedSegments => {
-                matching(&|fact| matches!(fact, Fact::Log(LogFact::SegmentRolled { partition, .. }) if !is_internal(*partition)))
-            }
+            Self::Batches => matching(&|fact| {
+                matches!(
+                    fact,
+                    Fact::Log(LogFact::RecordsAppended { partition, .. })
+                        if !is_internal(*partition)
+                )
+            }),
+            Self::ClosedSegments => matching(&|fact| {
+                matches!(
+                    fact,
+                    Fact::Log(LogFact::SegmentRolled { partition, .. }) if !is_internal(*partition)
+                )
+            }),
             Self::Reauthentications => reauthentications(&trace.events),
-            Self::SendsWithoutAcks => {
-                matching(&|fact| matches!(fact, Fact::Client(ClientFact::SendInvoked { acks: Acks::None, .. })))
-            }
+            Self::SendsWithoutAcks => matching(&|fact| {
+                matches!(fact, Fact::Client(ClientFact::SendInvoked { acks: Acks::None, .. }))
+            }),
         }
     }
 }

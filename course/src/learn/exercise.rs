@@ -20,7 +20,8 @@ use super::shop::{self, ShopStage};
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Exercise {
-    /// The exercise's file name without the extension, such as `06-durable`. The student's answer file has the same name.
+    /// The exercise's file name without the extension, such as `06-durable`. The student's answer
+    /// file has the same name.
     #[serde(skip)]
     pub id: &'static str,
     #[serde(default)]
@@ -30,8 +31,9 @@ pub struct Exercise {
     pub title: String,
     /// The estimated time in minutes for a student who has read the chapter.
     pub minutes: u32,
-    /// The course version that added the exercise, or 0 for the exercises of the first three versions. The teacher's table lists
-    /// newer exercises last, so that existing columns keep their positions.
+    /// The course version that added the exercise, or 0 for the exercises of the first three
+    /// versions. The teacher's table lists newer exercises last, so that existing columns keep
+    /// their positions.
     #[serde(default)]
     pub since: u32,
     #[serde(skip)]
@@ -54,7 +56,8 @@ pub struct Exercise {
     /// The faults of every run.
     #[serde(default)]
     pub(crate) faults: Vec<String>,
-    /// Rows of named numbers, of which the student's salt selects one. If the file has `[variables]`, the only row holds their values.
+    /// Rows of named numbers, of which the student's salt selects one. If the file has
+    /// `[variables]`, the only row holds their values.
     #[serde(default)]
     pub numbers: Vec<toml::Table>,
     #[serde(default, rename = "variables")]
@@ -77,14 +80,15 @@ pub struct Exercise {
     pub(crate) earlier_stages: Vec<(String, String)>,
     pub(crate) on_call: Option<OnCallTask>,
     pub(crate) lab: Option<LabTask>,
-    /// The initial contents of the student's file. If the exercise replaces a Kafka function, both the starter and the solution are
-    /// generated from the library's source.
+    /// The initial contents of the student's file. If the exercise replaces a Kafka function, both
+    /// the starter and the solution are generated from the library's source.
     #[serde(default)]
     pub starter: String,
     /// Substrings that must appear in the grader's output for the unmodified starter file.
     #[serde(default)]
     pub starter_fails: Vec<String>,
-    /// Other answers that must pass, such as both ends of the range that a student can derive from the task.
+    /// Other answers that must pass, such as both ends of the range that a student can derive from
+    /// the task.
     #[serde(default)]
     pub reasoned: Vec<String>,
     /// Other answers that must fail, such as setting every value to its maximum.
@@ -109,7 +113,8 @@ fn deserialize_hints<'de, D: Deserializer<'de>>(deserializer: D) -> Result<[Stri
     hints.try_into().map_err(|_| D::Error::custom("an exercise can have at most three hints"))
 }
 
-/// The keys of a goal that are not fields of [`Goal`], which cannot gain fields because programs construct it as a literal.
+/// The keys of a goal that are not fields of [`Goal`], which cannot gain fields because programs
+/// construct it as a literal.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct GoalOptions {
@@ -142,14 +147,14 @@ pub struct WrongAnswer {
     pub says: String,
 }
 
-/// A function that a student writes in Rust. The function's test harness is in `exercises/rust`, in a file named after the
-/// exercise.
+/// A function that a student writes in Rust. The function's test harness is in `exercises/rust`, in
+/// a file named after the exercise.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct RustTask {
     pub function: String,
-    /// The library file that contains the built-in function, relative to `src`. If this is `None`, the function is a property that
-    /// is evaluated on runs.
+    /// The library file that contains the built-in function, relative to `src`. If this is `None`,
+    /// the function is a property that is evaluated on runs.
     pub source: Option<String>,
     /// One sentence that states what the function must do.
     #[serde(default)]
@@ -166,8 +171,8 @@ pub struct AllowedChanges {
     pub seed: bool,
     /// The fault kinds that an answer can use, such as `crash`.
     pub faults: Vec<String>,
-    /// The TOML key, such as `lost`, under which the student enters a number observed in the run. A goal's `says` field defines the
-    /// expected number.
+    /// The TOML key, such as `lost`, under which the student enters a number observed in the run. A
+    /// goal's `says` field defines the expected number.
     pub say: Option<String>,
 }
 
@@ -182,8 +187,9 @@ pub struct Goal {
     /// A scenario to use instead of the exercise's scenario.
     #[serde(alias = "scenario")]
     pub story: Option<String>,
-    /// The number of seeds for which the goal must hold. If this is 0, the grader uses the seed in the answer. If the answer has no
-    /// seed, the grader uses the scenario's seed and a few other seeds.
+    /// The number of seeds for which the goal must hold. If this is 0, the grader uses the seed in
+    /// the answer. If the answer has no seed, the grader uses the scenario's seed and a few other
+    /// seeds.
     #[serde(default)]
     pub seeds: u64,
     /// Whether the values that the goal expects apply only to the run with the scenario's own seed.
@@ -195,8 +201,8 @@ pub struct Goal {
     /// Faults that are injected in addition to the answer's faults, in the format of `--fault`.
     #[serde(default)]
     pub faults: Vec<String>,
-    /// Variants of the last fault with different timing. The goal must also hold with each variant in place of that fault, so that
-    /// an answer cannot pass by coincidence.
+    /// Variants of the last fault with different timing. The goal must also hold with each variant
+    /// in place of that fault, so that an answer cannot pass by coincidence.
     #[serde(default)]
     pub moments: Vec<String>,
     /// Checks that must pass, even if the settings do not guarantee them.
@@ -213,10 +219,11 @@ pub struct Goal {
     pub tallies: BTreeMap<EventCounter, String>,
     #[serde(default)]
     pub values: Vec<ExpectedValue>,
-    /// The time from which queries such as `partitions revoked in g1` count. Defaults to the start of the run.
+    /// The time from which queries such as `partitions revoked in g1` count. Defaults to the start
+    /// of the run.
     pub from: Option<String>,
-    /// The value that the answer must report. The value is written in the query syntax of a scenario's guide, as in
-    /// `lost records of orders-0`.
+    /// The value that the answer must report. The value is written in the query syntax of a
+    /// scenario's guide, as in `lost records of orders-0`.
     pub says: Option<String>,
     /// The amount by which the reported value may differ from the value in the run.
     #[serde(default)]
@@ -224,22 +231,27 @@ pub struct Goal {
     /// The keys for which records must be processed in the order in which they were written.
     #[serde(default)]
     pub keys_in_order: Vec<String>,
-    /// The maximum time, in milliseconds, that a producer can have pending records without receiving an acknowledgment.
+    /// The maximum time, in milliseconds, that a producer can have pending records without
+    /// receiving an acknowledgment.
     pub writes_wait_ms: Option<u64>,
-    /// The maximum time, in milliseconds, that a consumer can have records available without reading any.
+    /// The maximum time, in milliseconds, that a consumer can have records available without
+    /// reading any.
     pub reads_wait_ms: Option<u64>,
-    /// The maximum number of faults in the answer. A goal with this field has no other conditions and needs no run.
+    /// The maximum number of faults in the answer. A goal with this field has no other conditions
+    /// and needs no run.
     pub faults_at_most: Option<usize>,
-    /// Settings that the answer must set to the same value. A goal with this field has no other conditions and needs no run.
+    /// Settings that the answer must set to the same value. A goal with this field has no other
+    /// conditions and needs no run.
     #[serde(default)]
     pub same_value: Vec<String>,
     /// Bounds on a user's ACLs. A goal with this field has no other conditions and needs no run.
     pub acls: Option<AclBounds>,
-    /// Requires the answer to be minimal. Reducing all of the answer's numeric settings by this amount must make at least one other
-    /// goal fail. A goal with this field has no other conditions.
+    /// Requires the answer to be minimal. Reducing all of the answer's numeric settings by this
+    /// amount must make at least one other goal fail. A goal with this field has no other
+    /// conditions.
     pub smallest_by: Option<u64>,
-    /// Conditions on the outcomes of the customer orders in the shop project, such as `lost = "= 0"` (see
-    /// [`Orders`](super::shop::Orders)).
+    /// Conditions on the outcomes of the customer orders in the shop project, such as
+    /// `lost = "= 0"` (see [`Orders`](super::shop::Orders)).
     #[serde(default)]
     pub orders: BTreeMap<String, String>,
     /// TOML to append to the scenario or the shop file, such as a `[chaos]` table.
@@ -260,8 +272,9 @@ pub struct ExpectedValue {
 }
 
 impl Exercise {
-    /// Returns the built-in exercises in course order: the chapter exercises, the shop exercises, and then the optional Rust
-    /// exercises. [`Pack::built_in`] also has the on-call exercises and the labs.
+    /// Returns the built-in exercises in course order: the chapter exercises, the shop exercises,
+    /// and then the optional Rust exercises. [`Pack::built_in`] also has the on-call exercises and
+    /// the labs.
     #[must_use]
     pub fn all() -> Vec<Self> {
         Self::all_for(None)
@@ -275,22 +288,30 @@ impl Exercise {
         all
     }
 
-    /// Returns the valid earlier versions of this exercise, each with the last course version that used it.
+    /// Returns the valid earlier versions of this exercise, each with the last course version that
+    /// used it.
     #[must_use]
     pub fn earlier_versions(&self) -> Vec<(u32, Self)> {
         let complete = |(course, earlier): (u32, Self)| match self.shop {
-            // The workload of a shop exercise is built from all preceding shop exercises, so the earlier file does not contain it.
+            // The workload of a shop exercise is built from all preceding shop exercises, so the
+            // earlier file does not contain it.
             Some(_) => (course, Self { goals: earlier.goals, ..self.clone() }),
             None => (course, Self { private_seeds: self.private_seeds.clone(), ..earlier }),
         };
-        self.pack.earlier_versions(self.id, self.salt.as_deref()).unwrap_or_default().into_iter().map(complete).collect()
+        self.pack
+            .earlier_versions(self.id, self.salt.as_deref())
+            .unwrap_or_default()
+            .into_iter()
+            .map(complete)
+            .collect()
     }
 
     /// Returns the exercise's unmodified scenario.
     pub fn scenario(&self) -> Result<Scenario, ScenarioError> {
         match self.pack.file(&self.story) {
             Some(text) => Scenario::read(text, &self.story),
-            None => built_in_scenario(&self.story).and_then(|(name, text)| Scenario::read(text, &format!("{name}.toml"))),
+            None => built_in_scenario(&self.story)
+                .and_then(|(name, text)| Scenario::read(text, &format!("{name}.toml"))),
         }
     }
 
@@ -298,14 +319,20 @@ impl Exercise {
     pub fn read(id: &'static str, text: &str) -> Result<Self, toml::de::Error> {
         let mut file: toml::Table = text.parse()?;
         let goals = file.get_mut("goals").and_then(toml::Value::as_array_mut).into_iter().flatten();
-        let take_options = |goal: &mut toml::Table| GoalOptions::KEYS.iter().filter_map(|key| goal.remove_entry(*key)).collect();
-        let options: Vec<toml::Table> = goals.filter_map(toml::Value::as_table_mut).map(take_options).collect();
+        let take_options = |goal: &mut toml::Table| {
+            GoalOptions::KEYS.iter().filter_map(|key| goal.remove_entry(*key)).collect()
+        };
+        let options: Vec<toml::Table> =
+            goals.filter_map(toml::Value::as_table_mut).map(take_options).collect();
         let chapter = file.get("chapter").map(ToString::to_string);
-        // An error from the text has a line number, but the text is valid only if it has no options.
+        // An error from the text has a line number, but the text is valid only if it has no
+        // options.
         let has_options = options.iter().any(|options| !options.is_empty());
-        let exercise: Self =
-            file.try_into().or_else(|error| if has_options { Err(error) } else { toml::from_str::<Self>(text) })?;
-        let goal_options = options.into_iter().map(toml::Table::try_into).collect::<Result<_, _>>()?;
+        let exercise: Self = file
+            .try_into()
+            .or_else(|error| if has_options { Err(error) } else { toml::from_str::<Self>(text) })?;
+        let goal_options =
+            options.into_iter().map(toml::Table::try_into).collect::<Result<_, _>>()?;
         Ok(Self { id, page: exercise.page.clone().or(chapter), goal_options, ..exercise })
     }
 
@@ -352,7 +379,8 @@ impl Exercise {
     #[must_use]
     pub fn max_points(&self) -> u64 {
         let for_passing = self.points.unwrap_or((!self.has_partial_credit()).into());
-        self.goal_options.iter().map(|options| u64::from(options.points)).sum::<u64>() + u64::from(for_passing)
+        self.goal_options.iter().map(|options| u64::from(options.points)).sum::<u64>()
+            + u64::from(for_passing)
     }
 
     /// Returns the points that a report earns.
@@ -363,21 +391,36 @@ impl Exercise {
         }
         // Some reports start with goals that the grader adds.
         let goals = report.goals.iter().rev().zip(self.goal_options.iter().rev());
-        goals.filter(|(goal, _)| goal.miss.is_none()).map(|(_, options)| u64::from(options.points)).sum()
+        goals
+            .filter(|(goal, _)| goal.miss.is_none())
+            .map(|(_, options)| u64::from(options.points))
+            .sum()
     }
 
-    /// Finds an exercise by name, such as `06-durable`, `06-durable.toml` or `durable`. A chapter number such as `6` selects that
-    /// chapter's first exercise.
+    /// Finds an exercise by name, such as `06-durable`, `06-durable.toml` or `durable`. A chapter
+    /// number such as `6` selects that chapter's first exercise.
     ///
     /// If no exercise matches, returns a suggestion as the error.
     pub fn find<'a>(all: &'a [Self], name: &str) -> Result<&'a Self, String> {
         let name = name.strip_suffix(".toml").or_else(|| name.strip_suffix(".rs")).unwrap_or(name);
-        let short_name = |id: &'static str| id.split_once('-').map_or(id, |(_, short_name)| short_name);
-        let chapter = || all.iter().find(|exercise| exercise.page.is_some() && name.parse() == Ok(exercise.chapter));
-        let found = all.iter().find(|exercise| exercise.id == name || short_name(exercise.id) == name).or_else(chapter);
-        found.ok_or_else(|| match nearest(name, all.iter().flat_map(|exercise| [exercise.id, short_name(exercise.id)])) {
-            Some(suggestion) => format!("did you mean `{suggestion}`?"),
-            None => "run `tribunal learn` to list the exercises".to_owned(),
+        let short_name =
+            |id: &'static str| id.split_once('-').map_or(id, |(_, short_name)| short_name);
+        let chapter = || {
+            all.iter()
+                .find(|exercise| exercise.page.is_some() && name.parse() == Ok(exercise.chapter))
+        };
+        let found = all
+            .iter()
+            .find(|exercise| exercise.id == name || short_name(exercise.id) == name)
+            .or_else(chapter);
+        found.ok_or_else(|| {
+            match nearest(
+                name,
+                all.iter().flat_map(|exercise| [exercise.id, short_name(exercise.id)]),
+            ) {
+                Some(suggestion) => format!("did you mean `{suggestion}`?"),
+                None => "run `tribunal learn` to list the exercises".to_owned(),
+            }
         })
     }
 
@@ -396,7 +439,13 @@ impl Exercise {
 
 /// Returns the name and the text of a built-in scenario.
 pub(super) fn built_in_scenario(name: &str) -> Result<(&'static str, &'static str), ScenarioError> {
-    embedded(name).ok_or_else(|| AnswerSource { file: name, text: "" }.error(&(0..0), "there is no such built-in scenario", ""))
+    embedded(name).ok_or_else(|| {
+        AnswerSource { file: name, text: "" }.error(
+            &(0..0),
+            "there is no such built-in scenario",
+            "",
+        )
+    })
 }
 
 // These former names remain available for existing programs.

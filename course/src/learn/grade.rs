@@ -10,7 +10,9 @@ use tribunal_core::check::{self, ClientSummary, Status};
 use tribunal_core::choice::Randomness;
 use tribunal_core::guide::Guide;
 use tribunal_core::ids::{ProcessId, Step};
-use tribunal_core::scenario::{Document, Expectation, Functions, RuleBlock, Scenario, ScenarioError};
+use tribunal_core::scenario::{
+    Document, Expectation, Functions, RuleBlock, Scenario, ScenarioError,
+};
 use tribunal_core::time::{Duration, Instant};
 use tribunal_core::trace::Trace;
 use tribunal_core::trace::narration::fault::event_text;
@@ -25,29 +27,41 @@ use super::{condition, on_call, rust, steps};
 
 pub use report::{GoalFailure, GoalResult, GradedEvents, GradedStep, Report, RunSpec};
 
-/// The first seed for goals that use many seeds. All students share this seed, so the same answer always gets the same result and
-/// needs to be graded only once.
+/// The first seed for goals that use many seeds. All students share this seed, so the same answer
+/// always gets the same result and needs to be graded only once.
 pub const FIRST_SEED: u64 = 1;
 
-/// The number of seeds that are tried in addition to the scenario's own seed, so that an answer cannot pass by coincidence.
+/// The number of seeds that are tried in addition to the scenario's own seed, so that an answer
+/// cannot pass by coincidence.
 const EXTRA_SEEDS: u64 = 3;
 
-/// Returns the first seed for a salt. A salt is a word that gives each student different seeds. Two salts rarely have the same
-/// first seed.
+/// Returns the first seed for a salt. A salt is a word that gives each student different seeds. Two
+/// salts rarely have the same first seed.
 #[must_use]
 pub fn first_seed(salt: Option<&str>) -> u64 {
     // FNV-1a gives the same hash on every platform.
     let fold = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
-    salt.map_or(FIRST_SEED, |salt| salt.bytes().fold(0xcbf2_9ce4_8422_2325, fold) % 1_000_000 * 1_000 + 1_000)
+    salt.map_or(FIRST_SEED, |salt| {
+        salt.bytes().fold(0xcbf2_9ce4_8422_2325, fold) % 1_000_000 * 1_000 + 1_000
+    })
 }
 
-/// Evaluates every goal of an exercise. If the answer is a seed, the seed must not be lower than `first_seed`.
+/// Evaluates every goal of an exercise. If the answer is a seed, the seed must not be lower than
+/// `first_seed`.
 ///
-/// Returns an error if the answer's settings conflict with a goal's settings, if a Rust answer does not compile, or if the exercise
-/// is a lab, which only the program can grade.
-pub fn grade(exercise: &Exercise, answer: &StudentAnswer, first_seed: u64) -> Result<Report, ScenarioError> {
+/// Returns an error if the answer's settings conflict with a goal's settings, if a Rust answer does
+/// not compile, or if the exercise is a lab, which only the program can grade.
+pub fn grade(
+    exercise: &Exercise,
+    answer: &StudentAnswer,
+    first_seed: u64,
+) -> Result<Report, ScenarioError> {
     if exercise.is_lab() {
-        return Err(AnswerSource { file: exercise.id, text: "" }.error(&(0..0), "only `tribunal learn` can grade a lab", ""));
+        return Err(AnswerSource { file: exercise.id, text: "" }.error(
+            &(0..0),
+            "only `tribunal learn` can grade a lab",
+            "",
+        ));
     }
     if let Some(task) = &exercise.on_call {
         return on_call::grade(exercise, task, answer, first_seed);
@@ -60,35 +74,56 @@ pub fn grade(exercise: &Exercise, answer: &StudentAnswer, first_seed: u64) -> Re
         (None, Some(query)) => evaluate_numeric_answer(exercise, goal, answer, query, first_seed),
         (None, None) => evaluate_fault_timings(exercise, goal, answer, first_seed),
     };
-    let mut report = Report { goals: exercise.goals.iter().map(goal_result).collect::<Result<_, _>>()?, ..Report::default() };
+    let mut report = Report {
+        goals: exercise.goals.iter().map(goal_result).collect::<Result<_, _>>()?,
+        ..Report::default()
+    };
     // The scenario's own settings can meet the goals, but the student has not chosen them.
     if answer.is_empty() && report.is_passed() {
-        let why = "An answer must contain the settings, the seed or the faults that the task asks for.".to_owned();
-        let failure = GoalFailure { found: "your file contains no answer".to_owned(), why, ..GoalFailure::default() };
+        let why = "An answer must contain the settings, the seed or the faults that the task asks \
+                   for."
+            .to_owned();
+        let failure = GoalFailure {
+            found: "your file contains no answer".to_owned(),
+            why,
+            ..GoalFailure::default()
+        };
         report.goals.iter_mut().for_each(|goal| goal.miss = Some(failure.clone()));
     }
     Ok(report)
 }
 
-/// Checks that the answer is minimal, meaning that reducing its settings makes at least one other goal fail. The grader reruns the
-/// scenario with reduced settings, so the exercise does not need to store the minimal value.
-fn evaluate_minimality(exercise: &Exercise, goal: &Goal, answer: &StudentAnswer, by: u64, first_seed: u64) -> GoalResult {
+/// Checks that the answer is minimal, meaning that reducing its settings makes at least one other
+/// goal fail. The grader reruns the scenario with reduced settings, so the exercise does not need
+/// to store the minimal value.
+fn evaluate_minimality(
+    exercise: &Exercise,
+    goal: &Goal,
+    answer: &StudentAnswer,
+    by: u64,
+    first_seed: u64,
+) -> GoalResult {
     let lower = answer.reduced_by(by);
     let others = exercise.goals.iter().filter(|other| other.smallest_by.is_none());
     // If Kafka would reject the reduced settings, count the goal as failed.
     let mut results = others.map(|other| {
-        evaluate_fault_timings(exercise, other, &lower, first_seed).is_ok_and(|goal_result| goal_result.miss.is_none())
+        evaluate_fault_timings(exercise, other, &lower, first_seed)
+            .is_ok_and(|goal_result| goal_result.miss.is_none())
     });
     let failure = (lower != *answer && results.all(|is_passed| is_passed)).then(|| {
-        let settings: Vec<_> = lower.settings.iter().map(|(key, value)| format!("{key} = {value}")).collect();
-        let found = format!("the other goals also pass with a value that is {by} lower: {}", settings.join(", "));
+        let settings: Vec<_> =
+            lower.settings.iter().map(|(key, value)| format!("{key} = {value}")).collect();
+        let found = format!(
+            "the other goals also pass with a value that is {by} lower: {}",
+            settings.join(", ")
+        );
         GoalFailure { found, why: goal.why.clone(), ..GoalFailure::default() }
     });
     GoalResult { text: goal.text.clone(), miss: failure, reached_by: None }
 }
 
-/// Checks that the number in the answer equals the result of the query `query` in a run with the answer's settings. The failure
-/// message does not reveal the correct number.
+/// Checks that the number in the answer equals the result of the query `query` in a run with the
+/// answer's settings. The failure message does not reveal the correct number.
 fn evaluate_numeric_answer(
     exercise: &Exercise,
     goal: &Goal,
@@ -98,17 +133,38 @@ fn evaluate_numeric_answer(
 ) -> Result<GoalResult, ScenarioError> {
     let key = exercise.may.say.as_deref().unwrap_or_default();
     let Some(answered) = answer.said else {
-        let failure =
-            GoalFailure { found: format!("your file has no line `{key} = …`"), why: goal.why.clone(), ..GoalFailure::default() };
+        let failure = GoalFailure {
+            found: format!("your file has no line `{key} = …`"),
+            why: goal.why.clone(),
+            ..GoalFailure::default()
+        };
         return Ok(GoalResult { text: goal.text.clone(), miss: Some(failure), reached_by: None });
     };
-    let bounds =
-        [format!(">= {}", answered.saturating_sub(goal.tolerance)), format!("<= {}", answered.saturating_add(goal.tolerance))];
-    let values = bounds.map(|condition| ExpectedValue { ask: query.to_owned(), by: None, is: condition }).to_vec();
-    let goal_result = evaluate_goal(exercise, &Goal { values, is_of_one_run: true, ..goal.clone() }, answer, first_seed, None)?;
-    let found = format!("your answer sets `{key}` to {answered}, but the run with your settings gives a different number");
+    let bounds = [
+        format!(">= {}", answered.saturating_sub(goal.tolerance)),
+        format!("<= {}", answered.saturating_add(goal.tolerance)),
+    ];
+    let values = bounds
+        .map(|condition| ExpectedValue { ask: query.to_owned(), by: None, is: condition })
+        .to_vec();
+    let goal_result = evaluate_goal(
+        exercise,
+        &Goal { values, is_of_one_run: true, ..goal.clone() },
+        answer,
+        first_seed,
+        None,
+    )?;
+    let found = format!(
+        "your answer sets `{key}` to {answered}, but the run with your settings gives a different \
+         number"
+    );
     Ok(GoalResult {
-        miss: goal_result.miss.map(|failure| GoalFailure { found, steps: Vec::new(), why: goal.why.clone(), ..failure }),
+        miss: goal_result.miss.map(|failure| GoalFailure {
+            found,
+            steps: Vec::new(),
+            why: goal.why.clone(),
+            ..failure
+        }),
         ..goal_result
     })
 }
@@ -128,12 +184,14 @@ fn evaluate_fault_timings(
         let mut faults = goal.faults.clone();
         faults.pop();
         faults.push(fault.clone());
-        goal_result = evaluate_goal(exercise, &Goal { faults, ..goal.clone() }, answer, first_seed, None)?;
+        goal_result =
+            evaluate_goal(exercise, &Goal { faults, ..goal.clone() }, answer, first_seed, None)?;
     }
     Ok(goal_result)
 }
 
-/// Evaluates one goal. `functions` contains the student's Rust functions, which can run only on the current thread.
+/// Evaluates one goal. `functions` contains the student's Rust functions, which can run only on the
+/// current thread.
 pub(super) fn evaluate_goal(
     exercise: &Exercise,
     goal: &Goal,
@@ -141,7 +199,11 @@ pub(super) fn evaluate_goal(
     first_seed: u64,
     functions: Option<Functions>,
 ) -> Result<GoalResult, ScenarioError> {
-    let goal_result = |failure, passing_run| GoalResult { text: goal.text.clone(), miss: failure, reached_by: passing_run };
+    let goal_result = |failure, passing_run| GoalResult {
+        text: goal.text.clone(),
+        miss: failure,
+        reached_by: passing_run,
+    };
     let without_run = |found, reason: &str| GoalFailure {
         run: None,
         rule: None,
@@ -151,77 +213,123 @@ pub(super) fn evaluate_goal(
         notes: Vec::new(),
     };
     if goal.faults_at_most.is_some() || !goal.same_value.is_empty() || goal.acls.is_some() {
-        return Ok(goal_result(check_static_goal(exercise, goal, answer)?.map(|found| without_run(found, &goal.why)), None));
+        return Ok(goal_result(
+            check_static_goal(exercise, goal, answer)?.map(|found| without_run(found, &goal.why)),
+            None,
+        ));
     }
-    let last_seed = exercise.seed_range.map_or(u64::MAX, |count| first_seed.saturating_add(count).saturating_sub(1));
-    if answer.seed.is_some_and(|seed| !(first_seed..=last_seed).contains(&seed) && first_seed != FIRST_SEED) {
-        let end = exercise.seed_range.map_or_else(String::new, |_| format!(" and end at {last_seed}"));
+    let last_seed = exercise
+        .seed_range
+        .map_or(u64::MAX, |count| first_seed.saturating_add(count).saturating_sub(1));
+    if answer
+        .seed
+        .is_some_and(|seed| !(first_seed..=last_seed).contains(&seed) && first_seed != FIRST_SEED)
+    {
+        let end =
+            exercise.seed_range.map_or_else(String::new, |_| format!(" and end at {last_seed}"));
         let found = format!("your seeds start at {first_seed}{end}");
         return Ok(goal_result(
-            Some(without_run(found, "The salt gives each student a different range of seeds to search.")),
+            Some(without_run(
+                found,
+                "The salt gives each student a different range of seeds to search.",
+            )),
             None,
         ));
     }
     let mut run = run_spec(exercise, goal, answer);
-    let mut scenario = Scenario { functions: functions.unwrap_or_default(), ..scenario(goal, &run)? };
-    let run_trial =
-        |scenario: &Scenario, seed, keep_trace| Trial::new(scenario).keep_trace(keep_trace).with_client_summary().run(seed);
-    let needs_events =
-        !goal.values.is_empty() || !goal.keys_in_order.is_empty() || !goal.orders.is_empty() || !goal.tallies.is_empty();
-    let fails = |scenario: &Scenario, seed| first_violation(goal, scenario, &run_trial(scenario, seed, needs_events)).is_some();
+    let mut scenario =
+        Scenario { functions: functions.unwrap_or_default(), ..scenario(goal, &run)? };
+    let run_trial = |scenario: &Scenario, seed, keep_trace| {
+        Trial::new(scenario).keep_trace(keep_trace).with_client_summary().run(seed)
+    };
+    let needs_events = !goal.values.is_empty()
+        || !goal.keys_in_order.is_empty()
+        || !goal.orders.is_empty()
+        || !goal.tallies.is_empty();
+    let fails = |scenario: &Scenario, seed| {
+        first_violation(goal, scenario, &run_trial(scenario, seed, needs_events)).is_some()
+    };
     if goal.seeds == 0 {
         run.seed = answer.seed.unwrap_or(scenario.seed);
     } else {
         let first = if exercise.may.seed { first_seed } else { FIRST_SEED };
         let mut seeds = first..first.saturating_add(goal.seeds);
         let fails = |seed| fails(&scenario, seed);
-        let public = if functions.is_some() { seeds.find(|seed| fails(*seed)) } else { lowest_failing_seed(seeds, fails) };
+        let public = if functions.is_some() {
+            seeds.find(|seed| fails(*seed))
+        } else {
+            lowest_failing_seed(seeds, fails)
+        };
         match public.or_else(|| exercise.private_seeds.iter().copied().find(|seed| fails(*seed))) {
             Some(seed) => run.seed = seed,
             None => return Ok(goal_result(None, None)),
         }
     }
     let mut outcome = run_trial(&scenario, run.seed, true);
-    let is_single_run = goal.seeds > 0 || goal.is_of_one_run || answer.seed.is_some() || functions.is_some();
+    let is_single_run =
+        goal.seeds > 0 || goal.is_of_one_run || answer.seed.is_some() || functions.is_some();
     if !is_single_run && first_violation(goal, &scenario, &outcome).is_none() {
-        // Most lessons disable randomness so that the run always matches the lesson's guide. Enable randomness here, so that other
-        // seeds produce different runs.
+        // Most lessons disable randomness so that the run always matches the lesson's guide. Enable
+        // randomness here, so that other seeds produce different runs.
         let others = RunSpec { is_lucky: scenario.luck == Randomness::None, ..run.clone() };
         let randomized = self::scenario(goal, &others)?;
-        // Use the same seeds for every student. Each seed produces different latencies, so a limit that works for these seeds might
-        // not work for a student's personal seeds.
+        // Use the same seeds for every student. Each seed produces different latencies, so a limit
+        // that works for these seeds might not work for a student's personal seeds.
         let seeds = FIRST_SEED..FIRST_SEED + EXTRA_SEEDS;
-        let private = || exercise.private_seeds.iter().copied().find(|seed| fails(&randomized, *seed));
-        if let Some(seed) = lowest_failing_seed(seeds, |seed| fails(&randomized, seed)).or_else(private) {
+        let private =
+            || exercise.private_seeds.iter().copied().find(|seed| fails(&randomized, *seed));
+        if let Some(seed) =
+            lowest_failing_seed(seeds, |seed| fails(&randomized, seed)).or_else(private)
+        {
             (run, scenario) = (RunSpec { seed, ..others }, randomized);
             outcome = run_trial(&scenario, seed, true);
         }
     }
-    let (Some(found), Some(trace)) = (first_violation(goal, &scenario, &outcome), &outcome.trace) else {
-        run.at = outcome.checks.iter().find(|check| check.status == Status::Violated).and_then(|check| check.step);
-        return Ok(goal_result(None, (exercise.may.set.is_empty() && exercise.shop.is_none()).then_some(run)));
+    let (Some(found), Some(trace)) = (first_violation(goal, &scenario, &outcome), &outcome.trace)
+    else {
+        run.at = outcome
+            .checks
+            .iter()
+            .find(|check| check.status == Status::Violated)
+            .and_then(|check| check.step);
+        return Ok(goal_result(
+            None,
+            (exercise.may.set.is_empty() && exercise.shop.is_none()).then_some(run),
+        ));
     };
     let steps = found.steps(&scenario, &outcome, trace);
-    // If a client waited too long, open the run at the start of the wait, where the student can see what the client is waiting for.
+    // If a client waited too long, open the run at the start of the wait, where the student can see
+    // what the client is waiting for.
     let is_wait = matches!(found.evidence, EvidenceSource::Wait(..));
     run.at = if is_wait { steps.first() } else { steps.last() }.copied();
     // In a Rust exercise, the faults come from the scenario and not from the student.
     let uses_built_in_functions = functions.is_none();
-    let notes =
-        outcome.summary.faults.iter().filter(|fault| uses_built_in_functions && !fault.is_random && fault.effect.is_empty());
+    let notes = outcome
+        .summary
+        .faults
+        .iter()
+        .filter(|fault| uses_built_in_functions && !fault.is_random && fault.effect.is_empty());
     let reason = match found.check_name {
-        Some("assertions-hold") => "A process halts immediately when it detects that its own state is invalid.",
+        Some("assertions-hold") => {
+            "A process halts immediately when it detects that its own state is invalid."
+        }
         _ => &goal.why,
     };
     let mut failure = GoalFailure {
-        run: Some(prepare_failing_run(exercise, run, functions.is_some() || !goal.adds.is_empty(), &outcome)),
+        run: Some(prepare_failing_run(
+            exercise,
+            run,
+            functions.is_some() || !goal.adds.is_empty(),
+            &outcome,
+        )),
         rule: found.check_name.and_then(check::check_info).copied(),
         steps: steps.iter().filter_map(|step| graded_step(trace, *step)).collect(),
         notes: notes.map(|fault| format!("this fault had no effect: {}", fault.text)).collect(),
         found: found.text.clone(),
         why: reason.to_owned(),
     };
-    // The diagnosis knows only Kafka's rules, so it would blame them for a bug in the student's function.
+    // The diagnosis knows only Kafka's rules, so it would blame them for a bug in the student's
+    // function.
     if uses_built_in_functions {
         incident::explain(&mut failure, &found.evidence, &scenario, &outcome);
     }
@@ -229,27 +337,56 @@ pub(super) fn evaluate_goal(
 }
 
 /// Evaluates a goal that needs no run, and describes how the answer fails it.
-fn check_static_goal(exercise: &Exercise, goal: &Goal, answer: &StudentAnswer) -> Result<Option<String>, ScenarioError> {
+fn check_static_goal(
+    exercise: &Exercise,
+    goal: &Goal,
+    answer: &StudentAnswer,
+) -> Result<Option<String>, ScenarioError> {
     if let Some(max) = goal.faults_at_most {
         let count = answer.faults.len();
-        return Ok((count > max).then(|| format!("your file has {count} faults, but the limit is {max}")));
+        return Ok(
+            (count > max).then(|| format!("your file has {count} faults, but the limit is {max}"))
+        );
     }
     if let Some(bounds) = &goal.acls {
         return bounds.violation(&exercise.scenario()?.with_settings(&answer.settings)?);
     }
-    let value = |key: &String| answer.settings.iter().find(|(known, _)| known == key).map(|(_, value)| value);
-    let is_same = goal.same_value.iter().all(|key| value(key) == goal.same_value.first().and_then(value));
-    Ok((!is_same).then(|| format!("your file does not set {} to the same value", goal.same_value.join(" and "))))
+    let value = |key: &String| {
+        answer.settings.iter().find(|(known, _)| known == key).map(|(_, value)| value)
+    };
+    let is_same =
+        goal.same_value.iter().all(|key| value(key) == goal.same_value.first().and_then(value));
+    Ok((!is_same).then(|| {
+        format!("your file does not set {} to the same value", goal.same_value.join(" and "))
+    }))
 }
 
-/// Prepares a failing run for the terminal UI. The run's events are recorded if no command can reproduce the run. No command can
-/// reproduce a run that uses the student's `shop.toml`, the student's function or a goal's additional TOML. `uses_student_code` is set if the
-/// run uses the student's function or additional TOML.
-pub(super) fn prepare_failing_run(exercise: &Exercise, run: RunSpec, uses_student_code: bool, outcome: &Outcome) -> RunSpec {
-    let Some(trace) = outcome.trace.as_ref().filter(|_| uses_student_code || run.scenario.is_some()) else { return run };
+/// Prepares a failing run for the terminal UI. The run's events are recorded if no command can
+/// reproduce the run. No command can reproduce a run that uses the student's `shop.toml`, the
+/// student's function or a goal's additional TOML. `uses_student_code` is set if the run uses the
+/// student's function or additional TOML.
+pub(super) fn prepare_failing_run(
+    exercise: &Exercise,
+    run: RunSpec,
+    uses_student_code: bool,
+    outcome: &Outcome,
+) -> RunSpec {
+    let Some(trace) =
+        outcome.trace.as_ref().filter(|_| uses_student_code || run.scenario.is_some())
+    else {
+        return run;
+    };
     let base_scenario = format!("{}.trace", exercise.id);
     let recorded = Some(GradedEvents(Arc::new(trace.clone())));
-    RunSpec { story: base_scenario, settings: Vec::new(), faults: Vec::new(), is_lucky: false, scenario: None, recorded, ..run }
+    RunSpec {
+        story: base_scenario,
+        settings: Vec::new(),
+        faults: Vec::new(),
+        is_lucky: false,
+        scenario: None,
+        recorded,
+        ..run
+    }
 }
 
 /// Returns the lowest failing seed, searching on all cores.
@@ -271,7 +408,11 @@ pub(super) fn run_spec(exercise: &Exercise, goal: &Goal, answer: &StudentAnswer)
         seed: 0,
         is_lucky: false,
         // If a setting appears more than once, the last value wins.
-        settings: exercise.settings().chain(answer.settings.clone()).chain(goal.set.clone()).collect(),
+        settings: exercise
+            .settings()
+            .chain(answer.settings.clone())
+            .chain(goal.set.clone())
+            .collect(),
         faults: exercise.faults.iter().chain(&answer.faults).chain(&goal.faults).cloned().collect(),
         at: None,
         scenario: answer.scenario.clone().or_else(|| exercise.pack.file(name).map(str::to_owned)),
@@ -279,7 +420,8 @@ pub(super) fn run_spec(exercise: &Exercise, goal: &Goal, answer: &StudentAnswer)
     }
 }
 
-/// Builds the scenario for a run. The scenario's expectations come from the goal, and its guide contains only the goal's queries.
+/// Builds the scenario for a run. The scenario's expectations come from the goal, and its guide
+/// contains only the goal's queries.
 pub(super) fn scenario(goal: &Goal, run: &RunSpec) -> Result<Scenario, ScenarioError> {
     let (name, text) = match &run.scenario {
         Some(text) => (run.story.strip_suffix(".toml").unwrap_or("shop"), text.as_str()),
@@ -287,11 +429,13 @@ pub(super) fn scenario(goal: &Goal, run: &RunSpec) -> Result<Scenario, ScenarioE
     };
     let mut text = format!("{text}\n{}\n", goal.adds);
     for (index, value) in goal.values.iter().enumerate() {
-        let query_step =
-            Document::from_entry("at", goal.from.as_deref().unwrap_or("0s")).with("text", marker(index)).with("ask", &value.ask);
+        let query_step = Document::from_entry("at", goal.from.as_deref().unwrap_or("0s"))
+            .with("text", marker(index))
+            .with("ask", &value.ask);
         text += &format!("[[guide]]\n{}", query_step.with_some("by", value.by.as_ref()).text());
     }
-    let mut scenario = Scenario::read(&text, &format!("{name}.toml"))?.with_settings(&run.settings)?;
+    let mut scenario =
+        Scenario::read(&text, &format!("{name}.toml"))?.with_settings(&run.settings)?;
     for fault in &run.faults {
         scenario = scenario.with_fault(fault)?;
     }
@@ -300,14 +444,19 @@ pub(super) fn scenario(goal: &Goal, run: &RunSpec) -> Result<Scenario, ScenarioE
     }
     let is_query_step = |text: &str| (0..goal.values.len()).any(|index| text == marker(index));
     scenario.guide.retain(|guide_step| is_query_step(&guide_step.text));
-    // The checks that are listed in the goal are evaluated even if the settings do not guarantee them.
+    // The checks that are listed in the goal are evaluated even if the settings do not guarantee
+    // them.
     let expect = Expectation {
         violated: goal.violated.clone(),
         holds: goal.holds.clone(),
         allow: scenario.expect.allow.clone(),
         ..Expectation::default()
     };
-    scenario.rules = vec![RuleBlock { name: goal.text.clone(), set: scenario.settings.clone(), expect: expect.clone() }];
+    scenario.rules = vec![RuleBlock {
+        name: goal.text.clone(),
+        set: scenario.settings.clone(),
+        expect: expect.clone(),
+    }];
     scenario.expect = expect;
     Ok(scenario)
 }
@@ -342,14 +491,21 @@ enum EvidenceSource<'a> {
 impl GoalViolation<'_> {
     fn steps(&self, scenario: &Scenario, outcome: &Outcome, trace: &Trace) -> Vec<Step> {
         let steps = match &self.evidence {
-            EvidenceSource::Check(name) => outcome.check(name).map(|check| steps::for_violation(trace, check)).unwrap_or_default(),
-            EvidenceSource::Count(name, condition) => steps::for_count(scenario, &trace.events, name, condition),
+            EvidenceSource::Check(name) => outcome
+                .check(name)
+                .map(|check| steps::for_violation(trace, check))
+                .unwrap_or_default(),
+            EvidenceSource::Count(name, condition) => {
+                steps::for_count(scenario, &trace.events, name, condition)
+            }
             EvidenceSource::Value(steps) | EvidenceSource::Orders(_, steps) => {
                 steps.iter().skip(steps.len().saturating_sub(2)).copied().collect()
             }
             EvidenceSource::Wait(client, from, length) => {
                 let names = trace.names();
-                let find = |name: &str| names.processes().find(|(_, known)| *known == name).map(|(process, _)| process);
+                let find = |name: &str| {
+                    names.processes().find(|(_, known)| *known == name).map(|(process, _)| process)
+                };
                 let client: Option<ProcessId> = client.as_deref().and_then(find);
                 steps::for_stall(&trace.events, client, *from, from.plus(*length))
             }
@@ -360,33 +516,46 @@ impl GoalViolation<'_> {
 }
 
 /// Returns the first way in which the run fails the goal, if there is one.
-pub(super) fn first_violation<'a>(goal: &'a Goal, scenario: &Scenario, outcome: &Outcome) -> Option<GoalViolation<'a>> {
+pub(super) fn first_violation<'a>(
+    goal: &'a Goal,
+    scenario: &Scenario,
+    outcome: &Outcome,
+) -> Option<GoalViolation<'a>> {
     let failures = &outcome.verdict.failures;
     let failed = |names: &'a [String], predicate: fn(&FailureReason) -> bool| {
-        names.iter().find(|name| failures.iter().any(|failure| failure.check == *name && predicate(failure)))
+        names.iter().find(|name| {
+            failures.iter().any(|failure| failure.check == *name && predicate(failure))
+        })
     };
     let detail = |name: &str| outcome.check(name).map_or("", |check| &check.detail);
-    let from_check =
-        |name: &'a String, text| Some(GoalViolation { text, check_name: Some(name), evidence: EvidenceSource::Check(name) });
+    let from_check = |name: &'a String, text| {
+        Some(GoalViolation { text, check_name: Some(name), evidence: EvidenceSource::Check(name) })
+    };
     if let Some(name) = failed(&goal.holds, FailureReason::is_violated_check) {
         return from_check(name, detail(name).to_owned());
     }
-    // A check that was never exercised does not count as passed. For example, with acks=0 no acknowledged record can be lost, but
-    // only because no record is ever acknowledged.
+    // A check that was never exercised does not count as passed. For example, with acks=0 no
+    // acknowledged record can be lost, but only because no record is ever acknowledged.
     if let Some(name) = failed(&goal.holds, |failure| failure.kind == FailureKind::NothingTested) {
         return from_check(name, format!("this run never exercised the check ({})", detail(name)));
     }
-    if let Some(name) = failed(&goal.violated, |failure| failure.kind == FailureKind::MissingViolation) {
+    if let Some(name) =
+        failed(&goal.violated, |failure| failure.kind == FailureKind::MissingViolation)
+    {
         return from_check(name, format!("this run did not violate the check ({})", detail(name)));
     }
-    // A goal states only some of the checks and counts. However, an answer must not protect a guarantee by keeping the faults from
-    // firing, by skipping records or by leaving a partition without a leader.
+    // A goal states only some of the checks and counts. However, an answer must not protect a
+    // guarantee by keeping the faults from firing, by skipping records or by leaving a partition
+    // without a leader.
     let evasion = || {
         let is_evasion = |failure: &&FailureReason| {
-            matches!(failure.allowance(), Some(Allowance::Unused | Allowance::Skipped | Allowance::Leaderless))
-                || failure.kind == FailureKind::ServiceWithoutFunction
+            matches!(
+                failure.allowance(),
+                Some(Allowance::Unused | Allowance::Skipped | Allowance::Leaderless)
+            ) || failure.kind == FailureKind::ServiceWithoutFunction
         };
-        // An answer can make an admin command unnecessary, for example by creating the partitions in advance.
+        // An answer can make an admin command unnecessary, for example by creating the partitions
+        // in advance.
         let failure = failures
             .iter()
             .filter(|failure| failure.kind != FailureKind::AdminRejected)
@@ -400,7 +569,10 @@ pub(super) fn first_violation<'a>(goal: &'a Goal, scenario: &Scenario, outcome: 
     };
     let reordering = || {
         let trace = outcome.trace.as_ref()?;
-        let (key, steps) = goal.keys_in_order.iter().find_map(|key| Some((key, steps::for_reordering(trace, key)?)))?;
+        let (key, steps) = goal
+            .keys_in_order
+            .iter()
+            .find_map(|key| Some((key, steps::for_reordering(trace, key)?)))?;
         let text = format!("the records with key {key} were processed out of order");
         Some(GoalViolation { text, check_name: None, evidence: EvidenceSource::Value(steps) })
     };
@@ -413,19 +585,29 @@ pub(super) fn first_violation<'a>(goal: &'a Goal, scenario: &Scenario, outcome: 
         .or_else(evasion)
 }
 
-fn check_values<'a>(goal: &Goal, scenario: &Scenario, outcome: &Outcome) -> Option<GoalViolation<'a>> {
+fn check_values<'a>(
+    goal: &Goal,
+    scenario: &Scenario,
+    outcome: &Outcome,
+) -> Option<GoalViolation<'a>> {
     if goal.values.is_empty() {
         return None;
     }
     let guide = Guide::from_run(scenario, outcome.events(), &outcome.checks);
     goal.values.iter().enumerate().find_map(|(index, value)| {
         // The text of the last stop also names the next lesson.
-        let query_step = guide.moments.iter().find(|guide_step| guide_step.text.starts_with(&marker(index)));
+        let query_step =
+            guide.moments.iter().find(|guide_step| guide_step.text.starts_with(&marker(index)));
         let answer = query_step.and_then(|guide_step| guide_step.question.as_ref());
         let Some(answer) = answer.map(|question| &question.answer) else {
-            // With these settings, the query refers to something that does not exist, such as a missing partition.
+            // With these settings, the query refers to something that does not exist, such as a
+            // missing partition.
             let text = format!("the query \"{}\" has no result with these settings", value.ask);
-            return Some(GoalViolation { text, check_name: None, evidence: EvidenceSource::Value(Vec::new()) });
+            return Some(GoalViolation {
+                text,
+                check_name: None,
+                evidence: EvidenceSource::Value(Vec::new()),
+            });
         };
         let is_met = condition::is_met(&value.is, &answer.right);
         let found = || GoalViolation {
@@ -439,11 +621,12 @@ fn check_values<'a>(goal: &Goal, scenario: &Scenario, outcome: &Outcome) -> Opti
 
 fn check_orders<'a>(goal: &Goal, outcome: &Outcome) -> Option<GoalViolation<'a>> {
     let orders = Orders::from_trace(outcome.trace.as_ref().filter(|_| !goal.orders.is_empty())?);
-    let failed_orders = orders
-        .failures()
-        .filter_map(|(name, failed_orders, description)| Some((name, goal.orders.get(name)?, failed_orders, description)));
-    let mut unmet =
-        failed_orders.filter(|(_, condition, failed_orders, _)| !condition::is_met(condition, &failed_orders.count.to_string()));
+    let failed_orders = orders.failures().filter_map(|(name, failed_orders, description)| {
+        Some((name, goal.orders.get(name)?, failed_orders, description))
+    });
+    let mut unmet = failed_orders.filter(|(_, condition, failed_orders, _)| {
+        !condition::is_met(condition, &failed_orders.count.to_string())
+    });
     unmet.next().map(|(name, condition, failed_orders, description)| {
         let text = format!(
             "{} of {} orders {description}, but the goal is {}",
@@ -451,39 +634,74 @@ fn check_orders<'a>(goal: &Goal, outcome: &Outcome) -> Option<GoalViolation<'a>>
             orders.taken,
             condition::describe(condition)
         );
-        GoalViolation { text, check_name: None, evidence: EvidenceSource::Orders(name, failed_orders.steps) }
+        GoalViolation {
+            text,
+            check_name: None,
+            evidence: EvidenceSource::Orders(name, failed_orders.steps),
+        }
     })
 }
 
 fn check_counts<'a>(goal: &'a Goal, outcome: &Outcome) -> Option<GoalViolation<'a>> {
     goal.counts.iter().find_map(|(name, condition)| {
         let count = outcome.counts.by_name(name)?;
-        let text = format!("{}: {count}, but the goal is {}", name.replace('-', " "), condition::describe(condition));
+        let text = format!(
+            "{}: {count}, but the goal is {}",
+            name.replace('-', " "),
+            condition::describe(condition)
+        );
         let is_met = condition::is_met(condition, &count.to_string());
-        (!is_met).then(|| GoalViolation { text, check_name: None, evidence: EvidenceSource::Count(name, condition) })
+        (!is_met).then(|| GoalViolation {
+            text,
+            check_name: None,
+            evidence: EvidenceSource::Count(name, condition),
+        })
     })
 }
 
 fn check_event_counts<'a>(goal: &Goal, trace: &Trace) -> Option<GoalViolation<'a>> {
     goal.tallies.iter().find_map(|(counter, condition)| {
         let steps = counter.steps(trace);
-        let text = format!("{}: {}, but the goal is {}", counter.label(), steps.len(), condition::describe(condition));
+        let text = format!(
+            "{}: {}, but the goal is {}",
+            counter.label(),
+            steps.len(),
+            condition::describe(condition)
+        );
         let is_met = condition::is_met(condition, &steps.len().to_string());
-        (!is_met).then_some(GoalViolation { text, check_name: None, evidence: EvidenceSource::Value(steps) })
+        (!is_met).then_some(GoalViolation {
+            text,
+            check_name: None,
+            evidence: EvidenceSource::Value(steps),
+        })
     })
 }
 
 fn check_stalls<'a>(goal: &Goal, client_summary: &ClientSummary) -> Option<GoalViolation<'a>> {
-    let too_long =
-        |span: check::client_summary::Span, max: Option<u64>| max.is_some_and(|max| span.length > Duration::from_millis(max));
-    let writes =
-        client_summary.producers.iter().find(|producer| too_long(producer.without_writes, goal.writes_wait_ms)).map(|producer| {
+    let too_long = |span: check::client_summary::Span, max: Option<u64>| {
+        max.is_some_and(|max| span.length > Duration::from_millis(max))
+    };
+    let writes = client_summary
+        .producers
+        .iter()
+        .find(|producer| too_long(producer.without_writes, goal.writes_wait_ms))
+        .map(|producer| {
             let (span, name) = (producer.without_writes, &producer.client);
-            let text = format!("{name} had records to send but received no acknowledgment for {}", floor_to_ms(span.length));
-            GoalViolation { text, check_name: None, evidence: EvidenceSource::Wait(Some(name.clone()), span.from, span.length) }
+            let text = format!(
+                "{name} had records to send but received no acknowledgment for {}",
+                floor_to_ms(span.length)
+            );
+            GoalViolation {
+                text,
+                check_name: None,
+                evidence: EvidenceSource::Wait(Some(name.clone()), span.from, span.length),
+            }
         });
     let reads = || {
-        let consumer = client_summary.readers.iter().find(|consumer| too_long(consumer.without_reads, goal.reads_wait_ms))?;
+        let consumer = client_summary
+            .readers
+            .iter()
+            .find(|consumer| too_long(consumer.without_reads, goal.reads_wait_ms))?;
         let span = consumer.without_reads;
         let text = format!(
             "{} had unread records in {} but consumed none for {}",
@@ -491,7 +709,11 @@ fn check_stalls<'a>(goal: &Goal, client_summary: &ClientSummary) -> Option<GoalV
             consumer.longest_partition,
             floor_to_ms(span.length)
         );
-        Some(GoalViolation { text, check_name: None, evidence: EvidenceSource::Wait(None, span.from, span.length) })
+        Some(GoalViolation {
+            text,
+            check_name: None,
+            evidence: EvidenceSource::Wait(None, span.from, span.length),
+        })
     };
     writes.or_else(reads)
 }
@@ -500,7 +722,11 @@ pub(crate) fn graded_step(trace: &Trace, step: Step) -> Option<GradedStep> {
     let event = trace.event(step)?;
     let names = trace.names();
     let words = event_text(event, &names, &trace.events).words;
-    let text = if event.process == ProcessId::World { words } else { format!("{} {words}", names.process(event.process)) };
+    let text = if event.process == ProcessId::World {
+        words
+    } else {
+        format!("{} {words}", names.process(event.process))
+    };
     Some(GradedStep { step, time: event.at.to_string(), text })
 }
 

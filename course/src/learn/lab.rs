@@ -1,4 +1,5 @@
-//! The definition of a lab stage, whose answer is a program. The module `crate::lab` grades such programs.
+//! The definition of a lab stage, whose answer is a program. The module `crate::lab` grades such
+//! programs.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +16,8 @@ const FAULTS_MAX: usize = 20;
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub(crate) struct LabTask {
-    /// The name of the student's project, which all stages of the lab share. The pack's starters are in `starters/DIRECTORY/LANGUAGE`.
+    /// The name of the student's project, which all stages of the lab share. The pack's starters
+    /// are in `starters/DIRECTORY/LANGUAGE`.
     pub directory: String,
     /// The cluster in which the program runs, if the program is a broker.
     pub log: Option<LogStage>,
@@ -88,7 +90,8 @@ pub(crate) enum LabFaultKind {
     Drop,
     /// Messages from the target to the peer are held until the fault ends.
     Delay,
-    /// The leader loses its disk, the in-sync follower with the shortest log is elected, and the run ends.
+    /// The leader loses its disk, the in-sync follower with the shortest log is elected, and the
+    /// run ends.
     Destroy,
 }
 
@@ -135,28 +138,38 @@ pub(crate) enum Target {
 impl LabTask {
     pub fn validate(&self, exercise: &Exercise) -> Result<(), String> {
         if !is_name(&self.directory) || self.languages(exercise).is_empty() {
-            return Err("the `directory` of a lab must be a name for which the pack has starters/DIRECTORY/LANGUAGE".to_owned());
+            return Err("the `directory` of a lab must be a name for which the pack has \
+                        starters/DIRECTORY/LANGUAGE"
+                .to_owned());
         }
         if self.log.is_some() == self.program.is_some() {
             return Err("a lab needs either `program` or a [lab.log] table".to_owned());
         }
         for (_, options) in exercise.goals_with_options() {
             if options.arguments.is_empty() == self.program.is_some() {
-                return Err("each goal of an application lab needs `arguments`, and no other goal can have them".to_owned());
+                return Err("each goal of an application lab needs `arguments`, and no other \
+                            goal can have them"
+                    .to_owned());
             }
             let is_valid = |fault: &LabFault| {
-                let is_link = matches!(fault.kind, LabFaultKind::Cut | LabFaultKind::Drop | LabFaultKind::Delay);
-                fault.at.max(fault.after).max(fault.length) <= FAULT_TIME_MAX && fault.peer.is_some() == is_link
+                let is_link = matches!(
+                    fault.kind,
+                    LabFaultKind::Cut | LabFaultKind::Drop | LabFaultKind::Delay
+                );
+                fault.at.max(fault.after).max(fault.length) <= FAULT_TIME_MAX
+                    && fault.peer.is_some() == is_link
             };
             if options.schedule.len() > FAULTS_MAX || !options.schedule.iter().all(is_valid) {
                 return Err(format!(
-                    "a schedule can have {FAULTS_MAX} faults with times of up to {FAULT_TIME_MAX} ms, and exactly the network faults \
-                     have a `peer`"
+                    "a schedule can have {FAULTS_MAX} faults with times of up to {FAULT_TIME_MAX} \
+                     ms, and exactly the network faults have a `peer`"
                 ));
             }
         }
         match &self.log {
-            Some(stage) if !(1..=3).contains(&stage.brokers) || !(1..=2).contains(&stage.producers) => {
+            Some(stage)
+                if !(1..=3).contains(&stage.brokers) || !(1..=2).contains(&stage.producers) =>
+            {
                 Err("a log lab has 1 to 3 brokers and 1 or 2 producers".to_owned())
             }
             _ => Ok(()),
@@ -166,8 +179,10 @@ impl LabTask {
     /// Returns the languages that have a starter. The first one is the default.
     pub fn languages(&self, exercise: &Exercise) -> Vec<String> {
         let prefix = format!("starters/{}/", self.directory);
-        let directories = exercise.pack.files_in(&prefix).filter_map(|(path, _)| path.split_once('/'));
-        let mut languages: Vec<String> = directories.map(|(language, _)| language.to_owned()).collect();
+        let directories =
+            exercise.pack.files_in(&prefix).filter_map(|(path, _)| path.split_once('/'));
+        let mut languages: Vec<String> =
+            directories.map(|(language, _)| language.to_owned()).collect();
         languages.dedup();
         languages.sort_by_key(|language| (language != "python", language == "other"));
         languages
@@ -176,8 +191,13 @@ impl LabTask {
     /// Returns the starter in a language, or in the default language.
     pub fn starter(&self, exercise: &Exercise, language: Option<&str>) -> Result<Project, String> {
         let languages = self.languages(exercise);
-        let found = languages.iter().find(|known| language.is_none_or(|language| known.eq_ignore_ascii_case(language)));
-        let found = found.ok_or_else(|| format!("the languages of this lab are {}", languages.join(", ")))?;
-        Ok(Project::from_files(exercise.pack.files_in(&format!("starters/{}/{found}/", self.directory))))
+        let found = languages
+            .iter()
+            .find(|known| language.is_none_or(|language| known.eq_ignore_ascii_case(language)));
+        let found = found
+            .ok_or_else(|| format!("the languages of this lab are {}", languages.join(", ")))?;
+        Ok(Project::from_files(
+            exercise.pack.files_in(&format!("starters/{}/{found}/", self.directory)),
+        ))
     }
 }

@@ -1,7 +1,9 @@
-//! On-call exercises, in which the student sees only the metrics and the client errors of a hidden fault.
+//! On-call exercises, in which the student sees only the metrics and the client errors of a hidden
+//! fault.
 //!
-//! The student names a cause and proposes a fix. The grader injects the named cause and compares the symptoms with those of the
-//! incident. The grader then evaluates the exercise's goals with the hidden cause and the fix.
+//! The student names a cause and proposes a fix. The grader injects the named cause and compares
+//! the symptoms with those of the incident. The grader then evaluates the exercise's goals with the
+//! hidden cause and the fix.
 //!
 //! Invariant: a report reveals no event of the incident until the student has named its cause.
 
@@ -57,33 +59,52 @@ struct Cause {
 
 impl Cause {
     fn has_target(&self) -> bool {
-        self.faults.iter().chain(self.set.keys()).chain(self.set.values()).any(|text| text.contains(TARGET))
+        self.faults
+            .iter()
+            .chain(self.set.keys())
+            .chain(self.set.values())
+            .any(|text| text.contains(TARGET))
     }
 }
 
-/// Validates an on-call exercise, and derives its starter, its solution and further wrong answers from its causes.
+/// Validates an on-call exercise, and derives its starter, its solution and further wrong answers
+/// from its causes.
 pub(super) fn complete(mut exercise: Exercise) -> Result<Exercise, String> {
     let Some(task) = &exercise.on_call else { return Ok(exercise) };
-    let hidden = task.causes.get(&task.cause).ok_or_else(|| format!("the hidden cause `{}` is not defined", task.cause))?;
+    let hidden = task
+        .causes
+        .get(&task.cause)
+        .ok_or_else(|| format!("the hidden cause `{}` is not defined", task.cause))?;
     if task.causes.values().any(Cause::has_target) && !task.targets.contains(&task.target) {
         return Err(format!("the hidden target `{}` is not listed in `targets`", task.target));
     }
     let answer = |cause: &str, target: &str, fix: &str| {
-        let target = if task.targets.is_empty() { String::new() } else { format!("target = {target:?}\n") };
+        let target =
+            if task.targets.is_empty() { String::new() } else { format!("target = {target:?}\n") };
         format!("cause = {cause:?}\n{target}\n{}\n", fix.replace(TARGET, &task.target).trim())
     };
     let mut wrong = vec![answer(&task.cause, &task.target, &exercise.starter)];
     for (name, other) in task.causes.iter().filter(|(name, _)| **name != task.cause) {
         wrong.push(answer(name, &task.target, &hidden.fix));
-        wrong.extend((!other.fix.is_empty() && other.fix != hidden.fix).then(|| answer(&task.cause, &task.target, &other.fix)));
+        wrong.extend(
+            (!other.fix.is_empty() && other.fix != hidden.fix)
+                .then(|| answer(&task.cause, &task.target, &other.fix)),
+        );
     }
-    let other_targets = task.targets.iter().filter(|target| **target != task.target && hidden.has_target());
+    let other_targets =
+        task.targets.iter().filter(|target| **target != task.target && hidden.has_target());
     wrong.extend(other_targets.map(|target| answer(&task.cause, target, &hidden.fix)));
     // The exercise's own right and wrong answers are fixes for the hidden cause.
-    let own_answers = exercise.reasoned.iter_mut().chain(exercise.wrong.iter_mut().map(|wrong| &mut wrong.answer));
+    let own_answers = exercise
+        .reasoned
+        .iter_mut()
+        .chain(exercise.wrong.iter_mut().map(|wrong| &mut wrong.answer));
     own_answers.for_each(|fix| *fix = answer(&task.cause, &task.target, fix));
-    exercise.wrong.extend(wrong.into_iter().map(|answer| WrongAnswer { answer, says: String::new() }));
-    (exercise.solution, exercise.starter) = (answer(&task.cause, &task.target, &hidden.fix), answer("", "", &exercise.starter));
+    exercise
+        .wrong
+        .extend(wrong.into_iter().map(|answer| WrongAnswer { answer, says: String::new() }));
+    (exercise.solution, exercise.starter) =
+        (answer(&task.cause, &task.target, &hidden.fix), answer("", "", &exercise.starter));
     Ok(exercise)
 }
 
@@ -100,7 +121,11 @@ impl OnCallTask {
     /// Returns the possible causes, each with its description.
     pub(crate) fn causes(&self) -> impl Iterator<Item = (&str, String)> {
         self.causes.iter().map(|(name, cause)| {
-            let targets = if cause.has_target() { format!(" (target: {})", self.targets.join(", ")) } else { String::new() };
+            let targets = if cause.has_target() {
+                format!(" (target: {})", self.targets.join(", "))
+            } else {
+                String::new()
+            };
             (name.as_str(), format!("{}{targets}", cause.text))
         })
     }
@@ -124,8 +149,12 @@ impl OnCallTask {
 
     fn symptoms(&self, exercise: &Exercise) -> Result<Vec<String>, ScenarioError> {
         let goal: Goal = toml::from_str("text = 'incident'").expect("a goal needs only a text");
-        let scenario = grade::scenario(&goal, &grade::run_spec(exercise, &goal, &StudentAnswer::default()))?;
-        let trace = Trial::new(&scenario).run(scenario.seed).trace.expect("a trial keeps its trace by default");
+        let scenario =
+            grade::scenario(&goal, &grade::run_spec(exercise, &goal, &StudentAnswer::default()))?;
+        let trace = Trial::new(&scenario)
+            .run(scenario.seed)
+            .trace
+            .expect("a trial keeps its trace by default");
         Ok([self.metric_table(&trace), client_errors(&trace)].concat())
     }
 
@@ -139,36 +168,51 @@ impl OnCallTask {
         for sample in metrics::sample(&trace.events, interval) {
             let value = match sample.value {
                 Value::Count(total) if sample.attribute == "Count" => {
-                    let previous = totals.insert((sample.process, sample.metric.clone()), total).unwrap_or(0);
+                    let previous =
+                        totals.insert((sample.process, sample.metric.clone()), total).unwrap_or(0);
                     // A restart resets the meter.
                     total.checked_sub(previous).unwrap_or(total)
                 }
                 Value::Count(count) => count,
                 Value::Time(time) => time.as_millis(),
             };
-            let row = table.entry(label(&sample)).or_default().entry(names.process(sample.process).into_owned()).or_default();
+            let row = table
+                .entry(label(&sample))
+                .or_default()
+                .entry(names.process(sample.process).into_owned())
+                .or_default();
             row.insert(sample.at.0 / interval.0, value);
         }
         for event in &trace.events {
             let (metric, count) = match &event.fact {
                 Fact::Client(ClientFact::SendAcknowledged { .. }) => (SENT, 1),
-                Fact::Client(ClientFact::PollReturned { poll }) => (CONSUMED, poll.records.len() as u64),
+                Fact::Client(ClientFact::PollReturned { poll }) => {
+                    (CONSUMED, poll.records.len() as u64)
+                }
                 _ => continue,
             };
-            let row = table.entry(metric.to_owned()).or_default().entry(names.process(event.process).into_owned());
+            let row = table
+                .entry(metric.to_owned())
+                .or_default()
+                .entry(names.process(event.process).into_owned());
             let row = row.or_insert_with(|| (1..=columns).map(|column| (column, 0)).collect());
             *row.entry(event.at.0 / interval.0 + 1).or_default() += count;
         }
         let row = |name: &str, cell: &dyn Fn(u64) -> String| {
-            (1..=columns).fold(format!("    {name:<14}"), |line, column| format!("{line} {:>6}", cell(column)))
+            (1..=columns).fold(format!("    {name:<14}"), |line, column| {
+                format!("{line} {:>6}", cell(column))
+            })
         };
-        let mut lines = vec![row("time", &|column| format!("{}s", column * interval.0 / 1_000_000))];
+        let mut lines =
+            vec![row("time", &|column| format!("{}s", column * interval.0 / 1_000_000))];
         for metric in &self.metrics {
             lines.push(format!("  {metric}"));
             let rows = table.remove(metric).unwrap_or_default();
             lines.extend(rows.is_empty().then(|| "    no process reports this metric".to_owned()));
             for (process, values) in rows {
-                lines.push(row(&process, &|column| values.get(&column).map_or_else(|| "-".to_owned(), u64::to_string)));
+                lines.push(row(&process, &|column| {
+                    values.get(&column).map_or_else(|| "-".to_owned(), u64::to_string)
+                }));
             }
         }
         lines
@@ -178,7 +222,8 @@ impl OnCallTask {
 /// Returns the last parts of a metric's name, such as `TotalTimeMs Produce Max`.
 fn label(sample: &Sample) -> String {
     let name = sample.metric.split_once("name=").map(|(_, name)| name.replace(",request=", " "));
-    let attribute = Some(sample.attribute.to_owned()).filter(|attribute| attribute != "Value" && attribute != "Count");
+    let attribute = Some(sample.attribute.to_owned())
+        .filter(|attribute| attribute != "Value" && attribute != "Count");
     name.into_iter().chain(attribute).collect::<Vec<_>>().join(" ")
 }
 
@@ -189,20 +234,27 @@ fn client_errors(trace: &Trace) -> Vec<String> {
         let with_code = |action: &str, code: &ErrorCode| format!("{action}: {code}");
         let text = match fact {
             ClientFact::SendRetried { code, .. } => with_code("send retried", code),
-            ClientFact::SendFailed { code, .. } | ClientFact::SendUnknown { code, .. } | ClientFact::SendRefused { code, .. } => {
-                with_code("send failed", code)
-            }
+            ClientFact::SendFailed { code, .. }
+            | ClientFact::SendUnknown { code, .. }
+            | ClientFact::SendRefused { code, .. } => with_code("send failed", code),
             ClientFact::ReadFailed { code, .. } => with_code("poll failed", code),
             ClientFact::MembershipLost { code, .. } => with_code("removed from the group", code),
             ClientFact::CommitAnswered { code: Some(code), .. } => with_code("commit failed", code),
-            ClientFact::TransactionReturned { code: Some(code), .. } => with_code("transaction failed", code),
+            ClientFact::TransactionReturned { code: Some(code), .. } => {
+                with_code("transaction failed", code)
+            }
             ClientFact::PollOverdue { .. } => "max.poll.interval.ms exceeded".to_owned(),
             ClientFact::RecordFailed { .. } => "processing failed".to_owned(),
             ClientFact::TruncationDetected { .. } => "log truncation detected".to_owned(),
-            ClientFact::PositionSet { why: tribunal_core::event::PositionReason::Reset, .. } => "offset out of range".to_owned(),
+            ClientFact::PositionSet {
+                why: tribunal_core::event::PositionReason::Reset, ..
+            } => "offset out of range".to_owned(),
             _ => continue,
         };
-        errors.entry((names.process(event.process).into_owned(), text)).or_insert((event.at, 0_u64)).1 += 1;
+        errors
+            .entry((names.process(event.process).into_owned(), text))
+            .or_insert((event.at, 0_u64))
+            .1 += 1;
     }
     let mut lines = vec!["  Client errors".to_owned()];
     lines.extend(errors.is_empty().then(|| "    none".to_owned()));
@@ -212,19 +264,34 @@ fn client_errors(trace: &Trace) -> Vec<String> {
     lines
 }
 
-pub(super) fn grade(exercise: &Exercise, task: &OnCallTask, answer: &StudentAnswer, seed: u64) -> Result<Report, ScenarioError> {
+pub(super) fn grade(
+    exercise: &Exercise,
+    task: &OnCallTask,
+    answer: &StudentAnswer,
+    seed: u64,
+) -> Result<Report, ScenarioError> {
     let file: toml::Table = answer.code.parse().unwrap_or_default();
-    let [cause, target] = ["cause", "target"].map(|key| file.get(key).and_then(toml::Value::as_str).unwrap_or_default());
+    let [cause, target] = ["cause", "target"]
+        .map(|key| file.get(key).and_then(toml::Value::as_str).unwrap_or_default());
     let found = match task.causes.get(cause) {
         None => Some("Your file names no cause.".to_owned()),
-        Some(named) if named.has_target() && target.is_empty() => Some(format!("The cause `{cause}` needs a target.")),
-        Some(_) => largest_difference(&task.incident(exercise)?, &task.symptoms(&task.with_cause(exercise, cause, target))?),
+        Some(named) if named.has_target() && target.is_empty() => {
+            Some(format!("The cause `{cause}` needs a target."))
+        }
+        Some(_) => largest_difference(
+            &task.incident(exercise)?,
+            &task.symptoms(&task.with_cause(exercise, cause, target))?,
+        ),
     };
-    let why = "The grader injects the cause that you name, and compares the resulting metrics and errors with the incident.";
-    let miss = found.map(|found| GoalFailure { found, why: why.to_owned(), ..GoalFailure::default() });
+    let why = "The grader injects the cause that you name, and compares the resulting metrics and \
+               errors with the incident.";
+    let miss =
+        found.map(|found| GoalFailure { found, why: why.to_owned(), ..GoalFailure::default() });
     let fix = match miss {
         Some(_) => exercise.goals.iter().map(|goal| GoalResult::not_run(&goal.text)).collect(),
-        None => grade::grade(&task.with_cause(exercise, &task.cause, &task.target), answer, seed)?.goals,
+        None => {
+            grade::grade(&task.with_cause(exercise, &task.cause, &task.target), answer, seed)?.goals
+        }
     };
     let diagnosis = GoalResult { text: DIAGNOSIS_GOAL.to_owned(), miss, reached_by: None };
     Ok(Report { goals: [vec![diagnosis], fix].concat(), ..Report::default() })
@@ -242,16 +309,24 @@ fn largest_difference(incident: &[String], named: &[String]) -> Option<String> {
         }
         sections
     };
-    let differing = sections(incident).into_iter().zip(sections(named)).filter(|(ours, theirs)| ours != theirs);
-    let ((metric, ours), (_, theirs)) =
-        differing.min_by_key(|((_, ours), (_, theirs))| std::cmp::Reverse(distance(ours, theirs)))?;
-    Some(format!("{metric} in the incident:\n  {}\nWith your cause:\n  {}", ours.join("\n  "), theirs.join("\n  ")))
+    let differing =
+        sections(incident).into_iter().zip(sections(named)).filter(|(ours, theirs)| ours != theirs);
+    let ((metric, ours), (_, theirs)) = differing
+        .min_by_key(|((_, ours), (_, theirs))| std::cmp::Reverse(distance(ours, theirs)))?;
+    Some(format!(
+        "{metric} in the incident:\n  {}\nWith your cause:\n  {}",
+        ours.join("\n  "),
+        theirs.join("\n  ")
+    ))
 }
 
 /// Returns the relative difference between the numbers in two tables, in percent.
 fn distance(left: &[String], right: &[String]) -> u64 {
     let numbers = |rows: &[String]| -> Vec<u64> {
-        rows.iter().flat_map(|row| row.split(' ')).map(|word| word.trim_start_matches('(').parse().unwrap_or(0)).collect()
+        rows.iter()
+            .flat_map(|row| row.split(' '))
+            .map(|word| word.trim_start_matches('(').parse().unwrap_or(0))
+            .collect()
     };
     let (mut left, mut right) = (numbers(left), numbers(right));
     let length = left.len().max(right.len());

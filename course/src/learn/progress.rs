@@ -30,8 +30,8 @@ pub struct CourseProgress {
 }
 
 impl CourseProgress {
-    /// Reads the progress file. Returns an error if the file exists but cannot be read, in which case the caller must not overwrite
-    /// it.
+    /// Reads the progress file. Returns an error if the file exists but cannot be read, in which
+    /// case the caller must not overwrite it.
     pub fn read(directory: &Path) -> Result<Self, UnreadableFile> {
         match answer_files::read(&directory.join(FILE)) {
             Ok(text) => Ok(Self { lines: text.lines().map(str::to_owned).collect() }),
@@ -49,7 +49,8 @@ impl CourseProgress {
     fn value(&self, key: &str, id: &str) -> Option<&str> {
         self.lines.iter().rev().find_map(|line| {
             let mut tokens = line.split_whitespace();
-            (tokens.next() == Some(key) && tokens.next() == Some(id)).then(|| tokens.next().unwrap_or_default())
+            (tokens.next() == Some(key) && tokens.next() == Some(id))
+                .then(|| tokens.next().unwrap_or_default())
         })
     }
 
@@ -79,7 +80,8 @@ impl CourseProgress {
         self.value("missed", id).is_some()
     }
 
-    /// Marks an exercise as passed, and returns whether its status changed. The date of the first pass is preserved.
+    /// Marks an exercise as passed, and returns whether its status changed. The date of the first
+    /// pass is preserved.
     pub fn pass(&mut self, id: &str, date: &str) -> bool {
         let is_new = !self.is_passed(id);
         self.remove("missed", id);
@@ -155,7 +157,8 @@ impl CourseProgress {
 
     /// Returns the value of a key that appears only once in the file.
     fn global_value(&self, key: &str) -> Option<&str> {
-        let line = self.lines.iter().rev().find(|line| line.split_whitespace().next() == Some(key))?;
+        let line =
+            self.lines.iter().rev().find(|line| line.split_whitespace().next() == Some(key))?;
         line.split_whitespace().nth(1)
     }
 
@@ -187,13 +190,22 @@ mod tests {
         assert!(progress.is_passed("06-durable") && !progress.is_passed("06"));
         assert_eq!(progress.hints("07-old-rule"), 0);
         assert!(!progress.pass("06-durable", "2027-01-01"), "the first date stays");
-        assert!(progress.mark_failed("06-durable", "2027-01-01") && !progress.is_passed("06-durable"), "it was spoiled");
-        assert!(progress.pass("06-durable", "2027-01-02") && !progress.has_regressed("06-durable"), "and mended");
+        assert!(
+            progress.mark_failed("06-durable", "2027-01-01") && !progress.is_passed("06-durable"),
+            "it was spoiled"
+        );
+        assert!(
+            progress.pass("06-durable", "2027-01-02") && !progress.has_regressed("06-durable"),
+            "and mended"
+        );
         progress.set_hints("07-old-rule", 2);
         progress.reset("06-durable");
         progress.choose("06-durable");
         progress.choose("09-slow-or-stuck");
         assert_eq!((progress.chosen(), progress.salt()), (Some("09-slow-or-stuck"), None));
-        assert_eq!(progress.lines, ["my notes", "hint", "hint 07-old-rule 2", "chosen 09-slow-or-stuck"]);
+        assert_eq!(
+            progress.lines,
+            ["my notes", "hint", "hint 07-old-rule 2", "chosen 09-slow-or-stuck"]
+        );
     }
 }

@@ -1,4 +1,5 @@
-//! A lab's project, which is a directory of source files. As an answer, a project is one TOML table that maps paths to contents.
+//! A lab's project, which is a directory of source files. As an answer, a project is one TOML table
+//! that maps paths to contents.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -14,7 +15,8 @@ const FILES_MAX: usize = 100;
 const BYTES_MAX: usize = 300_000;
 const DEPTH_MAX: usize = 12;
 /// The directories that build tools and Tribunal create.
-const GENERATED: [&str; 8] = ["target", "build", "bin", "obj", "__pycache__", "node_modules", "venv", "tribunal-traces"];
+const GENERATED: [&str; 8] =
+    ["target", "build", "bin", "obj", "__pycache__", "node_modules", "venv", "tribunal-traces"];
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Project(pub BTreeMap<String, String>);
@@ -25,22 +27,35 @@ impl Project {
         if !directory.exists() {
             return Err(UnreadableFile::Missing(name));
         }
-        read_text_files(directory, FILES_MAX, BYTES_MAX).map(Self).map_err(|error| UnreadableFile::Other(name, error))
+        read_text_files(directory, FILES_MAX, BYTES_MAX)
+            .map(Self)
+            .map_err(|error| UnreadableFile::Other(name, error))
     }
 
-    /// Creates a project from a pack's files. The suffix `.in` is removed, because Cargo omits a directory that contains a
-    /// `Cargo.toml` from a package.
+    /// Creates a project from a pack's files. The suffix `.in` is removed, because Cargo omits a
+    /// directory that contains a `Cargo.toml` from a package.
     pub fn from_files<'a>(files: impl Iterator<Item = (&'a str, &'a str)>) -> Self {
-        Self(files.map(|(path, text)| (path.strip_suffix(".in").unwrap_or(path).to_owned(), text.to_owned())).collect())
+        Self(
+            files
+                .map(|(path, text)| {
+                    (path.strip_suffix(".in").unwrap_or(path).to_owned(), text.to_owned())
+                })
+                .collect(),
+        )
     }
 
     /// Parses an answer. Returns an error if a path could lead out of the project's directory.
     pub fn parse(text: &str) -> Result<Self, String> {
-        let files: BTreeMap<String, String> = toml::from_str(text).map_err(|error| error.message().to_owned())?;
-        let is_plain = |part: &str| !part.is_empty() && !part.starts_with('.') && !part.contains(['\\', ':', '\0']);
+        let files: BTreeMap<String, String> =
+            toml::from_str(text).map_err(|error| error.message().to_owned())?;
+        let is_plain = |part: &str| {
+            !part.is_empty() && !part.starts_with('.') && !part.contains(['\\', ':', '\0'])
+        };
         match files.keys().find(|path| !path.split('/').all(is_plain)) {
             Some(path) => Err(format!("`{path}` is not a path inside the project")),
-            None if files.len() > FILES_MAX => Err(format!("the project has more than {FILES_MAX} files")),
+            None if files.len() > FILES_MAX => {
+                Err(format!("the project has more than {FILES_MAX} files"))
+            }
             None => Ok(Self(files)),
         }
     }
@@ -61,8 +76,13 @@ impl Project {
     }
 }
 
-/// Reads the text files below a directory, keyed by relative path. Hidden, generated and binary files are skipped.
-pub(super) fn read_text_files(root: &Path, files_max: usize, bytes_max: usize) -> Result<BTreeMap<String, String>, String> {
+/// Reads the text files below a directory, keyed by relative path. Hidden, generated and binary
+/// files are skipped.
+pub(super) fn read_text_files(
+    root: &Path,
+    files_max: usize,
+    bytes_max: usize,
+) -> Result<BTreeMap<String, String>, String> {
     let (mut files, mut entries, mut bytes) = (BTreeMap::new(), 0, 0);
     let mut directories = vec![(root.to_owned(), String::new())];
     while let Some((directory, prefix)) = directories.pop() {
@@ -70,8 +90,13 @@ pub(super) fn read_text_files(root: &Path, files_max: usize, bytes_max: usize) -
             let entry = entry.map_err(|error| error.to_string())?;
             let (name, path) = (entry.file_name().to_string_lossy().into_owned(), entry.path());
             entries += 1;
-            if files.len() >= files_max || entries > 10 * files_max || prefix.matches('/').count() > DEPTH_MAX {
-                return Err(format!("the directory has more than {files_max} files or more than {DEPTH_MAX} levels"));
+            if files.len() >= files_max
+                || entries > 10 * files_max
+                || prefix.matches('/').count() > DEPTH_MAX
+            {
+                return Err(format!(
+                    "the directory has more than {files_max} files or more than {DEPTH_MAX} levels"
+                ));
             }
             if name.starts_with('.') || (path.is_dir() && GENERATED.contains(&name.as_str())) {
                 continue;

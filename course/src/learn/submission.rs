@@ -1,5 +1,5 @@
-//! A receipt is a single file that contains all of a student's answers, for submission to a teacher. Receipts contain no grades,
-//! because the teacher regrades the answers.
+//! A receipt is a single file that contains all of a student's answers, for submission to a
+//! teacher. Receipts contain no grades, because the teacher regrades the answers.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -17,8 +17,8 @@ use super::progress::CourseProgress;
 /// The file name suffix of a submission file.
 pub const SUFFIX: &str = ".receipt.toml";
 
-/// A submission file stores both the program version and the version of the pack, because the program version alone does not
-/// identify the course.
+/// A submission file stores both the program version and the version of the pack, because the
+/// program version alone does not identify the course.
 const COURSE_VERSION_PREFIX: &str = "+course.";
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -64,38 +64,53 @@ impl Submission {
 
     /// Creates a [`Submission`] from all readable answers in a directory.
     #[must_use]
-    pub fn from_directory(directory: &Path, exercises: &[Exercise], progress: &CourseProgress) -> Self {
-        let answer = |exercise: &Exercise| Some((answer_key(exercise), answer_files::read_answer(directory, exercise).ok()?));
-        // All exercises of the shop project share one file, so the file's existence does not show which exercises the student has
-        // started.
-        let is_answered = |exercise: &&Exercise| exercise.shop.is_none() || progress.is_passed(exercise.id);
+    pub fn from_directory(
+        directory: &Path,
+        exercises: &[Exercise],
+        progress: &CourseProgress,
+    ) -> Self {
+        let answer = |exercise: &Exercise| {
+            Some((answer_key(exercise), answer_files::read_answer(directory, exercise).ok()?))
+        };
+        // All exercises of the shop project share one file, so the file's existence does not show
+        // which exercises the student has started.
+        let is_answered =
+            |exercise: &&Exercise| exercise.shop.is_none() || progress.is_passed(exercise.id);
         let answers = exercises.iter().filter(is_answered).filter_map(answer).collect();
         Self::new(progress.salt().map(str::to_owned), answers)
     }
 
-    /// Returns the course version that the answers belong to. Submission files from the first version of the course do not store a
-    /// course version, so the default is 1.
+    /// Returns the course version that the answers belong to. Submission files from the first
+    /// version of the course do not store a course version, so the default is 1.
     #[must_use]
     pub fn course(&self) -> u32 {
-        self.version.split_once(COURSE_VERSION_PREFIX).and_then(|(_, course)| course.parse().ok()).unwrap_or(1)
+        self.version
+            .split_once(COURSE_VERSION_PREFIX)
+            .and_then(|(_, course)| course.parse().ok())
+            .unwrap_or(1)
     }
 
     /// Returns the contents of the submission file.
     #[must_use]
     pub fn text(&self) -> String {
         let values = toml::to_string(self).expect("a map of strings should always serialize");
-        format!("# Answers for `tribunal learn`. To grade them, run: tribunal learn grade DIRECTORY\n{values}")
+        format!(
+            "# Answers for `tribunal learn`. To grade them, run: tribunal learn grade DIRECTORY\n\
+             {values}"
+        )
     }
 
     /// Reads a submission file. Returns an error message if the file is invalid.
     pub fn read(path: &Path) -> Result<Self, String> {
         let text = answer_files::read(path).map_err(|error| error.to_string())?;
-        toml::from_str(&text).map_err(|error| format!("{} is not a receipt: {}", path.display(), error.message()))
+        toml::from_str(&text)
+            .map_err(|error| format!("{} is not a receipt: {}", path.display(), error.message()))
     }
 }
 
-/// The submission files found in a directory. The search accepts the names and layouts that browsers, email clients and learning
-/// management systems produce. Examples are `ben.receipt (1).toml`, `carla.receipt.toml.txt` and one directory per student.
+/// The submission files found in a directory. The search accepts the names and layouts that
+/// browsers, email clients and learning management systems produce. Examples are
+/// `ben.receipt (1).toml`, `carla.receipt.toml.txt` and one directory per student.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Submissions {
     /// The student name and path of each submission file, sorted by name.
@@ -104,14 +119,15 @@ pub struct Submissions {
     pub left_out: Vec<PathBuf>,
 }
 
-/// The maximum directory depth to search. Learning management systems create one or two levels of subdirectories.
+/// The maximum directory depth to search. Learning management systems create one or two levels of
+/// subdirectories.
 const DEPTH_MAX: usize = 4;
 /// The maximum number of files to examine. No class submits this many files.
 const FILES_MAX: usize = 10_000;
 
 impl Submissions {
-    /// Finds the submission files in a directory, or accepts one file. Returns an error if the directory cannot be read or contains more than 10,000
-    /// files.
+    /// Finds the submission files in a directory, or accepts one file. Returns an error if the
+    /// directory cannot be read or contains more than 10,000 files.
     pub fn find(directory: &Path) -> io::Result<Self> {
         let (mut submissions, mut count) = (Self::default(), 0);
         if directory.is_file() {
@@ -121,10 +137,14 @@ impl Submissions {
         }
         let name_for = |path: &Path| student_name(path).unwrap_or_default();
         let mut names: BTreeMap<String, usize> = BTreeMap::new();
-        submissions.found.iter().for_each(|(_, path)| *names.entry(name_for(path)).or_default() += 1);
+        submissions
+            .found
+            .iter()
+            .for_each(|(_, path)| *names.entry(name_for(path)).or_default() += 1);
         for (name, path) in &mut submissions.found {
             *name = name_for(path);
-            // If each student has a separate directory, the submission files may all have the same name.
+            // If each student has a separate directory, the submission files may all have the same
+            // name.
             if names.get(name).is_some_and(|count| *count > 1) {
                 let relative = path.strip_prefix(directory).unwrap_or(path).with_extension("");
                 *name = relative.to_string_lossy().into_owned();
@@ -151,9 +171,13 @@ impl Submissions {
             }
             *count += 1;
             if *count > FILES_MAX {
-                return Err(io::Error::other(format!("the directory contains more than {FILES_MAX} files")));
+                return Err(io::Error::other(format!(
+                    "the directory contains more than {FILES_MAX} files"
+                )));
             }
-            let has_name = path.file_name().is_some_and(|name| name.to_string_lossy().to_lowercase().contains(".receipt"));
+            let has_name = path
+                .file_name()
+                .is_some_and(|name| name.to_string_lossy().to_lowercase().contains(".receipt"));
             if has_name || Submission::read(&path).is_ok() {
                 self.found.push((String::new(), path));
             } else {
@@ -164,17 +188,18 @@ impl Submissions {
     }
 }
 
-/// Extracts the student's name from the name of a submission file, preserving case. For example, `Ben.receipt (1).toml` gives
-/// `Ben`.
+/// Extracts the student's name from the name of a submission file, preserving case. For example,
+/// `Ben.receipt (1).toml` gives `Ben`.
 fn student_name(path: &Path) -> Option<String> {
     let name = path.file_name()?.to_string_lossy().into_owned();
     let end = name.to_lowercase().find(".receipt").or_else(|| name.find('.')).unwrap_or(name.len());
-    // Lowercasing can change a string's length in bytes. If `end` is therefore not a valid index into `name`, use the text before
-    // the first dot.
+    // Lowercasing can change a string's length in bytes. If `end` is therefore not a valid index
+    // into `name`, use the text before the first dot.
     Some(name.get(..end).or_else(|| name.split('.').next()).unwrap_or_default().to_owned())
 }
 
-/// Escapes a CSV field, and prevents spreadsheets from interpreting text that starts with `=` as a formula.
+/// Escapes a CSV field, and prevents spreadsheets from interpreting text that starts with `=` as a
+/// formula.
 #[must_use]
 pub fn csv_field(text: &str) -> String {
     let guard = if text.starts_with(['=', '+', '-', '@', '\t', '\r']) { "'" } else { "" };
@@ -186,4 +211,6 @@ pub fn csv_field(text: &str) -> String {
 
 // These former names remain available for existing programs.
 #[doc(hidden)]
-pub use self::{SUFFIX as ENDING, Submission as Receipt, Submissions as Receipts, csv_field as field};
+pub use self::{
+    SUFFIX as ENDING, Submission as Receipt, Submissions as Receipts, csv_field as field,
+};

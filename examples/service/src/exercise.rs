@@ -1,6 +1,8 @@
-//! Exercise: the packing service should create a parcel for each order, but it sometimes misses an order.
+//! Exercise: the packing service should create a parcel for each order, but it sometimes misses an
+//! order.
 //!
-//! Change [`pack`] until `cargo test -p shop-service --test exercise -- --ignored` passes. Duplicate parcels are allowed.
+//! Change [`pack`] until `cargo test -p shop-service --test exercise -- --ignored` passes.
+//! Duplicate parcels are allowed.
 
 use rdkafka::config::ClientConfig;
 use rdkafka::consumer::{CommitMode, Consumer};
@@ -16,7 +18,8 @@ use crate::{next, orders, write};
 /// Returns an error if a Kafka operation fails permanently.
 pub async fn pack(servers: String) -> KafkaResult<()> {
     let orders = orders(&servers, "packers")?;
-    let producer: FutureProducer = ClientConfig::new().set("bootstrap.servers", &servers).create()?;
+    let producer: FutureProducer =
+        ClientConfig::new().set("bootstrap.servers", &servers).create()?;
     loop {
         let order = next(&orders).await?;
         orders.commit_message(&order, CommitMode::Sync)?;

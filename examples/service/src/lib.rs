@@ -1,5 +1,5 @@
-//! A shop's billing service, which writes an invoice for each order. The book's chapter on testing your own service walks through
-//! this code.
+//! A shop's billing service, which writes an invoice for each order. The book's chapter on testing
+//! your own service walks through this code.
 
 use std::time::Duration;
 
@@ -30,7 +30,8 @@ fn orders(servers: &str, group: &str) -> KafkaResult<StreamConsumer> {
 }
 
 // ANCHOR: next
-/// Waits for the next order. The consumer recovers from nonfatal errors automatically, so they are only logged.
+/// Waits for the next order. The consumer recovers from nonfatal errors automatically, so they are
+/// only logged.
 async fn next(orders: &StreamConsumer) -> KafkaResult<BorrowedMessage<'_>> {
     loop {
         match orders.recv().await {
@@ -42,7 +43,11 @@ async fn next(orders: &StreamConsumer) -> KafkaResult<BorrowedMessage<'_>> {
 // ANCHOR_END: next
 
 /// Writes the result of processing an order to `topic`, with the same record key as the order.
-async fn write(producer: &FutureProducer, topic: &str, order: &BorrowedMessage<'_>) -> KafkaResult<()> {
+async fn write(
+    producer: &FutureProducer,
+    topic: &str,
+    order: &BorrowedMessage<'_>,
+) -> KafkaResult<()> {
     let record = FutureRecord::to(topic).key(order.key().unwrap_or_default()).payload("one book");
     producer.send(record, PATIENCE).await.map(drop).map_err(|(error, _)| error)
 }
@@ -55,7 +60,8 @@ async fn write(producer: &FutureProducer, topic: &str, order: &BorrowedMessage<'
 // ANCHOR: careless
 pub async fn careless(servers: String) -> KafkaResult<()> {
     let orders = orders(&servers, "billing")?;
-    let producer: FutureProducer = ClientConfig::new().set("bootstrap.servers", &servers).create()?;
+    let producer: FutureProducer =
+        ClientConfig::new().set("bootstrap.servers", &servers).create()?;
     loop {
         let order = next(&orders).await?;
         write(&producer, "invoices", &order).await?;
@@ -71,8 +77,10 @@ pub async fn careless(servers: String) -> KafkaResult<()> {
 /// Returns an error if a Kafka operation fails permanently.
 pub async fn careful(servers: String) -> KafkaResult<()> {
     let orders = orders(&servers, "billing")?;
-    let producer: FutureProducer =
-        ClientConfig::new().set("bootstrap.servers", &servers).set("transactional.id", "billing").create()?;
+    let producer: FutureProducer = ClientConfig::new()
+        .set("bootstrap.servers", &servers)
+        .set("transactional.id", "billing")
+        .create()?;
     producer.init_transactions(PATIENCE)?;
     // ANCHOR: careful
     loop {
@@ -80,7 +88,11 @@ pub async fn careful(servers: String) -> KafkaResult<()> {
         producer.begin_transaction()?;
         write(&producer, "invoices", &order).await?;
         let mut offsets = TopicPartitionList::new();
-        offsets.add_partition_offset(order.topic(), order.partition(), Offset::Offset(order.offset() + 1))?;
+        offsets.add_partition_offset(
+            order.topic(),
+            order.partition(),
+            Offset::Offset(order.offset() + 1),
+        )?;
         let group = orders.group_metadata().expect("the consumer has a group.id");
         producer.send_offsets_to_transaction(&offsets, &group, PATIENCE)?;
         producer.commit_transaction(PATIENCE)?;

@@ -1,4 +1,5 @@
-//! A shop's loyalty service, which credits one point to a customer's account in a database for each order.
+//! A shop's loyalty service, which credits one point to a customer's account in a database for each
+//! order.
 
 use std::error::Error;
 use std::pin::pin;
@@ -24,11 +25,19 @@ pub struct Account {
 /// The queries that the service needs. In production, a connection pool implements this trait.
 pub trait Accounts {
     fn load(&self, customer: &[u8]) -> impl Future<Output = Result<Account, Box<dyn Error>>>;
-    fn save(&self, customer: &[u8], account: Account) -> impl Future<Output = Result<(), Box<dyn Error>>>;
+    fn save(
+        &self,
+        customer: &[u8],
+        account: Account,
+    ) -> impl Future<Output = Result<(), Box<dyn Error>>>;
 }
 
 /// Credits each order until `shutdown` completes.
-pub async fn run(servers: String, accounts: impl Accounts, shutdown: impl Future<Output = ()>) -> KafkaResult<()> {
+pub async fn run(
+    servers: String,
+    accounts: impl Accounts,
+    shutdown: impl Future<Output = ()>,
+) -> KafkaResult<()> {
     let (orders, mut shutdown) = (orders(&servers, "points")?, pin!(shutdown));
     loop {
         let order = tokio::select! {
@@ -43,12 +52,17 @@ pub async fn run(servers: String, accounts: impl Accounts, shutdown: impl Future
     }
 }
 
-async fn credit(accounts: &impl Accounts, order: &BorrowedMessage<'_>) -> Result<(), Box<dyn Error>> {
+async fn credit(
+    accounts: &impl Accounts,
+    order: &BorrowedMessage<'_>,
+) -> Result<(), Box<dyn Error>> {
     let customer = order.key().unwrap_or_default();
     let Account { points, next_offset } = accounts.load(customer).await?;
     // The account stores the offset, so an order that is processed again is not credited again.
     if order.offset() >= next_offset {
-        accounts.save(customer, Account { points: points + 1, next_offset: order.offset() + 1 }).await?;
+        accounts
+            .save(customer, Account { points: points + 1, next_offset: order.offset() + 1 })
+            .await?;
     }
     Ok(())
 }

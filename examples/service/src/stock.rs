@@ -1,5 +1,5 @@
-//! A shop's stock service, which reserves the goods for each order. The book's chapter on property tests finds the bug in this
-//! code.
+//! A shop's stock service, which reserves the goods for each order. The book's chapter on property
+//! tests finds the bug in this code.
 
 pub mod corrected;
 
@@ -34,7 +34,8 @@ async fn next_orders(orders: &StreamConsumer) -> KafkaResult<Vec<OwnedMessage>> 
     while batch.len() < 10 {
         match timeout(Duration::from_millis(500), orders.recv()).await {
             Err(_) if !batch.is_empty() => break,
-            // The consumer recovers from nonfatal errors, such as the loss of a broker, automatically.
+            // The consumer recovers from nonfatal errors, such as the loss of a broker,
+            // automatically.
             Err(_) | Ok(Err(KafkaError::MessageConsumption(_))) => {}
             Ok(order) => batch.push(order?.detach()),
         }
@@ -44,7 +45,8 @@ async fn next_orders(orders: &StreamConsumer) -> KafkaResult<Vec<OwnedMessage>> 
 
 async fn tell(warehouse: &FutureProducer, batch: &[OwnedMessage]) -> KafkaResult<()> {
     for order in batch {
-        let goods = FutureRecord::to("reserved").key(order.key().unwrap_or_default()).payload("one book");
+        let goods =
+            FutureRecord::to("reserved").key(order.key().unwrap_or_default()).payload("one book");
         warehouse.send(goods, Duration::from_secs(30)).await.map_err(|(error, _)| error)?;
     }
     Ok(())
@@ -52,7 +54,8 @@ async fn tell(warehouse: &FutureProducer, batch: &[OwnedMessage]) -> KafkaResult
 
 fn client(servers: &str) -> ClientConfig {
     let mut config = ClientConfig::new();
-    // A broker that loses power does not close its connections. By default, a client waits a minute for a response.
+    // A broker that loses power does not close its connections. By default, a client waits a minute
+    // for a response.
     config.set("bootstrap.servers", servers).set("socket.timeout.ms", "6000");
     config
 }

@@ -8,7 +8,10 @@ use rdkafka::{ClientConfig, Offset};
 use tribunal::{Batch, Scenario, service};
 
 // ANCHOR: test
-fn bill<F: Future<Output = KafkaResult<()>> + 'static>(billing: fn(String) -> F, seeds: Range<u64>) -> Batch {
+fn bill<F: Future<Output = KafkaResult<()>> + 'static>(
+    billing: fn(String) -> F,
+    seeds: Range<u64>,
+) -> Batch {
     let scenario = Scenario::load("outage.toml".as_ref()).expect("the scenario is valid");
     service("billing", move |env| billing(env.bootstrap_servers().to_owned()))
         .each("orders", "invoices")
@@ -34,9 +37,13 @@ fn each_order_is_billed_once() {
 }
 
 /// Runs a billing service while the leader of `orders` crashes.
-fn with_leader_crash<F: Future<Output = KafkaResult<()>> + 'static>(billing: fn(String) -> F) -> Batch {
+fn with_leader_crash<F: Future<Output = KafkaResult<()>> + 'static>(
+    billing: fn(String) -> F,
+) -> Batch {
     let scenario = Scenario::load("outage.toml".as_ref()).expect("the scenario is valid");
-    let scenario = scenario.with_fault("at = '14s', crash = 'leader(orders-0)', restart-after = '3s'").expect("the fault is valid");
+    let scenario = scenario
+        .with_fault("at = '14s', crash = 'leader(orders-0)', restart-after = '3s'")
+        .expect("the fault is valid");
     service("billing", move |env| billing(env.bootstrap_servers().to_owned()))
         .each("orders", "invoices")
         .settling(tribunal::Duration::from_secs(30))
@@ -51,13 +58,20 @@ fn transactional_service_survives_broker_crash() {
 #[test]
 fn service_that_propagates_recv_errors_exits_when_broker_crashes() {
     let batch = with_leader_crash(|servers| async move {
-        let orders: StreamConsumer = ClientConfig::new().set("bootstrap.servers", servers).set("group.id", "billing").create()?;
+        let orders: StreamConsumer = ClientConfig::new()
+            .set("bootstrap.servers", servers)
+            .set("group.id", "billing")
+            .create()?;
         orders.assign(&[("orders".to_owned(), 0, Offset::Beginning)].into_iter().collect())?;
         loop {
             orders.recv().await?;
         }
     });
-    let exited: Vec<_> = batch.failures.iter().filter(|failure| failure.detail.contains("BrokerTransportFailure")).collect();
+    let exited: Vec<_> = batch
+        .failures
+        .iter()
+        .filter(|failure| failure.detail.contains("BrokerTransportFailure"))
+        .collect();
     println!("{:?}", exited.first());
     assert_eq!(exited.len(), 10);
 }

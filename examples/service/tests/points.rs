@@ -24,8 +24,13 @@ impl Accounts for FakeDatabase {
 
 fn credit<A: Accounts + 'static>(connect: fn(Dependency<Table>) -> A) -> Batch {
     let scenario = Scenario::load("points.toml".as_ref()).expect("the scenario is valid");
-    let run =
-        move |env: Env| points::run(env.bootstrap_servers().to_owned(), connect(env.dependency("database")), env.shutdown_signal());
+    let run = move |env: Env| {
+        points::run(
+            env.bootstrap_servers().to_owned(),
+            connect(env.dependency("database")),
+            env.shutdown_signal(),
+        )
+    };
     service("points", run)
         .dependency("database", Table::new)
         .check_state("database", |table: &Table, topics| {
@@ -42,7 +47,8 @@ fn each_order_earns_one_point() {
 }
 // ANCHOR_END: test
 
-/// A database without the column `next_offset`, which has the same effect as a service that does not compare offsets.
+/// A database without the column `next_offset`, which has the same effect as a service that does
+/// not compare offsets.
 struct WithoutOffsets(FakeDatabase);
 
 impl Accounts for WithoutOffsets {
@@ -60,5 +66,10 @@ fn service_credits_points_twice_if_it_does_not_store_offsets() {
     let batch = credit(|database| WithoutOffsets(FakeDatabase(database)));
     println!("{} of {} fail: {:?}", batch.failed, batch.seeds, batch.failures.first());
     assert!(batch.failed > 0);
-    assert!(batch.failures.iter().all(|failure| failure.detail.starts_with("the state of `database` is wrong")));
+    assert!(
+        batch
+            .failures
+            .iter()
+            .all(|failure| failure.detail.starts_with("the state of `database` is wrong"))
+    );
 }

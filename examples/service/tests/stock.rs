@@ -1,5 +1,5 @@
-//! Tests that the goods for each order are reserved no matter which faults occur. The book's chapter on property tests shows the
-//! first half of this file.
+//! Tests that the goods for each order are reserved no matter which faults occur. The book's
+//! chapter on property tests shows the first half of this file.
 
 use std::panic::catch_unwind;
 
@@ -15,14 +15,18 @@ fn shop() -> Scenario {
     let shop = Scenario::builder("shop")
         .topic("orders", |topic| topic.replication_factor(3).config("min.insync.replicas", 2))
         .topic("reserved", |topic| topic.replication_factor(3).config("min.insync.replicas", 2))
-        .producer("till", "orders", |producer| producer.records_per_second(4).toml("load = { keys = 100000 }"))
+        .producer("till", "orders", |producer| {
+            producer.records_per_second(4).toml("load = { keys = 100000 }")
+        })
         .service("stock");
     shop.build().expect("the scenario is valid")
 }
 
-/// Asserts that the goods for each order are reserved under any fault. Duplicate reservations are allowed.
+/// Asserts that the goods for each order are reserved under any fault. Duplicate reservations are
+/// allowed.
 fn assert_reserves_all(stock: ServiceTrial, cases: u32) {
-    let stock = stock.each("orders", "reserved").allow("reprocessed").settling(Duration::from_secs(20));
+    let stock =
+        stock.each("orders", "reserved").allow("reprocessed").settling(Duration::from_secs(20));
     proptest!(testing::config(cases), |(shop in testing::faults_for(&shop()))| {
         stock.check_seeds(&shop, 0..2)?;
     });
@@ -32,16 +36,22 @@ fn assert_reserves_all(stock: ServiceTrial, cases: u32) {
 #[test]
 #[ignore = "fails on purpose; the chapter starts with this failure"]
 fn goods_are_reserved_for_each_order() {
-    assert_reserves_all(service("stock", |env| stock::reserve(env.bootstrap_servers().to_owned())), 50);
+    assert_reserves_all(
+        service("stock", |env| stock::reserve(env.bootstrap_servers().to_owned())),
+        50,
+    );
 }
 
 #[test]
 fn corrected_service_reserves_all_orders() {
-    assert_reserves_all(service("stock", |env| stock::corrected::reserve(env.bootstrap_servers().to_owned())), 3);
+    assert_reserves_all(
+        service("stock", |env| stock::corrected::reserve(env.bootstrap_servers().to_owned())),
+        3,
+    );
 }
 
-/// Only one of the three injected faults causes the failure. Shrinking finds that fault by rerunning the service in progressively
-/// smaller scenarios.
+/// Only one of the three injected faults causes the failure. Shrinking finds that fault by
+/// rerunning the service in progressively smaller scenarios.
 #[test]
 fn shrinks_failing_service_scenario() {
     let faults = [
@@ -49,13 +59,28 @@ fn shrinks_failing_service_scenario() {
         "at = \"5.7s\", crash = \"stock\", restart-after = \"1s\"",
         "at = \"8s\", cut = [\"b2\", \"b3\"], heal-after = \"300ms\"",
     ];
-    let shop = faults.into_iter().fold(shop(), |shop, fault| shop.with_fault(fault).expect("a good fault"));
+    let shop = faults
+        .into_iter()
+        .fold(shop(), |shop, fault| shop.with_fault(fault).expect("a good fault"));
     let message = catch_unwind(|| {
         let stock = service("stock", |env| stock::reserve(env.bootstrap_servers().to_owned()));
         stock.each("orders", "reserved").allow("reprocessed").assert_passed(&shop, 0..2);
     });
     let message = message.expect_err("it loses orders").downcast::<String>().expect("a text");
-    assert!(message.starts_with("each: expected at least one record in `reserved` for each record in `orders`"), "{message}");
-    assert!(message.contains("crash = \"stock\"") && !message.contains("pause = ") && !message.contains("cut = "), "{message}");
-    assert!(message.contains("\n  tribunal watch ") && message.contains("-each.trace --at "), "{message}");
+    assert!(
+        message.starts_with(
+            "each: expected at least one record in `reserved` for each record in `orders`"
+        ),
+        "{message}"
+    );
+    assert!(
+        message.contains("crash = \"stock\"")
+            && !message.contains("pause = ")
+            && !message.contains("cut = "),
+        "{message}"
+    );
+    assert!(
+        message.contains("\n  tribunal watch ") && message.contains("-each.trace --at "),
+        "{message}"
+    );
 }

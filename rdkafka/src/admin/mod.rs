@@ -20,7 +20,8 @@ pub type GroupResult = Result<String, (String, RDKafkaErrorCode)>;
 /// The result of describing one resource's configuration.
 pub type ConfigResourceResult = Result<ConfigResource, RDKafkaErrorCode>;
 /// The result of changing one resource's configuration.
-pub type AlterConfigsResult = Result<OwnedResourceSpecifier, (OwnedResourceSpecifier, RDKafkaErrorCode)>;
+pub type AlterConfigsResult =
+    Result<OwnedResourceSpecifier, (OwnedResourceSpecifier, RDKafkaErrorCode)>;
 /// The replicas of each partition, with the preferred leader listed first.
 pub type PartitionAssignment<'a> = &'a [&'a [i32]];
 
@@ -39,7 +40,8 @@ impl AdminOptions {
         Self::default()
     }
 
-    /// Sets how long the client waits for the result. The default is 60 seconds, which is also the longest simulated wait.
+    /// Sets how long the client waits for the result. The default is 60 seconds, which is also the
+    /// longest simulated wait.
     #[must_use]
     pub fn request_timeout<T: Into<Timeout>>(self, timeout: Option<T>) -> Self {
         Self { request_timeout: timeout.map(Into::into), ..self }
@@ -51,13 +53,15 @@ impl AdminOptions {
         Self { operation_timeout: timeout.map(Into::into), ..self }
     }
 
-    /// Sets whether the cluster only validates the creation of topics or partitions, or a configuration change.
+    /// Sets whether the cluster only validates the creation of topics or partitions, or a
+    /// configuration change.
     #[must_use]
     pub fn validate_only(self, validate_only: bool) -> Self {
         Self { validate_only, ..self }
     }
 
-    /// Selects the broker that receives the request. The simulation ignores this option and always picks a suitable broker.
+    /// Selects the broker that receives the request. The simulation ignores this option and always
+    /// picks a suitable broker.
     #[must_use]
     pub fn broker_id<T: Into<Option<i32>>>(self, _: T) -> Self {
         self
@@ -109,18 +113,28 @@ impl<'a> NewTopic<'a> {
         let Self { name, num_partitions, replication, .. } = *self;
         // The simulated request has no value for "the broker's default".
         let defaults = with_broker(|node| {
-            node.broker().map(|broker| (broker.config().num_partitions, broker.config().default_replication_factor))
+            node.broker().map(|broker| {
+                (broker.config().num_partitions, broker.config().default_replication_factor)
+            })
         });
         let (default_partitions, default_replicas) = defaults.unwrap_or((1, 1));
         let invalid = |reason: String| Err(KafkaError::AdminOpCreation(reason));
         let (replication_factor, assignment) = match replication {
-            TopicReplication::Fixed(-1) => (u16::try_from(default_replicas).unwrap_or(u16::MAX), Vec::new()),
-            TopicReplication::Fixed(count @ 0..=10_000) => (u16::try_from(count).unwrap_or(u16::MAX), Vec::new()),
-            TopicReplication::Fixed(_) => return invalid("the replication factor must be between -1 and 10000".to_owned()),
-            TopicReplication::Variable(brokers) if usize::try_from(num_partitions) != Ok(brokers.len()) => {
+            TopicReplication::Fixed(-1) => {
+                (u16::try_from(default_replicas).unwrap_or(u16::MAX), Vec::new())
+            }
+            TopicReplication::Fixed(count @ 0..=10_000) => {
+                (u16::try_from(count).unwrap_or(u16::MAX), Vec::new())
+            }
+            TopicReplication::Fixed(_) => {
+                return invalid("the replication factor must be between -1 and 10000".to_owned());
+            }
+            TopicReplication::Variable(brokers)
+                if usize::try_from(num_partitions) != Ok(brokers.len()) =>
+            {
                 return invalid(format!(
-                    "replication configuration for topic '{name}' assigns {} partition(s), which does not match the specified number \
-                     of partitions ({num_partitions})",
+                    "replication configuration for topic '{name}' assigns {} partition(s), which \
+                     does not match the specified number of partitions ({num_partitions})",
                     brokers.len()
                 ));
             }
@@ -134,13 +148,22 @@ impl<'a> NewTopic<'a> {
             partitions: u32::try_from(num_partitions).unwrap_or(default_partitions),
             replication_factor,
             assignment,
-            config: self.config.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect(),
+            config: self
+                .config
+                .iter()
+                .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()))
+                .collect(),
         })
     }
 }
 
 fn to_broker_ids(brokers: PartitionAssignment<'_>) -> Vec<Vec<BrokerId>> {
-    let ids = |brokers: &&[i32]| brokers.iter().map(|broker| u16::try_from(*broker).map_or(BrokerId::INVALID, BrokerId)).collect();
+    let ids = |brokers: &&[i32]| {
+        brokers
+            .iter()
+            .map(|broker| u16::try_from(*broker).map_or(BrokerId::INVALID, BrokerId))
+            .collect()
+    };
     brokers.iter().map(ids).collect()
 }
 
@@ -173,8 +196,8 @@ impl<'a> NewPartitions<'a> {
         let assignment = assignment.map(to_broker_ids).unwrap_or_default();
         if assignment.len() > count {
             return Err(KafkaError::AdminOpCreation(format!(
-                "partition assignment for topic '{topic_name}' assigns {} partition(s), which is more than the requested total number \
-                 of partitions ({count})",
+                "partition assignment for topic '{topic_name}' assigns {} partition(s), which is \
+                 more than the requested total number of partitions ({count})",
                 assignment.len()
             )));
         }
@@ -217,7 +240,9 @@ impl ResourceSpecifier<'_> {
         match self {
             Self::Topic(topic) => Resource::Topic(topic.to_owned()),
             Self::Group(group) => Resource::Group(std::sync::Arc::new(group.to_owned())),
-            Self::Broker(broker) => Resource::Broker(u16::try_from(broker).map_or(BrokerId::INVALID, BrokerId)),
+            Self::Broker(broker) => {
+                Resource::Broker(u16::try_from(broker).map_or(BrokerId::INVALID, BrokerId))
+            }
         }
     }
 }
@@ -269,7 +294,8 @@ impl ConfigResource {
     }
 }
 
-/// The new configuration of a resource. As in Kafka's AlterConfigs, keys that are not listed revert to their defaults.
+/// The new configuration of a resource. As in Kafka's AlterConfigs, keys that are not listed revert
+/// to their defaults.
 #[derive(Clone, Debug)]
 pub struct AlterConfig<'a> {
     /// The resource to change.

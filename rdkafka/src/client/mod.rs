@@ -36,23 +36,29 @@ pub trait ClientContext: Send + Sync {
         let _ = statistics;
     }
 
-    /// Called with the statistics as JSON. The default implementation decodes them and calls [`ClientContext::stats`].
+    /// Called with the statistics as JSON. The default implementation decodes them and calls
+    /// [`ClientContext::stats`].
     fn stats_raw(&self, statistics: &[u8]) {
-        serde_json::from_slice(statistics).into_iter().for_each(|statistics| self.stats(statistics));
+        serde_json::from_slice(statistics)
+            .into_iter()
+            .for_each(|statistics| self.stats(statistics));
     }
 
-    /// Called during a poll for an error that is not tied to a method call, such as a refused connection. The default implementation
-    /// logs the error.
+    /// Called during a poll for an error that is not tied to a method call, such as a refused
+    /// connection. The default implementation logs the error.
     fn error(&self, error: KafkaError, reason: &str) {
         log::error!(target: "librdkafka", "librdkafka: {error}: {reason}");
     }
 
-    /// Returns a token for SASL/OAUTHBEARER. A simulated client never calls this method, because it authenticates as the `user` that
-    /// the scenario declares for its service.
+    /// Returns a token for SASL/OAUTHBEARER. A simulated client never calls this method, because it
+    /// authenticates as the `user` that the scenario declares for its service.
     ///
     /// # Errors
     /// The default implementation always returns an error.
-    fn generate_oauth_token(&self, oauthbearer_config: Option<&str>) -> Result<OAuthToken, Box<dyn Error>> {
+    fn generate_oauth_token(
+        &self,
+        oauthbearer_config: Option<&str>,
+    ) -> Result<OAuthToken, Box<dyn Error>> {
         let _ = oauthbearer_config;
         Err("the context does not implement `generate_oauth_token`".into())
     }
@@ -77,12 +83,16 @@ impl ClientContext for DefaultClientContext {}
 /// The part of a client that does not depend on its context.
 pub struct NativeClient {
     pub(crate) link: Arc<Link>,
-    #[cfg_attr(not(feature = "api-0-36"), allow(dead_code, reason = "only the rebalance callback of rdkafka 0.36 needs it"))]
+    #[cfg_attr(
+        not(feature = "api-0-36"),
+        allow(dead_code, reason = "only the rebalance callback of rdkafka 0.36 needs it")
+    )]
     pub(crate) consumer: Option<Arc<ConsumerState>>,
 }
 
 impl NativeClient {
-    /// Returns a value that identifies the client to the functions in [`bindings`](crate::bindings). It cannot be dereferenced.
+    /// Returns a value that identifies the client to the functions in
+    /// [`bindings`](crate::bindings). It cannot be dereferenced.
     #[must_use]
     pub fn ptr(&self) -> *mut RDKafka {
         std::ptr::without_provenance_mut(usize::from(self.link.kafka.number()) + 1)
@@ -122,8 +132,12 @@ impl<C: ClientContext> Client<C> {
     /// Passes an error or statistics to the context.
     pub(crate) fn report(&self, report: Report) {
         match report {
-            Report::Error(code, reason) | Report::Fatal(code, reason) => self.context.error(KafkaError::Global(code), &reason),
-            Report::Statistics(statistics) => self.context.stats_raw(&serde_json::to_vec(&statistics).unwrap_or_default()),
+            Report::Error(code, reason) | Report::Fatal(code, reason) => {
+                self.context.error(KafkaError::Global(code), &reason)
+            }
+            Report::Statistics(statistics) => {
+                self.context.stats_raw(&serde_json::to_vec(&statistics).unwrap_or_default())
+            }
         }
     }
 
@@ -139,12 +153,15 @@ impl<C: ClientContext> Client<C> {
         self.native.ptr()
     }
 
-    /// Accepts new SASL credentials and adds a warning to the verdict, because the simulation ignores them.
+    /// Accepts new SASL credentials and adds a warning to the verdict, because the simulation
+    /// ignores them.
     ///
     /// # Errors
     /// This method never fails in the simulation.
     pub fn sasl_set_credentials(&self, _username: &str, _password: &str) -> KafkaResult<()> {
-        tribunal::service::client::warn("calls `sasl_set_credentials`, which is not simulated and has no effect in this run");
+        tribunal::service::client::warn(
+            "calls `sasl_set_credentials`, which is not simulated and has no effect in this run",
+        );
         Ok(())
     }
 
@@ -158,19 +175,30 @@ impl<C: ClientContext> Client<C> {
     ///
     /// # Errors
     /// Returns an error if no broker responds in time.
-    pub fn fetch_metadata<T: Into<Timeout>>(&self, topic: Option<&str>, timeout: T) -> KafkaResult<Metadata> {
+    pub fn fetch_metadata<T: Into<Timeout>>(
+        &self,
+        topic: Option<&str>,
+        timeout: T,
+    ) -> KafkaResult<Metadata> {
         let topics = topic.map(str::to_owned).into_iter().collect();
         let request = MetadataRequest { topics, all: topic.is_none(), may_create: false };
         // An unknown topic is reported as a topic-level error in the response.
-        let (error, responses) = self.link().send_command(Command::Ask(Request::Metadata(request)), timeout.into());
-        Metadata::from_responses(&responses).ok_or(KafkaError::MetadataFetch(error.unwrap_or(RDKafkaErrorCode::Fail)))
+        let (error, responses) =
+            self.link().send_command(Command::Ask(Request::Metadata(request)), timeout.into());
+        Metadata::from_responses(&responses)
+            .ok_or(KafkaError::MetadataFetch(error.unwrap_or(RDKafkaErrorCode::Fail)))
     }
 
     /// Returns a partition's low and high watermarks.
     ///
     /// # Errors
     /// Returns an error if the partition does not exist or no broker responds in time.
-    pub fn fetch_watermarks<T: Into<Timeout>>(&self, topic: &str, partition: i32, timeout: T) -> KafkaResult<(i64, i64)> {
+    pub fn fetch_watermarks<T: Into<Timeout>>(
+        &self,
+        topic: &str,
+        partition: i32,
+        timeout: T,
+    ) -> KafkaResult<(i64, i64)> {
         let listed = match self.list_offsets(topic, None, timeout.into()) {
             Err(RDKafkaErrorCode::UnknownTopicOrPartition) => Vec::new(),
             listed => listed.map_err(KafkaError::MetadataFetch)?,
@@ -185,7 +213,8 @@ impl<C: ClientContext> Client<C> {
         watermarks.ok_or(KafkaError::MetadataFetch(RDKafkaErrorCode::UnknownPartition))
     }
 
-    /// Looks up the earliest and latest offsets of each partition of a topic, and optionally the offset for a timestamp.
+    /// Looks up the earliest and latest offsets of each partition of a topic, and optionally the
+    /// offset for a timestamp.
     pub(crate) fn list_offsets(
         &self,
         topic: &str,
@@ -193,12 +222,20 @@ impl<C: ClientContext> Client<C> {
         timeout: Timeout,
     ) -> Result<Vec<(OffsetSpec, i32, Option<i64>)>, RDKafkaErrorCode> {
         let since = since.map(tribunal::time::Timestamp);
-        let responses = self.link().query(Command::Group(GroupAdminCommand::ListOffsets(topic.to_owned(), since)), timeout)?;
-        // The admin client's ListOffsets operation queries one leader at a time, with separate requests for the earliest, latest
-        // and timestamp offsets.
+        let responses = self.link().query(
+            Command::Group(GroupAdminCommand::ListOffsets(topic.to_owned(), since)),
+            timeout,
+        )?;
+        // The admin client's ListOffsets operation queries one leader at a time, with separate
+        // requests for the earliest, latest and timestamp offsets.
         let mut seen: Vec<i32> = Vec::new();
-        let mut kinds =
-            [Some(OffsetSpec::Earliest), Some(OffsetSpec::Latest), since.map(OffsetSpec::Timestamp)].into_iter().flatten();
+        let mut kinds = [
+            Some(OffsetSpec::Earliest),
+            Some(OffsetSpec::Latest),
+            since.map(OffsetSpec::Timestamp),
+        ]
+        .into_iter()
+        .flatten();
         let mut kind = kinds.next();
         let mut listed = Vec::new();
         for response in &responses {
@@ -225,9 +262,15 @@ impl<C: ClientContext> Client<C> {
     ///
     /// # Errors
     /// Returns an error if no broker responds in time.
-    pub fn fetch_group_list<T: Into<Timeout>>(&self, group: Option<&str>, timeout: T) -> KafkaResult<GroupList> {
+    pub fn fetch_group_list<T: Into<Timeout>>(
+        &self,
+        group: Option<&str>,
+        timeout: T,
+    ) -> KafkaResult<GroupList> {
         let timeout = timeout.into();
-        let query = |command| self.link().query(Command::Group(command), timeout).map_err(KafkaError::GroupListFetch);
+        let query = |command| {
+            self.link().query(Command::Group(command), timeout).map_err(KafkaError::GroupListFetch)
+        };
         let names: Vec<GroupId> = match group {
             Some(group) => vec![Arc::new(group.to_owned())],
             None => GroupList::names(&query(GroupAdminCommand::List)?),

@@ -14,8 +14,13 @@ use crate::client::ClientContext;
 use crate::error::KafkaResult;
 
 /// The keys whose values are hidden from [`ClientConfig::config_map`] and from debug output.
-const SECRETS: [&str; 5] =
-    ["sasl.password", "sasl.oauthbearer.client.secret", "ssl.key.password", "ssl.keystore.password", "ssl.truststore.password"];
+const SECRETS: [&str; 5] = [
+    "sasl.password",
+    "sasl.oauthbearer.client.secret",
+    "ssl.key.password",
+    "ssl.keystore.password",
+    "ssl.truststore.password",
+];
 
 /// A client's log level. A simulated client logs nothing, because the trace records its activity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,7 +46,10 @@ pub struct ClientConfig {
 
 impl fmt::Debug for ClientConfig {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("ClientConfig").field("log_level", &self.log_level).field("conf_map", &self.config_map()).finish()
+        f.debug_struct("ClientConfig")
+            .field("log_level", &self.log_level)
+            .field("conf_map", &self.config_map())
+            .finish()
     }
 }
 
@@ -54,14 +62,16 @@ impl Default for ClientConfig {
 /// Creates a client from a configuration.
 pub trait FromClientConfig: Sized {
     /// # Errors
-    /// Returns an error if a key or value is invalid, or if the caller is not running in a simulated service.
+    /// Returns an error if a key or value is invalid, or if the caller is not running in a
+    /// simulated service.
     fn from_config(config: &ClientConfig) -> KafkaResult<Self>;
 }
 
 /// Creates a client from a configuration and a context.
 pub trait FromClientConfigAndContext<C: ClientContext>: Sized {
     /// # Errors
-    /// Returns an error if a key or value is invalid, or if the caller is not running in a simulated service.
+    /// Returns an error if a key or value is invalid, or if the caller is not running in a
+    /// simulated service.
     fn from_config_and_context(config: &ClientConfig, context: C) -> KafkaResult<Self>;
 }
 
@@ -76,7 +86,12 @@ impl ClientConfig {
     #[must_use]
     pub fn config_map(&self) -> BTreeMap<&str, &str> {
         let is_secret = |key: &str| SECRETS.contains(&key);
-        self.keys.iter().map(|(key, value)| (key.as_str(), if is_secret(key) { "[sanitized for safety]" } else { value })).collect()
+        self.keys
+            .iter()
+            .map(|(key, value)| {
+                (key.as_str(), if is_secret(key) { "[sanitized for safety]" } else { value })
+            })
+            .collect()
     }
 
     /// Returns the value that was set for a key.
@@ -106,7 +121,8 @@ impl ClientConfig {
     /// Creates a client.
     ///
     /// # Errors
-    /// Returns an error if a key or value is invalid, or if the caller is not running in a simulated service.
+    /// Returns an error if a key or value is invalid, or if the caller is not running in a
+    /// simulated service.
     pub fn create<T: FromClientConfig>(&self) -> KafkaResult<T> {
         T::from_config(self)
     }
@@ -114,8 +130,12 @@ impl ClientConfig {
     /// Creates a client with a custom context.
     ///
     /// # Errors
-    /// Returns an error if a key or value is invalid, or if the caller is not running in a simulated service.
-    pub fn create_with_context<C: ClientContext, T: FromClientConfigAndContext<C>>(&self, context: C) -> KafkaResult<T> {
+    /// Returns an error if a key or value is invalid, or if the caller is not running in a
+    /// simulated service.
+    pub fn create_with_context<C: ClientContext, T: FromClientConfigAndContext<C>>(
+        &self,
+        context: C,
+    ) -> KafkaResult<T> {
         T::from_config_and_context(self, context)
     }
 

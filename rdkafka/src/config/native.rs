@@ -13,7 +13,8 @@ use crate::error::{KafkaError, KafkaResult, RDKafkaConfRes};
 
 /// A configuration whose keys and values have been validated one by one.
 pub struct NativeClientConfig {
-    /// The properties that were set, by canonical name. Each entry has the key as the user wrote it, and the canonical value.
+    /// The properties that were set, by canonical name. Each entry has the key as the user wrote
+    /// it, and the canonical value.
     values: BTreeMap<&'static str, (String, String)>,
 }
 
@@ -23,8 +24,9 @@ impl NativeClientConfig {
         for (key, value) in keys {
             CString::new(format!("{key}{value}"))?;
             let parsed = Property::parse(key, value);
-            let (property, canonical) =
-                parsed.map_err(|(code, reason)| KafkaError::ClientConfig(code, reason, key.clone(), value.clone()))?;
+            let (property, canonical) = parsed.map_err(|(code, reason)| {
+                KafkaError::ClientConfig(code, reason, key.clone(), value.clone())
+            })?;
             values.insert(property.name, (key.clone(), canonical));
         }
         Ok(Self { values })
@@ -37,7 +39,12 @@ impl NativeClientConfig {
     pub fn get(&self, key: &str) -> KafkaResult<String> {
         self.value(key).map(str::to_owned).ok_or_else(|| {
             let reason = "Unknown configuration name".to_owned();
-            KafkaError::ClientConfig(RDKafkaConfRes::RD_KAFKA_CONF_UNKNOWN, reason, key.to_owned(), String::new())
+            KafkaError::ClientConfig(
+                RDKafkaConfRes::RD_KAFKA_CONF_UNKNOWN,
+                reason,
+                key.to_owned(),
+                String::new(),
+            )
         })
     }
 
@@ -66,7 +73,8 @@ impl NativeClientConfig {
     /// Returns the value of a property that is a number of milliseconds, possibly with a fraction.
     pub(crate) fn duration(&self, key: &str) -> Duration {
         let (millis, fraction) = self.text(key).split_once('.').unwrap_or((self.text(key), ""));
-        Duration::from_millis(millis.parse().unwrap_or(0)).plus(Duration(format!("{fraction:0<3.3}").parse().unwrap_or(0)))
+        Duration::from_millis(millis.parse().unwrap_or(0))
+            .plus(Duration(format!("{fraction:0<3.3}").parse().unwrap_or(0)))
     }
 
     pub(super) fn is_idempotent(&self) -> bool {
@@ -74,29 +82,40 @@ impl NativeClientConfig {
     }
 
     pub(crate) fn strategies(&self) -> Vec<&str> {
-        self.text("partition.assignment.strategy").split(',').map(str::trim_start).filter(|strategy| !strategy.is_empty()).collect()
+        self.text("partition.assignment.strategy")
+            .split(',')
+            .map(str::trim_start)
+            .filter(|strategy| !strategy.is_empty())
+            .collect()
     }
 
     pub(super) fn fetch_max_bytes(&self) -> i64 {
         let configured = self.number("fetch.max.bytes");
-        let capped = configured.min(self.number("queued.max.messages.kbytes") * 1_024).max(self.number("message.max.bytes"));
+        let capped = configured
+            .min(self.number("queued.max.messages.kbytes") * 1_024)
+            .max(self.number("message.max.bytes"));
         if self.is_set("fetch.max.bytes") { configured } else { capped }
     }
 
-    /// Adds a warning to the verdict for each setting that would affect a real client but that the simulation ignores.
+    /// Adds a warning to the verdict for each setting that would affect a real client but that the
+    /// simulation ignores.
     pub(crate) fn warn_of_ignored_keys(&self, role: Role) {
         for (name, (key, value)) in &self.values {
             let Some(property) = Property::find(name) else { continue };
             let is_ignored = match *name {
                 "metadata.broker.list" => {
-                    !value.is_empty() && bootstrap_servers().is_some_and(|servers| !servers.contains(value.as_str()))
+                    !value.is_empty()
+                        && bootstrap_servers()
+                            .is_some_and(|servers| !servers.contains(value.as_str()))
                 }
                 "allow.auto.create.topics" => role == Role::Producer && value == "false",
                 _ => !property.is_simulated && property.default != Some(value),
             };
             // The warning omits the value, which may be a password.
             if is_ignored && property.role.is_none_or(|required_role| required_role == role) {
-                warn(&format!("sets `{key}`, which is not simulated and has no effect in this run"));
+                warn(&format!(
+                    "sets `{key}`, which is not simulated and has no effect in this run"
+                ));
             }
         }
     }
@@ -104,17 +123,23 @@ impl NativeClientConfig {
     pub(crate) fn settings(&self) -> LibrdkafkaSettings {
         let mut settings = LibrdkafkaSettings::default();
         // A service that sets no `bootstrap.servers` at all connects to the simulated cluster.
-        settings.has_no_brokers = self.is_set("bootstrap.servers") && self.text("bootstrap.servers").is_empty();
-        settings.statistics_interval = Some(self.duration("statistics.interval.ms")).filter(|interval| *interval > Duration::ZERO);
+        settings.has_no_brokers =
+            self.is_set("bootstrap.servers") && self.text("bootstrap.servers").is_empty();
+        settings.statistics_interval = Some(self.duration("statistics.interval.ms"))
+            .filter(|interval| *interval > Duration::ZERO);
         let (key, linger) = ("sticky.partitioning.linger.ms", self.duration("linger.ms"));
-        settings.sticky_linger =
-            if self.is_set(key) { self.duration(key) } else { Duration::from_millis(linger.plus(linger).as_millis()) };
+        settings.sticky_linger = if self.is_set(key) {
+            self.duration(key)
+        } else {
+            Duration::from_millis(linger.plus(linger).as_millis())
+        };
         settings.topic_propagation = Some(self.duration("topic.metadata.propagation.max.ms"));
         settings.reports_end = self.is_on("enable.partition.eof");
         settings
     }
 
-    /// Returns the Java client's name and the value for each setting that producers and consumers share.
+    /// Returns the Java client's name and the value for each setting that producers and consumers
+    /// share.
     fn common_settings(&self) -> [(&'static str, &str); 3] {
         let refresh = if self.number("topic.metadata.refresh.interval.ms") > 0 {
             self.text("topic.metadata.refresh.interval.ms")
@@ -149,15 +174,21 @@ impl NativeClientConfig {
             ("transaction.timeout.ms", self.text("transaction.timeout.ms")),
             (
                 "max.in.flight.requests.per.connection",
-                if self.is_idempotent() && !self.is_set("max.in.flight") { "5" } else { self.text("max.in.flight") },
+                if self.is_idempotent() && !self.is_set("max.in.flight") {
+                    "5"
+                } else {
+                    self.text("max.in.flight")
+                },
             ),
             ("retries", self.text("retries")),
             ("delivery.timeout.ms", timeout),
             ("request.timeout.ms", &request_timeout),
             ("batch.size", self.text("batch.size")),
-            // `send` enforces the limits of the queue, so the simulated producer must never wait for memory.
+            // `send` enforces the limits of the queue, so the simulated producer must never wait
+            // for memory.
             ("buffer.memory", "1099511627776"),
-            // In librdkafka a send never blocks, so a record waits for topic metadata for up to the delivery timeout.
+            // In librdkafka a send never blocks, so a record waits for topic metadata for up to the
+            // delivery timeout.
             ("max.block.ms", timeout),
             ("partitioner", self.text("partitioner")),
             ("partitioner.adaptive.partitioning.enable", "false"),
@@ -166,9 +197,12 @@ impl NativeClientConfig {
             .chain(self.common_settings())
             .try_for_each(|(key, value)| config.set(key, value))
             .map_err(to_config_error)?;
-        config.linger = self.duration("linger.ms").min(Duration(config.delivery_timeout.0.saturating_sub(100)));
-        // `send` also enforces `message.max.bytes` for each record, and librdkafka lets a request exceed that size by its headers.
-        config.max_request_size = u32::try_from(self.number("message.max.bytes") + 128).unwrap_or(u32::MAX);
+        config.linger =
+            self.duration("linger.ms").min(Duration(config.delivery_timeout.0.saturating_sub(100)));
+        // `send` also enforces `message.max.bytes` for each record, and librdkafka lets a request
+        // exceed that size by its headers.
+        config.max_request_size =
+            u32::try_from(self.number("message.max.bytes") + 128).unwrap_or(u32::MAX);
         config.batch_size = config.batch_size.min(config.max_request_size - 128);
         Ok(config)
     }
@@ -180,9 +214,13 @@ impl NativeClientConfig {
             "error" => "none",
             _ => "latest",
         };
-        let (fetch_max_bytes, strategies) = (self.fetch_max_bytes().to_string(), self.strategies().join(","));
-        // An interval of 0 disables the periodic commits, but the consumer still commits when it loses partitions.
-        let commit_interval = Some(self.text("auto.commit.interval.ms")).filter(|interval| *interval != "0").unwrap_or(NEVER);
+        let (fetch_max_bytes, strategies) =
+            (self.fetch_max_bytes().to_string(), self.strategies().join(","));
+        // An interval of 0 disables the periodic commits, but the consumer still commits when it
+        // loses partitions.
+        let commit_interval = Some(self.text("auto.commit.interval.ms"))
+            .filter(|interval| *interval != "0")
+            .unwrap_or(NEVER);
         let renamed = [
             ("auto.offset.reset", reset),
             ("fetch.max.wait.ms", self.text("fetch.wait.max.ms")),
@@ -208,8 +246,13 @@ impl NativeClientConfig {
             "isolation.level",
             "allow.auto.create.topics",
         ];
-        let rows = renamed.into_iter().chain(unchanged.map(|key| (key, self.text(key)))).chain(self.common_settings());
-        rows.into_iter().try_for_each(|(key, value)| config.set(key, value)).map_err(to_config_error)?;
+        let rows = renamed
+            .into_iter()
+            .chain(unchanged.map(|key| (key, self.text(key))))
+            .chain(self.common_settings());
+        rows.into_iter()
+            .try_for_each(|(key, value)| config.set(key, value))
+            .map_err(to_config_error)?;
         Ok(config)
     }
 }
@@ -217,7 +260,8 @@ impl NativeClientConfig {
 /// A number of milliseconds that no run reaches.
 const NEVER: &str = "2147483647";
 
-/// Converts the error for a value that librdkafka accepts but that cannot be simulated, such as `acks=2`.
+/// Converts the error for a value that librdkafka accepts but that cannot be simulated, such as
+/// `acks=2`.
 fn to_config_error(error: ConfigError) -> KafkaError {
     KafkaError::ClientCreation(format!("the simulation does not support this setting: {error}"))
 }

@@ -11,7 +11,8 @@ use tribunal::service::client::KafkaClient;
 pub use super::poll::PartitionQueue;
 use super::poll::commit_result;
 use super::{
-    CommitMode, Consumer, ConsumerContext, ConsumerGroupMetadata, ConsumerState, DefaultConsumerContext, RebalanceProtocol,
+    CommitMode, Consumer, ConsumerContext, ConsumerGroupMetadata, ConsumerState,
+    DefaultConsumerContext, RebalanceProtocol,
 };
 use crate::client::{Client, Link, raw};
 use crate::config::{ClientConfig, FromClientConfig, FromClientConfigAndContext, Role};
@@ -24,7 +25,8 @@ use crate::util::{Timeout, locked};
 pub struct BaseConsumer<C: ConsumerContext = DefaultConsumerContext> {
     pub(super) client: Client<C>,
     pub(super) state: Arc<ConsumerState>,
-    /// The value of `enable.auto.offset.store`. If true, every returned record is included in the next commit.
+    /// The value of `enable.auto.offset.store`. If true, every returned record is included in the
+    /// next commit.
     pub(super) stores_offsets: bool,
 }
 
@@ -44,9 +46,12 @@ impl<C: ConsumerContext> FromClientConfigAndContext<C> for BaseConsumer<C> {
     fn from_config_and_context(config: &ClientConfig, context: C) -> KafkaResult<Self> {
         let config = config.create_native_config()?;
         let link = Arc::new(Link::open(&config, Role::Consumer)?);
-        let group = Some(config.text("group.id")).filter(|group| !group.is_empty()).map(str::to_owned);
-        let is_cooperative = config.strategies() == ["cooperative-sticky"] || config.text("group.protocol") == "consumer";
-        let protocol = if is_cooperative { RebalanceProtocol::Cooperative } else { RebalanceProtocol::Eager };
+        let group =
+            Some(config.text("group.id")).filter(|group| !group.is_empty()).map(str::to_owned);
+        let is_cooperative = config.strategies() == ["cooperative-sticky"]
+            || config.text("group.protocol") == "consumer";
+        let protocol =
+            if is_cooperative { RebalanceProtocol::Cooperative } else { RebalanceProtocol::Eager };
         let state = ConsumerState::new(Arc::clone(&link), group, protocol);
         let client = Client::new(link, Some(Arc::clone(&state)), context);
         Ok(Self { client, state, stores_offsets: config.is_on("enable.auto.offset.store") })
@@ -58,8 +63,9 @@ impl<C: ConsumerContext> BaseConsumer<C> {
         &self.state.link.kafka
     }
 
-    /// Returns the next record or error. Returns `None` if `timeout` elapses first. Unless the timeout is [`Timeout::Never`], the
-    /// method also returns `None` as soon as it has invoked a rebalance or commit callback.
+    /// Returns the next record or error. Returns `None` if `timeout` elapses first. Unless the
+    /// timeout is [`Timeout::Never`], the method also returns `None` as soon as it has invoked a
+    /// rebalance or commit callback.
     pub fn poll<T: Into<Timeout>>(&self, timeout: T) -> Option<KafkaResult<BorrowedMessage<'_>>> {
         self.poll_queue(&None, timeout.into())
     }
@@ -69,9 +75,15 @@ impl<C: ConsumerContext> BaseConsumer<C> {
         Iter(self)
     }
 
-    /// Moves a partition's records to a separate queue. Returns `None` if the topic name or the partition number is invalid.
-    pub fn split_partition_queue(self: &Arc<Self>, topic: &str, partition: i32) -> Option<PartitionQueue<C>> {
-        let partition = Some(named_partition(topic, partition)).filter(|_| partition >= 0 && !topic.contains('\0'))?;
+    /// Moves a partition's records to a separate queue. Returns `None` if the topic name or the
+    /// partition number is invalid.
+    pub fn split_partition_queue(
+        self: &Arc<Self>,
+        topic: &str,
+        partition: i32,
+    ) -> Option<PartitionQueue<C>> {
+        let partition = Some(named_partition(topic, partition))
+            .filter(|_| partition >= 0 && !topic.contains('\0'))?;
         locked(&self.state.inbox).split(partition.clone(), self.kafka());
         Some(PartitionQueue { consumer: Arc::clone(self), queue: Some(partition) })
     }
@@ -81,13 +93,16 @@ impl<C: ConsumerContext> BaseConsumer<C> {
         self.set_queue_callback(&None, f);
     }
 
-    /// Starts to revoke the partitions, commit and leave the group. The application must poll until [`BaseConsumer::closed`] is true.
+    /// Starts to revoke the partitions, commit and leave the group. The application must poll until
+    /// [`BaseConsumer::closed`] is true.
     ///
     /// # Errors
     /// Returns an error if the consumer has no `group.id`.
     pub fn close_queue(&self) -> KafkaResult<()> {
         self.state.require_group().map_err(KafkaError::ConsumerQueueClose)?;
-        locked(&self.state.inbox).closing.get_or_insert_with(|| (self.kafka().post(ClientCall::Leave), false));
+        locked(&self.state.inbox)
+            .closing
+            .get_or_insert_with(|| (self.kafka().post(ClientCall::Leave), false));
         Ok(())
     }
 
@@ -96,12 +111,21 @@ impl<C: ConsumerContext> BaseConsumer<C> {
         locked(&self.state.inbox).closing.is_some_and(|(_, is_done)| is_done)
     }
 
-    fn commit_offsets(&self, offsets: Option<Vec<OffsetToCommit>>, mode: CommitMode) -> KafkaResult<()> {
+    fn commit_offsets(
+        &self,
+        offsets: Option<Vec<OffsetToCommit>>,
+        mode: CommitMode,
+    ) -> KafkaResult<()> {
         self.state.require_group().map_err(KafkaError::ConsumerCommit)?;
         let is_async = matches!(mode, CommitMode::Async);
-        // librdkafka does not commit the stored offsets of lost partitions, but it sends a commit with explicit offsets.
+        // librdkafka does not commit the stored offsets of lost partitions, but it sends a commit
+        // with explicit offsets.
         if offsets.is_none() && self.assignment_lost() {
-            return if is_async { Ok(()) } else { Err(KafkaError::ConsumerCommit(RDKafkaErrorCode::AssignmentLost)) };
+            return if is_async {
+                Ok(())
+            } else {
+                Err(KafkaError::ConsumerCommit(RDKafkaErrorCode::AssignmentLost))
+            };
         }
         if is_async {
             self.kafka().call_one_way(ClientCall::CommitAsync(offsets));
@@ -115,8 +139,8 @@ impl<C: ConsumerContext> BaseConsumer<C> {
         }
     }
 
-    /// Stores the offsets of the partitions that are assigned. Another member may own the other partitions by now, so the call fails
-    /// if none of them is assigned.
+    /// Stores the offsets of the partitions that are assigned. Another member may own the other
+    /// partitions by now, so the call fails if none of them is assigned.
     fn store(&self, mut offsets: Vec<OffsetToCommit>) -> KafkaResult<()> {
         let was_empty = offsets.is_empty();
         offsets.retain(|offset| self.state.partitions().assigned.contains_key(&offset.partition));
@@ -147,8 +171,10 @@ impl<C: ConsumerContext> Consumer<C> for BaseConsumer<C> {
         let mut names: Vec<String> = topics.iter().map(|topic| (*topic).to_owned()).collect();
         names.sort();
         names.dedup();
-        let is_invalid =
-            |topic: &&str| topic.is_empty() || (topic.starts_with('^') && tribunal::pattern::Pattern::compile(topic).is_err());
+        let is_invalid = |topic: &&str| {
+            topic.is_empty()
+                || (topic.starts_with('^') && tribunal::pattern::Pattern::compile(topic).is_err())
+        };
         if topics.is_empty() || names.len() < topics.len() || topics.iter().any(is_invalid) {
             return Err(fail(RDKafkaErrorCode::InvalidArgument));
         }
@@ -172,11 +198,15 @@ impl<C: ConsumerContext> Consumer<C> for BaseConsumer<C> {
     }
 
     fn incremental_assign(&self, assignment: &TopicPartitionList) -> KafkaResult<()> {
-        self.state.incremental_assign(assignment).map_err(|code| KafkaError::Subscription(code.name()))
+        self.state
+            .incremental_assign(assignment)
+            .map_err(|code| KafkaError::Subscription(code.name()))
     }
 
     fn incremental_unassign(&self, assignment: &TopicPartitionList) -> KafkaResult<()> {
-        self.state.incremental_unassign(assignment).map_err(|code| KafkaError::Subscription(code.name()))
+        self.state
+            .incremental_unassign(assignment)
+            .map_err(|code| KafkaError::Subscription(code.name()))
     }
 
     fn assignment_lost(&self) -> bool {
@@ -184,22 +214,45 @@ impl<C: ConsumerContext> Consumer<C> for BaseConsumer<C> {
         locked(&self.state.inbox).is_lost
     }
 
-    fn seek<T: Into<Timeout>>(&self, topic: &str, partition: i32, offset: Offset, _: T) -> KafkaResult<()> {
-        let start = offset.start().ok_or_else(|| KafkaError::Seek("Local: Unrepresentable offset".to_owned()))?;
-        self.state.seek(&named_partition(topic, partition), start).map_err(|code| KafkaError::Seek(code.message()))
+    fn seek<T: Into<Timeout>>(
+        &self,
+        topic: &str,
+        partition: i32,
+        offset: Offset,
+        _: T,
+    ) -> KafkaResult<()> {
+        let start = offset
+            .start()
+            .ok_or_else(|| KafkaError::Seek("Local: Unrepresentable offset".to_owned()))?;
+        self.state
+            .seek(&named_partition(topic, partition), start)
+            .map_err(|code| KafkaError::Seek(code.message()))
     }
 
-    fn seek_partitions<T: Into<Timeout>>(&self, list: TopicPartitionList, _: T) -> KafkaResult<TopicPartitionList> {
+    fn seek_partitions<T: Into<Timeout>>(
+        &self,
+        list: TopicPartitionList,
+        _: T,
+    ) -> KafkaResult<TopicPartitionList> {
         for mut element in list.elements() {
             let start = element.offset().start().ok_or(RDKafkaErrorCode::InvalidArgument);
             let partition = named_partition(element.topic(), element.partition());
-            element
-                .set_error(start.and_then(|start| self.state.seek(&partition, start).map_err(|_| RDKafkaErrorCode::State)).err());
+            element.set_error(
+                start
+                    .and_then(|start| {
+                        self.state.seek(&partition, start).map_err(|_| RDKafkaErrorCode::State)
+                    })
+                    .err(),
+            );
         }
         Ok(list)
     }
 
-    fn commit(&self, topic_partition_list: &TopicPartitionList, mode: CommitMode) -> KafkaResult<()> {
+    fn commit(
+        &self,
+        topic_partition_list: &TopicPartitionList,
+        mode: CommitMode,
+    ) -> KafkaResult<()> {
         self.commit_offsets(Some(topic_partition_list.to_commit()), mode)
     }
 
@@ -230,7 +283,13 @@ impl<C: ConsumerContext> Consumer<C> for BaseConsumer<C> {
 
     fn subscription(&self) -> KafkaResult<TopicPartitionList> {
         self.state.require_group().map_err(KafkaError::MetadataFetch)?;
-        Ok(self.state.partitions().subscription.iter().map(|topic| (topic.clone(), -1, Offset::Invalid)).collect())
+        Ok(self
+            .state
+            .partitions()
+            .subscription
+            .iter()
+            .map(|topic| (topic.clone(), -1, Offset::Invalid))
+            .collect())
     }
 
     fn assignment(&self) -> KafkaResult<TopicPartitionList> {
@@ -241,10 +300,15 @@ impl<C: ConsumerContext> Consumer<C> for BaseConsumer<C> {
         self.committed_offsets(self.assignment()?, timeout)
     }
 
-    fn committed_offsets<T: Into<Timeout>>(&self, tpl: TopicPartitionList, timeout: T) -> KafkaResult<TopicPartitionList> {
+    fn committed_offsets<T: Into<Timeout>>(
+        &self,
+        tpl: TopicPartitionList,
+        timeout: T,
+    ) -> KafkaResult<TopicPartitionList> {
         let group = self.state.require_group().map_err(KafkaError::MetadataFetch)?;
         let command = Command::Group(GroupAdminCommand::FetchOffsets(Arc::new(group.to_owned())));
-        let responses = self.state.link.query(command, timeout.into()).map_err(KafkaError::MetadataFetch)?;
+        let responses =
+            self.state.link.query(command, timeout.into()).map_err(KafkaError::MetadataFetch)?;
         // Earlier responses are errors that were retried.
         let fetched = responses.iter().rev().find_map(|response| match response {
             Response::OffsetFetch(response) => Some(&response.partitions),
@@ -252,22 +316,33 @@ impl<C: ConsumerContext> Consumer<C> for BaseConsumer<C> {
         });
         for mut element in tpl.elements() {
             let partition = named_partition(element.topic(), element.partition());
-            let found = fetched.into_iter().flatten().find(|fetched| fetched.partition == partition);
+            let found =
+                fetched.into_iter().flatten().find(|fetched| fetched.partition == partition);
             element.set_offset(
-                found.and_then(|fetched| fetched.offset).map_or(Offset::Invalid, |offset| Offset::Offset(raw(offset))),
+                found
+                    .and_then(|fetched| fetched.offset)
+                    .map_or(Offset::Invalid, |offset| Offset::Offset(raw(offset))),
             )?;
             element.set_metadata(found.map_or("", |fetched| &fetched.metadata));
         }
         Ok(tpl)
     }
 
-    fn offsets_for_timestamp<T: Into<Timeout>>(&self, timestamp: i64, timeout: T) -> KafkaResult<TopicPartitionList> {
+    fn offsets_for_timestamp<T: Into<Timeout>>(
+        &self,
+        timestamp: i64,
+        timeout: T,
+    ) -> KafkaResult<TopicPartitionList> {
         let mut list = self.assignment()?;
         list.set_all_offsets(Offset::Offset(timestamp))?;
         self.offsets_for_times(list, timeout)
     }
 
-    fn offsets_for_times<T: Into<Timeout>>(&self, timestamps: TopicPartitionList, timeout: T) -> KafkaResult<TopicPartitionList> {
+    fn offsets_for_times<T: Into<Timeout>>(
+        &self,
+        timestamps: TopicPartitionList,
+        timeout: T,
+    ) -> KafkaResult<TopicPartitionList> {
         let timeout = timeout.into();
         if timestamps.count() == 0 {
             return Err(KafkaError::MetadataFetch(RDKafkaErrorCode::InvalidArgument));
@@ -279,9 +354,16 @@ impl<C: ConsumerContext> Consumer<C> for BaseConsumer<C> {
                 _ => OffsetSpec::Latest,
             };
             let since = if let OffsetSpec::Timestamp(since) = spec { Some(since.0) } else { None };
-            let listed = self.client.list_offsets(element.topic(), since, timeout).map_err(KafkaError::MetadataFetch)?;
-            match listed.iter().find(|(listed_spec, partition, _)| *listed_spec == spec && *partition == element.partition()) {
-                Some((.., offset)) => element.set_offset(offset.map_or(Offset::End, Offset::Offset))?,
+            let listed = self
+                .client
+                .list_offsets(element.topic(), since, timeout)
+                .map_err(KafkaError::MetadataFetch)?;
+            match listed.iter().find(|(listed_spec, partition, _)| {
+                *listed_spec == spec && *partition == element.partition()
+            }) {
+                Some((.., offset)) => {
+                    element.set_offset(offset.map_or(Offset::End, Offset::Offset))?
+                }
                 None => element.set_error(Some(RDKafkaErrorCode::UnknownPartition)),
             }
         }
@@ -289,7 +371,9 @@ impl<C: ConsumerContext> Consumer<C> for BaseConsumer<C> {
     }
 
     fn position(&self) -> KafkaResult<TopicPartitionList> {
-        self.state.list(|assigned| assigned.position.map_or(Offset::Invalid, Offset::Offset)).map_err(KafkaError::MetadataFetch)
+        self.state
+            .list(|assigned| assigned.position.map_or(Offset::Invalid, Offset::Offset))
+            .map_err(KafkaError::MetadataFetch)
     }
 
     fn pause(&self, partitions: &TopicPartitionList) -> KafkaResult<()> {
@@ -308,12 +392,14 @@ impl<C: ConsumerContext> Consumer<C> for BaseConsumer<C> {
 }
 
 impl<C: ConsumerContext> Drop for BaseConsumer<C> {
-    /// Invokes the revoke callback, commits if auto-commit is enabled, and leaves the group. As in `rdkafka`, the destructor blocks.
+    /// Invokes the revoke callback, commits if auto-commit is enabled, and leaves the group. As in
+    /// `rdkafka`, the destructor blocks.
     fn drop(&mut self) {
         locked(&self.state.inbox).set_callback(&None, None);
         if self.state.link.can_block() && self.state.group.is_some() {
-            // `rdkafka` polls while librdkafka's thread begins to close the consumer. The first polls can still take prefetched
-            // records, which are discarded although their offsets are stored. One such poll represents that race.
+            // `rdkafka` polls while librdkafka's thread begins to close the consumer. The first
+            // polls can still take prefetched records, which are discarded although their offsets
+            // are stored. One such poll represents that race.
             if self.stores_offsets && locked(&self.state.inbox).closing.is_none() {
                 self.poll(Duration::ZERO);
             }

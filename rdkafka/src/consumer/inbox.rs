@@ -1,13 +1,16 @@
 //! A consumer's queues, which hold records, errors and callbacks until the application polls.
 //!
-//! The records stay in the simulated consumer until a poll asks for one, so that the trace shows when the application received each
-//! record. A poll is pending there only while the application is waiting, because a pending poll suspends `max.poll.interval.ms`.
+//! The records stay in the simulated consumer until a poll asks for one, so that the trace shows
+//! when the application received each record. A poll is pending there only while the application is
+//! waiting, because a pending poll suspends `max.poll.interval.ms`.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::task::Waker;
 
-use tribunal::context::{ClientCall, ClientNotice, ClientReply, ConsumerQueue, PartitionStatistics};
+use tribunal::context::{
+    ClientCall, ClientNotice, ClientReply, ConsumerQueue, PartitionStatistics,
+};
 use tribunal::protocol::NamedPartition;
 use tribunal::service::client::KafkaClient;
 
@@ -73,7 +76,11 @@ impl Inbox {
         kafka.call_one_way(ClientCall::SplitQueue(partition));
     }
 
-    pub(super) fn set_callback(&mut self, name: &ConsumerQueue, callback: Option<NonEmptyCallback>) {
+    pub(super) fn set_callback(
+        &mut self,
+        name: &ConsumerQueue,
+        callback: Option<NonEmptyCallback>,
+    ) {
         self.queue(name).on_nonempty = callback;
     }
 
@@ -87,14 +94,18 @@ impl Inbox {
                     continue;
                 }
                 reply => {
-                    self.queues.values_mut().for_each(|queue| _ = queue.poll.take_if(|poll| *poll == number));
+                    self.queues
+                        .values_mut()
+                        .for_each(|queue| _ = queue.poll.take_if(|poll| *poll == number));
                     self.push(Entry::Reply(reply));
                     continue;
                 }
             };
             match notice {
                 ClientNotice::Disconnected(disconnection) => {
-                    link.on_disconnect(disconnection).into_iter().for_each(|report| self.push(Entry::Report(report)));
+                    link.on_disconnect(disconnection)
+                        .into_iter()
+                        .for_each(|report| self.push(Entry::Report(report)));
                 }
                 ClientNotice::Statistics(partitions) => self.push(Entry::Statistics(partitions)),
                 ClientNotice::QueueNonEmpty(name) => {
@@ -110,8 +121,11 @@ impl Inbox {
 
     fn push(&mut self, entry: Entry) {
         let is_split = |name: &ConsumerQueue| self.queues.contains_key(name);
-        let name =
-            entry.position().filter(|_| self.queues.len() > 1).map(|(partition, _)| Some(partition.clone())).filter(is_split);
+        let name = entry
+            .position()
+            .filter(|_| self.queues.len() > 1)
+            .map(|(partition, _)| Some(partition.clone()))
+            .filter(is_split);
         let queue = self.queues.entry(name.flatten()).or_default();
         // The simulated consumer sends a separate notice when it has a reply for an idle queue.
         if queue.entries.is_empty() && !matches!(entry, Entry::Reply(_)) {
@@ -126,29 +140,45 @@ impl Inbox {
     }
 
     /// Asks the simulated consumer for the next entry of a queue, unless a poll is already pending.
-    pub(super) fn request(&mut self, name: &ConsumerQueue, waker: Option<&Waker>, kafka: &KafkaClient) {
+    pub(super) fn request(
+        &mut self,
+        name: &ConsumerQueue,
+        waker: Option<&Waker>,
+        kafka: &KafkaClient,
+    ) {
         let queue = self.queue(name);
         queue.poll.get_or_insert_with(|| kafka.post(ClientCall::PollQueue(name.clone())));
-        if let Some(waker) = waker.filter(|waker| !queue.wakers.iter().any(|other| other.will_wake(waker))) {
+        if let Some(waker) =
+            waker.filter(|waker| !queue.wakers.iter().any(|other| other.will_wake(waker)))
+        {
             queue.wakers.push(waker.clone());
         }
     }
 
-    /// Forgets the pending poll of a queue, and returns whether there was one. Any other task that is waiting for the queue is woken by
-    /// the next [`Inbox::drain_replies`], and then polls again.
+    /// Forgets the pending poll of a queue, and returns whether there was one. Any other task that
+    /// is waiting for the queue is woken by the next [`Inbox::drain_replies`], and then polls
+    /// again.
     pub(super) fn cancel_poll(&mut self, name: &ConsumerQueue, caller: Option<&Waker>) -> bool {
         let queue = self.queues.entry(name.clone()).or_default();
-        self.wakeups.0.extend(queue.wakers.drain(..).filter(|waker| caller.is_none_or(|caller| !caller.will_wake(waker))));
+        self.wakeups.0.extend(
+            queue
+                .wakers
+                .drain(..)
+                .filter(|waker| caller.is_none_or(|caller| !caller.will_wake(waker))),
+        );
         queue.poll.take().is_some()
     }
 
-    /// Discards the records of a partition that were polled but not yet returned. Returns the first offset that was discarded.
+    /// Discards the records of a partition that were polled but not yet returned. Returns the first
+    /// offset that was discarded.
     pub(super) fn discard(&mut self, partition: &NamedPartition) -> Option<tribunal::Offset> {
         let mut first = None;
         for queue in self.queues.values_mut() {
             queue.entries.retain(|entry| {
-                let offset =
-                    entry.position().filter(|(entry_partition, _)| *entry_partition == partition).map(|(_, offset)| offset);
+                let offset = entry
+                    .position()
+                    .filter(|(entry_partition, _)| *entry_partition == partition)
+                    .map(|(_, offset)| offset);
                 first = first.or(offset);
                 offset.is_none()
             });

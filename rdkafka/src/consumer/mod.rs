@@ -48,17 +48,24 @@ impl<'a> Rebalance<'a> {
 
 /// The consumer's callbacks, which are invoked during polls.
 pub trait ConsumerContext: ClientContext + Sized {
-    /// Handles a rebalance. The default implementation calls `pre_rebalance`, updates the assignment, and then calls
-    /// `post_rebalance`. Any other implementation must also update the assignment, or the consumer receives no records.
+    /// Handles a rebalance. The default implementation calls `pre_rebalance`, updates the
+    /// assignment, and then calls `post_rebalance`. Any other implementation must also update the
+    /// assignment, or the consumer receives no records.
     #[cfg(not(feature = "api-0-36"))]
-    fn rebalance(&self, base_consumer: &BaseConsumer<Self>, err: RDKafkaRespErr, tpl: &mut TopicPartitionList) {
+    fn rebalance(
+        &self,
+        base_consumer: &BaseConsumer<Self>,
+        err: RDKafkaRespErr,
+        tpl: &mut TopicPartitionList,
+    ) {
         let rebalance = Rebalance::from_code(err, tpl);
         self.pre_rebalance(base_consumer, &rebalance);
         base_consumer.state.apply_rebalance(err, tpl);
         self.post_rebalance(base_consumer, &rebalance);
     }
 
-    /// Called before the assignment changes. Offsets committed here take effect before the partitions are revoked.
+    /// Called before the assignment changes. Offsets committed here take effect before the
+    /// partitions are revoked.
     #[cfg(not(feature = "api-0-36"))]
     fn pre_rebalance(&self, base_consumer: &BaseConsumer<Self>, rebalance: &Rebalance<'_>) {
         let _ = (base_consumer, rebalance);
@@ -70,10 +77,15 @@ pub trait ConsumerContext: ClientContext + Sized {
         let _ = (base_consumer, rebalance);
     }
 
-    /// Handles a rebalance. The default implementation calls `pre_rebalance`, updates the assignment, and then calls
-    /// `post_rebalance`.
+    /// Handles a rebalance. The default implementation calls `pre_rebalance`, updates the
+    /// assignment, and then calls `post_rebalance`.
     #[cfg(feature = "api-0-36")]
-    fn rebalance(&self, native_client: &crate::client::NativeClient, err: RDKafkaRespErr, tpl: &mut TopicPartitionList) {
+    fn rebalance(
+        &self,
+        native_client: &crate::client::NativeClient,
+        err: RDKafkaRespErr,
+        tpl: &mut TopicPartitionList,
+    ) {
         let rebalance = Rebalance::from_code(err, tpl);
         self.pre_rebalance(&rebalance);
         native_client.consumer.iter().for_each(|state| state.apply_rebalance(err, tpl));
@@ -149,7 +161,8 @@ where
     /// Subscribes to the given topics as a member of the consumer group.
     fn subscribe(&self, topics: &[&str]) -> KafkaResult<()>;
 
-    /// Unsubscribes from all topics. The next poll revokes the partitions, after which the consumer leaves the group.
+    /// Unsubscribes from all topics. The next poll revokes the partitions, after which the consumer
+    /// leaves the group.
     fn unsubscribe(&self);
 
     /// Sets the partitions that the consumer fetches, without affecting its group membership.
@@ -164,18 +177,32 @@ where
     /// Removes the given partitions from the current assignment.
     fn incremental_unassign(&self, assignment: &TopicPartitionList) -> KafkaResult<()>;
 
-    /// Returns whether the consumer lost its partitions involuntarily in this rebalance. Other members may already own lost
-    /// partitions.
+    /// Returns whether the consumer lost its partitions involuntarily in this rebalance. Other
+    /// members may already own lost partitions.
     fn assignment_lost(&self) -> bool;
 
     /// Moves the consumer's position in a partition to `offset`.
-    fn seek<T: Into<Timeout>>(&self, topic: &str, partition: i32, offset: Offset, timeout: T) -> KafkaResult<()>;
+    fn seek<T: Into<Timeout>>(
+        &self,
+        topic: &str,
+        partition: i32,
+        offset: Offset,
+        timeout: T,
+    ) -> KafkaResult<()>;
 
     /// Moves the consumer's position in several partitions.
-    fn seek_partitions<T: Into<Timeout>>(&self, list: TopicPartitionList, timeout: T) -> KafkaResult<TopicPartitionList>;
+    fn seek_partitions<T: Into<Timeout>>(
+        &self,
+        list: TopicPartitionList,
+        timeout: T,
+    ) -> KafkaResult<TopicPartitionList>;
 
     /// Commits the given offsets.
-    fn commit(&self, topic_partition_list: &TopicPartitionList, mode: CommitMode) -> KafkaResult<()>;
+    fn commit(
+        &self,
+        topic_partition_list: &TopicPartitionList,
+        mode: CommitMode,
+    ) -> KafkaResult<()>;
 
     /// Commits the stored offsets.
     fn commit_consumer_state(&self, mode: CommitMode) -> KafkaResult<()>;
@@ -189,7 +216,8 @@ where
     /// Stores the given record's offset plus one, to be included in the next commit.
     fn store_offset_from_message(&self, message: &BorrowedMessage<'_>) -> KafkaResult<()>;
 
-    /// Stores the given offsets for the next commit. This method requires `enable.auto.offset.store=false`.
+    /// Stores the given offsets for the next commit. This method requires
+    /// `enable.auto.offset.store=false`.
     fn store_offsets(&self, tpl: &TopicPartitionList) -> KafkaResult<()>;
 
     /// Returns the subscribed topics.
@@ -204,15 +232,29 @@ where
         Self: Sized;
 
     /// Returns the committed offsets of the given partitions.
-    fn committed_offsets<T: Into<Timeout>>(&self, tpl: TopicPartitionList, timeout: T) -> KafkaResult<TopicPartitionList>;
+    fn committed_offsets<T: Into<Timeout>>(
+        &self,
+        tpl: TopicPartitionList,
+        timeout: T,
+    ) -> KafkaResult<TopicPartitionList>;
 
-    /// Returns, for each assigned partition, the earliest offset whose timestamp is at least `timestamp`.
-    fn offsets_for_timestamp<T: Into<Timeout>>(&self, timestamp: i64, timeout: T) -> KafkaResult<TopicPartitionList>
+    /// Returns, for each assigned partition, the earliest offset whose timestamp is at least
+    /// `timestamp`.
+    fn offsets_for_timestamp<T: Into<Timeout>>(
+        &self,
+        timestamp: i64,
+        timeout: T,
+    ) -> KafkaResult<TopicPartitionList>
     where
         Self: Sized;
 
-    /// Looks up offsets by timestamp, taking each partition's timestamp from its offset field in `timestamps`.
-    fn offsets_for_times<T: Into<Timeout>>(&self, timestamps: TopicPartitionList, timeout: T) -> KafkaResult<TopicPartitionList>
+    /// Looks up offsets by timestamp, taking each partition's timestamp from its offset field in
+    /// `timestamps`.
+    fn offsets_for_times<T: Into<Timeout>>(
+        &self,
+        timestamps: TopicPartitionList,
+        timeout: T,
+    ) -> KafkaResult<TopicPartitionList>
     where
         Self: Sized;
 
@@ -220,7 +262,11 @@ where
     fn position(&self) -> KafkaResult<TopicPartitionList>;
 
     /// Fetches metadata for the brokers and for one topic, or for all topics if `topic` is `None`.
-    fn fetch_metadata<T: Into<Timeout>>(&self, topic: Option<&str>, timeout: T) -> KafkaResult<Metadata>
+    fn fetch_metadata<T: Into<Timeout>>(
+        &self,
+        topic: Option<&str>,
+        timeout: T,
+    ) -> KafkaResult<Metadata>
     where
         Self: Sized,
     {
@@ -228,7 +274,12 @@ where
     }
 
     /// Returns a partition's low and high watermarks.
-    fn fetch_watermarks<T: Into<Timeout>>(&self, topic: &str, partition: i32, timeout: T) -> KafkaResult<(i64, i64)>
+    fn fetch_watermarks<T: Into<Timeout>>(
+        &self,
+        topic: &str,
+        partition: i32,
+        timeout: T,
+    ) -> KafkaResult<(i64, i64)>
     where
         Self: Sized,
     {
@@ -236,7 +287,11 @@ where
     }
 
     /// Describes one consumer group, or all groups if `group` is `None`.
-    fn fetch_group_list<T: Into<Timeout>>(&self, group: Option<&str>, timeout: T) -> KafkaResult<GroupList>
+    fn fetch_group_list<T: Into<Timeout>>(
+        &self,
+        group: Option<&str>,
+        timeout: T,
+    ) -> KafkaResult<GroupList>
     where
         Self: Sized,
     {

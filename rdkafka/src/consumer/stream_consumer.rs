@@ -10,7 +10,8 @@ use tribunal::context::ConsumerQueue;
 
 use super::base_consumer::PartitionQueue;
 use super::{
-    BaseConsumer, CommitMode, Consumer, ConsumerContext, ConsumerGroupMetadata, DefaultConsumerContext, RebalanceProtocol,
+    BaseConsumer, CommitMode, Consumer, ConsumerContext, ConsumerGroupMetadata,
+    DefaultConsumerContext, RebalanceProtocol,
 };
 use crate::client::Client;
 use crate::config::{ClientConfig, FromClientConfig, FromClientConfigAndContext};
@@ -54,7 +55,8 @@ impl<C: ConsumerContext> Drop for MessageStream<'_, C> {
     }
 }
 
-/// The records of one partition, which [`StreamConsumer::split_partition_queue`] has separated from the consumer's other records.
+/// The records of one partition, which [`StreamConsumer::split_partition_queue`] has separated from
+/// the consumer's other records.
 pub struct StreamPartitionQueue<C: ConsumerContext, R = DefaultRuntime> {
     queue: PartitionQueue<C>,
     runtime: PhantomData<R>,
@@ -88,9 +90,14 @@ impl<R: AsyncRuntime> FromClientConfig for StreamConsumer<DefaultConsumerContext
     }
 }
 
-impl<C: ConsumerContext + 'static, R: AsyncRuntime> FromClientConfigAndContext<C> for StreamConsumer<C, R> {
+impl<C: ConsumerContext + 'static, R: AsyncRuntime> FromClientConfigAndContext<C>
+    for StreamConsumer<C, R>
+{
     fn from_config_and_context(config: &ClientConfig, context: C) -> KafkaResult<Self> {
-        Ok(Self { base: Arc::new(BaseConsumer::from_config_and_context(config, context)?), runtime: PhantomData })
+        Ok(Self {
+            base: Arc::new(BaseConsumer::from_config_and_context(config, context)?),
+            runtime: PhantomData,
+        })
     }
 }
 
@@ -104,16 +111,24 @@ impl<C: ConsumerContext + 'static, R> StreamConsumer<C, R> {
     /// Waits for the next record.
     ///
     /// # Errors
-    /// Returns an error if consumption fails, and also if a connection fails. The consumer recovers automatically from every error except
-    /// [`KafkaError::MessageConsumptionFatal`].
+    /// Returns an error if consumption fails, and also if a connection fails. The consumer recovers
+    /// automatically from every error except [`KafkaError::MessageConsumptionFatal`].
     pub async fn recv(&self) -> Result<BorrowedMessage<'_>, KafkaError> {
         self.stream().next_message().await
     }
 
-    /// Moves a partition's records to a separate queue. Returns `None` if the topic name or the partition number is invalid.
+    /// Moves a partition's records to a separate queue. Returns `None` if the topic name or the
+    /// partition number is invalid.
     #[must_use]
-    pub fn split_partition_queue(self: &Arc<Self>, topic: &str, partition: i32) -> Option<StreamPartitionQueue<C, R>> {
-        Some(StreamPartitionQueue { queue: self.base.split_partition_queue(topic, partition)?, runtime: PhantomData })
+    pub fn split_partition_queue(
+        self: &Arc<Self>,
+        topic: &str,
+        partition: i32,
+    ) -> Option<StreamPartitionQueue<C, R>> {
+        Some(StreamPartitionQueue {
+            queue: self.base.split_partition_queue(topic, partition)?,
+            runtime: PhantomData,
+        })
     }
 }
 
@@ -129,20 +144,34 @@ impl<C: ConsumerContext, R> Consumer<C> for StreamConsumer<C, R> {
         fn incremental_assign(&self, assignment: &TopicPartitionList) -> KafkaResult<()>;
         fn incremental_unassign(&self, assignment: &TopicPartitionList) -> KafkaResult<()>;
         fn assignment_lost(&self) -> bool;
-        fn seek<T: Into<Timeout>>(&self, topic: &str, partition: i32, offset: Offset, timeout: T) -> KafkaResult<()>;
-        fn seek_partitions<T: Into<Timeout>>(&self, list: TopicPartitionList, timeout: T) -> KafkaResult<TopicPartitionList>;
-        fn commit(&self, topic_partition_list: &TopicPartitionList, mode: CommitMode) -> KafkaResult<()>;
+        fn seek<T: Into<Timeout>>(
+            &self, topic: &str, partition: i32, offset: Offset, timeout: T
+        ) -> KafkaResult<()>;
+        fn seek_partitions<T: Into<Timeout>>(
+            &self, list: TopicPartitionList, timeout: T
+        ) -> KafkaResult<TopicPartitionList>;
+        fn commit(
+            &self, topic_partition_list: &TopicPartitionList, mode: CommitMode
+        ) -> KafkaResult<()>;
         fn commit_consumer_state(&self, mode: CommitMode) -> KafkaResult<()>;
-        fn commit_message(&self, message: &BorrowedMessage<'_>, mode: CommitMode) -> KafkaResult<()>;
+        fn commit_message(
+            &self, message: &BorrowedMessage<'_>, mode: CommitMode
+        ) -> KafkaResult<()>;
         fn store_offset(&self, topic: &str, partition: i32, offset: i64) -> KafkaResult<()>;
         fn store_offset_from_message(&self, message: &BorrowedMessage<'_>) -> KafkaResult<()>;
         fn store_offsets(&self, tpl: &TopicPartitionList) -> KafkaResult<()>;
         fn subscription(&self) -> KafkaResult<TopicPartitionList>;
         fn assignment(&self) -> KafkaResult<TopicPartitionList>;
         fn committed<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<TopicPartitionList>;
-        fn committed_offsets<T: Into<Timeout>>(&self, tpl: TopicPartitionList, timeout: T) -> KafkaResult<TopicPartitionList>;
-        fn offsets_for_timestamp<T: Into<Timeout>>(&self, timestamp: i64, timeout: T) -> KafkaResult<TopicPartitionList>;
-        fn offsets_for_times<T: Into<Timeout>>(&self, timestamps: TopicPartitionList, timeout: T) -> KafkaResult<TopicPartitionList>;
+        fn committed_offsets<T: Into<Timeout>>(
+            &self, tpl: TopicPartitionList, timeout: T
+        ) -> KafkaResult<TopicPartitionList>;
+        fn offsets_for_timestamp<T: Into<Timeout>>(
+            &self, timestamp: i64, timeout: T
+        ) -> KafkaResult<TopicPartitionList>;
+        fn offsets_for_times<T: Into<Timeout>>(
+            &self, timestamps: TopicPartitionList, timeout: T
+        ) -> KafkaResult<TopicPartitionList>;
         fn position(&self) -> KafkaResult<TopicPartitionList>;
         fn pause(&self, partitions: &TopicPartitionList) -> KafkaResult<()>;
         fn resume(&self, partitions: &TopicPartitionList) -> KafkaResult<()>;

@@ -12,7 +12,10 @@ use tribunal::service::client::Reply;
 
 use super::queue::{Event, Leaders, Queue, UnpartitionedRecord, partition_index, transaction_code};
 pub use super::threaded_producer::ThreadedProducer;
-use super::{DefaultProducerContext, NoCustomPartitioner, PARTITION_UA, Partitioner, Producer, ProducerContext, PurgeConfig};
+use super::{
+    DefaultProducerContext, NoCustomPartitioner, PARTITION_UA, Partitioner, Producer,
+    ProducerContext, PurgeConfig,
+};
 use crate::client::{Client, Link};
 use crate::config::{ClientConfig, FromClientConfig, FromClientConfigAndContext, Role};
 use crate::consumer::ConsumerGroupMetadata;
@@ -22,7 +25,8 @@ use crate::message::{BorrowedMessage, OwnedHeaders, ToBytes};
 use crate::topic_partition_list::TopicPartitionList;
 use crate::util::{Deadline, IntoOpaque, Timeout, current_time_millis, locked};
 
-/// The timeout of each poll that `rdkafka` makes in `flush` and in the thread of a [`ThreadedProducer`].
+/// The timeout of each poll that `rdkafka` makes in `flush` and in the thread of a
+/// [`ThreadedProducer`].
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A record to send with a [`BaseProducer`] or a [`ThreadedProducer`].
@@ -56,7 +60,15 @@ impl<'a, K: ToBytes + ?Sized, P: ToBytes + ?Sized, D: IntoOpaque> BaseRecord<'a,
     /// Creates a record for the given topic, with a value to pass to the delivery callback.
     #[must_use]
     pub fn with_opaque_to(topic: &'a str, delivery_opaque: D) -> Self {
-        Self { topic, partition: None, payload: None, key: None, timestamp: None, headers: None, delivery_opaque }
+        Self {
+            topic,
+            partition: None,
+            payload: None,
+            key: None,
+            timestamp: None,
+            headers: None,
+            delivery_opaque,
+        }
     }
 
     record_setters!();
@@ -76,24 +88,32 @@ impl<'a, K: ToBytes + ?Sized, P: ToBytes + ?Sized, D: IntoOpaque> BaseRecord<'a,
     fn to_record(&self) -> NewRecord {
         let bytes = |part: &[u8]| bytes::Bytes::copy_from_slice(part);
         // librdkafka treats the timestamp 0 as "not set".
-        let timestamp = self.timestamp.filter(|timestamp| *timestamp != 0).unwrap_or_else(current_time_millis);
+        let timestamp =
+            self.timestamp.filter(|timestamp| *timestamp != 0).unwrap_or_else(current_time_millis);
         NewRecord {
             key: self.key.map(|key| bytes(key.to_bytes())),
             value: self.payload.map(|payload| bytes(payload.to_bytes())),
             headers: self.headers.as_ref().map(OwnedHeaders::to_record).unwrap_or_default(),
-            partition: self.partition.filter(|partition| *partition != PARTITION_UA).map(partition_index),
+            partition: self
+                .partition
+                .filter(|partition| *partition != PARTITION_UA)
+                .map(partition_index),
             timestamp: Some(tribunal::time::Timestamp(timestamp)),
         }
     }
 }
 
 /// A producer whose delivery callbacks are invoked by [`BaseProducer::poll`].
-pub struct BaseProducer<C: ProducerContext<Part> = DefaultProducerContext, Part: Partitioner = NoCustomPartitioner> {
+pub struct BaseProducer<
+    C: ProducerContext<Part> = DefaultProducerContext,
+    Part: Partitioner = NoCustomPartitioner,
+> {
     client: Client<C>,
     queue: Mutex<Queue<C::DeliveryOpaque>>,
     /// Whether records without a key go to a sticky partition instead of to the custom partitioner.
     is_sticky: bool,
-    /// A transactional call that has timed out. The call continues in the background, and repeating it resumes the wait.
+    /// A transactional call that has timed out. The call continues in the background, and repeating
+    /// it resumes the wait.
     pending_call: Mutex<Option<(TransactionCall, Reply)>>,
     partitioner: PhantomData<Part>,
 }
@@ -110,7 +130,9 @@ impl FromClientConfig for BaseProducer {
     }
 }
 
-impl<C: ProducerContext<Part>, Part: Partitioner> FromClientConfigAndContext<C> for BaseProducer<C, Part> {
+impl<C: ProducerContext<Part>, Part: Partitioner> FromClientConfigAndContext<C>
+    for BaseProducer<C, Part>
+{
     fn from_config_and_context(config: &ClientConfig, context: C) -> KafkaResult<Self> {
         let config = config.create_native_config()?;
         Ok(Self {
@@ -132,15 +154,20 @@ impl<C: ProducerContext<Part>, Part: Partitioner> BaseProducer<C, Part> {
     fn queue(&self) -> MutexGuard<'_, Queue<C::DeliveryOpaque>> {
         let unpartitioned = locked(&self.queue).drain_replies(self.link());
         for UnpartitionedRecord { topic, key, leaders } in unpartitioned {
-            let partition = partition_index(self.choose_partition(&topic, key.as_deref(), &leaders));
+            let partition =
+                partition_index(self.choose_partition(&topic, key.as_deref(), &leaders));
             self.link().kafka.call_one_way(ClientCall::SetPartition(topic, partition));
         }
         locked(&self.queue)
     }
 
     fn choose_partition(&self, topic: &str, key: Option<&[u8]>, leaders: &Leaders) -> i32 {
-        let has_leader =
-            |partition: i32| usize::try_from(partition).ok().and_then(|index| leaders.get(index)).is_some_and(Option::is_some);
+        let has_leader = |partition: i32| {
+            usize::try_from(partition)
+                .ok()
+                .and_then(|index| leaders.get(index))
+                .is_some_and(Option::is_some)
+        };
         let count = i32::try_from(leaders.len()).unwrap_or(i32::MAX);
         self.client
             .context()
@@ -151,8 +178,8 @@ impl<C: ProducerContext<Part>, Part: Partitioner> BaseProducer<C, Part> {
     /// Enqueues a record for sending.
     ///
     /// # Errors
-    /// Returns the record if the queue is full, the record is too large, its partition or topic is known not to exist, no
-    /// transaction is open, or the producer has had a fatal error.
+    /// Returns the record if the queue is full, the record is too large, its partition or topic is
+    /// known not to exist, no transaction is open, or the producer has had a fatal error.
     #[allow(clippy::type_complexity, reason = "the signature must match rdkafka")]
     pub fn send<'a, K: ToBytes + ?Sized, P: ToBytes + ?Sized>(
         &self,
@@ -165,21 +192,39 @@ impl<C: ProducerContext<Part>, Part: Partitioner> BaseProducer<C, Part> {
         let mut needs_partitioner = new.partition.is_none()
             && (new.key.is_some() || !self.is_sticky)
             && self.client.context().get_custom_partitioner().is_some();
-        if let Some(leaders) = needs_partitioner.then(|| self.queue().leaders(record.topic).cloned()).flatten() {
-            new.partition = Some(partition_index(self.choose_partition(record.topic, new.key.as_deref(), &leaders)));
+        if let Some(leaders) =
+            needs_partitioner.then(|| self.queue().leaders(record.topic).cloned()).flatten()
+        {
+            new.partition = Some(partition_index(self.choose_partition(
+                record.topic,
+                new.key.as_deref(),
+                &leaders,
+            )));
             needs_partitioner = false;
         }
         let mut queue = self.queue();
-        match self.link().fatal_error().map(|_| RDKafkaErrorCode::Fatal).or_else(|| queue.rejection(record.topic, &new)) {
+        match self
+            .link()
+            .fatal_error()
+            .map(|_| RDKafkaErrorCode::Fatal)
+            .or_else(|| queue.rejection(record.topic, &new))
+        {
             Some(code) => Err((KafkaError::MessageProduction(code), record)),
             None => {
-                queue.push(self.link(), record.topic, new, record.delivery_opaque, needs_partitioner);
+                queue.push(
+                    self.link(),
+                    record.topic,
+                    new,
+                    record.delivery_opaque,
+                    needs_partitioner,
+                );
                 Ok(())
             }
         }
     }
 
-    /// Invokes callbacks until `timeout` has elapsed. As in `rdkafka`, the method does not return early.
+    /// Invokes callbacks until `timeout` has elapsed. As in `rdkafka`, the method does not return
+    /// early.
     pub fn poll<T: Into<Timeout>>(&self, timeout: T) {
         self.serve_until(Deadline::after(timeout.into().to_simulated()));
     }
@@ -212,7 +257,12 @@ impl<C: ProducerContext<Part>, Part: Partitioner> BaseProducer<C, Part> {
         }
     }
 
-    fn transact(&self, call: TransactionCall, offsets: Option<ConsumedOffsets>, deadline: Deadline) -> KafkaResult<()> {
+    fn transact(
+        &self,
+        call: TransactionCall,
+        offsets: Option<ConsumedOffsets>,
+        deadline: Deadline,
+    ) -> KafkaResult<()> {
         let error = |code, action| Err(KafkaError::Transaction(RDKafkaError::new(code, action)));
         if self.queue().transaction.is_none() {
             return error(RDKafkaErrorCode::NotConfigured, RequiredAction::None);
@@ -234,8 +284,12 @@ impl<C: ProducerContext<Part>, Part: Partitioner> BaseProducer<C, Part> {
         };
         let Some(code) = code.map(transaction_code) else { return Ok(()) };
         match self.queue().transaction {
-            Some((ProducerState::FatalError, cause)) => error(cause.unwrap_or(code), RequiredAction::Replace),
-            Some((ProducerState::AbortableError, cause)) => error(cause.unwrap_or(code), RequiredAction::Abort),
+            Some((ProducerState::FatalError, cause)) => {
+                error(cause.unwrap_or(code), RequiredAction::Replace)
+            }
+            Some((ProducerState::AbortableError, cause)) => {
+                error(cause.unwrap_or(code), RequiredAction::Abort)
+            }
             _ if code == RDKafkaErrorCode::OperationTimedOut => error(code, RequiredAction::Retry),
             _ => error(code, RequiredAction::None),
         }
@@ -260,13 +314,16 @@ impl<C: ProducerContext<Part>, Part: Partitioner> Producer<C, Part> for BaseProd
             if deadline.has_passed() || !self.link().can_block() {
                 return Err(KafkaError::Flush(RDKafkaErrorCode::OperationTimedOut));
             }
-            self.serve_until(Deadline::after(Some(deadline.remaining().unwrap_or(POLL_INTERVAL).min(POLL_INTERVAL))));
+            self.serve_until(Deadline::after(Some(
+                deadline.remaining().unwrap_or(POLL_INTERVAL).min(POLL_INTERVAL),
+            )));
         }
         Ok(())
     }
 
     fn purge(&self, PurgeConfig { queue, inflight, non_blocking }: PurgeConfig) {
-        let mut reply = self.link().kafka.call(ClientCall::Purge { queued: queue, in_flight: inflight });
+        let mut reply =
+            self.link().kafka.call(ClientCall::Purge { queued: queue, in_flight: inflight });
         if !non_blocking {
             reply.wait(None);
         }
@@ -290,7 +347,11 @@ impl<C: ProducerContext<Part>, Part: Partitioner> Producer<C, Part> for BaseProd
         if consumed.partitions.is_empty() {
             return Ok(());
         }
-        self.transact(TransactionCall::SendOffsets, Some(consumed), Deadline::after(timeout.into().to_simulated()))
+        self.transact(
+            TransactionCall::SendOffsets,
+            Some(consumed),
+            Deadline::after(timeout.into().to_simulated()),
+        )
     }
 
     fn commit_transaction<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()> {
@@ -301,23 +362,32 @@ impl<C: ProducerContext<Part>, Part: Partitioner> Producer<C, Part> for BaseProd
 
     fn abort_transaction<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()> {
         let deadline = Deadline::after(timeout.into().to_simulated());
-        if matches!(self.queue().transaction, Some((ProducerState::InTransaction | ProducerState::AbortableError, _))) {
+        if matches!(
+            self.queue().transaction,
+            Some((ProducerState::InTransaction | ProducerState::AbortableError, _))
+        ) {
             self.purge(PurgeConfig::default().queue());
         }
-        // librdkafka waits until all delivery reports have been served, but does not serve them. Unless the producer has a polling
-        // thread, the application must flush first.
+        // librdkafka waits until all delivery reports have been served, but does not serve them.
+        // Unless the producer has a polling thread, the application must flush first.
         while self.queue().len() > 0 && self.link().can_block() {
             if deadline.has_passed() {
-                return Err(KafkaError::Transaction(RDKafkaError::new(RDKafkaErrorCode::OperationTimedOut, RequiredAction::Retry)));
+                return Err(KafkaError::Transaction(RDKafkaError::new(
+                    RDKafkaErrorCode::OperationTimedOut,
+                    RequiredAction::Retry,
+                )));
             }
-            self.link().kafka.wait_for_mailbox(Some(deadline.remaining().unwrap_or(POLL_INTERVAL).min(Duration::from_millis(10))));
+            self.link().kafka.wait_for_mailbox(Some(
+                deadline.remaining().unwrap_or(POLL_INTERVAL).min(Duration::from_millis(10)),
+            ));
         }
         self.transact(TransactionCall::Abort, None, deadline)
     }
 }
 
 impl<C: ProducerContext<Part>, Part: Partitioner> Drop for BaseProducer<C, Part> {
-    /// Purges the outstanding records, as `rdkafka` does. Call [`Producer::flush`] first to avoid losing records.
+    /// Purges the outstanding records, as `rdkafka` does. Call [`Producer::flush`] first to avoid
+    /// losing records.
     fn drop(&mut self) {
         if self.link().can_block() && self.queue().len() > 0 {
             self.purge(PurgeConfig::default().queue().inflight());

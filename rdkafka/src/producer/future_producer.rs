@@ -11,7 +11,8 @@ use std::time::Duration;
 use futures_channel::oneshot::{self, Canceled};
 
 use super::{
-    BaseRecord, DeliveryResult, NoCustomPartitioner, Partitioner, Producer, ProducerContext, ThreadedProducer, delegate_producer,
+    BaseRecord, DeliveryResult, NoCustomPartitioner, Partitioner, Producer, ProducerContext,
+    ThreadedProducer, delegate_producer,
 };
 use crate::client::{ClientContext, DefaultClientContext, OAuthToken};
 use crate::config::{ClientConfig, FromClientConfig, FromClientConfigAndContext, RDKafkaLogLevel};
@@ -65,7 +66,8 @@ pub struct Delivery {
 #[cfg(not(feature = "api-0-37"))]
 pub type OwnedDeliveryResult = Result<Delivery, (KafkaError, OwnedMessage)>;
 
-/// The result of a send, which is the record's partition and offset. On failure, the record is returned along with the error.
+/// The result of a send, which is the record's partition and offset. On failure, the record is
+/// returned along with the error.
 #[cfg(feature = "api-0-37")]
 pub type OwnedDeliveryResult = Result<(i32, i64), (KafkaError, OwnedMessage)>;
 
@@ -94,20 +96,27 @@ impl<C: ClientContext + 'static> ClientContext for FutureProducerContext<C> {
         self.wrapped_context.error(error, reason);
     }
 
-    fn generate_oauth_token(&self, oauthbearer_config: Option<&str>) -> Result<OAuthToken, Box<dyn Error>> {
+    fn generate_oauth_token(
+        &self,
+        oauthbearer_config: Option<&str>,
+    ) -> Result<OAuthToken, Box<dyn Error>> {
         self.wrapped_context.generate_oauth_token(oauthbearer_config)
     }
 }
 
-impl<C: ClientContext + 'static, Part: Partitioner> ProducerContext<Part> for FutureProducerContext<C> {
+impl<C: ClientContext + 'static, Part: Partitioner> ProducerContext<Part>
+    for FutureProducerContext<C>
+{
     type DeliveryOpaque = Box<oneshot::Sender<OwnedDeliveryResult>>;
 
     fn delivery(&self, result: &DeliveryResult<'_>, future: Self::DeliveryOpaque) {
         let result = match result {
             #[cfg(not(feature = "api-0-37"))]
-            Ok(message) => {
-                Ok(Delivery { partition: message.partition(), offset: message.offset(), timestamp: message.timestamp() })
-            }
+            Ok(message) => Ok(Delivery {
+                partition: message.partition(),
+                offset: message.offset(),
+                timestamp: message.timestamp(),
+            }),
             #[cfg(feature = "api-0-37")]
             Ok(message) => Ok((message.partition(), message.offset())),
             Err((error, message)) => Err((error.clone(), message.detach())),
@@ -139,9 +148,14 @@ impl<R: AsyncRuntime> FromClientConfig for FutureProducer<DefaultClientContext, 
     }
 }
 
-impl<C: ClientContext + 'static, R: AsyncRuntime> FromClientConfigAndContext<C> for FutureProducer<C, R> {
+impl<C: ClientContext + 'static, R: AsyncRuntime> FromClientConfigAndContext<C>
+    for FutureProducer<C, R>
+{
     fn from_config_and_context(config: &ClientConfig, context: C) -> KafkaResult<Self> {
-        let producer = ThreadedProducer::from_config_and_context(config, FutureProducerContext { wrapped_context: context })?;
+        let producer = ThreadedProducer::from_config_and_context(
+            config,
+            FutureProducerContext { wrapped_context: context },
+        )?;
         Ok(Self { producer: Arc::new(producer), runtime: PhantomData })
     }
 }
@@ -150,7 +164,8 @@ impl<C: ClientContext + 'static, R: AsyncRuntime> FromClientConfigAndContext<C> 
 #[derive(Debug)]
 pub struct DeliveryFuture(oneshot::Receiver<OwnedDeliveryResult>);
 
-// Earlier releases had these impls. The future only receives one value, so a panic cannot leave it in an inconsistent state.
+// Earlier releases had these impls. The future only receives one value, so a panic cannot leave it
+// in an inconsistent state.
 impl std::panic::UnwindSafe for DeliveryFuture {}
 impl std::panic::RefUnwindSafe for DeliveryFuture {}
 
@@ -163,11 +178,17 @@ impl Future for DeliveryFuture {
 }
 
 impl<C: ClientContext + 'static, R: AsyncRuntime> FutureProducer<C, R> {
-    /// Sends a record and waits for it to be delivered. If the queue is full, the method waits for room for up to `queue_timeout`.
+    /// Sends a record and waits for it to be delivered. If the queue is full, the method waits for
+    /// room for up to `queue_timeout`.
     ///
     /// # Errors
-    /// Returns an error if the record was rejected, if delivery failed, or if its outcome is unknown.
-    pub async fn send<K, P, T>(&self, mut record: FutureRecord<'_, K, P>, queue_timeout: T) -> OwnedDeliveryResult
+    /// Returns an error if the record was rejected, if delivery failed, or if its outcome is
+    /// unknown.
+    pub async fn send<K, P, T>(
+        &self,
+        mut record: FutureRecord<'_, K, P>,
+        queue_timeout: T,
+    ) -> OwnedDeliveryResult
     where
         K: ToBytes + ?Sized,
         P: ToBytes + ?Sized,
@@ -177,18 +198,38 @@ impl<C: ClientContext + 'static, R: AsyncRuntime> FutureProducer<C, R> {
         let error = loop {
             let error;
             (error, record) = match self.send_result(record) {
-                Ok(delivery) => return delivery.await.expect("the producer outlives this call, so it reports the delivery"),
+                Ok(delivery) => {
+                    return delivery
+                        .await
+                        .expect("the producer outlives this call, so it reports the delivery");
+                }
                 Err(rejected) => rejected,
             };
-            if error != KafkaError::MessageProduction(RDKafkaErrorCode::QueueFull) || deadline.has_passed() {
+            if error != KafkaError::MessageProduction(RDKafkaErrorCode::QueueFull)
+                || deadline.has_passed()
+            {
                 break error;
             }
             R::delay_for(QUEUE_RETRY).await;
         };
         let FutureRecord { topic, partition, payload, key, timestamp, headers } = record;
-        let (payload, key) = (payload.map(|payload| payload.to_bytes().to_vec()), key.map(|key| key.to_bytes().to_vec()));
+        let (payload, key) = (
+            payload.map(|payload| payload.to_bytes().to_vec()),
+            key.map(|key| key.to_bytes().to_vec()),
+        );
         let timestamp = timestamp.map_or(Timestamp::NotAvailable, Timestamp::CreateTime);
-        Err((error, OwnedMessage::new(payload, key, topic.to_owned(), timestamp, partition.unwrap_or(-1), 0, headers)))
+        Err((
+            error,
+            OwnedMessage::new(
+                payload,
+                key,
+                topic.to_owned(),
+                timestamp,
+                partition.unwrap_or(-1),
+                0,
+                headers,
+            ),
+        ))
     }
 
     /// Enqueues a record and returns a future for its delivery.
@@ -217,14 +258,15 @@ impl<C: ClientContext + 'static, R: AsyncRuntime> FutureProducer<C, R> {
         }
     }
 
-    /// Waits for `timeout`. Calling this method is not necessary, because the producer completes its futures in the background.
+    /// Waits for `timeout`. Calling this method is not necessary, because the producer completes
+    /// its futures in the background.
     pub fn poll<T: Into<Timeout>>(&self, timeout: T) {
         self.producer.poll(timeout);
     }
 }
 
-impl<C: ClientContext + 'static, R: AsyncRuntime, Part: Partitioner> Producer<FutureProducerContext<C>, Part>
-    for FutureProducer<C, R, Part>
+impl<C: ClientContext + 'static, R: AsyncRuntime, Part: Partitioner>
+    Producer<FutureProducerContext<C>, Part> for FutureProducer<C, R, Part>
 {
     delegate_producer!(FutureProducerContext<C>);
 }

@@ -68,10 +68,11 @@ pub trait ProducerContext<Part: Partitioner = NoCustomPartitioner>: ClientContex
     }
 }
 
-/// Chooses the partition of each record that does not specify one. A record without a key reaches the partitioner only if
-/// `sticky.partitioning.linger.ms` is 0.
+/// Chooses the partition of each record that does not specify one. A record without a key reaches
+/// the partitioner only if `sticky.partitioning.linger.ms` is 0.
 pub trait Partitioner {
-    /// Returns a partition between 0 and `partition_cnt - 1`. `is_partition_available` tests whether a partition has a leader.
+    /// Returns a partition between 0 and `partition_cnt - 1`. `is_partition_available` tests
+    /// whether a partition has a leader.
     fn partition(
         &self,
         topic_name: &str,
@@ -139,7 +140,11 @@ impl ProducerContext for DefaultProducerContext {
 }
 
 /// The operations that all producers support.
-pub trait Producer<C: ProducerContext<Part> = DefaultProducerContext, Part: Partitioner = NoCustomPartitioner> {
+pub trait Producer<
+    C: ProducerContext<Part> = DefaultProducerContext,
+    Part: Partitioner = NoCustomPartitioner,
+>
+{
     /// Returns the underlying client.
     fn client(&self) -> &Client<C>;
 
@@ -151,13 +156,15 @@ pub trait Producer<C: ProducerContext<Part> = DefaultProducerContext, Part: Part
     /// Returns the number of records whose delivery callbacks have not been invoked yet.
     fn in_flight_count(&self) -> i32;
 
-    /// Waits until every record has been delivered or has failed. As in `rdkafka`, the wait is a multiple of 100 ms.
+    /// Waits until every record has been delivered or has failed. As in `rdkafka`, the wait is a
+    /// multiple of 100 ms.
     fn flush<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()>;
 
     /// Fails outstanding records with `PurgeQueue` or `PurgeInflight`.
     fn purge(&self, flags: PurgeConfig);
 
-    /// Fences earlier producers with the same `transactional.id` and completes any transaction that they left open.
+    /// Fences earlier producers with the same `transactional.id` and completes any transaction that
+    /// they left open.
     fn init_transactions<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()>;
 
     /// Begins a transaction.
@@ -178,7 +185,8 @@ pub trait Producer<C: ProducerContext<Part> = DefaultProducerContext, Part: Part
     fn abort_transaction<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()>;
 }
 
-/// Implements the methods of [`Producer`] for a type that wraps another producer in its field `producer`.
+/// Implements the methods of [`Producer`] for a type that wraps another producer in its field
+/// `producer`.
 macro_rules! delegate_producer {
     ($context:ty) => {
         $crate::util::delegate! {

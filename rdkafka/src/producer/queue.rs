@@ -1,4 +1,5 @@
-//! A producer's queue, which holds each record from `send` until its delivery report has been served.
+//! A producer's queue, which holds each record from `send` until its delivery report has been
+//! served.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -14,7 +15,8 @@ use crate::error::RDKafkaErrorCode;
 use crate::message::{OwnedMessage, Timestamp};
 use crate::statistics::Statistics;
 
-/// The number of bytes that librdkafka adds to a record's key, value and headers when it checks `message.max.bytes`.
+/// The number of bytes that librdkafka adds to a record's key, value and headers when it checks
+/// `message.max.bytes`.
 const RECORD_OVERHEAD: usize = 36;
 /// The offset in the report for a record that has no offset.
 const NO_OFFSET: i64 = -1_001;
@@ -37,7 +39,8 @@ pub(super) enum Event<D> {
 
 pub(super) struct Queue<D> {
     max_record_bytes: usize,
-    /// The values of `queue.buffering.max.messages` and `queue.buffering.max.kbytes`, the latter in bytes.
+    /// The values of `queue.buffering.max.messages` and `queue.buffering.max.kbytes`, the latter in
+    /// bytes.
     limits: (usize, usize),
     reports_only_errors: bool,
     /// The number of records and of value bytes that count toward `limits`.
@@ -46,7 +49,8 @@ pub(super) struct Queue<D> {
     delivered: (usize, usize),
     /// The outstanding records, by call number.
     outstanding: BTreeMap<u32, PendingRecord<D>>,
-    /// The call numbers of the records that the custom partitioner will receive once their topic is known.
+    /// The call numbers of the records that the custom partitioner will receive once their topic is
+    /// known.
     unpartitioned: Vec<u32>,
     events: VecDeque<Event<D>>,
     topics: BTreeMap<String, Result<Leaders, RDKafkaErrorCode>>,
@@ -65,7 +69,8 @@ fn value_bytes(record: &NewRecord) -> usize {
     record.value.as_ref().map_or(0, bytes::Bytes::len)
 }
 
-/// Converts a partition from the application. No topic has the partition that results from a negative number.
+/// Converts a partition from the application. No topic has the partition that results from a
+/// negative number.
 pub(super) fn partition_index(partition: i32) -> PartitionIndex {
     PartitionIndex(u32::try_from(partition).unwrap_or(u32::MAX))
 }
@@ -74,7 +79,9 @@ pub(super) fn partition_index(partition: i32) -> PartitionIndex {
 pub(super) fn transaction_code(code: ErrorCode) -> RDKafkaErrorCode {
     match RDKafkaErrorCode::from_simulated(code) {
         RDKafkaErrorCode::RequestTimedOut => RDKafkaErrorCode::OperationTimedOut,
-        RDKafkaErrorCode::ProducerFenced | RDKafkaErrorCode::InvalidProducerEpoch => RDKafkaErrorCode::Fenced,
+        RDKafkaErrorCode::ProducerFenced | RDKafkaErrorCode::InvalidProducerEpoch => {
+            RDKafkaErrorCode::Fenced
+        }
         // The call is not allowed in the current transaction state.
         RDKafkaErrorCode::InvalidTransactionalState => RDKafkaErrorCode::State,
         code => code,
@@ -84,7 +91,9 @@ pub(super) fn transaction_code(code: ErrorCode) -> RDKafkaErrorCode {
 impl<D> Queue<D> {
     pub(super) fn new(config: &NativeClientConfig) -> Self {
         let size = |key| usize::try_from(config.number(key)).unwrap_or(usize::MAX);
-        let records = Some(size("queue.buffering.max.messages")).filter(|records| *records > 0).unwrap_or(usize::MAX);
+        let records = Some(size("queue.buffering.max.messages"))
+            .filter(|records| *records > 0)
+            .unwrap_or(usize::MAX);
         Self {
             max_record_bytes: size("message.max.bytes"),
             limits: (records, size("queue.buffering.max.kbytes").saturating_mul(1_024)),
@@ -95,7 +104,9 @@ impl<D> Queue<D> {
             unpartitioned: Vec::new(),
             events: VecDeque::new(),
             topics: BTreeMap::new(),
-            transaction: config.is_set("transactional.id").then_some((ProducerState::Uninitialized, None)),
+            transaction: config
+                .is_set("transactional.id")
+                .then_some((ProducerState::Uninitialized, None)),
         }
     }
 
@@ -111,26 +122,49 @@ impl<D> Queue<D> {
     /// Returns the error with which `send` rejects a record, if any.
     pub(super) fn rejection(&self, topic: &str, record: &NewRecord) -> Option<RDKafkaErrorCode> {
         let length = |part: &Option<bytes::Bytes>| part.as_ref().map_or(0, bytes::Bytes::len);
-        let headers: usize = record.headers.iter().map(|(key, value)| key.len() + length(value) + 2).sum();
-        let has_no_partition =
-            |leaders: &Leaders| record.partition.is_some_and(|partition| u64::from(partition.0) >= leaders.len() as u64);
+        let headers: usize =
+            record.headers.iter().map(|(key, value)| key.len() + length(value) + 2).sum();
+        let has_no_partition = |leaders: &Leaders| {
+            record.partition.is_some_and(|partition| u64::from(partition.0) >= leaders.len() as u64)
+        };
         match self.topics.get(topic) {
-            _ if self.transaction.is_some_and(|(state, _)| state != ProducerState::InTransaction) => Some(RDKafkaErrorCode::State),
-            _ if length(&record.key) + value_bytes(record) + headers + RECORD_OVERHEAD > self.max_record_bytes => {
+            _ if self
+                .transaction
+                .is_some_and(|(state, _)| state != ProducerState::InTransaction) =>
+            {
+                Some(RDKafkaErrorCode::State)
+            }
+            _ if length(&record.key) + value_bytes(record) + headers + RECORD_OVERHEAD
+                > self.max_record_bytes =>
+            {
                 Some(RDKafkaErrorCode::MessageSizeTooLarge)
             }
-            _ if self.used.0 >= self.limits.0 || self.used.1 + value_bytes(record) > self.limits.1 => {
+            _ if self.used.0 >= self.limits.0
+                || self.used.1 + value_bytes(record) > self.limits.1 =>
+            {
                 Some(RDKafkaErrorCode::QueueFull)
             }
-            Some(Err(RDKafkaErrorCode::UnknownTopicOrPartition)) => Some(RDKafkaErrorCode::UnknownTopic),
+            Some(Err(RDKafkaErrorCode::UnknownTopicOrPartition)) => {
+                Some(RDKafkaErrorCode::UnknownTopic)
+            }
             Some(Err(code)) => Some(*code),
-            Some(Ok(leaders)) if has_no_partition(leaders) => Some(RDKafkaErrorCode::UnknownPartition),
+            Some(Ok(leaders)) if has_no_partition(leaders) => {
+                Some(RDKafkaErrorCode::UnknownPartition)
+            }
             Some(Ok(_)) | None => None,
         }
     }
 
-    /// Passes a record to the simulated producer. If `needs_partitioner` is true, the record waits for the custom partitioner.
-    pub(super) fn push(&mut self, link: &Link, topic: &str, record: NewRecord, opaque: D, needs_partitioner: bool) {
+    /// Passes a record to the simulated producer. If `needs_partitioner` is true, the record waits
+    /// for the custom partitioner.
+    pub(super) fn push(
+        &mut self,
+        link: &Link,
+        topic: &str,
+        record: NewRecord,
+        opaque: D,
+        needs_partitioner: bool,
+    ) {
         let (name, sent) = (topic.to_owned(), record.clone());
         let call = if needs_partitioner {
             ClientCall::SendUnpartitioned { topic: name, record: sent }
@@ -143,7 +177,8 @@ impl<D> Queue<D> {
         self.outstanding.insert(number, PendingRecord { topic: topic.to_owned(), record, opaque });
     }
 
-    /// Processes the simulated producer's replies and notices. Returns the records that the custom partitioner must receive now.
+    /// Processes the simulated producer's replies and notices. Returns the records that the custom
+    /// partitioner must receive now.
     pub(super) fn drain_replies(&mut self, link: &Link) -> Vec<UnpartitionedRecord> {
         let mut ready = Vec::new();
         while let Some((number, reply)) = link.kafka.pop_mailbox() {
@@ -153,7 +188,8 @@ impl<D> Queue<D> {
             };
             match *notice {
                 ClientNotice::Disconnected(disconnection) => {
-                    self.events.extend(link.on_disconnect(disconnection).into_iter().map(Event::Report));
+                    self.events
+                        .extend(link.on_disconnect(disconnection).into_iter().map(Event::Report));
                 }
                 ClientNotice::Topic(topic, leaders) => {
                     self.topics.insert(topic, leaders.map_err(RDKafkaErrorCode::from_simulated));
@@ -163,10 +199,14 @@ impl<D> Queue<D> {
                     let code = code.map(transaction_code);
                     self.transaction = Some((state, code));
                     self.events.extend(
-                        code.filter(|_| state == ProducerState::FatalError).and_then(|code| link.fail(code)).map(Event::Report),
+                        code.filter(|_| state == ProducerState::FatalError)
+                            .and_then(|code| link.fail(code))
+                            .map(Event::Report),
                     );
                 }
-                ClientNotice::Statistics(_) => self.events.push_back(Event::Report(Report::Statistics(self.statistics(link)))),
+                ClientNotice::Statistics(_) => {
+                    self.events.push_back(Event::Report(Report::Statistics(self.statistics(link))))
+                }
                 _ => {}
             }
         }
@@ -176,10 +216,16 @@ impl<D> Queue<D> {
     fn take_unpartitioned(&mut self) -> Vec<UnpartitionedRecord> {
         let mut ready = Vec::new();
         for number in std::mem::take(&mut self.unpartitioned) {
-            let Some(PendingRecord { topic, record, .. }) = self.outstanding.get(&number) else { continue };
+            let Some(PendingRecord { topic, record, .. }) = self.outstanding.get(&number) else {
+                continue;
+            };
             match self.leaders(topic) {
                 Some(leaders) => {
-                    ready.push(UnpartitionedRecord { topic: topic.clone(), key: record.key.clone(), leaders: leaders.clone() });
+                    ready.push(UnpartitionedRecord {
+                        topic: topic.clone(),
+                        key: record.key.clone(),
+                        leaders: leaders.clone(),
+                    });
                 }
                 None => self.unpartitioned.push(number),
             }
@@ -188,23 +234,41 @@ impl<D> Queue<D> {
     }
 
     fn complete(&mut self, number: u32, reply: ClientReply) {
-        let Some(PendingRecord { topic, record, opaque }) = self.outstanding.remove(&number) else { return };
+        let Some(PendingRecord { topic, record, opaque }) = self.outstanding.remove(&number) else {
+            return;
+        };
         let created = Timestamp::CreateTime(record.timestamp.unwrap_or_default().0);
-        let (reply, is_appended) = if let ClientReply::LogAppendTime(inner) = reply { (*inner, true) } else { (reply, false) };
+        let (reply, is_appended) = if let ClientReply::LogAppendTime(inner) = reply {
+            (*inner, true)
+        } else {
+            (reply, false)
+        };
         let (partition, result, timestamp) = match reply {
             ClientReply::Sent(SentReply { partition, result, timestamp }) => {
                 let result = result.map_err(|code| match RDKafkaErrorCode::from_simulated(code) {
                     // The producer stopped retrying after `message.timeout.ms`.
-                    RDKafkaErrorCode::RequestTimedOut | RDKafkaErrorCode::NetworkException => RDKafkaErrorCode::MessageTimedOut,
-                    RDKafkaErrorCode::UnknownTopicOrPartition if partition.is_none() && self.leaders(&topic).is_some() => {
+                    RDKafkaErrorCode::RequestTimedOut | RDKafkaErrorCode::NetworkException => {
+                        RDKafkaErrorCode::MessageTimedOut
+                    }
+                    RDKafkaErrorCode::UnknownTopicOrPartition
+                        if partition.is_none() && self.leaders(&topic).is_some() =>
+                    {
                         RDKafkaErrorCode::UnknownPartition
                     }
                     code => code,
                 });
-                (partition, result, if is_appended { Timestamp::LogAppendTime(timestamp.0) } else { created })
+                (
+                    partition,
+                    result,
+                    if is_appended { Timestamp::LogAppendTime(timestamp.0) } else { created },
+                )
             }
-            ClientReply::Purged { was_in_flight: true } => (None, Err(RDKafkaErrorCode::PurgeInflight), created),
-            ClientReply::Purged { was_in_flight: false } => (None, Err(RDKafkaErrorCode::PurgeQueue), created),
+            ClientReply::Purged { was_in_flight: true } => {
+                (None, Err(RDKafkaErrorCode::PurgeInflight), created)
+            }
+            ClientReply::Purged { was_in_flight: false } => {
+                (None, Err(RDKafkaErrorCode::PurgeQueue), created)
+            }
             other => unreachable!("unexpected reply to a send: {other:?}"),
         };
         let bytes = value_bytes(&record);
@@ -216,8 +280,13 @@ impl<D> Queue<D> {
         }
         let partition = partition.or(record.partition).map_or(-1, index);
         // There is no offset if the producer uses `acks=0` or if the send failed.
-        let message =
-            OwnedMessage::from_produced(topic, record, timestamp, partition, result.ok().flatten().map_or(NO_OFFSET, raw));
+        let message = OwnedMessage::from_produced(
+            topic,
+            record,
+            timestamp,
+            partition,
+            result.ok().flatten().map_or(NO_OFFSET, raw),
+        );
         self.events.push_back(Event::Delivery(result.err(), message, opaque));
     }
 
@@ -225,7 +294,8 @@ impl<D> Queue<D> {
         self.used = (self.used.0 - 1, self.used.1 - bytes);
     }
 
-    /// Takes the next event. The record of a delivery report no longer counts toward the limits of the queue.
+    /// Takes the next event. The record of a delivery report no longer counts toward the limits of
+    /// the queue.
     pub(super) fn pop(&mut self) -> Option<Event<D>> {
         let event = self.events.pop_front()?;
         if let Event::Delivery(_, message, _) = &event {
@@ -238,8 +308,10 @@ impl<D> Queue<D> {
         let mut statistics = link.statistics();
         let signed = |count: usize| i64::try_from(count).unwrap_or(i64::MAX);
         (statistics.msg_cnt, statistics.msg_size) = (self.used.0 as u64, self.used.1 as u64);
-        (statistics.msg_max, statistics.msg_size_max) = (self.limits.0 as u64, self.limits.1 as u64);
-        (statistics.txmsgs, statistics.txmsg_bytes) = (signed(self.delivered.0), signed(self.delivered.1));
+        (statistics.msg_max, statistics.msg_size_max) =
+            (self.limits.0 as u64, self.limits.1 as u64);
+        (statistics.txmsgs, statistics.txmsg_bytes) =
+            (signed(self.delivered.0), signed(self.delivered.1));
         statistics.replyq = signed(self.events.len());
         for (topic, leaders) in &self.topics {
             for (partition, leader) in (0..).zip(leaders.iter().flatten()) {

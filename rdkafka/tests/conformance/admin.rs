@@ -1,7 +1,9 @@
 //! The admin client and metadata queries.
 
 use rdkafka::Offset;
-use rdkafka::admin::{AdminOptions, AlterConfig, NewPartitions, NewTopic, ResourceSpecifier, TopicReplication};
+use rdkafka::admin::{
+    AdminOptions, AlterConfig, NewPartitions, NewTopic, ResourceSpecifier, TopicReplication,
+};
 use rdkafka::consumer::Consumer;
 use tokio::time::sleep;
 
@@ -21,7 +23,12 @@ async fn partitions(kafka: &Kafka, topic: &str) -> String {
 
 case! { each_topic_has_its_own_result(kafka) {
     let topic = |name, replicas| NewTopic::new(name, 2, TopicReplication::Fixed(replicas));
-    kafka.log_value(kafka.admin().create_topics(&[topic("new", -1), topic("orders", 1), topic("huge", 4)], &AdminOptions::new()).await);
+    kafka.log_value(
+        kafka.admin().create_topics(
+            &[topic("new", -1), topic("orders", 1), topic("huge", 4)],
+            &AdminOptions::new()
+        ).await
+    );
     kafka.log_line(partitions(&kafka, "new").await);
     kafka.log_value(kafka.admin().delete_topics(&["new", "missing"], &AdminOptions::new()).await);
     kafka.log_line(partitions(&kafka, "new").await);
@@ -34,8 +41,15 @@ case! { each_topic_has_its_own_result(kafka) {
 
 case! { validation_changes_nothing(kafka) {
     let (admin, options) = (kafka.admin(), AdminOptions::new().validate_only(true));
-    kafka.log_value(admin.create_topics(&[NewTopic::new("new", 1, TopicReplication::Fixed(1))], &options).await);
-    kafka.log_value(admin.create_partitions(&[NewPartitions::new("wide", 5), NewPartitions::new("orders", 1)], &options).await);
+    kafka.log_value(
+        admin.create_topics(&[NewTopic::new("new", 1, TopicReplication::Fixed(1))], &options).await
+    );
+    kafka.log_value(
+        admin.create_partitions(
+            &[NewPartitions::new("wide", 5), NewPartitions::new("orders", 1)],
+            &options
+        ).await
+    );
     kafka.log_line(partitions(&kafka, "wide").await);
     kafka.log_line(partitions(&kafka, "new").await);
 } => [
@@ -47,28 +61,65 @@ case! { validation_changes_nothing(kafka) {
 
 case! { inconsistent_assignments_are_rejected_by_the_client(kafka) {
     let (admin, options) = (kafka.admin(), AdminOptions::new());
-    kafka.log_line(format_result(admin.create_topics(&[NewTopic::new("new", 1, TopicReplication::Variable(&[&[1], &[2]]))], &options).await));
-    kafka.log_line(format_result(admin.create_partitions(&[NewPartitions::new("orders", 2).assign(&[&[1], &[1], &[1]])], &options).await));
+    kafka.log_line(
+        format_result(
+            admin.create_topics(
+                &[NewTopic::new("new", 1, TopicReplication::Variable(&[&[1], &[2]]))],
+                &options
+            ).await
+        )
+    );
+    kafka.log_line(
+        format_result(
+            admin.create_partitions(
+                &[NewPartitions::new("orders", 2).assign(&[&[1], &[1], &[1]])],
+                &options
+            ).await
+        )
+    );
 } => ["AdminOpCreation"; 2] }
 
 case! { alter_configs_resets_the_keys_that_it_omits(kafka) {
-    let (admin, options, small) = (kafka.admin(), AdminOptions::new(), ResourceSpecifier::Topic("small"));
-    kafka.log_value(admin.alter_configs(&[AlterConfig::new(small).set("retention.ms", "5000000")], &options).await);
+    let (admin, options, small) = (
+        kafka.admin(), AdminOptions::new(), ResourceSpecifier::Topic("small")
+    );
+    kafka.log_value(
+        admin.alter_configs(
+            &[AlterConfig::new(small).set("retention.ms", "5000000")], &options
+        ).await
+    );
     sleep(ms(300)).await;
     let described = admin.describe_configs(&[small], &options).await.unwrap().remove(0).unwrap();
-    kafka.log_value(["retention.ms", "max.message.bytes", "preallocate"].map(|key| described.get(key).unwrap().value.clone().unwrap()));
+    kafka.log_value(
+        ["retention.ms", "max.message.bytes", "preallocate"].map(
+            |key| described.get(key).unwrap().value.clone().unwrap()
+        )
+    );
 } => ["Ok([Ok(Topic(small))])", "[5000000, 1048588, false]"] }
 
 case! { records_are_deleted_by_partition(kafka) {
     kafka.fill("orders", 0, 3).await;
     let before = list(&[("orders", 0, Offset::Offset(2)), ("orders", 1, Offset::Offset(1))]);
     let deleted = kafka.admin().delete_records(&before, &AdminOptions::new()).await.unwrap();
-    kafka.log_value(deleted.elements().iter().map(|element| format_result(element.error())).collect::<Vec<_>>());
+    kafka.log_value(
+        deleted.elements().iter().map(|element| format_result(element.error())).collect::<Vec<_>>()
+    );
     let consumer = kafka.consumer(&[]);
-    kafka.log_value((consumer.fetch_watermarks("orders", 0, TIMEOUT), format_result(consumer.fetch_watermarks("orders", 1, TIMEOUT))));
+    kafka.log_value(
+        (
+            consumer.fetch_watermarks("orders", 0, TIMEOUT),
+            format_result(consumer.fetch_watermarks("orders", 1, TIMEOUT))
+        )
+    );
 } => ["[ok, UnknownPartition]", "(Ok((2, 3)), UnknownPartition)"] }
 
 case! { an_operation_times_out_while_all_brokers_are_down(kafka, with "faults = [{ at = '1s', crash = ['b1', 'b2', 'b3'] }]") {
     kafka.wait_until(1_500).await;
-    kafka.log_line(format_result(kafka.admin().delete_topics(&["orders"], &AdminOptions::new().request_timeout(Some(ms(500)))).await));
+    kafka.log_line(
+        format_result(
+            kafka.admin().delete_topics(
+                &["orders"], &AdminOptions::new().request_timeout(Some(ms(500)))
+            ).await
+        )
+    );
 } => ["OperationTimedOut"] }

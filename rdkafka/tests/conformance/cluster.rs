@@ -15,12 +15,17 @@ topics = [
 "#;
 
 #[cfg(feature = "simulation")]
-pub fn run<F: Future<Output = ()> + 'static>(extra_toml: &str, body: fn(Kafka) -> F) -> Vec<String> {
-    let scenario = tribunal::Scenario::read(&format!("{SCENARIO}{extra_toml}"), "conformance.toml").unwrap();
+pub fn run<F: Future<Output = ()> + 'static>(
+    extra_toml: &str,
+    body: fn(Kafka) -> F,
+) -> Vec<String> {
+    let scenario =
+        tribunal::Scenario::read(&format!("{SCENARIO}{extra_toml}"), "conformance.toml").unwrap();
     let log = crate::support::Log::default();
     let shared_log = log.clone();
     let trial = tribunal::service("test", move |env| {
-        let (kafka, log) = (Kafka::new(env.bootstrap_servers(), shared_log.clone()), shared_log.clone());
+        let (kafka, log) =
+            (Kafka::new(env.bootstrap_servers(), shared_log.clone()), shared_log.clone());
         async move {
             body(kafka).await;
             log.add("end");
@@ -53,12 +58,16 @@ pub fn run<F: Future<Output = ()> + 'static>(more: &str, body: fn(Kafka) -> F) -
     command.arg("serve").arg(file.path()).args(["--port", "0", "--no-prompt"]);
     let mut server = Server(command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap());
     let mut output = BufReader::new(server.0.stdout.take().unwrap()).lines().map_while(Result::ok);
-    let servers = output.find_map(|line| Some(line.strip_prefix("ready: bootstrap.servers=")?.to_owned())).unwrap();
+    let servers = output
+        .find_map(|line| Some(line.strip_prefix("ready: bootstrap.servers=")?.to_owned()))
+        .unwrap();
     std::thread::spawn(move || output.count());
     let log = crate::support::Log::default();
     tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap().block_on(async {
         let test = body(Kafka::new(&servers, log.clone()));
-        tokio::time::timeout(std::time::Duration::from_secs(90), test).await.unwrap_or_else(|_| panic!("{:?}", log.lines()));
+        tokio::time::timeout(std::time::Duration::from_secs(90), test)
+            .await
+            .unwrap_or_else(|_| panic!("{:?}", log.lines()));
     });
     log.lines()
 }

@@ -7,13 +7,17 @@ use rdkafka::{ClientConfig, Offset};
 use crate::support::{Kafka, Settings, format_result, list, read};
 
 fn producers(kafka: &Kafka, cases: &[Settings<'_>]) {
-    cases.iter().for_each(|settings| kafka.log_line(format_result(kafka.config(settings).create::<BaseProducer>())));
+    cases.iter().for_each(|settings| {
+        kafka.log_line(format_result(kafka.config(settings).create::<BaseProducer>()))
+    });
 }
 
 fn consumers(kafka: &Kafka, cases: &[Settings<'_>]) {
-    cases
-        .iter()
-        .for_each(|settings| kafka.log_line(format_result(kafka.config(settings).set("group.id", "g").create::<BaseConsumer>())));
+    cases.iter().for_each(|settings| {
+        kafka.log_line(format_result(
+            kafka.config(settings).set("group.id", "g").create::<BaseConsumer>(),
+        ))
+    });
 }
 
 case! { idempotence_conflicts_are_rejected(kafka) {
@@ -70,15 +74,34 @@ case! { invalid_values_are_rejected(kafka) {
         &[("partitioner", "default")],
         &[("sasl.jaas.config", "x")],
     ]);
-} => ["enable.idempotence", "compression.type", "security.protocol", "linger.ms", "debug", "partitioner", "sasl.jaas.config"]
+} => [
+    "enable.idempotence",
+    "compression.type",
+    "security.protocol",
+    "linger.ms",
+    "debug",
+    "partitioner",
+    "sasl.jaas.config"
+]
     .map(|key| format!("RD_KAFKA_CONF_INVALID {key}")) }
 
 case! { unknown_keys_are_rejected(kafka) {
-    producers(&kafka, &[&[("key.serializer", "x")], &[("topic.linger.ms", "1")], &[("metadata.refresh.sparse", "true")]]);
-} => ["key.serializer", "topic.linger.ms", "metadata.refresh.sparse"].map(|key| format!("RD_KAFKA_CONF_UNKNOWN {key}")) }
+    producers(
+        &kafka,
+        &[
+            &[("key.serializer", "x")],
+            &[("topic.linger.ms", "1")],
+            &[("metadata.refresh.sparse", "true")]
+        ]
+    );
+} => [
+    "key.serializer", "topic.linger.ms", "metadata.refresh.sparse"
+].map(|key| format!("RD_KAFKA_CONF_UNKNOWN {key}")) }
 
 case! { a_value_out_of_range_names_the_range(kafka) {
-    kafka.log_line(kafka.config(&[("message.max.bytes", "999")]).create::<BaseProducer>().unwrap_err());
+    kafka.log_line(
+        kafka.config(&[("message.max.bytes", "999")]).create::<BaseProducer>().unwrap_err()
+    );
 } => ["Client config error: Configuration property \"message.max.bytes\" value 999 is outside allowed range 1000..1000000000\n message.max.bytes 999"] }
 
 case! { unusual_values_are_accepted(kafka) {
@@ -99,22 +122,48 @@ case! { unusual_values_are_accepted(kafka) {
 } => ["ok"; 10] }
 
 case! { values_are_normalized(kafka) {
-    for (key, value) in [("enable.auto.commit", "F"), ("retries", "0x10"), ("retries", "010"), ("linger.ms", "1.5ms"), ("acks", "all")] {
-        kafka.log_line(ClientConfig::new().set(key, value).create_native_config().unwrap().get(key).unwrap());
+    for (key, value) in [
+        ("enable.auto.commit", "F"),
+        ("retries", "0x10"),
+        ("retries", "010"),
+        ("linger.ms", "1.5ms"),
+        ("acks", "all")
+    ] {
+        kafka.log_line(
+            ClientConfig::new().set(key, value).create_native_config().unwrap().get(key).unwrap()
+        );
     }
-    kafka.log_line(ClientConfig::new().create_native_config().unwrap().get("max.partition.fetch.bytes").unwrap());
+    kafka.log_line(
+        ClientConfig::new()
+            .create_native_config()
+            .unwrap()
+            .get("max.partition.fetch.bytes")
+            .unwrap()
+    );
 } => ["false", "16", "8", "1.5", "-1", "1048576"] }
 
 case! { passwords_are_hidden(kafka) {
     let config = kafka.config(&[("sasl.password", "hunter2")]);
-    kafka.log_value((format!("{config:?}").contains("hunter2"), config.config_map()["sasl.password"], config.get("sasl.password")));
+    kafka.log_value(
+        (
+            format!("{config:?}").contains("hunter2"),
+            config.config_map()["sasl.password"],
+            config.get("sasl.password")
+        )
+    );
 } => ["(false, [sanitized for safety], Some(hunter2))"] }
 
 case! {
     /// `auto.commit.enable` belongs to the legacy consumer.
     only_enable_auto_commit_controls_the_commits(kafka) {
         kafka.fill("orders", 0, 3).await;
-        let consumer = kafka.consumer(&[("enable.auto.commit", "True"), ("auto.commit.enable", "false"), ("auto.commit.interval.ms", "200")]);
+        let consumer = kafka.consumer(
+            &[
+                ("enable.auto.commit", "True"),
+                ("auto.commit.enable", "false"),
+                ("auto.commit.interval.ms", "200")
+            ]
+        );
         consumer.assign(&list(&[("orders", 0, Offset::Beginning)])).unwrap();
         read(&consumer, 2_500).await;
         kafka.log_line(kafka.committed());

@@ -24,7 +24,12 @@ case! { a_crashed_leader_is_an_error_of_recv(kafka, with "faults = [{ at = '3s',
     kafka.log_value(distinct(context.0.lines()));
     kafka.fill("orders", 0, 1).await;
     kafka.log_value((take(&consumer, 1).await, consumer.client().fatal_error()));
-} => ["[orders-0@0]", "{BrokerTransportFailure}", "{callback BrokerTransportFailure}", "([orders-0@1], None)"] }
+} => [
+    "[orders-0@0]",
+    "{BrokerTransportFailure}",
+    "{callback BrokerTransportFailure}",
+    "([orders-0@1], None)"
+] }
 
 case! { a_crashed_coordinator_is_an_error_of_recv(kafka, with "faults = [{ at = '4s', crash = 'coordinator(g)' }]") {
     let consumer = kafka.consumer(&[]);
@@ -49,7 +54,9 @@ case! { a_request_timeout_is_not_an_error(kafka, with "faults = [{ at = '3s', pa
 
 case! { a_producer_reports_a_crashed_leader_and_then_delivers(kafka, with "faults = [{ at = '3s', crash = 'b2' }]") {
     let context = LoggingContext::default();
-    let producer: BaseProducer<LoggingContext> = kafka.config(&[]).create_with_context(context.clone()).unwrap();
+    let producer: BaseProducer<LoggingContext> = kafka.config(&[])
+        .create_with_context(context.clone())
+        .unwrap();
     for millis in [0, 3_050] {
         kafka.wait_until(millis).await;
         send(&producer, "orders", 1);
@@ -60,7 +67,9 @@ case! { a_producer_reports_a_crashed_leader_and_then_delivers(kafka, with "fault
 
 case! { a_record_times_out_while_all_brokers_are_down(kafka, with "faults = [{ at = '2s', crash = ['b1', 'b2', 'b3'] }]") {
     let context = LoggingContext::default();
-    let producer: BaseProducer<LoggingContext> = kafka.config(&[("message.timeout.ms", "3000")]).create_with_context(context.clone()).unwrap();
+    let producer: BaseProducer<LoggingContext> = kafka.config(
+        &[("message.timeout.ms", "3000")]
+    ).create_with_context(context.clone()).unwrap();
     kafka.wait_until(2_500).await;
     send(&producer, "orders", 1);
     producer.poll(ms(5_000));

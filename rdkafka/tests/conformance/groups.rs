@@ -1,11 +1,17 @@
 //! Subscriptions, rebalances and their callbacks.
 
-use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer, ConsumerContext, Rebalance, RebalanceProtocol, StreamConsumer};
+use rdkafka::consumer::{
+    BaseConsumer, CommitMode, Consumer, ConsumerContext, Rebalance, RebalanceProtocol,
+    StreamConsumer,
+};
 use rdkafka::types::RDKafkaRespErr;
 use rdkafka::{ClientContext, Offset, TopicPartitionList};
 use tokio::time::sleep;
 
-use crate::support::{Kafka, Log, LoggingContext, Settings, TIMEOUT, format_poll, format_result, list, ms, offsets, read, take};
+use crate::support::{
+    Kafka, Log, LoggingContext, Settings, TIMEOUT, format_poll, format_result, list, ms, offsets,
+    read, take,
+};
 
 const COOPERATIVE: Settings<'_> = &[("partition.assignment.strategy", "cooperative-sticky")];
 const KIP_848: Settings<'_> = &[("group.protocol", "consumer")];
@@ -23,7 +29,8 @@ async fn second_member_joins(kafka: Kafka, settings: Settings<'_>) {
     second.subscribe(&["wide"]).unwrap();
     tokio::join!(read(&first, 4_000), read(&second, 4_000));
     kafka.log_value(first.assignment().unwrap().count() + second.assignment().unwrap().count());
-    // The first member leaves first, so that the departure of the second member causes no further callback.
+    // The first member leaves first, so that the departure of the second member causes no further
+    // callback.
     drop(first);
 }
 
@@ -43,7 +50,9 @@ case! { members_with_the_same_client_id_share_the_partitions(kafka) {
     let members = [(); 2].map(|()| kafka.consumer(KIP_848));
     members.iter().for_each(|member| member.subscribe(&["wide"]).unwrap());
     tokio::join!(read(&members[0], 7_000), read(&members[1], 7_000));
-    kafka.log_value(members.map(|member| member.assignment().unwrap().count()).iter().product::<usize>());
+    kafka.log_value(
+        members.map(|member| member.assignment().unwrap().count()).iter().product::<usize>()
+    );
 } => ["2"] }
 
 /// A context that starts every partition at offset 3, as if the offsets were kept in a database.
@@ -52,7 +61,12 @@ struct FromDatabase;
 impl ClientContext for FromDatabase {}
 
 impl ConsumerContext for FromDatabase {
-    fn rebalance(&self, consumer: &BaseConsumer<Self>, code: RDKafkaRespErr, list: &mut TopicPartitionList) {
+    fn rebalance(
+        &self,
+        consumer: &BaseConsumer<Self>,
+        code: RDKafkaRespErr,
+        list: &mut TopicPartitionList,
+    ) {
         list.set_all_offsets(Offset::Offset(3)).unwrap();
         let is_eager = matches!(consumer.rebalance_protocol(), RebalanceProtocol::Eager);
         match (code == RDKafkaRespErr::RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS, is_eager) {
@@ -76,7 +90,10 @@ async fn assigns_in_the_callback(kafka: Kafka, settings: Settings<'_>) {
     kafka.log_value(take(&first, 2).await);
     let second = join();
     tokio::join!(read(&first, 3_000), read(&second, 3_000));
-    kafka.log_value((members(&kafka), first.assignment().unwrap().count() + second.assignment().unwrap().count()));
+    kafka.log_value((
+        members(&kafka),
+        first.assignment().unwrap().count() + second.assignment().unwrap().count(),
+    ));
 }
 
 case! { assign_in_the_callback_keeps_the_membership(kafka) {
@@ -103,7 +120,11 @@ case! { each_protocol_allows_only_its_own_kind_of_assignment(kafka) {
         take(&consumer, 1).await;
         let is_eager = matches!(consumer.rebalance_protocol(), RebalanceProtocol::Eager);
         let other = list(&[("wide", 0, Offset::End)]);
-        kafka.log_line(format_result(if is_eager { consumer.incremental_assign(&other) } else { consumer.assign(&other) }));
+        kafka.log_line(
+            format_result(
+                if is_eager { consumer.incremental_assign(&other) } else { consumer.assign(&other) }
+            )
+        );
     }
 } => ["Subscription error: _STATE", "Subscription error: Local: Erroneous state"] }
 
@@ -116,7 +137,8 @@ case! { dropping_a_consumer_revokes_commits_and_leaves(kafka) {
 } => ["assign 1", "revoke 1", "committed [2] ok", "([Offset(2)], 0)"] }
 
 case! {
-    /// The real result depends on a race between two threads, which the application's thread usually wins.
+    /// The real result depends on a race between two threads, which the application's thread
+    /// usually wins.
     dropping_a_consumer_commits_a_prefetched_record_that_it_discards(kafka) {
         kafka.fill("orders", 0, 3).await;
         let consumer = kafka.member("orders", &[("enable.auto.commit", "true")]);
@@ -142,7 +164,8 @@ async fn commits_on_revoke(kafka: Kafka, settings: Settings<'_>) {
     for partition in 0..3 {
         kafka.fill("wide", partition, 1).await;
     }
-    let first: StreamConsumer<CommitsOnRevoke> = kafka.consumer_with(CommitsOnRevoke(kafka.log.clone()), settings);
+    let first: StreamConsumer<CommitsOnRevoke> =
+        kafka.consumer_with(CommitsOnRevoke(kafka.log.clone()), settings);
     first.subscribe(&["wide"]).unwrap();
     take(&first, 3).await;
     let second = kafka.consumer(settings);
@@ -164,7 +187,9 @@ case! { unsubscribe_revokes_during_the_next_poll(kafka) {
     let consumer = kafka.member("orders", &[]);
     take(&consumer, 1).await;
     consumer.unsubscribe();
-    kafka.log_value((consumer.subscription().unwrap().count(), consumer.assignment().unwrap().count()));
+    kafka.log_value(
+        (consumer.subscription().unwrap().count(), consumer.assignment().unwrap().count())
+    );
     read(&consumer, 1_000).await;
     kafka.log_value((consumer.assignment().unwrap().count(), members(&kafka)));
     consumer.subscribe(&["orders"]).unwrap();
@@ -181,7 +206,9 @@ case! { a_consumer_joins_its_group_without_a_poll(kafka) {
 
 case! { a_poll_with_a_timeout_returns_after_a_callback(kafka) {
     kafka.fill("orders", 0, 1).await;
-    let consumer: BaseConsumer<LoggingContext> = kafka.consumer_with(LoggingContext(kafka.log.clone()), &[]);
+    let consumer: BaseConsumer<LoggingContext> = kafka.consumer_with(
+        LoggingContext(kafka.log.clone()), &[]
+    );
     consumer.subscribe(&["orders"]).unwrap();
     for _ in 0..2 {
         kafka.log_value(consumer.poll(TIMEOUT).map(format_poll));
@@ -219,7 +246,16 @@ case! { a_slow_consumer_loses_its_partitions_and_rejoins(kafka) {
     kafka.log_value((members(&kafka), consumer.assignment_lost()));
     kafka.log_line(format_result(consumer.commit_consumer_state(CommitMode::Sync)));
     kafka.log_value(take(&consumer, 2).await);
-} => ["assign 1", "(0, true)", "AssignmentLost", "callback PollExceeded", "lost 1", "assign 1", "[PollExceeded, orders-0@0]", "revoke 1"] }
+} => [
+    "assign 1",
+    "(0, true)",
+    "AssignmentLost",
+    "callback PollExceeded",
+    "lost 1",
+    "assign 1",
+    "[PollExceeded, orders-0@0]",
+    "revoke 1"
+] }
 
 case! { a_waiting_stream_stays_in_its_group(kafka) {
     let consumer = kafka.member("orders", &[("max.poll.interval.ms", "3000")]);
@@ -231,7 +267,9 @@ case! { a_group_is_described(kafka) {
     read(&consumer, 3_000).await;
     let list = consumer.fetch_group_list(None, TIMEOUT).unwrap();
     let (group, member) = (&list.groups()[0], &list.groups()[0].members()[0]);
-    kafka.log_value((group.name(), group.state(), group.protocol(), group.protocol_type(), member.client_id()));
+    kafka.log_value(
+        (group.name(), group.state(), group.protocol(), group.protocol_type(), member.client_id())
+    );
     // The bytes start with a version and end with user data, which differ between clients.
     kafka.log_value(&member.assignment().unwrap()[2..28]);
 } => [

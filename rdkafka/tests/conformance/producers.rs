@@ -5,20 +5,30 @@ use std::sync::Mutex;
 
 use rdkafka::message::{DeliveryResult, Header, Headers, OwnedHeaders};
 use rdkafka::producer::{
-    BaseProducer, BaseRecord, FutureProducer, FutureRecord, Partitioner, Producer, ProducerContext, PurgeConfig, ThreadedProducer,
+    BaseProducer, BaseRecord, FutureProducer, FutureRecord, Partitioner, Producer, ProducerContext,
+    PurgeConfig, ThreadedProducer,
 };
 use rdkafka::{ClientContext, Message, Offset, Statistics, Timestamp};
 use tokio::time::{Instant, sleep};
 
-use crate::support::{Log, LoggingContext, TIMEOUT, format_error, format_position, format_result, ms};
+use crate::support::{
+    Log, LoggingContext, TIMEOUT, format_error, format_position, format_result, ms,
+};
 
 pub fn send(producer: &BaseProducer<LoggingContext>, topic: &str, bytes: usize) -> String {
-    format_result(producer.send(BaseRecord::to(topic).key("k").payload(&vec![0_u8; bytes])).map_err(|(error, _)| error))
+    format_result(
+        producer
+            .send(BaseRecord::to(topic).key("k").payload(&vec![0_u8; bytes]))
+            .map_err(|(error, _)| error),
+    )
 }
 
 async fn deliver(producer: &FutureProducer, record: FutureRecord<'_, str, str>) -> String {
     let delivery = producer.send(record, TIMEOUT).await;
-    delivery.map_or_else(|(error, _)| format_error(&error), |delivery| format!("{}@{}", delivery.partition, delivery.offset))
+    delivery.map_or_else(
+        |(error, _)| format_error(&error),
+        |delivery| format!("{}@{}", delivery.partition, delivery.offset),
+    )
 }
 
 case! { callbacks_run_only_during_a_poll(kafka) {
@@ -31,7 +41,9 @@ case! { callbacks_run_only_during_a_poll(kafka) {
 } => ["true", "delivered orders-0@0", "0"] }
 
 case! { a_threaded_producer_needs_no_poll(kafka) {
-    let producer: ThreadedProducer<LoggingContext> = kafka.config(&[]).create_with_context(LoggingContext(kafka.log.clone())).unwrap();
+    let producer: ThreadedProducer<LoggingContext> = kafka.config(&[])
+        .create_with_context(LoggingContext(kafka.log.clone()))
+        .unwrap();
     producer.send(BaseRecord::to("orders").key("k").payload("v")).unwrap();
     sleep(ms(1_500)).await;
     kafka.log_value(producer.in_flight_count());
@@ -64,7 +76,14 @@ case! { a_full_queue_rejects_records(kafka) {
     producer.flush(TIMEOUT).unwrap();
     kafka.log_line(send(&producer, "orders", 1));
     producer.flush(TIMEOUT).unwrap();
-} => ["[ok, ok, QueueFull]", "QueueFull", "delivered orders-0@0", "delivered orders-0@1", "ok", "delivered orders-0@2"] }
+} => [
+    "[ok, ok, QueueFull]",
+    "QueueFull",
+    "delivered orders-0@0",
+    "delivered orders-0@1",
+    "ok",
+    "delivered orders-0@2"
+] }
 
 case! { the_queue_also_limits_bytes(kafka) {
     let producer = kafka.producer(&[("queue.buffering.max.kbytes", "1")]);
@@ -73,7 +92,9 @@ case! { the_queue_also_limits_bytes(kafka) {
 } => ["[ok, QueueFull, ok]", "delivered orders-0@0", "delivered orders-0@1"] }
 
 case! { a_future_waits_for_room_in_the_queue(kafka) {
-    let producer: FutureProducer = kafka.client(&[("queue.buffering.max.messages", "1"), ("linger.ms", "500")]);
+    let producer: FutureProducer = kafka.client(
+        &[("queue.buffering.max.messages", "1"), ("linger.ms", "500")]
+    );
     let record = || FutureRecord::to("orders").key("k").payload("v");
     let first = producer.send_result(record()).unwrap();
     kafka.log_line(format_error(&producer.send(record(), ms(0)).await.unwrap_err().0));
@@ -161,9 +182,16 @@ case! { a_record_has_no_offset_with_acks_0(kafka) {
 
 case! { records_without_a_key_change_partition_over_time(kafka) {
     for linger in ["10", "60000"] {
-        let (producer, mut partitions): (FutureProducer, _) = (kafka.client(&[("sticky.partitioning.linger.ms", linger)]), BTreeSet::new());
+        let (producer, mut partitions): (FutureProducer, _) = (
+            kafka.client(&[("sticky.partitioning.linger.ms", linger)]),
+            BTreeSet::new()
+        );
         for _ in 0..60 {
-            partitions.insert(producer.send(FutureRecord::<(), _>::to("wide").payload("v"), TIMEOUT).await.unwrap().partition);
+            partitions.insert(
+                producer.send(
+                    FutureRecord::<(), _>::to("wide").payload("v"), TIMEOUT
+                ).await.unwrap().partition
+            );
             sleep(ms(15)).await;
         }
         kafka.log_value(partitions.len());
@@ -172,9 +200,15 @@ case! { records_without_a_key_change_partition_over_time(kafka) {
 
 case! { each_partitioner_hashes_keys_in_its_own_way(kafka) {
     for partitioner in ["consistent_random", "consistent", "murmur2_random", "fnv1a"] {
-        let (producer, mut partitions): (FutureProducer, _) = (kafka.client(&[("partitioner", partitioner)]), Vec::new());
+        let (producer, mut partitions): (FutureProducer, _) = (
+            kafka.client(&[("partitioner", partitioner)]), Vec::new()
+        );
         for key in ["alice", "bob", "carol", "dave", "erin"] {
-            partitions.push(producer.send(FutureRecord::to("wide").key(key).payload("v"), TIMEOUT).await.unwrap().partition);
+            partitions.push(
+                producer.send(
+                    FutureRecord::to("wide").key(key).payload("v"), TIMEOUT
+                ).await.unwrap().partition
+            );
         }
         kafka.log_value(partitions);
     }
@@ -186,10 +220,20 @@ struct ByLength(Log);
 impl ClientContext for ByLength {}
 
 impl Partitioner for ByLength {
-    fn partition(&self, _: &str, key: Option<&[u8]>, count: i32, is_available: impl Fn(i32) -> bool) -> i32 {
+    fn partition(
+        &self,
+        _: &str,
+        key: Option<&[u8]>,
+        count: i32,
+        is_available: impl Fn(i32) -> bool,
+    ) -> i32 {
         // Whether a partition is available for the first record depends on timing.
         let is_first = self.0.lines().len() == 1;
-        self.0.add(format!("{count} partitions, available: {} {}", is_first || is_available(0), is_available(count)));
+        self.0.add(format!(
+            "{count} partitions, available: {} {}",
+            is_first || is_available(0),
+            is_available(count)
+        ));
         key.map_or(0, |key| i32::try_from(key.len()).unwrap())
     }
 }
@@ -207,9 +251,16 @@ impl ProducerContext<Self> for ByLength {
 }
 
 case! { a_custom_partitioner_chooses_the_partition(kafka) {
-    let producer: BaseProducer<ByLength, ByLength> = kafka.config(&[("acks", "all")]).create_with_context(ByLength(kafka.log.clone())).unwrap();
+    let producer: BaseProducer<ByLength, ByLength> = kafka.config(&[("acks", "all")])
+        .create_with_context(ByLength(kafka.log.clone()))
+        .unwrap();
     for key in ["ab", "a", "abcd"] {
-        kafka.log_line(format_result(producer.send(BaseRecord::to("wide").key(key).payload("v")).map_err(|(error, _)| error)));
+        kafka.log_line(
+            format_result(
+                producer.send(BaseRecord::to("wide").key(key).payload("v"))
+                    .map_err(|(error, _)| error)
+            )
+        );
         producer.flush(TIMEOUT).unwrap();
     }
 } => {
@@ -219,18 +270,30 @@ case! { a_custom_partitioner_chooses_the_partition(kafka) {
 
 case! { headers_tombstones_and_timestamps_reach_the_consumer(kafka) {
     let producer: FutureProducer = kafka.client(&[]);
-    let headers = OwnedHeaders::new().insert(Header { key: "a", value: Some("1") }).insert(Header::<&str> { key: "a", value: None });
+    let headers = OwnedHeaders::new()
+        .insert(Header { key: "a", value: Some("1") })
+        .insert(Header::<&str> { key: "a", value: None });
     deliver(&producer, FutureRecord::to("orders").key("").headers(headers).timestamp(1_111)).await;
     let consumer = kafka.assigned_consumer(Offset::Beginning, &[]);
     let message = consumer.recv().await.unwrap();
     kafka.log_value((message.key(), message.payload(), message.timestamp()));
-    kafka.log_value(message.headers().unwrap().iter().map(|header| (header.key, header.value)).collect::<Vec<_>>());
+    kafka.log_value(
+        message.headers()
+            .unwrap()
+            .iter()
+            .map(|header| (header.key, header.value))
+            .collect::<Vec<_>>()
+    );
 } => ["(Some([]), None, CreateTime(1111))", "[(a, Some([49])), (a, None)]"] }
 
 case! { the_leader_assigns_log_append_times(kafka) {
     let producer: FutureProducer = kafka.client(&[]);
-    let delivered = producer.send(FutureRecord::to("stamped").key("k").payload("v").timestamp(1_111), TIMEOUT).await.unwrap();
-    kafka.log_value(matches!(delivered.timestamp, Timestamp::LogAppendTime(millis) if millis > 1_111));
+    let delivered = producer.send(
+        FutureRecord::to("stamped").key("k").payload("v").timestamp(1_111), TIMEOUT
+    ).await.unwrap();
+    kafka.log_value(
+        matches!(delivered.timestamp, Timestamp::LogAppendTime(millis) if millis > 1_111)
+    );
     let consumer = kafka.member("stamped", &[]);
     kafka.log_value(consumer.recv().await.unwrap().timestamp() == delivered.timestamp);
 } => ["true", "assign 1", "true", "revoke 1"] }
@@ -252,9 +315,20 @@ impl ProducerContext for LastStatistics {
 
 case! { a_producer_reports_statistics(kafka) {
     let config = kafka.config(&[("statistics.interval.ms", "200"), ("client.id", "till")]);
-    let producer: BaseProducer<LastStatistics> = config.create_with_context(LastStatistics::default()).unwrap();
+    let producer: BaseProducer<LastStatistics> = config.create_with_context(
+        LastStatistics::default()
+    ).unwrap();
     producer.send(BaseRecord::to("orders").key("k").payload("v")).unwrap();
     producer.poll(ms(2_000));
     let last = producer.context().0.lock().unwrap();
-    kafka.log_value((&last.client_id, &last.client_type, last.txmsgs, last.msg_cnt, last.msg_max, last.topics["orders"].partitions[&0].leader));
+    kafka.log_value(
+        (
+            &last.client_id,
+            &last.client_type,
+            last.txmsgs,
+            last.msg_cnt,
+            last.msg_max,
+            last.topics["orders"].partitions[&0].leader
+        )
+    );
 } => ["(till, producer, 1, 0, 100000, 2)"] }

@@ -51,15 +51,23 @@ impl ConsumerContext for LoggingContext {
     fn pre_rebalance(&self, consumer: &BaseConsumer<Self>, rebalance: &Rebalance<'_>) {
         self.0.add(match rebalance {
             Rebalance::Assign(list) => format!("assign {}", list.count()),
-            Rebalance::Revoke(list) => format!("{} {}", if consumer.assignment_lost() { "lost" } else { "revoke" }, list.count()),
+            Rebalance::Revoke(list) => format!(
+                "{} {}",
+                if consumer.assignment_lost() { "lost" } else { "revoke" },
+                list.count()
+            ),
             Rebalance::Error(error) => format_error(error),
         });
     }
 
     fn commit_callback(&self, result: KafkaResult<()>, offsets: &TopicPartitionList) {
         // librdkafka lists the assigned partitions that have nothing to commit as well.
-        let committed = offsets.elements().into_iter().filter(|element| matches!(element.offset(), Offset::Offset(_)));
-        let committed: Vec<_> = committed.map(|element| element.offset().to_raw().unwrap()).collect();
+        let committed = offsets
+            .elements()
+            .into_iter()
+            .filter(|element| matches!(element.offset(), Offset::Offset(_)));
+        let committed: Vec<_> =
+            committed.map(|element| element.offset().to_raw().unwrap()).collect();
         if result.is_ok() || !committed.is_empty() {
             self.0.add(format!("committed {committed:?} {}", format_result(result)));
         }
@@ -81,16 +89,29 @@ impl ProducerContext for LoggingContext {
 pub fn format_error(error: &KafkaError) -> String {
     match error {
         KafkaError::Transaction(error) => {
-            let flags =
-                [(error.is_fatal(), " fatal"), (error.is_retriable(), " retriable"), (error.txn_requires_abort(), " abortable")];
-            format!("{:?}{}", error.code(), flags.iter().filter(|(is_set, _)| *is_set).map(|(_, flag)| *flag).collect::<String>())
+            let flags = [
+                (error.is_fatal(), " fatal"),
+                (error.is_retriable(), " retriable"),
+                (error.txn_requires_abort(), " abortable"),
+            ];
+            format!(
+                "{:?}{}",
+                error.code(),
+                flags
+                    .iter()
+                    .filter(|(is_set, _)| *is_set)
+                    .map(|(_, flag)| *flag)
+                    .collect::<String>()
+            )
         }
         KafkaError::MessageConsumptionFatal(code) => format!("fatal {code:?}"),
         KafkaError::AdminOp(code) => format!("{code:?}"),
         KafkaError::ClientConfig(kind, _, key, _) => format!("{kind:?} {key}"),
         KafkaError::ClientCreation(_) => "ClientCreation".to_owned(),
         KafkaError::AdminOpCreation(_) => "AdminOpCreation".to_owned(),
-        error => error.rdkafka_error_code().map_or_else(|| error.to_string(), |code| format!("{code:?}")),
+        error => {
+            error.rdkafka_error_code().map_or_else(|| error.to_string(), |code| format!("{code:?}"))
+        }
     }
 }
 
@@ -107,17 +128,27 @@ pub fn format_poll(result: KafkaResult<BorrowedMessage<'_>>) -> String {
 }
 
 pub fn list(partitions: &[(&str, i32, Offset)]) -> TopicPartitionList {
-    partitions.iter().map(|(topic, partition, offset)| ((*topic).to_owned(), *partition, *offset)).collect()
+    partitions
+        .iter()
+        .map(|(topic, partition, offset)| ((*topic).to_owned(), *partition, *offset))
+        .collect()
 }
 
 pub fn offsets(list: KafkaResult<TopicPartitionList>) -> String {
-    let describe =
-        |list: TopicPartitionList| format!("{:?}", list.elements().iter().map(TopicPartitionListElem::offset).collect::<Vec<_>>());
+    let describe = |list: TopicPartitionList| {
+        format!(
+            "{:?}",
+            list.elements().iter().map(TopicPartitionListElem::offset).collect::<Vec<_>>()
+        )
+    };
     list.map_or_else(|error| format_error(&error), describe)
 }
 
 /// Returns what a consumer receives within a time span.
-pub async fn read<C: ConsumerContext + 'static>(consumer: &StreamConsumer<C>, millis: u64) -> Vec<String> {
+pub async fn read<C: ConsumerContext + 'static>(
+    consumer: &StreamConsumer<C>,
+    millis: u64,
+) -> Vec<String> {
     let (until, mut received) = (Instant::now() + ms(millis), Vec::new());
     while let Ok(next) = timeout_at(until, consumer.recv()).await {
         received.push(format_poll(next));
@@ -126,7 +157,10 @@ pub async fn read<C: ConsumerContext + 'static>(consumer: &StreamConsumer<C>, mi
 }
 
 /// Returns the next `count` records or errors.
-pub async fn take<C: ConsumerContext + 'static>(consumer: &StreamConsumer<C>, count: usize) -> Vec<String> {
+pub async fn take<C: ConsumerContext + 'static>(
+    consumer: &StreamConsumer<C>,
+    count: usize,
+) -> Vec<String> {
     let mut received = Vec::new();
     while received.len() < count {
         received.push(format_poll(tokio::time::timeout(TIMEOUT, consumer.recv()).await.unwrap()));
@@ -159,7 +193,9 @@ impl Kafka {
     }
 
     pub fn config(&self, settings: Settings<'_>) -> ClientConfig {
-        let merged = [("bootstrap.servers", self.servers.as_str())].into_iter().chain(settings.iter().copied());
+        let merged = [("bootstrap.servers", self.servers.as_str())]
+            .into_iter()
+            .chain(settings.iter().copied());
         merged.map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
     }
 
@@ -175,9 +211,18 @@ impl Kafka {
         self.config(settings).create_with_context(LoggingContext(self.log.clone())).unwrap()
     }
 
-    /// Creates a member of the group `g` that starts at the earliest offset and does not commit automatically.
-    pub fn consumer_with<C: ClientContext, T: FromClientConfigAndContext<C>>(&self, context: C, settings: Settings<'_>) -> T {
-        let mut merged = vec![("group.id", "g"), ("auto.offset.reset", "earliest"), ("enable.auto.commit", "false")];
+    /// Creates a member of the group `g` that starts at the earliest offset and does not commit
+    /// automatically.
+    pub fn consumer_with<C: ClientContext, T: FromClientConfigAndContext<C>>(
+        &self,
+        context: C,
+        settings: Settings<'_>,
+    ) -> T {
+        let mut merged = vec![
+            ("group.id", "g"),
+            ("auto.offset.reset", "earliest"),
+            ("enable.auto.commit", "false"),
+        ];
         merged.push(("fetch.wait.max.ms", "100"));
         if !settings.contains(&("group.protocol", "consumer")) {
             merged.extend([("session.timeout.ms", "3000"), ("heartbeat.interval.ms", "300")]);
@@ -192,13 +237,18 @@ impl Kafka {
 
     /// Creates a consumer that has subscribed to a topic and that logs its callbacks.
     pub fn member(&self, topic: &str, settings: Settings<'_>) -> StreamConsumer<LoggingContext> {
-        let consumer: StreamConsumer<LoggingContext> = self.consumer_with(LoggingContext(self.log.clone()), settings);
+        let consumer: StreamConsumer<LoggingContext> =
+            self.consumer_with(LoggingContext(self.log.clone()), settings);
         consumer.subscribe(&[topic]).unwrap();
         consumer
     }
 
     /// Creates a consumer that reads `orders` from an offset, without joining its group.
-    pub fn assigned_consumer(&self, offset: Offset, settings: Settings<'_>) -> StreamConsumer<LoggingContext> {
+    pub fn assigned_consumer(
+        &self,
+        offset: Offset,
+        settings: Settings<'_>,
+    ) -> StreamConsumer<LoggingContext> {
         let consumer = self.consumer(settings);
         consumer.assign(&list(&[("orders", 0, offset)])).unwrap();
         consumer
@@ -215,6 +265,8 @@ impl Kafka {
 
     /// Returns the offset that the group `g` has committed for `orders`.
     pub fn committed(&self) -> String {
-        offsets(self.consumer(&[]).committed_offsets(list(&[("orders", 0, Offset::Invalid)]), TIMEOUT))
+        offsets(
+            self.consumer(&[]).committed_offsets(list(&[("orders", 0, Offset::Invalid)]), TIMEOUT),
+        )
     }
 }

@@ -25,7 +25,12 @@ case! { aborted_records_are_hidden_by_default(kafka) {
     send(&producer, "orders", 1);
     producer.commit_transaction(TIMEOUT).unwrap();
     kafka.log_value(read(&kafka.assigned_consumer(Offset::Beginning, &[]), 2_000).await);
-    kafka.log_value(read(&kafka.assigned_consumer(Offset::Beginning, &[("isolation.level", "read_uncommitted")]), 2_000).await);
+    kafka.log_value(
+        read(
+            &kafka.assigned_consumer(Offset::Beginning, &[("isolation.level", "read_uncommitted")]),
+            2_000
+        ).await
+    );
 } => ["delivered orders-0@0", "delivered orders-0@2", "[orders-0@2]", "[orders-0@0, orders-0@2]"] }
 
 case! { an_open_transaction_is_the_end_of_the_partition(kafka) {
@@ -33,7 +38,12 @@ case! { an_open_transaction_is_the_end_of_the_partition(kafka) {
     let producer = producer_in_transaction(&kafka);
     send(&producer, "orders", 1);
     producer.flush(TIMEOUT).unwrap();
-    kafka.log_value(read(&kafka.assigned_consumer(Offset::Beginning, &[("enable.partition.eof", "true")]), 2_000).await);
+    kafka.log_value(
+        read(
+            &kafka.assigned_consumer(Offset::Beginning, &[("enable.partition.eof", "true")]),
+            2_000
+        ).await
+    );
 } => ["delivered orders-0@1", "[orders-0@0, Partition EOF: 0]"] }
 
 case! { offsets_are_committed_with_the_transaction(kafka) {
@@ -41,7 +51,9 @@ case! { offsets_are_committed_with_the_transaction(kafka) {
     let (consumer, producer) = (kafka.member("orders", &[]), producer_in_transaction(&kafka));
     take(&consumer, 1).await;
     let next = list(&[("orders", 0, Offset::Offset(1))]);
-    producer.send_offsets_to_transaction(&next, &consumer.group_metadata().unwrap(), TIMEOUT).unwrap();
+    producer.send_offsets_to_transaction(
+        &next, &consumer.group_metadata().unwrap(), TIMEOUT
+    ).unwrap();
     producer.commit_transaction(TIMEOUT).unwrap();
     kafka.log_line(kafka.committed());
 } => ["assign 1", "[Offset(1)]", "revoke 1"] }
@@ -51,8 +63,16 @@ case! { calls_in_the_wrong_state_have_no_effect(kafka) {
     let producer = kafka.producer(&[ID]);
     kafka.log_value([format_result(producer.begin_transaction()), send(&producer, "orders", 1)]);
     producer.init_transactions(TIMEOUT).unwrap();
-    kafka.log_value([send(&producer, "orders", 1), format_result(producer.commit_transaction(TIMEOUT)), format_result(producer.abort_transaction(TIMEOUT))]);
-    kafka.log_value([format_result(producer.begin_transaction()), format_result(producer.begin_transaction()), format_result(producer.commit_transaction(TIMEOUT))]);
+    kafka.log_value([
+        send(&producer, "orders", 1),
+        format_result(producer.commit_transaction(TIMEOUT)),
+        format_result(producer.abort_transaction(TIMEOUT))
+    ]);
+    kafka.log_value([
+        format_result(producer.begin_transaction()),
+        format_result(producer.begin_transaction()),
+        format_result(producer.commit_transaction(TIMEOUT))
+    ]);
 } => ["NotConfigured", "[State, State]", "[State, State, State]", "[ok, State, ok]"] }
 
 case! { a_fenced_producer_has_a_fatal_error(kafka) {
@@ -61,10 +81,18 @@ case! { a_fenced_producer_has_a_fatal_error(kafka) {
     first.flush(TIMEOUT).unwrap();
     drop(producer_in_transaction(&kafka));
     kafka.log_line(format_result(first.commit_transaction(TIMEOUT)));
-    kafka.log_value((first.client().fatal_error().map(|(code, _)| code), send(&first, "orders", 1)));
+    kafka.log_value(
+        (first.client().fatal_error().map(|(code, _)| code), send(&first, "orders", 1))
+    );
     kafka.log_line(format_result(first.abort_transaction(TIMEOUT)));
     first.poll(ms(100));
-} => ["delivered orders-0@0", "Fenced fatal", "(Some(Fenced), Fatal)", "Fenced fatal", "callback Fenced"] }
+} => [
+    "delivered orders-0@0",
+    "Fenced fatal",
+    "(Some(Fenced), Fatal)",
+    "Fenced fatal",
+    "callback Fenced"
+] }
 
 case! { a_failed_record_requires_an_abort(kafka) {
     let producer = producer_in_transaction(&kafka);
@@ -75,7 +103,14 @@ case! { a_failed_record_requires_an_abort(kafka) {
     producer.begin_transaction().unwrap();
     send(&producer, "orders", 1);
     kafka.log_line(format_result(producer.commit_transaction(TIMEOUT)));
-} => ["undelivered MessageSizeTooLarge", "MessageSizeTooLarge abortable", "State", "ok", "delivered orders-0@0", "ok"] }
+} => [
+    "undelivered MessageSizeTooLarge",
+    "MessageSizeTooLarge abortable",
+    "State",
+    "ok",
+    "delivered orders-0@0",
+    "ok"
+] }
 
 case! { an_abort_waits_for_the_delivery_reports(kafka) {
     let producer = kafka.producer(&[ID, ("linger.ms", "10000")]);

@@ -1,4 +1,5 @@
-//! The twelve application bugs from `examples/application/pairs`, each with a buggy (`careless`) and a fixed variant.
+//! The twelve application bugs from `examples/application/pairs`, each with a buggy (`careless`)
+//! and a fixed variant.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -26,7 +27,12 @@ fn safe_producer() -> FutureProducer {
     producer(&[("enable.idempotence", "true")])
 }
 
-pub async fn deliver(producer: &FutureProducer, topic: &str, key: &str, value: &str) -> KafkaResult<()> {
+pub async fn deliver(
+    producer: &FutureProducer,
+    topic: &str,
+    key: &str,
+    value: &str,
+) -> KafkaResult<()> {
     let record = FutureRecord::to(topic).key(key).payload(value);
     producer.send(record, FOREVER).await.map(drop).map_err(|(error, _)| error)
 }
@@ -34,20 +40,26 @@ pub async fn deliver(producer: &FutureProducer, topic: &str, key: &str, value: &
 pub async fn write_orders() {
     let producer = safe_producer();
     for number in 0..20 {
-        deliver(&producer, "orders", &format!("order {number}"), "one book").await.expect("no fault is about orders");
+        deliver(&producer, "orders", &format!("order {number}"), "one book")
+            .await
+            .expect("no fault is about orders");
     }
 }
 
 pub fn consumer(settings: &[(&str, &str)]) -> StreamConsumer {
     let mut config = ClientConfig::new();
-    config.set("group.id", "packers").set("auto.offset.reset", "earliest").set("enable.auto.commit", "false");
+    config
+        .set("group.id", "packers")
+        .set("auto.offset.reset", "earliest")
+        .set("enable.auto.commit", "false");
     for (key, value) in settings {
         config.set(*key, *value);
     }
     config.create().expect("the configuration is right")
 }
 
-/// Consumes until no record arrives for five seconds. After an error, the consumer restarts from the last committed offset.
+/// Consumes until no record arrives for five seconds. After an error, the consumer restarts from
+/// the last committed offset.
 async fn read<F>(topic: &str, settings: &[(&str, &str)], mut handle: F)
 where
     F: AsyncFnMut(&StreamConsumer, &BorrowedMessage<'_>) -> KafkaResult<()>,
@@ -72,7 +84,8 @@ where
     }
 }
 
-/// With `acks=1`, the leader acknowledges a record and crashes before the followers have replicated it.
+/// With `acks=1`, the leader acknowledges a record and crashes before the followers have replicated
+/// it.
 async fn acks_one(buggy: bool) {
     let producer = if buggy { producer(&[("acks", "1")]) } else { safe_producer() };
     for number in 0..400 {
@@ -88,21 +101,30 @@ async fn acks_one(buggy: bool) {
 async fn lost_response(buggy: bool) {
     let producer = if buggy { producer(&[]) } else { safe_producer() };
     for number in 0..20 {
-        deliver(&producer, "orders", &format!("order {number}"), "one book").await.expect("it is sent again");
+        deliver(&producer, "orders", &format!("order {number}"), "one book")
+            .await
+            .expect("it is sent again");
     }
 }
 
-/// Without idempotence, a failed batch is retried after the other in-flight batches, so the records are reordered.
+/// Without idempotence, a failed batch is retried after the other in-flight batches, so the records
+/// are reordered.
 async fn in_flight(buggy: bool) {
-    let producer =
-        producer(&[("enable.idempotence", if buggy { "false" } else { "true" }), ("batch.size", "1"), ("linger.ms", "0")]);
+    let producer = producer(&[
+        ("enable.idempotence", if buggy { "false" } else { "true" }),
+        ("batch.size", "1"),
+        ("linger.ms", "0"),
+    ]);
     for number in 0..100 {
-        drop(producer.send_result(FutureRecord::to("orders").key(&format!("order {number}")).payload("one book")));
+        drop(producer.send_result(
+            FutureRecord::to("orders").key(&format!("order {number}")).payload("one book"),
+        ));
     }
     producer.flush(Duration::from_secs(30)).expect("the cluster is well");
 }
 
-/// If an order's offset is committed before the order is processed, a failure during processing loses the order.
+/// If an order's offset is committed before the order is processed, a failure during processing
+/// loses the order.
 async fn commit_first(buggy: bool) {
     write_orders().await;
     let producer = safe_producer();
@@ -110,19 +132,32 @@ async fn commit_first(buggy: bool) {
         if buggy {
             consumer.commit_message(order, CommitMode::Sync)?;
         }
-        deliver(&producer, "parcels", order.key_view::<str>().expect("orders have keys").expect("they are text"), "packed").await?;
+        deliver(
+            &producer,
+            "parcels",
+            order.key_view::<str>().expect("orders have keys").expect("they are text"),
+            "packed",
+        )
+        .await?;
         if buggy { Ok(()) } else { consumer.commit_message(order, CommitMode::Sync) }
     })
     .await;
 }
 
-/// `enable.auto.commit` is false and the service never commits, so a restart reprocesses everything.
+/// `enable.auto.commit` is false and the service never commits, so a restart reprocesses
+/// everything.
 async fn no_commit(buggy: bool) {
     write_orders().await;
-    read("orders", &[("enable.auto.commit", if buggy { "false" } else { "true" })], async |_, _| Ok(())).await;
+    read(
+        "orders",
+        &[("enable.auto.commit", if buggy { "false" } else { "true" })],
+        async |_, _| Ok(()),
+    )
+    .await;
 }
 
-/// A commit during a rebalance returns an error, but the error is harmless because a later commit covers the same offsets.
+/// A commit during a rebalance returns an error, but the error is harmless because a later commit
+/// covers the same offsets.
 async fn rebalance(buggy: bool) -> KafkaResult<()> {
     write_orders().await;
     let consumer = consumer(&[]);
@@ -140,7 +175,8 @@ async fn rebalance(buggy: bool) -> KafkaResult<()> {
     Ok(())
 }
 
-/// A failed send is reported only through the record's delivery future, and `flush` succeeds even if a send has failed.
+/// A failed send is reported only through the record's delivery future, and `flush` succeeds even
+/// if a send has failed.
 async fn ignored_error(buggy: bool) {
     let producer = safe_producer();
     for number in 0..20 {
@@ -161,7 +197,8 @@ fn billing(id: &str) -> KafkaResult<FutureProducer> {
     Ok(producer)
 }
 
-/// A producer that uses a new `transactional.id` on every start cannot abort its predecessor's open transaction.
+/// A producer that uses a new `transactional.id` on every start cannot abort its predecessor's open
+/// transaction.
 async fn new_transactional_id(buggy: bool) {
     let (mut starts, mut number) = (0, 0);
     while number < 20 {
@@ -183,7 +220,8 @@ async fn new_transactional_id(buggy: bool) {
     }
 }
 
-/// A `read_uncommitted` consumer mails every invoice to the customer, including invoices from aborted transactions.
+/// A `read_uncommitted` consumer mails every invoice to the customer, including invoices from
+/// aborted transactions.
 async fn read_uncommitted(buggy: bool) -> KafkaResult<()> {
     let producer = billing("billing")?;
     for number in 0..20 {
@@ -216,20 +254,24 @@ async fn short_timeout(buggy: bool) {
     let timeout = if buggy { "1000" } else { "300000" };
     let producer = producer(&[("enable.idempotence", "true"), ("message.timeout.ms", timeout)]);
     for number in 0..40 {
-        if let Err(error) = deliver(&producer, "orders", &format!("order {number}"), "one book").await {
+        if let Err(error) =
+            deliver(&producer, "orders", &format!("order {number}"), "one book").await
+        {
             tracing::info!("not written: {error}");
         }
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
 }
 
-/// An in-memory counter restarts from zero when another process takes over the partition. The counter belongs to the partition, so
-/// its value must be committed together with the partition's offset.
+/// An in-memory counter restarts from zero when another process takes over the partition. The
+/// counter belongs to the partition, so its value must be committed together with the partition's
+/// offset.
 async fn in_memory_state(buggy: bool) -> KafkaResult<()> {
     let producer = safe_producer();
     for incarnation in 0..2 {
         for number in 1..=10 {
-            deliver(&producer, "orders", "", &format!("book {}", incarnation * 10 + number)).await?;
+            deliver(&producer, "orders", "", &format!("book {}", incarnation * 10 + number))
+                .await?;
         }
         let mut counts = BTreeMap::<i32, u32>::new();
         read("orders", &[], async |consumer, order| {
@@ -245,7 +287,8 @@ async fn in_memory_state(buggy: bool) -> KafkaResult<()> {
     Ok(())
 }
 
-/// A record from a non-transactional producer is visible immediately and remains even if the transaction aborts.
+/// A record from a non-transactional producer is visible immediately and remains even if the
+/// transaction aborts.
 async fn outside_transaction(buggy: bool) -> KafkaResult<()> {
     let producer = billing("billing")?;
     let invoices = if buggy { safe_producer() } else { producer.clone() };
@@ -278,7 +321,9 @@ pub struct ApplicationBug {
 pub const BUGS: [ApplicationBug; 12] = [
     ApplicationBug {
         name: "acks-one",
-        fault: "at = \"2s\"\ncut = [\"leader(orders-0)\", \"followers(orders-0)\"]\nheal-after = \"2s\"\n[[faults]]\nat = \"3s\"\ncrash = \"leader(orders-0)\"\nrestart-after = \"5s\"",
+        fault: "at = \"2s\"\ncut = [\"leader(orders-0)\", \"followers(orders-0)\"]\n\
+                heal-after = \"2s\"\n[[faults]]\nat = \"3s\"\ncrash = \"leader(orders-0)\"\n\
+                restart-after = \"5s\"",
         trial: |buggy| service("shop", move |_| acks_one(buggy)),
     },
     ApplicationBug {
@@ -296,7 +341,11 @@ pub const BUGS: [ApplicationBug; 12] = [
         fault: "at = \"1ms\"\nanswer = \"Produce=INVALID_RECORD,topic=parcels,from=5\"",
         trial: |buggy| service("shop", move |_| commit_first(buggy)).each("orders", "parcels"),
     },
-    ApplicationBug { name: "no-commit", fault: "", trial: |buggy| service("shop", move |_| no_commit(buggy)) },
+    ApplicationBug {
+        name: "no-commit",
+        fault: "",
+        trial: |buggy| service("shop", move |_| no_commit(buggy)),
+    },
     ApplicationBug {
         name: "rebalance",
         fault: "at = \"1ms\"\nanswer = \"OffsetCommit=REBALANCE_IN_PROGRESS,from=3\"",
@@ -315,7 +364,9 @@ pub const BUGS: [ApplicationBug; 12] = [
     ApplicationBug {
         name: "read-uncommitted",
         fault: "",
-        trial: |buggy| service("shop", move |_| read_uncommitted(buggy)).each("invoices", "letters"),
+        trial: |buggy| {
+            service("shop", move |_| read_uncommitted(buggy)).each("invoices", "letters")
+        },
     },
     ApplicationBug {
         name: "impatient",
@@ -330,7 +381,9 @@ pub const BUGS: [ApplicationBug; 12] = [
     ApplicationBug {
         name: "outside-transaction",
         fault: "at = \"1ms\"\nanswer = \"Produce=INVALID_RECORD,topic=ledger,from=5\"",
-        trial: |buggy| service("shop", move |_| outside_transaction(buggy)).each("ledger", "invoices"),
+        trial: |buggy| {
+            service("shop", move |_| outside_transaction(buggy)).each("ledger", "invoices")
+        },
     },
 ];
 
@@ -340,12 +393,20 @@ impl ApplicationBug {
         let topics: String = topics
             .iter()
             .map(|topic| {
-                format!("[[topics]]\nname = \"{topic}\"\nreplication-factor = 3\nconfig = {{ \"min.insync.replicas\" = 2 }}\n")
+                format!(
+                    "[[topics]]\nname = \"{topic}\"\nreplication-factor = 3\n\
+                     config = {{ \"min.insync.replicas\" = 2 }}\n"
+                )
             })
             .collect();
-        let fault = if self.fault.is_empty() { String::new() } else { format!("[[faults]]\n{}\n", self.fault) };
+        let fault = if self.fault.is_empty() {
+            String::new()
+        } else {
+            format!("[[faults]]\n{}\n", self.fault)
+        };
         let text = format!(
-            "name = \"{}\"\nduration = \"30s\"\n[cluster]\nbrokers = 3\n{topics}[[services]]\nid = \"shop\"\n{fault}",
+            "name = \"{}\"\nduration = \"30s\"\n[cluster]\nbrokers = 3\n{topics}[[services]]\n\
+             id = \"shop\"\n{fault}",
             self.name
         );
         Scenario::read(&text, "mistake.toml").unwrap_or_else(|error| panic!("{error}"))
@@ -356,7 +417,8 @@ impl ApplicationBug {
     }
 }
 
-/// Verifies at compile time that the blocking consumer has the same methods. No test calls this function.
+/// Verifies at compile time that the blocking consumer has the same methods. No test calls this
+/// function.
 #[allow(dead_code, reason = "it shows that they compile")]
 fn blocking(consumer: &BaseConsumer) -> KafkaResult<()> {
     let mut list = TopicPartitionList::new();

@@ -9,13 +9,14 @@ use tribunal::service::{Env, service};
 use tribunal::{CustomCheck, Event, Fact, Failure, RunState, Scenario, WorldFact};
 
 fn healthy_scenario() -> Scenario {
-    let text =
-        "name = \"calm\"\nduration = \"3s\"\n[cluster]\nbrokers = 3\n[[topics]]\nname = \"orders\"\nreplication-factor = 3\n";
+    let text = "name = \"calm\"\nduration = \"3s\"\n[cluster]\nbrokers = 3\n[[topics]]\n\
+                name = \"orders\"\nreplication-factor = 3\n";
     Scenario::read(text, "calm.toml").expect("it is right")
 }
 
 async fn write(topic: &str) -> Result<(), rdkafka::error::KafkaError> {
-    let producer: FutureProducer = ClientConfig::new().set("message.timeout.ms", "1000").create()?;
+    let producer: FutureProducer =
+        ClientConfig::new().set("message.timeout.ms", "1000").create()?;
     let record = FutureRecord::to(topic).key("order 1").payload("one book");
     producer.send(record, Duration::ZERO).await.map(drop).map_err(|(error, _)| error)
 }
@@ -39,7 +40,10 @@ fn service_panic_or_error_is_reported_and_other_services_keep_running() {
         .count("orders", 2)
         .run_seeds(&healthy_scenario(), 0..1);
     let detail = single_failure(&batch.failures);
-    assert!(detail.starts_with("`shop` panicked at 0.") && detail.ends_with("no such customer"), "{detail}");
+    assert!(
+        detail.starts_with("`shop` panicked at 0.") && detail.ends_with("no such customer"),
+        "{detail}"
+    );
 
     let fails = async |_: Env| match write("orders").await {
         Ok(()) => Err("the till is empty"),
@@ -66,7 +70,8 @@ fn custom_check_fails_if_no_run_exercises_it() {
         }
 
         fn after(&mut self, event: &Event, _: RunState<'_>) -> Result<(), String> {
-            self.0 += u64::from(matches!(event.fact, Fact::World(WorldFact::ProcessCrashed { .. })));
+            self.0 +=
+                u64::from(matches!(event.fact, Fact::World(WorldFact::ProcessCrashed { .. })));
             Ok(())
         }
 
@@ -78,17 +83,32 @@ fn custom_check_fails_if_no_run_exercises_it() {
     let shop = service("shop", async |_| write("orders").await);
     let batch = shop.run_seeds_with(&healthy_scenario(), 0..2, || Crashes(0));
     assert_eq!((batch.seeds, batch.failed), (2, 1));
-    assert_eq!(single_failure(&batch.failures), "no run exercised this check, so nothing was tested");
-    let crash = healthy_scenario().with_fault("at = \"1s\", crash = \"b1\", restart-after = \"500ms\"").expect("it is right");
+    assert_eq!(
+        single_failure(&batch.failures),
+        "no run exercised this check, so nothing was tested"
+    );
+    let crash = healthy_scenario()
+        .with_fault("at = \"1s\", crash = \"b1\", restart-after = \"500ms\"")
+        .expect("it is right");
     assert_eq!(shop.run_seeds_with(&crash, 0..2, || Crashes(0)).failures, []);
 }
 
 #[test]
 fn unknown_topic_causes_send_timeout_or_assertion_failure() {
-    let batch = service("shop", async |_| write("ordres").await).run_seeds(&healthy_scenario(), 0..1);
-    assert!(single_failure(&batch.failures).contains("Message timed out"), "as with librdkafka: {:?}", batch.failures);
-    let batch = service("shop", async |_| write("orders").await).each("orders", "ordres").run_seeds(&healthy_scenario(), 0..1);
-    assert_eq!(single_failure(&batch.failures), "there is no topic `ordres` (did you mean `orders`?)");
+    let batch =
+        service("shop", async |_| write("ordres").await).run_seeds(&healthy_scenario(), 0..1);
+    assert!(
+        single_failure(&batch.failures).contains("Message timed out"),
+        "as with librdkafka: {:?}",
+        batch.failures
+    );
+    let batch = service("shop", async |_| write("orders").await)
+        .each("orders", "ordres")
+        .run_seeds(&healthy_scenario(), 0..1);
+    assert_eq!(
+        single_failure(&batch.failures),
+        "there is no topic `ordres` (did you mean `orders`?)"
+    );
 }
 
 #[test]
@@ -100,7 +120,11 @@ fn rejects_client_on_another_thread() {
         std::thread::spawn(create).join().expect("the thread does not panic")
     };
     let batch = service("shop", creates_on_thread).run_seeds(&healthy_scenario(), 0..1);
-    assert!(single_failure(&batch.failures).contains("this code is not running in a simulated service"), "{:?}", batch.failures);
+    assert!(
+        single_failure(&batch.failures).contains("this code is not running in a simulated service"),
+        "{:?}",
+        batch.failures
+    );
 
     // The run fails although the service ignores the thread's panic.
     let moves_to_thread = async |_: Env| {
@@ -118,15 +142,23 @@ fn rejects_client_on_another_thread() {
 #[test]
 #[allow(clippy::disallowed_methods, reason = "it is the mistake")]
 fn reports_service_that_never_yields() {
-    // Sleep instead of spinning so that other tests can use the CPU. To the simulator, a sleeping thread and a busy loop look the
-    // same.
-    let batch = service("shop", async |_| std::thread::sleep(Duration::from_secs(60))).run_seeds(&healthy_scenario(), 0..1);
-    assert!(single_failure(&batch.failures).starts_with("`shop` ran for 10 s without yielding"), "{:?}", batch.failures);
+    // Sleep instead of spinning so that other tests can use the CPU. To the simulator, a sleeping
+    // thread and a busy loop look the same.
+    let batch = service("shop", async |_| std::thread::sleep(Duration::from_secs(60)))
+        .run_seeds(&healthy_scenario(), 0..1);
+    assert!(
+        single_failure(&batch.failures).starts_with("`shop` ran for 10 s without yielding"),
+        "{:?}",
+        batch.failures
+    );
 }
 
 #[test]
 fn rejects_invalid_setting_with_suggestion() {
-    let error = |key: &str, value: &str| match ClientConfig::new().set(key, value).create::<StreamConsumer>() {
+    let error = |key: &str, value: &str| match ClientConfig::new()
+        .set(key, value)
+        .create::<StreamConsumer>()
+    {
         Ok(_) => panic!("{key} = {value} is wrong"),
         Err(error) => error.to_string(),
     };

@@ -17,12 +17,14 @@ use tribunal::service::service;
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 fn healthy_scenario() -> Scenario {
-    Scenario::read("name = \"calls\"\nduration = \"30s\"\n[cluster]\nbrokers = 3\n", "calls.toml").expect("it is right")
+    Scenario::read("name = \"calls\"\nduration = \"30s\"\n[cluster]\nbrokers = 3\n", "calls.toml")
+        .expect("it is right")
 }
 
 /// Runs a service and asserts that it completes successfully.
 fn assert_succeeds<F: Future<Output = KafkaResult<()>> + 'static>(program: fn() -> F) {
-    let batch = service("shop", move |_| program()).allow("unread").run_seeds(&healthy_scenario(), 0..3);
+    let batch =
+        service("shop", move |_| program()).allow("unread").run_seeds(&healthy_scenario(), 0..3);
     assert_eq!(batch.failures, []);
 }
 
@@ -43,23 +45,36 @@ impl ProducerContext for DeliveryRecorder {
 /// Creates the `orders` topic and writes ten records to its second partition.
 async fn write_ten() -> KafkaResult<()> {
     let admin: AdminClient<DefaultClientContext> = ClientConfig::new().create()?;
-    let topic = NewTopic::new("orders", 2, TopicReplication::Fixed(3)).set("min.insync.replicas", "2");
+    let topic =
+        NewTopic::new("orders", 2, TopicReplication::Fixed(3)).set("min.insync.replicas", "2");
     let created = admin.create_topics([&topic], &AdminOptions::new()).await?;
     assert_eq!(created, [Ok("orders".to_owned())]);
     let duplicate = admin.create_topics([&topic], &AdminOptions::new()).await?;
     assert_eq!(duplicate, [Err(("orders".to_owned(), RDKafkaErrorCode::TopicAlreadyExists))]);
-    let configs = admin.describe_configs([&ResourceSpecifier::Topic("orders")], &AdminOptions::new()).await?;
-    let min_isr = configs.first().and_then(|config| config.as_ref().ok()?.get("min.insync.replicas")?.value.clone());
+    let configs =
+        admin.describe_configs([&ResourceSpecifier::Topic("orders")], &AdminOptions::new()).await?;
+    let min_isr = configs
+        .first()
+        .and_then(|config| config.as_ref().ok()?.get("min.insync.replicas")?.value.clone());
     assert_eq!(min_isr.as_deref(), Some("2"));
 
-    let producer: BaseProducer<DeliveryRecorder> = ClientConfig::new().create_with_context(DeliveryRecorder::default())?;
+    let producer: BaseProducer<DeliveryRecorder> =
+        ClientConfig::new().create_with_context(DeliveryRecorder::default())?;
     for number in 0..10 {
-        let record = BaseRecord::with_opaque_to("orders", Box::new(number)).partition(1).key("k").payload("one book");
+        let record = BaseRecord::with_opaque_to("orders", Box::new(number))
+            .partition(1)
+            .key("k")
+            .payload("one book");
         producer.send(record).map_err(|(error, _)| error)?;
     }
     producer.flush(TIMEOUT)?;
     let delivered = producer.context().0.lock().expect("no test panics with it").clone();
-    assert_eq!(delivered, (0..10).map(|number| (number, i64::try_from(number).expect("it is small"))).collect::<Vec<_>>());
+    assert_eq!(
+        delivered,
+        (0..10)
+            .map(|number| (number, i64::try_from(number).expect("it is small")))
+            .collect::<Vec<_>>()
+    );
     Ok(())
 }
 
@@ -82,7 +97,10 @@ fn returns_topics_metadata_and_offsets() {
         let mut times = TopicPartitionList::new();
         times.add_partition_offset("orders", 1, Offset::Offset(0))?;
         let found = consumer.offsets_for_times(times, TIMEOUT)?;
-        assert_eq!(found.find_partition("orders", 1).map(|element| element.offset()), Some(Offset::Offset(0)));
+        assert_eq!(
+            found.find_partition("orders", 1).map(|element| element.offset()),
+            Some(Offset::Offset(0))
+        );
         Ok(())
     });
 }
@@ -108,11 +126,20 @@ fn blocking_consumer_reads_seeks_and_commits() {
     assert_succeeds(|| async {
         write_ten().await?;
         let mut config = ClientConfig::new();
-        config.set("group.id", "packers").set("auto.offset.reset", "earliest").set("enable.auto.commit", "false");
-        let consumer: BaseConsumer<RebalanceRecorder> = config.create_with_context(RebalanceRecorder::default())?;
+        config
+            .set("group.id", "packers")
+            .set("auto.offset.reset", "earliest")
+            .set("enable.auto.commit", "false");
+        let consumer: BaseConsumer<RebalanceRecorder> =
+            config.create_with_context(RebalanceRecorder::default())?;
         consumer.subscribe(&["orders"])?;
-        assert!(consumer.poll(TIMEOUT).is_none(), "the first poll returns after the rebalance callback");
-        let next = || consumer.poll(TIMEOUT).unwrap_or(Err(KafkaError::Canceled)).map(|order| order.offset());
+        assert!(
+            consumer.poll(TIMEOUT).is_none(),
+            "the first poll returns after the rebalance callback"
+        );
+        let next = || {
+            consumer.poll(TIMEOUT).unwrap_or(Err(KafkaError::Canceled)).map(|order| order.offset())
+        };
         let read: Vec<i64> = (0..4).map(|_| next()).collect::<KafkaResult<_>>()?;
         assert_eq!(read, [0, 1, 2, 3]);
         assert_eq!(*consumer.context().0.lock().expect("no test panics with it"), ["assigned 2"]);
@@ -120,7 +147,10 @@ fn blocking_consumer_reads_seeks_and_commits() {
         assert_eq!((next()?, next()?), (8, 9));
         consumer.commit_consumer_state(CommitMode::Sync)?;
         let committed = consumer.committed(TIMEOUT)?;
-        assert_eq!(committed.find_partition("orders", 1).map(|element| element.offset()), Some(Offset::Offset(10)));
+        assert_eq!(
+            committed.find_partition("orders", 1).map(|element| element.offset()),
+            Some(Offset::Offset(10))
+        );
         assert!(consumer.poll(Duration::from_secs(1)).is_none(), "it has read all");
         Ok(())
     });

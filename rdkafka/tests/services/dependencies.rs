@@ -20,7 +20,8 @@ async fn increment(env: &Env) -> Result<u32, DependencyError> {
     env.dependency("db").call(add).await
 }
 
-/// Returns the result and the duration, rounded down to 500 ms, of a request at 2 s and of a request at 8 s.
+/// Returns the result and the duration, rounded down to 500 ms, of a request at 2 s and of a
+/// request at 8 s.
 fn requests(faults: &[&str]) -> Vec<(Result<u32, DependencyError>, u128)> {
     let program = async |env: Env, log: Log<_>| {
         let started = Instant::now();
@@ -38,7 +39,10 @@ fn requests(faults: &[&str]) -> Vec<(Result<u32, DependencyError>, u128)> {
 
 #[test]
 fn crashed_dependency_rejects_requests() {
-    assert_eq!(requests(&["at = '1s', crash = 'db', restart-after = '3s'"]), [(Err(DependencyError::Refused), 0), (Ok(1), 0)]);
+    assert_eq!(
+        requests(&["at = '1s', crash = 'db', restart-after = '3s'"]),
+        [(Err(DependencyError::Refused), 0), (Ok(1), 0)]
+    );
 }
 
 #[test]
@@ -51,8 +55,14 @@ fn crash_can_lose_response_of_executed_request() {
 
 #[test]
 fn request_waits_for_paused_or_partitioned_dependency() {
-    assert_eq!(requests(&["at = '1s', pause = 'db', resume-after = '2400ms'"]), [(Ok(1), 1_000), (Ok(2), 0)]);
-    assert_eq!(requests(&["at = '1s', cut = ['a', 'db'], heal-after = '2200ms'"]), [(Ok(1), 1_000), (Ok(2), 0)]);
+    assert_eq!(
+        requests(&["at = '1s', pause = 'db', resume-after = '2400ms'"]),
+        [(Ok(1), 1_000), (Ok(2), 0)]
+    );
+    assert_eq!(
+        requests(&["at = '1s', cut = ['a', 'db'], heal-after = '2200ms'"]),
+        [(Ok(1), 1_000), (Ok(2), 0)]
+    );
 }
 
 #[test]
@@ -76,7 +86,8 @@ fn state_survives_crash_but_resets_between_runs() {
 
 #[test]
 fn check_of_unused_dependency_or_unknown_topic_fails() {
-    let unused = with_counter(service("a", async |_| write_order().await)).check_state("db", |_: &u32, _| ());
+    let unused = with_counter(service("a", async |_| write_order().await))
+        .check_state("db", |_: &u32, _| ());
     let failures = unused.run(&scenario(&[], &[]), 0).failures;
     let details: Vec<_> = failures.iter().map(|failure| failure.detail.as_str()).collect();
     assert_eq!(details, ["the dependency `db` executed no request, so nothing was tested"]);
@@ -86,10 +97,15 @@ fn check_of_unused_dependency_or_unknown_topic_fails() {
         sleep(ms(100)).await;
         increment(&env).await
     };
-    let misspelled = with_counter(service("a", program)).check_state("db", |_: &u32, topics| drop(topics.records("ordres")));
+    let misspelled = with_counter(service("a", program))
+        .check_state("db", |_: &u32, topics| drop(topics.records("ordres")));
     assert_eq!(misspelled.run(&scenario(&[], &[]), 0).failure_kinds, [FailureKind::WrongState]);
     let unchecked = with_counter(service("a", program)).run(&scenario(&[], &[]), 0).outcome.verdict;
-    assert!(unchecked.not_tested.iter().any(|what| what.starts_with("the state of `db`")), "{:?}", unchecked.not_tested);
+    assert!(
+        unchecked.not_tested.iter().any(|what| what.starts_with("the state of `db`")),
+        "{:?}",
+        unchecked.not_tested
+    );
 }
 
 #[test]
@@ -106,16 +122,28 @@ fn timed_out_request_is_still_executed_unless_network_drops_it() {
         ("delay = { from = 'a', to = 'db', by = '700ms' }, heal-after = '3s'", 2),
         ("cut = ['a', 'db'], heal-after = '3s'", 1),
     ] {
-        let (log, _) = observe(&scenario(&["a", "db"], &[&format!("at = '1s', {fault}")]), program, with_counter);
+        let (log, _) = observe(
+            &scenario(&["a", "db"], &[&format!("at = '1s', {fault}")]),
+            program,
+            with_counter,
+        );
         assert_eq!(log, [Ok(count)], "{fault}");
     }
 }
 
 #[test]
 fn generated_faults_can_disconnect_service_from_its_dependency() {
-    let faults = tribunal::testing::faults_of(&scenario(&["a", "db"], &[]), &[tribunal::scenario::ChaosKind::Cut]);
+    let faults = tribunal::testing::faults_of(
+        &scenario(&["a", "db"], &[]),
+        &[tribunal::scenario::ChaosKind::Cut],
+    );
     let mut runner = TestRunner::deterministic();
-    let mut generated =
-        std::iter::repeat_with(|| faults.new_tree(&mut runner).expect("the strategy has no filter").current()).take(30);
-    assert!(generated.any(|scenario| scenario.faults.iter().any(|fault| fault.text.contains("cut a | db"))));
+    let mut generated = std::iter::repeat_with(|| {
+        faults.new_tree(&mut runner).expect("the strategy has no filter").current()
+    })
+    .take(30);
+    assert!(
+        generated
+            .any(|scenario| scenario.faults.iter().any(|fault| fault.text.contains("cut a | db")))
+    );
 }

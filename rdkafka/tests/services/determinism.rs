@@ -1,4 +1,5 @@
-//! Tests that a service's run is deterministic unless the service depends on state outside the simulation.
+//! Tests that a service's run is deterministic unless the service depends on state outside the
+//! simulation.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
@@ -7,16 +8,22 @@ use tribunal::Scenario;
 use tribunal::service::service;
 
 fn healthy_scenario() -> Scenario {
-    Scenario::read("name = \"calm\"\nduration = \"2s\"\n[cluster]\nbrokers = 1\n", "calm.toml").expect("it is right")
+    Scenario::read("name = \"calm\"\nduration = \"2s\"\n[cluster]\nbrokers = 1\n", "calm.toml")
+        .expect("it is right")
 }
 
 #[test]
-#[allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a service may ask the system's clock")]
+#[allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "a service may ask the system's clock"
+)]
 fn clocks_randomness_and_closures_are_deterministic() {
     let batch = service("shop", async |_| {
         for _ in 0..20 {
             let random = std::collections::hash_map::RandomState::new();
-            let closures: Vec<_> = (0..3).map(|number| tokio::task::spawn_blocking(move || number)).collect();
+            let closures: Vec<_> =
+                (0..3).map(|number| tokio::task::spawn_blocking(move || number)).collect();
             for closure in closures {
                 tracing::info!("closure {:?} is done", closure.await);
             }
@@ -24,7 +31,11 @@ fn clocks_randomness_and_closures_are_deterministic() {
                 () = async {} => "the first",
                 () = async {} => "the second",
             };
-            tracing::info!("{:?} {:?} {winner}", std::time::SystemTime::now(), std::hash::BuildHasher::hash_one(&random, 1));
+            tracing::info!(
+                "{:?} {:?} {winner}",
+                std::time::SystemTime::now(),
+                std::hash::BuildHasher::hash_one(&random, 1)
+            );
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     });
@@ -39,5 +50,8 @@ fn verify_reports_first_differing_event() {
         tracing::info!("customer {}", RUNS.fetch_add(1, Ordering::Relaxed));
     });
     let differences = trial.verify(&healthy_scenario(), 0..1);
-    assert!(matches!(&differences[..], [only] if only.detail.contains("shop logs: customer 0")), "{differences:?}");
+    assert!(
+        matches!(&differences[..], [only] if only.detail.contains("shop logs: customer 0")),
+        "{differences:?}"
+    );
 }

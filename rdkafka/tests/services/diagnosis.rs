@@ -20,7 +20,8 @@ fn common_bugs_have_distinct_causes() {
     let mut wrong = Vec::new();
     for bug in &BUGS {
         let scenario = bug.scenario();
-        let [buggy, fixed] = [true, false].map(|is_buggy| bug.trial(is_buggy).run(&scenario, 0).diagnosis(&scenario));
+        let [buggy, fixed] = [true, false]
+            .map(|is_buggy| bug.trial(is_buggy).run(&scenario, 0).diagnosis(&scenario));
         let expected = match bug.name {
             "acks-one" => "Set acks=all",
             "lost-answer" => "retry-without-idempotence",
@@ -33,14 +34,21 @@ fn common_bugs_have_distinct_causes() {
             "read-uncommitted" => "read-uncommitted",
             _ => "unknown",
         };
-        let is_expected = |worst: &Incident| rule(worst) == expected || worst.to_string().contains(expected);
+        let is_expected =
+            |worst: &Incident| rule(worst) == expected || worst.to_string().contains(expected);
         if !buggy.incidents.first().is_some_and(is_expected) {
             wrong.push(format!("{}: {buggy}", bug.name));
         }
         // These two fixes work by receiving the affected order again.
-        let is_intended =
-            |incident: &Incident| ["commit-first", "rebalance"].contains(&bug.name) && incident.kind == IncidentKind::Reprocessed;
-        if !fixed.incidents.iter().all(|incident| incident.kind > IncidentKind::Unread || is_intended(incident)) {
+        let is_intended = |incident: &Incident| {
+            ["commit-first", "rebalance"].contains(&bug.name)
+                && incident.kind == IncidentKind::Reprocessed
+        };
+        if !fixed
+            .incidents
+            .iter()
+            .all(|incident| incident.kind > IncidentKind::Unread || is_intended(incident))
+        {
             wrong.push(format!("{} with its fix: {fixed}", bug.name));
         }
     }
@@ -86,25 +94,35 @@ async fn packer(bug: &str) -> KafkaResult<()> {
 
 fn pipeline(bug: &'static str, faults: &str) -> (ServiceTrial, Scenario) {
     let text = format!(
-        "name = 'shop'\nduration = '25s'\ncluster = {{ brokers = 3 }}\nservices = [{{ id = 'shop' }}, {{ id = 'packer' }}]\n\
-         topics = [{{ name = 'orders', assignment = [[3]] }}, {{ name = 'parcels', assignment = [[1, 2]] }}]\nfaults = [{faults}]"
+        "name = 'shop'\nduration = '25s'\ncluster = {{ brokers = 3 }}\n\
+         services = [{{ id = 'shop' }}, {{ id = 'packer' }}]\n\
+         topics = [{{ name = 'orders', assignment = [[3]] }}, {{ name = 'parcels', assignment = \
+         [[1, 2]] }}]\nfaults = [{faults}]"
     );
-    let trial = service("shop", |_| write_orders()).and("packer", move |_| packer(bug)).each("orders", "parcels");
+    let trial = service("shop", |_| write_orders())
+        .and("packer", move |_| packer(bug))
+        .each("orders", "parcels");
     (trial, Scenario::read(&text, "shop.toml").unwrap_or_else(|error| panic!("{error}")))
 }
 
 #[test]
 fn wrong_outputs_have_distinct_causes() {
     let crash = "{ at = '9s', crash = 'packer', restart-after = '1s' }";
-    // The leader must crash while the follower is still in the ISR, or the partition would have no leader instead of losing records.
-    let loss = "{ after = '5 records in parcels', cut = ['b1', 'b2'], heal-after = '8s' }, { at = '3s', crash = 'b1' }";
+    // The leader must crash while the follower is still in the ISR, or the partition would have no
+    // leader instead of losing records.
+    let loss = "{ after = '5 records in parcels', cut = ['b1', 'b2'], heal-after = '8s' }, { at = \
+                '3s', crash = 'b1' }";
     for (bug, faults, expected) in [
         ("commit-first", crash, "commit-before-output"),
         ("commit-last", crash, "stopped-before-commit"),
         // In the next two cases, the crash is harmless.
         ("filter", crash, "commit-without-output"),
         ("twice", crash, "unknown"),
-        ("ignore", "{ at = '1ms', response = 'Produce=INVALID_RECORD,topic=parcels,from=5' }", "ignored-send-error"),
+        (
+            "ignore",
+            "{ at = '1ms', response = 'Produce=INVALID_RECORD,topic=parcels,from=5' }",
+            "ignored-send-error",
+        ),
         ("abort", "", "aborted-transaction"),
         ("latest", "", "no-committed-offset"),
         ("stop", "", "stopped-early"),
@@ -113,7 +131,12 @@ fn wrong_outputs_have_distinct_causes() {
         let (trial, scenario) = pipeline(bug, faults);
         let diagnosis = trial.run(&scenario, 0).diagnosis(&scenario);
         let worst = diagnosis.incidents.iter().find(|incident| incident.kind != IncidentKind::Lost);
-        assert!(worst.is_some_and(|worst| rule(worst) == expected && worst.symptom.starts_with("packer ")), "{bug}: {diagnosis}");
+        assert!(
+            worst.is_some_and(
+                |worst| rule(worst) == expected && worst.symptom.starts_with("packer ")
+            ),
+            "{bug}: {diagnosis}"
+        );
     }
 }
 
@@ -121,5 +144,8 @@ fn wrong_outputs_have_distinct_causes() {
 fn test_failure_shows_worst_incident() {
     let (trial, scenario) = pipeline("filter", "");
     let failure = trial.check_seeds(&scenario, 0..1).expect_err("an order has no parcel");
-    assert!(failure.to_string().contains("Most severe incident: packer committed \"order 5\" at"), "{failure}");
+    assert!(
+        failure.to_string().contains("Most severe incident: packer committed \"order 5\" at"),
+        "{failure}"
+    );
 }

@@ -24,13 +24,17 @@ use std::ops::Range;
 
 use application_bugs::BUGS;
 
-/// Asserts that each buggy service fails for at least one seed and that its fixed counterpart never fails.
+/// Asserts that each buggy service fails for at least one seed and that its fixed counterpart never
+/// fails.
 fn assert_bug_pairs(buggy_seeds: Range<u64>, fixed_seeds: Range<u64>) {
     for bug in &BUGS {
         let (name, scenario) = (bug.name, bug.scenario());
         let found = bug.trial(true).run_seeds(&scenario, buggy_seeds.clone());
         let clean = bug.trial(false).run_seeds(&scenario, fixed_seeds.clone());
-        println!("{name}: {} of {} careless runs fail, {} of {} careful", found.failed, found.seeds, clean.failed, clean.seeds);
+        println!(
+            "{name}: {} of {} careless runs fail, {} of {} careful",
+            found.failed, found.seeds, clean.failed, clean.seeds
+        );
         assert!(found.failed > 0, "{name}: the mistake was not found");
         assert_eq!(clean.failures, [], "{name}: nothing is wrong with the careful one");
     }

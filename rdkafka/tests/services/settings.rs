@@ -18,19 +18,29 @@ fn warning_about_unsimulated_setting_omits_its_value() {
     };
     let run = service("a", program).run(&scenario(&[], &[]), 0);
     assert_eq!(run.failures, []);
-    assert_eq!(run.outcome.verdict.warnings, ["`a` sets `sasl.password`, which is not simulated and has no effect in this run"]);
+    assert_eq!(
+        run.outcome.verdict.warnings,
+        ["`a` sets `sasl.password`, which is not simulated and has no effect in this run"]
+    );
 }
 
-/// A producer that uses transaction version 2 never sends `AddPartitionsToTxn`, in which case the fault would not fire.
+/// A producer that uses transaction version 2 never sends `AddPartitionsToTxn`, in which case the
+/// fault would not fire.
 #[test]
 fn transactional_producer_sends_add_partitions_to_txn() {
     let program = async |_: Env| {
         let producer: FutureProducer = ClientConfig::new().set("transactional.id", "t").create()?;
         producer.init_transactions(ms(10_000))?;
         producer.begin_transaction()?;
-        producer.send(FutureRecord::to("orders").key("k").payload("one book"), ms(0)).await.map_err(|(error, _)| error)?;
+        producer
+            .send(FutureRecord::to("orders").key("k").payload("one book"), ms(0))
+            .await
+            .map_err(|(error, _)| error)?;
         producer.commit_transaction(ms(10_000))
     };
     let fault = "at = '1ms', response = 'AddPartitionsToTxn=CONCURRENT_TRANSACTIONS'";
-    assert_eq!(service("a", program).count("orders", 1).run(&scenario(&[], &[fault]), 0).failures, []);
+    assert_eq!(
+        service("a", program).count("orders", 1).run(&scenario(&[], &[fault]), 0).failures,
+        []
+    );
 }

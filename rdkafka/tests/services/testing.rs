@@ -11,9 +11,13 @@ use tribunal::{ClientFact, CustomCheck, Duration, Event, Fact, RunState, Scenari
 
 fn orders() -> Scenario {
     let orders = Scenario::builder("orders")
-        .topic("orders", |topic| topic.partitions(2).replication_factor(3).config("min.insync.replicas", 2))
+        .topic("orders", |topic| {
+            topic.partitions(2).replication_factor(3).config("min.insync.replicas", 2)
+        })
         .producer("shop", "orders", |producer| producer.records_per_second(50))
-        .consumer("packer", |consumer| consumer.group("packers").subscribe(["orders"]).config("auto.offset.reset", "earliest"));
+        .consumer("packer", |consumer| {
+            consumer.group("packers").subscribe(["orders"]).config("auto.offset.reset", "earliest")
+        });
     orders.build().expect("it is right")
 }
 
@@ -32,11 +36,15 @@ fn simplest(strategy: impl Strategy<Value = GeneratedScenario>) -> Scenario {
 fn generated_scenarios_are_valid_and_varied() {
     let generated = samples(testing::scenarios(), 500);
     for scenario in &generated {
-        // The scenario's TOML text must be complete, so that a saved copy of the text reproduces the same runs.
-        let reparsed = Scenario::read(&scenario.text, &scenario.file).unwrap_or_else(|error| panic!("{error}"));
+        // The scenario's TOML text must be complete, so that a saved copy of the text reproduces
+        // the same runs.
+        let reparsed = Scenario::read(&scenario.text, &scenario.file)
+            .unwrap_or_else(|error| panic!("{error}"));
         assert_eq!(reparsed, *scenario);
     }
-    let count = |predicate: &dyn Fn(&Scenario) -> bool| generated.iter().filter(|scenario| predicate(scenario)).count();
+    let count = |predicate: &dyn Fn(&Scenario) -> bool| {
+        generated.iter().filter(|scenario| predicate(scenario)).count()
+    };
     assert!(count(&|scenario| scenario.cluster.brokers > 2) > 200);
     assert!(count(&|scenario| scenario.faults.len() > 1) > 200);
     assert!(count(&|scenario| scenario.consumers.len() > 1) > 200);
@@ -46,8 +54,19 @@ fn generated_scenarios_are_valid_and_varied() {
 #[test]
 fn strategy_shrinks_to_minimal_scenario() {
     let scenario = simplest(testing::scenarios());
-    assert_eq!((scenario.cluster.brokers, scenario.cluster.voters, scenario.cluster.release), (1, 1, None));
-    assert_eq!((scenario.topics.len(), scenario.producers.len(), scenario.consumers.len(), scenario.faults.len()), (1, 1, 0, 0));
+    assert_eq!(
+        (scenario.cluster.brokers, scenario.cluster.voters, scenario.cluster.release),
+        (1, 1, None)
+    );
+    assert_eq!(
+        (
+            scenario.topics.len(),
+            scenario.producers.len(),
+            scenario.consumers.len(),
+            scenario.faults.len()
+        ),
+        (1, 1, 0, 0)
+    );
     assert_eq!(simplest(testing::faults_for(&orders())), orders());
 }
 
@@ -63,7 +82,11 @@ fn generated_faults_are_valid_for_any_scenario() {
     let listed = orders().text + "\n[cluster.config]\n\"num.partitions\" = 2\n";
     let listed = format!("faults = [{{ at = \"5s\", crash = \"b1\" }}]\n{listed}");
     let listed = Scenario::read(&listed, "listed.toml").expect("it is right");
-    assert!(samples(testing::faults_for(&listed), 20).iter().any(|generated| generated.faults.len() > 2));
+    assert!(
+        samples(testing::faults_for(&listed), 20)
+            .iter()
+            .any(|generated| generated.faults.len() > 2)
+    );
 }
 
 proptest! {
@@ -87,7 +110,9 @@ proptest! {
 #[test]
 #[ignore = "runs thousands of simulations, which takes minutes"]
 fn guarantees_hold_in_thousands_of_samples() {
-    let generated = samples(testing::scenarios(), 1_000).into_iter().chain(samples(testing::faults_for(&orders()), 300));
+    let generated = samples(testing::scenarios(), 1_000)
+        .into_iter()
+        .chain(samples(testing::faults_for(&orders()), 300));
     let failed: Vec<String> = generated
         .zip(0..)
         .filter_map(|(scenario, seed)| {
@@ -108,8 +133,18 @@ fn unsafe_scenario() -> Scenario {
         .producer("other", "others", |producer| producer.records_per_second(10))
         .consumer("packer", |consumer| consumer.group("packers").subscribe(["orders"]))
         .fault(|fault| fault.at(Duration::from_secs(2)).pause("other").resume_after(second))
-        .fault(|fault| fault.at(Duration::from_secs(4)).cut("leader(orders-0)", "followers(orders-0)").heal_after(second))
-        .fault(|fault| fault.at(Duration::from_millis(4_300)).power_off("leader(orders-0)").restart_after(second))
+        .fault(|fault| {
+            fault
+                .at(Duration::from_secs(4))
+                .cut("leader(orders-0)", "followers(orders-0)")
+                .heal_after(second)
+        })
+        .fault(|fault| {
+            fault
+                .at(Duration::from_millis(4_300))
+                .power_off("leader(orders-0)")
+                .restart_after(second)
+        })
         .must_hold("any-ack-durable");
     unsafe_scenario.build().expect("it is right")
 }
@@ -123,13 +158,22 @@ fn assertion_prints_shrunk_scenario_and_command() {
     let message = panic_message(|| testing::assert_passed(&unsafe_scenario(), 0..5));
     assert!(message.starts_with("any-ack-durable: "), "{message}");
     let (_, text) = message.split_once("reproduces the failure:\n\n").expect("a scenario");
-    let (text, command) = text.split_once("\n\nTo replay the run:\n  tribunal watch ").expect("a command");
+    let (text, command) =
+        text.split_once("\n\nTo replay the run:\n  tribunal watch ").expect("a command");
     let shrunk = Scenario::read(text, "small.toml").expect("the scenario is complete");
-    assert!(shrunk.faults.len() <= 2 && shrunk.producers.len() == 1 && shrunk.consumers.is_empty(), "{text}");
+    assert!(
+        shrunk.faults.len() <= 2 && shrunk.producers.len() == 1 && shrunk.consumers.is_empty(),
+        "{text}"
+    );
     let outcome = tribunal::run(&shrunk, shrunk.seed);
     assert_eq!(outcome.check("any-ack-durable").map(|check| check.status), Some(Status::Violated));
     let (trace, _) = command.split_once(" --at ").expect("the command has a step");
-    assert_eq!(std::fs::read_to_string(trace.replace(".trace", ".toml")).expect("the file is there").trim_end(), text);
+    assert_eq!(
+        std::fs::read_to_string(trace.replace(".trace", ".toml"))
+            .expect("the file is there")
+            .trim_end(),
+        text
+    );
 }
 
 /// A check that fails if the group consumes a record from the second partition.
@@ -146,7 +190,11 @@ impl CustomCheck for OnePartition {
     fn after(&mut self, event: &Event, _: RunState<'_>) -> Result<(), String> {
         let Fact::Client(ClientFact::PollReturned { poll }) = &event.fact else { return Ok(()) };
         self.reads += 1;
-        if poll.partition.partition.0 == 0 { Ok(()) } else { Err(format!("{} was read", poll.partition.partition.0)) }
+        if poll.partition.partition.0 == 0 {
+            Ok(())
+        } else {
+            Err(format!("{} was read", poll.partition.partition.0))
+        }
     }
 
     fn cases(&self) -> u64 {
@@ -156,26 +204,42 @@ impl CustomCheck for OnePartition {
 
 #[test]
 fn shrinks_custom_check_failure() {
-    let message = panic_message(|| testing::assert_passed_with(&orders(), 0..3, OnePartition::default));
-    assert!(message.starts_with("one partition/only: 1 was read\n3 of 3 seeds failed, starting with seed 0."), "{message}");
+    let message =
+        panic_message(|| testing::assert_passed_with(&orders(), 0..3, OnePartition::default));
+    assert!(
+        message.starts_with(
+            "one partition/only: 1 was read\n3 of 3 seeds failed, starting with seed 0."
+        ),
+        "{message}"
+    );
     assert!(message.contains("-one-partition-only.trace --at "), "{message}");
-    let failure = testing::check_seeds_with(&orders(), 4..6, OnePartition::default).expect_err("it fails");
+    let failure =
+        testing::check_seeds_with(&orders(), 4..6, OnePartition::default).expect_err("it fails");
     assert_eq!((failure.failure().seed, failure.scenario().seed), (4, 4));
     assert!(failure.to_string().lines().count() < 6, "proptest prints the scenario: {failure}");
 }
 
 #[test]
 fn runs_that_exercise_nothing_fail() {
-    let quiet = Scenario::builder("quiet").topic("orders", |topic| topic).build().expect("it is right");
-    let error_message = |result: Result<(), testing::TestFailure>| result.expect_err("nothing was tested").to_string();
+    let quiet =
+        Scenario::builder("quiet").topic("orders", |topic| topic).build().expect("it is right");
+    let error_message = |result: Result<(), testing::TestFailure>| {
+        result.expect_err("nothing was tested").to_string()
+    };
     assert_eq!(
         error_message(testing::check_seeds(&quiet, 0..2)),
         "records: no record was acknowledged or read, so nothing was tested"
     );
-    assert_eq!(error_message(testing::check_seeds(&orders(), 0..0)), "seeds: the seed range is empty, so nothing was tested");
+    assert_eq!(
+        error_message(testing::check_seeds(&orders(), 0..0)),
+        "seeds: the seed range is empty, so nothing was tested"
+    );
     let custom = error_message(testing::check_seeds_with(&quiet, 0..2, OnePartition::default));
     assert_eq!(custom, "one partition/only: no run exercised this check, so nothing was tested");
     let idle = tribunal::service("idle", async |_| {});
     let service = error_message(idle.check_seeds(&quiet, 0..2));
-    assert_eq!(service, "service: `idle` neither produced nor consumed a record, so nothing was tested");
+    assert_eq!(
+        service,
+        "service: `idle` neither produced nor consumed a record, so nothing was tested"
+    );
 }

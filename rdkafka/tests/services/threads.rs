@@ -1,6 +1,10 @@
 //! Tests clocks and blocking calls, in async tasks and in `spawn_blocking` closures.
 
-#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "the services read the system clock")]
+#![allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "the services read the system clock"
+)]
 
 use std::collections::HashSet;
 use std::time::{Duration, Instant, SystemTime};
@@ -24,8 +28,14 @@ async fn measures_a_sleep(_: Env, log: Log<(u64, u64)>) {
 #[test]
 fn clock_jump_affects_only_its_own_service() {
     let jump = |process: &str| {
-        let scenario = scenario(&["a", "b"], &[&format!("at = '2s', clock-jump = {{ process = '{process}', by = '1h' }}")]);
-        observe(&scenario, measures_a_sleep, |trial| trial.and("b", async |_| sleep(ms(9_000)).await)).0
+        let scenario = scenario(
+            &["a", "b"],
+            &[&format!("at = '2s', clock-jump = {{ process = '{process}', by = '1h' }}")],
+        );
+        observe(&scenario, measures_a_sleep, |trial| {
+            trial.and("b", async |_| sleep(ms(9_000)).await)
+        })
+        .0
     };
     assert_eq!(jump("b"), [(5, 5)]);
     assert_eq!(jump("a").first().map(|(_, wall)| *wall), Some(3_605));
@@ -40,7 +50,9 @@ fn spawn_blocking_closure_uses_simulated_clock_of_its_service() {
             service::sleep(ms(2_000));
             SystemTime::now()
         });
-        log.add(slept.await.expect("the closure returns").duration_since(before).unwrap_or_default());
+        log.add(
+            slept.await.expect("the closure returns").duration_since(before).unwrap_or_default(),
+        );
     };
     let (log, _) = observe(&scenario(&[], &[]), program, |trial| trial);
     assert!(matches!(log[..], [slept] if (ms(1_999)..ms(2_010)).contains(&slept)), "{log:?}");
@@ -56,8 +68,11 @@ fn times_and_random_numbers_in_closure_are_reproducible() {
 }
 
 fn new_consumer() -> BaseConsumer {
-    let consumer: BaseConsumer = ClientConfig::new().set("group.id", "g").create().expect("the configuration is valid");
-    consumer.assign(&[("orders".to_owned(), 0, Offset::Beginning)].into_iter().collect()).expect("the consumer has a group");
+    let consumer: BaseConsumer =
+        ClientConfig::new().set("group.id", "g").create().expect("the configuration is valid");
+    consumer
+        .assign(&[("orders".to_owned(), 0, Offset::Beginning)].into_iter().collect())
+        .expect("the consumer has a group");
     consumer
 }
 
@@ -67,7 +82,13 @@ fn read_forever(env: &Env, log: &Log<(u32, i64)>) {
 
 #[test]
 fn crash_and_pause_interrupt_blocking_call() {
-    let faults = scenario(&["a"], &["at = '2s', pause = 'a', resume-after = '1s'", "at = '5s', crash = 'a', restart-after = '1s'"]);
+    let faults = scenario(
+        &["a"],
+        &[
+            "at = '2s', pause = 'a', resume-after = '1s'",
+            "at = '5s', crash = 'a', restart-after = '1s'",
+        ],
+    );
     let in_a_task = async |env: Env, log: Log<_>| {
         write_order().await;
         read_forever(&env, &log);

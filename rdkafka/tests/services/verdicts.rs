@@ -1,4 +1,5 @@
-//! Runs the table of verdict rules through services and `tribunal::testing`, and tests the rules that only services have.
+//! Runs the table of verdict rules through services and `tribunal::testing`, and tests the rules
+//! that only services have.
 
 #![allow(clippy::indexing_slicing, reason = "a test may panic")]
 
@@ -9,15 +10,20 @@ use rdkafka::consumer::{CommitMode, Consumer as _, StreamConsumer};
 use rdkafka::error::KafkaResult;
 use rdkafka::producer::{FutureProducer, FutureRecord};
 use tribunal::service::{Env, service};
-use tribunal::{Batch, ClientFact, Duration, Fact, FailureKind, LogFact, ProcessId, Scenario, Trace, Verdict, testing};
+use tribunal::{
+    Batch, ClientFact, Duration, Fact, FailureKind, LogFact, ProcessId, Scenario, Trace, Verdict,
+    testing,
+};
 
 use crate::verdict_rules::{Clients, Rule, Workload, rules_for};
 
 fn consumer(offset_reset: &str) -> KafkaResult<StreamConsumer> {
-    // The session must expire while the service is down, so that the admin client can delete the group.
+    // The session must expire while the service is down, so that the admin client can delete the
+    // group.
     let mut config = ClientConfig::new();
     config.set("session.timeout.ms", "2000").set("heartbeat.interval.ms", "500");
-    let consumer: StreamConsumer = config.set("group.id", "packers").set("auto.offset.reset", offset_reset).create()?;
+    let consumer: StreamConsumer =
+        config.set("group.id", "packers").set("auto.offset.reset", offset_reset).create()?;
     consumer.subscribe(&["orders"])?;
     Ok(consumer)
 }
@@ -52,11 +58,20 @@ fn service_tests_detect_every_kind_of_run_failure() {
         let trial = service("packer", |_| packer(rule)).settling(Duration::ZERO);
         let scenario = build_scenario(rule, Clients::Service);
         let result = trial.run(&scenario, 1);
-        rule.assert_kinds("ServiceTrial::run", &result.failure_kinds.iter().map(FailureKind::name).collect::<Vec<_>>());
+        rule.assert_kinds(
+            "ServiceTrial::run",
+            &result.failure_kinds.iter().map(FailureKind::name).collect::<Vec<_>>(),
+        );
         assert_eq!(result.outcome.met, Some(rule.failure.is_none()), "{}", rule.name);
         rule.assert_kinds("ServiceTrial::run_seeds", &kinds(&trial.run_seeds(&scenario, 1..2)));
-        assert_eq!(trial.check_seeds(&scenario, 1..2).is_ok(), rule.failure.is_none(), "{}", rule.name);
-        let (recorded, ..) = Verdict::from_trace(&scenario, &result.outcome.trace.expect("the trace was kept"));
+        assert_eq!(
+            trial.check_seeds(&scenario, 1..2).is_ok(),
+            rule.failure.is_none(),
+            "{}",
+            rule.name
+        );
+        let (recorded, ..) =
+            Verdict::from_trace(&scenario, &result.outcome.trace.expect("the trace was kept"));
         assert_eq!(recorded.is_passed(), rule.failure.is_none(), "{}: {recorded}", rule.name);
     }
 }
@@ -71,20 +86,33 @@ fn check_seeds_detects_every_kind_of_run_failure() {
 
 #[test]
 fn fails_if_service_name_differs_from_fault_target() {
-    let crash = Rule { tables: "[[faults]]\nat = \"5s\"\ncrash = \"packer\"\nrestart-after = \"1s\"", ..*baseline_rule() };
+    let crash = Rule {
+        tables: "[[faults]]\nat = \"5s\"\ncrash = \"packer\"\nrestart-after = \"1s\"",
+        ..*baseline_rule()
+    };
     let scenario = build_scenario(&crash, Clients::Service);
     let misspelled = service("paker", |_| packer(baseline_rule())).run(&scenario, 1).failure_kinds;
-    assert!(misspelled.starts_with(&[FailureKind::UndeclaredService, FailureKind::ServiceWithoutFunction]), "{misspelled:?}");
-    let additional =
-        service("packer", |_| packer(baseline_rule())).and("audit", |_| packer(baseline_rule())).run(&scenario, 1).failure_kinds;
+    assert!(
+        misspelled
+            .starts_with(&[FailureKind::UndeclaredService, FailureKind::ServiceWithoutFunction]),
+        "{misspelled:?}"
+    );
+    let additional = service("packer", |_| packer(baseline_rule()))
+        .and("audit", |_| packer(baseline_rule()))
+        .run(&scenario, 1)
+        .failure_kinds;
     assert!(additional.contains(&FailureKind::UndeclaredService), "{additional:?}");
 }
 
 #[test]
 #[should_panic(expected = "every fault ended before the first record")]
 fn fails_if_service_restarts_before_first_record() {
-    let crash = Rule { tables: "[[faults]]\nat = \"1s\"\ncrash = \"packer\"\nrestart-after = \"100ms\"", ..*baseline_rule() };
-    service("packer", |_| packer(baseline_rule())).assert_passed(&build_scenario(&crash, Clients::Service), 1..2);
+    let crash = Rule {
+        tables: "[[faults]]\nat = \"1s\"\ncrash = \"packer\"\nrestart-after = \"100ms\"",
+        ..*baseline_rule()
+    };
+    service("packer", |_| packer(baseline_rule()))
+        .assert_passed(&build_scenario(&crash, Clients::Service), 1..2);
 }
 
 #[test]
@@ -92,7 +120,12 @@ fn fails_if_service_restarts_before_first_record() {
 fn fails_if_service_ignores_write_errors() {
     let trial = service("packer", async |_| {
         let producer: FutureProducer = ClientConfig::new().create()?;
-        tokio::spawn(async move { producer.send(FutureRecord::to("parcles").key("a").payload(""), Wait::ZERO).await.is_ok() });
+        tokio::spawn(async move {
+            producer
+                .send(FutureRecord::to("parcles").key("a").payload(""), Wait::ZERO)
+                .await
+                .is_ok()
+        });
         packer(baseline_rule()).await
     });
     trial.assert_passed(&build_scenario(baseline_rule(), Clients::Service), 1..2);
@@ -106,14 +139,26 @@ fn a_panic_in_a_blocking_closure_fails_the_run_even_with_a_custom_panic_hook() {
     });
     let scenario = build_scenario(baseline_rule(), Clients::Service);
     assert_eq!(trial.run(&scenario, 1).failure_kinds.first(), Some(&FailureKind::ServicePanicked));
-    // Other tests of this process need the hook at all times, so only a separate process can replace it.
+    // Other tests of this process need the hook at all times, so only a separate process can
+    // replace it.
     if std::env::var_os("TRIBUNAL_TEST_REPLACES_HOOK").is_some() {
         std::panic::set_hook(Box::new(|_| {}));
-        return assert_eq!(trial.run(&scenario, 1).failure_kinds.first(), Some(&FailureKind::ServicePanicked));
+        return assert_eq!(
+            trial.run(&scenario, 1).failure_kinds.first(),
+            Some(&FailureKind::ServicePanicked)
+        );
     }
-    let mut rerun = std::process::Command::new(std::env::current_exe().expect("the test has an executable"));
-    let output = rerun.arg("a_panic_in_a_blocking_closure").env("TRIBUNAL_TEST_REPLACES_HOOK", "1").output().expect("it runs");
-    assert!(output.status.success() && String::from_utf8_lossy(&output.stdout).contains("1 passed"), "{output:?}");
+    let mut rerun =
+        std::process::Command::new(std::env::current_exe().expect("the test has an executable"));
+    let output = rerun
+        .arg("a_panic_in_a_blocking_closure")
+        .env("TRIBUNAL_TEST_REPLACES_HOOK", "1")
+        .output()
+        .expect("it runs");
+    assert!(
+        output.status.success() && String::from_utf8_lossy(&output.stdout).contains("1 passed"),
+        "{output:?}"
+    );
 }
 
 #[test]
@@ -126,33 +171,49 @@ fn undeclared_service_works_with_randomized_settings() {
         .build()
         .expect("the scenario is valid");
     let result = service("packer", |_| packer(baseline_rule())).run(&scenario, 1);
-    assert_eq!((result.failures, result.outcome.summary.simulated), (Vec::new(), Duration::from_secs(15)));
+    assert_eq!(
+        (result.failures, result.outcome.summary.simulated),
+        (Vec::new(), Duration::from_secs(15))
+    );
 }
 
 /// Sends one record without waiting for its acknowledgment, and then keeps running.
 async fn send_one(env: Env) -> KafkaResult<()> {
     let producer: FutureProducer = ClientConfig::new().create()?;
     if env.incarnation() == 1 {
-        producer.send(FutureRecord::to("orders").key("first").payload(""), Wait::ZERO).await.map_err(|(error, _)| error)?;
+        producer
+            .send(FutureRecord::to("orders").key("first").payload(""), Wait::ZERO)
+            .await
+            .map_err(|(error, _)| error)?;
         tokio::time::sleep(Wait::from_secs(2)).await;
     }
     let key = format!("incarnation {}", env.incarnation());
-    producer.send(FutureRecord::to("orders").key(&key).payload(""), Wait::ZERO).await.map_err(|(error, _)| error)?;
+    producer
+        .send(FutureRecord::to("orders").key(&key).payload(""), Wait::ZERO)
+        .await
+        .map_err(|(error, _)| error)?;
     std::future::pending().await
 }
 
 #[test]
 fn records_may_be_reordered_across_service_restart() {
-    // The network delays the last record of the first incarnation until the second incarnation has written its own record.
+    // The network delays the last record of the first incarnation until the second incarnation has
+    // written its own record.
     let faults = r#"faults = [
         { at = "1.5s", delay = { from = "shop", to = "b1", by = "3s" }, heal-after = "1.5s" },
         { at = "3s", crash = "shop", restart-after = "100ms" },
     ]"#;
     let scenario = Scenario::builder("late").duration(Duration::from_secs(6)).service("shop");
-    let scenario = scenario.toml("topics = [{ name = \"orders\", assignment = [[1]] }]").toml(faults).build().expect("it is valid");
+    let scenario = scenario
+        .toml("topics = [{ name = \"orders\", assignment = [[1]] }]")
+        .toml(faults)
+        .build()
+        .expect("it is valid");
     let result = service("shop", send_one).run(&scenario, 1);
     let appended = result.outcome.events().iter().filter_map(|event| match &event.fact {
-        Fact::Log(LogFact::RecordsAppended { batch, .. }) if matches!(event.process, ProcessId::Broker(_)) => {
+        Fact::Log(LogFact::RecordsAppended { batch, .. })
+            if matches!(event.process, ProcessId::Broker(_)) =>
+        {
             batch.records.first()?.key.clone()
         }
         _ => None,
@@ -163,8 +224,10 @@ fn records_may_be_reordered_across_service_restart() {
 
 /// Returns the trace file and the step in the `tribunal watch` command of the first failure.
 fn watch_target(batch: &Batch) -> (String, usize) {
-    let (_, command) = batch.failures[0].detail.split_once("tribunal watch ").expect("the failure has a command");
-    let (file, step) = command.split_once(" --at ").expect("the command opens the trace at the failure");
+    let (_, command) =
+        batch.failures[0].detail.split_once("tribunal watch ").expect("the failure has a command");
+    let (file, step) =
+        command.split_once(" --at ").expect("the command opens the trace at the failure");
     (file.to_owned(), step.parse().expect("the step is a number"))
 }
 
@@ -172,7 +235,10 @@ fn watch_target(batch: &Batch) -> (String, usize) {
 fn each_failed_run_writes_separate_trace_that_opens_at_failing_event() {
     let scenario = build_scenario(baseline_rule(), Clients::Service);
     let never_commits = service("packer", async |_| -> KafkaResult<()> {
-        let orders: StreamConsumer = ClientConfig::new().set("group.id", "packers").set("enable.auto.commit", "false").create()?;
+        let orders: StreamConsumer = ClientConfig::new()
+            .set("group.id", "packers")
+            .set("enable.auto.commit", "false")
+            .create()?;
         orders.subscribe(&["orders"])?;
         loop {
             orders.recv().await?;
@@ -180,7 +246,11 @@ fn each_failed_run_writes_separate_trace_that_opens_at_failing_event() {
     });
     let first = never_commits.run_seeds(&scenario, 1..2);
     let second = never_commits.run_seeds(&scenario, 1..2);
-    assert!(first.failures[0].detail.contains("value `order at 4s` at offset 0 of orders-0"), "{:?}", first.failures);
+    assert!(
+        first.failures[0].detail.contains("value `order at 4s` at offset 0 of orders-0"),
+        "{:?}",
+        first.failures
+    );
     let ((file, step), (other_file, _)) = (watch_target(&first), watch_target(&second));
     assert_ne!(file, other_file);
     let trace = Trace::read(file.as_ref()).expect("the trace was written");

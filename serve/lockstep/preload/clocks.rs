@@ -7,11 +7,14 @@ use crate::scheduler::{self, Condition, Wakeup};
 use crate::sys::{EINTR, EINVAL, Global, Pointer, Timespec, Timeval, fail};
 
 const SECOND: u64 = 1_000_000;
-/// The reading of `CLOCK_MONOTONIC` when an instance starts. Some programs treat a reading of 0 as a missing value.
+/// The reading of `CLOCK_MONOTONIC` when an instance starts. Some programs treat a reading of 0 as
+/// a missing value.
 const UPTIME: u64 = 1_000 * SECOND;
-/// The lowest absolute time, in seconds, that is taken to be a wall-clock time rather than a monotonic time.
+/// The lowest absolute time, in seconds, that is taken to be a wall-clock time rather than a
+/// monotonic time.
 const WALL_CLOCK_MIN: i64 = 500_000_000;
-/// The wall clocks: `CLOCK_REALTIME`, `CLOCK_REALTIME_COARSE`, `CLOCK_REALTIME_ALARM` and `CLOCK_TAI`.
+/// The wall clocks: `CLOCK_REALTIME`, `CLOCK_REALTIME_COARSE`, `CLOCK_REALTIME_ALARM` and
+/// `CLOCK_TAI`.
 const WALL_CLOCKS: [c_int; 4] = [0, 5, 8, 11];
 const TIMER_ABSTIME: c_int = 1;
 
@@ -33,35 +36,52 @@ pub fn advance(time: u64) {
 }
 
 pub fn set(monotonic: u64, wall: i64) {
-    CLOCK.with(|clock| (clock.now, clock.wall_offset) = (clock.now.max(monotonic), wall - monotonic as i64));
+    CLOCK.with(|clock| {
+        (clock.now, clock.wall_offset) = (clock.now.max(monotonic), wall - monotonic as i64)
+    });
 }
 
-/// Reads a clock for the program. Each reading takes a microsecond, because programs divide by measured durations.
+/// Reads a clock for the program. Each reading takes a microsecond, because programs divide by
+/// measured durations.
 fn read(clock_id: c_int) -> u64 {
     scheduler::charge(1);
     CLOCK.with(|clock| {
         clock.now += 1;
-        if WALL_CLOCKS.contains(&clock_id) { clock.now.saturating_add_signed(clock.wall_offset) } else { clock.now + UPTIME }
+        if WALL_CLOCKS.contains(&clock_id) {
+            clock.now.saturating_add_signed(clock.wall_offset)
+        } else {
+            clock.now + UPTIME
+        }
     })
 }
 
 pub fn timespec(microseconds: u64) -> Timespec {
-    Timespec { seconds: (microseconds / SECOND) as i64, nanoseconds: (microseconds % SECOND * 1_000) as i64 }
+    Timespec {
+        seconds: (microseconds / SECOND) as i64,
+        nanoseconds: (microseconds % SECOND * 1_000) as i64,
+    }
 }
 
 pub fn timeval(microseconds: u64) -> Timeval {
-    Timeval { seconds: (microseconds / SECOND) as i64, microseconds: (microseconds % SECOND) as i64 }
+    Timeval {
+        seconds: (microseconds / SECOND) as i64,
+        microseconds: (microseconds % SECOND) as i64,
+    }
 }
 
 impl Timespec {
     fn to_microseconds(self) -> u64 {
-        (self.seconds.max(0) as u64).saturating_mul(SECOND).saturating_add((self.nanoseconds.max(0) as u64).div_ceil(1_000))
+        (self.seconds.max(0) as u64)
+            .saturating_mul(SECOND)
+            .saturating_add((self.nanoseconds.max(0) as u64).div_ceil(1_000))
     }
 }
 
 impl Timeval {
     pub fn to_microseconds(self) -> u64 {
-        (self.seconds.max(0) as u64).saturating_mul(SECOND).saturating_add(self.microseconds.max(0) as u64)
+        (self.seconds.max(0) as u64)
+            .saturating_mul(SECOND)
+            .saturating_add(self.microseconds.max(0) as u64)
     }
 }
 
@@ -73,7 +93,11 @@ pub unsafe fn deadline_after(timeout: *const Timespec) -> u64 {
 /// Returns the deadline for an absolute time on either clock. A null pointer means no deadline.
 pub unsafe fn deadline_at(time: *const Timespec) -> u64 {
     let Some(time) = time.as_ref() else { return NEVER };
-    let origin = if time.seconds < WALL_CLOCK_MIN { UPTIME as i64 } else { CLOCK.with(|clock| clock.wall_offset) };
+    let origin = if time.seconds < WALL_CLOCK_MIN {
+        UPTIME as i64
+    } else {
+        CLOCK.with(|clock| clock.wall_offset)
+    };
     time.to_microseconds().saturating_add_signed(-origin)
 }
 
@@ -136,7 +160,12 @@ intercept! {
         if sleep_until(deadline_after(duration), remaining) == 0 { 0 } else { fail(EINTR) }
     }
 
-    fn clock_nanosleep(clock_id: c_int, flags: c_int, time: *const Timespec, remaining: *mut Timespec) -> c_int {
+    fn clock_nanosleep(
+        clock_id: c_int,
+        flags: c_int,
+        time: *const Timespec,
+        remaining: *mut Timespec
+    ) -> c_int {
         if flags & TIMER_ABSTIME == 0 {
             sleep_until(deadline_after(time), remaining)
         } else {

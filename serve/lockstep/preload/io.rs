@@ -4,7 +4,10 @@ use core::ffi::c_int;
 
 use crate::protocol::NEVER;
 use crate::scheduler::{self, Condition, Wakeup};
-use crate::sys::{self, EACCES, EAGAIN, EINTR, MSG_DONTWAIT, POLLIN, POLLOUT, Pointer, PollFd, SOL_SOCKET, errno, fail};
+use crate::sys::{
+    self, EACCES, EAGAIN, EINTR, MSG_DONTWAIT, POLLIN, POLLOUT, Pointer, PollFd, SOL_SOCKET, errno,
+    fail,
+};
 use crate::{clocks, passthrough, random, sockets};
 
 /// The number of bytes that a writable pipe or socket accepts without blocking (`PIPE_BUF`).
@@ -28,7 +31,8 @@ pub struct MessageHeader {
     address_length: u32,
 }
 
-/// Waits until a call on a blocking descriptor would not block. Returns the error with which the call must fail instead.
+/// Waits until a call on a blocking descriptor would not block. Returns the error with which the
+/// call must fail instead.
 pub fn await_ready(fd: c_int, events: i16) -> Result<(), c_int> {
     let mut descriptor = [PollFd::new(fd, events)];
     if fd < 0 || sys::poll_now(&mut descriptor, 0) || !sys::is_blocking(fd) {
@@ -70,7 +74,8 @@ fn on_socket(fd: c_int, events: i16, flags: c_int, mut call: impl FnMut(c_int) -
     }
 }
 
-/// Calls `transfer` with the number of bytes so far until `length` bytes are transferred, as a blocking call does.
+/// Calls `transfer` with the number of bytes so far until `length` bytes are transferred, as a
+/// blocking call does.
 fn transfer_all(length: usize, mut transfer: impl FnMut(usize) -> isize) -> isize {
     let mut done = 0;
     loop {
@@ -89,14 +94,17 @@ fn may_block_midway(fd: c_int, length: usize) -> bool {
     length > ATOMIC_WRITE && sys::is_blocking(fd) && sys::file_status(fd).mode & S_IFMT != S_IFREG
 }
 
-/// Repeats an attempt to lock a file, because the holder of the lock cannot run while this thread blocks.
+/// Repeats an attempt to lock a file, because the holder of the lock cannot run while this thread
+/// blocks.
 fn lock_file(mut attempt: impl FnMut() -> c_int) -> c_int {
     loop {
         let result = attempt();
         if result >= 0 || ![EAGAIN, EACCES].contains(&errno()) {
             return result;
         }
-        if scheduler::wait(Condition::Time, clocks::now() + LOCK_RETRY_INTERVAL) == (Wakeup::Interrupted { restarts: false }) {
+        if scheduler::wait(Condition::Time, clocks::now() + LOCK_RETRY_INTERVAL)
+            == (Wakeup::Interrupted { restarts: false })
+        {
             return fail(EINTR);
         }
     }
@@ -128,7 +136,14 @@ intercept! {
         if !may_block_midway(fd, length) {
             return when_ready(fd, POLLOUT, || real(fd, buffer, length));
         }
-        transfer_all(length, |done| when_ready(fd, POLLOUT, || real(fd, buffer.add(done), ATOMIC_WRITE.min(length - done))))
+        transfer_all(
+            length,
+            |done| when_ready(
+                fd,
+                POLLOUT,
+                || real(fd, buffer.add(done), ATOMIC_WRITE.min(length - done))
+            )
+        )
     }
 
     fn writev(fd: c_int, parts: *const IoVector, count: c_int) -> isize {
@@ -136,14 +151,29 @@ intercept! {
         let list = if count > 0 { core::slice::from_raw_parts(parts, count as usize) } else { &[] };
         match list.iter().find(|part| part.length > 0) {
             // A short write is permitted, and the caller continues with the rest.
-            Some(first) if may_block_midway(fd, list.iter().map(|part| part.length).sum()) => write(fd, first.base, first.length),
+            Some(first)
+                if may_block_midway(
+                    fd, list.iter().map(|part| part.length).sum()
+                ) => write(fd, first.base, first.length),
             _ => when_ready(fd, POLLOUT, || real(fd, parts, count)),
         }
     }
 
-    fn recvfrom(fd: c_int, buffer: *mut u8, length: usize, flags: c_int, address: Pointer, address_length: Pointer) -> isize {
+    fn recvfrom(
+        fd: c_int,
+        buffer: *mut u8,
+        length: usize,
+        flags: c_int,
+        address: Pointer,
+        address_length: Pointer
+    ) -> isize {
         let receive =
-            |done| on_socket(fd, POLLIN, flags, |flags| real(fd, buffer.add(done), length - done, flags, address, address_length));
+            |done| on_socket(
+                fd,
+                POLLIN,
+                flags,
+                |flags| real(fd, buffer.add(done), length - done, flags, address, address_length)
+            );
         transfer_all(if flags & MSG_WAITALL == 0 { 0 } else { length }, receive)
     }
 
@@ -159,12 +189,24 @@ intercept! {
         on_socket(fd, POLLIN, flags, |flags| real(fd, header, flags))
     }
 
-    fn sendto(fd: c_int, buffer: *const u8, length: usize, flags: c_int, address: *const u8, address_length: u32) -> isize {
+    fn sendto(
+        fd: c_int,
+        buffer: *const u8,
+        length: usize,
+        flags: c_int,
+        address: *const u8,
+        address_length: u32
+    ) -> isize {
         if !sockets::may_send_to(address, address_length) {
             return length as isize;
         }
         let send =
-            |done| on_socket(fd, POLLOUT, flags, |flags| real(fd, buffer.add(done), length - done, flags, address, address_length));
+            |done| on_socket(
+                fd,
+                POLLOUT,
+                flags,
+                |flags| real(fd, buffer.add(done), length - done, flags, address, address_length)
+            );
         transfer_all(length, send)
     }
 
@@ -183,13 +225,21 @@ intercept! {
         if count > 0 && !sockets::may_send_to((*headers).address, (*headers).address_length) {
             return fail(sys::ECONNREFUSED);
         }
-        // Only the first address has been checked, and the caller continues with the remaining messages.
-        on_socket(fd, POLLOUT, flags, |flags| real(fd, headers, count.min(1), flags) as isize) as c_int
+        // Only the first address has been checked, and the caller continues with the remaining
+        // messages.
+        on_socket(
+            fd,
+            POLLOUT,
+            flags,
+            |flags| real(fd, headers, count.min(1), flags) as isize
+        ) as c_int
     }
 
     fn flock(fd: c_int, operation: c_int) -> c_int {
         const LOCK_NB: c_int = 4;
-        if operation & LOCK_NB == 0 { lock_file(|| real(fd, operation | LOCK_NB)) } else { real(fd, operation) }
+        if operation & LOCK_NB == 0 {
+            lock_file(|| real(fd, operation | LOCK_NB))
+        } else { real(fd, operation) }
     }
 
     fn fcntl(fd: c_int, command: c_int, argument: usize) -> c_int {
@@ -200,7 +250,8 @@ intercept! {
         control_file(command, |command| real(fd, command, argument))
     }
 
-    // Written data survives the crash of a process, and the application's machine never loses power.
+    // Written data survives the crash of a process, and the application's machine never loses
+    // power.
     fn fsync(fd: c_int) -> c_int {
         0
     }

@@ -1,11 +1,13 @@
 //! Runs an unmodified, dynamically linked program in lockstep with the simulator.
 //!
-//! The dynamic linker loads this library before libc, so the program calls the functions that are defined here instead of libc's. They
-//! read a simulated clock and seeded random numbers, and they never block in the kernel. A thread that would block passes control to
-//! another thread, which the seed chooses. When every thread waits, the process takes one step of the [`protocol`].
+//! The dynamic linker loads this library before libc, so the program calls the functions that are
+//! defined here instead of libc's. They read a simulated clock and seeded random numbers, and they
+//! never block in the kernel. A thread that would block passes control to another thread, which the
+//! seed chooses. When every thread waits, the process takes one step of the [`protocol`].
 //!
-//! Invariant: at most one thread runs at a time, and only that thread uses the library's state. Every `unsafe` access to the state
-//! relies on this invariant. Pointers that the program passes are trusted exactly as libc would trust them.
+//! Invariant: at most one thread runs at a time, and only that thread uses the library's state.
+//! Every `unsafe` access to the state relies on this invariant. Pointers that the program passes
+//! are trusted exactly as libc would trust them.
 //!
 //! | module | replaces |
 //! |---|---|
@@ -16,9 +18,17 @@
 //! | `sockets`, `names`, `passthrough` | the network |
 //! | `signals`, `processes` | signals and child processes |
 
-#![cfg(all(target_os = "linux", target_env = "gnu", any(target_arch = "x86_64", target_arch = "aarch64")))]
+#![cfg(all(
+    target_os = "linux",
+    target_env = "gnu",
+    any(target_arch = "x86_64", target_arch = "aarch64")
+))]
 #![cfg_attr(embedded, no_std)]
-#![allow(unsafe_op_in_unsafe_fn, clippy::missing_safety_doc, reason = "every function has the contract of its libc counterpart")]
+#![allow(
+    unsafe_op_in_unsafe_fn,
+    clippy::missing_safety_doc,
+    reason = "every function has the contract of its libc counterpart"
+)]
 #![allow(clippy::too_many_arguments, reason = "libc determines the signatures")]
 
 extern crate alloc;

@@ -3,21 +3,26 @@
 use alloc::vec::Vec;
 use core::ffi::c_int;
 
-use crate::protocol::{FrameBuilder, FrameHeader, HEADER_BYTES, Message, NEVER, SOCKET_VARIABLE, messages};
+use crate::protocol::{
+    FrameBuilder, FrameHeader, HEADER_BYTES, Message, NEVER, SOCKET_VARIABLE, messages,
+};
 use crate::sys::{self, AF_UNIX, EINTR, Global, MSG_NOSIGNAL, O_CLOEXEC, SOCK_STREAM};
 use crate::{clocks, machine, scheduler, signals, sockets};
 
-/// The lowest descriptor for the link. Shells and programs assign low descriptors for their own purposes.
+/// The lowest descriptor for the link. Shells and programs assign low descriptors for their own
+/// purposes.
 const FIRST_DESCRIPTOR: c_int = 900;
 const F_DUPFD_CLOEXEC: c_int = 1030;
 /// The longest time by which a process may run ahead of the simulator, in microseconds.
 const LEAD_MAX: u64 = 20_000;
-/// The lead that results from reading the clock, which the simulator need not make up before it receives a message.
+/// The lead that results from reading the clock, which the simulator need not make up before it
+/// receives a message.
 const LEAD_IGNORED: u64 = 500;
 
 struct Link {
     fd: c_int,
-    /// The path of the simulator's socket. A copy is kept, because the program may clear its environment before it forks.
+    /// The path of the simulator's socket. A copy is kept, because the program may clear its
+    /// environment before it forks.
     path: Vec<u8>,
     output: FrameBuilder,
     input: Vec<u8>,
@@ -41,7 +46,8 @@ static LINK: Global<Link> = Global::new(Link {
     last_message: 0,
 });
 
-/// Connects to the simulator and waits to be admitted. Returns the process's seed, or `None` if the process runs in real time.
+/// Connects to the simulator and waits to be admitted. Returns the process's seed, or `None` if the
+/// process runs in real time.
 pub fn join() -> Option<u64> {
     LINK.with(|link| {
         if link.path.is_empty() {
@@ -117,13 +123,18 @@ pub fn unsupported(call: &str) -> ! {
     }
 }
 
-/// Sends the pending messages, and lets time advance until the deadline or until the process has input.
+/// Sends the pending messages, and lets time advance until the deadline or until the process has
+/// input.
 ///
-/// Some clients have a timer that fires every millisecond. A process that has been silent therefore advances its own clock without a
-/// step, by up to a tenth of its silence. Input that arrives in the meantime is late, as it would be on a slower network.
+/// Some clients have a timer that fires every millisecond. A process that has been silent therefore
+/// advances its own clock without a step, by up to a tenth of its silence. Input that arrives in
+/// the meantime is late, as it would be on a slower network.
 pub fn step(deadline: u64) {
-    let (is_silent, confirmed, last_message) = LINK.with(|link| (link.output.is_empty(), link.confirmed, link.last_message));
-    if is_silent && deadline <= confirmed + (confirmed.saturating_sub(last_message) / 10).min(LEAD_MAX) {
+    let (is_silent, confirmed, last_message) =
+        LINK.with(|link| (link.output.is_empty(), link.confirmed, link.last_message));
+    if is_silent
+        && deadline <= confirmed + (confirmed.saturating_sub(last_message) / 10).min(LEAD_MAX)
+    {
         return clocks::advance(deadline);
     }
     // The messages must not arrive before the time at which the process wrote them.
@@ -135,15 +146,19 @@ pub fn step(deadline: u64) {
     exchange(if has_input { clocks::now() } else { deadline }, true);
 }
 
-/// Takes one step and applies the simulator's reply. Returns the seed if the reply admits the process.
+/// Takes one step and applies the simulator's reply. Returns the seed if the reply admits the
+/// process.
 fn exchange(deadline: u64, sends_output: bool) -> Option<u64> {
     let (header, input) = LINK.with(|link| {
-        let (mut empty, has_output) = (FrameBuilder::new(), sends_output && !link.output.is_empty());
-        let mut frame =
-            if sends_output { &mut link.output } else { &mut empty }.finish(deadline, core::mem::take(&mut link.has_run).into());
+        let (mut empty, has_output) =
+            (FrameBuilder::new(), sends_output && !link.output.is_empty());
+        let mut frame = if sends_output { &mut link.output } else { &mut empty }
+            .finish(deadline, core::mem::take(&mut link.has_run).into());
         while !frame.is_empty() {
             // SAFETY: the buffer is valid.
-            frame = &frame[transferred(unsafe { kernel!(SENDTO, link.fd, frame.as_ptr(), frame.len(), MSG_NOSIGNAL) })..];
+            frame = &frame[transferred(unsafe {
+                kernel!(SENDTO, link.fd, frame.as_ptr(), frame.len(), MSG_NOSIGNAL)
+            })..];
         }
         if sends_output {
             link.output.clear();
@@ -179,7 +194,8 @@ fn exchange(deadline: u64, sends_output: bool) -> Option<u64> {
     process_seed
 }
 
-/// Receives until `input` has `length` bytes. The simulator sends nothing after a frame, so reading ahead is safe.
+/// Receives until `input` has `length` bytes. The simulator sends nothing after a frame, so reading
+/// ahead is safe.
 fn receive(fd: c_int, input: &mut Vec<u8>, length: usize) {
     input.reserve(length.max(1 << 14) - input.len().min(length));
     while input.len() < length {

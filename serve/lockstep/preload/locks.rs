@@ -29,7 +29,11 @@ pub struct Barrier {
     generation: c_uint,
 }
 
-unsafe fn acquire(lock: Pointer, attempt: unsafe extern "C" fn(Pointer) -> c_int, deadline: u64) -> c_int {
+unsafe fn acquire(
+    lock: Pointer,
+    attempt: unsafe extern "C" fn(Pointer) -> c_int,
+    deadline: u64,
+) -> c_int {
     loop {
         let result = attempt(lock);
         if result != EBUSY {
@@ -85,7 +89,8 @@ fn c11_result(result: c_int) -> c_int {
     }
 }
 
-/// Waits while another thread is inside an initialization routine, because glibc would wait for it in the kernel.
+/// Waits while another thread is inside an initialization routine, because glibc would wait for it
+/// in the kernel.
 unsafe fn await_initialization(once: *const c_int) {
     const IN_PROGRESS: c_int = 1;
     while once.read_volatile() & 3 == IN_PROGRESS {
@@ -93,13 +98,19 @@ unsafe fn await_initialization(once: *const c_int) {
     }
 }
 
-unsafe fn futex(word: *const u32, operation: usize, value: usize, timeout: *const Timespec) -> c_int {
+unsafe fn futex(
+    word: *const u32,
+    operation: usize,
+    value: usize,
+    timeout: *const Timespec,
+) -> c_int {
     let condition = Condition::Notification(word as usize);
     let deadline = match operation & 127 {
         0 => deadline_after(timeout),
         9 => deadline_at(timeout),
         1 | 10 => return notify(condition, value as u32 as usize) as c_int,
-        // Waking the threads instead of moving them to another futex is a spurious wakeup, which callers must tolerate.
+        // Waking the threads instead of moving them to another futex is a spurious wakeup, which
+        // callers must tolerate.
         3 | 4 => return notify(condition, usize::MAX) as c_int,
         _ => crate::link::unsupported("a futex operation other than waiting and waking"),
     };
@@ -166,7 +177,9 @@ intercept! {
         await_notification(variable, mutex, deadline_at(time))
     }
 
-    fn pthread_cond_clockwait(variable: Pointer, mutex: Pointer, clock_id: c_int, time: *const Timespec) -> c_int {
+    fn pthread_cond_clockwait(
+        variable: Pointer, mutex: Pointer, clock_id: c_int, time: *const Timespec
+    ) -> c_int {
         await_notification(variable, mutex, deadline_at(time))
     }
 

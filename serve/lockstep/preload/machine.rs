@@ -1,4 +1,5 @@
-//! Gives each instance the same machine in every run: one processor, a fixed process ID, and the instance's name as the host name.
+//! Gives each instance the same machine in every run: one processor, a fixed process ID, and the
+//! instance's name as the host name.
 //!
 //! With one processor, runtimes do not spin while they wait for another thread.
 
@@ -21,7 +22,8 @@ intercept! {
     }
 
     fn gethostname(buffer: *mut u8, length: usize) -> c_int {
-        let Some(name) = sys::variable(c"TRIBUNAL_INSTANCE").filter(|name| name.len() < length) else {
+        let Some(name) = sys::variable(c"TRIBUNAL_INSTANCE")
+            .filter(|name| name.len() < length) else {
             return real(buffer, length);
         };
         buffer.copy_from(name.as_ptr(), name.len());

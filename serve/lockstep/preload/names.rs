@@ -1,7 +1,8 @@
 //! Resolves host names without DNS.
 //!
-//! Every name gets its own loopback address, so that `kafka:9092` reaches a simulated broker and a refused connection can be reported
-//! by name. Only the hosts that the user has allowed are resolved as usual.
+//! Every name gets its own loopback address, so that `kafka:9092` reaches a simulated broker and a
+//! refused connection can be reported by name. Only the hosts that the user has allowed are
+//! resolved as usual.
 
 use alloc::ffi::CString;
 use alloc::format;
@@ -36,7 +37,10 @@ unsafe fn substitute(name: *const c_char) -> Option<CString> {
         return Some(c"127.0.0.1".into());
     }
     let mut allowed = sys::variable(HOSTS_VARIABLE).unwrap_or_default().split(|byte| *byte == b',');
-    if name.is_empty() || name.parse::<IpAddr>().is_ok() || allowed.any(|host| host == name.as_bytes()) {
+    if name.is_empty()
+        || name.parse::<IpAddr>().is_ok()
+        || allowed.any(|host| host == name.as_bytes())
+    {
         return None;
     }
     let index = NAMES.with(|names| {
@@ -50,8 +54,11 @@ unsafe fn substitute(name: *const c_char) -> Option<CString> {
 
 intercept! {
     // The flags are the first field of the hints.
-    fn getaddrinfo(name: *const c_char, service: Pointer, hints: *const c_int, result: Pointer) -> c_int {
-        let address = if hints.as_ref().is_some_and(|flags| flags & AI_NUMERICHOST != 0) { None } else { substitute(name) };
+    fn getaddrinfo(
+        name: *const c_char, service: Pointer, hints: *const c_int, result: Pointer
+    ) -> c_int {
+        let address = if hints.as_ref()
+            .is_some_and(|flags| flags & AI_NUMERICHOST != 0) { None } else { substitute(name) };
         real(address.as_deref().map_or(name, CStr::as_ptr), service, hints, result)
     }
 
@@ -59,11 +66,33 @@ intercept! {
         real(substitute(name).as_deref().map_or(name, CStr::as_ptr))
     }
 
-    fn gethostbyname_r(name: *const c_char, entry: Pointer, buffer: Pointer, size: usize, result: Pointer, error: Pointer) -> c_int {
-        real(substitute(name).as_deref().map_or(name, CStr::as_ptr), entry, buffer, size, result, error)
+    fn gethostbyname_r(
+        name: *const c_char,
+        entry: Pointer,
+        buffer: Pointer,
+        size: usize,
+        result: Pointer,
+        error: Pointer
+    ) -> c_int {
+        real(
+            substitute(name).as_deref().map_or(name, CStr::as_ptr),
+            entry,
+            buffer,
+            size,
+            result,
+            error
+        )
     }
 
-    fn getnameinfo(address: Pointer, length: u32, host: Pointer, size: u32, port: Pointer, port_size: u32, flags: c_int) -> c_int {
+    fn getnameinfo(
+        address: Pointer,
+        length: u32,
+        host: Pointer,
+        size: u32,
+        port: Pointer,
+        port_size: u32,
+        flags: c_int
+    ) -> c_int {
         real(address, length, host, size, port, port_size, flags | NI_NUMERICHOST)
     }
 

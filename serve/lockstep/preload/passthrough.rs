@@ -1,4 +1,5 @@
-//! Real connections, such as those to a database. Simulated time is paused while the process waits for their responses.
+//! Real connections, such as those to a database. Simulated time is paused while the process waits
+//! for their responses.
 //!
 //! The library does not know the protocol, so it assumes that every write is a request.
 
@@ -9,12 +10,15 @@ use crate::clocks;
 use crate::protocol::NEVER;
 use crate::sys::{EINPROGRESS, Global, POLLIN, POLLOUT, PollFd, errno, file_status, poll_now};
 
-/// The real time for which the clock is paused for a response, in milliseconds. After that time, the server may be waiting for
-/// another instance, for example to release a lock, and that instance can run only if time advances.
+/// The real time for which the clock is paused for a response, in milliseconds. After that time,
+/// the server may be waiting for another instance, for example to release a lock, and that instance
+/// can run only if time advances.
 const RESPONSE_TIMEOUT: i64 = 2_000;
-/// The real time for which the rest of a response is awaited if no thread polls the socket directly, in milliseconds.
+/// The real time for which the rest of a response is awaited if no thread polls the socket
+/// directly, in milliseconds.
 const REMAINDER_TIMEOUT: i64 = 2;
-/// The simulated time that passes for each real millisecond while a response is overdue, in microseconds.
+/// The simulated time that passes for each real millisecond while a response is overdue, in
+/// microseconds.
 const OVERDUE_INTERVAL: u64 = 10_000;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -47,13 +51,20 @@ pub fn connected(fd: c_int, result: c_int) -> c_int {
 }
 
 pub fn note_request(fd: c_int) {
-    SOCKETS.with(|sockets| sockets.iter_mut().filter(|socket| socket.fd == fd).for_each(|socket| socket.phase = Phase::Requested));
+    SOCKETS.with(|sockets| {
+        sockets
+            .iter_mut()
+            .filter(|socket| socket.fd == fd)
+            .for_each(|socket| socket.phase = Phase::Requested)
+    });
 }
 
 /// Waits in real time for the responses that are due. Returns whether any data has arrived.
 pub fn await_responses(is_polled: &dyn Fn(c_int) -> bool) -> bool {
     SOCKETS.with(|sockets| {
-        sockets.retain(|socket| socket.phase == Phase::Idle || file_status(socket.fd).inode == socket.inode);
+        sockets.retain(|socket| {
+            socket.phase == Phase::Idle || file_status(socket.fd).inode == socket.inode
+        });
         let mut has_data = false;
         for socket in sockets {
             let (timeout, otherwise) = match socket.phase {
@@ -72,7 +83,8 @@ pub fn await_responses(is_polled: &dyn Fn(c_int) -> bool) -> bool {
 
 /// Returns the time at which an overdue response is checked again.
 pub fn next_check() -> u64 {
-    let is_overdue = SOCKETS.with(|sockets| sockets.iter().any(|socket| socket.phase == Phase::Overdue));
+    let is_overdue =
+        SOCKETS.with(|sockets| sockets.iter().any(|socket| socket.phase == Phase::Overdue));
     if is_overdue { clocks::now() + OVERDUE_INTERVAL } else { NEVER }
 }
 

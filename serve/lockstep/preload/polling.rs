@@ -13,8 +13,14 @@ fn deadline_in(milliseconds: c_int) -> u64 {
     u64::try_from(milliseconds).map_or(NEVER, |milliseconds| clocks::now() + milliseconds * 1_000)
 }
 
-/// Repeats `attempt`, which must not block, until it returns something other than 0 or the deadline passes.
-fn repeat(descriptors: *const PollFd, count: usize, deadline: u64, mut attempt: impl FnMut() -> c_int) -> c_int {
+/// Repeats `attempt`, which must not block, until it returns something other than 0 or the deadline
+/// passes.
+fn repeat(
+    descriptors: *const PollFd,
+    count: usize,
+    deadline: u64,
+    mut attempt: impl FnMut() -> c_int,
+) -> c_int {
     scheduler::charge(1);
     loop {
         let result = attempt();
@@ -35,17 +41,30 @@ unsafe fn poll_until(descriptors: *mut PollFd, count: usize, deadline: u64) -> c
 }
 
 unsafe fn epoll_until(fd: c_int, events: Pointer, count: c_int, deadline: u64) -> c_int {
-    next_function!(epoll_wait(fd: c_int, events: Pointer, count: c_int, milliseconds: c_int) -> c_int);
+    next_function!(
+        epoll_wait(fd: c_int, events: Pointer, count: c_int, milliseconds: c_int) -> c_int
+    );
     repeat(&PollFd::new(fd, POLLIN), 1, deadline, || real(fd, events, count, 0))
 }
 
 unsafe fn select_until(count: c_int, sets: [*mut u64; 3], deadline: u64) -> c_int {
-    next_function!(select(count: c_int, read: *mut u64, write: *mut u64, error: *mut u64, timeout: *mut Timeval) -> c_int);
+    next_function!(
+        select(
+            count: c_int,
+            read: *mut u64,
+            write: *mut u64,
+            error: *mut u64,
+            timeout: *mut Timeval
+        ) -> c_int
+    );
     let words = (count.max(0) as usize).div_ceil(64);
-    let requested = sets.map(|set| if set.is_null() { Vec::new() } else { core::slice::from_raw_parts(set, words).to_vec() });
+    let requested = sets.map(|set| {
+        if set.is_null() { Vec::new() } else { core::slice::from_raw_parts(set, words).to_vec() }
+    });
     let mut descriptors = Vec::new();
     for (set, events) in requested.iter().zip([POLLIN, POLLOUT, POLLPRI]) {
-        let is_member = |fd: &c_int| set.get(*fd as usize / 64).is_some_and(|word| word >> (fd % 64) & 1 == 1);
+        let is_member =
+            |fd: &c_int| set.get(*fd as usize / 64).is_some_and(|word| word >> (fd % 64) & 1 == 1);
         descriptors.extend((0..count).filter(is_member).map(|fd| PollFd::new(fd, events)));
     }
     repeat(descriptors.as_ptr(), descriptors.len(), deadline, || {
@@ -61,11 +80,18 @@ intercept! {
         poll_until(descriptors, count, deadline_in(milliseconds))
     }
 
-    fn __poll_chk(descriptors: *mut PollFd, count: usize, milliseconds: c_int, size: usize) -> c_int {
+    fn __poll_chk(
+        descriptors: *mut PollFd, count: usize, milliseconds: c_int, size: usize
+    ) -> c_int {
         poll(descriptors, count, milliseconds)
     }
 
-    fn ppoll(descriptors: *mut PollFd, count: usize, timeout: *const Timespec, mask: *const u64) -> c_int {
+    fn ppoll(
+        descriptors: *mut PollFd,
+        count: usize,
+        timeout: *const Timespec,
+        mask: *const u64
+    ) -> c_int {
         with_mask(mask, || poll_until(descriptors, count, deadline_after(timeout)))
     }
 
@@ -73,16 +99,35 @@ intercept! {
         epoll_until(fd, events, count, deadline_in(milliseconds))
     }
 
-    fn epoll_pwait(fd: c_int, events: Pointer, count: c_int, milliseconds: c_int, mask: *const u64) -> c_int {
+    fn epoll_pwait(
+        fd: c_int,
+        events: Pointer,
+        count: c_int,
+        milliseconds: c_int,
+        mask: *const u64
+    ) -> c_int {
         with_mask(mask, || epoll_until(fd, events, count, deadline_in(milliseconds)))
     }
 
-    fn epoll_pwait2(fd: c_int, events: Pointer, count: c_int, timeout: *const Timespec, mask: *const u64) -> c_int {
+    fn epoll_pwait2(
+        fd: c_int,
+        events: Pointer,
+        count: c_int,
+        timeout: *const Timespec,
+        mask: *const u64
+    ) -> c_int {
         with_mask(mask, || epoll_until(fd, events, count, deadline_after(timeout)))
     }
 
-    fn select(count: c_int, read: *mut u64, write: *mut u64, error: *mut u64, timeout: *mut Timeval) -> c_int {
-        let deadline = timeout.as_ref().map_or(NEVER, |timeout| clocks::now().saturating_add(timeout.to_microseconds()));
+    fn select(
+        count: c_int,
+        read: *mut u64,
+        write: *mut u64,
+        error: *mut u64,
+        timeout: *mut Timeval
+    ) -> c_int {
+        let deadline = timeout.as_ref()
+            .map_or(NEVER, |timeout| clocks::now().saturating_add(timeout.to_microseconds()));
         let result = select_until(count, [read, write, error], deadline);
         if let Some(timeout) = timeout.as_mut() {
             *timeout = clocks::timeval(deadline.saturating_sub(clocks::now()));
@@ -90,7 +135,14 @@ intercept! {
         result
     }
 
-    fn pselect(count: c_int, read: *mut u64, write: *mut u64, error: *mut u64, timeout: *const Timespec, mask: *const u64) -> c_int {
+    fn pselect(
+        count: c_int,
+        read: *mut u64,
+        write: *mut u64,
+        error: *mut u64,
+        timeout: *const Timespec,
+        mask: *const u64
+    ) -> c_int {
         with_mask(mask, || select_until(count, [read, write, error], deadline_after(timeout)))
     }
 }

@@ -10,7 +10,8 @@ use crate::sys::{EINTR, Global, Pointer, errno, fail};
 use crate::{clocks, link, passthrough, signals, sockets};
 
 const WNOHANG: c_int = 1;
-/// The interval at which a process checks for a child whose exit the simulator does not report, in microseconds.
+/// The interval at which a process checks for a child whose exit the simulator does not report, in
+/// microseconds.
 const CHECK_INTERVAL: u64 = 1_000_000;
 
 type Strings = *const *const c_char;
@@ -26,7 +27,8 @@ pub fn is_child(process: c_int) -> bool {
     CHILDREN.with(|children| children.contains(&process))
 }
 
-/// Reports a new child, or a failure if `child` is not positive. The child runs before this function returns.
+/// Reports a new child, or a failure if `child` is not positive. The child runs before this
+/// function returns.
 fn report_child(child: c_int) {
     CHILDREN.with(|children| children.push(child));
     link::send_now(Message::Spawned { pid: child.max(0) as u32 });
@@ -74,11 +76,25 @@ intercept! {
         child
     }
 
-    fn posix_spawn(child: *mut c_int, path: *const c_char, actions: Pointer, options: Pointer, words: Strings, variables: Strings) -> c_int {
+    fn posix_spawn(
+        child: *mut c_int,
+        path: *const c_char,
+        actions: Pointer,
+        options: Pointer,
+        words: Strings,
+        variables: Strings
+    ) -> c_int {
         spawn(child, |child| real(child, path, actions, options, words, variables))
     }
 
-    fn posix_spawnp(child: *mut c_int, name: *const c_char, actions: Pointer, options: Pointer, words: Strings, variables: Strings) -> c_int {
+    fn posix_spawnp(
+        child: *mut c_int,
+        name: *const c_char,
+        actions: Pointer,
+        options: Pointer,
+        words: Strings,
+        variables: Strings
+    ) -> c_int {
         spawn(child, |child| real(child, name, actions, options, words, variables))
     }
 
@@ -86,8 +102,17 @@ intercept! {
         if command.is_null() {
             return 1;
         }
-        let (words, mut child, mut status) = ([c"sh".as_ptr(), c"-c".as_ptr(), command, null()], 0, -1);
-        if posix_spawn(&raw mut child, c"/bin/sh".as_ptr(), null_mut(), null_mut(), words.as_ptr(), environ) == 0 {
+        let (words, mut child, mut status) = (
+            [c"sh".as_ptr(), c"-c".as_ptr(), command, null()], 0, -1
+        );
+        if posix_spawn(
+            &raw mut child,
+            c"/bin/sh".as_ptr(),
+            null_mut(),
+            null_mut(),
+            words.as_ptr(),
+            environ
+        ) == 0 {
             while waitpid(child, &raw mut status, 0) < 0 && errno() == EINTR {}
         }
         status
@@ -109,7 +134,8 @@ intercept! {
         waitpid(-1, status, 0)
     }
 
-    // The fifth integer of a `siginfo_t` is the ID of the child, which stays 0 if no child has changed its state.
+    // The fifth integer of a `siginfo_t` is the ID of the child, which stays 0 if no child has
+    // changed its state.
     fn waitid(kind: c_int, id: u32, information: *mut [c_int; 32], options: c_int) -> c_int {
         let result = await_child(options, |options| {
             (*information)[4] = 0;
@@ -125,7 +151,8 @@ intercept! {
     }
 }
 
-/// Creates a child with `fork`, because a child of `vfork` would share this library's state with its parent.
+/// Creates a child with `fork`, because a child of `vfork` would share this library's state with
+/// its parent.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn vfork() -> c_int {
     fork()

@@ -7,7 +7,8 @@ use crate::sys::{Global, Pointer, file_status};
 
 /// The device numbers of `/dev/random` and `/dev/urandom`.
 const DEVICES: [u64; 2] = [0x108, 0x109];
-/// The number of random bytes that a program can read from one `fopen`, whose reads cannot be intercepted.
+/// The number of random bytes that a program can read from one `fopen`, whose reads cannot be
+/// intercepted.
 const STREAM_BYTES: usize = 1 << 16;
 
 /// The SplitMix64 generator.
@@ -27,7 +28,8 @@ impl Generator {
 }
 
 static ENTROPY: Global<Generator> = Global::new(Generator::new(0));
-/// The descriptors with which a random device was opened. They may have been closed and reused since.
+/// The descriptors with which a random device was opened. They may have been closed and reused
+/// since.
 static OPENED: Global<Vec<c_int>> = Global::new(Vec::new());
 
 unsafe extern "C" {

@@ -1,4 +1,5 @@
-//! The allocator and the panic handler, which the embedded library needs because it omits the standard library.
+//! The allocator and the panic handler, which the embedded library needs because it omits the
+//! standard library.
 
 use core::alloc::{GlobalAlloc, Layout};
 use core::ffi::c_void;
@@ -9,7 +10,8 @@ unsafe extern "C" {
     fn __libc_free(pointer: *mut c_void);
 }
 
-/// Uses glibc's allocator even if the program replaces `malloc`, because a replacement may call the intercepted lock functions.
+/// Uses glibc's allocator even if the program replaces `malloc`, because a replacement may call the
+/// intercepted lock functions.
 struct Allocator;
 
 // SAFETY: `malloc` aligns to 16 bytes, and no type in this library needs more.
@@ -30,8 +32,8 @@ unsafe impl GlobalAlloc for Allocator {
 #[global_allocator]
 static ALLOCATOR: Allocator = Allocator;
 
-// The precompiled `alloc` crate refers to the unwinder, although a panic never unwinds here. The symbols are hidden, because they would
-// otherwise replace those of a C++ program.
+// The precompiled `alloc` crate refers to the unwinder, although a panic never unwinds here. The
+// symbols are hidden, because they would otherwise replace those of a C++ program.
 core::arch::global_asm!(
     ".globl rust_eh_personality, _Unwind_Resume",
     ".hidden rust_eh_personality, _Unwind_Resume",

@@ -1,4 +1,5 @@
-//! Runs one thread at a time. A thread runs until it waits, and the seed then chooses among the threads that are ready.
+//! Runs one thread at a time. A thread runs until it waits, and the seed then chooses among the
+//! threads that are ready.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -13,11 +14,13 @@ use crate::{clocks, link, locks, passthrough, signals, sockets};
 const NO_THREAD: usize = 0;
 /// The value of [`RUNNING`] before the process has joined the simulation.
 const NOT_STARTED: usize = 1;
-/// The number of thread switches after which time advances, even though threads keep waking each other.
+/// The number of thread switches after which time advances, even though threads keep waking each
+/// other.
 const SWITCHES_MAX: u32 = 5_000;
 /// The simulated time that such a series of switches takes, in microseconds.
 const SWITCHES_TIME: u64 = 1_000;
-/// The effort after which a thread that never waits is put to sleep. A clock reading has an effort of 1.
+/// The effort after which a thread that never waits is put to sleep. A clock reading has an effort
+/// of 1.
 const EFFORT_MAX: u32 = 1_000;
 /// The effort of a wait that ends immediately.
 pub const POLL_EFFORT: u32 = 40;
@@ -75,7 +78,8 @@ impl Gate {
 
 struct Thread {
     id: usize,
-    /// Gates are reused and never freed, because a thread can still be inside [`Gate::open`] when the gate's owner exits.
+    /// Gates are reused and never freed, because a thread can still be inside [`Gate::open`] when
+    /// the gate's owner exits.
     gate: &'static Gate,
     /// The thread's condition, or `None` if the thread is ready.
     condition: Option<Condition>,
@@ -126,13 +130,15 @@ impl Scheduler {
     }
 
     fn choose(&mut self) -> Option<usize> {
-        let ready = || self.threads.iter().enumerate().filter(|(_, thread)| thread.condition.is_none());
+        let ready =
+            || self.threads.iter().enumerate().filter(|(_, thread)| thread.condition.is_none());
         let count = ready().count() as u64;
         let choice = if count > 1 { self.choices.next() % count } else { 0 };
         ready().nth(choice as usize).map(|(index, _)| index)
     }
 
-    /// Wakes the threads whose descriptors or semaphores are ready, and collects the output of the simulated sockets.
+    /// Wakes the threads whose descriptors or semaphores are ready, and collects the output of the
+    /// simulated sockets.
     fn poll(&mut self) {
         let mut descriptors = core::mem::take(&mut self.descriptors);
         descriptors.clear();
@@ -144,7 +150,10 @@ impl Scheduler {
         for index in 0..self.threads.len() {
             let (own, others) = rest.split_at(self.threads[index].descriptors().len());
             rest = others;
-            let is_posted = matches!(self.threads[index].condition, Some(Condition::Semaphore(it)) if locks::is_posted(it));
+            let is_posted = matches!(
+                self.threads[index].condition,
+                Some(Condition::Semaphore(it)) if locks::is_posted(it)
+            );
             if is_posted || own.iter().any(|descriptor| descriptor.returned != 0) {
                 self.wake(index);
             }
@@ -174,25 +183,31 @@ impl Thread {
     fn descriptors(&self) -> &[PollFd] {
         match self.condition {
             // SAFETY: the waiting thread keeps its array alive.
-            Some(Condition::Descriptors(first, count @ 1..)) => unsafe { core::slice::from_raw_parts(first, count) },
+            Some(Condition::Descriptors(first, count @ 1..)) => unsafe {
+                core::slice::from_raw_parts(first, count)
+            },
             _ => &[],
         }
     }
 }
 
-/// Returns whether the scheduler has chosen the calling thread. The first call joins the simulation.
+/// Returns whether the scheduler has chosen the calling thread. The first call joins the
+/// simulation.
 #[inline]
 pub fn is_running_thread() -> bool {
     let running = RUNNING.load(Ordering::Relaxed);
     running == pthread_self() || (running == NOT_STARTED && start())
 }
 
-/// Joins the simulation with the calling thread as the only one. Returns `false` if the process runs in real time.
+/// Joins the simulation with the calling thread as the only one. Returns `false` if the process
+/// runs in real time.
 #[cold]
 pub fn start() -> bool {
     RUNNING.store(NO_THREAD, Ordering::SeqCst);
     let Some(seed) = link::join() else { return false };
-    SCHEDULER.with(|scheduler| *scheduler = Scheduler { choices: Generator::new(seed), ..Scheduler::new() });
+    SCHEDULER.with(|scheduler| {
+        *scheduler = Scheduler { choices: Generator::new(seed), ..Scheduler::new() }
+    });
     crate::random::seed(!seed);
     add_thread(pthread_self(), new_gate());
     crate::threads::watch_exit();
@@ -209,7 +224,9 @@ pub fn without_interception<R>(action: impl FnOnce() -> R) -> R {
 }
 
 pub fn new_gate() -> &'static Gate {
-    SCHEDULER.with(|scheduler| scheduler.spare_gates.pop()).unwrap_or_else(|| Box::leak(Box::new(Gate(AtomicU32::new(0)))))
+    SCHEDULER
+        .with(|scheduler| scheduler.spare_gates.pop())
+        .unwrap_or_else(|| Box::leak(Box::new(Gate(AtomicU32::new(0)))))
 }
 
 pub fn add_thread(id: usize, gate: &'static Gate) {
@@ -319,7 +336,9 @@ fn next_thread() -> &'static Gate {
                 scheduler.poll();
             }
             if !scheduler.has_ready_thread()
-                && passthrough::await_responses(&|fd| scheduler.threads.iter().flat_map(Thread::descriptors).any(|it| it.fd == fd))
+                && passthrough::await_responses(&|fd| {
+                    scheduler.threads.iter().flat_map(Thread::descriptors).any(|it| it.fd == fd)
+                })
             {
                 scheduler.poll();
             }
@@ -329,7 +348,9 @@ fn next_thread() -> &'static Gate {
         if let Some(gate) = chosen {
             return gate;
         }
-        let deadline = SCHEDULER.with(|scheduler| scheduler.threads.iter().map(|thread| thread.deadline).min()).unwrap_or(NEVER);
+        let deadline = SCHEDULER
+            .with(|scheduler| scheduler.threads.iter().map(|thread| thread.deadline).min())
+            .unwrap_or(NEVER);
         step(deadline.min(signals::next_alarm()).min(passthrough::next_check()));
     }
 }
@@ -343,7 +364,8 @@ fn step(deadline: u64) {
     });
 }
 
-/// Wakes up to `count` threads that wait for a condition, starting with the one that has waited longest. Returns their number.
+/// Wakes up to `count` threads that wait for a condition, starting with the one that has waited
+/// longest. Returns their number.
 pub fn notify(condition: Condition, count: usize) -> usize {
     SCHEDULER.with(|scheduler| {
         if matches!(condition, Condition::Unlock(_)) && scheduler.lock_waiters == 0 {
@@ -351,7 +373,11 @@ pub fn notify(condition: Condition, count: usize) -> usize {
         }
         let mut woken = 0;
         while woken < count {
-            let waiting = scheduler.threads.iter().enumerate().filter(|(_, thread)| thread.condition == Some(condition));
+            let waiting = scheduler
+                .threads
+                .iter()
+                .enumerate()
+                .filter(|(_, thread)| thread.condition == Some(condition));
             let Some((index, _)) = waiting.min_by_key(|(_, thread)| thread.ticket) else { break };
             scheduler.wake(index);
             woken += 1;
@@ -370,7 +396,8 @@ pub enum Recipient {
     Thread(usize),
 }
 
-/// Makes a thread handle a signal when its current or next wait ends. Returns `false` if there is no such thread.
+/// Makes a thread handle a signal when its current or next wait ends. Returns `false` if there is
+/// no such thread.
 pub fn interrupt(recipient: Recipient, signal_bit: u64) -> bool {
     SCHEDULER.with(|scheduler| {
         let index = match recipient {
@@ -378,15 +405,18 @@ pub fn interrupt(recipient: Recipient, signal_bit: u64) -> bool {
             Recipient::Next => Some(scheduler.current + 1),
             Recipient::Thread(id) => scheduler.threads.iter().position(|thread| thread.id == id),
         };
-        let Some(index) = index.filter(|index| *index < scheduler.threads.len()) else { return false };
+        let Some(index) = index.filter(|index| *index < scheduler.threads.len()) else {
+            return false;
+        };
         scheduler.threads[index].signals |= signal_bit;
         scheduler.wake(index);
         true
     })
 }
 
-/// Counts a call that did not wait. Computation takes no simulated time, so a thread that polls in a loop would otherwise stop the
-/// clock. The sleeps grow slowly, so that real work is hardly delayed and an endless loop becomes cheap.
+/// Counts a call that did not wait. Computation takes no simulated time, so a thread that polls in
+/// a loop would otherwise stop the clock. The sleeps grow slowly, so that real work is hardly
+/// delayed and an endless loop becomes cheap.
 pub fn charge(effort: u32) {
     let sleep = SCHEDULER.with(|scheduler| {
         let thread = &mut scheduler.threads[scheduler.current];
@@ -398,7 +428,8 @@ pub fn charge(effort: u32) {
     });
     let Some(sleep) = sleep else { return };
     suspend(Condition::Time, clocks::now() + sleep);
-    let pending = SCHEDULER.with(|scheduler| core::mem::take(&mut scheduler.threads[scheduler.current].signals));
+    let pending = SCHEDULER
+        .with(|scheduler| core::mem::take(&mut scheduler.threads[scheduler.current].signals));
     if pending != 0 {
         signals::handle(pending);
     }

@@ -1,7 +1,7 @@
 //! Delivers signals at points that the seed determines.
 //!
-//! A signal arrives as a message from the simulator. The oldest thread that does not block it is woken and raises the signal itself,
-//! so that the handler runs as a part of that thread.
+//! A signal arrives as a message from the simulator. The oldest thread that does not block it is
+//! woken and raises the signal itself, so that the handler runs as a part of that thread.
 
 use core::ffi::{c_int, c_uint};
 use core::sync::atomic::{AtomicUsize, Ordering};
@@ -44,7 +44,8 @@ fn installed(signal: c_int) -> (usize, usize) {
     (action[0], action[1])
 }
 
-/// Leaves a signal to the kernel, which applies the default action or keeps the signal pending while it is blocked.
+/// Leaves a signal to the kernel, which applies the default action or keeps the signal pending
+/// while it is blocked.
 fn pass_to_kernel(signal: c_int) {
     // SAFETY: the calls take no pointer.
     unsafe { kernel!(KILL, kernel!(GETPID), signal) };
@@ -60,7 +61,8 @@ pub fn receive(signal: c_int) {
     scheduler::notify(Condition::Signal, usize::MAX);
 }
 
-/// Runs the handlers of a set of signals on the running thread. Returns `None` if the thread blocks all of them.
+/// Runs the handlers of a set of signals on the running thread. Returns `None` if the thread blocks
+/// all of them.
 pub fn handle(signals: u64) -> Option<Wakeup> {
     let (mut blocked, mut wakeup, saved_errno) = (0_u64, None, errno());
     // SAFETY: the call only stores the current mask.
@@ -95,7 +97,9 @@ pub fn next_alarm() -> u64 {
 
 pub fn check_alarm() {
     if next_alarm() <= clocks::now() {
-        ALARM.with(|(deadline, interval)| *deadline = if *interval == 0 { NEVER } else { clocks::now() + *interval });
+        ALARM.with(|(deadline, interval)| {
+            *deadline = if *interval == 0 { NEVER } else { clocks::now() + *interval }
+        });
         receive(SIGALRM);
     }
 }
@@ -107,17 +111,24 @@ pub fn set_alarm(delay: u64, interval: u64) -> (u64, u64) {
     (if previous == NEVER { 0 } else { previous.saturating_sub(clocks::now()).max(1) }, interval)
 }
 
-/// Ignores the SIGCHLD that the kernel sends while the process waits for its step. The simulator sends the signal again.
+/// Ignores the SIGCHLD that the kernel sends while the process waits for its step. The simulator
+/// sends the signal again.
 unsafe extern "C" fn on_child_signal(signal: c_int, information: Pointer, context: Pointer) {
     if scheduler::is_running_thread() || link::is_detached() {
         let handler = CHILD_HANDLER.load(Ordering::Relaxed);
-        core::mem::transmute::<usize, unsafe extern "C" fn(c_int, Pointer, Pointer)>(handler)(signal, information, context);
+        core::mem::transmute::<usize, unsafe extern "C" fn(c_int, Pointer, Pointer)>(handler)(
+            signal,
+            information,
+            context,
+        );
     }
 }
 
-/// Calls `install` with the handler that the kernel should get, and returns the previous handler as the program knows it.
+/// Calls `install` with the handler that the kernel should get, and returns the previous handler as
+/// the program knows it.
 fn replace_child_handler(handler: Option<usize>, install: impl FnOnce(usize) -> usize) -> usize {
-    let (wrapper, known) = (on_child_signal as *const () as usize, CHILD_HANDLER.load(Ordering::Relaxed));
+    let (wrapper, known) =
+        (on_child_signal as *const () as usize, CHILD_HANDLER.load(Ordering::Relaxed));
     let previous = match handler {
         Some(handler) if handler > SIG_IGN => {
             CHILD_HANDLER.store(handler, Ordering::Relaxed);
@@ -133,10 +144,16 @@ intercept! {
         if signal != SIGCHLD {
             return real(signal, action, previous);
         }
-        let (action, mut old, mut result) = (action.as_ref().copied(), Action { handler: 0, rest: [0; 18] }, 0);
+        let (action, mut old, mut result) = (
+            action.as_ref().copied(), Action { handler: 0, rest: [0; 18] }, 0
+        );
         old.handler = replace_child_handler(action.map(|action| action.handler), |handler| {
             let action = action.map(|action| Action { handler, ..action });
-            result = real(signal, action.as_ref().map_or(core::ptr::null(), core::ptr::from_ref), &raw mut old);
+            result = real(
+                signal,
+                action.as_ref().map_or(core::ptr::null(), core::ptr::from_ref),
+                &raw mut old
+            );
             old.handler
         });
         if let Some(previous) = previous.as_mut() {
@@ -146,7 +163,9 @@ intercept! {
     }
 
     fn signal(number: c_int, handler: usize) -> usize {
-        if number == SIGCHLD { replace_child_handler(Some(handler), |handler| real(number, handler)) } else { real(number, handler) }
+        if number == SIGCHLD {
+            replace_child_handler(Some(handler), |handler| real(number, handler))
+        } else { real(number, handler) }
     }
 
     fn kill(process: c_int, signal: c_int) -> c_int {
@@ -156,7 +175,9 @@ intercept! {
             }
             return 0;
         }
-        let result = if processes::is_child(process) { real(process, 0) } else { return real(process, signal) };
+        let result = if processes::is_child(process) { real(process, 0) } else {
+            return real(process, signal)
+        };
         if result == 0 && signal != 0 {
             link::send_now(Message::Signal { pid: process as u32, signal: signal as u8 });
         }
@@ -164,7 +185,9 @@ intercept! {
     }
 
     fn pthread_kill(thread: usize, signal: c_int) -> c_int {
-        let is_queued = signal != 0 && thread != pthread_self() && scheduler::interrupt(Recipient::Thread(thread), bit(signal));
+        let is_queued = signal != 0 && thread != pthread_self() && scheduler::interrupt(
+            Recipient::Thread(thread), bit(signal)
+        );
         if is_queued { 0 } else { real(thread, signal) }
     }
 
@@ -211,7 +234,8 @@ intercept! {
 
     // A `struct itimerval` holds the interval and then the delay.
     fn setitimer(timer: c_int, new: *const [Timeval; 2], previous: *mut [Timeval; 2]) -> c_int {
-        let Some([interval, delay]) = new.as_ref().filter(|_| timer == 0) else { link::unsupported("setitimer for CPU time") };
+        let Some([interval, delay]) = new.as_ref()
+            .filter(|_| timer == 0) else { link::unsupported("setitimer for CPU time") };
         let (delay, interval) = set_alarm(delay.to_microseconds(), interval.to_microseconds());
         if let Some(previous) = previous.as_mut() {
             *previous = [interval, delay].map(clocks::timeval);

@@ -1,8 +1,9 @@
 //! Connects the program's sockets to the simulated brokers.
 //!
-//! A connection to a broker becomes a pair of Unix sockets. The program gets the near end, so every way to poll, read and write works
-//! unchanged. This module exchanges the data of the far end with the simulator. A listening TCP socket becomes a pair too, and never
-//! receives a connection, so that instances and parallel runs do not compete for a port.
+//! A connection to a broker becomes a pair of Unix sockets. The program gets the near end, so every
+//! way to poll, read and write works unchanged. This module exchanges the data of the far end with
+//! the simulator. A listening TCP socket becomes a pair too, and never receives a connection, so
+//! that instances and parallel runs do not compete for a port.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -12,8 +13,8 @@ use core::net::{IpAddr, Ipv4Addr};
 use crate::protocol::Message;
 use crate::scheduler;
 use crate::sys::{
-    self, AF_UNIX, EAGAIN, ECONNREFUSED, F_GETFL, Global, MSG_DONTWAIT, MSG_NOSIGNAL, O_CLOEXEC, O_NONBLOCK, POLLIN, POLLOUT,
-    Pointer, PollFd, SOCK_STREAM, SOL_SOCKET, fail,
+    self, AF_UNIX, EAGAIN, ECONNREFUSED, F_GETFL, Global, MSG_DONTWAIT, MSG_NOSIGNAL, O_CLOEXEC,
+    O_NONBLOCK, POLLIN, POLLOUT, Pointer, PollFd, SOCK_STREAM, SOL_SOCKET, fail,
 };
 use crate::{io, link, names, passthrough};
 
@@ -36,7 +37,8 @@ struct Socket {
     /// The inode of the near end, which identifies the socket even if its descriptor is duplicated.
     inode: u64,
     far_end: c_int,
-    /// The connection's number, or `None` if the socket is listening or the broker has closed the connection.
+    /// The connection's number, or `None` if the socket is listening or the broker has closed the
+    /// connection.
     connection: Option<u32>,
     /// The addresses that the program sees, as `sockaddr` structures.
     local: Vec<u8>,
@@ -50,18 +52,32 @@ struct Network {
     connections: u32,
     /// The simulator's decision about the newest connection.
     route: Route,
-    /// The local addresses of the sockets that are bound but neither connected nor listening, by inode.
+    /// The local addresses of the sockets that are bound but neither connected nor listening, by
+    /// inode.
     bound: Vec<(u64, Vec<u8>)>,
     buffer: Vec<u8>,
 }
 
-static NETWORK: Global<Network> =
-    Global::new(Network { sockets: Vec::new(), connections: 0, route: Route::Refused, bound: Vec::new(), buffer: Vec::new() });
+static NETWORK: Global<Network> = Global::new(Network {
+    sockets: Vec::new(),
+    connections: 0,
+    route: Route::Refused,
+    bound: Vec::new(),
+    buffer: Vec::new(),
+});
 
 impl Socket {
     fn flush(&mut self) {
         // SAFETY: the buffer is valid.
-        let sent = unsafe { kernel!(SENDTO, self.far_end, self.backlog.as_ptr(), self.backlog.len(), MSG_DONTWAIT | MSG_NOSIGNAL) };
+        let sent = unsafe {
+            kernel!(
+                SENDTO,
+                self.far_end,
+                self.backlog.as_ptr(),
+                self.backlog.len(),
+                MSG_DONTWAIT | MSG_NOSIGNAL
+            )
+        };
         self.backlog.drain(..sent.max(0) as usize);
         if self.backlog.is_empty() && self.connection.is_none() {
             // SAFETY: the call takes no pointer.
@@ -73,13 +89,19 @@ impl Socket {
     fn forward(&self, buffer: &mut [u8]) -> bool {
         loop {
             // SAFETY: the buffer is valid.
-            let count = unsafe { kernel!(RECVFROM, self.far_end, buffer.as_mut_ptr(), buffer.len(), MSG_DONTWAIT) };
+            let count = unsafe {
+                kernel!(RECVFROM, self.far_end, buffer.as_mut_ptr(), buffer.len(), MSG_DONTWAIT)
+            };
             if count == -EAGAIN as isize {
                 return true;
             }
             let bytes = &buffer[..count.max(0) as usize];
             if let Some(connection) = self.connection {
-                link::send(if count > 0 { Message::Data { connection, bytes } } else { Message::Close { connection } });
+                link::send(if count > 0 {
+                    Message::Data { connection, bytes }
+                } else {
+                    Message::Close { connection }
+                });
             }
             if count <= 0 {
                 sys::close(self.far_end);
@@ -90,12 +112,17 @@ impl Socket {
 }
 
 pub fn add_far_ends(descriptors: &mut Vec<PollFd>) {
-    let events = |socket: &Socket| if socket.backlog.is_empty() { POLLIN } else { POLLIN | POLLOUT };
-    NETWORK.with(|network| descriptors.extend(network.sockets.iter().map(|socket| PollFd::new(socket.far_end, events(socket)))));
+    let events =
+        |socket: &Socket| if socket.backlog.is_empty() { POLLIN } else { POLLIN | POLLOUT };
+    NETWORK.with(|network| {
+        descriptors.extend(
+            network.sockets.iter().map(|socket| PollFd::new(socket.far_end, events(socket))),
+        )
+    });
 }
 
-/// Moves the data of the sockets that are ready. `far_ends` holds the polled descriptors from [`add_far_ends`]. Returns whether the
-/// program received data.
+/// Moves the data of the sockets that are ready. `far_ends` holds the polled descriptors from
+/// [`add_far_ends`]. Returns whether the program received data.
 pub fn transfer(far_ends: &[PollFd]) -> bool {
     NETWORK.with(|Network { sockets, buffer, .. }| {
         buffer.resize(READ_BYTES, 0);
@@ -116,14 +143,20 @@ pub fn receive(message: Message<'_>) {
     let (connection, route) = match message {
         Message::Accepted { connection } => (connection, Route::Broker),
         Message::PassThrough { connection } => (connection, Route::Real),
-        Message::Close { connection } | Message::Data { connection, .. } => (connection, Route::Refused),
+        Message::Close { connection } | Message::Data { connection, .. } => {
+            (connection, Route::Refused)
+        }
         _ => return,
     };
     NETWORK.with(|network| {
         if connection == network.connections {
             network.route = route;
         }
-        let Some(socket) = network.sockets.iter_mut().find(|socket| socket.connection == Some(connection)) else { return };
+        let Some(socket) =
+            network.sockets.iter_mut().find(|socket| socket.connection == Some(connection))
+        else {
+            return;
+        };
         match message {
             Message::Data { bytes, .. } => socket.backlog.extend_from_slice(bytes),
             _ => socket.connection = None,
@@ -132,7 +165,8 @@ pub fn receive(message: Message<'_>) {
     });
 }
 
-/// Drops the parent's sockets in a child process. The parent keeps forwarding the data of the near ends that the child has inherited.
+/// Drops the parent's sockets in a child process. The parent keeps forwarding the data of the near
+/// ends that the child has inherited.
 pub fn forget_all() {
     NETWORK.with(|network| network.sockets.drain(..).for_each(|socket| sys::close(socket.far_end)));
 }
@@ -142,9 +176,19 @@ unsafe fn destination(address: *const u8, length: u32) -> Option<(String, u16)> 
     let bytes = core::slice::from_raw_parts(address.as_ref().map(|_| address)?, length as usize);
     let port = || Some(u16::from_be_bytes(*bytes.get(2..)?.first_chunk()?));
     match u16::from_ne_bytes(*bytes.first_chunk()?) {
-        AF_INET => Some((names::host_name(IpAddr::from(*bytes.get(4..)?.first_chunk::<4>()?)), port()?)),
-        AF_INET6 => Some((names::host_name(IpAddr::from(*bytes.get(8..)?.first_chunk::<16>()?)), port()?)),
-        AF_UNIX => Some((String::from_utf8_lossy(bytes[2..].split(|byte| *byte == 0).find(|part| !part.is_empty())?).into(), 0)),
+        AF_INET => {
+            Some((names::host_name(IpAddr::from(*bytes.get(4..)?.first_chunk::<4>()?)), port()?))
+        }
+        AF_INET6 => {
+            Some((names::host_name(IpAddr::from(*bytes.get(8..)?.first_chunk::<16>()?)), port()?))
+        }
+        AF_UNIX => Some((
+            String::from_utf8_lossy(
+                bytes[2..].split(|byte| *byte == 0).find(|part| !part.is_empty())?,
+            )
+            .into(),
+            0,
+        )),
         _ => None,
     }
 }
@@ -159,7 +203,8 @@ fn find_route(host: &str, port: u16) -> (u32, Route) {
     (connection, NETWORK.with(|network| network.route))
 }
 
-/// Returns whether a datagram may be sent to an address. A null address stands for the peer of a connected socket.
+/// Returns whether a datagram may be sent to an address. A null address stands for the peer of a
+/// connected socket.
 pub unsafe fn may_send_to(address: *const u8, length: u32) -> bool {
     let Some((host, port)) = destination(address, length) else { return true };
     let (connection, route) = find_route(&host, port);
@@ -191,7 +236,12 @@ fn ephemeral_port(number: u32) -> u16 {
 }
 
 /// Replaces the socket `fd` with the near end of a pair.
-unsafe fn replace_with_pair(fd: c_int, connection: Option<u32>, local: Vec<u8>, peer: Option<Vec<u8>>) -> c_int {
+unsafe fn replace_with_pair(
+    fd: c_int,
+    connection: Option<u32>,
+    local: Vec<u8>,
+    peer: Option<Vec<u8>>,
+) -> c_int {
     const F_GETFD: c_int = 1;
     let mut pair: [c_int; 2] = [0; 2];
     let kind = SOCK_STREAM | O_CLOEXEC | (kernel!(FCNTL, fd, F_GETFL) & O_NONBLOCK);
@@ -206,7 +256,14 @@ unsafe fn replace_with_pair(fd: c_int, connection: Option<u32>, local: Vec<u8>, 
     }
     kernel!(DUP3, pair[0], fd, kernel!(FCNTL, fd, F_GETFD) * O_CLOEXEC);
     sys::close(pair[0]);
-    let socket = Socket { inode: sys::file_status(fd).inode, far_end: pair[1], connection, local, peer, backlog: Vec::new() };
+    let socket = Socket {
+        inode: sys::file_status(fd).inode,
+        far_end: pair[1],
+        connection,
+        local,
+        peer,
+        backlog: Vec::new(),
+    };
     NETWORK.with(|network| network.sockets.push(socket));
     0
 }
@@ -218,7 +275,9 @@ fn with_socket<R>(fd: c_int, access: impl FnOnce(&Socket) -> R) -> Option<R> {
 
 fn take_bound_address(fd: c_int) -> Option<Vec<u8>> {
     let inode = sys::file_status(fd).inode;
-    NETWORK.with(|network| Some(network.bound.remove(network.bound.iter().position(|(bound, _)| *bound == inode)?).1))
+    NETWORK.with(|network| {
+        Some(network.bound.remove(network.bound.iter().position(|(bound, _)| *bound == inode)?).1)
+    })
 }
 
 unsafe fn store_address(source: &[u8], address: *mut u8, length: *mut u32) -> c_int {
@@ -231,7 +290,8 @@ unsafe fn store_address(source: &[u8], address: *mut u8, length: *mut u32) -> c_
 pub unsafe extern "C" fn connect(fd: c_int, address: *const u8, length: u32) -> c_int {
     next_function!(connect(fd: c_int, address: *const u8, length: u32) -> c_int);
     if !scheduler::is_running_thread() {
-        // A process that runs in real time must not reach a real Kafka cluster instead of the simulated one.
+        // A process that runs in real time must not reach a real Kafka cluster instead of the
+        // simulated one.
         return if link::is_detached() { fail(ECONNREFUSED) } else { real(fd, address, length) };
     }
     let Some((host, port)) = destination(address, length) else { return real(fd, address, length) };
@@ -239,7 +299,12 @@ pub unsafe extern "C" fn connect(fd: c_int, address: *const u8, length: u32) -> 
         (connection, Route::Broker) if is_stream(fd) => {
             take_bound_address(fd);
             let peer = core::slice::from_raw_parts(address, length as usize).to_vec();
-            replace_with_pair(fd, Some(connection), loopback_address(peer.clone(), ephemeral_port(connection)), Some(peer))
+            replace_with_pair(
+                fd,
+                Some(connection),
+                loopback_address(peer.clone(), ephemeral_port(connection)),
+                Some(peer),
+            )
         }
         (connection, Route::Broker) => {
             link::send(Message::Close { connection });
@@ -252,8 +317,11 @@ pub unsafe extern "C" fn connect(fd: c_int, address: *const u8, length: u32) -> 
 
 intercept! {
     fn bind(fd: c_int, address: *const u8, length: u32) -> c_int {
-        let is_internet = length >= 16 && [AF_INET, AF_INET6].contains(&address.cast::<u16>().read_unaligned());
-        let Some((_, port)) = destination(address, length).filter(|_| is_internet) else { return real(fd, address, length) };
+        let is_internet = length >= 16 && [AF_INET, AF_INET6].contains(
+            &address.cast::<u16>().read_unaligned()
+        );
+        let Some((_, port)) = destination(address, length)
+            .filter(|_| is_internet) else { return real(fd, address, length) };
         let mut local = core::slice::from_raw_parts(address, length as usize).to_vec();
         NETWORK.with(|network| {
             network.connections += 1;
@@ -287,7 +355,11 @@ intercept! {
 
     fn getsockname(fd: c_int, address: *mut u8, length: *mut u32) -> c_int {
         let inode = sys::file_status(fd).inode;
-        let bound = NETWORK.with(|network| network.bound.iter().find(|(bound, _)| *bound == inode).map(|(_, local)| local.clone()));
+        let bound = NETWORK.with(
+            |network| network.bound.iter()
+                .find(|(bound, _)| *bound == inode)
+                .map(|(_, local)| local.clone())
+        );
         match bound.or_else(|| with_socket(fd, |socket| socket.local.clone())) {
             Some(local) => store_address(&local, address, length),
             None => real(fd, address, length),
@@ -303,13 +375,17 @@ intercept! {
         }
     }
 
-    // A Unix socket rejects the options of TCP and IP, which have no effect on a simulated connection.
+    // A Unix socket rejects the options of TCP and IP, which have no effect on a simulated
+    // connection.
     fn setsockopt(fd: c_int, level: c_int, option: c_int, value: Pointer, length: u32) -> c_int {
         let is_timeout = level == SOL_SOCKET && TIMEOUT_OPTIONS.contains(&option);
-        if is_timeout || with_socket(fd, |_| ()).is_none() { real(fd, level, option, value, length) } else { 0 }
+        if is_timeout || with_socket(fd, |_| ())
+            .is_none() { real(fd, level, option, value, length) } else { 0 }
     }
 
-    fn getsockopt(fd: c_int, level: c_int, option: c_int, value: *mut u8, length: *mut u32) -> c_int {
+    fn getsockopt(
+        fd: c_int, level: c_int, option: c_int, value: *mut u8, length: *mut u32
+    ) -> c_int {
         if level == SOL_SOCKET || with_socket(fd, |_| ()).is_none() {
             return real(fd, level, option, value, length);
         }

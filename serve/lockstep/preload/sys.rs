@@ -1,14 +1,17 @@
 //! The macro that intercepts libc's functions, and direct access to the kernel.
 //!
-//! The library makes its own system calls without libc, so that it neither intercepts itself nor changes the program's `errno`.
+//! The library makes its own system calls without libc, so that it neither intercepts itself nor
+//! changes the program's `errno`.
 
 use core::cell::UnsafeCell;
 use core::ffi::{CStr, c_char, c_int, c_void};
 
-/// Defines functions that replace those of libc. Each body can call libc's function as `real`. A body runs only on the thread that the
-/// scheduler has chosen, and any other thread calls libc directly.
+/// Defines functions that replace those of libc. Each body can call libc's function as `real`. A
+/// body runs only on the thread that the scheduler has chosen, and any other thread calls libc
+/// directly.
 ///
-/// A variadic function is declared with its largest number of arguments, which both supported architectures pass in the same registers.
+/// A variadic function is declared with its largest number of arguments, which both supported
+/// architectures pass in the same registers.
 macro_rules! intercept {
     ($(fn $name:ident($($argument:ident: $type:ty),*) -> $result:ty $body:block)+) => {$(
         #[unsafe(no_mangle)]
@@ -31,7 +34,9 @@ macro_rules! next_function {
             if ADDRESS.load(Relaxed) == 0 {
                 ADDRESS.store($crate::sys::find_next(concat!(stringify!($name), "\0")), Relaxed);
             }
-            core::mem::transmute::<usize, unsafe extern "C" fn($($type),*) -> $result>(ADDRESS.load(Relaxed))($($argument),*)
+            core::mem::transmute::<usize, unsafe extern "C" fn($($type),*) -> $result>(
+                ADDRESS.load(Relaxed)
+            )($($argument),*)
         }
     };
 }
@@ -149,12 +154,18 @@ pub fn find_next(name: &str) -> usize {
     // SAFETY: both strings end with a null byte.
     let address = unsafe {
         // On x86-64, `dlsym` can return the condition variables of glibc 2.2.
-        let current =
-            if name.starts_with("pthread_cond") { dlvsym(RTLD_NEXT, name.as_ptr().cast(), c"GLIBC_2.3.2".as_ptr()) } else { 0 };
+        let current = if name.starts_with("pthread_cond") {
+            dlvsym(RTLD_NEXT, name.as_ptr().cast(), c"GLIBC_2.3.2".as_ptr())
+        } else {
+            0
+        };
         if current == 0 { dlsym(RTLD_NEXT, name.as_ptr().cast()) } else { current }
     };
     if address == 0 {
-        exit_with(&alloc::format!("this version of glibc has no function {}", name.trim_end_matches('\0')));
+        exit_with(&alloc::format!(
+            "this version of glibc has no function {}",
+            name.trim_end_matches('\0')
+        ));
     }
     address
 }
@@ -190,10 +201,13 @@ pub fn exit_with(message: &str) -> ! {
 
 /// Polls file descriptors for up to `milliseconds` of real time, and returns whether any is ready.
 pub fn poll_now(descriptors: &mut [PollFd], milliseconds: i64) -> bool {
-    let mut timeout = Timespec { seconds: milliseconds / 1_000, nanoseconds: milliseconds % 1_000 * 1_000_000 };
+    let mut timeout =
+        Timespec { seconds: milliseconds / 1_000, nanoseconds: milliseconds % 1_000 * 1_000_000 };
     loop {
         // SAFETY: both pointers are valid. The kernel stores the remaining time in `timeout`.
-        let result = unsafe { kernel!(PPOLL, descriptors.as_mut_ptr(), descriptors.len(), &raw mut timeout) };
+        let result = unsafe {
+            kernel!(PPOLL, descriptors.as_mut_ptr(), descriptors.len(), &raw mut timeout)
+        };
         if result != -EINTR as isize {
             return result > 0;
         }
@@ -221,7 +235,8 @@ pub fn file_status(fd: c_int) -> FileStatus {
     let mut words = [0_u64; 18];
     // SAFETY: the buffer is large enough for `struct stat` on both architectures.
     unsafe { kernel!(FSTAT, fd, words.as_mut_ptr()) };
-    let (mode, device) = if cfg!(target_arch = "x86_64") { (words[3], words[5]) } else { (words[2], words[4]) };
+    let (mode, device) =
+        if cfg!(target_arch = "x86_64") { (words[3], words[5]) } else { (words[2], words[4]) };
     FileStatus { inode: words[1], mode: mode as u32, device }
 }
 

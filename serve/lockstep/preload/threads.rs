@@ -8,7 +8,8 @@ use crate::protocol::NEVER;
 use crate::scheduler::{self, Condition, Gate, Wakeup};
 use crate::sys::{ETIMEDOUT, Global, Pointer, Timespec};
 
-/// The number of times that glibc calls the destructors of thread-specific data (`PTHREAD_DESTRUCTOR_ITERATIONS`).
+/// The number of times that glibc calls the destructors of thread-specific data
+/// (`PTHREAD_DESTRUCTOR_ITERATIONS`).
 const DESTRUCTOR_ROUNDS: usize = 4;
 
 type Routine = unsafe extern "C" fn(Pointer) -> Pointer;
@@ -26,7 +27,8 @@ struct NewThread {
     argument: Pointer,
 }
 
-/// Makes the running thread leave the simulation after its other destructors have run, because they may lock and wait.
+/// Makes the running thread leave the simulation after its other destructors have run, because they
+/// may lock and wait.
 pub fn watch_exit() {
     set_round(1);
 }
@@ -60,8 +62,14 @@ unsafe extern "C" fn run_thread(thread: Pointer) -> Pointer {
     routine(argument)
 }
 
-/// Calls `create` with a routine that first waits for the scheduler. `create` must store the new thread in `id` and return 0.
-unsafe fn spawn(id: *mut usize, routine: Routine, argument: Pointer, create: impl FnOnce(Routine, Pointer) -> c_int) -> c_int {
+/// Calls `create` with a routine that first waits for the scheduler. `create` must store the new
+/// thread in `id` and return 0.
+unsafe fn spawn(
+    id: *mut usize,
+    routine: Routine,
+    argument: Pointer,
+    create: impl FnOnce(Routine, Pointer) -> c_int,
+) -> c_int {
     let gate = scheduler::new_gate();
     let thread = Box::into_raw(Box::new(NewThread { gate, routine, argument }));
     let result = create(run_thread, thread.cast());
@@ -84,7 +92,9 @@ fn await_exit(id: usize, deadline: u64) -> bool {
 }
 
 intercept! {
-    fn pthread_create(id: *mut usize, attributes: Pointer, routine: Routine, argument: Pointer) -> c_int {
+    fn pthread_create(
+        id: *mut usize, attributes: Pointer, routine: Routine, argument: Pointer
+    ) -> c_int {
         spawn(id, routine, argument, |routine, argument| real(id, attributes, routine, argument))
     }
 

@@ -1,4 +1,5 @@
-//! The library that `tribunal test --simulated-time` preloads into an application, and the protocol with which it takes steps.
+//! The library that `tribunal test --simulated-time` preloads into an application, and the protocol
+//! with which it takes steps.
 //!
 //! The library's source is in `preload`, which is the only unsafe code in Tribunal.
 
@@ -8,7 +9,8 @@ extern crate alloc;
 
 pub mod protocol;
 
-/// The contents of the shared library. The slice is empty unless the target is Linux with glibc on x86-64 or AArch64.
+/// The contents of the shared library. The slice is empty unless the target is Linux with glibc on
+/// x86-64 or AArch64.
 pub static LIBRARY: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/preload.so"));
 
 #[cfg(test)]
@@ -26,8 +28,12 @@ mod tests {
         let mut builder = FrameBuilder::default();
         sent.iter().for_each(|message| builder.push(*message));
         let frame = builder.finish(5, -3).to_vec();
-        let (header, body) = frame.split_first_chunk::<HEADER_BYTES>().expect("a frame has a header");
-        assert_eq!(FrameHeader::parse(header), FrameHeader { length: body.len(), time: 5, detail: -3 });
+        let (header, body) =
+            frame.split_first_chunk::<HEADER_BYTES>().expect("a frame has a header");
+        assert_eq!(
+            FrameHeader::parse(header),
+            FrameHeader { length: body.len(), time: 5, detail: -3 }
+        );
         assert_eq!(messages(body).collect::<Vec<_>>(), sent.map(Some));
     }
 

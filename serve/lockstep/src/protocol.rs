@@ -1,14 +1,16 @@
 //! The step protocol between the simulator and one process of an application.
 //!
-//! The two sides exchange frames over a Unix socket, and only the side that received the last frame runs. When all of its threads
-//! wait, the process sends its earliest deadline and its output. The simulator replies when it has reached that deadline or has input
-//! for the process. The program contains the library, so both sides always have the same version.
+//! The two sides exchange frames over a Unix socket, and only the side that received the last frame
+//! runs. When all of its threads wait, the process sends its earliest deadline and its output. The
+//! simulator replies when it has reached that deadline or has input for the process. The program
+//! contains the library, so both sides always have the same version.
 
 use alloc::vec::Vec;
 
 /// The environment variable that holds the path of the simulator's socket.
 pub const SOCKET_VARIABLE: &core::ffi::CStr = c"TRIBUNAL_LOCKSTEP";
-/// The environment variable that lists the host names that are resolved as usual, separated by commas.
+/// The environment variable that lists the host names that are resolved as usual, separated by
+/// commas.
 pub const HOSTS_VARIABLE: &core::ffi::CStr = c"TRIBUNAL_LOCKSTEP_HOSTS";
 /// The deadline of a process that waits only for input.
 pub const NEVER: u64 = u64::MAX;
@@ -19,16 +21,22 @@ const MESSAGE_HEADER_BYTES: usize = 17;
 pub struct FrameHeader {
     /// The number of bytes that follow the header.
     pub length: usize,
-    /// A reading of the process's monotonic clock in microseconds: the deadline in a step, and the current time in a reply.
+    /// A reading of the process's monotonic clock in microseconds: the deadline in a step, and the
+    /// current time in a reply.
     pub time: u64,
-    /// In a step, 1 if a thread has run since the last reply and otherwise 0. In a reply, the wall clock in microseconds since 1970.
+    /// In a step, 1 if a thread has run since the last reply and otherwise 0. In a reply, the wall
+    /// clock in microseconds since 1970.
     pub detail: i64,
 }
 
 impl FrameHeader {
     #[must_use]
     pub fn parse(bytes: &[u8; HEADER_BYTES]) -> Self {
-        Self { length: number(&bytes[..4]) as usize, time: number(&bytes[4..12]), detail: number(&bytes[12..]).cast_signed() }
+        Self {
+            length: number(&bytes[..4]) as usize,
+            time: number(&bytes[4..12]),
+            detail: number(&bytes[12..]).cast_signed(),
+        }
     }
 }
 
@@ -111,7 +119,9 @@ impl FrameBuilder {
             Message::Detach => (2, 0, 0, &[]),
             Message::WillSpawn => (3, 0, 0, &[]),
             Message::Spawned { pid } => (4, pid, 0, &[]),
-            Message::Connect { connection, port, host } => (5, connection, port.into(), host.as_bytes()),
+            Message::Connect { connection, port, host } => {
+                (5, connection, port.into(), host.as_bytes())
+            }
             Message::Accepted { connection } => (6, connection, 0, &[]),
             Message::PassThrough { connection } => (7, connection, 0, &[]),
             Message::Data { connection, bytes } => (8, connection, 0, bytes),
@@ -144,7 +154,8 @@ impl FrameBuilder {
     }
 }
 
-/// Returns the messages in the body of a frame. A malformed message yields `None` and ends the sequence.
+/// Returns the messages in the body of a frame. A malformed message yields `None` and ends the
+/// sequence.
 pub fn messages(mut body: &[u8]) -> impl Iterator<Item = Option<Message<'_>>> {
     core::iter::from_fn(move || {
         if body.is_empty() {
@@ -166,7 +177,11 @@ fn parse_message(body: &[u8]) -> Option<(Message<'_>, &[u8])> {
         2 => Message::Detach,
         3 => Message::WillSpawn,
         4 => Message::Spawned { pid: subject },
-        5 => Message::Connect { connection: subject, port: value.try_into().ok()?, host: str::from_utf8(bytes).ok()? },
+        5 => Message::Connect {
+            connection: subject,
+            port: value.try_into().ok()?,
+            host: str::from_utf8(bytes).ok()?,
+        },
         6 => Message::Accepted { connection: subject },
         7 => Message::PassThrough { connection: subject },
         8 => Message::Data { connection: subject, bytes },

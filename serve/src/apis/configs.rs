@@ -5,14 +5,15 @@ use std::sync::Arc;
 use tribunal_core::config::{Owner, known};
 use tribunal_core::error::ErrorCode;
 use tribunal_core::protocol::{
-    ConfigChange, ConfigResource, DescribeConfigsRequest as DescribeQuery, DescribeConfigsResponse as DescribeReply,
-    DescribedConfig, IncrementalAlterConfigsRequest as AlterQuery, IncrementalAlterConfigsResponse as AlterReply,
+    ConfigChange, ConfigResource, DescribeConfigsRequest as DescribeQuery,
+    DescribeConfigsResponse as DescribeReply, DescribedConfig,
+    IncrementalAlterConfigsRequest as AlterQuery, IncrementalAlterConfigsResponse as AlterReply,
 };
 use tribunal_core::security::{Operation, ResourceKind};
 use tribunal_wire::messages::alter_configs::{self, AlterConfigsRequest, AlterConfigsResponse};
 use tribunal_wire::messages::incremental_alter_configs::{
-    AlterConfigsResource, AlterConfigsResourceResponse, AlterableConfig, IncrementalAlterConfigsRequest,
-    IncrementalAlterConfigsResponse,
+    AlterConfigsResource, AlterConfigsResourceResponse, AlterableConfig,
+    IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
 };
 use tribunal_wire::messages::list_config_resources::{
     ConfigResource as ListedResource, ListConfigResourcesRequest, ListConfigResourcesResponse,
@@ -32,14 +33,16 @@ pub(super) const GROUP: i8 = 32;
 /// The resource types that belong to the cluster but have no configuration in the simulator.
 pub(super) const NOT_SIMULATED: [i8; 2] = [BROKER_LOGGER, CLIENT_METRICS];
 
-/// Returns the resource that a configuration belongs to, or an error if the resource type is unsupported or the name is invalid.
+/// Returns the resource that a configuration belongs to, or an error if the resource type is
+/// unsupported or the name is invalid.
 pub(super) fn parse_resource(kind: i8, name: &str) -> Result<ConfigResource, ErrorCode> {
     match (kind, name) {
         (TOPIC, name) => Ok(ConfigResource::Topic(name.to_owned())),
         // An empty broker name selects the cluster-wide defaults.
         (BROKER, "") => Ok(ConfigResource::Cluster),
         (BROKER, name) => {
-            let broker = name.parse().ok().and_then(broker_from_wire).ok_or(ErrorCode::InvalidRequest)?;
+            let broker =
+                name.parse().ok().and_then(broker_from_wire).ok_or(ErrorCode::InvalidRequest)?;
             Ok(ConfigResource::Broker(broker))
         }
         (GROUP, name) if !name.is_empty() => Ok(ConfigResource::Group(Arc::new(name.to_owned()))),
@@ -87,72 +90,116 @@ struct ResourceResult {
 /// Handles IncrementalAlterConfigs.
 pub(super) fn alter(request: IncrementalAlterConfigsRequest, call: &ClientCall<'_>) -> CallPlan {
     let version = call.version;
-    // Append and subtract operations depend on the current value of the list, so fetch that value first.
+    // Append and subtract operations depend on the current value of the list, so fetch that value
+    // first.
     let is_relative = |config: &AlterableConfig| config.config_operation >= APPEND;
     let lists = request.resources.iter().filter(|item| item.configs.iter().any(is_relative));
-    let lists = lists.filter_map(|item| parse_resource(item.resource_type, &item.resource_name).ok());
+    let lists =
+        lists.filter_map(|item| parse_resource(item.resource_type, &item.resource_name).ok());
     let lists: Vec<ConfigResource> = lists.collect();
-    let sim_requests = lists.iter().map(|resource| DescribeQuery { resource: resource.clone() }.into()).collect();
+    let sim_requests =
+        lists.iter().map(|resource| DescribeQuery { resource: resource.clone() }.into()).collect();
     CallPlan::forward_all(sim_requests, move |sim_responses: Vec<DescribeReply>, cluster| {
         let current_configs: Vec<(ConfigResource, Vec<DescribedConfig>)> = lists
             .into_iter()
             .zip(sim_responses)
             .map(|(resource, sim_response)| (resource, sim_response.result.unwrap_or_default()))
             .collect();
-        let requested = request.resources.into_iter().map(|item| incremental_changes(item, &current_configs)).collect();
+        let requested = request
+            .resources
+            .into_iter()
+            .map(|item| incremental_changes(item, &current_configs))
+            .collect();
         apply_changes(requested, request.validate_only, cluster, move |results| {
-            let response = |ResourceResult { error_code, error_message, resource_type, resource_name }| {
-                AlterConfigsResourceResponse { error_code, error_message, resource_type, resource_name, ..Default::default() }
-            };
+            let response =
+                |ResourceResult { error_code, error_message, resource_type, resource_name }| {
+                    AlterConfigsResourceResponse {
+                        error_code,
+                        error_message,
+                        resource_type,
+                        resource_name,
+                        ..Default::default()
+                    }
+                };
             let responses = results.into_iter().map(response).collect();
-            CallPlan::respond(&IncrementalAlterConfigsResponse { responses, ..Default::default() }, version)
+            CallPlan::respond(
+                &IncrementalAlterConfigsResponse { responses, ..Default::default() },
+                version,
+            )
         })
     })
 }
 
-fn incremental_changes(item: AlterConfigsResource, current_configs: &[(ConfigResource, Vec<DescribedConfig>)]) -> ResourceChanges {
+fn incremental_changes(
+    item: AlterConfigsResource,
+    current_configs: &[(ConfigResource, Vec<DescribedConfig>)],
+) -> ResourceChanges {
     let resource = parse_resource(item.resource_type, &item.resource_name).ok();
-    let described = resource.and_then(|resource| current_configs.iter().find(|(other, _)| *other == resource));
+    let described =
+        resource.and_then(|resource| current_configs.iter().find(|(other, _)| *other == resource));
     let value_of = |config: &AlterableConfig| {
         let value = config.value.clone().unwrap_or_default();
         match config.config_operation {
             SET => Some(value),
             DELETE => None,
             operation => {
-                let current = described.and_then(|(_, configs)| configs.iter().find(|current| current.key == config.name));
-                Some(apply_list_operation(current.map_or("", |current| &current.value), operation, &value))
+                let current = described.and_then(|(_, configs)| {
+                    configs.iter().find(|current| current.key == config.name)
+                });
+                Some(apply_list_operation(
+                    current.map_or("", |current| &current.value),
+                    operation,
+                    &value,
+                ))
             }
         }
     };
-    let without_value = item.configs.iter().filter(|config| config.config_operation != DELETE && config.value.is_none());
+    let without_value = item
+        .configs
+        .iter()
+        .filter(|config| config.config_operation != DELETE && config.value.is_none());
     let rejection = reject_null_values(without_value.map(|config| config.name.as_str()));
-    let changes = item.configs.iter().map(|config| (config.name.clone(), value_of(config))).collect();
+    let changes =
+        item.configs.iter().map(|config| (config.name.clone(), value_of(config))).collect();
     ResourceChanges { kind: item.resource_type, name: item.resource_name, changes, rejection }
 }
 
-/// Handles AlterConfigs, which replaces a resource's entire configuration. Omitted keys revert to their defaults.
+/// Handles AlterConfigs, which replaces a resource's entire configuration. Omitted keys revert to
+/// their defaults.
 pub(super) fn replace(request: AlterConfigsRequest, call: &ClientCall<'_>) -> CallPlan {
     let version = call.version;
     let requested = request.resources.into_iter().map(|item| {
-        let rejection =
-            reject_null_values(item.configs.iter().filter(|config| config.value.is_none()).map(|config| config.name.as_str()));
+        let rejection = reject_null_values(
+            item.configs
+                .iter()
+                .filter(|config| config.value.is_none())
+                .map(|config| config.name.as_str()),
+        );
         let resource = parse_resource(item.resource_type, &item.resource_name).ok();
-        let current_configs = resource.iter().flat_map(|resource| call.cluster.image.config_of(resource));
-        let omitted = current_configs.filter(|(key, _)| item.configs.iter().all(|config| config.name != *key));
+        let current_configs =
+            resource.iter().flat_map(|resource| call.cluster.image.config_of(resource));
+        let omitted = current_configs
+            .filter(|(key, _)| item.configs.iter().all(|config| config.name != *key));
         let omitted: Vec<_> = omitted.map(|(key, _)| (key.to_owned(), None)).collect();
-        let changes = item.configs.into_iter().map(|config| (config.name, config.value)).chain(omitted).collect();
+        let changes = item
+            .configs
+            .into_iter()
+            .map(|config| (config.name, config.value))
+            .chain(omitted)
+            .collect();
         ResourceChanges { kind: item.resource_type, name: item.resource_name, changes, rejection }
     });
     apply_changes(requested.collect(), request.validate_only, &call.cluster, move |results| {
-        let response = |ResourceResult { error_code, error_message, resource_type, resource_name }| {
-            alter_configs::AlterConfigsResourceResponse {
-                error_code,
-                error_message,
-                resource_type,
-                resource_name,
-                ..Default::default()
-            }
-        };
+        let response =
+            |ResourceResult { error_code, error_message, resource_type, resource_name }| {
+                alter_configs::AlterConfigsResourceResponse {
+                    error_code,
+                    error_message,
+                    resource_type,
+                    resource_name,
+                    ..Default::default()
+                }
+            };
         let responses = results.into_iter().map(response).collect();
         CallPlan::respond(&AlterConfigsResponse { responses, ..Default::default() }, version)
     })
@@ -160,88 +207,127 @@ pub(super) fn replace(request: AlterConfigsRequest, call: &ClientCall<'_>) -> Ca
 
 fn reject_null_values<'k>(keys: impl Iterator<Item = &'k str>) -> Option<(ErrorCode, String)> {
     let keys: Vec<&str> = keys.collect();
-    (!keys.is_empty()).then(|| (ErrorCode::InvalidRequest, format!("Null value not supported for : {}", keys.join(", "))))
+    (!keys.is_empty()).then(|| {
+        (ErrorCode::InvalidRequest, format!("Null value not supported for : {}", keys.join(", ")))
+    })
 }
 
-/// Validates a group's settings against the bounds in the broker configuration. For example, `consumer.session.timeout.ms` must be
-/// between `group.consumer.min.session.timeout.ms` and `group.consumer.max.session.timeout.ms`. Source:
-/// `GroupConfig.validateValues`.
+/// Validates a group's settings against the bounds in the broker configuration. For example,
+/// `consumer.session.timeout.ms` must be between `group.consumer.min.session.timeout.ms` and
+/// `group.consumer.max.session.timeout.ms`. Source: `GroupConfig.validateValues`.
 fn validate_group_config(
     group: &str,
     changes: &[(String, Option<String>)],
     cluster: &ClusterView<'_>,
 ) -> Option<(ErrorCode, String)> {
     let values = changes.iter().map(|(key, value)| (key.as_str(), value.as_deref()));
-    if let Err(reason) =
-        cluster.image.check_share_config(&ConfigResource::Group(Arc::new(group.to_owned())), values, cluster.config)
-    {
+    if let Err(reason) = cluster.image.check_share_config(
+        &ConfigResource::Group(Arc::new(group.to_owned())),
+        values,
+        cluster.config,
+    ) {
         return Some((ErrorCode::InvalidConfig, reason));
     }
     // Kafka's defaults apply to the bounds that the simulator does not model.
-    let rejected = changes.iter().filter(|(key, _)| !key.starts_with("share.")).find_map(|(key, value)| {
-        let value: i64 = value.as_deref()?.trim().parse().ok()?;
-        let (protocol, rest) = key.split_once('.')?;
-        let bound = |bound_name: &str| -> Option<(String, i64)> {
-            let name = format!("group.{protocol}.{bound_name}.{rest}");
-            let default = definitions::find(Owner::Broker, &name)?.default?;
-            let limit = cluster.extra_setting(&name).as_deref().unwrap_or(default).parse().ok()?;
-            Some((name, limit))
-        };
-        let low = bound("min").filter(|(_, low)| value < *low).map(|(name, _)| ("greater", name));
-        let (comparison, name) = low.or_else(|| bound("max").filter(|(_, high)| value > *high).map(|(name, _)| ("less", name)))?;
-        Some(format!("{key} must be {comparison} than or equal to {name}"))
-    });
+    let rejected =
+        changes.iter().filter(|(key, _)| !key.starts_with("share.")).find_map(|(key, value)| {
+            let value: i64 = value.as_deref()?.trim().parse().ok()?;
+            let (protocol, rest) = key.split_once('.')?;
+            let bound = |bound_name: &str| -> Option<(String, i64)> {
+                let name = format!("group.{protocol}.{bound_name}.{rest}");
+                let default = definitions::find(Owner::Broker, &name)?.default?;
+                let limit =
+                    cluster.extra_setting(&name).as_deref().unwrap_or(default).parse().ok()?;
+                Some((name, limit))
+            };
+            let low =
+                bound("min").filter(|(_, low)| value < *low).map(|(name, _)| ("greater", name));
+            let (comparison, name) = low.or_else(|| {
+                bound("max").filter(|(_, high)| value > *high).map(|(name, _)| ("less", name))
+            })?;
+            Some(format!("{key} must be {comparison} than or equal to {name}"))
+        });
     rejected.map(|reason| (ErrorCode::InvalidConfig, reason))
 }
 
-/// Rejects the key store and trust store settings unless they have a listener prefix. Source: `DynamicBrokerConfig.validateConfigs`.
+/// Rejects the key store and trust store settings unless they have a listener prefix. Source:
+/// `DynamicBrokerConfig.validateConfigs`.
 fn validate_listener_config(changes: &[(String, Option<String>)]) -> Option<(ErrorCode, String)> {
-    let is_store = |key: &&str| ["ssl.keystore.", "ssl.truststore.", "ssl.key.password"].iter().any(|start| key.starts_with(start));
-    let keys: Vec<&str> =
-        changes.iter().filter(|(_, value)| value.is_some()).map(|(key, _)| key.as_str()).filter(is_store).collect();
-    let reason = "These security configs can be dynamically updated only per-listener using the listener prefix";
-    (!keys.is_empty()).then(|| (ErrorCode::InvalidRequest, format!("{reason}: [{}]", keys.join(", "))))
+    let is_store = |key: &&str| {
+        ["ssl.keystore.", "ssl.truststore.", "ssl.key.password"]
+            .iter()
+            .any(|start| key.starts_with(start))
+    };
+    let keys: Vec<&str> = changes
+        .iter()
+        .filter(|(_, value)| value.is_some())
+        .map(|(key, _)| key.as_str())
+        .filter(is_store)
+        .collect();
+    let reason = "These security configs can be dynamically updated only per-listener using the \
+                  listener prefix";
+    (!keys.is_empty())
+        .then(|| (ErrorCode::InvalidRequest, format!("{reason}: [{}]", keys.join(", "))))
 }
 
-/// Sends the controller a separate request for each resource, so that each resource gets its own error code.
+/// Sends the controller a separate request for each resource, so that each resource gets its own
+/// error code.
 fn apply_changes(
     mut requested: Vec<ResourceChanges>,
     validate_only: bool,
     cluster: &ClusterView<'_>,
     respond: impl FnOnce(Vec<ResourceResult>) -> CallPlan + 'static,
 ) -> CallPlan {
-    let names: Vec<(i8, String)> = requested.iter().map(|item| (item.kind, item.name.clone())).collect();
+    let names: Vec<(i8, String)> =
+        requested.iter().map(|item| (item.kind, item.name.clone())).collect();
     for item in &mut requested {
         let authorization = match item.kind {
             TOPIC => cluster.authorize(Operation::AlterConfigs, ResourceKind::Topic, &item.name),
             GROUP => cluster.authorize(Operation::AlterConfigs, ResourceKind::Group, &item.name),
             _ => cluster.authorize_cluster(Operation::AlterConfigs),
         };
-        // The controller authorizes the requests that it receives, so check permissions here only for requests that are not
-        // forwarded.
-        if let Some(error) =
-            authorization.err().filter(|_| validate_only || item.changes.is_empty() || NOT_SIMULATED.contains(&item.kind))
-        {
+        // The controller authorizes the requests that it receives, so check permissions here only
+        // for requests that are not forwarded.
+        if let Some(error) = authorization.err().filter(|_| {
+            validate_only || item.changes.is_empty() || NOT_SIMULATED.contains(&item.kind)
+        }) {
             item.rejection = Some((error, error_messages::NOT_AUTHORIZED.to_owned()));
-        } else if names.iter().filter(|(kind, name)| (*kind, name) == (item.kind, &item.name)).count() > 1 {
-            item.rejection = Some((ErrorCode::InvalidRequest, "Each resource must appear at most once.".to_owned()));
+        } else if names
+            .iter()
+            .filter(|(kind, name)| (*kind, name) == (item.kind, &item.name))
+            .count()
+            > 1
+        {
+            item.rejection = Some((
+                ErrorCode::InvalidRequest,
+                "Each resource must appear at most once.".to_owned(),
+            ));
         } else if item.rejection.is_none() && item.kind == GROUP {
             item.rejection = validate_group_config(&item.name, &item.changes, cluster);
         } else if item.rejection.is_none() && item.kind == BROKER && authorization.is_ok() {
             item.rejection = validate_listener_config(&item.changes);
-        } else if item.changes.is_empty() && item.kind == TOPIC && cluster.image.topic_by_name(&item.name).is_none() {
-            // An empty list of changes is never forwarded to the controller, so this handler must report the unknown topic itself.
-            item.rejection = Some((ErrorCode::UnknownTopicOrPartition, format!("The topic '{}' does not exist.", item.name)));
+        } else if item.changes.is_empty()
+            && item.kind == TOPIC
+            && cluster.image.topic_by_name(&item.name).is_none()
+        {
+            // An empty list of changes is never forwarded to the controller, so this handler must
+            // report the unknown topic itself.
+            item.rejection = Some((
+                ErrorCode::UnknownTopicOrPartition,
+                format!("The topic '{}' does not exist.", item.name),
+            ));
         }
     }
     let sim_requests = requested.iter().map(|item| {
-        let resource = parse_resource(item.kind, &item.name).ok().filter(|_| item.rejection.is_none())?;
+        let resource =
+            parse_resource(item.kind, &item.name).ok().filter(|_| item.rejection.is_none())?;
         let change = |(key, value): &(String, Option<String>)| ConfigChange {
             resource: resource.clone(),
             key: key.clone(),
-            value: value
-                .as_deref()
-                .map(|value| if item.kind == BROKER { known::storable(Owner::Broker, key, value) } else { value }.to_owned()),
+            value: value.as_deref().map(|value| {
+                if item.kind == BROKER { known::storable(Owner::Broker, key, value) } else { value }
+                    .to_owned()
+            }),
         };
         Some(AlterQuery { changes: item.changes.iter().map(change).collect() })
     });
@@ -250,61 +336,109 @@ fn apply_changes(
     let finish = move |sim_responses: Vec<Option<ErrorCode>>, cluster: &ClusterView<'_>| {
         let mut sim_responses = sim_responses.into_iter();
         let results = requested.into_iter().zip(forwarded);
-        let results = results
-            .map(|(item, is_forwarded)| resource_result(item, if is_forwarded { sim_responses.next() } else { None }, cluster));
+        let results = results.map(|(item, is_forwarded)| {
+            resource_result(item, if is_forwarded { sim_responses.next() } else { None }, cluster)
+        });
         respond(results.collect())
     };
     let sim_requests = sim_requests.into_iter().flatten();
     if validate_only {
-        let sim_responses =
-            sim_requests.map(|sim_request| cluster.preview(|preview| preview.alter_configs(&sim_request)).first_error()).collect();
+        let sim_responses = sim_requests
+            .map(|sim_request| {
+                cluster.preview(|preview| preview.alter_configs(&sim_request)).first_error()
+            })
+            .collect();
         return finish(sim_responses, cluster);
     }
-    CallPlan::forward_all(sim_requests.map(Into::into).collect(), move |sim_responses: Vec<AlterReply>, cluster| {
-        finish(sim_responses.iter().map(|sim_response| sim_response.0.first_error()).collect(), cluster)
-    })
+    CallPlan::forward_all(
+        sim_requests.map(Into::into).collect(),
+        move |sim_responses: Vec<AlterReply>, cluster| {
+            finish(
+                sim_responses.iter().map(|sim_response| sim_response.0.first_error()).collect(),
+                cluster,
+            )
+        },
+    )
 }
 
-/// Builds the result for one resource. `sim_response` holds the controller's error, or is `None` if no request was sent to the controller.
-fn resource_result(item: ResourceChanges, sim_response: Option<Option<ErrorCode>>, cluster: &ClusterView<'_>) -> ResourceResult {
+/// Builds the result for one resource. `sim_response` holds the controller's error, or is `None` if
+/// no request was sent to the controller.
+fn resource_result(
+    item: ResourceChanges,
+    sim_response: Option<Option<ErrorCode>>,
+    cluster: &ClusterView<'_>,
+) -> ResourceResult {
     let (error, error_message) = match sim_response {
         None => {
-            let unknown = || (ErrorCode::InvalidRequest, format!("Unknown resource type {}", item.kind));
+            let unknown =
+                || (ErrorCode::InvalidRequest, format!("Unknown resource type {}", item.kind));
             let (error, explanation) = item.rejection.unwrap_or_else(unknown);
             (Some(error), Some(explanation))
         }
         Some(error) => {
-            let changes: Vec<_> = item.changes.iter().map(|(key, value)| (key.as_str(), value.as_deref())).collect();
+            let changes: Vec<_> =
+                item.changes.iter().map(|(key, value)| (key.as_str(), value.as_deref())).collect();
             let reason = error.zip(parse_resource(item.kind, &item.name).ok());
-            (error, reason.and_then(|(error, resource)| error_messages::for_configs(error, &resource, &changes, cluster)))
+            (
+                error,
+                reason.and_then(|(error, resource)| {
+                    error_messages::for_configs(error, &resource, &changes, cluster)
+                }),
+            )
         }
     };
-    ResourceResult { error_code: error_to_wire(error), error_message, resource_type: item.kind, resource_name: item.name }
+    ResourceResult {
+        error_code: error_to_wire(error),
+        error_message,
+        resource_type: item.kind,
+        resource_name: item.name,
+    }
 }
 
-/// The resource types that ListConfigResources supports: topics, brokers, broker loggers, client metrics subscriptions and groups.
+/// The resource types that ListConfigResources supports: topics, brokers, broker loggers, client
+/// metrics subscriptions and groups.
 const LISTABLE_TYPES: [i8; 5] = [TOPIC, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP];
 
 /// Lists the topics and brokers. Other resource types have no configuration in the simulator.
-pub(super) fn list_resources(request: ListConfigResourcesRequest, call: &ClientCall<'_>) -> CallPlan {
+pub(super) fn list_resources(
+    request: ListConfigResourcesRequest,
+    call: &ClientCall<'_>,
+) -> CallPlan {
     let is_unknown = request.resource_types.iter().any(|kind| !LISTABLE_TYPES.contains(kind));
-    if let Some(error) =
-        call.cluster.authorize_cluster(Operation::DescribeConfigs).err().or(is_unknown.then_some(ErrorCode::UnsupportedVersion))
+    if let Some(error) = call
+        .cluster
+        .authorize_cluster(Operation::DescribeConfigs)
+        .err()
+        .or(is_unknown.then_some(ErrorCode::UnsupportedVersion))
     {
         let error_code = error.number();
-        return CallPlan::respond(&ListConfigResourcesResponse { error_code, ..Default::default() }, call.version);
+        return CallPlan::respond(
+            &ListConfigResourcesResponse { error_code, ..Default::default() },
+            call.version,
+        );
     }
     let image = call.cluster.image;
     let topics = image.topics().map(|topic| (TOPIC, topic.name.clone()));
     let brokers = image.brokers().map(|(broker, _)| (BROKER, broker.to_wire().to_string()));
     // Version 0 only lists client metrics subscriptions, and the simulator has none.
-    let is_requested =
-        |kind: i8| call.version.number > 0 && (request.resource_types.is_empty() || request.resource_types.contains(&kind));
-    let resources = topics
-        .chain(brokers)
-        .filter(|(kind, _)| is_requested(*kind))
-        .map(|(resource_type, resource_name)| ListedResource { resource_name, resource_type, ..Default::default() });
-    CallPlan::respond(&ListConfigResourcesResponse { config_resources: resources.collect(), ..Default::default() }, call.version)
+    let is_requested = |kind: i8| {
+        call.version.number > 0
+            && (request.resource_types.is_empty() || request.resource_types.contains(&kind))
+    };
+    let resources = topics.chain(brokers).filter(|(kind, _)| is_requested(*kind)).map(
+        |(resource_type, resource_name)| ListedResource {
+            resource_name,
+            resource_type,
+            ..Default::default()
+        },
+    );
+    CallPlan::respond(
+        &ListConfigResourcesResponse {
+            config_resources: resources.collect(),
+            ..Default::default()
+        },
+        call.version,
+    )
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
-//! Encodes the records of consumer protocol groups (KIP-848) in Kafka's format. A group is stored as five types of records: the
-//! group epoch, member metadata, the target assignment epoch, each member's target assignment, and each member's current
-//! assignment.
+//! Encodes the records of consumer protocol groups (KIP-848) in Kafka's format. A group is stored
+//! as five types of records: the group epoch, member metadata, the target assignment epoch, each
+//! member's target assignment, and each member's current assignment.
 //!
 //! Source: Kafka's `GroupCoordinatorRecordHelpers`.
 
@@ -38,37 +38,69 @@ pub(super) fn encode_record(group: &str, record: &ConsumerRecord) -> (Bytes, Opt
                 ..Default::default()
             });
             let key = wire::ConsumerGroupMetadataKey { group_id, ..Default::default() };
-            (encode_prefixed(GROUP, &key, KEY), value.map(|value| encode_prefixed(0, &value, VALUE)))
+            (
+                encode_prefixed(GROUP, &key, KEY),
+                value.map(|value| encode_prefixed(0, &value, VALUE)),
+            )
         }
         ConsumerRecord::Member(member, value) => {
-            let key = wire::ConsumerGroupMemberMetadataKey { group_id, member_id: member.to_string(), ..Default::default() };
-            (encode_prefixed(MEMBER, &key, KEY), value.as_ref().map(|value| encode_prefixed(0, &member_to_wire(value), VALUE)))
+            let key = wire::ConsumerGroupMemberMetadataKey {
+                group_id,
+                member_id: member.to_string(),
+                ..Default::default()
+            };
+            (
+                encode_prefixed(MEMBER, &key, KEY),
+                value.as_ref().map(|value| encode_prefixed(0, &member_to_wire(value), VALUE)),
+            )
         }
         ConsumerRecord::TargetEpoch(value) => {
-            let value = value
-                .map(|epoch| wire::ConsumerGroupTargetAssignmentMetadataValue { assignment_epoch: epoch, ..Default::default() });
-            let key = wire::ConsumerGroupTargetAssignmentMetadataKey { group_id, ..Default::default() };
-            (encode_prefixed(TARGET_EPOCH, &key, KEY), value.map(|value| encode_prefixed(0, &value, VALUE)))
-        }
-        ConsumerRecord::Target(member, value) => {
-            let key =
-                wire::ConsumerGroupTargetAssignmentMemberKey { group_id, member_id: member.to_string(), ..Default::default() };
-            let value = value.as_ref().map(|partitions| wire::ConsumerGroupTargetAssignmentMemberValue {
-                topic_partitions: by_topic(partitions)
-                    .map(|(topic, partitions)| wire::TopicPartition {
-                        topic_id: topic_uuid(topic),
-                        partitions: partitions.into_iter().map(|partition| partition.partition.to_wire()).collect(),
-                        ..Default::default()
-                    })
-                    .collect(),
+            let value = value.map(|epoch| wire::ConsumerGroupTargetAssignmentMetadataValue {
+                assignment_epoch: epoch,
                 ..Default::default()
             });
-            (encode_prefixed(TARGET, &key, KEY), value.map(|value| encode_prefixed(0, &value, VALUE)))
+            let key =
+                wire::ConsumerGroupTargetAssignmentMetadataKey { group_id, ..Default::default() };
+            (
+                encode_prefixed(TARGET_EPOCH, &key, KEY),
+                value.map(|value| encode_prefixed(0, &value, VALUE)),
+            )
+        }
+        ConsumerRecord::Target(member, value) => {
+            let key = wire::ConsumerGroupTargetAssignmentMemberKey {
+                group_id,
+                member_id: member.to_string(),
+                ..Default::default()
+            };
+            let value =
+                value.as_ref().map(|partitions| wire::ConsumerGroupTargetAssignmentMemberValue {
+                    topic_partitions: by_topic(partitions)
+                        .map(|(topic, partitions)| wire::TopicPartition {
+                            topic_id: topic_uuid(topic),
+                            partitions: partitions
+                                .into_iter()
+                                .map(|partition| partition.partition.to_wire())
+                                .collect(),
+                            ..Default::default()
+                        })
+                        .collect(),
+                    ..Default::default()
+                });
+            (
+                encode_prefixed(TARGET, &key, KEY),
+                value.map(|value| encode_prefixed(0, &value, VALUE)),
+            )
         }
         ConsumerRecord::Current(member, value) => {
-            let key =
-                wire::ConsumerGroupCurrentMemberAssignmentKey { group_id, member_id: member.to_string(), ..Default::default() };
-            (encode_prefixed(CURRENT, &key, KEY), value.as_ref().map(|value| encode_prefixed(0, &assignment_to_wire(value), VALUE)))
+            let key = wire::ConsumerGroupCurrentMemberAssignmentKey {
+                group_id,
+                member_id: member.to_string(),
+                ..Default::default()
+            };
+            (
+                encode_prefixed(CURRENT, &key, KEY),
+                value.as_ref().map(|value| encode_prefixed(0, &assignment_to_wire(value), VALUE)),
+            )
         }
     }
 }
@@ -101,9 +133,13 @@ fn classic_member_to_wire(member: &ClassicMemberMetadata) -> wire::ClassicMember
     }
 }
 
-fn assignment_to_wire(current: &CurrentAssignment) -> wire::ConsumerGroupCurrentMemberAssignmentValue {
+fn assignment_to_wire(
+    current: &CurrentAssignment,
+) -> wire::ConsumerGroupCurrentMemberAssignmentValue {
     let partitions = |partitions: &[TopicPartition]| {
-        by_topic(partitions).map(|(topic, partitions)| topic_to_wire(topic, &partitions, current)).collect()
+        by_topic(partitions)
+            .map(|(topic, partitions)| topic_to_wire(topic, &partitions, current))
+            .collect()
     };
     wire::ConsumerGroupCurrentMemberAssignmentValue {
         member_epoch: current.epoch,
@@ -119,7 +155,11 @@ fn assignment_to_wire(current: &CurrentAssignment) -> wire::ConsumerGroupCurrent
     }
 }
 
-fn topic_to_wire(topic: TopicId, partitions: &[TopicPartition], current: &CurrentAssignment) -> wire::TopicPartitions {
+fn topic_to_wire(
+    topic: TopicId,
+    partitions: &[TopicPartition],
+    current: &CurrentAssignment,
+) -> wire::TopicPartitions {
     let assignment_epoch = |partition: &TopicPartition| {
         let entry = current.since.iter().find(|(entry, _)| entry == partition);
         entry.map_or(current.epoch, |(_, epoch)| *epoch)
@@ -132,7 +172,9 @@ fn topic_to_wire(topic: TopicId, partitions: &[TopicPartition], current: &Curren
     }
 }
 
-fn by_topic(partitions: &[TopicPartition]) -> impl Iterator<Item = (TopicId, Vec<TopicPartition>)> + use<> {
+fn by_topic(
+    partitions: &[TopicPartition],
+) -> impl Iterator<Item = (TopicId, Vec<TopicPartition>)> + use<> {
     let mut topics: BTreeMap<TopicId, Vec<TopicPartition>> = BTreeMap::new();
     for partition in partitions {
         topics.entry(partition.topic).or_default().push(*partition);
@@ -172,7 +214,10 @@ mod tests {
             assignor: Some("uniform".to_owned()),
             classic: None,
         };
-        let classic = Some(ClassicMemberMetadata { session_timeout: Duration::from_secs(45), protocols: Vec::new() });
+        let classic = Some(ClassicMemberMetadata {
+            session_timeout: Duration::from_secs(45),
+            protocols: Vec::new(),
+        });
         let current = CurrentAssignment {
             epoch: 3,
             previous_epoch: 2,
@@ -182,13 +227,19 @@ mod tests {
             since: vec![(orders(0), 2), (orders(1), 1)],
         };
         let records = [
-            (ConsumerRecord::Group(Some(GroupEpoch { epoch: 3, metadata_hash: 9 })), "0000000000030100080000000000000009"),
+            (
+                ConsumerRecord::Group(Some(GroupEpoch { epoch: 3, metadata_hash: 9 })),
+                "0000000000030100080000000000000009",
+            ),
             (
                 ConsumerRecord::Member(member(), Some(Arc::new(metadata.clone()))),
                 "000000037231046170700b2f3132372e302e302e3102076f726465727300000493e008756e69666f726d00",
             ),
             (
-                ConsumerRecord::Member(member(), Some(Arc::new(MemberMetadata { classic, ..metadata }))),
+                ConsumerRecord::Member(
+                    member(),
+                    Some(Arc::new(MemberMetadata { classic, ..metadata })),
+                ),
                 "000000037231046170700b2f3132372e302e302e3102076f726465727300000493e008756e69666f726d010007010000afc80100",
             ),
             (ConsumerRecord::TargetEpoch(Some(3)), "00000000000300"),

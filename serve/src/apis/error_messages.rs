@@ -1,11 +1,11 @@
 //! Kafka's error messages for requests that the controller rejects.
 //!
-//! The simulated controller returns only error codes. Where Kafka adds a message, these functions reconstruct it from the request
-//! and the cluster metadata. The functions return `None` if Kafka sends no message, in which case clients print the default text
-//! for the error code.
+//! The simulated controller returns only error codes. Where Kafka adds a message, these functions
+//! reconstruct it from the request and the cluster metadata. The functions return `None` if Kafka
+//! sends no message, in which case clients print the default text for the error code.
 //!
-//! Source: Kafka's `ReplicationControlManager`, `StripedReplicaPlacer`, `ConfigurationControlManager`, `FeatureControlManager`,
-//! `Topic`.
+//! Source: Kafka's `ReplicationControlManager`, `StripedReplicaPlacer`,
+//! `ConfigurationControlManager`, `FeatureControlManager`, `Topic`.
 
 use tribunal_core::config::{GroupTimings, Owner, SYNONYMS, known};
 use tribunal_core::controller::{CLUSTER_PARTITIONS_MAX, is_legal_topic_name};
@@ -16,30 +16,38 @@ use tribunal_core::protocol::{ConfigResource, MorePartitions, NamedPartition, Ne
 use crate::cluster::ClusterView;
 use crate::definitions;
 
-pub(super) fn for_new_topic(error: ErrorCode, topic: &NewTopic, cluster: &ClusterView<'_>) -> Option<String> {
+pub(super) fn for_new_topic(
+    error: ErrorCode,
+    topic: &NewTopic,
+    cluster: &ClusterView<'_>,
+) -> Option<String> {
     let name = &topic.name;
     match error {
         ErrorCode::TopicAuthorizationFailed => Some(NOT_AUTHORIZED.to_owned()),
         ErrorCode::TopicAlreadyExists => Some(format!("Topic '{name}' already exists.")),
         ErrorCode::InvalidTopicException => for_topic_name(name, cluster),
         ErrorCode::PolicyViolation => Some(for_partition_limit(cluster)),
-        ErrorCode::InvalidPartitions => Some("Number of partitions was set to an invalid non-positive value.".to_owned()),
+        ErrorCode::InvalidPartitions => {
+            Some("Number of partitions was set to an invalid non-positive value.".to_owned())
+        }
         ErrorCode::InvalidReplicationFactor => Some(for_replication_factor(topic, cluster)),
         ErrorCode::InvalidReplicaAssignment => for_assignment(&topic.assignment, None, cluster),
-        ErrorCode::InvalidConfig => {
-            topic.config.iter().find_map(|(key, value)| for_config_value(Owner::Topic, key, Some(value.as_str())))
-        }
+        ErrorCode::InvalidConfig => topic
+            .config
+            .iter()
+            .find_map(|(key, value)| for_config_value(Owner::Topic, key, Some(value.as_str()))),
         _ => None,
     }
 }
 
-/// Returns the error message for a request that exceeds the per-request or cluster-wide partition limit.
+/// Returns the error message for a request that exceeds the per-request or cluster-wide partition
+/// limit.
 fn for_partition_limit(cluster: &ClusterView<'_>) -> String {
     let current = cluster.image.partition_count();
     if current + 10_000 > CLUSTER_PARTITIONS_MAX {
         return format!(
-            "A simulated cluster supports at most {CLUSTER_PARTITIONS_MAX} partitions, and this cluster already has \
-             {current}."
+            "A simulated cluster supports at most {CLUSTER_PARTITIONS_MAX} partitions, and this \
+             cluster already has {current}."
         );
     }
     "Unable to perform excessively large batch operation.".to_owned()
@@ -49,14 +57,20 @@ fn for_topic_name(name: &str, cluster: &ClusterView<'_>) -> Option<String> {
     if is_legal_topic_name(name) {
         // Metric names replace periods with underscores, so two different topic names can collide.
         let metric_name = |name: &str| name.replace('.', "_");
-        let other = cluster.image.topics().find(|other| metric_name(&other.name) == metric_name(name))?;
+        let other =
+            cluster.image.topics().find(|other| metric_name(&other.name) == metric_name(name))?;
         return Some(format!("Topic '{name}' collides with existing topic: {}", other.name));
     }
     let reason = match name {
         "" => "the empty string is not allowed".to_owned(),
         "." | ".." => format!("'{name}' is not allowed"),
-        _ if name.len() > 249 => format!("the length of '{name}' is longer than the max allowed length 249"),
-        _ => format!("'{name}' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'"),
+        _ if name.len() > 249 => {
+            format!("the length of '{name}' is longer than the max allowed length 249")
+        }
+        _ => format!(
+            "'{name}' contains one or more characters other than ASCII alphanumerics, '.', '_' \
+             and '-'"
+        ),
     };
     Some(format!("Topic name is invalid: {reason}"))
 }
@@ -64,12 +78,14 @@ fn for_topic_name(name: &str, cluster: &ClusterView<'_>) -> Option<String> {
 fn for_replication_factor(topic: &NewTopic, cluster: &ClusterView<'_>) -> String {
     let (factor, registered) = (topic.replication_factor, cluster.image.brokers().count());
     if factor == 0 {
-        return "Replication factor must be larger than 0, or -1 to use the default value.".to_owned();
+        return "Replication factor must be larger than 0, or -1 to use the default value."
+            .to_owned();
     }
     let reason = if usize::from(factor) > registered {
         format!(
-            "The target replication factor of {factor} cannot be reached because only {registered} broker(s) are registered or some \
-             brokers have all their log directories cordoned."
+            "The target replication factor of {factor} cannot be reached because only \
+             {registered} broker(s) are registered or some brokers have all their log directories \
+             cordoned."
         )
     } else {
         "All brokers are currently fenced, or have all their log directories cordoned.".to_owned()
@@ -77,31 +93,50 @@ fn for_replication_factor(topic: &NewTopic, cluster: &ClusterView<'_>) -> String
     format!("Unable to replicate the partition {factor} time(s): {reason}")
 }
 
-/// Returns the message for an invalid replica assignment. `replication_factor` is the replication factor of the existing partitions, or `None`
-/// to use the first partition in `assignment`.
-fn for_assignment(assignment: &[Vec<BrokerId>], replication_factor: Option<usize>, cluster: &ClusterView<'_>) -> Option<String> {
+/// Returns the message for an invalid replica assignment. `replication_factor` is the replication
+/// factor of the existing partitions, or `None` to use the first partition in `assignment`.
+fn for_assignment(
+    assignment: &[Vec<BrokerId>],
+    replication_factor: Option<usize>,
+    cluster: &ClusterView<'_>,
+) -> Option<String> {
     let replication_factor = replication_factor.or_else(|| assignment.first().map(Vec::len))?;
     assignment.iter().find_map(|replicas| {
-        let is_duplicate = |broker: &&BrokerId| replicas.iter().filter(|other| other == broker).count() > 1;
+        let is_duplicate =
+            |broker: &&BrokerId| replicas.iter().filter(|other| other == broker).count() > 1;
         if replicas.is_empty() {
             Some("The manual partition assignment includes an empty replica list.".to_owned())
-        } else if let Some(unknown) = replicas.iter().find(|broker| cluster.image.broker(**broker).is_none()) {
-            Some(format!("The manual partition assignment includes broker {}, but no such broker is registered.", unknown.0))
+        } else if let Some(unknown) =
+            replicas.iter().find(|broker| cluster.image.broker(**broker).is_none())
+        {
+            Some(format!(
+                "The manual partition assignment includes broker {}, but no such broker is \
+                 registered.",
+                unknown.0
+            ))
         } else if let Some(duplicate) = replicas.iter().find(is_duplicate) {
-            Some(format!("The manual partition assignment includes the broker {} more than once.", duplicate.0))
+            Some(format!(
+                "The manual partition assignment includes the broker {} more than once.",
+                duplicate.0
+            ))
         } else if replicas.len() == replication_factor {
             None
         } else {
             Some(format!(
-                "The manual partition assignment includes a partition with {} replica(s), but this is not consistent with previous \
-                 partitions, which have {replication_factor} replica(s).",
+                "The manual partition assignment includes a partition with {} replica(s), but \
+                 this is not consistent with previous partitions, which have {replication_factor} \
+                 replica(s).",
                 replicas.len()
             ))
         }
     })
 }
 
-pub(super) fn for_create_partitions(error: ErrorCode, request: &MorePartitions, cluster: &ClusterView<'_>) -> Option<String> {
+pub(super) fn for_create_partitions(
+    error: ErrorCode,
+    request: &MorePartitions,
+    cluster: &ClusterView<'_>,
+) -> Option<String> {
     let topic = cluster.image.topic_by_name(&request.topic)?;
     match error {
         ErrorCode::InvalidPartitions if request.count == topic.partitions => {
@@ -113,20 +148,24 @@ pub(super) fn for_create_partitions(error: ErrorCode, request: &MorePartitions, 
             request.topic, topic.partitions, request.count
         )),
         ErrorCode::InvalidReplicaAssignment => {
-            let (added, assigned) = (request.count.saturating_sub(topic.partitions), request.assignment.len());
+            let (added, assigned) =
+                (request.count.saturating_sub(topic.partitions), request.assignment.len());
             if u32::try_from(assigned) != Ok(added) {
                 return Some(format!(
-                    "Attempted to add {added} additional partition(s), but only {assigned} assignment(s) were specified."
+                    "Attempted to add {added} additional partition(s), but only {assigned} \
+                     assignment(s) were specified."
                 ));
             }
-            let replication_factor = cluster.image.partitions_of(topic.id).next().map(|(_, state)| state.replicas.len());
+            let replication_factor =
+                cluster.image.partitions_of(topic.id).next().map(|(_, state)| state.replicas.len());
             for_assignment(&request.assignment, replication_factor, cluster)
         }
         _ => None,
     }
 }
 
-/// Returns the message for rejected configuration changes. `changes` holds the keys and new values for one resource.
+/// Returns the message for rejected configuration changes. `changes` holds the keys and new values
+/// for one resource.
 pub(super) fn for_configs(
     error: ErrorCode,
     resource: &ConfigResource,
@@ -136,34 +175,50 @@ pub(super) fn for_configs(
     let has_elr = cluster.variants.elr.is_on();
     let is_min_isr = changes.iter().any(|(key, _)| *key == "min.insync.replicas");
     match (error, resource) {
-        (ErrorCode::InvalidConfig, ConfigResource::Broker(_)) if is_min_isr && has_elr => {
-            Some("Broker-level min.insync.replicas cannot be altered while ELR is enabled.".to_owned())
+        (ErrorCode::InvalidConfig, ConfigResource::Broker(_)) if is_min_isr && has_elr => Some(
+            "Broker-level min.insync.replicas cannot be altered while ELR is enabled.".to_owned(),
+        ),
+        (ErrorCode::InvalidConfig, ConfigResource::Group(_)) => {
+            changes.iter().find_map(|(key, value)| {
+                if known::GROUP.contains(key) {
+                    return None;
+                }
+                if !GroupTimings::KEYS.contains(key) {
+                    return Some(format!("Unknown group config name: {key}"));
+                }
+                let value = (*value).filter(|value| value.parse::<i32>().is_err())?;
+                Some(format!(
+                    "Invalid value {value} for configuration {key}: Not a number of type INT"
+                ))
+            })
         }
-        (ErrorCode::InvalidConfig, ConfigResource::Group(_)) => changes.iter().find_map(|(key, value)| {
-            if known::GROUP.contains(key) {
-                return None;
-            }
-            if !GroupTimings::KEYS.contains(key) {
-                return Some(format!("Unknown group config name: {key}"));
-            }
-            let value = (*value).filter(|value| value.parse::<i32>().is_err())?;
-            Some(format!("Invalid value {value} for configuration {key}: Not a number of type INT"))
-        }),
         (ErrorCode::InvalidConfig, _) => {
-            let owner = if matches!(resource, ConfigResource::Topic(_)) { Owner::Topic } else { Owner::Broker };
-            let rejected = changes.iter().find_map(|(key, value)| for_config_value(owner, key, *value));
+            let owner = if matches!(resource, ConfigResource::Topic(_)) {
+                Owner::Topic
+            } else {
+                Owner::Broker
+            };
+            let rejected =
+                changes.iter().find_map(|(key, value)| for_config_value(owner, key, *value));
             let is_kept = is_min_isr && has_elr && *resource == ConfigResource::Cluster;
-            rejected
-                .or_else(|| is_kept.then(|| "Cluster-level min.insync.replicas cannot be removed while ELR is enabled.".to_owned()))
+            rejected.or_else(|| {
+                is_kept.then(|| {
+                    "Cluster-level min.insync.replicas cannot be removed while ELR is enabled."
+                        .to_owned()
+                })
+            })
         }
-        (ErrorCode::InvalidRequest, _) if has_duplicate_key(changes) => Some("Error due to duplicate config keys".to_owned()),
+        (ErrorCode::InvalidRequest, _) if has_duplicate_key(changes) => {
+            Some("Error due to duplicate config keys".to_owned())
+        }
         (ErrorCode::InvalidRequest, ConfigResource::Broker(_) | ConfigResource::Cluster) => {
             let is_read_only = |key: &str| {
                 Owner::Broker.keys().iter().any(|definition| definition.name == key)
                     && !known::AUTHORIZER.contains(&key)
                     && !SYNONYMS.iter().any(|default| default.server == key)
             };
-            let read_only: Vec<&str> = changes.iter().map(|(key, _)| *key).filter(|key| is_read_only(key)).collect();
+            let read_only: Vec<&str> =
+                changes.iter().map(|(key, _)| *key).filter(|key| is_read_only(key)).collect();
             Some(format!("Cannot update these configs dynamically: [{}]", read_only.join(", ")))
         }
         _ => None,
@@ -171,7 +226,10 @@ pub(super) fn for_configs(
 }
 
 fn has_duplicate_key(changes: &[(&str, Option<&str>)]) -> bool {
-    changes.iter().enumerate().any(|(index, (key, _))| changes.iter().skip(index + 1).any(|(other, _)| other == key))
+    changes
+        .iter()
+        .enumerate()
+        .any(|(index, (key, _))| changes.iter().skip(index + 1).any(|(other, _)| other == key))
 }
 
 fn for_config_value(owner: Owner, key: &str, value: Option<&str>) -> Option<String> {
@@ -179,27 +237,43 @@ fn for_config_value(owner: Owner, key: &str, value: Option<&str>) -> Option<Stri
         return (owner == Owner::Topic).then(|| format!("Unknown topic config name: {key}"));
     };
     if key == "remote.storage.enable" && value == Some("true") {
-        let reason = "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage.";
+        let reason = "Tiered Storage functionality is disabled in the broker. Topic cannot be \
+                      configured with remote log storage.";
         return Some(reason.to_owned());
     }
     definition.validation_error(value?)
 }
 
-pub(super) fn for_feature(error: ErrorCode, name: &str, level: u16, cluster: &ClusterView<'_>) -> Option<String> {
+pub(super) fn for_feature(
+    error: ErrorCode,
+    name: &str,
+    level: u16,
+    cluster: &ClusterView<'_>,
+) -> Option<String> {
     if error != ErrorCode::InvalidUpdateVersion {
         return None;
     }
     let controller = cluster.image.brokers().next().map_or(1, |(broker, _)| broker.0);
     let reason = match super::versions::levels(name) {
-        Some((min, max)) => format!("Local controller {controller} only supports versions {min}-{max}"),
+        Some((min, max)) => {
+            format!("Local controller {controller} only supports versions {min}-{max}")
+        }
         None => format!("Local controller {controller} does not support this feature."),
     };
     Some(format!("Invalid update version {level} for feature {name}. {reason}"))
 }
 
-pub(super) fn for_election(error: ErrorCode, partition: &NamedPartition, cluster: &ClusterView<'_>) -> Option<String> {
+pub(super) fn for_election(
+    error: ErrorCode,
+    partition: &NamedPartition,
+    cluster: &ClusterView<'_>,
+) -> Option<String> {
     let is_known = cluster.image.topic_by_name(&partition.topic).is_some();
-    let subject = if is_known { format!("partition as {partition}") } else { format!("topic as {}", partition.topic) };
+    let subject = if is_known {
+        format!("partition as {partition}")
+    } else {
+        format!("topic as {}", partition.topic)
+    };
     (error == ErrorCode::UnknownTopicOrPartition).then(|| format!("No such {subject}"))
 }
 

@@ -1,8 +1,10 @@
 //! Translates newer error codes into the fallback codes that Kafka sends to older clients.
 //!
-//! A client treats an unrecognized code as an unknown server error, and most clients then fail when they should retry.
+//! A client treats an unrecognized code as an unknown server error, and most clients then fail when
+//! they should retry.
 //!
-//! Source: Kafka's `KafkaApis`, `ReplicaManager`, `OffsetMetadataManager`, `AddPartitionsToTxnManager`.
+//! Source: Kafka's `KafkaApis`, `ReplicaManager`, `OffsetMetadataManager`,
+//! `AddPartitionsToTxnManager`.
 
 use tribunal_core::error::ErrorCode;
 use tribunal_core::protocol::Response;
@@ -10,7 +12,8 @@ use tribunal_wire::Version;
 
 use crate::call::CallPlan;
 
-/// Each row holds the API key, the first version that supports the error, the error, and its replacement in earlier versions.
+/// Each row holds the API key, the first version that supports the error, the error, and its
+/// replacement in earlier versions.
 const FALLBACKS: &[(i16, i16, ErrorCode, ErrorCode)] = &[
     (0, 11, ErrorCode::TransactionAbortable, ErrorCode::InvalidTxnState),
     (1, 6, ErrorCode::KafkaStorageError, ErrorCode::NotLeaderOrFollower),
@@ -26,16 +29,22 @@ const FALLBACKS: &[(i16, i16, ErrorCode, ErrorCode)] = &[
     (28, 4, ErrorCode::TransactionAbortable, ErrorCode::InvalidTxnState),
 ];
 
-/// Wraps a [`CallPlan`] so that the response contains only error codes that the request's version supports.
+/// Wraps a [`CallPlan`] so that the response contains only error codes that the request's version
+/// supports.
 pub(super) fn for_version(plan: CallPlan, key: i16, version: Version) -> CallPlan {
-    let is_needed = FALLBACKS.iter().any(|(api, min_version, ..)| *api == key && version.number < *min_version);
+    let is_needed =
+        FALLBACKS.iter().any(|(api, min_version, ..)| *api == key && version.number < *min_version);
     match plan {
         CallPlan::Forward(requests, finish) if is_needed => {
-            let finish = move |mut responses: Vec<Response>, cluster: &crate::cluster::ClusterView<'_>| {
-                responses
-                    .iter_mut()
-                    .for_each(|response| for_each_error(response, &|error| *error = error_for_version(*error, key, version)));
-                // A response may trigger a follow-up request, whose errors also need to be replaced.
+            let finish = move |mut responses: Vec<Response>,
+                               cluster: &crate::cluster::ClusterView<'_>| {
+                responses.iter_mut().for_each(|response| {
+                    for_each_error(response, &|error| {
+                        *error = error_for_version(*error, key, version)
+                    })
+                });
+                // A response may trigger a follow-up request, whose errors also need to be
+                // replaced.
                 for_version(finish(responses, cluster), key, version)
             };
             CallPlan::Forward(requests, Box::new(finish))
@@ -55,21 +64,39 @@ fn error_for_version(error: ErrorCode, key: i16, version: Version) -> ErrorCode 
 fn for_each_error(response: &mut Response, change: &dyn Fn(&mut ErrorCode)) {
     match response {
         Response::Produce(produced) => {
-            produced.partitions.iter_mut().filter_map(|item| item.result.as_mut().err()).for_each(change);
+            produced
+                .partitions
+                .iter_mut()
+                .filter_map(|item| item.result.as_mut().err())
+                .for_each(change);
         }
-        Response::Fetch(fetched) => fetched.partitions.iter_mut().filter_map(|item| item.error.as_mut()).for_each(change),
-        Response::ListOffsets(listed) => listed.partitions.iter_mut().filter_map(|item| item.error.as_mut()).for_each(change),
+        Response::Fetch(fetched) => {
+            fetched.partitions.iter_mut().filter_map(|item| item.error.as_mut()).for_each(change)
+        }
+        Response::ListOffsets(listed) => {
+            listed.partitions.iter_mut().filter_map(|item| item.error.as_mut()).for_each(change)
+        }
         Response::OffsetCommit(committed) => {
-            committed.partitions.iter_mut().filter_map(|(_, error)| error.as_mut()).for_each(change);
+            committed
+                .partitions
+                .iter_mut()
+                .filter_map(|(_, error)| error.as_mut())
+                .for_each(change);
         }
         Response::TxnOffsetCommit(committed) => {
-            committed.partitions.iter_mut().filter_map(|(_, error)| error.as_mut()).for_each(change);
+            committed
+                .partitions
+                .iter_mut()
+                .filter_map(|(_, error)| error.as_mut())
+                .for_each(change);
         }
         Response::AddPartitionsToTxn(added) => {
             added.partitions.iter_mut().filter_map(|(_, error)| error.as_mut()).for_each(change);
         }
         Response::AddOffsetsToTxn(added) => added.error.iter_mut().for_each(change),
-        Response::InitProducerId(initialized) => initialized.result.as_mut().err().into_iter().for_each(change),
+        Response::InitProducerId(initialized) => {
+            initialized.result.as_mut().err().into_iter().for_each(change)
+        }
         Response::EndTxn(ended) => ended.result.as_mut().err().into_iter().for_each(change),
         _ => {}
     }

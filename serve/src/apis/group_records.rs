@@ -1,7 +1,8 @@
 //! Encodes the records of `__consumer_offsets` in Kafka's format, for tools that read the topic.
 //!
-//! The simulated coordinator writes records in a custom compact format, which this module translates into Kafka's format. Records
-//! of share groups and records that cannot be decoded are left unchanged.
+//! The simulated coordinator writes records in a custom compact format, which this module
+//! translates into Kafka's format. Records of share groups and records that cannot be decoded are
+//! left unchanged.
 //!
 //! Source: Kafka's `GroupCoordinatorRecordHelpers`.
 
@@ -14,7 +15,8 @@ use tribunal_core::protocol::{NamedPartition, Subscription};
 use tribunal_core::record::{Record, RecordBatch, encode};
 use tribunal_core::time::Duration;
 use tribunal_wire::messages::group_records::{
-    GroupMetadataKey, GroupMetadataValue as WireGroup, MemberMetadata, OffsetCommitKey, OffsetCommitValue,
+    GroupMetadataKey, GroupMetadataValue as WireGroup, MemberMetadata, OffsetCommitKey,
+    OffsetCommitValue,
 };
 use tribunal_wire::{Version, Wire};
 
@@ -32,17 +34,21 @@ const GROUP_VALUE: Version = Version { number: 3, is_flexible: false };
 
 /// Translates a `__consumer_offsets` batch into Kafka's format, preserving its offsets.
 pub(super) fn translate_batch(batch: Bytes, cluster: &ClusterView<'_>) -> Bytes {
-    let Ok(RecordBatch { header, records, .. }) = RecordBatch::decode(batch.clone()) else { return batch };
+    let Ok(RecordBatch { header, records, .. }) = RecordBatch::decode(batch.clone()) else {
+        return batch;
+    };
     // Transaction markers already use Kafka's format.
     if header.attributes.is_control() {
         return batch;
     }
-    let records: Vec<Record> = records.into_iter().map(|record| translate_record(record, cluster)).collect();
+    let records: Vec<Record> =
+        records.into_iter().map(|record| translate_record(record, cluster)).collect();
     encode(&header, &records)
 }
 
 fn translate_record(record: Record, cluster: &ClusterView<'_>) -> Record {
-    let decoded = GroupRecord::decode(record.key.as_deref().unwrap_or_default(), record.value.as_ref());
+    let decoded =
+        GroupRecord::decode(record.key.as_deref().unwrap_or_default(), record.value.as_ref());
     let (key, value) = match decoded {
         Ok(GroupRecord::Offset(group, partition, value)) => {
             let key = OffsetCommitKey {
@@ -51,16 +57,25 @@ fn translate_record(record: Record, cluster: &ClusterView<'_>) -> Record {
                 partition: partition.partition.to_wire(),
                 ..Default::default()
             };
-            let value =
-                value.map(|value| encode_prefixed(OFFSET_VALUE.number, &offset_to_wire(value, &partition, cluster), OFFSET_VALUE));
+            let value = value.map(|value| {
+                encode_prefixed(
+                    OFFSET_VALUE.number,
+                    &offset_to_wire(value, &partition, cluster),
+                    OFFSET_VALUE,
+                )
+            });
             (encode_prefixed(OFFSET_COMMIT, &key, KEY), value)
         }
         Ok(GroupRecord::Classic(group, value)) => {
             let key = GroupMetadataKey { group: group.to_string(), ..Default::default() };
-            let value = value.map(|value| encode_prefixed(GROUP_VALUE.number, &group_to_wire(&value), GROUP_VALUE));
+            let value = value.map(|value| {
+                encode_prefixed(GROUP_VALUE.number, &group_to_wire(&value), GROUP_VALUE)
+            });
             (encode_prefixed(GROUP_METADATA, &key, KEY), value)
         }
-        Ok(GroupRecord::Consumer(group, consumer)) => consumer_group_records::encode_record(&group, &consumer),
+        Ok(GroupRecord::Consumer(group, consumer)) => {
+            consumer_group_records::encode_record(&group, &consumer)
+        }
         Ok(GroupRecord::Share(..)) | Err(_) => return record,
     };
     Record { key: Some(key), value, ..record }
@@ -73,13 +88,21 @@ pub(super) fn encode_prefixed(number: i16, message: &impl Wire, version: Version
     out.into()
 }
 
-fn offset_to_wire(value: StoredOffset, partition: &NamedPartition, cluster: &ClusterView<'_>) -> OffsetCommitValue {
+fn offset_to_wire(
+    value: StoredOffset,
+    partition: &NamedPartition,
+    cluster: &ClusterView<'_>,
+) -> OffsetCommitValue {
     OffsetCommitValue {
         offset: value.offset.to_wire(),
         leader_epoch: value.leader_epoch.map_or(-1, LeaderEpoch::to_wire),
         metadata: value.metadata,
         commit_timestamp: value.committed_at.0,
-        topic_id: cluster.image.topic_by_name(&partition.topic).map(|topic| topic_uuid(topic.id)).unwrap_or_default(),
+        topic_id: cluster
+            .image
+            .topic_by_name(&partition.topic)
+            .map(|topic| topic_uuid(topic.id))
+            .unwrap_or_default(),
         ..Default::default()
     }
 }
@@ -100,7 +123,10 @@ fn group_to_wire(group: &GroupMetadataValue) -> WireGroup {
 fn member_to_wire(member: &GroupMetadataMember) -> MemberMetadata {
     let millis = |time: Duration| i32::try_from(time.as_millis()).unwrap_or(i32::MAX);
     // The group's selected protocol is first in the list.
-    let subscription = member.protocols.first().map_or_else(Subscription::default, |(_, subscription)| subscription.clone());
+    let subscription = member
+        .protocols
+        .first()
+        .map_or_else(Subscription::default, |(_, subscription)| subscription.clone());
     MemberMetadata {
         member_id: member.member.to_string(),
         group_instance_id: member.instance.as_deref().cloned(),

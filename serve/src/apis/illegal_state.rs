@@ -1,10 +1,13 @@
-//! The ILLEGAL_SASL_STATE response to a request that a client sends in the middle of a SASL exchange.
+//! The ILLEGAL_SASL_STATE response to a request that a client sends in the middle of a SASL
+//! exchange.
 //!
 //! Each API has its own place for an error: the top level, each topic or each partition.
 //!
-//! Invariant: a response is built from its request alone, so an unauthenticated client learns nothing about the cluster.
+//! Invariant: a response is built from its request alone, so an unauthenticated client learns
+//! nothing about the cluster.
 //!
-//! Source: Kafka's `SaslServerAuthenticator.handleSaslToken` and the `getErrorResponse` method of each request.
+//! Source: Kafka's `SaslServerAuthenticator.handleSaslToken` and the `getErrorResponse` method of
+//! each request.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +19,11 @@ use crate::cluster::code::ILLEGAL_SASL_STATE as CODE;
 const GENERIC_MESSAGE: &str = "Request is not valid given the current SASL state.";
 
 /// Appends one element to `list` for each item, and lets `fill` set the element's fields.
-fn push_each<T: Default, I>(list: &mut Vec<T>, items: impl IntoIterator<Item = I>, fill: impl Fn(&mut T, I)) {
+fn push_each<T: Default, I>(
+    list: &mut Vec<T>,
+    items: impl IntoIterator<Item = I>,
+    fill: impl Fn(&mut T, I),
+) {
     for item in items {
         let mut element = T::default();
         fill(&mut element, item);
@@ -26,7 +33,8 @@ fn push_each<T: Default, I>(list: &mut Vec<T>, items: impl IntoIterator<Item = I
 
 macro_rules! responses {
     (|$request:ident, $out:ident, $message:ident, $at:ident| $($key:literal $module:ident $of:ident $to:ident => $fill:expr;)*) => {
-        /// Returns the response body. Returns `None` if the request is malformed or expects no response.
+        /// Returns the response body. Returns `None` if the request is malformed or expects no
+        /// response.
         #[allow(unused_variables, reason = "many responses consist of the error code alone")]
         pub(crate) fn response(key: i16, input: &mut Reader, $at: Version) -> Option<Vec<u8>> {
             let mut body = Vec::new();

@@ -1,10 +1,11 @@
-//! Member data in the classic group protocol: the subscription that a member sends in JoinGroup, and the assignment that the group
-//! leader sends in SyncGroup.
+//! Member data in the classic group protocol: the subscription that a member sends in JoinGroup,
+//! and the assignment that the group leader sends in SyncGroup.
 //!
-//! Kafka's coordinator treats subscriptions and assignments as opaque bytes. The simulated coordinator uses structs, so this module
-//! parses the bytes that consumers send. These structs cannot represent payloads from Kafka Connect or from an assignor with custom
-//! user data. Such a payload is encoded as a fake topic name and stored in the struct. The payload is therefore persisted with the
-//! group's metadata and survives a coordinator crash.
+//! Kafka's coordinator treats subscriptions and assignments as opaque bytes. The simulated
+//! coordinator uses structs, so this module parses the bytes that consumers send. These structs
+//! cannot represent payloads from Kafka Connect or from an assignor with custom user data. Such a
+//! payload is encoded as a fake topic name and stored in the struct. The payload is therefore
+//! persisted with the group's metadata and survives a coordinator crash.
 //!
 //! Source: Kafka's `ConsumerProtocol`.
 
@@ -13,8 +14,8 @@ use tribunal_core::ids::PartitionIndex;
 use tribunal_core::protocol::{NamedPartition, Subscription};
 use tribunal_wire::{Reader, Version, Wire as _, WireError};
 
-/// The prefix that marks a fake topic name, which is used to store an opaque payload. No real topic name can contain this
-/// character.
+/// The prefix that marks a fake topic name, which is used to store an opaque payload. No real topic
+/// name can contain this character.
 const PAYLOAD_PREFIX: char = '\0';
 const PLAIN: Version = Version { number: 0, is_flexible: false };
 
@@ -27,7 +28,8 @@ pub(super) fn parse_subscription(bytes: &Bytes) -> Subscription {
     parsed
 }
 
-/// Returns the subscription bytes that the client originally sent, or the bytes that a simulated consumer would send.
+/// Returns the subscription bytes that the client originally sent, or the bytes that a simulated
+/// consumer would send.
 pub(super) fn subscription_bytes(subscription: &Subscription) -> Bytes {
     if let Some(payload) = unwrap_payload(&subscription.owned) {
         return payload;
@@ -99,23 +101,31 @@ fn read_partitions(input: &mut Reader) -> Result<Vec<NamedPartition>, WireError>
 }
 
 fn write_partitions(partitions: &[NamedPartition], out: &mut Vec<u8>) {
-    let topics = super::by_topic(partitions.iter().map(|item| (item.topic.clone(), item.partition)));
+    let topics =
+        super::by_topic(partitions.iter().map(|item| (item.topic.clone(), item.partition)));
     i32::try_from(topics.len()).unwrap_or(i32::MAX).write(out, PLAIN);
     for (topic, partitions) in topics {
         topic.write(out, PLAIN);
-        let partitions: Vec<i32> = partitions.iter().map(|partition| i32::try_from(partition.0).unwrap_or(i32::MAX)).collect();
+        let partitions: Vec<i32> = partitions
+            .iter()
+            .map(|partition| i32::try_from(partition.0).unwrap_or(i32::MAX))
+            .collect();
         partitions.write(out, PLAIN);
     }
 }
 
 fn wrap_payload(bytes: &[u8]) -> NamedPartition {
-    let topic = std::iter::once(PAYLOAD_PREFIX).chain(bytes.iter().map(|byte| char::from(*byte))).collect();
+    let topic =
+        std::iter::once(PAYLOAD_PREFIX).chain(bytes.iter().map(|byte| char::from(*byte))).collect();
     NamedPartition { topic, partition: PartitionIndex(0) }
 }
 
 fn unwrap_payload(partitions: &[NamedPartition]) -> Option<Bytes> {
     let name = partitions.iter().rev().find_map(|item| item.topic.strip_prefix(PAYLOAD_PREFIX))?;
-    name.chars().map(|ch| u8::try_from(u32::from(ch)).ok()).collect::<Option<Vec<u8>>>().map(Bytes::from)
+    name.chars()
+        .map(|ch| u8::try_from(u32::from(ch)).ok())
+        .collect::<Option<Vec<u8>>>()
+        .map(Bytes::from)
 }
 
 #[cfg(test)]
@@ -125,14 +135,21 @@ mod tests {
     #[test]
     fn subscription_bytes_round_trip() {
         let kafka_python_bytes = Bytes::from_static(b"\0\0\0\0\0\x01\0\x01t\0\0\0\0");
-        let librdkafka_bytes = Bytes::from_static(b"\0\x03\0\0\0\x01\0\x01t\0\0\0\0\0\0\0\0\xff\xff\xff\xff\0\0");
-        let java_bytes = Bytes::from_static(b"\0\x03\0\0\0\x01\0\x01t\xff\xff\xff\xff\0\0\0\0\xff\xff\xff\xff\xff\xff");
+        let librdkafka_bytes =
+            Bytes::from_static(b"\0\x03\0\0\0\x01\0\x01t\0\0\0\0\0\0\0\0\xff\xff\xff\xff\0\0");
+        let java_bytes = Bytes::from_static(
+            b"\0\x03\0\0\0\x01\0\x01t\xff\xff\xff\xff\0\0\0\0\xff\xff\xff\xff\xff\xff",
+        );
         for bytes in [&kafka_python_bytes, &librdkafka_bytes, &java_bytes] {
             let parsed = parse_subscription(bytes);
             assert_eq!(parsed.topics, ["t"]);
             assert_eq!(subscription_bytes(&parsed), *bytes);
         }
-        assert_eq!(parse_subscription(&java_bytes).owned, [], "the struct gives them back by itself");
+        assert_eq!(
+            parse_subscription(&java_bytes).owned,
+            [],
+            "the struct gives them back by itself"
+        );
         let connect_bytes = Bytes::from_static(b"\0\x02anything\xfe\xff");
         assert_eq!(subscription_bytes(&parse_subscription(&connect_bytes)), connect_bytes);
         assert_eq!(assignment_bytes(&parse_assignment(&connect_bytes)), connect_bytes);
@@ -140,9 +157,13 @@ mod tests {
 
     #[test]
     fn parses_assigned_partitions() {
-        let bytes = Bytes::from_static(b"\0\0\0\0\0\x01\0\x01t\0\0\0\x02\0\0\0\0\0\0\0\x01\0\0\0\0");
+        let bytes =
+            Bytes::from_static(b"\0\0\0\0\0\x01\0\x01t\0\0\0\x02\0\0\0\0\0\0\0\x01\0\0\0\0");
         let parsed = parse_assignment(&bytes);
-        assert_eq!(parsed.iter().take(2).map(ToString::to_string).collect::<Vec<_>>(), ["t-0", "t-1"]);
+        assert_eq!(
+            parsed.iter().take(2).map(ToString::to_string).collect::<Vec<_>>(),
+            ["t-0", "t-1"]
+        );
         assert_eq!(assignment_bytes(&parsed), bytes);
     }
 }

@@ -1,10 +1,14 @@
 //! The supported Kafka APIs, with one file per API family.
 //!
-//! A handler receives the client's request and returns a [`CallPlan`] that describes which requests to send to the simulated
-//! broker. Handlers do not repeat the broker's validation. Handlers resolve only the details that the simulator's request types
-//! cannot express. For example, handlers resolve topic names and IDs, and interpret sentinel values that mean "use the default".
+//! A handler receives the client's request and returns a [`CallPlan`] that describes which requests
+//! to send to the simulated broker. Handlers do not repeat the broker's validation. Handlers
+//! resolve only the details that the simulator's request types cannot express. For example,
+//! handlers resolve topic names and IDs, and interpret sentinel values that mean "use the default".
 
-#![allow(clippy::needless_pass_by_value, reason = "all handlers take the request by value, even those that do not consume it")]
+#![allow(
+    clippy::needless_pass_by_value,
+    reason = "all handlers take the request by value, even those that do not consume it"
+)]
 
 mod acls;
 mod alter_log_dirs;
@@ -50,14 +54,21 @@ macro_rules! handlers {
         /// The keys of the APIs that are advertised but always respond with an error.
         pub(crate) const DISABLED: &[i16] = &[$($off_key),*];
 
-        /// Parses a request body and starts handling the request. Bytes after the last field are ignored, because librdkafka
-        /// appends 3 extra bytes to some requests.
+        /// Parses a request body and starts handling the request. Bytes after the last field are
+        /// ignored, because librdkafka appends 3 extra bytes to some requests.
         ///
         /// Returns an error if the body is not a valid request for this API.
-        pub(crate) fn begin(key: i16, input: &mut Reader, call: &ClientCall<'_>) -> Result<CallPlan, WireError> {
+        pub(crate) fn begin(
+            key: i16, input: &mut Reader, call: &ClientCall<'_>
+        ) -> Result<CallPlan, WireError> {
             let plan = match key {
                 $($key => $handler(messages::$module::$request::read(input, call.version)?, call),)*
-                $($off_key => $off_handler(messages::$off_module::$off_request::read(input, call.version)?, call),)*
+                $(
+                    $off_key => $off_handler(
+                        messages::$off_module::$off_request::read(input, call.version)?,
+                        call
+                    ),
+                )*
                 _ => CallPlan::Close,
             };
             Ok(errors::for_version(plan, key, call.version))
@@ -191,10 +202,16 @@ mod tests {
 
     #[test]
     fn every_api_supports_response_faults() {
-        let served = SERVED.iter().filter(|key| ![versions::KEY, sasl::HANDSHAKE, sasl::AUTHENTICATE].contains(key));
-        let served: Vec<(&str, i16)> =
-            served.filter_map(|key| NAMES.iter().find(|(known, _)| known == key).map(|(key, name)| (*name, *key))).collect();
-        let mut supported: Vec<_> = response_fault_apis().map(|(name, key)| (name, i16::from(key))).collect();
+        let served = SERVED
+            .iter()
+            .filter(|key| ![versions::KEY, sasl::HANDSHAKE, sasl::AUTHENTICATE].contains(key));
+        let served: Vec<(&str, i16)> = served
+            .filter_map(|key| {
+                NAMES.iter().find(|(known, _)| known == key).map(|(key, name)| (*name, *key))
+            })
+            .collect();
+        let mut supported: Vec<_> =
+            response_fault_apis().map(|(name, key)| (name, i16::from(key))).collect();
         supported.sort_by_key(|(_, key)| *key);
         assert_eq!(supported, served);
     }

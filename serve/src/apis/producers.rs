@@ -1,4 +1,5 @@
-//! The InitProducerId API, which assigns a producer ID and epoch to an idempotent or transactional producer.
+//! The InitProducerId API, which assigns a producer ID and epoch to an idempotent or transactional
+//! producer.
 
 use std::sync::Arc;
 
@@ -17,9 +18,18 @@ pub(super) fn init_producer_id(request: InitProducerIdRequest, call: &ClientCall
         present: producer_from_wire(request.producer_id, request.producer_epoch),
     };
     CallPlan::forward(sim_request, move |sim_response: Reply, _| {
-        let (producer_id, producer_epoch) = sim_response.result.ok().map_or((-1, -1), producer_to_wire);
+        let (producer_id, producer_epoch) =
+            sim_response.result.ok().map_or((-1, -1), producer_to_wire);
         let error_code = error_to_wire(sim_response.result.err());
-        CallPlan::respond(&InitProducerIdResponse { error_code, producer_id, producer_epoch, ..Default::default() }, version)
+        CallPlan::respond(
+            &InitProducerIdResponse {
+                error_code,
+                producer_id,
+                producer_epoch,
+                ..Default::default()
+            },
+            version,
+        )
     })
 }
 
@@ -30,5 +40,8 @@ pub(super) fn producer_from_wire(id: i64, epoch: i16) -> Option<ProducerIdentity
 }
 
 pub(super) fn producer_to_wire(producer: ProducerIdentity) -> (i64, i16) {
-    (i64::try_from(producer.id.0).unwrap_or(i64::MAX), i16::try_from(producer.epoch.0).unwrap_or(i16::MAX))
+    (
+        i64::try_from(producer.id.0).unwrap_or(i64::MAX),
+        i16::try_from(producer.epoch.0).unwrap_or(i16::MAX),
+    )
 }

@@ -1,4 +1,5 @@
-//! Finds the tests that pass without testing the application, and the failures that the cluster cannot be sure of.
+//! Finds the tests that pass without testing the application, and the failures that the cluster
+//! cannot be sure of.
 
 use tribunal_core::event::ApiKey;
 use tribunal_core::ids::ProcessId;
@@ -8,28 +9,44 @@ use tribunal_core::trial::verdict::{Allowance, FailureKind, Requirements, Verdic
 use super::ClusterControl;
 
 impl ClusterControl {
-    /// Adds a doubt for each outage that may have hit the test's own producer instead of the application.
-    pub(super) fn add_outage_doubts(&self, verdict: &mut Verdict, live: &Live, requirements: &Requirements) {
+    /// Adds a doubt for each outage that may have hit the test's own producer instead of the
+    /// application.
+    pub(super) fn add_outage_doubts(
+        &self,
+        verdict: &mut Verdict,
+        live: &Live,
+        requirements: &Requirements,
+    ) {
         let is_unaimed = |fired: &&super::FiredOutage| {
             fired.error.is_none()
                 && fired.spec.topic.is_none()
                 && fired.hit.api == ApiKey::Produce
                 && fired.hit.sender.instance.is_none()
         };
-        if !self.monitor.shared.supervisor.borrow().instances.is_empty() || requirements.allows(Allowance::Unused) {
+        if !self.monitor.shared.supervisor.borrow().instances.is_empty()
+            || requirements.allows(Allowance::Unused)
+        {
             return;
         }
         for fired in self.fired_outages.iter().filter(is_unaimed) {
-            let (outage, topic) = (fired.spec.outage, fired.hit.topic.as_deref().unwrap_or_default());
+            let (outage, topic) =
+                (fired.spec.outage, fired.hit.topic.as_deref().unwrap_or_default());
             let summary = self.observations().borrow().applications.summary();
-            let empty = self.topics(live).into_iter().find(|topic| !summary.topics_with_records.contains(topic));
+            let empty = self
+                .topics(live)
+                .into_iter()
+                .find(|topic| !summary.topics_with_records.contains(topic));
             let doubt = if requirements.input_topics().contains(&topic) {
                 format!(
-                    "the outage {outage} hit a write to the input topic {topic} and not the application; write the input with `produce`"
+                    "the outage {outage} hit a write to the input topic {topic} and not the \
+                     application; write the input with `produce`"
                 )
-            } else if let Some(empty) = empty.filter(|_| !requirements.is_specific() && summary.activity.fetched_records == 0) {
+            } else if let Some(empty) = empty
+                .filter(|_| !requirements.is_specific() && summary.activity.fetched_records == 0)
+            {
                 format!(
-                    "the outage {outage} hit a write to {topic}, which no client read, and {empty} stayed empty, so the application may not have run"
+                    "the outage {outage} hit a write to {topic}, which no client read, and \
+                     {empty} stayed empty, so the application may not have run"
                 )
             } else {
                 continue;
@@ -39,48 +56,84 @@ impl ClusterControl {
     }
 
     /// Adds the doubts that replace the failures which a fixture accepts.
-    pub(super) fn add_fixture_doubts(&self, verdict: &mut Verdict, live: &Live, requirements: &Requirements) {
+    pub(super) fn add_fixture_doubts(
+        &self,
+        verdict: &mut Verdict,
+        live: &Live,
+        requirements: &Requirements,
+    ) {
         if requirements.allows(Allowance::Unread) {
             return;
         }
         let (inputs, groups) = (requirements.input_topics(), self.groups());
         for group in groups.iter().filter_map(|id| self.group(live, id).ok()) {
-            let has_read_input = group.offsets.iter().any(|offset| offset.lag > 0 && inputs.contains(&offset.topic.as_str()));
+            let has_read_input = group
+                .offsets
+                .iter()
+                .any(|offset| offset.lag > 0 && inputs.contains(&offset.topic.as_str()));
             if has_read_input && group.offsets.iter().all(|offset| offset.committed.is_none()) {
-                let doubt =
-                    format!("group {} never committed an offset, so it would process every record again after a restart", group.id);
+                let doubt = format!(
+                    "group {} never committed an offset, so it would process every record again \
+                     after a restart",
+                    group.id
+                );
                 verdict.add_doubt(Allowance::Unread, doubt);
             }
         }
         let activity = self.observations().borrow().applications.summary().activity;
-        if requirements.wait_limit().is_some() && activity.groups.is_empty() && activity.fired.is_empty() {
+        if requirements.wait_limit().is_some()
+            && activity.groups.is_empty()
+            && activity.fired.is_empty()
+        {
             verdict.add_doubt(
                 Allowance::Unread,
-                "the time limit tested little, because no group read a record and no fault fired".to_owned(),
+                "the time limit tested little, because no group read a record and no fault fired"
+                    .to_owned(),
             );
         }
     }
 
-    /// Turns the failures that say "nothing was tested" into a doubt if the test's own faults kept the application from doing anything.
-    /// Such a test checks how the application reports an error.
-    pub(super) fn excuse_provoked_errors(&self, verdict: &mut Verdict, live: &Live, requirements: &Requirements) {
+    /// Turns the failures that say "nothing was tested" into a doubt if the test's own faults kept
+    /// the application from doing anything. Such a test checks how the application reports an
+    /// error.
+    pub(super) fn excuse_provoked_errors(
+        &self,
+        verdict: &mut Verdict,
+        live: &Live,
+        requirements: &Requirements,
+    ) {
         let observations = self.observations().borrow();
         let findings = observations.applications.findings(live.names());
-        let is_down = live.servers().all(|(server, is_up)| !is_up || !matches!(server, ProcessId::Broker(_)));
-        let required: Vec<_> = verdict.requirements.iter().filter_map(|requirement| requirement.failure.clone()).collect();
+        let is_down =
+            live.servers().all(|(server, is_up)| !is_up || !matches!(server, ProcessId::Broker(_)));
+        let required: Vec<_> = verdict
+            .requirements
+            .iter()
+            .filter_map(|requirement| requirement.failure.clone())
+            .collect();
         if findings.clients == 0 && is_down {
-            let is_untested = |kind: &FailureKind| matches!(kind, FailureKind::NothingTested | FailureKind::FaultNotFired);
+            let is_untested = |kind: &FailureKind| {
+                matches!(kind, FailureKind::NothingTested | FailureKind::FaultNotFired)
+            };
             let count = verdict.failures.len();
-            verdict.failures.retain(|failure| !is_untested(&failure.kind) || required.contains(failure));
+            verdict
+                .failures
+                .retain(|failure| !is_untested(&failure.kind) || required.contains(failure));
             if verdict.failures.len() < count && !requirements.allows(Allowance::Idle) {
                 verdict.add_doubt(
                     Allowance::Idle,
-                    "every broker is down, so the cluster cannot see whether a client tried to connect".to_owned(),
+                    "every broker is down, so the cluster cannot see whether a client tried to \
+                     connect"
+                        .to_owned(),
                 );
             }
-        } else if findings.never_stored > 0 && !observations.applications.summary().activity.affected_messages.is_empty() {
+        } else if findings.never_stored > 0
+            && !observations.applications.summary().activity.affected_messages.is_empty()
+        {
             // The verdict already has a doubt about the records that were not stored.
-            verdict.failures.retain(|failure| failure.kind != FailureKind::NothingTested || required.contains(failure));
+            verdict.failures.retain(|failure| {
+                failure.kind != FailureKind::NothingTested || required.contains(failure)
+            });
         }
     }
 }

@@ -19,22 +19,36 @@ const SERVER_TIMEOUT: Duration = Duration::from_secs(60);
 pub struct InjectedFault {
     /// The fault's number, for [`ClusterControl::heal`].
     pub id: usize,
-    /// The names of the processes that the fault hit. The list is empty if the fault waits for an event.
+    /// The names of the processes that the fault hit. The list is empty if the fault waits for an
+    /// event.
     pub targets: Vec<String>,
 }
 
 impl ClusterControl {
-    /// Injects a fault with the keys of a `[[faults]]` table, except `at`. Unless the fault has `after`, the method returns after the
-    /// fault has fired and a server that it shuts down or restarts has reached its new state. A fault without a duration lasts until
+    /// Injects a fault with the keys of a `[[faults]]` table, except `at`. Unless the fault has
+    /// `after`, the method returns after the fault has fired and a server that it shuts down or
+    /// restarts has reached its new state. A fault without a duration lasts until
     /// [`ClusterControl::heal`] is called.
     ///
     /// Returns an error if the fault is invalid or its target matches no process.
-    pub fn inject(&mut self, live: &mut Live, fault: Document) -> Result<InjectedFault, ControlError> {
+    pub fn inject(
+        &mut self,
+        live: &mut Live,
+        fault: Document,
+    ) -> Result<InjectedFault, ControlError> {
         let text = fault.one_line();
         let (id, affected) = self.inject_without_waiting(live, fault)?;
-        let is_recovered =
-            |live: &Live| affected.iter().all(|it| !matches!(it, ProcessId::Broker(broker) if !is_in_service(live, broker.0)));
-        let action = live.fault_specs().into_iter().nth(id).filter(|spec| spec.when.time().is_some()).map(|spec| spec.action);
+        let is_recovered = |live: &Live| {
+            affected.iter().all(
+                |it| !matches!(it, ProcessId::Broker(broker) if !is_in_service(live, broker.0)),
+            )
+        };
+        let action = live
+            .fault_specs()
+            .into_iter()
+            .nth(id)
+            .filter(|spec| spec.when.time().is_some())
+            .map(|spec| spec.action);
         let is_complete = match action {
             Some(FaultAction::ShutDown { .. }) => live.wait_for_end(&affected, SERVER_TIMEOUT),
             Some(FaultAction::Restart { .. }) => live.wait_until(SERVER_TIMEOUT, is_recovered),
@@ -42,43 +56,54 @@ impl ClusterControl {
         };
         self.await_signals(live);
         match action {
-            Some(FaultAction::Crash { .. } | FaultAction::ShutDown { .. }) => drop(self.stopped.insert(id, affected.clone())),
+            Some(FaultAction::Crash { .. } | FaultAction::ShutDown { .. }) => {
+                drop(self.stopped.insert(id, affected.clone()))
+            }
             Some(FaultAction::Restart { .. }) => self.record_restart(live, &affected),
             _ => {}
         }
         if !is_complete {
-            let reason =
-                format!("the fault `{text}` fired but did not complete within {SERVER_TIMEOUT}; is the controller reachable?");
+            let reason = format!(
+                "the fault `{text}` fired but did not complete within {SERVER_TIMEOUT}; is the \
+                 controller reachable?"
+            );
             return Err(ControlErrorKind::Timeout.error(reason));
         }
-        Ok(InjectedFault { id, targets: affected.into_iter().map(|process| live.name_of(process)).collect() })
+        Ok(InjectedFault {
+            id,
+            targets: affected.into_iter().map(|process| live.name_of(process)).collect(),
+        })
     }
 
-    /// Like [`ClusterControl::inject`], but returns as soon as the fault has fired. Returns the fault's number and its targets.
+    /// Like [`ClusterControl::inject`], but returns as soon as the fault has fired. Returns the
+    /// fault's number and its targets.
     pub(super) fn inject_without_waiting(
         &mut self,
         live: &mut Live,
         fault: Document,
     ) -> Result<(usize, Vec<ProcessId>), ControlError> {
         let (text, duration_key) = (fault.one_line(), missing_duration_key(&fault));
-        let injection =
-            live.inject(fault, duration_key).map_err(|error| ControlErrorKind::InvalidFault.error(error.to_string()))?;
+        let injection = live
+            .inject(fault, duration_key)
+            .map_err(|error| ControlErrorKind::InvalidFault.error(error.to_string()))?;
         if injection.number < live.fault_specs().len() {
             self.name_fault(injection.number, &text);
         }
         if injection.was_missed {
             return Err(ControlErrorKind::InvalidFault.error(format!(
-                "the fault's target matches no process: {text} (a role must be filled when the fault fires; add `after` to wait for \
-                 an event)"
+                "the fault's target matches no process: {text} (a role must be filled when the \
+                 fault fires; add `after` to wait for an event)"
             )));
         }
         self.active_faults.extend(duration_key.map(|_| injection.number));
         Ok((injection.number, injection.matched.concat()))
     }
 
-    /// Notes the faults that a restart has ended. The events do not connect a separate `restart` with the crash before it.
+    /// Notes the faults that a restart has ended. The events do not connect a separate `restart`
+    /// with the crash before it.
     fn record_restart(&mut self, live: &Live, restarted: &[ProcessId]) {
-        let has_clients = self.observations().borrow().applications.findings(live.names()).clients > 0;
+        let has_clients =
+            self.observations().borrow().applications.findings(live.names()).clients > 0;
         let ended = self.stopped.extract_if(.., |_, stopped| {
             stopped.retain(|process| !restarted.contains(process));
             stopped.is_empty()
@@ -91,16 +116,19 @@ impl ClusterControl {
         self.fault_texts.insert(number, text.to_owned());
     }
 
-    /// Ends one fault that has no duration, or all such faults that have fired. Returns an error if `id` is not such a fault.
+    /// Ends one fault that has no duration, or all such faults that have fired. Returns an error if
+    /// `id` is not such a fault.
     pub fn heal(&mut self, live: &mut Live, id: Option<usize>) -> Result<(), ControlError> {
         let fired = self.observations().borrow().applications.summary().activity.fired;
-        let has_fired = |number: &usize| u16::try_from(*number).is_ok_and(|number| fired.contains(&FaultIndex(number)));
+        let has_fired = |number: &usize| {
+            u16::try_from(*number).is_ok_and(|number| fired.contains(&FaultIndex(number)))
+        };
         let active = self.active_faults.iter().copied().filter(has_fired);
         let ended: Vec<usize> = active.filter(|number| id.is_none_or(|id| id == *number)).collect();
         if let Some(id) = id.filter(|_| ended.is_empty()) {
             return Err(ControlErrorKind::InvalidFault.error(format!(
-                "fault {id} cannot be healed: expected an active pause or link fault that has no duration (to bring back a crashed \
-                 broker, restart it)"
+                "fault {id} cannot be healed: expected an active pause or link fault that has no \
+                 duration (to bring back a crashed broker, restart it)"
             )));
         }
         for number in ended {

@@ -17,22 +17,28 @@ pub struct InputRecord {
     /// The value, or `None` for a tombstone.
     pub value: Option<Bytes>,
     pub headers: Vec<(String, Option<Bytes>)>,
-    /// The partition. By default, keys are partitioned as in the Java client, and records without a key take turns.
+    /// The partition. By default, keys are partitioned as in the Java client, and records without a
+    /// key take turns.
     pub partition: Option<u32>,
 }
 
 impl InputRecord {
     #[must_use]
     pub fn new(key: Option<&[u8]>, value: &[u8]) -> Self {
-        Self { key: key.map(Bytes::copy_from_slice), value: Some(Bytes::copy_from_slice(value)), ..Self::default() }
+        Self {
+            key: key.map(Bytes::copy_from_slice),
+            value: Some(Bytes::copy_from_slice(value)),
+            ..Self::default()
+        }
     }
 }
 
 impl ClusterControl {
-    /// Writes records with a producer that starts no outage and is exempt from response faults and random faults. Returns the partition
-    /// and the offset of each record.
+    /// Writes records with a producer that starts no outage and is exempt from response faults and
+    /// random faults. Returns the partition and the offset of each record.
     ///
-    /// Returns an error if the topic or a partition does not exist, a broker rejects a record, or `timeout` elapses.
+    /// Returns an error if the topic or a partition does not exist, a broker rejects a record, or
+    /// `timeout` elapses.
     pub fn produce(
         &mut self,
         live: &mut Live,
@@ -41,15 +47,18 @@ impl ClusterControl {
         timeout: Duration,
     ) -> Result<Vec<(u32, u64)>, ControlError> {
         let partitions = self.enqueue_input(live, topic, records)?;
-        let is_complete = self.serve_until(live, timeout, &|control| control.monitor.shared.input.borrow().is_done());
+        let is_complete = self
+            .serve_until(live, timeout, &|control| control.monitor.shared.input.borrow().is_done());
         let outcome = self.check_input(topic);
         let mut writer = self.monitor.shared.input.borrow_mut();
-        let offsets: Vec<u64> = writer.outcomes.iter().filter_map(|outcome| Some((*outcome)?.ok()?.0)).collect();
+        let offsets: Vec<u64> =
+            writer.outcomes.iter().filter_map(|outcome| Some((*outcome)?.ok()?.0)).collect();
         writer.reset();
         outcome?;
         if !is_complete {
             return Err(ControlErrorKind::Timeout.error(format!(
-                "only {} of {} records were written to `{topic}` within {timeout}; a partition has no leader or too few in-sync replicas",
+                "only {} of {} records were written to `{topic}` within {timeout}; a partition \
+                 has no leader or too few in-sync replicas",
                 offsets.len(),
                 partitions.len()
             )));
@@ -82,15 +91,26 @@ impl ClusterControl {
         let is_full = || ControlErrorKind::Rejected.error("the cluster cannot hold another client");
         let process = live.application_process(TEST_INPUT).ok_or_else(is_full)?;
         let mut writer = self.monitor.shared.input.borrow_mut();
-        partitions.iter().zip(records).for_each(|(partition, record)| writer.add(process, *partition, record));
+        partitions
+            .iter()
+            .zip(records)
+            .for_each(|(partition, record)| writer.add(process, *partition, record));
         Ok(partitions)
     }
 
     /// Returns an error if a broker has rejected a record of the input.
     pub(crate) fn check_input(&self, topic: &str) -> Result<(), ControlError> {
-        let error = self.monitor.shared.input.borrow().outcomes.iter().find_map(|outcome| (*outcome)?.err());
+        let error = self
+            .monitor
+            .shared
+            .input
+            .borrow()
+            .outcomes
+            .iter()
+            .find_map(|outcome| (*outcome)?.err());
         error.map_or(Ok(()), |code| {
-            Err(ControlErrorKind::Rejected.error(format!("a broker rejected a record for `{topic}` with {}", code.name())))
+            Err(ControlErrorKind::Rejected
+                .error(format!("a broker rejected a record for `{topic}` with {}", code.name())))
         })
     }
 }

@@ -1,14 +1,16 @@
-//! The operations that a test performs on a served cluster: inspecting it, waiting for conditions, injecting faults and asking for
-//! a verdict. [`Served`](crate::Served) offers them to Rust, and the control port offers them as JSON.
+//! The operations that a test performs on a served cluster: inspecting it, waiting for conditions,
+//! injecting faults and asking for a verdict. [`Served`](crate::Served) offers them to Rust, and
+//! the control port offers them as JSON.
 //!
-//! Invariant: inspecting the cluster sends no request to it. An inspection therefore responds immediately, even while brokers are
-//! down, and it does not appear in the trace.
+//! Invariant: inspecting the cluster sends no request to it. An inspection therefore responds
+//! immediately, even while brokers are down, and it does not appear in the trace.
 //!
 //! * `state` reads brokers, partitions and records, and `groups` tracks the consumer groups.
 //! * `condition` parses and evaluates the conditions that a test can wait for.
 //! * `topics` creates topics, `faults` injects and ends faults, and `outage` defines the outages.
 //! * `input` writes a test's input, and `instances` starts and stops its application.
-//! * `verdict` evaluates what the clients have done, and `doubts` finds the tests that tested too little.
+//! * `verdict` evaluates what the clients have done, and `doubts` finds the tests that tested too
+//!   little.
 //! * `port` accepts the connections of the control port, and `api` executes its JSON requests.
 
 #[doc(hidden)]
@@ -68,7 +70,8 @@ pub struct ClusterMonitor {
     pub(crate) endpoints: Endpoints,
 }
 
-/// Controls a served cluster. Each method takes the cluster's session, and must be called on the thread that runs it.
+/// Controls a served cluster. Each method takes the cluster's session, and must be called on the
+/// thread that runs it.
 #[derive(Debug)]
 pub struct ClusterControl {
     pub(crate) monitor: ClusterMonitor,
@@ -80,22 +83,24 @@ pub struct ClusterControl {
     fault_texts: BTreeMap<usize, String>,
     /// The numbers of the faults that last until they are healed.
     active_faults: BTreeSet<usize>,
-    /// The processes that each crash or shutdown has stopped and that no `restart` has started since, by fault number.
+    /// The processes that each crash or shutdown has stopped and that no `restart` has started
+    /// since, by fault number.
     stopped: BTreeMap<usize, Vec<ProcessId>>,
     /// The numbers of the crashes and shutdowns that a `restart` undid before any client connected.
     reverted_faults: Vec<usize>,
     fired_outages: Vec<FiredOutage>,
     /// The number of input records without a key so far.
     keyless_inputs: usize,
-    /// The texts that the verdicts with `only_new` have reported, and the number of lost records at the last of them.
+    /// The texts that the verdicts with `only_new` have reported, and the number of lost records at
+    /// the last of them.
     reported: (BTreeSet<String>, u64),
     /// The warnings about the cluster's settings.
     warnings: Vec<String>,
 }
 
 impl ClusterControl {
-    /// `scenario` defines the cluster. `address_name` is the name under which applications receive the brokers' addresses, such as
-    /// `KAFKA_BOOTSTRAP_SERVERS`.
+    /// `scenario` defines the cluster. `address_name` is the name under which applications receive
+    /// the brokers' addresses, such as `KAFKA_BOOTSTRAP_SERVERS`.
     #[must_use]
     pub fn new(monitor: ClusterMonitor, scenario: Option<Scenario>, address_name: &str) -> Self {
         Self {
@@ -120,14 +125,16 @@ impl ClusterControl {
         Self { warnings, ..self }
     }
 
-    /// Returns the observed behavior of the applications. Do not keep it borrowed while the cluster runs.
+    /// Returns the observed behavior of the applications. Do not keep it borrowed while the cluster
+    /// runs.
     #[must_use]
     pub fn observations(&self) -> &RefCell<Observations> {
         &self.monitor.observations
     }
 
-    /// Returns whether a transaction's markers are still being written. The coordinator responds to a commit before it writes them,
-    /// so the producer's `commitTransaction` can return before the records are readable.
+    /// Returns whether a transaction's markers are still being written. The coordinator responds to
+    /// a commit before it writes them, so the producer's `commitTransaction` can return before the
+    /// records are readable.
     fn has_pending_markers(&self) -> bool {
         !self.monitor.completing.borrow().is_empty()
     }
@@ -174,9 +181,12 @@ impl From<ControlError> for String {
     }
 }
 
-/// Returns a suggestion for a misspelled name, with a leading space, or an empty string if no known name is similar.
+/// Returns a suggestion for a misspelled name, with a leading space, or an empty string if no known
+/// name is similar.
 fn suggestion(name: &str, known: &[String]) -> String {
-    nearest(name, known.iter().map(String::as_str)).map(|closest| format!(" (did you mean `{closest}`?)")).unwrap_or_default()
+    nearest(name, known.iter().map(String::as_str))
+        .map(|closest| format!(" (did you mean `{closest}`?)"))
+        .unwrap_or_default()
 }
 
 /// Returns the running brokers' state machines.
@@ -186,6 +196,10 @@ fn running_brokers(live: &Live) -> impl Iterator<Item = &tribunal_core::broker::
 
 /// Returns the time that the controller takes to detect a failed broker.
 fn session_timeout(live: &Live) -> tribunal_core::time::Duration {
-    let configs = live.servers().filter_map(|(server, _)| Some(live.world().node(server)?.setup().config.broker_session_timeout));
-    configs.max().unwrap_or_else(|| BrokerConfig::of(tribunal_core::config::Profile::Kafka).broker_session_timeout)
+    let configs = live.servers().filter_map(|(server, _)| {
+        Some(live.world().node(server)?.setup().config.broker_session_timeout)
+    });
+    configs.max().unwrap_or_else(|| {
+        BrokerConfig::of(tribunal_core::config::Profile::Kafka).broker_session_timeout
+    })
 }

@@ -1,4 +1,5 @@
-//! Passes each client's identity to the simulator, and reports rejected clients and unsupported requests to the user.
+//! Passes each client's identity to the simulator, and reports rejected clients and unsupported
+//! requests to the user.
 
 use std::cell::Ref;
 use std::collections::BTreeSet;
@@ -21,11 +22,16 @@ use crate::security::{PortSecurity, rejections};
 const NAME_MAX: usize = 200;
 
 impl ClientConnection {
-    /// Sets the identity of a newly opened simulated connection. At this point the TLS handshake is complete, but SASL has not
-    /// started.
+    /// Sets the identity of a newly opened simulated connection. At this point the TLS handshake is
+    /// complete, but SASL has not started.
     pub(super) fn set_initial_identity(&mut self, security: &PortSecurity, world: &mut World) {
-        let user = self.tls.as_ref().zip(security.authority.as_ref()).and_then(|(tls, authority)| authority.peer_user(tls));
-        let auth = if user.is_some() { Authentication::Certificate } else { Authentication::Anonymous };
+        let user = self
+            .tls
+            .as_ref()
+            .zip(security.authority.as_ref())
+            .and_then(|(tls, authority)| authority.peer_user(tls));
+        let auth =
+            if user.is_some() { Authentication::Certificate } else { Authentication::Anonymous };
         let user = user.unwrap_or(ANONYMOUS).to_owned();
         self.authenticate(&user, self.sasl.is_none().then_some(auth), world);
     }
@@ -44,8 +50,8 @@ impl Host {
         self.security.token_file_users.borrow()
     }
 
-    /// Performs one authentication step. Each response waits for a round trip to the broker, so clients cannot authenticate with a
-    /// paused or partitioned broker.
+    /// Performs one authentication step. Each response waits for a round trip to the broker, so
+    /// clients cannot authenticate with a paused or partitioned broker.
     pub(super) fn handle_sasl_step(
         &mut self,
         token: usize,
@@ -55,12 +61,15 @@ impl Host {
     ) -> Result<(), DisconnectReason> {
         let Some(connection) = self.connections.get_mut(&token) else { return Ok(()) };
         let plan = match step {
-            SaslStep::PassThrough => unreachable!("a regular request is not an authentication step"),
+            SaslStep::PassThrough => {
+                unreachable!("a regular request is not an authentication step")
+            }
             SaslStep::Respond(body) => CallPlan::Respond(body),
             SaslStep::Completed { user, auth, success, failure } => {
-                // Truncate the name after a failed authentication, because the name is stored in the trace. Real usernames are
-                // never longer than `NAME_MAX`.
-                let user = if success.is_some() { user } else { user.chars().take(NAME_MAX).collect() };
+                // Truncate the name after a failed authentication, because the name is stored in
+                // the trace. Real usernames are never longer than `NAME_MAX`.
+                let user =
+                    if success.is_some() { user } else { user.chars().take(NAME_MAX).collect() };
                 connection.authenticate(&user, Some(auth), world);
                 connection.auth_failure = failure;
                 success.map_or(CallPlan::Close, CallPlan::Respond)
@@ -70,15 +79,24 @@ impl Host {
                 return Err(DisconnectReason::HandshakeFailed(reason));
             }
         };
-        self.execute_plan(token, CallPlan::forward(MetadataRequest::default(), |_: MetadataResponse, _| plan), header_info, world)
+        self.execute_plan(
+            token,
+            CallPlan::forward(MetadataRequest::default(), |_: MetadataResponse, _| plan),
+            header_info,
+            world,
+        )
     }
 
-    /// Sends the authentication error once the broker has rejected the connection and the failure delay has elapsed. A client stops
-    /// retrying if it receives the authentication error, but keeps retrying if the connection is merely closed (KIP-152).
+    /// Sends the authentication error once the broker has rejected the connection and the failure
+    /// delay has elapsed. A client stops retrying if it receives the authentication error, but
+    /// keeps retrying if the connection is merely closed (KIP-152).
     pub(super) fn send_auth_failure(&mut self, token: usize) {
         let Some(connection) = self.connections.get_mut(&token) else { return };
-        if let Some((header_info, body)) =
-            connection.pending.as_ref().map(|pending| pending.header_info).zip(connection.auth_failure.take())
+        if let Some((header_info, body)) = connection
+            .pending
+            .as_ref()
+            .map(|pending| pending.header_info)
+            .zip(connection.auth_failure.take())
         {
             // Ignore write errors, because the connection is about to be closed.
             let _ = connection.send_response(header_info, body);
@@ -89,10 +107,15 @@ impl Host {
     pub(super) fn report_denial(&mut self, event: &Event) {
         if let Some(text) = rejections::describe_rejection(event) {
             self.report(format!("rejected: {text}"));
-        } else if let Fact::Share(ShareFact::ShareStateTopicUnavailable { replication_factor, brokers }) = event.fact {
+        } else if let Fact::Share(ShareFact::ShareStateTopicUnavailable {
+            replication_factor,
+            brokers,
+        }) = event.fact
+        {
             self.report(format!(
-                "share groups receive no records, because share.coordinator.state.topic.replication.factor ({replication_factor}) \
-                 exceeds the number of brokers ({brokers})"
+                "share groups receive no records, because \
+                 share.coordinator.state.topic.replication.factor ({replication_factor}) exceeds \
+                 the number of brokers ({brokers})"
             ));
         }
     }
@@ -103,7 +126,8 @@ impl Host {
         let Some((_, name)) = NAMES.iter().find(|(api_key, _)| *api_key == key) else { return };
         let client = if client.is_empty() { "a client" } else { client };
         let is_known = apis::SERVED.contains(&key);
-        let description = if is_known { format!("{name} version {version}") } else { (*name).to_owned() };
+        let description =
+            if is_known { format!("{name} version {version}") } else { (*name).to_owned() };
         self.report(format!("{client} requested {description}, which is not supported"));
     }
 

@@ -22,23 +22,38 @@ impl Host {
             return;
         }
         self.next_idle_check = now.plus(IDLE_CHECK_INTERVAL);
-        let brokers = self.ports.iter().filter_map(|port| Some((port.broker, self.settings.limits(port.broker, world)?.idle)));
+        let brokers = self
+            .ports
+            .iter()
+            .filter_map(|port| Some((port.broker, self.settings.limits(port.broker, world)?.idle)));
         let limits: BTreeMap<BrokerId, Duration> = brokers.collect();
         let is_idle = |connection: &ClientConnection| {
             // A connection that is waiting for a response is not idle.
-            let limit =
-                limits.get(&connection.broker).filter(|_| connection.pending.is_none() && connection.delayed_request.is_none());
+            let limit = limits
+                .get(&connection.broker)
+                .filter(|_| connection.pending.is_none() && connection.delayed_request.is_none());
             limit.is_some_and(|limit| now.since(connection.last_used) >= *limit)
         };
-        let idle: Vec<usize> =
-            self.connections.iter().filter(|(_, connection)| is_idle(connection)).map(|(token, _)| *token).collect();
+        let idle: Vec<usize> = self
+            .connections
+            .iter()
+            .filter(|(_, connection)| is_idle(connection))
+            .map(|(token, _)| *token)
+            .collect();
         idle.into_iter().for_each(|token| self.close_connection(token, world));
     }
 
-    /// Closes the connections with the largest incomplete requests until the total buffer size is within the limit.
+    /// Closes the connections with the largest incomplete requests until the total buffer size is
+    /// within the limit.
     pub(super) fn limit_buffers(&mut self, world: &mut World) {
-        while self.connections.values().map(ClientConnection::buffered).sum::<usize>() > BUFFERED_MAX {
-            let largest = self.connections.iter().max_by_key(|(_, connection)| connection.buffered()).map(|(token, _)| *token);
+        while self.connections.values().map(ClientConnection::buffered).sum::<usize>()
+            > BUFFERED_MAX
+        {
+            let largest = self
+                .connections
+                .iter()
+                .max_by_key(|(_, connection)| connection.buffered())
+                .map(|(token, _)| *token);
             let Some(token) = largest else { return };
             self.close_connection(token, world);
         }

@@ -13,7 +13,8 @@ use tribunal_core::trace::{Trace, TraceError};
 
 use super::{Host, LOOKAHEAD_MAX, WAIT_MAX};
 
-/// The maximum time to wait for sockets while an instance may exit or the input of a test may be retried.
+/// The maximum time to wait for sockets while an instance may exit or the input of a test may be
+/// retried.
 const BUSY_WAIT_MAX: Duration = Duration::from_millis(10);
 
 impl Host {
@@ -22,18 +23,30 @@ impl Host {
         if self.delayed.is_empty() {
             return Vec::new();
         }
-        self.applications.iter().filter(|(_, process)| process.is_none()).map(|(name, _)| name.clone()).collect()
+        self.applications
+            .iter()
+            .filter(|(_, process)| process.is_none())
+            .map(|(name, _)| name.clone())
+            .collect()
     }
 
     fn exchange_in_real_time(&mut self, world: &mut World, until: Instant) -> ExchangeStatus {
         let next = world.next_time().map_or(until, |next| next.min(until));
         let is_busy = world.has_arrivals() || !self.delayed.is_empty();
-        let wait_max = if self.instances.is_empty() && self.shared.input.borrow().is_done() { WAIT_MAX } else { BUSY_WAIT_MAX };
-        let wait =
-            if is_busy { Duration::ZERO } else { Duration(next.since(self.now()).0.saturating_sub(LOOKAHEAD_MAX.0)).min(wait_max) };
+        let wait_max = if self.instances.is_empty() && self.shared.input.borrow().is_done() {
+            WAIT_MAX
+        } else {
+            BUSY_WAIT_MAX
+        };
+        let wait = if is_busy {
+            Duration::ZERO
+        } else {
+            Duration(next.since(self.now()).0.saturating_sub(LOOKAHEAD_MAX.0)).min(wait_max)
+        };
         self.poll_sockets(Wait::from_micros(wait.0), world);
-        // Control commands take effect at the current simulated time, so bring that time up to date first. Simulated time does not
-        // advance while the simulation is idle, for example when all servers are down.
+        // Control commands take effect at the current simulated time, so bring that time up to date
+        // first. Simulated time does not advance while the simulation is idle, for example when all
+        // servers are down.
         if self.wake_handle.is_wake_pending() {
             self.advance_time(world);
         }
@@ -41,7 +54,11 @@ impl Host {
             newcomers: self.newcomers(),
             is_called: self.wake_handle.is_wake_pending(),
             // If a fault delays a response, even briefly, the response must not arrive early.
-            until: self.now().plus(if world.has_delayed_responses() { Duration::ZERO } else { LOOKAHEAD_MAX }),
+            until: self.now().plus(if world.has_delayed_responses() {
+                Duration::ZERO
+            } else {
+                LOOKAHEAD_MAX
+            }),
         }
     }
 }
@@ -57,7 +74,9 @@ impl Gateway for Host {
         self.resume_delayed(world);
         self.send_delayed(world);
         self.sync_ports(world);
-        if let Err(reason) = self.security.refresh_credentials(world, &mut self.ports.iter().map(|port| port.broker)) {
+        if let Err(reason) =
+            self.security.refresh_credentials(world, &mut self.ports.iter().map(|port| port.broker))
+        {
             self.wake_handle.record_diagnostic(reason);
         }
         self.close_idle(world);
@@ -84,7 +103,8 @@ impl Gateway for Host {
         self.other.iter().for_each(|other| other.observe(event));
         let Fact::World(fact) = &event.fact else { return };
         self.shared.supervisor.borrow_mut().observe(event);
-        if matches!((fact, event.process), (WorldFact::ProcessCrashed { .. }, ProcessId::Client(_))) {
+        if matches!((fact, event.process), (WorldFact::ProcessCrashed { .. }, ProcessId::Client(_)))
+        {
             self.crashed.push(event.process);
         }
     }

@@ -1,7 +1,8 @@
 //! Finds the request or the response that starts an outage.
 //!
-//! A short test may send all of its records in one request. A fault that reacted to that request would come too late to affect it, so
-//! the request is held back until the outage's fault has fired.
+//! A short test may send all of its records in one request. A fault that reacted to that request
+//! would come too late to affect it, so the request is held back until the outage's fault has
+//! fired.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -48,7 +49,8 @@ pub(crate) struct PendingOutage {
 #[derive(Debug, Default)]
 pub(crate) struct PendingOutages {
     pub list: Vec<PendingOutage>,
-    /// The topics to which the test writes its input. Such a write starts only an outage that names the topic.
+    /// The topics to which the test writes its input. Such a write starts only an outage that names
+    /// the topic.
     pub input_topics: BTreeSet<String>,
     /// Whether only the instances of an application can start an outage.
     pub ignores_other_clients: bool,
@@ -60,7 +62,8 @@ pub(crate) struct PendingOutages {
     pub has_reader: bool,
     /// The longest session timeout with which a client has joined a group.
     pub session_timeout: Option<Duration>,
-    /// The time of each client's last AddOffsetsToTxn request, unless a later request has continued or ended the transaction.
+    /// The time of each client's last AddOffsetsToTxn request, unless a later request has continued
+    /// or ended the transaction.
     pub unsent_offsets: BTreeMap<ProcessId, Instant>,
 }
 
@@ -78,18 +81,23 @@ pub(super) enum Interception {
 impl PendingOutages {
     /// Returns whether an instance must not run, because it is about to be killed or paused.
     pub fn holds(&self, instance: usize) -> bool {
-        let suspends =
-            |pending: &&PendingOutage| matches!(pending.spec.outage, Outage::ApplicationKilled | Outage::ApplicationPaused);
-        self.list
-            .iter()
-            .filter(suspends)
-            .any(|pending| pending.hit.as_ref().is_some_and(|hit| hit.sender.instance == Some(instance)))
+        let suspends = |pending: &&PendingOutage| {
+            matches!(pending.spec.outage, Outage::ApplicationKilled | Outage::ApplicationPaused)
+        };
+        self.list.iter().filter(suspends).any(|pending| {
+            pending.hit.as_ref().is_some_and(|hit| hit.sender.instance == Some(instance))
+        })
     }
 
     /// Returns the outages that a client may start now.
-    fn candidates(&mut self, sender: Sender, now: Instant) -> impl Iterator<Item = &mut PendingOutage> {
+    fn candidates(
+        &mut self,
+        sender: Sender,
+        now: Instant,
+    ) -> impl Iterator<Item = &mut PendingOutage> {
         let elapsed = self.active_since.map_or(Duration::ZERO, |since| now.since(since));
-        let is_eligible = !self.is_closed && (sender.instance.is_some() || !self.ignores_other_clients);
+        let is_eligible =
+            !self.is_closed && (sender.instance.is_some() || !self.ignores_other_clients);
         self.list.iter_mut().filter(move |pending| is_eligible && pending.spec.from <= elapsed)
     }
 
@@ -105,29 +113,47 @@ impl PendingOutages {
         match request {
             Request::Produce(_) => _ = self.active_since.get_or_insert(now),
             Request::Fetch(_) | Request::ShareFetch(_) => self.has_reader = true,
-            Request::JoinGroup(join) => self.session_timeout = self.session_timeout.max(Some(join.session_timeout)),
+            Request::JoinGroup(join) => {
+                self.session_timeout = self.session_timeout.max(Some(join.session_timeout))
+            }
             _ => {}
         }
         match request.api() {
             ApiKey::AddOffsetsToTxn => _ = self.unsent_offsets.insert(sender.process, now),
-            ApiKey::TxnOffsetCommit | ApiKey::EndTxn | ApiKey::InitProducerId => _ = self.unsent_offsets.remove(&sender.process),
+            ApiKey::TxnOffsetCommit | ApiKey::EndTxn | ApiKey::InitProducerId => {
+                _ = self.unsent_offsets.remove(&sender.process)
+            }
             _ => {}
         }
         if self.list.is_empty() {
             return None;
         }
-        let inputs = if sender.instance.is_some() { BTreeSet::new() } else { self.input_topics.clone() };
+        let inputs =
+            if sender.instance.is_some() { BTreeSet::new() } else { self.input_topics.clone() };
         let mut strongest = None;
         for pending in self.candidates(sender, now) {
-            let Some(topic) = plan.requests().iter().find_map(|request| pending.spec.matching_topic(request, cluster, &inputs))
+            let Some(topic) = plan
+                .requests()
+                .iter()
+                .find_map(|request| pending.spec.matching_topic(request, cluster, &inputs))
             else {
                 continue;
             };
             let is_first = pending.hit.is_none();
-            let is_held = !matches!(pending.spec.event(), ProtocolEvent::AfterWrite | ProtocolEvent::AfterCommit);
+            let is_held = !matches!(
+                pending.spec.event(),
+                ProtocolEvent::AfterWrite | ProtocolEvent::AfterCommit
+            );
             if is_first || is_held {
-                pending.hit.get_or_insert(Hit { sender, broker: cluster.broker_id, api: request.api(), topic, at: now });
-                let is_lost = is_first && matches!(pending.spec.outage, Outage::LeaderCrash | Outage::ClusterDown);
+                pending.hit.get_or_insert(Hit {
+                    sender,
+                    broker: cluster.broker_id,
+                    api: request.api(),
+                    topic,
+                    at: now,
+                });
+                let is_lost = is_first
+                    && matches!(pending.spec.outage, Outage::LeaderCrash | Outage::ClusterDown);
                 strongest = Some(if !is_held {
                     Interception::Send
                 } else if is_lost {
@@ -142,22 +168,47 @@ impl PendingOutages {
     }
 
     /// Returns whether a response with records starts an outage.
-    pub(super) fn observe_response(&mut self, response: &Response, sender: Sender, broker: BrokerId, world: &World) -> bool {
+    pub(super) fn observe_response(
+        &mut self,
+        response: &Response,
+        sender: Sender,
+        broker: BrokerId,
+        world: &World,
+    ) -> bool {
         let Response::Fetch(fetch) = response else { return false };
-        let mut with_records = fetch.partitions.iter().filter(|fetched| !fetched.batches.is_empty()).peekable();
+        let mut with_records =
+            fetch.partitions.iter().filter(|fetched| !fetched.batches.is_empty()).peekable();
         if with_records.peek().is_none() {
             return false;
         }
         let now = world.now();
         self.active_since.get_or_insert(now);
-        let Some(image) = world.node(broker.process()).and_then(|node| Some(node.broker()?.image())) else { return false };
+        let Some(image) =
+            world.node(broker.process()).and_then(|node| Some(node.broker()?.image()))
+        else {
+            return false;
+        };
         let waits_for_fetch = |pending: &&mut PendingOutage| {
-            pending.hit.is_none() && matches!(pending.spec.event(), ProtocolEvent::AfterFetch | ProtocolEvent::NextRecord)
+            pending.hit.is_none()
+                && matches!(
+                    pending.spec.event(),
+                    ProtocolEvent::AfterFetch | ProtocolEvent::NextRecord
+                )
         };
         for pending in self.candidates(sender, now).filter(waits_for_fetch) {
-            let mut topics = with_records.clone().filter_map(|fetched| Some(&image.topic(fetched.partition.topic)?.name));
-            if let Some(topic) = topics.find(|topic| pending.spec.topic.as_ref().is_none_or(|requested| requested == *topic)) {
-                pending.hit = Some(Hit { sender, broker, api: ApiKey::Fetch, topic: Some(topic.clone()), at: now });
+            let mut topics = with_records
+                .clone()
+                .filter_map(|fetched| Some(&image.topic(fetched.partition.topic)?.name));
+            if let Some(topic) = topics.find(|topic| {
+                pending.spec.topic.as_ref().is_none_or(|requested| requested == *topic)
+            }) {
+                pending.hit = Some(Hit {
+                    sender,
+                    broker,
+                    api: ApiKey::Fetch,
+                    topic: Some(topic.clone()),
+                    at: now,
+                });
                 return true;
             }
         }
@@ -166,23 +217,45 @@ impl PendingOutages {
 }
 
 impl SharedState {
-    /// Calls the test, which injects the fault of the outage that has just hit a client. An instance that the fault will kill or pause
-    /// does nothing more until then.
+    /// Calls the test, which injects the fault of the outage that has just hit a client. An
+    /// instance that the fault will kill or pause does nothing more until then.
     pub(super) fn begin_outage(&self, sender: Sender, wake_handle: &WakeHandle) {
         wake_handle.wake();
-        let Some(index) = sender.instance.filter(|index| self.outages.borrow().holds(*index)) else { return };
-        self.supervisor.borrow_mut().instances.get_mut(index).into_iter().for_each(|instance| instance.hold(true));
+        let Some(index) = sender.instance.filter(|index| self.outages.borrow().holds(*index))
+        else {
+            return;
+        };
+        self.supervisor
+            .borrow_mut()
+            .instances
+            .get_mut(index)
+            .into_iter()
+            .for_each(|instance| instance.hold(true));
     }
 }
 
 impl Host {
     /// Parks a request until its outage has begun.
-    pub(super) fn delay_request(&mut self, token: usize, frame: Bytes, (plan, will_be_lost): (&CallPlan, bool), world: &mut World) {
+    pub(super) fn delay_request(
+        &mut self,
+        token: usize,
+        frame: Bytes,
+        (plan, will_be_lost): (&CallPlan, bool),
+        world: &mut World,
+    ) {
         let Some(connection) = self.connections.get_mut(&token) else { return };
         connection.delayed_request = Some(frame);
-        // The verdict must know about these records, so that it notices if the application never resends them.
-        if let (true, [Request::Produce(produce)], Some(number)) = (will_be_lost, plan.requests(), connection.number)
-            && let Some(sends) = self.recording.record_sends(produce, number, connection.client, connection.broker, world)
+        // The verdict must know about these records, so that it notices if the application never
+        // resends them.
+        if let (true, [Request::Produce(produce)], Some(number)) =
+            (will_be_lost, plan.requests(), connection.number)
+            && let Some(sends) = self.recording.record_sends(
+                produce,
+                number,
+                connection.client,
+                connection.broker,
+                world,
+            )
         {
             sends.record_disconnect(connection.client, world);
         }
@@ -191,40 +264,75 @@ impl Host {
 }
 
 impl OutageSpec {
-    /// Returns `None` unless a request starts this outage. Otherwise, returns the topic if the request is a write.
-    fn matching_topic(&self, request: &Request, cluster: &ClusterView<'_>, inputs: &BTreeSet<String>) -> Option<Option<String>> {
-        let is_requested = |topic: &str| self.topic.as_deref().is_none_or(|requested| requested == topic);
+    /// Returns `None` unless a request starts this outage. Otherwise, returns the topic if the
+    /// request is a write.
+    fn matching_topic(
+        &self,
+        request: &Request,
+        cluster: &ClusterView<'_>,
+        inputs: &BTreeSet<String>,
+    ) -> Option<Option<String>> {
+        let is_requested =
+            |topic: &str| self.topic.as_deref().is_none_or(|requested| requested == topic);
         let is_match = match (self.event(), request) {
-            (ProtocolEvent::BeforeWrite | ProtocolEvent::AfterWrite | ProtocolEvent::NextRecord, Request::Produce(produce)) => {
+            (
+                ProtocolEvent::BeforeWrite | ProtocolEvent::AfterWrite | ProtocolEvent::NextRecord,
+                Request::Produce(produce),
+            ) => {
                 if self.outage == Outage::AbortedTransaction && produce.transactional_id.is_none() {
                     return None;
                 }
-                // A write that a client sends to the wrong broker would be rejected even without the outage.
+                // A write that a client sends to the wrong broker would be rejected even without
+                // the outage.
                 let is_writable = |partition: &TopicPartition| {
-                    let metadata =
-                        cluster.image.partition(*partition).filter(|metadata| metadata.leader == Some(cluster.broker_id));
-                    metadata.is_some_and(|metadata| self.outage != Outage::IsolatedLeader || metadata.replicas.len() > 1)
+                    let metadata = cluster
+                        .image
+                        .partition(*partition)
+                        .filter(|metadata| metadata.leader == Some(cluster.broker_id));
+                    metadata.is_some_and(|metadata| {
+                        self.outage != Outage::IsolatedLeader || metadata.replicas.len() > 1
+                    })
                 };
-                let mut topics =
-                    produce.partitions.iter().map(|it| it.partition).filter(is_writable).map(|it| cluster.name(it.topic));
-                return topics.find(|topic| is_requested(topic) && (self.topic.is_some() || !inputs.contains(topic))).map(Some);
+                let mut topics = produce
+                    .partitions
+                    .iter()
+                    .map(|it| it.partition)
+                    .filter(is_writable)
+                    .map(|it| cluster.name(it.topic));
+                return topics
+                    .find(|topic| {
+                        is_requested(topic) && (self.topic.is_some() || !inputs.contains(topic))
+                    })
+                    .map(Some);
             }
-            (ProtocolEvent::BeforeCommit | ProtocolEvent::AfterCommit, Request::OffsetCommit(_) | Request::TxnOffsetCommit(_)) => {
-                request.refers_to_partition(|_| false, |named: &NamedPartition| is_requested(&named.topic))
-            }
+            (
+                ProtocolEvent::BeforeCommit | ProtocolEvent::AfterCommit,
+                Request::OffsetCommit(_) | Request::TxnOffsetCommit(_),
+            ) => request.refers_to_partition(
+                |_| false,
+                |named: &NamedPartition| is_requested(&named.topic),
+            ),
             (ProtocolEvent::BeforeCommit | ProtocolEvent::AfterCommit, Request::EndTxn(end)) => {
                 end.is_commit && self.topic.is_none() && self.outage.accepts_every_event()
             }
-            (ProtocolEvent::BeforeCommit | ProtocolEvent::AfterCommit, Request::ShareAcknowledge(_)) => {
+            (
+                ProtocolEvent::BeforeCommit | ProtocolEvent::AfterCommit,
+                Request::ShareAcknowledge(_),
+            ) => {
                 self.outage.accepts_every_event()
-                    && request.refers_to_partition(|it| is_requested(&cluster.name(it.topic)), |_| false)
+                    && request
+                        .refers_to_partition(|it| is_requested(&cluster.name(it.topic)), |_| false)
             }
             (ProtocolEvent::Heartbeat, Request::Heartbeat(_)) => true,
             // The first heartbeat of the consumer protocol joins the group.
-            (ProtocolEvent::Heartbeat, Request::ConsumerGroupHeartbeat(heartbeat)) => heartbeat.epoch > 0,
+            (ProtocolEvent::Heartbeat, Request::ConsumerGroupHeartbeat(heartbeat)) => {
+                heartbeat.epoch > 0
+            }
             _ => false,
         };
-        // Only a member can be evicted, and a consumer that assigns its partitions itself is no member.
-        (is_match && (self.outage != Outage::MemberEvicted || !request.members().is_empty())).then_some(None)
+        // Only a member can be evicted, and a consumer that assigns its partitions itself is no
+        // member.
+        (is_match && (self.outage != Outage::MemberEvicted || !request.members().is_empty()))
+            .then_some(None)
     }
 }

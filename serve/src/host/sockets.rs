@@ -14,7 +14,8 @@ use crate::limits::is_same_ip;
 use crate::security::sasl::Sasl;
 use crate::socket::Socket;
 
-/// The size in bytes above which a partially received request makes the server check its total buffer usage.
+/// The size in bytes above which a partially received request makes the server check its total
+/// buffer usage.
 const LARGE_REQUEST_BYTES: usize = 1 << 20;
 
 impl Host {
@@ -23,15 +24,20 @@ impl Host {
         let now = self.now();
         for port in &mut self.ports {
             if port.update(world.reachability(ProcessId::Broker(port.broker)), now, &self.poll) {
-                // The simulator closes the connections that it knows about, so only the remaining connections are dropped here.
+                // The simulator closes the connections that it knows about, so only the remaining
+                // connections are dropped here.
                 let broker = port.broker;
-                self.connections.retain(|_, connection| connection.broker != broker || connection.number.is_some());
+                self.connections.retain(|_, connection| {
+                    connection.broker != broker || connection.number.is_some()
+                });
             }
         }
     }
 
     fn accept(&mut self, broker: usize, world: &World) {
-        let Some(port) = self.ports.iter().find(|port| usize::from(port.broker.0) == broker) else { return };
+        let Some(port) = self.ports.iter().find(|port| usize::from(port.broker.0) == broker) else {
+            return;
+        };
         let broker = port.broker;
         // A machine without power accepts no connections, so its clients wait until they time out.
         if world.reachability(ProcessId::Broker(broker)) != Reachable::Yes {
@@ -39,17 +45,28 @@ impl Host {
         }
         let mut accepted = Vec::new();
         for listener in &port.listeners {
-            while let Some(Ok((socket, peer))) = listener.socket.as_ref().map(mio::net::TcpListener::accept) {
+            while let Some(Ok((socket, peer))) =
+                listener.socket.as_ref().map(mio::net::TcpListener::accept)
+            {
                 accepted.push((socket, peer.ip(), listener.instance));
             }
         }
         for (mut socket, peer, instance) in accepted {
             let interest = Interest::READABLE | Interest::WRITABLE;
-            let is_registered = self.poll.registry().register(&mut socket, Token(self.next_connection), interest).is_ok();
+            let is_registered = self
+                .poll
+                .registry()
+                .register(&mut socket, Token(self.next_connection), interest)
+                .is_ok();
             // Disable Nagle's algorithm so that responses are sent immediately.
             let _ = socket.set_nodelay(true);
             if let (true, Ok(local)) = (is_registered, socket.local_addr()) {
-                self.add_connection(Socket::Tcp(socket), (broker, instance), (local.ip(), peer), world);
+                self.add_connection(
+                    Socket::Tcp(socket),
+                    (broker, instance),
+                    (local.ip(), peer),
+                    world,
+                );
             }
         }
     }
@@ -65,7 +82,9 @@ impl Host {
         let token = self.next_connection;
         self.next_connection += 1;
         let Some(limits) = self.settings.limits(broker, world) else { return };
-        let is_same_peer = |existing: &&ClientConnection| existing.broker == broker && is_same_ip(existing.peer, peer);
+        let is_same_peer = |existing: &&ClientConnection| {
+            existing.broker == broker && is_same_ip(existing.peer, peer)
+        };
         // Like Kafka, silently close connections that exceed the per-IP limit.
         if self.connections.values().filter(is_same_peer).count() >= limits.per_ip {
             return;
@@ -73,7 +92,13 @@ impl Host {
         let mut connection = ClientConnection::new(socket, broker, (local, peer), self.now());
         connection.instance = instance;
         connection.sasl = self.security.protocol.has_sasl().then(Sasl::default);
-        match self.security.authority.as_mut().map(|authority| authority.accept(broker, world)).transpose() {
+        match self
+            .security
+            .authority
+            .as_mut()
+            .map(|authority| authority.accept(broker, world))
+            .transpose()
+        {
             Ok(tls) => {
                 connection.tls = tls;
                 self.connections.insert(token, connection);
@@ -98,27 +123,50 @@ impl Host {
         self.events = events;
     }
 
-    /// Continues a connection whose socket is ready. `may_be_closed` is set if the client may have closed its end.
-    pub(super) fn handle_readiness(&mut self, token: usize, is_readable: bool, may_be_closed: bool, world: &mut World) {
+    /// Continues a connection whose socket is ready. `may_be_closed` is set if the client may have
+    /// closed its end.
+    pub(super) fn handle_readiness(
+        &mut self,
+        token: usize,
+        is_readable: bool,
+        may_be_closed: bool,
+        world: &mut World,
+    ) {
         let Some(connection) = self.connections.get_mut(&token) else { return };
         connection.is_readable |= is_readable || may_be_closed;
         // A client that has closed its connection is no longer waiting for a response.
-        let is_disconnected = may_be_closed && connection.pending.is_some() && connection.socket.is_eof();
-        let result = if is_disconnected { Err(DisconnectReason::Disconnected) } else { self.process_requests(token, world) };
+        let is_disconnected =
+            may_be_closed && connection.pending.is_some() && connection.socket.is_eof();
+        let result = if is_disconnected {
+            Err(DisconnectReason::Disconnected)
+        } else {
+            self.process_requests(token, world)
+        };
         self.close_on_error(token, result, world);
-        if self.connections.get(&token).is_some_and(|connection| connection.buffered() > LARGE_REQUEST_BYTES) {
+        if self
+            .connections
+            .get(&token)
+            .is_some_and(|connection| connection.buffered() > LARGE_REQUEST_BYTES)
+        {
             self.limit_buffers(world);
         }
     }
 
-    /// Closes the connections of the clients that have crashed, because the simulator has dropped their ends without a reset.
+    /// Closes the connections of the clients that have crashed, because the simulator has dropped
+    /// their ends without a reset.
     pub(super) fn close_crashed(&mut self, world: &mut World) {
         for process in std::mem::take(&mut self.crashed) {
             let instance = self.instances.iter().position(|instance| instance.process == process);
             let is_affected = |connection: &ClientConnection| {
-                connection.client == process || (instance.is_some() && connection.instance == instance)
+                connection.client == process
+                    || (instance.is_some() && connection.instance == instance)
             };
-            let tokens: Vec<usize> = self.connections.iter().filter(|(_, it)| is_affected(it)).map(|(token, _)| *token).collect();
+            let tokens: Vec<usize> = self
+                .connections
+                .iter()
+                .filter(|(_, it)| is_affected(it))
+                .map(|(token, _)| *token)
+                .collect();
             tokens.into_iter().for_each(|token| self.close_connection(token, world));
         }
     }

@@ -1,6 +1,10 @@
 //! The command, the environment and the directories of an application that Tribunal starts.
 
-#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "an application runs outside the simulation")]
+#![allow(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "an application runs outside the simulation"
+)]
 
 use std::ffi::OsString;
 use std::io::{self, Read as _, Seek as _, SeekFrom};
@@ -31,9 +35,11 @@ pub struct ApplicationOptions {
     pub directory: Option<PathBuf>,
     /// Whether an instance that exits with an error is started again instead of failing the test.
     pub restarts_on_failure: bool,
-    /// Whether an instance whose error fails the test is started again too, so that the test shows the outcome of the records.
+    /// Whether an instance whose error fails the test is started again too, so that the test shows
+    /// the outcome of the records.
     pub continues_after_failure: bool,
-    /// Whether the files that the application creates in its working directory and its temporary directory are private to the run.
+    /// Whether the files that the application creates in its working directory and its temporary
+    /// directory are private to the run.
     pub has_private_files: bool,
     /// Whether the output is also printed to standard error.
     pub prints_output: bool,
@@ -48,7 +54,8 @@ pub(super) struct Application {
 
 impl Application {
     pub fn new(options: ApplicationOptions) -> io::Result<Self> {
-        let application = Self { options, root: tempfile::Builder::new().prefix("tribunal-").tempdir()? };
+        let application =
+            Self { options, root: tempfile::Builder::new().prefix("tribunal-").tempdir()? };
         std::fs::create_dir(application.file("state"))?;
         if application.has_private_working_directory() {
             link_entries(&std::env::current_dir()?, &application.file("work"))?;
@@ -68,10 +75,14 @@ impl Application {
     /// Returns the command that starts an instance.
     pub fn command(&self, instance: &str, bootstrap: &str) -> io::Result<Command> {
         let mut words = self.options.command.iter().map(|word| self.resolve(word));
-        let mut command = Command::new(words.next().ok_or_else(|| io::Error::other("the command is empty"))?);
+        let mut command =
+            Command::new(words.next().ok_or_else(|| io::Error::other("the command is empty"))?);
         command.args(words).stdin(Stdio::null()).env_remove(RUN_TOKEN_VARIABLE);
-        // Python would buffer its output in a file, and lose the buffer when the instance is killed.
-        command.env("PYTHONUNBUFFERED", "1").envs(self.options.variables.iter().map(|(name, value)| (name, value)));
+        // Python would buffer its output in a file, and lose the buffer when the instance is
+        // killed.
+        command
+            .env("PYTHONUNBUFFERED", "1")
+            .envs(self.options.variables.iter().map(|(name, value)| (name, value)));
         command.env("KAFKA_BOOTSTRAP_SERVERS", bootstrap).env("BOOTSTRAP_SERVERS", bootstrap);
         command.env("TRIBUNAL_INSTANCE", instance).env("TRIBUNAL_STATE_DIR", self.file("state"));
         if let Some(directory) = &self.options.directory {
@@ -82,22 +93,31 @@ impl Application {
             std::fs::create_dir_all(&temporary)?;
             command.current_dir(&work).env("PWD", work).env("TMPDIR", &temporary);
             // Kafka Streams keeps its state in this directory and locks it.
-            prepend_variable(&mut command, "JAVA_TOOL_OPTIONS", &format!("\"-Djava.io.tmpdir={}\"", temporary.display()));
+            prepend_variable(
+                &mut command,
+                "JAVA_TOOL_OPTIONS",
+                &format!("\"-Djava.io.tmpdir={}\"", temporary.display()),
+            );
         }
         Ok(command)
     }
 
-    /// Runs a command that examines the application's state. If it fails, returns a clause that ends with its last line of output.
+    /// Runs a command that examines the application's state. If it fails, returns a clause that
+    /// ends with its last line of output.
     pub fn verify(&self, words: &[String]) -> io::Result<Option<String>> {
         let (mut output, start) = (tempfile::tempfile()?, Instant::now());
         let mut command = Command::new(words.first().map_or("", String::as_str));
         command.args(words.iter().skip(1)).env("TRIBUNAL_STATE_DIR", self.file("state"));
-        let mut group = ProcessGroup::start(command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output.try_clone()?))?;
+        let mut group = ProcessGroup::start(
+            command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output.try_clone()?),
+        )?;
         let status = loop {
             match group.exit_status() {
                 Some(status) if status.success() => return Ok(None),
                 Some(status) => break status,
-                None if start.elapsed() > VERIFICATION_TIME_MAX || output.metadata()?.len() > VERIFICATION_OUTPUT_MAX => {
+                None if start.elapsed() > VERIFICATION_TIME_MAX
+                    || output.metadata()?.len() > VERIFICATION_OUTPUT_MAX =>
+                {
                     return Ok(Some("took more than 60 s or printed more than 16 MB".to_owned()));
                 }
                 None => std::thread::sleep(Duration::from_millis(2)),
@@ -108,20 +128,32 @@ impl Application {
         output.seek(SeekFrom::Start(output.metadata()?.len().saturating_sub(500)))?;
         output.read_to_end(&mut bytes)?;
         let text = String::from_utf8_lossy(&bytes);
-        let last_line = text.trim_end().lines().next_back().map(|line| format!(": {}", tribunal_core::event::keys::one_line(line)));
+        let last_line = text
+            .trim_end()
+            .lines()
+            .next_back()
+            .map(|line| format!(": {}", tribunal_core::event::keys::one_line(line)));
         Ok(Some(format!("{}{}", describe_exit(status).0, last_line.unwrap_or_default())))
     }
 
     /// Makes a path absolute if it leads out of the private working directory.
     fn resolve(&self, word: &str) -> OsString {
-        let is_outside = self.has_private_working_directory() && word.starts_with("../") && Path::new(word).exists();
-        std::path::absolute(word).ok().filter(|_| is_outside).map_or_else(|| word.into(), PathBuf::into_os_string)
+        let is_outside = self.has_private_working_directory()
+            && word.starts_with("../")
+            && Path::new(word).exists();
+        std::path::absolute(word)
+            .ok()
+            .filter(|_| is_outside)
+            .map_or_else(|| word.into(), PathBuf::into_os_string)
     }
 }
 
 /// Puts `value` and a space before the value that a command would otherwise get for a variable.
 pub(crate) fn prepend_variable(command: &mut Command, name: &str, value: &str) {
-    let own = command.get_envs().find(|(key, _)| *key == name).and_then(|(_, value)| value.map(ToOwned::to_owned));
+    let own = command
+        .get_envs()
+        .find(|(key, _)| *key == name)
+        .and_then(|(_, value)| value.map(ToOwned::to_owned));
     let mut combined = OsString::from(value);
     if let Some(rest) = own.or_else(|| std::env::var_os(name)) {
         combined.extend([" ".into(), rest]);

@@ -1,4 +1,5 @@
-//! One instance of an application, whose operating system processes follow the state of its simulated process.
+//! One instance of an application, whose operating system processes follow the state of its
+//! simulated process.
 
 use std::io::Write as _;
 use std::sync::Arc;
@@ -19,7 +20,8 @@ use crate::lockstep::{Brokers, Lockstep, ProcessTree};
 
 /// The time between SIGTERM and SIGKILL, which is the default of Kubernetes.
 pub(crate) const GRACE_PERIOD: Duration = Duration::from_secs(30);
-/// The delay before a failed instance is started again. The delay grows with each failure, up to [`RESTART_DELAY_MAX`].
+/// The delay before a failed instance is started again. The delay grows with each failure, up to
+/// [`RESTART_DELAY_MAX`].
 const RESTART_DELAY: Duration = Duration::from_secs(1);
 const RESTART_DELAY_MAX: Duration = Duration::from_secs(10);
 /// The longest time for which the requests of an instance that has exited are still read.
@@ -99,9 +101,11 @@ impl Running {
         self.is_paused || self.is_held
     }
 
-    /// Suspends or resumes the processes to match the flags. In simulated time, a suspended instance simply takes no steps.
+    /// Suspends or resumes the processes to match the flags. In simulated time, a suspended
+    /// instance simply takes no steps.
     fn apply_suspension(&self) -> bool {
-        self.tree.is_some() || self.group.signal(if self.is_suspended() { Signal::Pause } else { Signal::Resume })
+        self.tree.is_some()
+            || self.group.signal(if self.is_suspended() { Signal::Pause } else { Signal::Resume })
     }
 }
 
@@ -118,7 +122,8 @@ pub(crate) struct Instance {
     is_retired: bool,
     running: Option<Running>,
     restart_at: Option<Instant>,
-    /// The time of the last start or stop that did not result from a failure. An instance that keeps failing must not prolong a test.
+    /// The time of the last start or stop that did not result from a failure. An instance that
+    /// keeps failing must not prolong a test.
     changed_at: Instant,
     starts: u32,
     failures: u64,
@@ -128,7 +133,11 @@ pub(crate) struct Instance {
 }
 
 impl Instance {
-    pub(super) fn new(name: String, process: ProcessId, (index, application): (usize, &Application)) -> std::io::Result<Self> {
+    pub(super) fn new(
+        name: String,
+        process: ProcessId,
+        (index, application): (usize, &Application),
+    ) -> std::io::Result<Self> {
         let output = Output::create(&application.file(&format!("{name}.log")))?;
         Ok(Self {
             name,
@@ -156,13 +165,23 @@ impl Instance {
             Some(running) if running.kill_at.is_some() => "stopping",
             Some(_) => "running",
         };
-        let (name, exit, output) = (self.name.clone(), self.last_exit.clone(), self.output.tail.iter().cloned().collect());
-        InstanceDescription { name, state, pid: self.running.as_ref().map(|it| it.group.id()), starts: self.starts, exit, output }
+        let (name, exit, output) =
+            (self.name.clone(), self.last_exit.clone(), self.output.tail.iter().cloned().collect());
+        InstanceDescription {
+            name,
+            state,
+            pid: self.running.as_ref().map(|it| it.group.id()),
+            starts: self.starts,
+            exit,
+            output,
+        }
     }
 
     /// Returns whether the instance is running or about to start.
     pub fn is_active(&self) -> bool {
-        self.running.is_some() || self.restart_at.is_some() || self.changes.contains(&Change::RequestStart)
+        self.running.is_some()
+            || self.restart_at.is_some()
+            || self.changes.contains(&Change::RequestStart)
     }
 
     /// Returns whether the host has yet to apply a change.
@@ -190,7 +209,8 @@ impl Instance {
         self.running.as_ref().is_some_and(|running| running.is_paused)
     }
 
-    /// Suspends the instance between the request that starts an outage and the outage's fault, or releases it.
+    /// Suspends the instance between the request that starts an outage and the outage's fault, or
+    /// releases it.
     pub fn hold(&mut self, is_held: bool) {
         if let Some(running) = self.running.as_mut().filter(|running| running.is_held != is_held) {
             running.is_held = is_held;
@@ -204,8 +224,11 @@ impl Instance {
             return Some(world.now().plus(Duration(100)));
         }
         let Some(running) = &self.running else { return self.restart_at };
-        let step =
-            running.tree.as_ref().filter(|_| !running.is_suspended()).and_then(|tree| tree.next_step(&world.clock(self.process)));
+        let step = running
+            .tree
+            .as_ref()
+            .filter(|_| !running.is_suspended())
+            .and_then(|tree| tree.next_step(&world.clock(self.process)));
         step.into_iter().chain(running.kill_at).min()
     }
 
@@ -217,21 +240,36 @@ impl Instance {
         for change in std::mem::take(&mut self.changes) {
             self.apply(change, context);
         }
-        if self.running.as_ref().and_then(|running| running.kill_at).is_some_and(|at| at <= context.now) {
-            context.problems.warnings.insert(format!("{} did not exit within {GRACE_PERIOD} of SIGTERM and was killed", self.name));
+        if self
+            .running
+            .as_ref()
+            .and_then(|running| running.kill_at)
+            .is_some_and(|at| at <= context.now)
+        {
+            context.problems.warnings.insert(format!(
+                "{} did not exit within {GRACE_PERIOD} of SIGTERM and was killed",
+                self.name
+            ));
             self.end("was killed after its grace period".to_owned(), true, context);
         }
     }
 
     fn apply(&mut self, change: Change, context: &mut Context<'_>) {
-        let is_up = context.world.processes().any(|(process, is_up)| process == self.process && is_up);
+        let is_up =
+            context.world.processes().any(|(process, is_up)| process == self.process && is_up);
         match change {
-            Change::RequestStart | Change::Reserve if !is_up && !context.world.has_ended(self.process) => self.changes.push(change),
+            Change::RequestStart | Change::Reserve
+                if !is_up && !context.world.has_ended(self.process) =>
+            {
+                self.changes.push(change)
+            }
             Change::RequestStart => {
                 context.world.change_external(self.process, ExternalChange::Start);
                 self.start(context);
             }
-            Change::Reserve => context.world.change_external(self.process, ExternalChange::Exit { error: None }),
+            Change::Reserve => {
+                context.world.change_external(self.process, ExternalChange::Exit { error: None })
+            }
             Change::RequestStop => {
                 self.restart_at = None;
                 if self.running.as_ref().is_some_and(|running| running.kill_at.is_none()) {
@@ -256,7 +294,9 @@ impl Instance {
                 let Some(running) = &mut self.running else { return };
                 running.is_paused = change == Change::Pause;
                 if !running.apply_suspension() {
-                    context.problems.fatal.get_or_insert_with(|| Fatal::Setup("this platform cannot pause a process".to_owned()));
+                    context.problems.fatal.get_or_insert_with(|| {
+                        Fatal::Setup("this platform cannot pause a process".to_owned())
+                    });
                 }
             }
         }
@@ -271,47 +311,74 @@ impl Instance {
             Ok((group, tree)) => {
                 (self.starts, self.is_signaled) = (self.starts + 1, false);
                 self.changed_at = if is_after_failure { self.changed_at } else { context.now };
-                self.running = Some(Running { group, tree, is_paused: false, is_held: false, kill_at: None, exited_at: None });
+                self.running = Some(Running {
+                    group,
+                    tree,
+                    is_paused: false,
+                    is_held: false,
+                    kill_at: None,
+                    exited_at: None,
+                });
             }
             Err(reason) => context.problems.fatal = Some(reason),
         }
     }
 
-    fn spawn(&self, context: &mut Context<'_>) -> Result<(ProcessGroup, Option<ProcessTree>), Fatal> {
+    fn spawn(
+        &self,
+        context: &mut Context<'_>,
+    ) -> Result<(ProcessGroup, Option<ProcessTree>), Fatal> {
         let application = context.application;
         let program = application.options.command.first().map_or("", String::as_str);
-        let cannot_start = |error: std::io::Error| Fatal::Setup(format!("cannot start `{program}`: {error}"));
-        let mut command = application.command(&self.name, self.bootstrap.as_deref().unwrap_or_default()).map_err(cannot_start)?;
-        command.stdout(self.output.writer().map_err(cannot_start)?).stderr(self.output.writer().map_err(cannot_start)?);
+        let cannot_start =
+            |error: std::io::Error| Fatal::Setup(format!("cannot start `{program}`: {error}"));
+        let mut command = application
+            .command(&self.name, self.bootstrap.as_deref().unwrap_or_default())
+            .map_err(cannot_start)?;
+        command
+            .stdout(self.output.writer().map_err(cannot_start)?)
+            .stderr(self.output.writer().map_err(cannot_start)?);
         let Some(lockstep) = context.lockstep.as_deref_mut() else {
             return Ok((ProcessGroup::start(&mut command).map_err(cannot_start)?, None));
         };
         let socket = application.file(&format!("{}.sock", self.name));
-        let mut tree = ProcessTree::prepare(&mut command, &socket, lockstep).map_err(Fatal::Unsupported)?;
-        let group = tree.start(lockstep, || ProcessGroup::start(&mut command), ProcessGroup::id).map_err(cannot_start)?;
+        let mut tree =
+            ProcessTree::prepare(&mut command, &socket, lockstep).map_err(Fatal::Unsupported)?;
+        let group = tree
+            .start(lockstep, || ProcessGroup::start(&mut command), ProcessGroup::id)
+            .map_err(cannot_start)?;
         Ok((group, Some(tree)))
     }
 
     fn terminate(&mut self, context: &mut Context<'_>) {
-        let Some(running) = self.running.as_mut().filter(|running| running.kill_at.is_none()) else { return };
+        let Some(running) = self.running.as_mut().filter(|running| running.kill_at.is_none())
+        else {
+            return;
+        };
         running.kill_at = Some(context.now.plus(GRACE_PERIOD));
         match &mut running.tree {
             Some(tree) => tree.terminate(),
             None if running.group.signal(Signal::Terminate) => {}
             None => {
-                context
-                    .problems
-                    .warnings
-                    .insert("instances were killed instead of stopped, because Windows has no SIGTERM".to_owned());
+                context.problems.warnings.insert(
+                    "instances were killed instead of stopped, because Windows has no SIGTERM"
+                        .to_owned(),
+                );
                 self.end("was killed".to_owned(), true, context);
             }
         }
     }
 
-    /// Lets the instance run until it waits again, if it is due in simulated time. Returns whether it ran.
+    /// Lets the instance run until it waits again, if it is due in simulated time. Returns whether
+    /// it ran.
     pub(super) fn step(&mut self, brokers: &mut dyn Brokers, context: &mut Context<'_>) -> bool {
-        let Some(running) = self.running.as_mut().filter(|running| !running.is_suspended()) else { return false };
-        let Some((tree, lockstep)) = running.tree.as_mut().zip(context.lockstep.as_deref_mut()) else { return false };
+        let Some(running) = self.running.as_mut().filter(|running| !running.is_suspended()) else {
+            return false;
+        };
+        let Some((tree, lockstep)) = running.tree.as_mut().zip(context.lockstep.as_deref_mut())
+        else {
+            return false;
+        };
         let clock = context.world.clock(self.process);
         if tree.next_step(&clock).is_none_or(|due| due > context.now) {
             return false;
@@ -326,7 +393,11 @@ impl Instance {
     /// Reads the new output, and handles the exit of the instance.
     pub(super) fn check(&mut self, has_connections: &dyn Fn() -> bool, context: &mut Context<'_>) {
         self.read_output(false, context);
-        let Some(running) = self.running.as_mut().filter(|it| it.tree.as_ref().is_none_or(ProcessTree::has_exited)) else { return };
+        let Some(running) =
+            self.running.as_mut().filter(|it| it.tree.as_ref().is_none_or(ProcessTree::has_exited))
+        else {
+            return;
+        };
         let Some(status) = running.group.exit_status() else { return };
         // Requests that the instance sent before its exit may still be waiting in its sockets.
         if running.tree.is_none()
@@ -342,12 +413,25 @@ impl Instance {
             self.read_output(true, context);
             self.failures += 1;
             let is_accepted = context.application.options.restarts_on_failure;
-            if (is_accepted || context.application.options.continues_after_failure) && !is_stopping {
-                self.restart_at = Some(context.now.plus(Duration(RESTART_DELAY.0 * self.failures).min(RESTART_DELAY_MAX)));
+            if (is_accepted || context.application.options.continues_after_failure) && !is_stopping
+            {
+                self.restart_at = Some(
+                    context
+                        .now
+                        .plus(Duration(RESTART_DELAY.0 * self.failures).min(RESTART_DELAY_MAX)),
+                );
             }
-            let (instance, output) = (self.name.clone(), self.output.tail.iter().cloned().collect());
+            let (instance, output) =
+                (self.name.clone(), self.output.tail.iter().cloned().collect());
             let (at, step) = (context.now, context.world.next_step());
-            context.problems.failures.push(InstanceFailure { instance, exit: exit.clone(), at, step, output, is_accepted });
+            context.problems.failures.push(InstanceFailure {
+                instance,
+                exit: exit.clone(),
+                at,
+                step,
+                output,
+                is_accepted,
+            });
         }
         self.end(exit, is_clean, context);
     }
@@ -365,15 +449,26 @@ impl Instance {
         self.output.read_lines(is_complete, &mut |line| {
             if context.application.options.prints_output {
                 // The test continues even if standard error is closed.
-                let _ = writeln!(std::io::stderr(), "{} {} | {}", context.now, self.name, one_line(line));
+                let _ = writeln!(
+                    std::io::stderr(),
+                    "{} {} | {}",
+                    context.now,
+                    self.name,
+                    one_line(line)
+                );
             }
             self.logged_lines = self.logged_lines.saturating_add(1);
             let line = match self.logged_lines.cmp(&LOGGED_LINES_MAX) {
                 std::cmp::Ordering::Less => line.to_owned(),
-                std::cmp::Ordering::Equal => format!("(the trace omits the output after {LOGGED_LINES_MAX} lines)"),
+                std::cmp::Ordering::Equal => {
+                    format!("(the trace omits the output after {LOGGED_LINES_MAX} lines)")
+                }
                 std::cmp::Ordering::Greater => return,
             };
-            context.world.emit_client_event(self.process, ClientFact::ServiceLogged { line: Arc::new(line) });
+            context.world.emit_client_event(
+                self.process,
+                ClientFact::ServiceLogged { line: Arc::new(line) },
+            );
         });
     }
 }

@@ -1,8 +1,10 @@
 //! Starts the instances of an application and applies faults to them.
 //!
-//! Each instance has a simulated process with the same name. Faults act on that process like on any other, and the instance follows
-//! its events: a crash sends SIGKILL, a shutdown sends SIGTERM, and a pause sends SIGSTOP. In the other direction, the exit of an
-//! instance ends its simulated process. Scenarios, random faults, outages and the control API therefore need no separate faults.
+//! Each instance has a simulated process with the same name. Faults act on that process like on any
+//! other, and the instance follows its events: a crash sends SIGKILL, a shutdown sends SIGTERM, and
+//! a pause sends SIGSTOP. In the other direction, the exit of an instance ends its simulated
+//! process. Scenarios, random faults, outages and the control API therefore need no separate
+//! faults.
 
 mod application;
 mod instance;
@@ -61,7 +63,8 @@ pub(crate) enum Fatal {
     Unsupported(String),
 }
 
-/// The applications and instances of a cluster. The host updates them, and the test requests changes.
+/// The applications and instances of a cluster. The host updates them, and the test requests
+/// changes.
 #[derive(Debug, Default)]
 pub(crate) struct Supervisor {
     applications: Vec<Application>,
@@ -87,10 +90,13 @@ impl Supervisor {
         self.applications.iter().position(|application| application.options.name == name)
     }
 
-    /// Runs a command in the environment of the first application's instances, in real time. Returns a clause if the command fails.
+    /// Runs a command in the environment of the first application's instances, in real time.
+    /// Returns a clause if the command fails.
     pub fn verify(&self, command: &[String]) -> Option<String> {
         let application = self.applications.first().filter(|_| !command.is_empty())?;
-        application.verify(command).unwrap_or_else(|error| Some(format!("cannot be started: {error}")))
+        application
+            .verify(command)
+            .unwrap_or_else(|error| Some(format!("cannot be started: {error}")))
     }
 
     pub fn application_name(&self, application: usize) -> &str {
@@ -99,7 +105,9 @@ impl Supervisor {
 
     /// Returns the instances of one application, or of all applications.
     pub fn instances_of(&self, application: Option<usize>) -> impl Iterator<Item = &Instance> {
-        self.instances.iter().filter(move |instance| application.is_none_or(|index| instance.application == index))
+        self.instances
+            .iter()
+            .filter(move |instance| application.is_none_or(|index| instance.application == index))
     }
 
     /// Returns the application of an instance.
@@ -107,8 +115,15 @@ impl Supervisor {
         Some(self.instances.get(instance)?.application)
     }
 
-    /// Adds an instance, or finds the one with this name. Unless `starts` is set, a new instance stays down until a fault starts it.
-    pub fn add_instance(&mut self, application: usize, name: &str, process: ProcessId, starts: bool) -> std::io::Result<()> {
+    /// Adds an instance, or finds the one with this name. Unless `starts` is set, a new instance
+    /// stays down until a fault starts it.
+    pub fn add_instance(
+        &mut self,
+        application: usize,
+        name: &str,
+        process: ProcessId,
+        starts: bool,
+    ) -> std::io::Result<()> {
         if !self.instances.iter().any(|instance| instance.name == name) {
             let owner = self.applications.get(application).ok_or(std::io::ErrorKind::NotFound)?;
             let mut instance = Instance::new(name.to_owned(), process, (application, owner))?;
@@ -126,8 +141,12 @@ impl Supervisor {
 
     /// Stops the instances of one application, or of all applications.
     pub fn stop_all(&mut self, application: Option<usize>) {
-        let is_selected = |instance: &&mut Instance| application.is_none_or(|index| instance.application == index);
-        for instance in self.instances.iter_mut().filter(is_selected).filter(|instance| instance.needs_stop()) {
+        let is_selected = |instance: &&mut Instance| {
+            application.is_none_or(|index| instance.application == index)
+        };
+        for instance in
+            self.instances.iter_mut().filter(is_selected).filter(|instance| instance.needs_stop())
+        {
             instance.changes.push(Change::RequestStop);
         }
     }
@@ -138,7 +157,8 @@ impl Supervisor {
 
     /// Returns whether an instance has failed the test.
     pub fn has_failed(&self) -> bool {
-        self.problems.fatal.is_some() || self.problems.failures.iter().any(|failure| !failure.is_accepted)
+        self.problems.fatal.is_some()
+            || self.problems.failures.iter().any(|failure| !failure.is_accepted)
     }
 
     /// Returns whether a run in simulated time cannot continue.
@@ -148,7 +168,11 @@ impl Supervisor {
 
     /// Removes and returns the reason why an instance could not be started.
     pub fn take_start_error(&mut self) -> Option<String> {
-        let Some(Fatal::Setup(reason)) = self.problems.fatal.take_if(|fatal| matches!(fatal, Fatal::Setup(_))) else { return None };
+        let Some(Fatal::Setup(reason)) =
+            self.problems.fatal.take_if(|fatal| matches!(fatal, Fatal::Setup(_)))
+        else {
+            return None;
+        };
         Some(reason)
     }
 
@@ -164,19 +188,25 @@ impl Supervisor {
         self.problems.fatal = None;
     }
 
-    /// Returns the time at which a fault or the test last started or stopped an instance. The time is `now` during such a change.
+    /// Returns the time at which a fault or the test last started or stopped an instance. The time
+    /// is `now` during such a change.
     pub fn last_change(&self, now: Instant) -> Instant {
         self.instances.iter().map(|instance| instance.last_change(now)).max().unwrap_or_default()
     }
 
     fn request(&mut self, name: &str, change: Option<Change>) {
-        self.instances.iter_mut().filter(|instance| instance.name == name).for_each(|instance| instance.changes.extend(change));
+        self.instances
+            .iter_mut()
+            .filter(|instance| instance.name == name)
+            .for_each(|instance| instance.changes.extend(change));
     }
 
     pub fn observe(&mut self, event: &Event) {
         let Fact::World(fact) = &event.fact else { return };
         // A new instance is started by its request, even if its simulated process starts first.
-        let is_known = |instance: &&mut Instance| instance.process == event.process && instance.bootstrap.is_some();
+        let is_known = |instance: &&mut Instance| {
+            instance.process == event.process && instance.bootstrap.is_some()
+        };
         if let Some(instance) = self.instances.iter_mut().find(is_known) {
             instance.changes.extend(Change::from_fact(fact));
         }
@@ -195,12 +225,21 @@ impl Supervisor {
     /// Lets an instance run if it is due in simulated time. Returns whether it ran.
     pub fn step(&mut self, index: usize, world: &mut World, brokers: &mut dyn Brokers) -> bool {
         let now = world.now();
-        self.with_instance(index, world, now, |instance, context| instance.step(brokers, context)).unwrap_or(false)
+        self.with_instance(index, world, now, |instance, context| instance.step(brokers, context))
+            .unwrap_or(false)
     }
 
     /// Reads the output of an instance, and handles its exit.
-    pub fn check(&mut self, index: usize, world: &mut World, now: Instant, has_connections: &dyn Fn() -> bool) {
-        self.with_instance(index, world, now, |instance, context| instance.check(has_connections, context));
+    pub fn check(
+        &mut self,
+        index: usize,
+        world: &mut World,
+        now: Instant,
+        has_connections: &dyn Fn() -> bool,
+    ) {
+        self.with_instance(index, world, now, |instance, context| {
+            instance.check(has_connections, context)
+        });
     }
 
     fn with_instance<T>(
@@ -214,7 +253,13 @@ impl Supervisor {
         let application = self.applications.get(instance.application)?;
         Some(action(
             instance,
-            &mut Context { world, application, lockstep: self.lockstep.as_mut(), problems: &mut self.problems, now },
+            &mut Context {
+                world,
+                application,
+                lockstep: self.lockstep.as_mut(),
+                problems: &mut self.problems,
+                now,
+            },
         ))
     }
 }

@@ -1,6 +1,7 @@
 //! Collects the standard output and the standard error of an instance.
 //!
-//! The output goes to a file, because an instance that filled a pipe would block, and in simulated time it would block the simulator.
+//! The output goes to a file, because an instance that filled a pipe would block, and in simulated
+//! time it would block the simulator.
 
 use std::collections::VecDeque;
 use std::fs::File;
@@ -28,21 +29,30 @@ pub(super) struct Output {
 impl Output {
     pub fn create(path: &Path) -> io::Result<Self> {
         let writer = File::options().append(true).create(true).open(path)?;
-        Ok(Self { writer, reader: File::open(path)?, position: 0, partial_line: Vec::new(), tail: VecDeque::new() })
+        Ok(Self {
+            writer,
+            reader: File::open(path)?,
+            position: 0,
+            partial_line: Vec::new(),
+            tail: VecDeque::new(),
+        })
     }
 
     pub fn writer(&self) -> io::Result<File> {
         self.writer.try_clone()
     }
 
-    /// Passes each new line to `on_line`. If `is_complete` is set, a last line without a terminator counts too.
+    /// Passes each new line to `on_line`. If `is_complete` is set, a last line without a terminator
+    /// counts too.
     pub fn read_lines(&mut self, is_complete: bool, on_line: &mut dyn FnMut(&str)) {
         let mut buffer = [0; 4_096];
         // The limit keeps an instance that writes without a pause from starving the cluster.
         let limit = self.position + FILE_MAX;
         while let Ok(count @ 1..) = self.reader.read(&mut buffer) {
             self.position += count as u64;
-            for part in buffer.get(..count).unwrap_or_default().split_inclusive(|byte| *byte == b'\n') {
+            for part in
+                buffer.get(..count).unwrap_or_default().split_inclusive(|byte| *byte == b'\n')
+            {
                 let room = LINE_MAX.saturating_sub(self.partial_line.len());
                 self.partial_line.extend_from_slice(part.get(..room).unwrap_or(part));
                 if part.ends_with(b"\n") {
@@ -56,7 +66,9 @@ impl Output {
         if is_complete && !self.partial_line.is_empty() {
             self.end_line(on_line);
         }
-        if self.position >= FILE_MAX && self.writer.set_len(0).and_then(|()| self.reader.rewind()).is_ok() {
+        if self.position >= FILE_MAX
+            && self.writer.set_len(0).and_then(|()| self.reader.rewind()).is_ok()
+        {
             self.position = 0;
         }
     }
@@ -80,7 +92,8 @@ fn without_colors(line: &str) -> String {
     let mut parts = line.split("\x1b[");
     let mut text = parts.next().unwrap_or_default().to_owned();
     for part in parts {
-        match part.trim_start_matches(|it: char| it.is_ascii_digit() || it == ';').strip_prefix('m') {
+        match part.trim_start_matches(|it: char| it.is_ascii_digit() || it == ';').strip_prefix('m')
+        {
             Some(rest) => text.push_str(rest),
             None => text.extend(["\x1b[", part]),
         }
@@ -93,6 +106,9 @@ fn without_colors(line: &str) -> String {
 mod tests {
     #[test]
     fn only_color_sequences_are_removed() {
-        assert_eq!(super::without_colors("\x1b[1;32mINFO\x1b[0m ready\x1b[2J \n"), "INFO ready\x1b[2J");
+        assert_eq!(
+            super::without_colors("\x1b[1;32mINFO\x1b[0m ready\x1b[2J \n"),
+            "INFO ready\x1b[2J"
+        );
     }
 }

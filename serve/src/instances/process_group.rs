@@ -1,8 +1,8 @@
 //! The operating system processes of one instance.
 //!
-//! Invariant: no process outlives Tribunal. On Unix, the leader of each process group is a shell that kills the group when its pipe
-//! from Tribunal closes, which also happens if Tribunal is killed. That leader also reserves the group's ID, so a signal cannot reach
-//! an unrelated process.
+//! Invariant: no process outlives Tribunal. On Unix, the leader of each process group is a shell
+//! that kills the group when its pipe from Tribunal closes, which also happens if Tribunal is
+//! killed. That leader also reserves the group's ID, so a signal cannot reach an unrelated process.
 
 use std::io;
 use std::process::{Child, Command, ExitStatus};
@@ -40,8 +40,12 @@ impl ProcessGroup {
         use std::process::Stdio;
 
         let mut shell = Command::new("/bin/sh");
-        shell.args(["-c", "trap '' HUP INT TERM; read -r _; kill -s KILL 0"]).env_clear().process_group(0);
-        let mut guardian = shell.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
+        shell
+            .args(["-c", "trap '' HUP INT TERM; read -r _; kill -s KILL 0"])
+            .env_clear()
+            .process_group(0);
+        let mut guardian =
+            shell.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
         match command.process_group(guardian.id().cast_signed()).spawn() {
             Ok(child) => Ok(Self { child, guardian }),
             Err(error) => {

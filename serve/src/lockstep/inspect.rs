@@ -4,7 +4,8 @@ use std::fs;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
-/// The number of bytes at the start of an executable that hold its program headers, its interpreter and its notes.
+/// The number of bytes at the start of an executable that hold its program headers, its interpreter
+/// and its notes.
 const HEADER_BYTES: u64 = 1 << 14;
 /// The name and the type of the note in which the Go linker stores a build ID.
 const GO_NOTE: &[u8] = b"\x04\0\0\0Go\0\0";
@@ -28,12 +29,15 @@ impl Obstacle {
             Self::Go => "is a Go program, which bypasses libc",
             Self::Static => "is statically linked, so no library can be preloaded into it",
             Self::OtherLibc => "does not use the 64-bit glibc",
-            Self::ClearedEnvironment => "was started without the variables LD_PRELOAD and TRIBUNAL_LOCKSTEP",
+            Self::ClearedEnvironment => {
+                "was started without the variables LD_PRELOAD and TRIBUNAL_LOCKSTEP"
+            }
         }
     }
 }
 
-/// Examines an executable. Returns `None` if the library can control it, or if it is not a readable ELF file.
+/// Examines an executable. Returns `None` if the library can control it, or if it is not a readable
+/// ELF file.
 pub(super) fn executable_obstacle(path: &Path) -> Option<Obstacle> {
     let mut bytes = Vec::new();
     fs::File::open(path).ok()?.take(HEADER_BYTES).read_to_end(&mut bytes).ok()?;
@@ -49,7 +53,11 @@ pub(super) fn executable_obstacle(path: &Path) -> Option<Obstacle> {
     }
     let first = usize::try_from(u64::from_le_bytes(*bytes.get(32..)?.first_chunk()?)).ok()?;
     let count = usize::from(u16::from_le_bytes(*bytes.get(56..)?.first_chunk()?));
-    let has_interpreter = bytes.get(first..)?.chunks(56).take(count).any(|header| header.starts_with(&PT_INTERP.to_le_bytes()));
+    let has_interpreter = bytes
+        .get(first..)?
+        .chunks(56)
+        .take(count)
+        .any(|header| header.starts_with(&PT_INTERP.to_le_bytes()));
     (!has_interpreter).then_some(Obstacle::Static)
 }
 
@@ -58,21 +66,29 @@ pub(super) fn find_executable(program: &Path) -> Option<PathBuf> {
     if program.components().count() > 1 {
         return Some(program.to_owned());
     }
-    std::env::split_paths(&std::env::var_os("PATH")?).map(|directory| directory.join(program)).find(|path| path.is_file())
+    std::env::split_paths(&std::env::var_os("PATH")?)
+        .map(|directory| directory.join(program))
+        .find(|path| path.is_file())
 }
 
 fn process_file(pid: u32, name: &str) -> PathBuf {
     format!("/proc/{pid}/{name}").into()
 }
 
-/// Examines the program that a process is running. `has_started` says that the process has had time to load its program.
+/// Examines the program that a process is running. `has_started` says that the process has had time
+/// to load its program.
 pub(super) fn process_obstacle(pid: u32, has_started: bool) -> Option<Obstacle> {
     executable_obstacle(&process_file(pid, "exe")).or_else(|| {
-        // The environment also appears empty while the process starts or exits, when it does not sleep.
-        let environment =
-            fs::read(process_file(pid, "environ")).ok().filter(|bytes| !bytes.is_empty() || (has_started && is_sleeping(pid)))?;
-        let has = |name: &[u8]| environment.split(|byte| *byte == 0).any(|variable| variable.starts_with(name));
-        (!has(b"LD_PRELOAD=") || !has(b"TRIBUNAL_LOCKSTEP=")).then_some(Obstacle::ClearedEnvironment)
+        // The environment also appears empty while the process starts or exits, when it does not
+        // sleep.
+        let environment = fs::read(process_file(pid, "environ"))
+            .ok()
+            .filter(|bytes| !bytes.is_empty() || (has_started && is_sleeping(pid)))?;
+        let has = |name: &[u8]| {
+            environment.split(|byte| *byte == 0).any(|variable| variable.starts_with(name))
+        };
+        (!has(b"LD_PRELOAD=") || !has(b"TRIBUNAL_LOCKSTEP="))
+            .then_some(Obstacle::ClearedEnvironment)
     })
 }
 
@@ -81,19 +97,27 @@ pub(super) fn is_sleeping(pid: u32) -> bool {
 }
 
 pub(super) fn program_name(pid: u32) -> String {
-    fs::read_to_string(process_file(pid, "comm")).map_or_else(|_| "a process".to_owned(), |name| format!("`{}`", name.trim_end()))
+    fs::read_to_string(process_file(pid, "comm"))
+        .map_or_else(|_| "a process".to_owned(), |name| format!("`{}`", name.trim_end()))
 }
 
 /// The fields of `/proc/PID/stat`, starting with the state.
 fn status_fields(pid: u32) -> Vec<String> {
-    let text = fs::read(process_file(pid, "stat")).map(|bytes| String::from_utf8_lossy(&bytes).into_owned()).unwrap_or_default();
-    text.rsplit_once(") ").map(|(_, fields)| fields.split(' ').map(str::to_owned).collect()).unwrap_or_default()
+    let text = fs::read(process_file(pid, "stat"))
+        .map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
+        .unwrap_or_default();
+    text.rsplit_once(") ")
+        .map(|(_, fields)| fields.split(' ').map(str::to_owned).collect())
+        .unwrap_or_default()
 }
 
-/// Returns whether every thread of a process has exited, so that its files are closed and its parent can collect its status.
+/// Returns whether every thread of a process has exited, so that its files are closed and its
+/// parent can collect its status.
 pub(super) fn has_exited(pid: u32) -> bool {
     let fields = status_fields(pid);
-    fields.first().is_none_or(|state| ["Z", "X"].contains(&state.as_str()) && fields.get(17).is_some_and(|threads| threads == "1"))
+    fields.first().is_none_or(|state| {
+        ["Z", "X"].contains(&state.as_str()) && fields.get(17).is_some_and(|threads| threads == "1")
+    })
 }
 
 /// Returns the processor time that a process has used, in ticks.

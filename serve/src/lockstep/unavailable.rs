@@ -26,7 +26,12 @@ impl ProcessTree {
         Err(super::unavailability().unwrap_or_default().to_owned())
     }
 
-    pub fn start<P>(&mut self, _: &mut Lockstep, _: impl FnOnce() -> io::Result<P>, _: fn(&P) -> u32) -> io::Result<P> {
+    pub fn start<P>(
+        &mut self,
+        _: &mut Lockstep,
+        _: impl FnOnce() -> io::Result<P>,
+        _: fn(&P) -> u32,
+    ) -> io::Result<P> {
         match *self {}
     }
 
@@ -42,7 +47,12 @@ impl ProcessTree {
         match *self {}
     }
 
-    pub fn step(&mut self, _: (&str, &Clock, &World), _: &mut Lockstep, _: &mut dyn Brokers) -> Result<(), String> {
+    pub fn step(
+        &mut self,
+        _: (&str, &Clock, &World),
+        _: &mut Lockstep,
+        _: &mut dyn Brokers,
+    ) -> Result<(), String> {
         match *self {}
     }
 }

@@ -18,7 +18,8 @@ pub struct ExpectedCount {
     pub records: u64,
 }
 
-/// The expectation that each record in one topic produces one record in another topic, such as `orders=parcels`.
+/// The expectation that each record in one topic produces one record in another topic, such as
+/// `orders=parcels`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ExpectedPairs {
@@ -44,8 +45,11 @@ pub struct ExpectedValues {
 
 impl ExpectedCount {
     pub fn read(text: &str) -> Result<Self, String> {
-        let parts = text.split_once('=').and_then(|(topic, count)| Some((topic, count.parse().ok()?)));
-        let (topic, records) = parts.filter(|(topic, _)| !topic.is_empty()).ok_or("expected TOPIC=RECORDS, such as orders=400")?;
+        let parts =
+            text.split_once('=').and_then(|(topic, count)| Some((topic, count.parse().ok()?)));
+        let (topic, records) = parts
+            .filter(|(topic, _)| !topic.is_empty())
+            .ok_or("expected TOPIC=RECORDS, such as orders=400")?;
         Ok(Self { topic: topic.to_owned(), records })
     }
 }
@@ -56,26 +60,32 @@ impl ExpectedPairs {
     }
 
     pub fn read(text: &str) -> Result<Self, String> {
-        let parts = text.split_once('=').filter(|(from, to)| !from.is_empty() && !to.is_empty() && from != to);
-        let (from, to) = parts.ok_or("expected TOPIC=TOPIC with two different topics, such as orders=parcels")?;
+        let parts = text
+            .split_once('=')
+            .filter(|(from, to)| !from.is_empty() && !to.is_empty() && from != to);
+        let (from, to) = parts
+            .ok_or("expected TOPIC=TOPIC with two different topics, such as orders=parcels")?;
         Ok(Self::new(from, to))
     }
 }
 
 impl LastValues {
     pub fn read(text: &str) -> Result<Self, String> {
-        let parts = text.split_once('=').filter(|(topic, file)| !topic.is_empty() && !file.is_empty());
-        let (topic, file) = parts.ok_or("expected TOPIC=FILE, such as stock=stock.txt, or TOPIC=- for standard input")?;
+        let parts =
+            text.split_once('=').filter(|(topic, file)| !topic.is_empty() && !file.is_empty());
+        let (topic, file) = parts
+            .ok_or("expected TOPIC=FILE, such as stock=stock.txt, or TOPIC=- for standard input")?;
         Ok(Self { topic: topic.to_owned(), file: PathBuf::from(file) })
     }
 
-    /// Returns whether the expected values are read from standard input. If they come from a file, the application inherits
-    /// standard input.
+    /// Returns whether the expected values are read from standard input. If they come from a file,
+    /// the application inherits standard input.
     pub fn is_standard_input(&self) -> bool {
         self.file == Path::new("-")
     }
 
-    /// Reads the expected values. Returns an error if the file cannot be read or a line has no value.
+    /// Reads the expected values. Returns an error if the file cannot be read or a line has no
+    /// value.
     pub fn open(&self) -> Result<ExpectedValues, SetupError> {
         let name = self.file.display();
         let text = if self.is_standard_input() {
@@ -85,16 +95,18 @@ impl LastValues {
         };
         let text = text.map_err(|error| SetupError::new(format!("{name}: {error}")))?;
         let mut values = Contents::new();
-        for (number, line) in
-            (1..).zip(text.lines().map(|line| line.trim_end_matches('\r'))).filter(|(_, line)| !line.trim().is_empty())
+        for (number, line) in (1..)
+            .zip(text.lines().map(|line| line.trim_end_matches('\r')))
+            .filter(|(_, line)| !line.trim().is_empty())
         {
-            // Try a tab as the separator first, because Kafka's console consumer prints tabs and a record key may contain `=`. A
-            // tab at either end of a KEY=VALUE line is only whitespace.
+            // Try a tab as the separator first, because Kafka's console consumer prints tabs and a
+            // record key may contain `=`. A tab at either end of a KEY=VALUE line is only
+            // whitespace.
             let is_tab_separated = line.trim().contains('\t') || !line.contains('=');
             let pair = line.split_once(if is_tab_separated { '\t' } else { '=' });
             let (key, value) = pair.ok_or_else(|| {
-                let help = "each line must be KEY=VALUE, or a key and a value separated by a tab, as printed by \
-                 kafka-console-consumer.sh";
+                let help = "each line must be KEY=VALUE, or a key and a value separated by a tab, \
+                            as printed by kafka-console-consumer.sh";
                 SetupError::with_help(format!("{name}:{number}: missing value for `{line}`"), help)
             })?;
             if values.insert(key.into(), value.into()).is_some() {
@@ -111,7 +123,10 @@ mod tests {
 
     #[test]
     fn parses_expectation_arguments_and_rejects_malformed_ones() {
-        assert_eq!(ExpectedCount::read("orders=400"), Ok(ExpectedCount { topic: "orders".to_owned(), records: 400 }));
+        assert_eq!(
+            ExpectedCount::read("orders=400"),
+            Ok(ExpectedCount { topic: "orders".to_owned(), records: 400 })
+        );
         assert!(
             ExpectedCount::read("orders").is_err()
                 && ExpectedCount::read("=4").is_err()
@@ -119,7 +134,8 @@ mod tests {
         );
         assert!(
             LastValues::read("stock=").is_err()
-                && LastValues::read("stock=-").is_ok_and(|expected_values| expected_values.is_standard_input())
+                && LastValues::read("stock=-")
+                    .is_ok_and(|expected_values| expected_values.is_standard_input())
         );
         assert!(
             ExpectedPairs::read("orders=parcels").is_ok()
@@ -137,12 +153,15 @@ mod tests {
         let text = "\u{feff}pans = 3\r\n \r\n\tpots=12\t\r\na=b\t7\r\n padded = 1\r\n";
         let utf16: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
         // The verdict ignores the remaining whitespace, unless the topic has it too.
-        let values = contents(&[("pans ", " 3"), ("\tpots", "12\t"), ("a=b", "7"), (" padded ", " 1")]);
+        let values =
+            contents(&[("pans ", " 3"), ("\tpots", "12\t"), ("a=b", "7"), (" padded ", " 1")]);
         for bytes in [text.as_bytes(), &utf16] {
             let file = tempfile::NamedTempFile::new().expect("a temporary file");
             std::fs::write(&file, bytes).expect("the file is writable");
             let expected_values =
-                LastValues { topic: "stock".to_owned(), file: file.path().to_owned() }.open().expect("the file is valid");
+                LastValues { topic: "stock".to_owned(), file: file.path().to_owned() }
+                    .open()
+                    .expect("the file is valid");
             assert_eq!(expected_values.values, values);
         }
     }

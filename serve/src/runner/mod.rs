@@ -1,9 +1,10 @@
-//! The runner of `tribunal test`, which starts a cluster, runs an application against it, and reports what happened to the
-//! application's records.
+//! The runner of `tribunal test`, which starts a cluster, runs an application against it, and
+//! reports what happened to the application's records.
 //!
-//! A run calls [`TestPlan::begin`] for each cluster and then [`TestPlan::start_command`]. The caller serves the clusters and the
-//! control port until the application exits, and finishes with [`settle`] and [`TestPlan::judge`]. The caller owns each cluster's
-//! session, because the program's shell also operates on it.
+//! A run calls [`TestPlan::begin`] for each cluster and then [`TestPlan::start_command`]. The
+//! caller serves the clusters and the control port until the application exits, and finishes with
+//! [`settle`] and [`TestPlan::judge`]. The caller owns each cluster's session, because the
+//! program's shell also operates on it.
 
 mod expected;
 mod pair;
@@ -39,16 +40,19 @@ pub use pair::{combine_verdicts, topic_of};
 pub use process::{ApplicationExit, ApplicationProcess, Interrupt};
 pub use user::{Authentication, users_of};
 
-/// The time for which the cluster keeps running after the application exits, so that in-flight responses and replication can
-/// complete.
+/// The time for which the cluster keeps running after the application exits, so that in-flight
+/// responses and replication can complete.
 const SETTLING: Duration = Duration::from_millis(100);
-/// The maximum delay between a trigger event and the fault that it triggers, when the test is repeated with `--repeat`. The delay
-/// is long enough to span several client calls, but short enough for the fault to fire before the application exits.
+/// The maximum delay between a trigger event and the fault that it triggers, when the test is
+/// repeated with `--repeat`. The delay is long enough to span several client calls, but short
+/// enough for the fault to fire before the application exits.
 const LATER_MAX: Duration = Duration::from_millis(200);
-/// The polling interval and the number of attempts when waiting for the remaining clients to disconnect.
+/// The polling interval and the number of attempts when waiting for the remaining clients to
+/// disconnect.
 const FAREWELL: (Duration, u32) = (Duration::from_millis(50), 20);
 
-/// The application, faults and requirements of a test. The fields correspond to the options of `tribunal test`.
+/// The application, faults and requirements of a test. The fields correspond to the options of
+/// `tribunal test`.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct TestPlan {
@@ -73,7 +77,8 @@ pub struct TestPlan {
 pub struct TestCluster {
     wake_handle: WakeHandle,
     responses: Vec<InjectedResponseFault>,
-    /// The environment variables that tell the application how to connect. Each name starts with `KAFKA_`.
+    /// The environment variables that tell the application how to connect. Each name starts with
+    /// `KAFKA_`.
     variables: Vec<(&'static str, OsString)>,
     /// The credentials, if the cluster is secured.
     directory: Option<user::UserDirectory>,
@@ -104,16 +109,20 @@ struct RunFacts {
 /// The input records of an `--each` whose input topic is in the other cluster.
 pub type InputElsewhere = (TopicRecords, ExpectedPairs);
 
-/// Returns a variable's name for a specific cluster. For example, `KAFKA_BOOTSTRAP_SERVERS` becomes `WEST_BOOTSTRAP_SERVERS` for
-/// the cluster `west`.
+/// Returns a variable's name for a specific cluster. For example, `KAFKA_BOOTSTRAP_SERVERS` becomes
+/// `WEST_BOOTSTRAP_SERVERS` for the cluster `west`.
 fn variable_of(cluster: &str, variable: &str) -> String {
     variable.replacen("KAFKA", &cluster.to_ascii_uppercase().replace('-', "_"), 1)
 }
 
 impl TestCluster {
-    /// Returns the environment variables, with the name of `cluster` in place of the prefix `KAFKA`.
+    /// Returns the environment variables, with the name of `cluster` in place of the prefix
+    /// `KAFKA`.
     pub fn variables_as(&self, cluster: &str) -> Vec<(String, OsString)> {
-        self.variables.iter().map(|(name, value)| (variable_of(cluster, name), value.clone())).collect()
+        self.variables
+            .iter()
+            .map(|(name, value)| (variable_of(cluster, name), value.clone()))
+            .collect()
     }
 
     pub fn is_secured(&self) -> bool {
@@ -122,7 +131,8 @@ impl TestCluster {
 }
 
 impl TestPlan {
-    /// Starts a cluster and opens its brokers' ports. If there are two clusters, `connect` links this cluster to the other one.
+    /// Starts a cluster and opens its brokers' ports. If there are two clusters, `connect` links
+    /// this cluster to the other one.
     pub fn begin(
         &self,
         scenario: Option<&Scenario>,
@@ -135,7 +145,8 @@ impl TestPlan {
         let cluster = cluster.with_fault_delay(part_of(LATER_MAX, seed));
         let (cluster, directory) = self.user.apply(cluster, scenario)?;
         let mut live = Live::start_cluster(seed, cluster)?;
-        // Faults are scheduled on the cluster's clock, so delaying the application's start makes them fire earlier in its run.
+        // Faults are scheduled on the cluster's clock, so delaying the application's start makes
+        // them fire earlier in its run.
         live.wait(head_start);
         if let Some(file) = &self.session {
             live.record_session(file).map_err(SetupError::new)?;
@@ -150,21 +161,40 @@ impl TestPlan {
             Box::new(watched)
         };
         let protection = directory.as_ref().map(|directory| &directory.protection);
-        let (opened, protected) =
-            crate::open_secured(&mut live, listen, protection, gateway).map_err(|error| SetupError::new(error.to_string()))?;
-        let monitor = watched_by.ok_or_else(|| SetupError::new("internal error: the cluster started without an observer"))?;
+        let (opened, protected) = crate::open_secured(&mut live, listen, protection, gateway)
+            .map_err(|error| SetupError::new(error.to_string()))?;
+        let monitor = watched_by.ok_or_else(|| {
+            SetupError::new("internal error: the cluster started without an observer")
+        })?;
         let cluster = scenario.filter(|_| is_paired).map_or("kafka", |scenario| &scenario.name);
-        let mut control = ClusterControl::new(monitor, scenario.cloned(), &variable_of(cluster, "KAFKA_BOOTSTRAP_SERVERS"));
+        let mut control = ClusterControl::new(
+            monitor,
+            scenario.cloned(),
+            &variable_of(cluster, "KAFKA_BOOTSTRAP_SERVERS"),
+        );
         let injected = response_faults::inject(&mut live, &self.response_faults)?;
-        injected.iter().for_each(|response| control.name_fault(usize::from(response.fault.0), &response.text));
-        let responses = response_faults::from_scenario(scenario).into_iter().chain(injected).collect();
+        injected
+            .iter()
+            .for_each(|response| control.name_fault(usize::from(response.fault.0), &response.text));
+        let responses =
+            response_faults::from_scenario(scenario).into_iter().chain(injected).collect();
         let mut variables = vec![("KAFKA_BOOTSTRAP_SERVERS", opened.bootstrap.clone().into())];
-        variables.extend(directory.iter().flat_map(|directory| self.user.variables(directory, &protected, live.world())));
-        Ok((TestCluster { wake_handle: opened.caller.clone(), responses, variables, directory }, live, control, opened))
+        variables.extend(
+            directory
+                .iter()
+                .flat_map(|directory| self.user.variables(directory, &protected, live.world())),
+        );
+        Ok((
+            TestCluster { wake_handle: opened.caller.clone(), responses, variables, directory },
+            live,
+            control,
+            opened,
+        ))
     }
 
-    /// Opens the control port, and starts the application with `variables`, `BOOTSTRAP_SERVERS` and `TRIBUNAL_CONTROL` in its
-    /// environment. `wake_handle` is woken when the application sends a control request or exits.
+    /// Opens the control port, and starts the application with `variables`, `BOOTSTRAP_SERVERS` and
+    /// `TRIBUNAL_CONTROL` in its environment. `wake_handle` is woken when the application sends a
+    /// control request or exits.
     pub fn start_command(
         &self,
         (bootstrap, is_secured): (&str, bool),
@@ -173,30 +203,48 @@ impl TestPlan {
         interrupt: &Interrupt,
     ) -> Result<(ApplicationProcess, Control), SetupError> {
         let token = is_secured.then(ControlToken::generate);
-        variables.extend(token.as_ref().map(|token| ("TRIBUNAL_CONTROL_TOKEN".to_owned(), token.secret().into())));
+        variables.extend(
+            token
+                .as_ref()
+                .map(|token| ("TRIBUNAL_CONTROL_TOKEN".to_owned(), token.secret().into())),
+        );
         let control = Control::open("0", token, wake_handle)?;
         variables.push(("TRIBUNAL_CONTROL".to_owned(), control.address.clone().into()));
         variables.push(("BOOTSTRAP_SERVERS".to_owned(), bootstrap.into()));
         Ok((
-            ApplicationProcess::start(&self.command, variables, self.timeout, self.is_quiet, (wake_handle.clone(), interrupt))?,
+            ApplicationProcess::start(
+                &self.command,
+                variables,
+                self.timeout,
+                self.is_quiet,
+                (wake_handle.clone(), interrupt),
+            )?,
             control,
         ))
     }
 
     /// Returns the requirements that the options specify for one cluster.
-    fn requirements(&self, requested: &[ExpectedValues], across: Vec<InputElsewhere>) -> Requirements {
+    fn requirements(
+        &self,
+        requested: &[ExpectedValues],
+        across: Vec<InputElsewhere>,
+    ) -> Requirements {
         let all = self.allow.iter().copied().fold(Requirements::default(), Requirements::allow);
         let all = self.count.iter().fold(all, |all, count| all.count(&count.topic, count.records));
         let all = self.each.iter().fold(all, |all, each| all.each(&each.from, &each.to));
-        let all = across
-            .into_iter()
-            .fold(all, |all, (input, ExpectedPairs { from, to })| all.each_of(input, topic_of(&to), [&from, &to]));
-        let all = requested.iter().fold(all, |all, requested| all.last_values(&requested.topic, requested.values.clone()));
-        self.within.into_iter().fold(all, |all, limit| all.within(Duration(u64::try_from(limit.as_micros()).unwrap_or(u64::MAX))))
+        let all = across.into_iter().fold(all, |all, (input, ExpectedPairs { from, to })| {
+            all.each_of(input, topic_of(&to), [&from, &to])
+        });
+        let all = requested.iter().fold(all, |all, requested| {
+            all.last_values(&requested.topic, requested.values.clone())
+        });
+        self.within.into_iter().fold(all, |all, limit| {
+            all.within(Duration(u64::try_from(limit.as_micros()).unwrap_or(u64::MAX)))
+        })
     }
 
-    /// Computes the verdict for one cluster. `across` contains the input records of each `--each` whose input topic is in the other
-    /// cluster.
+    /// Computes the verdict for one cluster. `across` contains the input records of each `--each`
+    /// whose input topic is in the other cluster.
     pub fn judge(
         &self,
         under: &mut TestCluster,
@@ -206,14 +254,24 @@ impl TestPlan {
         (seed, end, elapsed): (u64, ApplicationExit, Wait),
     ) -> ClusterVerdict {
         let is_interrupted = end == ApplicationExit::Interrupted;
-        let summary = if is_interrupted { "the test was interrupted" } else { "the application failed" };
-        let failure = (!end.is_success()).then(|| FailureReason::new("command", FailureKind::ApplicationFailed, summary));
+        let summary =
+            if is_interrupted { "the test was interrupted" } else { "the application failed" };
+        let failure = (!end.is_success())
+            .then(|| FailureReason::new("command", FailureKind::ApplicationFailed, summary));
         self.evaluate(
             under,
             cluster,
             expected,
             across,
-            RunFacts { seed, end, elapsed, failure, rows: None, diagnoses: !is_interrupted, trigger: None },
+            RunFacts {
+                seed,
+                end,
+                elapsed,
+                failure,
+                rows: None,
+                diagnoses: !is_interrupted,
+                trigger: None,
+            },
         )
     }
 
@@ -225,28 +283,38 @@ impl TestPlan {
         across: Vec<InputElsewhere>,
         RunFacts { seed, end, elapsed, failure, rows, diagnoses, trigger }: RunFacts,
     ) -> ClusterVerdict {
-        let (mut responses, notes) = (std::mem::take(&mut under.responses), under.wake_handle.take_diagnostics());
+        let (mut responses, notes) =
+            (std::mem::take(&mut under.responses), under.wake_handle.take_diagnostics());
         let effects = live.fault_effects();
         for response in &mut responses {
-            response.count = effects.get(usize::from(response.fault.0)).map_or(0, |fault| fault.effect.responses());
+            response.count = effects
+                .get(usize::from(response.fault.0))
+                .map_or(0, |fault| fault.effect.responses());
         }
         let mut verdict = control.verdict(live, &self.requirements(requested, across));
         let observations = control.observations().borrow();
         failure.into_iter().for_each(|failure| verdict.fail_first(failure));
         verdict.warnings.extend(notes);
-        let connected = observations.connected.iter().flatten().cloned().collect::<Vec<_>>().join(", ");
+        let connected =
+            observations.connected.iter().flatten().cloned().collect::<Vec<_>>().join(", ");
         if !connected.is_empty() {
             verdict.warnings.push(format!(
-                "these clients were terminated because they were still connected after the application exited: {}",
+                "these clients were terminated because they were still connected after the \
+                 application exited: {}",
                 one_line(&connected)
             ));
         }
         let keys = scenario.into_iter().flat_map(without_effect);
-        verdict.warnings.extend(keys.map(|key| format!("this Kafka setting has no effect in the simulator: {key}")));
-        let (findings, account) = (observations.applications.findings(live.names()), observations.applications.summary());
+        verdict.warnings.extend(
+            keys.map(|key| format!("this Kafka setting has no effect in the simulator: {key}")),
+        );
+        let (findings, account) =
+            (observations.applications.findings(live.names()), observations.applications.summary());
         let needs_diagnosis = diagnoses && !verdict.is_passed();
-        let mut diagnosis = if needs_diagnosis { diagnose(live, &mut verdict) } else { Diagnosis::default() };
-        // Most outages cause a delay, which is beside the point if the test failed for another reason.
+        let mut diagnosis =
+            if needs_diagnosis { diagnose(live, &mut verdict) } else { Diagnosis::default() };
+        // Most outages cause a delay, which is beside the point if the test failed for another
+        // reason.
         let is_delay = |kind| {
             matches!(
                 kind,
@@ -260,12 +328,19 @@ impl TestPlan {
         };
         let has_failure = |kind| verdict.failures.iter().any(|failure| failure.kind == kind);
         let has_other_cause = has_failure(FailureKind::ApplicationFailed)
-            || diagnosis.incidents.iter().any(|incident| !is_delay(incident.kind) && incident.kind != IncidentKind::Unread);
+            || diagnosis
+                .incidents
+                .iter()
+                .any(|incident| !is_delay(incident.kind) && incident.kind != IncidentKind::Unread);
         if rows.is_some() && has_other_cause && !has_failure(FailureKind::TooSlow) {
             diagnosis.incidents.retain(|incident| !is_delay(incident.kind));
         }
         if let Some(faults) = trigger {
-            let trigger = if faults.is_empty() { Trigger::Minimal(faults) } else { Trigger::Sufficient(faults) };
+            let trigger = if faults.is_empty() {
+                Trigger::Minimal(faults)
+            } else {
+                Trigger::Sufficient(faults)
+            };
             diagnosis.incidents.iter_mut().for_each(|incident| incident.trigger = trigger.clone());
         }
         let report = report::TestReport {
@@ -303,18 +378,22 @@ pub fn settle(live: &mut Live, control: &ClusterControl, end: &ApplicationExit) 
 pub fn without_effect(scenario: &Scenario) -> impl Iterator<Item = &String> {
     // The scenario's clients are not started, so their configuration keys are irrelevant.
     let is_of_client = |key: &str| key.starts_with("producer.") || key.starts_with("consumer.");
-    scenario.no_effect.iter().filter(move |key| !HOST_KEYS.contains(&key.as_str()) && *key != MECHANISMS_KEY && !is_of_client(key))
+    scenario.no_effect.iter().filter(move |key| {
+        !HOST_KEYS.contains(&key.as_str()) && *key != MECHANISMS_KEY && !is_of_client(key)
+    })
 }
 
-/// Returns how long the cluster runs before the application starts. The delay is zero for the first seed. The delay is always less
-/// than half the time until the first fault, so that the application still encounters that fault.
+/// Returns how long the cluster runs before the application starts. The delay is zero for the first
+/// seed. The delay is always less than half the time until the first fault, so that the application
+/// still encounters that fault.
 pub fn head_start<'s>(scenarios: impl Iterator<Item = &'s Scenario>, seed: u64) -> Duration {
     let faults = scenarios.flat_map(|scenario| &scenario.faults);
     let times = faults.filter_map(|fault| fault.when.time());
     part_of(Duration(times.min().unwrap_or_default().0 / 2), seed)
 }
 
-/// Returns a duration between zero and `longest`, derived from the seed. The duration is zero for the first seed.
+/// Returns a duration between zero and `longest`, derived from the seed. The duration is zero for
+/// the first seed.
 fn part_of(longest: Duration, seed: u64) -> Duration {
     // Multiplying by the golden ratio spreads even a few consecutive seeds evenly over the range.
     Duration(longest.0 * (seed.wrapping_sub(1).wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 54) / 1_024)

@@ -1,6 +1,11 @@
-//! Starts the application with the broker addresses in its environment, and terminates it together with its child processes.
+//! Starts the application with the broker addresses in its environment, and terminates it together
+//! with its child processes.
 
-#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "this module starts and times a real process")]
+#![allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "this module starts and times a real process"
+)]
 
 use std::process::{Child, Command, ExitStatus};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -10,14 +15,16 @@ use std::time::{Duration, Instant};
 use crate::SetupError;
 use crate::WakeHandle;
 
-/// The interval at which the application's status is polled. The cluster keeps running in the meantime.
+/// The interval at which the application's status is polled. The cluster keeps running in the
+/// meantime.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The way in which the application exited.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ApplicationExit {
-    /// The application exited with this status. The status is `None` if a signal killed the application.
+    /// The application exited with this status. The status is `None` if a signal killed the
+    /// application.
     Exited(Option<i32>),
     /// The application exceeded the timeout and was killed.
     TimedOut,
@@ -40,8 +47,8 @@ pub struct ApplicationProcess {
 }
 
 impl ApplicationProcess {
-    /// Starts the application. If `is_quiet` is set, the application's output is redirected to standard error, so that standard
-    /// output contains only the verdict.
+    /// Starts the application. If `is_quiet` is set, the application's output is redirected to
+    /// standard error, so that standard output contains only the verdict.
     ///
     /// Returns an error if the application cannot be started.
     pub(super) fn start(
@@ -51,13 +58,16 @@ impl ApplicationProcess {
         is_quiet: bool,
         (caller, interrupt): (WakeHandle, &Interrupt),
     ) -> Result<Self, SetupError> {
-        let Some((program, arguments)) = command.split_first() else { return Err(SetupError::new("no command was given")) };
+        let Some((program, arguments)) = command.split_first() else {
+            return Err(SetupError::new("no command was given"));
+        };
         let mut builder = Command::new(program);
         builder.args(arguments).envs(variables);
         if is_quiet {
             builder.stdout(std::io::stderr());
         }
-        // Use a separate process group, so that the application's child processes can be killed with it.
+        // Use a separate process group, so that the application's child processes can be killed
+        // with it.
         #[cfg(unix)]
         std::os::unix::process::CommandExt::process_group(&mut builder, 0);
         let child = builder.spawn().map_err(|error| {
@@ -99,8 +109,12 @@ fn wait(mut child: Child, limit: Duration, interrupt: &AtomicBool) -> (Applicati
     let started = Instant::now();
     let end = loop {
         match child.try_wait() {
-            Ok(Some(status)) if is_interrupted(status) => return (ApplicationExit::Interrupted, started.elapsed()),
-            Ok(Some(status)) => return (ApplicationExit::Exited(ExitStatus::code(&status)), started.elapsed()),
+            Ok(Some(status)) if is_interrupted(status) => {
+                return (ApplicationExit::Interrupted, started.elapsed());
+            }
+            Ok(Some(status)) => {
+                return (ApplicationExit::Exited(ExitStatus::code(&status)), started.elapsed());
+            }
             _ if interrupt.load(Ordering::Relaxed) => break ApplicationExit::Interrupted,
             Ok(None) if started.elapsed() < limit => std::thread::sleep(POLL_INTERVAL),
             Ok(None) | Err(_) => break ApplicationExit::TimedOut,
@@ -112,8 +126,8 @@ fn wait(mut child: Child, limit: Duration, interrupt: &AtomicBool) -> (Applicati
     (end, started.elapsed())
 }
 
-/// Returns whether Ctrl-C killed the application. While the application is in the foreground, SIGINT goes to the application and
-/// not to `tribunal test`.
+/// Returns whether Ctrl-C killed the application. While the application is in the foreground,
+/// SIGINT goes to the application and not to `tribunal test`.
 #[cfg(unix)]
 fn is_interrupted(status: ExitStatus) -> bool {
     use std::os::unix::process::ExitStatusExt as _;
@@ -131,7 +145,8 @@ fn is_interrupted(_: ExitStatus) -> bool {
 fn kill_process_group(leader: u32) {
     let group = i32::try_from(leader).ok().and_then(rustix::process::Pid::from_raw);
     // Ignore the error that occurs if no process remains.
-    let _ = group.map(|group| rustix::process::kill_process_group(group, rustix::process::Signal::KILL));
+    let _ = group
+        .map(|group| rustix::process::kill_process_group(group, rustix::process::Signal::KILL));
 }
 
 #[cfg(not(unix))]

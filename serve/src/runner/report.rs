@@ -37,15 +37,35 @@ pub(super) struct TestReport<'a> {
 impl TestReport<'_> {
     /// Returns the problems of one kind, whether or not the test allows them.
     fn problems(&self, kind: Allowance) -> impl Iterator<Item = &FailureReason> {
-        self.verdict.failures.iter().chain(&self.verdict.allowed).filter(move |problem| problem.allowance() == Some(kind))
+        self.verdict
+            .failures
+            .iter()
+            .chain(&self.verdict.allowed)
+            .filter(move |problem| problem.allowance() == Some(kind))
     }
 
     /// Returns the text that precedes the result line.
     pub(super) fn rows(&self) -> String {
-        let Findings { stored, written, lost, doubled, disorder, scattered, unread, open, errors, longest_wait, .. } =
-            &self.findings;
-        let mut text: String =
-            self.verdict.warnings.iter().map(|note| format!("note: {note}\n")).chain(["\n".to_owned()]).collect();
+        let Findings {
+            stored,
+            written,
+            lost,
+            doubled,
+            disorder,
+            scattered,
+            unread,
+            open,
+            errors,
+            longest_wait,
+            ..
+        } = &self.findings;
+        let mut text: String = self
+            .verdict
+            .warnings
+            .iter()
+            .map(|note| format!("note: {note}\n"))
+            .chain(["\n".to_owned()])
+            .collect();
         let mut row = |name: &str, label: &str| {
             let _ = writeln!(text, "  {name:<10} {}", one_line(label));
         };
@@ -61,31 +81,62 @@ impl TestReport<'_> {
         }
         if *stored > 0 {
             let (written, wait) = (counted(written, "record"), longest_wait.as_millis());
-            row("written", &format!("{written} acknowledged, {stored} stored; the slowest response took {wait} ms"));
+            row(
+                "written",
+                &format!(
+                    "{written} acknowledged, {stored} stored; the slowest response took {wait} ms"
+                ),
+            );
         }
         for (partition, lost) in lost.iter().take(LISTED_MAX) {
-            row("lost", &format!("{} in {partition}: {}", counted(lost.records, "acknowledged record"), lost.why));
+            row(
+                "lost",
+                &format!(
+                    "{} in {partition}: {}",
+                    counted(lost.records, "acknowledged record"),
+                    lost.why
+                ),
+            );
         }
         for (partition, count) in doubled.iter().take(LISTED_MAX) {
             row("duplicates", &format!("{} stored twice in {partition}", counted(count, "record")));
         }
         for (partition, count) in disorder.iter().take(LISTED_MAX) {
-            row("reordered", &format!("{} stored out of order in {partition}", counted(count, "record")));
+            row(
+                "reordered",
+                &format!("{} stored out of order in {partition}", counted(count, "record")),
+            );
         }
         for (topic, count) in scattered.iter().take(LISTED_MAX) {
-            row("scattered", &format!("{} spread over several partitions of {topic}", counted(count, "key")));
+            row(
+                "scattered",
+                &format!("{} spread over several partitions of {topic}", counted(count, "key")),
+            );
         }
         let groups = || self.client_summary.readers.iter().filter(|consumer| consumer.is_group);
-        for (group, lag) in groups().flat_map(|group| group.lag.iter().map(move |lag| (&group.name, lag))).take(LISTED_MAX) {
+        for (group, lag) in groups()
+            .flat_map(|group| group.lag.iter().map(move |lag| (&group.name, lag)))
+            .take(LISTED_MAX)
+        {
             row("read", &format!("group {group}: {lag}"));
         }
         for problem in self.problems(Allowance::Skipped).take(LISTED_MAX) {
             row("skipped", &problem.detail);
         }
         for ((group, partition), count) in unread.iter().take(LISTED_MAX) {
-            let verb =
-                if self.client_summary.share_groups.iter().any(|share| share.name == *group) { "acknowledge" } else { "commit" };
-            row("unread", &format!("group {group} did not {verb} {} in {partition}", counted(count, "record")));
+            let verb = if self.client_summary.share_groups.iter().any(|share| share.name == *group)
+            {
+                "acknowledge"
+            } else {
+                "commit"
+            };
+            row(
+                "unread",
+                &format!(
+                    "group {group} did not {verb} {} in {partition}",
+                    counted(count, "record")
+                ),
+            );
         }
         for part in self.verdict.not_tested.iter().take(LISTED_MAX) {
             row("not tested", part);
@@ -105,20 +156,33 @@ impl TestReport<'_> {
             row("unused", &problem.detail);
         }
         let shares = self.client_summary.share_groups.iter().flat_map(|group| {
-            let name = format!("share group {}", tribunal_core::event::keys::escaped(group.name.as_bytes()));
+            let name = format!(
+                "share group {}",
+                tribunal_core::event::keys::escaped(group.name.as_bytes())
+            );
             let accepted = format!("{} accepted", counted(group.accepted, "record"));
             std::iter::once(accepted).chain(group.lines()).map(move |line| (name.clone(), line))
         });
-        for (subject, problem) in shares.chain(self.client_summary.cluster_lines().into_iter().take(LISTED_MAX)) {
+        for (subject, problem) in
+            shares.chain(self.client_summary.cluster_lines().into_iter().take(LISTED_MAX))
+        {
             row("cluster", &format!("{subject}: {problem}"));
         }
         if !errors.is_empty() {
             row("errors", &format_errors(errors));
         }
-        let mut options: Vec<String> =
-            self.verdict.possible_allowances().iter().map(|kind| format!("--allow {}", kind.name())).collect();
-        let has_exited = |failure: &FailureReason| failure.kind == FailureKind::ApplicationFailed && !failure.subject.is_empty();
-        options.extend(self.verdict.failures.iter().any(has_exited).then(|| "--restart-on-failure".to_owned()));
+        let mut options: Vec<String> = self
+            .verdict
+            .possible_allowances()
+            .iter()
+            .map(|kind| format!("--allow {}", kind.name()))
+            .collect();
+        let has_exited = |failure: &FailureReason| {
+            failure.kind == FailureKind::ApplicationFailed && !failure.subject.is_empty()
+        };
+        options.extend(
+            self.verdict.failures.iter().any(has_exited).then(|| "--restart-on-failure".to_owned()),
+        );
         if !options.is_empty() {
             row("options", &format!("if this behavior is intended, pass {}", options.join(" ")));
         }
@@ -129,16 +193,30 @@ impl TestReport<'_> {
     pub(super) fn json(&self, seed: u64) -> Value {
         let findings = &self.findings;
         let status = if let ApplicationExit::Exited(status) = self.end { status } else { None };
-        let unread = findings
-            .unread
-            .iter()
-            .map(|((group, partition), count)| json!({ "group": group, "partition": partition, "records": count }));
-        let errors = findings.errors.iter().map(|((api, error), count)| json!({ "api": api, "error": error, "times": count }));
-        let slowest: BTreeMap<&String, u64> = findings.slowest.iter().map(|(group, wait)| (group, wait.0)).collect();
-        let reasons = self.verdict.failures.iter().filter(|failure| failure.kind != FailureKind::ApplicationFailed);
-        let expected = self.verdict.requirements.iter().map(|Requirement { description, failure, .. }| {
-            json!({ "expected": description, "met": failure.is_none(), "instead": failure.as_ref().map(|failure| &failure.summary) })
+        let unread = findings.unread.iter().map(|((group, partition), count)| {
+            json!({
+                "group": group, "partition": partition, "records": count
+            })
         });
+        let errors = findings
+            .errors
+            .iter()
+            .map(|((api, error), count)| json!({ "api": api, "error": error, "times": count }));
+        let slowest: BTreeMap<&String, u64> =
+            findings.slowest.iter().map(|(group, wait)| (group, wait.0)).collect();
+        let reasons = self
+            .verdict
+            .failures
+            .iter()
+            .filter(|failure| failure.kind != FailureKind::ApplicationFailed);
+        let expected =
+            self.verdict.requirements.iter().map(|Requirement { description, failure, .. }| {
+                json!({
+                    "expected": description,
+                    "met": failure.is_none(),
+                    "instead": failure.as_ref().map(|failure| &failure.summary)
+                })
+            });
         json!({
             "met": self.verdict.failures.is_empty(),
             "verdict": json::of_verdict(self.verdict),
@@ -152,8 +230,12 @@ impl TestReport<'_> {
             "clients": findings.clients,
             "acknowledged": findings.written,
             "stored": findings.stored,
-            "lost": findings.lost.iter().map(|(partition, lost)| (partition, lost.records)).collect::<BTreeMap<_, _>>(),
-            "lost_why": findings.lost.iter().map(|(partition, lost)| (partition, &lost.why)).collect::<BTreeMap<_, _>>(),
+            "lost": findings.lost.iter()
+                .map(|(partition, lost)| (partition, lost.records))
+                .collect::<BTreeMap<_, _>>(),
+            "lost_why": findings.lost.iter()
+                .map(|(partition, lost)| (partition, &lost.why))
+                .collect::<BTreeMap<_, _>>(),
             "doubled": findings.doubled,
             "disorder": findings.disorder,
             "scattered": findings.scattered,
@@ -164,7 +246,9 @@ impl TestReport<'_> {
             "longest_read_us": slowest,
             "errors": errors.collect::<Vec<_>>(),
             "expected": expected.collect::<Vec<_>>(),
-            "unused_faults": self.problems(Allowance::Unused).map(|problem| &problem.subject).collect::<Vec<_>>(),
+            "unused_faults": self.problems(Allowance::Unused)
+                .map(|problem| &problem.subject)
+                .collect::<Vec<_>>(),
             "refused": self.rejections,
             "notes": self.verdict.warnings,
         })
@@ -172,6 +256,9 @@ impl TestReport<'_> {
 }
 
 fn format_errors(errors: &BTreeMap<(&'static str, &'static str), u64>) -> String {
-    let all = errors.iter().take(LISTED_MAX).map(|((api, error), count)| format!("{api}: {error} {count}"));
+    let all = errors
+        .iter()
+        .take(LISTED_MAX)
+        .map(|((api, error), count)| format!("{api}: {error} {count}"));
     all.collect::<Vec<_>>().join(", ")
 }

@@ -1,5 +1,6 @@
 //! `--response-fault` injects a fault into individual responses, as in `OffsetCommit=drop` or
-//! `Produce=NOT_ENOUGH_REPLICAS,times=3,client=shop`. The fault is added to the cluster before the application starts.
+//! `Produce=NOT_ENOUGH_REPLICAS,times=3,client=shop`. The fault is added to the cluster before the
+//! application starts.
 
 use tribunal_core::event::FaultIndex;
 use tribunal_core::live::Live;
@@ -15,8 +16,12 @@ pub(super) struct InjectedResponseFault {
     pub(super) count: u64,
 }
 
-/// Injects the faults given with `--response-fault`. Returns an error if a fault refers to something that does not exist.
-pub(super) fn inject(live: &mut Live, response_faults: &[String]) -> Result<Vec<InjectedResponseFault>, SetupError> {
+/// Injects the faults given with `--response-fault`. Returns an error if a fault refers to
+/// something that does not exist.
+pub(super) fn inject(
+    live: &mut Live,
+    response_faults: &[String],
+) -> Result<Vec<InjectedResponseFault>, SetupError> {
     let injected = response_faults.iter().map(|text| {
         let fault = Document::from_entry("answer", text);
         let ends_by = missing_duration_key(&fault);
@@ -29,9 +34,14 @@ pub(super) fn inject(live: &mut Live, response_faults: &[String]) -> Result<Vec<
 /// Returns the scenario's response faults.
 pub(super) fn from_scenario(scenario: Option<&Scenario>) -> Vec<InjectedResponseFault> {
     let faults = scenario.into_iter().flat_map(|scenario| scenario.faults.iter().enumerate());
-    let response_faults = faults.filter(|(_, fault)| matches!(fault.action, FaultAction::Answer(_)));
+    let response_faults =
+        faults.filter(|(_, fault)| matches!(fault.action, FaultAction::Answer(_)));
     response_faults
-        .map(|(number, fault)| InjectedResponseFault { text: fault.text.clone(), fault: index(number), count: 0 })
+        .map(|(number, fault)| InjectedResponseFault {
+            text: fault.text.clone(),
+            fault: index(number),
+            count: 0,
+        })
         .collect()
 }
 

@@ -1,7 +1,7 @@
 //! The token that protects the control port of a secured cluster.
 //!
-//! Control commands bypass the ACLs, and every local user can connect to a loopback port. The token limits control to the programs
-//! that can read the directory of credentials.
+//! Control commands bypass the ACLs, and every local user can connect to a loopback port. The token
+//! limits control to the programs that can read the directory of credentials.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -28,8 +28,8 @@ impl ControlToken {
         directory.join("control.token")
     }
 
-    /// Writes the token to [`ControlToken::path`], where only the file's owner can read it. Returns an error if the file cannot be
-    /// written.
+    /// Writes the token to [`ControlToken::path`], where only the file's owner can read it. Returns
+    /// an error if the file cannot be written.
     pub fn save(&self, directory: &Path) -> Result<(), String> {
         write(&Self::path(directory), &self.0)
     }
@@ -43,7 +43,8 @@ impl ControlToken {
     #[must_use]
     pub fn matches(&self, presented: &str) -> bool {
         // Compare digests, so that the duration of the comparison reveals nothing about the token.
-        digest(&SHA256, self.0.as_bytes()).as_ref() == digest(&SHA256, presented.as_bytes()).as_ref()
+        digest(&SHA256, self.0.as_bytes()).as_ref()
+            == digest(&SHA256, presented.as_bytes()).as_ref()
     }
 }
 

@@ -1,5 +1,5 @@
-//! The directory of credential and configuration files for clients. All certificates and keys use PEM, which Java clients also
-//! support (KIP-651).
+//! The directory of credential and configuration files for clients. All certificates and keys use
+//! PEM, which Java clients also support (KIP-651).
 //!
 //! | file | content |
 //! |---|---|
@@ -10,7 +10,8 @@
 //! | `USER.crt`, `USER.key`, `USER.keystore.pem` | the user's certificate, the private key, and both combined for Java |
 //! | `USER.properties`, `USER.conf` | the complete settings for Java clients and for librdkafka; named `client.properties` and `client.conf` if there are no users |
 //!
-//! Invariant: files are never overwritten in a directory that contains unrelated files, and each file is replaced atomically.
+//! Invariant: files are never overwritten in a directory that contains unrelated files, and each
+//! file is replaced atomically.
 
 use std::fs;
 use std::io::{self, Write as _};
@@ -46,7 +47,8 @@ impl UserFiles {
     /// Returns the paths of a user's files, or of the anonymous client's files if `user` is `None`.
     #[must_use]
     pub fn new(directory: &Path, user: Option<&str>) -> Self {
-        let user_path = |extension: &str| directory.join(format!("{}.{extension}", user.unwrap_or("client")));
+        let user_path =
+            |extension: &str| directory.join(format!("{}.{extension}", user.unwrap_or("client")));
         Self {
             authority: directory.join("ca.pem"),
             password: user_path("password"),
@@ -76,7 +78,11 @@ fn io_error(path: &Path) -> impl Fn(io::Error) -> String {
 }
 
 impl ClientDirectory {
-    pub fn open(path: &Path, client_security: ClientSecurity, bootstrap: &str) -> Result<Self, String> {
+    pub fn open(
+        path: &Path,
+        client_security: ClientSecurity,
+        bootstrap: &str,
+    ) -> Result<Self, String> {
         let mut builder = fs::DirBuilder::new();
         #[cfg(unix)]
         std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
@@ -84,16 +90,25 @@ impl ClientDirectory {
         // Use absolute paths so that clients can find the files from any working directory.
         let path = std::path::absolute(path).map_err(io_error(path))?;
         if path.to_str().is_none_or(|text| text.contains(char::is_control)) {
-            return Err(format!("{path:?}: this path cannot be used in client configuration files"));
-        }
-        let mut files = fs::read_dir(&path).map_err(io_error(&path))?.flatten().map(|entry| entry.path());
-        if !path.join(MARKER_FILE).exists() && files.any(|file| file.extension().is_none_or(|extension| extension != "password")) {
             return Err(format!(
-                "{} contains other files that might be overwritten: specify a new or empty directory",
+                "{path:?}: this path cannot be used in client configuration files"
+            ));
+        }
+        let mut files =
+            fs::read_dir(&path).map_err(io_error(&path))?.flatten().map(|entry| entry.path());
+        if !path.join(MARKER_FILE).exists()
+            && files.any(|file| file.extension().is_none_or(|extension| extension != "password"))
+        {
+            return Err(format!(
+                "{} contains other files that might be overwritten: specify a new or empty \
+                 directory",
                 path.display()
             ));
         }
-        write(&path.join(MARKER_FILE), "`tribunal serve` overwrites the files in this directory.\n")?;
+        write(
+            &path.join(MARKER_FILE),
+            "`tribunal serve` overwrites the files in this directory.\n",
+        )?;
         Ok(Self { path, client_security, bootstrap: bootstrap.to_owned() })
     }
 
@@ -102,14 +117,21 @@ impl ClientDirectory {
         let path = UserFiles::new(&self.path, Some(user)).password;
         let text = match fs::File::open(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            file => file.and_then(|file| read_text(file, PASSWORD_FILE_MAX)).map_err(io_error(&path))?,
+            file => {
+                file.and_then(|file| read_text(file, PASSWORD_FILE_MAX)).map_err(io_error(&path))?
+            }
         };
         let password = text.trim();
-        // Client libraries differ in how they escape other characters, both in configuration files and in SCRAM.
+        // Client libraries differ in how they escape other characters, both in configuration files
+        // and in SCRAM.
         let is_plain = |byte: u8| byte.is_ascii_graphic() && !b"\"\\".contains(&byte);
-        if password.is_empty() || password.len() as u64 > PASSWORD_MAX || !password.bytes().all(is_plain) {
+        if password.is_empty()
+            || password.len() as u64 > PASSWORD_MAX
+            || !password.bytes().all(is_plain)
+        {
             return Err(format!(
-                "{}: a password must have 1 to {PASSWORD_MAX} ASCII characters and must not contain spaces, \" or \\",
+                "{}: a password must have 1 to {PASSWORD_MAX} ASCII characters and must not \
+                 contain spaces, \" or \\",
                 path.display()
             ));
         }
@@ -119,58 +141,98 @@ impl ClientDirectory {
     pub fn write_ca_certificate(&self, pem: &str) -> Result<(), String> {
         let files = UserFiles::new(&self.path, None);
         write(&files.authority, pem)?;
-        if self.client_security.protocol == Protocol::Ssl { self.write_settings(&files, "", "") } else { Ok(()) }
+        if self.client_security.protocol == Protocol::Ssl {
+            self.write_settings(&files, "", "")
+        } else {
+            Ok(())
+        }
     }
 
     pub fn write_password(&self, user: &str, password: &str) -> Result<(), String> {
-        let (files, mechanism) = (UserFiles::new(&self.path, Some(user)), self.client_security.mechanism);
-        let module = if mechanism == "PLAIN" { "plain.PlainLoginModule" } else { "scram.ScramLoginModule" };
+        let (files, mechanism) =
+            (UserFiles::new(&self.path, Some(user)), self.client_security.mechanism);
+        let module =
+            if mechanism == "PLAIN" { "plain.PlainLoginModule" } else { "scram.ScramLoginModule" };
         let java = format!(
-            "sasl.mechanism={mechanism}\nsasl.jaas.config=org.apache.kafka.common.security.{module} required username=\"{user}\" \
-             password=\"{password}\";\n"
+            "sasl.mechanism={mechanism}\n\
+             sasl.jaas.config=org.apache.kafka.common.security.{module} required \
+             username=\"{user}\" password=\"{password}\";\n"
         );
         self.write_settings(
             &files,
             &java,
-            &format!("sasl.mechanism={mechanism}\nsasl.username={user}\nsasl.password={password}\n"),
+            &format!(
+                "sasl.mechanism={mechanism}\nsasl.username={user}\nsasl.password={password}\n"
+            ),
         )?;
         write(&files.password, password)
     }
 
-    /// Writes a user's token. The settings make each library create and refresh its own unsecured tokens with the same lifetime,
-    /// because neither library can reread an unsecured token from a file without a callback.
+    /// Writes a user's token. The settings make each library create and refresh its own unsecured
+    /// tokens with the same lifetime, because neither library can reread an unsecured token from a
+    /// file without a callback.
     pub fn write_token(&self, user: &str, token: &str, lifetime: Duration) -> Result<(), String> {
-        let (files, seconds) = (UserFiles::new(&self.path, Some(user)), lifetime.as_millis().div_ceil(1_000));
+        let (files, seconds) =
+            (UserFiles::new(&self.path, Some(user)), lifetime.as_millis().div_ceil(1_000));
         let java = format!(
-            "sasl.mechanism={OAUTHBEARER}\nsasl.jaas.config=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule \
-             required unsecuredLoginStringClaim_sub=\"{user}\" unsecuredLoginLifetimeSeconds=\"{seconds}\";\n"
+            "sasl.mechanism={OAUTHBEARER}\nsasl.jaas.config=org.apache.kafka.common.security.\
+             oauthbearer.OAuthBearerLoginModule required unsecuredLoginStringClaim_sub=\"{user}\" \
+             unsecuredLoginLifetimeSeconds=\"{seconds}\";\n"
         );
         let librdkafka = format!(
-            "sasl.mechanism={OAUTHBEARER}\nenable.sasl.oauthbearer.unsecure.jwt=true\nsasl.oauthbearer.config=principal={user} \
-             lifeSeconds={seconds}\n"
+            "sasl.mechanism={OAUTHBEARER}\nenable.sasl.oauthbearer.unsecure.jwt=true\n\
+             sasl.oauthbearer.config=principal={user} lifeSeconds={seconds}\n"
         );
         self.write_settings(&files, &java, &librdkafka)?;
         write(&files.token(), token)
     }
 
-    pub fn write_certificate(&self, user: &str, UserCertificate { certificate, key }: &UserCertificate) -> Result<(), String> {
+    pub fn write_certificate(
+        &self,
+        user: &str,
+        UserCertificate { certificate, key }: &UserCertificate,
+    ) -> Result<(), String> {
         let files = UserFiles::new(&self.path, Some(user));
         write(&files.key, key)?;
         write(&files.certificate, certificate)?;
         write(&files.keystore, &format!("{key}{certificate}"))?;
-        let java = format!("ssl.keystore.type=PEM\nssl.keystore.location={}\n", as_property(&files.keystore));
-        let librdkafka =
-            format!("ssl.certificate.location={}\nssl.key.location={}\n", files.certificate.display(), files.key.display());
+        let java = format!(
+            "ssl.keystore.type=PEM\nssl.keystore.location={}\n",
+            as_property(&files.keystore)
+        );
+        let librdkafka = format!(
+            "ssl.certificate.location={}\nssl.key.location={}\n",
+            files.certificate.display(),
+            files.key.display()
+        );
         self.write_settings(&files, &java, &librdkafka)
     }
 
-    fn write_settings(&self, files: &UserFiles, java: &str, librdkafka: &str) -> Result<(), String> {
+    fn write_settings(
+        &self,
+        files: &UserFiles,
+        java: &str,
+        librdkafka: &str,
+    ) -> Result<(), String> {
         let protocol = self.client_security.protocol;
-        let common = format!("bootstrap.servers={}\nsecurity.protocol={}\n", self.bootstrap, protocol.name());
+        let common = format!(
+            "bootstrap.servers={}\nsecurity.protocol={}\n",
+            self.bootstrap,
+            protocol.name()
+        );
         let trust = |text: String| if protocol.has_tls() { text } else { String::new() };
-        let java_trust = trust(format!("ssl.truststore.type=PEM\nssl.truststore.location={}\n", as_property(&files.authority)));
+        let java_trust = trust(format!(
+            "ssl.truststore.type=PEM\nssl.truststore.location={}\n",
+            as_property(&files.authority)
+        ));
         write(&files.properties, &format!("{common}{java_trust}{java}"))?;
-        write(&files.conf, &format!("{common}{}{librdkafka}", trust(format!("ssl.ca.location={}\n", files.authority.display()))))
+        write(
+            &files.conf,
+            &format!(
+                "{common}{}{librdkafka}",
+                trust(format!("ssl.ca.location={}\n", files.authority.display()))
+            ),
+        )
     }
 }
 
@@ -191,6 +253,10 @@ pub(super) fn write(path: &Path, text: &str) -> Result<(), String> {
     let mut options = fs::OpenOptions::new();
     #[cfg(unix)]
     std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    let written = options.write(true).create_new(true).open(&temp_path).and_then(|mut file| file.write_all(text.as_bytes()));
+    let written = options
+        .write(true)
+        .create_new(true)
+        .open(&temp_path)
+        .and_then(|mut file| file.write_all(text.as_bytes()));
     written.and_then(|()| fs::rename(&temp_path, path)).map_err(io_error(path))
 }

@@ -1,13 +1,15 @@
-//! Passwords and certificates for external clients. The simulated cluster makes the authorization decisions, and this module
-//! supplies the real cryptography that the simulator omits.
+//! Passwords and certificates for external clients. The simulated cluster makes the authorization
+//! decisions, and this module supplies the real cryptography that the simulator omits.
 //!
-//! * `sasl` authenticates a connection, `scram` implements the SCRAM computations, and `credential_store` maps the simulator's password IDs to
-//!   real passwords.
-//! * `tls` issues certificates and runs TLS on a socket, `files` writes the client files, and [`rejections`] tracks rejected clients.
+//! * `sasl` authenticates a connection, `scram` implements the SCRAM computations, and
+//!   `credential_store` maps the simulator's password IDs to real passwords.
+//! * `tls` issues certificates and runs TLS on a socket, `files` writes the client files, and
+//!   [`rejections`] tracks rejected clients.
 //! * `oauth` parses and issues OAuth bearer tokens.
 //! * `control` holds the token of the control port.
 //!
-//! Invariant: passwords leave this module only through the clients' credential files, which are readable only by the file owner.
+//! Invariant: passwords leave this module only through the clients' credential files, which are
+//! readable only by the file owner.
 
 mod control;
 pub(crate) mod credential_store;
@@ -43,16 +45,18 @@ pub const OAUTHBEARER: &str = "OAUTHBEARER";
 /// The security options for the brokers' ports.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Protection {
-    /// The directory for the client files. An existing `USER.password` file sets that user's password.
+    /// The directory for the client files. An existing `USER.password` file sets that user's
+    /// password.
     pub folder: PathBuf,
     pub tls: bool,
-    /// Whether clients authenticate with certificates instead of passwords. This option requires `tls`, and is implied if the
-    /// scenario defines a user certificate.
+    /// Whether clients authenticate with certificates instead of passwords. This option requires
+    /// `tls`, and is implied if the scenario defines a user certificate.
     pub client_certificates: bool,
 }
 
 impl Protection {
-    /// Selects password authentication without TLS, with the client files in `directory`. Set `tls` to enable TLS.
+    /// Selects password authentication without TLS, with the client files in `directory`. Set `tls`
+    /// to enable TLS.
     #[must_use]
     pub fn new(directory: impl Into<PathBuf>) -> Self {
         Self { folder: directory.into(), tls: false, client_certificates: false }
@@ -127,8 +131,8 @@ pub(crate) struct PortSecurity {
 }
 
 impl PortSecurity {
-    /// Generates passwords, issues certificates for `names`, and writes the client files. `mechanisms` is the value of
-    /// [`MECHANISMS_KEY`].
+    /// Generates passwords, issues certificates for `names`, and writes the client files.
+    /// `mechanisms` is the value of [`MECHANISMS_KEY`].
     ///
     /// Returns an error if the directory is unusable or the settings conflict.
     pub fn new(
@@ -137,14 +141,23 @@ impl PortSecurity {
         (bootstrap, names): (&str, Vec<String>),
         mechanisms: Option<&str>,
     ) -> Result<Self, String> {
-        let users = world.security().into_iter().flat_map(|security| &security.users).filter(|user| user.can_authenticate());
-        let saved_passwords: BTreeMap<String, Option<Secret>> = users.map(|user| (user.name.clone(), None)).collect();
-        let has_certificate = saved_passwords.keys().any(|user| world.validity_of(&Holder::User(user.clone())).is_some());
+        let users = world
+            .security()
+            .into_iter()
+            .flat_map(|security| &security.users)
+            .filter(|user| user.can_authenticate());
+        let saved_passwords: BTreeMap<String, Option<Secret>> =
+            users.map(|user| (user.name.clone(), None)).collect();
+        let has_certificate = saved_passwords
+            .keys()
+            .any(|user| world.validity_of(&Holder::User(user.clone())).is_some());
         let protocol = match (options.tls, saved_passwords.is_empty()) {
             (true, true) if options.client_certificates => {
                 return Err("client certificates require at least one user".to_owned());
             }
-            (false, true) => return Err("password authentication requires at least one user".to_owned()),
+            (false, true) => {
+                return Err("password authentication requires at least one user".to_owned());
+            }
             (true, true) => Protocol::Ssl,
             (true, false) if options.client_certificates || has_certificate => Protocol::MutualSsl,
             (true, false) => Protocol::SaslSsl,
@@ -153,21 +166,33 @@ impl PortSecurity {
         let has_token = |user: &String| world.token_of(user).is_some();
         let mechanisms = Mechanism::enabled(mechanisms, saved_passwords.keys().any(has_token))?;
         for user in saved_passwords.keys() {
-            let is_usable = |mechanism: &Mechanism| (*mechanism == Mechanism::OAuthBearer) == has_token(user);
+            let is_usable =
+                |mechanism: &Mechanism| (*mechanism == Mechanism::OAuthBearer) == has_token(user);
             if has_token(user) && !protocol.has_sasl() {
                 return Err(format!(
-                    "user `{user}` has a `token-lifetime`, but tokens cannot be combined with client certificates"
+                    "user `{user}` has a `token-lifetime`, but tokens cannot be combined with \
+                     client certificates"
                 ));
             }
             if protocol.has_sasl() && !mechanisms.iter().any(is_usable) {
-                let needed = if has_token(user) { OAUTHBEARER } else { "PLAIN or SCRAM, or a `token-lifetime`" };
-                return Err(format!("{MECHANISMS_KEY} has no mechanism for user `{user}`, who needs {needed}"));
+                let needed = if has_token(user) {
+                    OAUTHBEARER
+                } else {
+                    "PLAIN or SCRAM, or a `token-lifetime`"
+                };
+                return Err(format!(
+                    "{MECHANISMS_KEY} has no mechanism for user `{user}`, who needs {needed}"
+                ));
             }
         }
         let mechanism = mechanisms.iter().copied().max().map_or("", Mechanism::name);
         let directory = ClientDirectory::open(
             &options.folder,
-            ClientSecurity { protocol, mechanism, users: saved_passwords.keys().cloned().collect() },
+            ClientSecurity {
+                protocol,
+                mechanism,
+                users: saved_passwords.keys().cloned().collect(),
+            },
             bootstrap,
         )?;
         let credential_store = CredentialStore::default();
@@ -177,8 +202,10 @@ impl PortSecurity {
                 .into_iter()
                 .for_each(|password| credential_store.set_password(user, Secret::FIRST, password));
         }
-        let authority =
-            protocol.has_tls().then(|| CertificateAuthority::new(names, protocol == Protocol::MutualSsl, world)).transpose()?;
+        let authority = protocol
+            .has_tls()
+            .then(|| CertificateAuthority::new(names, protocol == Protocol::MutualSsl, world))
+            .transpose()?;
         if let Some(authority) = &authority {
             directory.write_ca_certificate(&authority.pem())?;
         }
@@ -196,22 +223,36 @@ impl PortSecurity {
     }
 
     pub fn client_security(&self) -> ClientSecurity {
-        self.directory.as_ref().map(|directory| directory.client_security.clone()).unwrap_or_default()
+        self.directory
+            .as_ref()
+            .map(|directory| directory.client_security.clone())
+            .unwrap_or_default()
     }
 
-    /// Rewrites a user's credential files if the password, token or certificate has changed. Also updates the clocks that brokers
-    /// use to validate certificates.
-    pub fn refresh_credentials(&mut self, world: &World, brokers: &mut dyn Iterator<Item = BrokerId>) -> Result<(), String> {
+    /// Rewrites a user's credential files if the password, token or certificate has changed. Also
+    /// updates the clocks that brokers use to validate certificates.
+    pub fn refresh_credentials(
+        &mut self,
+        world: &World,
+        brokers: &mut dyn Iterator<Item = BrokerId>,
+    ) -> Result<(), String> {
         let Some(directory) = &self.directory else { return Ok(()) };
         if let Some(authority) = &mut self.authority {
-            brokers.for_each(|broker| authority.set_clock(broker, world.wall_time(Some(ProcessId::Broker(broker)))));
+            brokers.for_each(|broker| {
+                authority.set_clock(broker, world.wall_time(Some(ProcessId::Broker(broker))))
+            });
         }
         for (user, saved_password) in &mut self.saved_passwords {
             if let Some((issued, expires)) = world.token_of(user) {
                 if self.tokens.insert(user.clone(), issued) != Some(issued) {
                     // Tokens are dated by the real clock (see `ClusterView::token_clock`).
-                    let (start, lifetime) = (crate::now().minus(world.now().since(issued)), expires.since(issued));
-                    directory.write_token(user, &oauth::issue(user, start, start.plus(lifetime)), lifetime)?;
+                    let (start, lifetime) =
+                        (crate::now().minus(world.now().since(issued)), expires.since(issued));
+                    directory.write_token(
+                        user,
+                        &oauth::issue(user, start, start.plus(lifetime)),
+                        lifetime,
+                    )?;
                 }
                 continue;
             }
@@ -224,7 +265,8 @@ impl PortSecurity {
                 _ => {
                     let secret = world.password_of(user);
                     if saved_password.replace(secret) != Some(secret) {
-                        directory.write_password(user, &self.credential_store.password(user, secret))?;
+                        directory
+                            .write_password(user, &self.credential_store.password(user, secret))?;
                     }
                 }
             }

@@ -1,7 +1,8 @@
 //! Issues certificates with `rcgen` and runs TLS on a socket with `rustls`.
 //!
-//! An external client validates a broker's certificate against the real clock, and a broker validates a client's certificate
-//! against its simulated clock. The CA's private key is never written to disk, so only this module can issue valid certificates.
+//! An external client validates a broker's certificate against the real clock, and a broker
+//! validates a client's certificate against its simulated clock. The CA's private key is never
+//! written to disk, so only this module can issue valid certificates.
 
 use std::collections::BTreeMap;
 use std::io::{self, IoSlice, Read as _, Write as _};
@@ -10,7 +11,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::socket::Socket;
 use rcgen::{
-    BasicConstraints, CertificateParams, CertifiedIssuer, DnType, ExtendedKeyUsagePurpose, IsCa, KeyPair, KeyUsagePurpose,
+    BasicConstraints, CertificateParams, CertifiedIssuer, DnType, ExtendedKeyUsagePurpose, IsCa,
+    KeyPair, KeyUsagePurpose,
 };
 use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer, UnixTime};
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
@@ -21,7 +23,8 @@ use tribunal_core::scenario::{Holder, Validity};
 use tribunal_core::sim::world::World;
 use tribunal_core::time::Timestamp;
 
-/// A certificate's validity period in simulated time, or `None` if the scenario does not specify one.
+/// A certificate's validity period in simulated time, or `None` if the scenario does not specify
+/// one.
 type ValidityPeriod = Option<(Timestamp, Timestamp)>;
 
 /// A user's certificate and private key in PEM format.
@@ -36,7 +39,9 @@ struct BrokerClock(AtomicU64);
 
 impl TimeProvider for BrokerClock {
     fn current_time(&self) -> Option<UnixTime> {
-        Some(UnixTime::since_unix_epoch(std::time::Duration::from_secs(self.0.load(Ordering::Relaxed))))
+        Some(UnixTime::since_unix_epoch(std::time::Duration::from_secs(
+            self.0.load(Ordering::Relaxed),
+        )))
     }
 }
 
@@ -51,7 +56,8 @@ pub(crate) struct CertificateAuthority {
     clocks: BTreeMap<BrokerId, Arc<BrokerClock>>,
     brokers: BTreeMap<BrokerId, (ValidityPeriod, Arc<ServerConfig>)>,
     users: BTreeMap<String, ValidityPeriod>,
-    /// All user certificates issued so far and their usernames, including certificates that have been replaced.
+    /// All user certificates issued so far and their usernames, including certificates that have
+    /// been replaced.
     issued: Vec<(CertificateDer<'static>, String)>,
 }
 
@@ -67,16 +73,30 @@ fn certificate_params(name: &str, alt_names: Vec<String>) -> Result<CertificateP
 }
 
 impl CertificateAuthority {
-    pub fn new(names: Vec<String>, needs_client_certificates: bool, world: &World) -> Result<Self, String> {
+    pub fn new(
+        names: Vec<String>,
+        needs_client_certificates: bool,
+        world: &World,
+    ) -> Result<Self, String> {
         let mut params = certificate_params("Tribunal test authority", Vec::new())?;
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-        let issuer = CertifiedIssuer::self_signed(params, KeyPair::generate().map_err(tls_error)?).map_err(tls_error)?;
+        let issuer = CertifiedIssuer::self_signed(params, KeyPair::generate().map_err(tls_error)?)
+            .map_err(tls_error)?;
         // Detect invalid host names now rather than when the first client connects.
         certificate_params("broker", names.clone())?;
         let clock_offset_ms = crate::now().0 - world.wall_time(None).0;
         let (clocks, brokers, users) = Default::default();
-        Ok(Self { issuer, names, needs_client_certificates, clock_offset_ms, clocks, brokers, users, issued: Vec::new() })
+        Ok(Self {
+            issuer,
+            names,
+            needs_client_certificates,
+            clock_offset_ms,
+            clocks,
+            brokers,
+            users,
+            issued: Vec::new(),
+        })
     }
 
     pub fn pem(&self) -> String {
@@ -99,8 +119,11 @@ impl CertificateAuthority {
         purpose: ExtendedKeyUsagePurpose,
     ) -> Result<(rcgen::Certificate, KeyPair), String> {
         let (now, year_ms) = (crate::now().0, Validity::DEFAULT_US / 1_000);
-        let (from, until) = validity.unwrap_or((Timestamp(now - year_ms), Timestamp(now + year_ms)));
-        let date = |at| rcgen::date_time_ymd(1970, 1, 1) + std::time::Duration::from_secs(self.seconds(at));
+        let (from, until) =
+            validity.unwrap_or((Timestamp(now - year_ms), Timestamp(now + year_ms)));
+        let date = |at| {
+            rcgen::date_time_ymd(1970, 1, 1) + std::time::Duration::from_secs(self.seconds(at))
+        };
         (params.not_before, params.not_after) = (date(from), date(until));
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.extended_key_usages = vec![purpose];
@@ -110,15 +133,23 @@ impl CertificateAuthority {
         Ok((params.signed_by(&key, &self.issuer).map_err(tls_error)?, key))
     }
 
-    /// Issues a certificate if the user has none yet or if the user's simulated certificate has changed.
-    pub(super) fn renew_user(&mut self, user: &str, world: &World) -> Result<Option<UserCertificate>, String> {
+    /// Issues a certificate if the user has none yet or if the user's simulated certificate has
+    /// changed.
+    pub(super) fn renew_user(
+        &mut self,
+        user: &str,
+        world: &World,
+    ) -> Result<Option<UserCertificate>, String> {
         let validity = world.validity_of(&Holder::User(user.to_owned()));
         if self.users.get(user) == Some(&validity) {
             return Ok(None);
         }
         self.users.insert(user.to_owned(), validity);
-        let (certificate, key) =
-            self.issue(certificate_params(user, Vec::new())?, validity, ExtendedKeyUsagePurpose::ClientAuth)?;
+        let (certificate, key) = self.issue(
+            certificate_params(user, Vec::new())?,
+            validity,
+            ExtendedKeyUsagePurpose::ClientAuth,
+        )?;
         self.issued.push((certificate.der().clone(), user.to_owned()));
         Ok(Some(UserCertificate { certificate: certificate.pem(), key: key.serialize_pem() }))
     }
@@ -134,39 +165,54 @@ impl CertificateAuthority {
         ServerConnection::new(config).map(|connection| Tls(Box::new(connection))).map_err(tls_error)
     }
 
-    fn config(&mut self, broker: BrokerId, validity: ValidityPeriod) -> Result<ServerConfig, String> {
+    fn config(
+        &mut self,
+        broker: BrokerId,
+        validity: ValidityPeriod,
+    ) -> Result<ServerConfig, String> {
         let (certificate, key) = self.issue(
             certificate_params(&broker.to_string(), self.names.clone())?,
             validity,
             ExtendedKeyUsagePurpose::ServerAuth,
         )?;
-        #[allow(deprecated, reason = "ring lacks post-quantum key exchange, but it builds without a C++ toolchain")]
+        #[allow(
+            deprecated,
+            reason = "ring lacks post-quantum key exchange, but it builds without a C++ toolchain"
+        )]
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let verifier = if self.needs_client_certificates {
             let mut roots = RootCertStore::empty();
             roots.add(self.issuer.der().clone()).map_err(tls_error)?;
-            WebPkiClientVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&provider)).build().map_err(tls_error)?
+            WebPkiClientVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&provider))
+                .build()
+                .map_err(tls_error)?
         } else {
             WebPkiClientVerifier::no_client_auth()
         };
         let clock = Arc::clone(self.clocks.entry(broker).or_default());
-        let builder =
-            ServerConfig::builder_with_details(provider, clock).with_safe_default_protocol_versions().map_err(tls_error)?;
+        let builder = ServerConfig::builder_with_details(provider, clock)
+            .with_safe_default_protocol_versions()
+            .map_err(tls_error)?;
         let key = PrivatePkcs8KeyDer::from(key.serialize_der()).into();
         let mut config = builder
             .with_client_cert_verifier(verifier)
             .with_single_cert(vec![certificate.der().clone()], key)
             .map_err(tls_error)?;
-        // Disable session resumption, because a resumed session skips certificate validation and would hide an expired certificate.
-        (config.session_storage, config.send_tls13_tickets) = (Arc::new(NoServerSessionStorage {}), 0);
+        // Disable session resumption, because a resumed session skips certificate validation and
+        // would hide an expired certificate.
+        (config.session_storage, config.send_tls13_tickets) =
+            (Arc::new(NoServerSessionStorage {}), 0);
         Ok(config)
     }
 
-    /// Returns the common name in the client's certificate. Kafka needs `ssl.principal.mapping.rules=RULE:^CN=(.*)$/$1/` to use the
-    /// common name as the principal.
+    /// Returns the common name in the client's certificate. Kafka needs
+    /// `ssl.principal.mapping.rules=RULE:^CN=(.*)$/$1/` to use the common name as the principal.
     pub fn peer_user(&self, tls: &Tls) -> Option<&str> {
         let presented = tls.0.peer_certificates()?.first()?;
-        self.issued.iter().find(|(certificate, _)| certificate == presented).map(|(_, user)| user.as_str())
+        self.issued
+            .iter()
+            .find(|(certificate, _)| certificate == presented)
+            .map(|(_, user)| user.as_str())
     }
 }
 
@@ -174,7 +220,8 @@ impl CertificateAuthority {
 pub(crate) struct Tls(Box<ServerConnection>);
 
 impl Tls {
-    /// Reads decrypted data from the socket. The returned error may be a TLS error, which [`explain`] can describe.
+    /// Reads decrypted data from the socket. The returned error may be a TLS error, which
+    /// [`explain`] can describe.
     pub fn read(&mut self, socket: &mut Socket, buffer: &mut [u8]) -> io::Result<usize> {
         loop {
             match self.0.reader().read(buffer) {
@@ -186,11 +233,14 @@ impl Tls {
             // Send the rest of the handshake, or the alert that explains why the handshake failed.
             let flushed = self.flush(socket);
             processed.map_err(io::Error::other)?;
-            flushed.or_else(|error| if error.kind() == io::ErrorKind::WouldBlock { Ok(()) } else { Err(error) })?;
+            flushed.or_else(|error| {
+                if error.kind() == io::ErrorKind::WouldBlock { Ok(()) } else { Err(error) }
+            })?;
         }
     }
 
-    /// Flushes buffered data to the socket, then writes as much of `parts` as fits in the TLS buffer.
+    /// Flushes buffered data to the socket, then writes as much of `parts` as fits in the TLS
+    /// buffer.
     pub fn write(&mut self, socket: &mut Socket, parts: &[IoSlice<'_>]) -> io::Result<usize> {
         self.flush(socket)?;
         self.0.writer().write_vectored(parts)
@@ -214,22 +264,29 @@ impl Tls {
 pub(crate) fn explain(error: &io::Error) -> Option<String> {
     use rustls::{AlertDescription as Alert, CertificateError as Wrong, Error};
     Some(match error.get_ref()?.downcast_ref::<Error>()? {
-        Error::InvalidMessage(_) => "connected to a TLS port without TLS: check security.protocol".to_owned(),
-        Error::NoCertificatesPresented => "presented no certificate, but the brokers require one".to_owned(),
+        Error::InvalidMessage(_) => {
+            "connected to a TLS port without TLS: check security.protocol".to_owned()
+        }
+        Error::NoCertificatesPresented => {
+            "presented no certificate, but the brokers require one".to_owned()
+        }
         Error::InvalidCertificate(Wrong::Expired | Wrong::ExpiredContext { .. }) => {
             "presented a certificate that has expired according to the broker's clock".to_owned()
         }
         Error::InvalidCertificate(Wrong::NotValidYet | Wrong::NotValidYetContext { .. }) => {
-            "presented a certificate that is not yet valid according to the broker's clock".to_owned()
+            "presented a certificate that is not yet valid according to the broker's clock"
+                .to_owned()
         }
-        Error::InvalidCertificate(_) => {
-            "presented a certificate that this cluster did not issue (certificates are regenerated at every start)".to_owned()
+        Error::InvalidCertificate(_) => "presented a certificate that this cluster did not issue \
+                                         (certificates are regenerated at every start)"
+            .to_owned(),
+        Error::AlertReceived(Alert::CertificateExpired) => {
+            "rejected the broker's certificate because it has expired".to_owned()
         }
-        Error::AlertReceived(Alert::CertificateExpired) => "rejected the broker's certificate because it has expired".to_owned(),
         Error::AlertReceived(alert) => {
             format!(
-                "rejected the broker's certificate ({alert:?}): check that the certificate is valid and that ca.pem was \
-                 written when this cluster last started"
+                "rejected the broker's certificate ({alert:?}): check that the certificate is \
+                 valid and that ca.pem was written when this cluster last started"
             )
         }
         other => format!("failed with a TLS error: {other}"),

@@ -1,21 +1,29 @@
-//! Tests admin requests for configurations, new topics and features, both in normal and in validate-only mode.
+//! Tests admin requests for configurations, new topics and features, both in normal and in
+//! validate-only mode.
 
 use tribunal_wire::messages::alter_configs::{self, AlterConfigsRequest, AlterConfigsResponse};
 use tribunal_wire::messages::alter_replica_log_dirs::{
-    AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse,
+    AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
+    AlterReplicaLogDirsResponse,
 };
 use tribunal_wire::messages::create_topics::{
-    CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig, CreateTopicsRequest, CreateTopicsResponse,
+    CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
+    CreateTopicsResponse,
 };
 use tribunal_wire::messages::describe_cluster::{DescribeClusterRequest, DescribeClusterResponse};
-use tribunal_wire::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResponse};
+use tribunal_wire::messages::describe_configs::{
+    DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResponse,
+};
 use tribunal_wire::messages::describe_groups::{DescribeGroupsRequest, DescribeGroupsResponse};
 use tribunal_wire::messages::describe_log_dirs::{DescribeLogDirsRequest, DescribeLogDirsResponse};
 use tribunal_wire::messages::incremental_alter_configs::{
-    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
+    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
+    IncrementalAlterConfigsResponse,
 };
 use tribunal_wire::messages::metadata::{MetadataRequest, MetadataResponse};
-use tribunal_wire::messages::update_features::{FeatureUpdateKey, UpdateFeaturesRequest, UpdateFeaturesResponse};
+use tribunal_wire::messages::update_features::{
+    FeatureUpdateKey, UpdateFeaturesRequest, UpdateFeaturesResponse,
+};
 
 use crate::client::{Client, Cluster, code, retry};
 
@@ -29,10 +37,15 @@ fn topic_overrides(client: &mut Client) -> Vec<(String, String)> {
         configuration_keys: None,
         ..Default::default()
     };
-    let response: DescribeConfigsResponse =
-        client.send(32, 4, &DescribeConfigsRequest { resources: vec![resource], ..Default::default() });
+    let response: DescribeConfigsResponse = client.send(
+        32,
+        4,
+        &DescribeConfigsRequest { resources: vec![resource], ..Default::default() },
+    );
     let overrides = response.results[0].configs.iter().filter(|config| config.config_source == 1);
-    overrides.map(|config| (config.name.clone(), config.value.clone().unwrap_or_default())).collect()
+    overrides
+        .map(|config| (config.name.clone(), config.value.clone().unwrap_or_default()))
+        .collect()
 }
 
 /// The kafkajs and kafka-go clients can change a configuration only through AlterConfigs.
@@ -53,11 +66,15 @@ fn alter_configs_replaces_all_keys() {
             configs: keys.iter().map(config).collect(),
             ..Default::default()
         };
-        let request = AlterConfigsRequest { resources: vec![resource], validate_only, ..Default::default() };
+        let request =
+            AlterConfigsRequest { resources: vec![resource], validate_only, ..Default::default() };
         let altered: AlterConfigsResponse = client.send(33, 2, &request);
         (altered.responses[0].error_code, altered.responses[0].error_message.clone())
     };
-    assert_eq!(set(&[("retention.ms", Some("1000")), ("segment.ms", Some("2000"))], false), (0, None));
+    assert_eq!(
+        set(&[("retention.ms", Some("1000")), ("segment.ms", Some("2000"))], false),
+        (0, None)
+    );
     assert_eq!(set(&[("retention.ms", Some("abc"))], true).0, code::INVALID_CONFIG);
     assert_eq!(
         set(&[("retention.ms", None)], false),
@@ -74,9 +91,18 @@ fn validate_only_request_returns_same_errors_as_real_request() {
     let cluster = Cluster::start();
     cluster.create_topic("orders", 1);
     let mut client = cluster.connect(1);
-    let topic = CreatableTopic { name: "parcels".to_owned(), num_partitions: 1, replication_factor: 3, ..Default::default() };
+    let topic = CreatableTopic {
+        name: "parcels".to_owned(),
+        num_partitions: 1,
+        replication_factor: 3,
+        ..Default::default()
+    };
     let with_config = |name: &str, value: &str| CreatableTopic {
-        configs: vec![CreatableTopicConfig { name: name.to_owned(), value: Some(value.to_owned()), ..Default::default() }],
+        configs: vec![CreatableTopicConfig {
+            name: name.to_owned(),
+            value: Some(value.to_owned()),
+            ..Default::default()
+        }],
         ..topic.clone()
     };
     let assigned = |indexes: &[i32]| CreatableTopic {
@@ -84,7 +110,11 @@ fn validate_only_request_returns_same_errors_as_real_request() {
         replication_factor: -1,
         assignments: indexes
             .iter()
-            .map(|index| CreatableReplicaAssignment { partition_index: *index, broker_ids: vec![1, 2], ..Default::default() })
+            .map(|index| CreatableReplicaAssignment {
+                partition_index: *index,
+                broker_ids: vec![1, 2],
+                ..Default::default()
+            })
             .collect(),
         ..topic.clone()
     };
@@ -98,27 +128,48 @@ fn validate_only_request_returns_same_errors_as_real_request() {
         (CreatableTopic { num_partitions: 2, ..assigned(&[0, 1]) }, code::INVALID_REQUEST),
     ];
     for (topic, expected) in cases {
-        let request =
-            CreateTopicsRequest { topics: vec![topic.clone()], timeout_ms: 10_000, validate_only: true, ..Default::default() };
+        let request = CreateTopicsRequest {
+            topics: vec![topic.clone()],
+            timeout_ms: 10_000,
+            validate_only: true,
+            ..Default::default()
+        };
         let validated: CreateTopicsResponse = client.send(19, 7, &request);
         assert_eq!(validated.topics[0].error_code, expected, "{topic:?}");
         if expected != 0 {
-            let created: CreateTopicsResponse = client.send(19, 7, &CreateTopicsRequest { validate_only: false, ..request });
+            let created: CreateTopicsResponse =
+                client.send(19, 7, &CreateTopicsRequest { validate_only: false, ..request });
             assert_eq!(created.topics[0].error_code, expected, "{topic:?}");
         }
     }
-    let config = AlterableConfig { name: "retention.mss".to_owned(), value: Some("1".to_owned()), ..Default::default() };
+    let config = AlterableConfig {
+        name: "retention.mss".to_owned(),
+        value: Some("1".to_owned()),
+        ..Default::default()
+    };
     let resource = AlterConfigsResource {
         resource_type: TOPIC,
         resource_name: "orders".to_owned(),
         configs: vec![config],
         ..Default::default()
     };
-    let request = IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: true, ..Default::default() };
+    let request = IncrementalAlterConfigsRequest {
+        resources: vec![resource],
+        validate_only: true,
+        ..Default::default()
+    };
     let altered: IncrementalAlterConfigsResponse = client.send(44, 1, &request);
     assert_eq!(altered.responses[0].error_code, code::INVALID_CONFIG);
-    let update = FeatureUpdateKey { feature: "no.such.feature".to_owned(), max_version_level: 1, ..Default::default() };
-    let request = UpdateFeaturesRequest { feature_updates: vec![update], validate_only: true, ..Default::default() };
+    let update = FeatureUpdateKey {
+        feature: "no.such.feature".to_owned(),
+        max_version_level: 1,
+        ..Default::default()
+    };
+    let request = UpdateFeaturesRequest {
+        feature_updates: vec![update],
+        validate_only: true,
+        ..Default::default()
+    };
     let updated: UpdateFeaturesResponse = client.send(57, 1, &request);
     assert_eq!(updated.error_code, code::INVALID_UPDATE_VERSION);
 }
@@ -126,16 +177,22 @@ fn validate_only_request_returns_same_errors_as_real_request() {
 #[test]
 fn enforces_group_config_bounds() {
     let cluster = Cluster::start();
-    for (value, expected) in [("1", code::INVALID_CONFIG), ("50000", 0), ("99999999", code::INVALID_CONFIG)] {
-        let config =
-            AlterableConfig { name: "consumer.session.timeout.ms".to_owned(), value: Some(value.to_owned()), ..Default::default() };
+    for (value, expected) in
+        [("1", code::INVALID_CONFIG), ("50000", 0), ("99999999", code::INVALID_CONFIG)]
+    {
+        let config = AlterableConfig {
+            name: "consumer.session.timeout.ms".to_owned(),
+            value: Some(value.to_owned()),
+            ..Default::default()
+        };
         let resource = AlterConfigsResource {
             resource_type: 32,
             resource_name: "packers".to_owned(),
             configs: vec![config],
             ..Default::default()
         };
-        let request = IncrementalAlterConfigsRequest { resources: vec![resource], ..Default::default() };
+        let request =
+            IncrementalAlterConfigsRequest { resources: vec![resource], ..Default::default() };
         let altered: IncrementalAlterConfigsResponse = cluster.connect(1).send(44, 1, &request);
         assert_eq!(altered.responses[0].error_code, expected, "{altered:?}");
     }
@@ -146,18 +203,28 @@ fn accepts_move_to_current_log_dir() {
     let cluster = Cluster::start();
     cluster.create_topic("orders", 1);
     let mut client = cluster.connect(1);
-    let described: DescribeLogDirsResponse = client.send(35, 4, &DescribeLogDirsRequest { topics: None, ..Default::default() });
+    let described: DescribeLogDirsResponse =
+        client.send(35, 4, &DescribeLogDirsRequest { topics: None, ..Default::default() });
     let mut alter = |topic: &str| {
-        let topics = vec![AlterReplicaLogDirTopic { name: topic.to_owned(), partitions: vec![0], ..Default::default() }];
-        let dirs = vec![AlterReplicaLogDir { path: described.results[0].log_dir.clone(), topics, ..Default::default() }];
-        let altered: AlterReplicaLogDirsResponse = client.send(34, 2, &AlterReplicaLogDirsRequest { dirs, ..Default::default() });
+        let topics = vec![AlterReplicaLogDirTopic {
+            name: topic.to_owned(),
+            partitions: vec![0],
+            ..Default::default()
+        }];
+        let dirs = vec![AlterReplicaLogDir {
+            path: described.results[0].log_dir.clone(),
+            topics,
+            ..Default::default()
+        }];
+        let altered: AlterReplicaLogDirsResponse =
+            client.send(34, 2, &AlterReplicaLogDirsRequest { dirs, ..Default::default() });
         altered.results[0].partitions[0].error_code
     };
     assert_eq!((alter("orders"), alter("parcels")), (0, code::REPLICA_NOT_AVAILABLE));
 }
 
-/// Without an authorizer, a client may perform every operation. A response lists the authorized operations only if the client asked
-/// for them and no error occurred.
+/// Without an authorizer, a client may perform every operation. A response lists the authorized
+/// operations only if the client asked for them and no error occurred.
 #[test]
 fn returns_authorized_operations_on_request() {
     const OMITTED: i32 = i32::MIN;
@@ -176,13 +243,20 @@ fn returns_authorized_operations_on_request() {
             ..Default::default()
         };
         let metadata: MetadataResponse = client.send(3, 10, &request);
-        let orders = metadata.topics.iter().find(|topic| topic.name.as_deref() == Some("orders")).expect("it was created");
+        let orders = metadata
+            .topics
+            .iter()
+            .find(|topic| topic.name.as_deref() == Some("orders"))
+            .expect("it was created");
         assert_eq!(
             (metadata.cluster_authorized_operations, orders.topic_authorized_operations),
             (expected(cluster_operations), expected(topic_operations))
         );
 
-        let request = DescribeClusterRequest { include_cluster_authorized_operations: is_requested, ..Default::default() };
+        let request = DescribeClusterRequest {
+            include_cluster_authorized_operations: is_requested,
+            ..Default::default()
+        };
         let described: DescribeClusterResponse = client.send(60, 1, &request);
         assert_eq!(described.cluster_authorized_operations, expected(cluster_operations));
 
@@ -195,8 +269,15 @@ fn returns_authorized_operations_on_request() {
             let described: DescribeGroupsResponse = coordinator.send(15, 5, &request);
             (described.groups[0].error_code == 0).then(|| described.groups[0].authorized_operations)
         });
-        assert_eq!(described, expected(group_operations), "version 5 knows an unknown group as a dead one");
+        assert_eq!(
+            described,
+            expected(group_operations),
+            "version 5 knows an unknown group as a dead one"
+        );
         let unknown: DescribeGroupsResponse = coordinator.send(15, 6, &request);
-        assert_eq!((unknown.groups[0].error_code, unknown.groups[0].authorized_operations), (code::GROUP_ID_NOT_FOUND, OMITTED));
+        assert_eq!(
+            (unknown.groups[0].error_code, unknown.groups[0].authorized_operations),
+            (code::GROUP_ID_NOT_FOUND, OMITTED)
+        );
     }
 }

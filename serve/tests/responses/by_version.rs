@@ -1,8 +1,10 @@
-//! Checks the error codes for rejected requests in every version of every API. In older API versions, Kafka replaces newer errors
-//! with fallback codes, which clients use to decide whether to retry.
+//! Checks the error codes for rejected requests in every version of every API. In older API
+//! versions, Kafka replaces newer errors with fallback codes, which clients use to decide whether
+//! to retry.
 //!
-//! `kafka-errors.tsv` contains Apache Kafka's responses to the same requests. If `KAFKA_BOOTSTRAP` is set, this test queries the
-//! cluster at that address and regenerates `kafka-errors.tsv` instead of comparing against the file.
+//! `kafka-errors.tsv` contains Apache Kafka's responses to the same requests. If `KAFKA_BOOTSTRAP`
+//! is set, this test queries the cluster at that address and regenerates `kafka-errors.tsv` instead
+//! of comparing against the file.
 
 mod shares;
 
@@ -10,16 +12,19 @@ use std::fmt::{Debug, Write as _};
 
 use bytes::Bytes;
 use tribunal_wire::messages::{
-    add_offsets_to_txn, add_partitions_to_txn, add_raft_voter, alter_client_quotas as alter_quotas, alter_configs,
-    alter_partition_reassignments, alter_replica_log_dirs, alter_user_scram_credentials as alter_users, api_versions,
-    consumer_group_describe, consumer_group_heartbeat, create_acls, create_partitions, create_topics, delete_acls, delete_groups,
-    delete_records, delete_topics, describe_acls, describe_client_quotas, describe_cluster, describe_configs, describe_groups,
-    describe_log_dirs, describe_producers, describe_quorum, describe_topic_partitions, describe_transactions,
-    describe_user_scram_credentials as describe_users, elect_leaders, end_txn, fetch, find_coordinator, heartbeat,
-    incremental_alter_configs, init_producer_id, join_group, leave_group, list_config_resources, list_groups, list_offsets,
-    list_partition_reassignments, list_transactions, metadata, offset_commit, offset_delete, offset_fetch, offset_for_leader_epoch,
-    produce, remove_raft_voter, sasl_authenticate, sasl_handshake, sync_group, txn_offset_commit, update_features,
-    write_txn_markers,
+    add_offsets_to_txn, add_partitions_to_txn, add_raft_voter, alter_client_quotas as alter_quotas,
+    alter_configs, alter_partition_reassignments, alter_replica_log_dirs,
+    alter_user_scram_credentials as alter_users, api_versions, consumer_group_describe,
+    consumer_group_heartbeat, create_acls, create_partitions, create_topics, delete_acls,
+    delete_groups, delete_records, delete_topics, describe_acls, describe_client_quotas,
+    describe_cluster, describe_configs, describe_groups, describe_log_dirs, describe_producers,
+    describe_quorum, describe_topic_partitions, describe_transactions,
+    describe_user_scram_credentials as describe_users, elect_leaders, end_txn, fetch,
+    find_coordinator, heartbeat, incremental_alter_configs, init_producer_id, join_group,
+    leave_group, list_config_resources, list_groups, list_offsets, list_partition_reassignments,
+    list_transactions, metadata, offset_commit, offset_delete, offset_fetch,
+    offset_for_leader_epoch, produce, remove_raft_voter, sasl_authenticate, sasl_handshake,
+    sync_group, txn_offset_commit, update_features, write_txn_markers,
 };
 use tribunal_wire::{APIS, NAMES, Uuid, Wire};
 
@@ -56,7 +61,9 @@ impl CaseContext<'_> {
             };
             let errors = errors_in(&response);
             // Retry while a new cluster is still starting up.
-            let is_early = errors.iter().any(|error| is_loading(*error) || *error == code::CONCURRENT_TRANSACTIONS);
+            let is_early = errors
+                .iter()
+                .any(|error| is_loading(*error) || *error == code::CONCURRENT_TRANSACTIONS);
             (!is_early).then(|| errors.iter().map(i16::to_string).collect::<Vec<_>>().join("+"))
         })
     }
@@ -98,8 +105,8 @@ impl CaseContext<'_> {
     }
 }
 
-/// Returns the distinct error codes in a response, or 0 if there are none. In every message type, the names of the error fields end
-/// in `error_code`.
+/// Returns the distinct error codes in a response, or 0 if there are none. In every message type,
+/// the names of the error fields end in `error_code`.
 fn errors_in(response: &impl Debug) -> Vec<i16> {
     let text = format!("{response:?}");
     let numbers = text.split("error_code: ").skip(1).map(|rest| {
@@ -117,7 +124,8 @@ const RECORDS: &[TestCase] = &[
         description: "a write outside of a transaction",
         send: |context| {
             let (id, epoch) = context.cluster.producer(&context.unique_id);
-            let mut request = produce_request(batch(Some((id, epoch, 0))), Some(&context.unique_id));
+            let mut request =
+                produce_request(batch(Some((id, epoch, 0))), Some(&context.unique_id));
             request.topic_data[0].topic_id = context.orders;
             context.send_to_leader::<produce::ProduceResponse>(&request)
         },
@@ -127,7 +135,8 @@ const RECORDS: &[TestCase] = &[
         description: "a fenced producer",
         send: |context| {
             let (id, epoch) = context.fenced_producer();
-            let mut request = produce_request(batch(Some((id, epoch, 0))), Some(&context.unique_id));
+            let mut request =
+                produce_request(batch(Some((id, epoch, 0))), Some(&context.unique_id));
             request.topic_data[0].topic_id = context.orders;
             context.send_to_leader::<produce::ProduceResponse>(&request)
         },
@@ -137,51 +146,74 @@ const RECORDS: &[TestCase] = &[
         description: "an unknown topic",
         send: |context| {
             let mut request = produce_request(batch(None), None);
-            (request.topic_data[0].name, request.topic_data[0].topic_id) = ("parcels".to_owned(), UNKNOWN_ID);
+            (request.topic_data[0].name, request.topic_data[0].topic_id) =
+                ("parcels".to_owned(), UNKNOWN_ID);
             context.send_to_any::<produce::ProduceResponse>(&request)
         },
     },
     TestCase {
         api: 1,
         description: "an unknown topic",
-        send: |context| context.send_to_any::<fetch::FetchResponse>(&fetch_request("parcels", UNKNOWN_ID, -1)),
+        send: |context| {
+            context.send_to_any::<fetch::FetchResponse>(&fetch_request("parcels", UNKNOWN_ID, -1))
+        },
     },
     TestCase {
         api: 1,
         description: "a leader epoch to come",
-        send: |context| context.send_to_leader::<fetch::FetchResponse>(&fetch_request("orders", context.orders, 99)),
+        send: |context| {
+            context.send_to_leader::<fetch::FetchResponse>(&fetch_request(
+                "orders",
+                context.orders,
+                99,
+            ))
+        },
     },
     TestCase {
         api: 2,
         description: "the earliest offset that is to be uploaded",
-        send: |context| context.send_to_leader::<list_offsets::ListOffsetsResponse>(&list_request(-6, -1)),
+        send: |context| {
+            context.send_to_leader::<list_offsets::ListOffsetsResponse>(&list_request(-6, -1))
+        },
     },
     TestCase {
         api: 2,
         description: "the last offset of tiered storage",
-        send: |context| context.send_to_leader::<list_offsets::ListOffsetsResponse>(&list_request(-5, -1)),
+        send: |context| {
+            context.send_to_leader::<list_offsets::ListOffsetsResponse>(&list_request(-5, -1))
+        },
     },
     TestCase {
         api: 2,
         description: "the earliest local offset",
-        send: |context| context.send_to_leader::<list_offsets::ListOffsetsResponse>(&list_request(-4, -1)),
+        send: |context| {
+            context.send_to_leader::<list_offsets::ListOffsetsResponse>(&list_request(-4, -1))
+        },
     },
     TestCase {
         api: 2,
         description: "the offset of the largest timestamp",
-        send: |context| context.send_to_leader::<list_offsets::ListOffsetsResponse>(&list_request(-3, -1)),
+        send: |context| {
+            context.send_to_leader::<list_offsets::ListOffsetsResponse>(&list_request(-3, -1))
+        },
     },
     TestCase {
         api: 2,
         description: "a leader epoch to come",
-        send: |context| context.send_to_leader::<list_offsets::ListOffsetsResponse>(&list_request(-1, 99)),
+        send: |context| {
+            context.send_to_leader::<list_offsets::ListOffsetsResponse>(&list_request(-1, 99))
+        },
     },
     TestCase {
         api: 3,
         description: "a name that no topic can have",
         send: |context| {
-            let topic = metadata::MetadataRequestTopic { name: Some("a/b".to_owned()), ..Default::default() };
-            let request = metadata::MetadataRequest { topics: Some(vec![topic]), ..Default::default() };
+            let topic = metadata::MetadataRequestTopic {
+                name: Some("a/b".to_owned()),
+                ..Default::default()
+            };
+            let request =
+                metadata::MetadataRequest { topics: Some(vec![topic]), ..Default::default() };
             context.send_to_any::<metadata::MetadataResponse>(&request)
         },
     },
@@ -189,52 +221,107 @@ const RECORDS: &[TestCase] = &[
         api: 3,
         description: "an id without a name",
         send: |context| {
-            let topic = metadata::MetadataRequestTopic { name: None, topic_id: UNKNOWN_ID, ..Default::default() };
-            let request = metadata::MetadataRequest { topics: Some(vec![topic]), ..Default::default() };
+            let topic = metadata::MetadataRequestTopic {
+                name: None,
+                topic_id: UNKNOWN_ID,
+                ..Default::default()
+            };
+            let request =
+                metadata::MetadataRequest { topics: Some(vec![topic]), ..Default::default() };
             // The topic name is not nullable before version 10.
-            if context.version < 10 { "-".to_owned() } else { context.send_to_any::<metadata::MetadataResponse>(&request) }
+            if context.version < 10 {
+                "-".to_owned()
+            } else {
+                context.send_to_any::<metadata::MetadataResponse>(&request)
+            }
         },
     },
-    TestCase { api: 21, description: "an offset that is not there", send: |context| delete_records_before(context, 1 << 40) },
-    TestCase { api: 21, description: "a negative offset that is not -1", send: |context| delete_records_before(context, -2) },
+    TestCase {
+        api: 21,
+        description: "an offset that is not there",
+        send: |context| delete_records_before(context, 1 << 40),
+    },
+    TestCase {
+        api: 21,
+        description: "a negative offset that is not -1",
+        send: |context| delete_records_before(context, -2),
+    },
     TestCase {
         api: 23,
         description: "a leader epoch to come",
         send: |context| {
-            let partition = offset_for_leader_epoch::OffsetForLeaderPartition { current_leader_epoch: 99, ..Default::default() };
+            let partition = offset_for_leader_epoch::OffsetForLeaderPartition {
+                current_leader_epoch: 99,
+                ..Default::default()
+            };
             let topic = offset_for_leader_epoch::OffsetForLeaderTopic {
                 topic: "orders".to_owned(),
                 partitions: vec![partition],
                 ..Default::default()
             };
-            let request =
-                offset_for_leader_epoch::OffsetForLeaderEpochRequest { replica_id: -1, topics: vec![topic], ..Default::default() };
-            context.send_to_leader::<offset_for_leader_epoch::OffsetForLeaderEpochResponse>(&request)
+            let request = offset_for_leader_epoch::OffsetForLeaderEpochRequest {
+                replica_id: -1,
+                topics: vec![topic],
+                ..Default::default()
+            };
+            context
+                .send_to_leader::<offset_for_leader_epoch::OffsetForLeaderEpochResponse>(&request)
         },
     },
 ];
 
 fn delete_records_before(context: &CaseContext<'_>, offset: i64) -> String {
     let partitions = vec![delete_records::DeleteRecordsPartition { offset, ..Default::default() }];
-    let topics = vec![delete_records::DeleteRecordsTopic { name: "orders".to_owned(), partitions, ..Default::default() }];
-    let request = delete_records::DeleteRecordsRequest { topics, timeout_ms: 10_000, ..Default::default() };
+    let topics = vec![delete_records::DeleteRecordsTopic {
+        name: "orders".to_owned(),
+        partitions,
+        ..Default::default()
+    }];
+    let request =
+        delete_records::DeleteRecordsRequest { topics, timeout_ms: 10_000, ..Default::default() };
     context.send_to_leader::<delete_records::DeleteRecordsResponse>(&request)
 }
 
 fn fetch_request(topic: &str, topic_id: Uuid, current_leader_epoch: i32) -> fetch::FetchRequest {
-    let partition = fetch::FetchPartition { current_leader_epoch, partition_max_bytes: 1_000, ..Default::default() };
-    let topic = fetch::FetchTopic { topic: topic.to_owned(), topic_id, partitions: vec![partition], ..Default::default() };
+    let partition = fetch::FetchPartition {
+        current_leader_epoch,
+        partition_max_bytes: 1_000,
+        ..Default::default()
+    };
+    let topic = fetch::FetchTopic {
+        topic: topic.to_owned(),
+        topic_id,
+        partitions: vec![partition],
+        ..Default::default()
+    };
     fetch::FetchRequest { max_wait_ms: 1, topics: vec![topic], ..Default::default() }
 }
 
 fn list_request(timestamp: i64, current_leader_epoch: i32) -> list_offsets::ListOffsetsRequest {
-    let partitions = vec![list_offsets::ListOffsetsPartition { current_leader_epoch, timestamp, ..Default::default() }];
-    let topics = vec![list_offsets::ListOffsetsTopic { name: "orders".to_owned(), partitions, ..Default::default() }];
-    list_offsets::ListOffsetsRequest { replica_id: -1, timeout_ms: 1_000, topics, ..Default::default() }
+    let partitions = vec![list_offsets::ListOffsetsPartition {
+        current_leader_epoch,
+        timestamp,
+        ..Default::default()
+    }];
+    let topics = vec![list_offsets::ListOffsetsTopic {
+        name: "orders".to_owned(),
+        partitions,
+        ..Default::default()
+    }];
+    list_offsets::ListOffsetsRequest {
+        replica_id: -1,
+        timeout_ms: 1_000,
+        topics,
+        ..Default::default()
+    }
 }
 
 const GROUPS: &[TestCase] = &[
-    TestCase { api: 8, description: "a group that is gone", send: |context| commit(context, 4, None) },
+    TestCase {
+        api: 8,
+        description: "a group that is gone",
+        send: |context| commit(context, 4, None),
+    },
     TestCase {
         api: 8,
         description: "a static member that was replaced",
@@ -287,8 +374,16 @@ const GROUPS: &[TestCase] = &[
             context.send_to_any::<find_coordinator::FindCoordinatorResponse>(&request)
         },
     },
-    TestCase { api: 11, description: "a first request without a member id", send: |context| join(context, "", None) },
-    TestCase { api: 11, description: "an unknown member", send: |context| join(context, "bert", None) },
+    TestCase {
+        api: 11,
+        description: "a first request without a member id",
+        send: |context| join(context, "", None),
+    },
+    TestCase {
+        api: 11,
+        description: "an unknown member",
+        send: |context| join(context, "bert", None),
+    },
     TestCase {
         api: 11,
         description: "a static member that was replaced",
@@ -297,7 +392,11 @@ const GROUPS: &[TestCase] = &[
             join(context, "bert", Some("anna".to_owned()))
         },
     },
-    TestCase { api: 12, description: "an unknown member", send: |context| send_heartbeat(context, 1, None) },
+    TestCase {
+        api: 12,
+        description: "an unknown member",
+        send: |context| send_heartbeat(context, 1, None),
+    },
     TestCase {
         api: 12,
         description: "a static member that was replaced",
@@ -328,7 +427,10 @@ const GROUPS: &[TestCase] = &[
         api: 15,
         description: "an unknown group",
         send: |context| {
-            let request = describe_groups::DescribeGroupsRequest { groups: vec![context.unique_id.clone()], ..Default::default() };
+            let request = describe_groups::DescribeGroupsRequest {
+                groups: vec![context.unique_id.clone()],
+                ..Default::default()
+            };
             context.send_to_group_coordinator::<describe_groups::DescribeGroupsResponse>(&request)
         },
     },
@@ -336,7 +438,8 @@ const GROUPS: &[TestCase] = &[
         api: 16,
         description: "an unknown state",
         send: |context| {
-            let states_filter = if context.version >= 4 { vec!["Asleep".to_owned()] } else { Vec::new() };
+            let states_filter =
+                if context.version >= 4 { vec!["Asleep".to_owned()] } else { Vec::new() };
             let request = list_groups::ListGroupsRequest { states_filter, ..Default::default() };
             context.send_to_group_coordinator::<list_groups::ListGroupsResponse>(&request)
         },
@@ -345,8 +448,10 @@ const GROUPS: &[TestCase] = &[
         api: 42,
         description: "an unknown group",
         send: |context| {
-            let request =
-                delete_groups::DeleteGroupsRequest { groups_names: vec![context.unique_id.clone()], ..Default::default() };
+            let request = delete_groups::DeleteGroupsRequest {
+                groups_names: vec![context.unique_id.clone()],
+                ..Default::default()
+            };
             context.send_to_group_coordinator::<delete_groups::DeleteGroupsResponse>(&request)
         },
     },
@@ -354,7 +459,10 @@ const GROUPS: &[TestCase] = &[
         api: 47,
         description: "an unknown group",
         send: |context| {
-            let request = offset_delete::OffsetDeleteRequest { group_id: context.unique_id.clone(), ..Default::default() };
+            let request = offset_delete::OffsetDeleteRequest {
+                group_id: context.unique_id.clone(),
+                ..Default::default()
+            };
             context.send_to_group_coordinator::<offset_delete::OffsetDeleteResponse>(&request)
         },
     },
@@ -406,12 +514,21 @@ fn commit(context: &CaseContext<'_>, generation: i32, group_instance_id: Option<
 
 /// Sends a JoinGroup request. Member `bert` no longer owns the `group.instance.id`.
 fn join(context: &CaseContext<'_>, member: &str, group_instance_id: Option<String>) -> String {
-    let (member_id, group_instance_id) = (member.to_owned(), group_instance_id.filter(|_| context.version >= 5));
-    let request = join_group::JoinGroupRequest { member_id, group_instance_id, ..join_request(&context.unique_id, Bytes::new()) };
+    let (member_id, group_instance_id) =
+        (member.to_owned(), group_instance_id.filter(|_| context.version >= 5));
+    let request = join_group::JoinGroupRequest {
+        member_id,
+        group_instance_id,
+        ..join_request(&context.unique_id, Bytes::new())
+    };
     context.send_to_group_coordinator::<join_group::JoinGroupResponse>(&request)
 }
 
-fn send_heartbeat(context: &CaseContext<'_>, generation_id: i32, group_instance_id: Option<String>) -> String {
+fn send_heartbeat(
+    context: &CaseContext<'_>,
+    generation_id: i32,
+    group_instance_id: Option<String>,
+) -> String {
     let request = heartbeat::HeartbeatRequest {
         group_id: context.unique_id.clone(),
         generation_id,
@@ -423,7 +540,11 @@ fn send_heartbeat(context: &CaseContext<'_>, generation_id: i32, group_instance_
 }
 
 fn leave(context: &CaseContext<'_>, group_instance_id: Option<String>) -> String {
-    let member = leave_group::MemberIdentity { member_id: "bert".to_owned(), group_instance_id, ..Default::default() };
+    let member = leave_group::MemberIdentity {
+        member_id: "bert".to_owned(),
+        group_instance_id,
+        ..Default::default()
+    };
     let request = leave_group::LeaveGroupRequest {
         group_id: context.unique_id.clone(),
         member_id: "bert".to_owned(),
@@ -433,7 +554,11 @@ fn leave(context: &CaseContext<'_>, group_instance_id: Option<String>) -> String
     context.send_to_group_coordinator::<leave_group::LeaveGroupResponse>(&request)
 }
 
-fn sync(context: &CaseContext<'_>, generation_id: i32, group_instance_id: Option<String>) -> String {
+fn sync(
+    context: &CaseContext<'_>,
+    generation_id: i32,
+    group_instance_id: Option<String>,
+) -> String {
     let request = sync_group::SyncGroupRequest {
         group_id: context.unique_id.clone(),
         generation_id,
@@ -460,7 +585,8 @@ fn consumer_member(context: &CaseContext<'_>) -> i32 {
             ..Default::default()
         };
         retry(|| {
-            let joined: consumer_group_heartbeat::ConsumerGroupHeartbeatResponse = coordinator.send(68, 1, &request);
+            let joined: consumer_group_heartbeat::ConsumerGroupHeartbeatResponse =
+                coordinator.send(68, 1, &request);
             (joined.error_code == 0).then_some(joined.member_epoch)
         })
     };
@@ -475,7 +601,9 @@ fn join_consumers(context: &CaseContext<'_>) -> String {
         topic_partitions: Some(Vec::new()),
         ..Default::default()
     };
-    context.send_to_group_coordinator::<consumer_group_heartbeat::ConsumerGroupHeartbeatResponse>(&request)
+    context.send_to_group_coordinator::<consumer_group_heartbeat::ConsumerGroupHeartbeatResponse>(
+        &request,
+    )
 }
 
 const TRANSACTIONS: &[TestCase] = &[
@@ -550,8 +678,15 @@ const TRANSACTIONS: &[TestCase] = &[
                 partition_indexes: vec![0],
                 ..Default::default()
             };
-            let marker = write_txn_markers::WritableTxnMarker { producer_id: 1, topics: vec![topic], ..Default::default() };
-            let request = write_txn_markers::WriteTxnMarkersRequest { markers: vec![marker], ..Default::default() };
+            let marker = write_txn_markers::WritableTxnMarker {
+                producer_id: 1,
+                topics: vec![topic],
+                ..Default::default()
+            };
+            let request = write_txn_markers::WriteTxnMarkersRequest {
+                markers: vec![marker],
+                ..Default::default()
+            };
             context.send_to_any::<write_txn_markers::WriteTxnMarkersResponse>(&request)
         },
     },
@@ -575,9 +710,15 @@ const TRANSACTIONS: &[TestCase] = &[
         api: 61,
         description: "an unknown topic",
         send: |context| {
-            let topic =
-                describe_producers::TopicRequest { name: "parcels".to_owned(), partition_indexes: vec![0], ..Default::default() };
-            let request = describe_producers::DescribeProducersRequest { topics: vec![topic], ..Default::default() };
+            let topic = describe_producers::TopicRequest {
+                name: "parcels".to_owned(),
+                partition_indexes: vec![0],
+                ..Default::default()
+            };
+            let request = describe_producers::DescribeProducersRequest {
+                topics: vec![topic],
+                ..Default::default()
+            };
             context.send_to_any::<describe_producers::DescribeProducersResponse>(&request)
         },
     },
@@ -586,8 +727,13 @@ const TRANSACTIONS: &[TestCase] = &[
         description: "an unknown transactional id",
         send: |context| {
             let transactional_ids = vec![context.unique_id.clone()];
-            let request = describe_transactions::DescribeTransactionsRequest { transactional_ids, ..Default::default() };
-            context.send_to_txn_coordinator::<describe_transactions::DescribeTransactionsResponse>(&request)
+            let request = describe_transactions::DescribeTransactionsRequest {
+                transactional_ids,
+                ..Default::default()
+            };
+            context.send_to_txn_coordinator::<describe_transactions::DescribeTransactionsResponse>(
+                &request,
+            )
         },
     },
     TestCase {
@@ -595,15 +741,26 @@ const TRANSACTIONS: &[TestCase] = &[
         description: "a pattern that is none",
         send: |context| {
             let transactional_id_pattern = (context.version >= 2).then(|| "(".to_owned());
-            let request = list_transactions::ListTransactionsRequest { transactional_id_pattern, ..Default::default() };
+            let request = list_transactions::ListTransactionsRequest {
+                transactional_id_pattern,
+                ..Default::default()
+            };
             context.send_to_txn_coordinator::<list_transactions::ListTransactionsResponse>(&request)
         },
     },
 ];
 
-fn add_partitions(context: &CaseContext<'_>, producer_id: i64, producer_epoch: i16, topic: &str) -> String {
-    let topics =
-        vec![add_partitions_to_txn::AddPartitionsToTxnTopic { name: topic.to_owned(), partitions: vec![0], ..Default::default() }];
+fn add_partitions(
+    context: &CaseContext<'_>,
+    producer_id: i64,
+    producer_epoch: i16,
+    topic: &str,
+) -> String {
+    let topics = vec![add_partitions_to_txn::AddPartitionsToTxnTopic {
+        name: topic.to_owned(),
+        partitions: vec![0],
+        ..Default::default()
+    }];
     let transaction = add_partitions_to_txn::AddPartitionsToTxnTransaction {
         transactional_id: context.unique_id.clone(),
         producer_id,
@@ -624,11 +781,22 @@ fn add_partitions(context: &CaseContext<'_>, producer_id: i64, producer_epoch: i
 
 fn end_transaction(context: &CaseContext<'_>, producer_id: i64, producer_epoch: i16) -> String {
     let transactional_id = context.unique_id.clone();
-    let request = end_txn::EndTxnRequest { transactional_id, producer_id, producer_epoch, committed: true, ..Default::default() };
+    let request = end_txn::EndTxnRequest {
+        transactional_id,
+        producer_id,
+        producer_epoch,
+        committed: true,
+        ..Default::default()
+    };
     context.send_to_txn_coordinator::<end_txn::EndTxnResponse>(&request)
 }
 
-fn commit_in_transaction(context: &CaseContext<'_>, producer_id: i64, producer_epoch: i16, generation: i32) -> String {
+fn commit_in_transaction(
+    context: &CaseContext<'_>,
+    producer_id: i64,
+    producer_epoch: i16,
+    generation: i32,
+) -> String {
     let topic = txn_offset_commit::TxnOffsetCommitRequestTopic {
         name: "orders".to_owned(),
         partitions: vec![txn_offset_commit::TxnOffsetCommitRequestPartition::default()],
@@ -654,7 +822,11 @@ const TOPICS: &[TestCase] = &[
         api: 19,
         description: "a topic that is there",
         send: |context| {
-            let topic = create_topics::CreatableTopic { num_partitions: 1, replication_factor: 1, ..new_topic("orders") };
+            let topic = create_topics::CreatableTopic {
+                num_partitions: 1,
+                replication_factor: 1,
+                ..new_topic("orders")
+            };
             create(context, topic)
         },
     },
@@ -667,10 +839,15 @@ const TOPICS: &[TestCase] = &[
         api: 20,
         description: "an unknown topic",
         send: |context| {
-            let topic = delete_topics::DeleteTopicState { topic_id: UNKNOWN_ID, ..Default::default() };
+            let topic =
+                delete_topics::DeleteTopicState { topic_id: UNKNOWN_ID, ..Default::default() };
             let topic_names = vec!["parcels".to_owned()];
-            let request =
-                delete_topics::DeleteTopicsRequest { topics: vec![topic], topic_names, timeout_ms: 10_000, ..Default::default() };
+            let request = delete_topics::DeleteTopicsRequest {
+                topics: vec![topic],
+                topic_names,
+                timeout_ms: 10_000,
+                ..Default::default()
+            };
             context.send_to_any::<delete_topics::DeleteTopicsResponse>(&request)
         },
     },
@@ -684,8 +861,11 @@ const TOPICS: &[TestCase] = &[
                 assignments: None,
                 ..Default::default()
             };
-            let request =
-                create_partitions::CreatePartitionsRequest { topics: vec![topic], timeout_ms: 10_000, ..Default::default() };
+            let request = create_partitions::CreatePartitionsRequest {
+                topics: vec![topic],
+                timeout_ms: 10_000,
+                ..Default::default()
+            };
             context.send_to_any::<create_partitions::CreatePartitionsResponse>(&request)
         },
     },
@@ -693,7 +873,11 @@ const TOPICS: &[TestCase] = &[
         api: 43,
         description: "an election that is not needed",
         send: |context| {
-            let topic = elect_leaders::TopicPartitions { topic: "orders".to_owned(), partitions: vec![0], ..Default::default() };
+            let topic = elect_leaders::TopicPartitions {
+                topic: "orders".to_owned(),
+                partitions: vec![0],
+                ..Default::default()
+            };
             let request = elect_leaders::ElectLeadersRequest {
                 topic_partitions: Some(vec![topic]),
                 timeout_ms: 10_000,
@@ -706,15 +890,23 @@ const TOPICS: &[TestCase] = &[
         api: 45,
         description: "an unknown topic",
         send: |context| {
-            let partition = alter_partition_reassignments::ReassignablePartition { replicas: Some(vec![1]), ..Default::default() };
+            let partition = alter_partition_reassignments::ReassignablePartition {
+                replicas: Some(vec![1]),
+                ..Default::default()
+            };
             let topic = alter_partition_reassignments::ReassignableTopic {
                 name: "parcels".to_owned(),
                 partitions: vec![partition],
                 ..Default::default()
             };
-            let request =
-                alter_partition_reassignments::AlterPartitionReassignmentsRequest { topics: vec![topic], ..Default::default() };
-            context.send_to_any::<alter_partition_reassignments::AlterPartitionReassignmentsResponse>(&request)
+            let request = alter_partition_reassignments::AlterPartitionReassignmentsRequest {
+                topics: vec![topic],
+                ..Default::default()
+            };
+            context
+                .send_to_any::<alter_partition_reassignments::AlterPartitionReassignmentsResponse>(
+                    &request,
+                )
         },
     },
     TestCase {
@@ -726,29 +918,49 @@ const TOPICS: &[TestCase] = &[
                 partition_indexes: vec![0],
                 ..Default::default()
             };
-            let request =
-                list_partition_reassignments::ListPartitionReassignmentsRequest { topics: Some(vec![topic]), ..Default::default() };
-            context.send_to_any::<list_partition_reassignments::ListPartitionReassignmentsResponse>(&request)
+            let request = list_partition_reassignments::ListPartitionReassignmentsRequest {
+                topics: Some(vec![topic]),
+                ..Default::default()
+            };
+            context.send_to_any::<list_partition_reassignments::ListPartitionReassignmentsResponse>(
+                &request,
+            )
         },
     },
     TestCase {
         api: 75,
         description: "an unknown topic",
         send: |context| {
-            let topic = describe_topic_partitions::TopicRequest { name: "parcels".to_owned(), ..Default::default() };
-            let request = describe_topic_partitions::DescribeTopicPartitionsRequest { topics: vec![topic], ..Default::default() };
-            context.send_to_any::<describe_topic_partitions::DescribeTopicPartitionsResponse>(&request)
+            let topic = describe_topic_partitions::TopicRequest {
+                name: "parcels".to_owned(),
+                ..Default::default()
+            };
+            let request = describe_topic_partitions::DescribeTopicPartitionsRequest {
+                topics: vec![topic],
+                ..Default::default()
+            };
+            context
+                .send_to_any::<describe_topic_partitions::DescribeTopicPartitionsResponse>(&request)
         },
     },
 ];
 
 fn new_topic(name: &str) -> create_topics::CreatableTopic {
-    create_topics::CreatableTopic { name: name.to_owned(), num_partitions: -1, replication_factor: -1, ..Default::default() }
+    create_topics::CreatableTopic {
+        name: name.to_owned(),
+        num_partitions: -1,
+        replication_factor: -1,
+        ..Default::default()
+    }
 }
 
 fn create(context: &CaseContext<'_>, topic: create_topics::CreatableTopic) -> String {
-    let request =
-        create_topics::CreateTopicsRequest { topics: vec![topic], timeout_ms: 10_000, validate_only: true, ..Default::default() };
+    let request = create_topics::CreateTopicsRequest {
+        topics: vec![topic],
+        timeout_ms: 10_000,
+        validate_only: true,
+        ..Default::default()
+    };
     context.send_to_any::<create_topics::CreateTopicsResponse>(&request)
 }
 
@@ -756,7 +968,11 @@ const CLUSTER: &[TestCase] = &[
     TestCase {
         api: 18,
         description: "a client without a name",
-        send: |context| context.send_to_any::<api_versions::ApiVersionsResponse>(&api_versions::ApiVersionsRequest::default()),
+        send: |context| {
+            context.send_to_any::<api_versions::ApiVersionsResponse>(
+                &api_versions::ApiVersionsRequest::default(),
+            )
+        },
     },
     TestCase {
         api: 29,
@@ -784,7 +1000,8 @@ const CLUSTER: &[TestCase] = &[
                 permission_type: 3,
                 ..Default::default()
             };
-            let request = create_acls::CreateAclsRequest { creations: vec![creation], ..Default::default() };
+            let request =
+                create_acls::CreateAclsRequest { creations: vec![creation], ..Default::default() };
             context.send_to_any::<create_acls::CreateAclsResponse>(&request)
         },
     },
@@ -792,9 +1009,14 @@ const CLUSTER: &[TestCase] = &[
         api: 31,
         description: "no authorizer",
         send: |context| {
-            let filter =
-                delete_acls::DeleteAclsFilter { resource_type_filter: 2, operation: 3, permission_type: 3, ..Default::default() };
-            let request = delete_acls::DeleteAclsRequest { filters: vec![filter], ..Default::default() };
+            let filter = delete_acls::DeleteAclsFilter {
+                resource_type_filter: 2,
+                operation: 3,
+                permission_type: 3,
+                ..Default::default()
+            };
+            let request =
+                delete_acls::DeleteAclsRequest { filters: vec![filter], ..Default::default() };
             context.send_to_any::<delete_acls::DeleteAclsResponse>(&request)
         },
     },
@@ -808,7 +1030,10 @@ const CLUSTER: &[TestCase] = &[
                 configuration_keys: None,
                 ..Default::default()
             };
-            let request = describe_configs::DescribeConfigsRequest { resources: vec![resource], ..Default::default() };
+            let request = describe_configs::DescribeConfigsRequest {
+                resources: vec![resource],
+                ..Default::default()
+            };
             context.send_to_any::<describe_configs::DescribeConfigsResponse>(&request)
         },
     },
@@ -816,9 +1041,15 @@ const CLUSTER: &[TestCase] = &[
         api: 33,
         description: "an unknown topic",
         send: |context| {
-            let resource =
-                alter_configs::AlterConfigsResource { resource_type: 2, resource_name: "parcels".to_owned(), ..Default::default() };
-            let request = alter_configs::AlterConfigsRequest { resources: vec![resource], ..Default::default() };
+            let resource = alter_configs::AlterConfigsResource {
+                resource_type: 2,
+                resource_name: "parcels".to_owned(),
+                ..Default::default()
+            };
+            let request = alter_configs::AlterConfigsRequest {
+                resources: vec![resource],
+                ..Default::default()
+            };
             context.send_to_any::<alter_configs::AlterConfigsResponse>(&request)
         },
     },
@@ -831,8 +1062,15 @@ const CLUSTER: &[TestCase] = &[
                 partitions: vec![0],
                 ..Default::default()
             }];
-            let dir = alter_replica_log_dirs::AlterReplicaLogDir { path: "/nowhere".to_owned(), topics, ..Default::default() };
-            let request = alter_replica_log_dirs::AlterReplicaLogDirsRequest { dirs: vec![dir], ..Default::default() };
+            let dir = alter_replica_log_dirs::AlterReplicaLogDir {
+                path: "/nowhere".to_owned(),
+                topics,
+                ..Default::default()
+            };
+            let request = alter_replica_log_dirs::AlterReplicaLogDirsRequest {
+                dirs: vec![dir],
+                ..Default::default()
+            };
             context.send_to_any::<alter_replica_log_dirs::AlterReplicaLogDirsResponse>(&request)
         },
     },
@@ -845,7 +1083,10 @@ const CLUSTER: &[TestCase] = &[
                 partitions: vec![0],
                 ..Default::default()
             };
-            let request = describe_log_dirs::DescribeLogDirsRequest { topics: Some(vec![topic]), ..Default::default() };
+            let request = describe_log_dirs::DescribeLogDirsRequest {
+                topics: Some(vec![topic]),
+                ..Default::default()
+            };
             context.send_to_any::<describe_log_dirs::DescribeLogDirsResponse>(&request)
         },
     },
@@ -858,9 +1099,12 @@ const CLUSTER: &[TestCase] = &[
                 resource_name: "parcels".to_owned(),
                 ..Default::default()
             };
-            let request =
-                incremental_alter_configs::IncrementalAlterConfigsRequest { resources: vec![resource], ..Default::default() };
-            context.send_to_any::<incremental_alter_configs::IncrementalAlterConfigsResponse>(&request)
+            let request = incremental_alter_configs::IncrementalAlterConfigsRequest {
+                resources: vec![resource],
+                ..Default::default()
+            };
+            context
+                .send_to_any::<incremental_alter_configs::IncrementalAlterConfigsResponse>(&request)
         },
     },
     TestCase {
@@ -868,8 +1112,15 @@ const CLUSTER: &[TestCase] = &[
         description: "a topic without a quorum",
         send: |context| {
             let partitions = vec![describe_quorum::PartitionData::default()];
-            let topic = describe_quorum::TopicData { topic_name: "orders".to_owned(), partitions, ..Default::default() };
-            let request = describe_quorum::DescribeQuorumRequest { topics: vec![topic], ..Default::default() };
+            let topic = describe_quorum::TopicData {
+                topic_name: "orders".to_owned(),
+                partitions,
+                ..Default::default()
+            };
+            let request = describe_quorum::DescribeQuorumRequest {
+                topics: vec![topic],
+                ..Default::default()
+            };
             context.send_to_any::<describe_quorum::DescribeQuorumResponse>(&request)
         },
     },
@@ -882,7 +1133,10 @@ const CLUSTER: &[TestCase] = &[
                 max_version_level: 1,
                 ..Default::default()
             };
-            let request = update_features::UpdateFeaturesRequest { feature_updates: vec![update], ..Default::default() };
+            let request = update_features::UpdateFeaturesRequest {
+                feature_updates: vec![update],
+                ..Default::default()
+            };
             context.send_to_any::<update_features::UpdateFeaturesResponse>(&request)
         },
     },
@@ -902,7 +1156,10 @@ const CLUSTER: &[TestCase] = &[
         description: "an unknown type of resource",
         send: |context| {
             let resource_types = if context.version >= 1 { vec![99] } else { Vec::new() };
-            let request = list_config_resources::ListConfigResourcesRequest { resource_types, ..Default::default() };
+            let request = list_config_resources::ListConfigResourcesRequest {
+                resource_types,
+                ..Default::default()
+            };
             context.send_to_any::<list_config_resources::ListConfigResourcesResponse>(&request)
         },
     },
@@ -938,7 +1195,10 @@ const USERS: &[TestCase] = &[
         api: 17,
         description: "a port without SASL",
         send: |context| {
-            let request = sasl_handshake::SaslHandshakeRequest { mechanism: "PLAIN".to_owned(), ..Default::default() };
+            let request = sasl_handshake::SaslHandshakeRequest {
+                mechanism: "PLAIN".to_owned(),
+                ..Default::default()
+            };
             context.send_to_any::<sasl_handshake::SaslHandshakeResponse>(&request)
         },
     },
@@ -946,8 +1206,9 @@ const USERS: &[TestCase] = &[
         api: 36,
         description: "a port without SASL",
         send: |context| {
-            context
-                .send_to_any::<sasl_authenticate::SaslAuthenticateResponse>(&sasl_authenticate::SaslAuthenticateRequest::default())
+            context.send_to_any::<sasl_authenticate::SaslAuthenticateResponse>(
+                &sasl_authenticate::SaslAuthenticateRequest::default(),
+            )
         },
     },
     TestCase {
@@ -963,7 +1224,10 @@ const USERS: &[TestCase] = &[
         api: 49,
         description: "an empty entity",
         send: |context| {
-            let request = alter_quotas::AlterClientQuotasRequest { entries: vec![Default::default()], ..Default::default() };
+            let request = alter_quotas::AlterClientQuotasRequest {
+                entries: vec![Default::default()],
+                ..Default::default()
+            };
             context.send_to_any::<alter_quotas::AlterClientQuotasResponse>(&request)
         },
     },
@@ -971,8 +1235,12 @@ const USERS: &[TestCase] = &[
         api: 50,
         description: "an unknown user",
         send: |context| {
-            let users = Some(vec![describe_users::UserName { name: "nobody".to_owned(), ..Default::default() }]);
-            let request = describe_users::DescribeUserScramCredentialsRequest { users, ..Default::default() };
+            let users = Some(vec![describe_users::UserName {
+                name: "nobody".to_owned(),
+                ..Default::default()
+            }]);
+            let request =
+                describe_users::DescribeUserScramCredentialsRequest { users, ..Default::default() };
             context.send_to_any::<describe_users::DescribeUserScramCredentialsResponse>(&request)
         },
     },
@@ -980,9 +1248,13 @@ const USERS: &[TestCase] = &[
         api: 51,
         description: "an unknown user",
         send: |context| {
-            let deletions =
-                vec![alter_users::ScramCredentialDeletion { name: "nobody".to_owned(), mechanism: 1, ..Default::default() }];
-            let request = alter_users::AlterUserScramCredentialsRequest { deletions, ..Default::default() };
+            let deletions = vec![alter_users::ScramCredentialDeletion {
+                name: "nobody".to_owned(),
+                mechanism: 1,
+                ..Default::default()
+            }];
+            let request =
+                alter_users::AlterUserScramCredentialsRequest { deletions, ..Default::default() };
             context.send_to_any::<alter_users::AlterUserScramCredentialsResponse>(&request)
         },
     },
@@ -991,7 +1263,8 @@ const USERS: &[TestCase] = &[
 /// Returns one line per test case, listing the error codes from the first version to the last.
 fn run_all_cases(cluster: &Cluster) -> String {
     let orders = cluster.create_topic("orders", 1);
-    let mut text = "api\twhat Kafka objects to\terrors from the first version to the last\n".to_owned();
+    let mut text =
+        "api\twhat Kafka objects to\terrors from the first version to the last\n".to_owned();
     for api in APIS {
         let name = NAMES.iter().find(|(key, _)| *key == api.key).map_or("?", |(_, name)| name);
         let cases = [RECORDS, GROUPS, TRANSACTIONS, TOPICS, CLUSTER, USERS, shares::SHARES]
@@ -1004,7 +1277,8 @@ fn run_all_cases(cluster: &Cluster) -> String {
                 (case.send)(&CaseContext { cluster, api: api.key, version, orders, unique_id })
             });
             let errors: Vec<String> = errors.collect();
-            writeln!(text, "{name}\t{}\t{}", case.description, errors.join(" ")).expect("it is a text");
+            writeln!(text, "{name}\t{}\t{}", case.description, errors.join(" "))
+                .expect("it is a text");
         }
     }
     text
@@ -1014,15 +1288,23 @@ fn run_all_cases(cluster: &Cluster) -> String {
 fn error_codes_match_kafka_in_every_version() {
     if let Ok(bootstrap) = std::env::var("KAFKA_BOOTSTRAP") {
         let text = run_all_cases(&Cluster::external(bootstrap));
-        std::fs::write(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/responses/kafka-errors.tsv"), text).expect("it can be written");
+        std::fs::write(
+            concat!(env!("CARGO_MANIFEST_DIR"), "/tests/responses/kafka-errors.tsv"),
+            text,
+        )
+        .expect("it can be written");
         return;
     }
     let results = run_all_cases(&Cluster::start());
-    let differences: Vec<_> = RECORDED.lines().zip(results.lines()).filter(|(kafka, actual)| kafka != actual).collect();
+    let differences: Vec<_> =
+        RECORDED.lines().zip(results.lines()).filter(|(kafka, actual)| kafka != actual).collect();
     assert!(differences.is_empty(), "Kafka's answers, and those here: {differences:#?}");
     assert_eq!(results.lines().count(), RECORDED.lines().count());
     for api in APIS.iter().filter(|api| !crate::disabled::covers(api.key)) {
         let name = NAMES.iter().find(|(key, _)| *key == api.key).map_or("?", |(_, name)| name);
-        assert!(RECORDED.lines().any(|line| line.split('\t').next() == Some(name)), "{name} is asked nothing");
+        assert!(
+            RECORDED.lines().any(|line| line.split('\t').next() == Some(name)),
+            "{name} is asked nothing"
+        );
     }
 }

@@ -1,4 +1,5 @@
-//! A test client that supports every version of the Kafka protocol, and an in-process cluster for the client to connect to.
+//! A test client that supports every version of the Kafka protocol, and an in-process cluster for
+//! the client to connect to.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -6,11 +7,15 @@ use std::time::Duration;
 
 use tribunal_core::scenario::Scenario;
 use tribunal_serve::Served;
-use tribunal_wire::messages::create_topics::{CreatableTopic, CreateTopicsRequest, CreateTopicsResponse};
+use tribunal_wire::messages::create_topics::{
+    CreatableTopic, CreateTopicsRequest, CreateTopicsResponse,
+};
 use tribunal_wire::messages::find_coordinator::{FindCoordinatorRequest, FindCoordinatorResponse};
 use tribunal_wire::messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
 use tribunal_wire::messages::metadata::{MetadataRequest, MetadataRequestTopic, MetadataResponse};
-use tribunal_wire::messages::produce::{PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData};
+use tribunal_wire::messages::produce::{
+    PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData,
+};
 use tribunal_wire::{APIS, Reader, Uuid, Version, Wire};
 
 /// The Kafka error codes that the tests expect.
@@ -60,7 +65,8 @@ impl Client {
         Self { socket, correlation: 0 }
     }
 
-    /// Sends a request and returns the response, or `None` if the broker closes the connection instead.
+    /// Sends a request and returns the response, or `None` if the broker closes the connection
+    /// instead.
     pub fn try_send<T: Wire>(&mut self, key: i16, number: i16, body: &impl Wire) -> Option<T> {
         let api_version = version(key, number);
         self.correlation += 1;
@@ -78,13 +84,16 @@ impl Client {
         self.socket.write_all(&[&length.to_be_bytes()[..], &frame].concat()).ok()?;
         let mut length = [0; 4];
         self.socket.read_exact(&mut length).ok()?;
-        let mut frame = vec![0; usize::try_from(i32::from_be_bytes(length)).expect("it is a length")];
+        let mut frame =
+            vec![0; usize::try_from(i32::from_be_bytes(length)).expect("it is a length")];
         self.socket.read_exact(&mut frame).ok()?;
-        // The ApiVersions response uses the oldest header format, because the client does not know the broker's versions yet
-        // (KIP-511).
+        // The ApiVersions response uses the oldest header format, because the client does not know
+        // the broker's versions yet (KIP-511).
         let body = frame.split_off(if api_version.is_flexible && key != 18 { 5 } else { 4 });
         let response = T::read(&mut Reader::new(body.into()), api_version);
-        Some(response.unwrap_or_else(|error| panic!("this is no answer to API {key} in version {number}: {error}")))
+        Some(response.unwrap_or_else(|error| {
+            panic!("this is no answer to API {key} in version {number}: {error}")
+        }))
     }
 
     pub fn send<T: Wire>(&mut self, key: i16, number: i16, body: &impl Wire) -> T {
@@ -123,9 +132,14 @@ impl Cluster {
     /// Creates a topic with a replica on every broker, and returns the topic ID.
     pub fn create_topic(&self, name: &str, partitions: i32) -> Uuid {
         let brokers = i16::try_from(self.bootstrap.split(',').count()).expect("there are few");
-        let topic =
-            CreatableTopic { name: name.to_owned(), num_partitions: partitions, replication_factor: brokers, ..Default::default() };
-        let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 10_000, ..Default::default() };
+        let topic = CreatableTopic {
+            name: name.to_owned(),
+            num_partitions: partitions,
+            replication_factor: brokers,
+            ..Default::default()
+        };
+        let request =
+            CreateTopicsRequest { topics: vec![topic], timeout_ms: 10_000, ..Default::default() };
         let created: CreateTopicsResponse = self.connect(1).send(19, 7, &request);
         assert_eq!(created.topics[0].error_code, 0, "{created:?}");
         // Wait until the other brokers know about the topic.
@@ -143,10 +157,15 @@ impl Cluster {
 
     /// Connects to the coordinator of a group (key type 0) or of a transactional ID (key type 1).
     pub fn coordinator(&self, key_type: i8, key: &str) -> Client {
-        let request = FindCoordinatorRequest { key_type, coordinator_keys: vec![key.to_owned()], ..Default::default() };
+        let request = FindCoordinatorRequest {
+            key_type,
+            coordinator_keys: vec![key.to_owned()],
+            ..Default::default()
+        };
         retry(|| {
             let found: FindCoordinatorResponse = self.connect(1).send(10, 4, &request);
-            (found.coordinators[0].error_code == 0).then(|| self.connect(found.coordinators[0].node_id))
+            (found.coordinators[0].error_code == 0)
+                .then(|| self.connect(found.coordinators[0].node_id))
         })
     }
 
@@ -162,7 +181,8 @@ impl Cluster {
         };
         retry(|| {
             let initialized: InitProducerIdResponse = coordinator.send(22, 5, &request);
-            (initialized.error_code == 0).then_some((initialized.producer_id, initialized.producer_epoch))
+            (initialized.error_code == 0)
+                .then_some((initialized.producer_id, initialized.producer_epoch))
         })
     }
 }
@@ -173,7 +193,8 @@ impl From<Served> for Cluster {
     }
 }
 
-/// Calls the closure `attempt` until it succeeds, because a new cluster needs time to elect leaders and create internal topics.
+/// Calls the closure `attempt` until it succeeds, because a new cluster needs time to elect leaders
+/// and create internal topics.
 pub fn retry<T>(mut attempt: impl FnMut() -> Option<T>) -> T {
     for _ in 0..2_000 {
         if let Some(result) = attempt() {
@@ -185,18 +206,25 @@ pub fn retry<T>(mut attempt: impl FnMut() -> Option<T>) -> T {
 }
 
 fn leader(client: &mut Client, topic: &str) -> i32 {
-    let topics = Some(vec![MetadataRequestTopic { name: Some(topic.to_owned()), ..Default::default() }]);
+    let topics =
+        Some(vec![MetadataRequestTopic { name: Some(topic.to_owned()), ..Default::default() }]);
     retry(|| {
-        let response: MetadataResponse = client.send(3, 12, &MetadataRequest { topics: topics.clone(), ..Default::default() });
-        response.topics[0].partitions.first().map(|partition| partition.leader_id).filter(|leader| *leader > 0)
+        let response: MetadataResponse =
+            client.send(3, 12, &MetadataRequest { topics: topics.clone(), ..Default::default() });
+        response.topics[0]
+            .partitions
+            .first()
+            .map(|partition| partition.leader_id)
+            .filter(|leader| *leader > 0)
     })
 }
 
-/// Builds a request that writes one record to the first partition of `orders`. The request works with any version that predates
-/// topic IDs.
+/// Builds a request that writes one record to the first partition of `orders`. The request works
+/// with any version that predates topic IDs.
 pub fn produce_request(batch: bytes::Bytes, transactional_id: Option<&str>) -> ProduceRequest {
     let partition_data = vec![PartitionProduceData { records: Some(batch), ..Default::default() }];
-    let topic_data = vec![TopicProduceData { name: "orders".to_owned(), partition_data, ..Default::default() }];
+    let topic_data =
+        vec![TopicProduceData { name: "orders".to_owned(), partition_data, ..Default::default() }];
     ProduceRequest {
         transactional_id: transactional_id.map(str::to_owned),
         acks: -1,
@@ -206,7 +234,8 @@ pub fn produce_request(batch: bytes::Bytes, transactional_id: Option<&str>) -> P
     }
 }
 
-/// Builds a batch with one record. `producer` holds the producer ID, the producer epoch and the record's sequence number.
+/// Builds a batch with one record. `producer` holds the producer ID, the producer epoch and the
+/// record's sequence number.
 pub fn batch(producer: Option<(i64, i16, u32)>) -> bytes::Bytes {
     use tribunal_core::event::ProducerFacts;
     use tribunal_core::ids::{ProducerEpoch, ProducerId, Sequence};
@@ -217,7 +246,11 @@ pub fn batch(producer: Option<(i64, i16, u32)>) -> bytes::Bytes {
     let batch = builder.build();
     let Some((id, epoch, sequence)) = producer else { return batch };
     let (id, epoch) = (u64::try_from(id).expect("an id"), u16::try_from(epoch).expect("an epoch"));
-    let producer_info = ProducerFacts { id: ProducerId(id), epoch: ProducerEpoch(epoch), base_sequence: Sequence(sequence) };
+    let producer_info = ProducerFacts {
+        id: ProducerId(id),
+        epoch: ProducerEpoch(epoch),
+        base_sequence: Sequence(sequence),
+    };
     stamp_producer(&batch, producer_info, true)
 }
 

@@ -8,7 +8,8 @@ use crate::groups::join;
 
 fn one_broker(config: &str) -> Cluster {
     Cluster::from_scenario(&format!(
-        "name = \"one\"\nduration = \"1min\"\nprofile = \"kafka\"\ncluster = {{ brokers = 1, config = {{ {config} }} }}"
+        "name = \"one\"\nduration = \"1min\"\nprofile = \"kafka\"\n\
+         cluster = {{ brokers = 1, config = {{ {config} }} }}"
     ))
 }
 
@@ -40,10 +41,13 @@ fn oversized_request_closes_connection() {
     let cluster = one_broker("\"socket.request.max.bytes\" = 60");
     let mut client = cluster.connect(1);
     assert!(is_responsive(&mut client));
-    assert!(client.try_send::<ProduceResponse>(0, 9, &produce_request(batch(None), None)).is_none());
+    assert!(
+        client.try_send::<ProduceResponse>(0, 9, &produce_request(batch(None), None)).is_none()
+    );
 }
 
-/// This setup matches a developer's local Kafka, which sets the replication factor of the internal topics to 1.
+/// This setup matches a developer's local Kafka, which sets the replication factor of the internal
+/// topics to 1.
 #[test]
 fn single_broker_supports_groups_and_transactions() {
     let cluster = one_broker("");

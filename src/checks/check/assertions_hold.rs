@@ -2,7 +2,8 @@
 //!
 //! A failed assertion always indicates a bug in the simulator and never reflects Kafka's behavior.
 //!
-//! The check fails at an `AssertionFailed` event, which ends the run. Every run exercises this check.
+//! The check fails at an `AssertionFailed` event, which ends the run. Every run exercises this
+//! check.
 
 use super::finding::{CheckContext, Finding};
 use super::list::{Check, RunEnd, Shared};
@@ -22,13 +23,19 @@ impl Check for AssertionsHold {
     };
 
     fn observes(fact: &Fact) -> bool {
-        matches!(fact, Fact::World(WorldFact::ProcessStarted { .. } | WorldFact::AssertionFailed { .. }))
+        matches!(
+            fact,
+            Fact::World(WorldFact::ProcessStarted { .. } | WorldFact::AssertionFailed { .. })
+        )
     }
 
     fn observe(&mut self, ctx: CheckContext<'_>, _shared: Shared<'_>) {
         match &ctx.event.fact {
             Fact::World(WorldFact::AssertionFailed { message }) => {
-                let detail = format!("an assertion failed in {}: {message}", ctx.names.process(ctx.event.process));
+                let detail = format!(
+                    "an assertion failed in {}: {message}",
+                    ctx.names.process(ctx.event.process)
+                );
                 self.0.violate(ctx, ViolationKind("assertion-failed"), None, detail);
             }
             _ => self.0.count_case(),

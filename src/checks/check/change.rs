@@ -1,9 +1,9 @@
 //! The changes that an event makes to the state that all checks share.
 //!
-//! One event can cause several changes in sequence. For example, after an election, the shared state first registers the new leader
-//! and then removes any records that the leader lacks from the committed log. The shared state calls
-//! [`Check::on_change`](super::list::Check::on_change) on every check at each change. A check ignores the changes that are irrelevant to
-//! it.
+//! One event can cause several changes in sequence. For example, after an election, the shared
+//! state first registers the new leader and then removes any records that the leader lacks from the
+//! committed log. The shared state calls [`Check::on_change`](super::list::Check::on_change) on
+//! every check at each change. A check ignores the changes that are irrelevant to it.
 
 use super::clients::sends::{ForeignRecord, Reordering, StoredCounts};
 use super::durability::acked::AckedRecord;
@@ -20,7 +20,8 @@ pub(super) enum ObservedChange<'a> {
     DiskResumed,
     /// The process is about to restart with an empty disk, and its logs have been cleared.
     DiskReplaced,
-    /// A disk read returned corrupted data. Any violation found at the same simulated time is attributed to the corruption.
+    /// A disk read returned corrupted data. Any violation found at the same simulated time is
+    /// attributed to the corruption.
     DiskReadCorrupted {
         partition: TopicPartition,
     },
@@ -48,8 +49,8 @@ pub(super) enum ObservedChange<'a> {
         epoch: LeaderEpoch,
         start: Offset,
     },
-    /// The log start offset advanced. `is_reset` is true if `start` was beyond the log end offset, so that the log was reset to an
-    /// empty log at `start`.
+    /// The log start offset advanced. `is_reset` is true if `start` was beyond the log end offset,
+    /// so that the log was reset to an empty log at `start`.
     StartAdvanced {
         partition: TopicPartition,
         start: Offset,
@@ -59,7 +60,8 @@ pub(super) enum ObservedChange<'a> {
     Recovering {
         recovery: &'a RecoveryFacts,
     },
-    /// A log was recovered. `removed` lists the offsets that the log cleaner had removed without emitting an event.
+    /// A log was recovered. `removed` lists the offsets that the log cleaner had removed without
+    /// emitting an event.
     Recovered {
         recovery: &'a RecoveryFacts,
         removed: &'a [Offset],
@@ -72,12 +74,13 @@ pub(super) enum ObservedChange<'a> {
         partition: TopicPartition,
         epoch: LeaderEpoch,
     },
-    /// The process is the leader of the newest epoch, so its log is authoritative. The committed log may still contain records that
-    /// this leader lacks.
+    /// The process is the leader of the newest epoch, so its log is authoritative. The committed
+    /// log may still contain records that this leader lacks.
     BecameNewestLeader {
         partition: TopicPartition,
     },
-    /// The committed log was truncated to `from` because the leader of `epoch` lacks the later records. `lost` is usually empty.
+    /// The committed log was truncated to `from` because the leader of `epoch` lacks the later
+    /// records. `lost` is usually empty.
     CommittedLogTruncated {
         partition: TopicPartition,
         epoch: LeaderEpoch,
@@ -87,8 +90,8 @@ pub(super) enum ObservedChange<'a> {
     HighWatermarkAdvancing {
         partition: TopicPartition,
     },
-    /// The leader of `epoch` committed the records below offset `end`. `stored` describes the records that were committed for the
-    /// first time.
+    /// The leader of `epoch` committed the records below offset `end`. `stored` describes the
+    /// records that were committed for the first time.
     Committed {
         partition: TopicPartition,
         epoch: LeaderEpoch,
@@ -96,8 +99,8 @@ pub(super) enum ObservedChange<'a> {
         commit: &'a CommitAdvance,
         stored: Option<&'a StoredCounts>,
     },
-    /// The leaders' logs were compared with the logs of the ISR members. The comparison runs when a high watermark, an ISR or a
-    /// leader changes, and when records are removed.
+    /// The leaders' logs were compared with the logs of the ISR members. The comparison runs when a
+    /// high watermark, an ISR or a leader changes, and when records are removed.
     IsrCompared {
         partition: TopicPartition,
         comparison: &'a IsrComparison,
@@ -115,20 +118,22 @@ pub(super) enum ObservedChange<'a> {
         topic: TopicId,
     },
 
-    /// A producer received an acknowledgment that includes the record's offset. `order` is the result of comparing the send with
-    /// the adjacent sends. It holds either the number of correctly ordered neighbors or a pair of reordered sends.
+    /// A producer received an acknowledgment that includes the record's offset. `order` is the
+    /// result of comparing the send with the adjacent sends. It holds either the number of
+    /// correctly ordered neighbors or a pair of reordered sends.
     Acknowledged {
         partition: TopicPartition,
         record: AckedRecord,
         order: Result<usize, Reordering>,
     },
-    /// A poll returned records. `foreign` is the first record that was never sent, or that was read more often than it was sent.
+    /// A poll returned records. `foreign` is the first record that was never sent, or that was read
+    /// more often than it was sent.
     Read {
         foreign: Option<ForeignRecord>,
     },
 
-    /// The batches of a transaction were committed or aborted. `records` lists the records whose sending application is known, each
-    /// paired with its transaction's index.
+    /// The batches of a transaction were committed or aborted. `records` lists the records whose
+    /// sending application is known, each paired with its transaction's index.
     TransactionEnded {
         partition: TopicPartition,
         is_committed: bool,
@@ -140,7 +145,8 @@ pub(super) enum ObservedChange<'a> {
         transaction: usize,
     },
 
-    /// The liveness checks must look for stalls. `is_quiet` is true if `heal-time` has passed without a disruption anywhere in the cluster.
+    /// The liveness checks must look for stalls. `is_quiet` is true if `heal-time` has passed
+    /// without a disruption anywhere in the cluster.
     ProgressDue {
         is_quiet: bool,
     },
@@ -155,7 +161,9 @@ impl ObservedChange<'_> {
     pub(super) fn is_metadata_change(self) -> bool {
         match self {
             ObservedChange::Appended { partition, .. } => partition == TopicPartition::METADATA,
-            ObservedChange::Recovered { recovery, .. } => recovery.partition == TopicPartition::METADATA,
+            ObservedChange::Recovered { recovery, .. } => {
+                recovery.partition == TopicPartition::METADATA
+            }
             _ => false,
         }
     }

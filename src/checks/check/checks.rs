@@ -1,7 +1,8 @@
 //! Passes the events of a run to all checks.
 //!
-//! A check can see an event at three points: before the shared state applies the event (`before`), at each resulting state change
-//! (`on_change`), and after the event has been applied (`observe`). Each check implements only the methods that it needs.
+//! A check can see an event at three points: before the shared state applies the event (`before`),
+//! at each resulting state change (`on_change`), and after the event has been applied (`observe`).
+//! Each check implements only the methods that it needs.
 
 use super::client_summary::losses::Losses;
 use super::client_summary::sends::SendTracker;
@@ -29,7 +30,8 @@ pub struct Checks {
 }
 
 impl Default for Checks {
-    /// Creates the checks for the default guarantees. A derived implementation would give the periodic checks an interval of zero.
+    /// Creates the checks for the default guarantees. A derived implementation would give the
+    /// periodic checks an interval of zero.
     fn default() -> Self {
         Self::new(Guarantees::default())
     }
@@ -39,10 +41,16 @@ impl Checks {
     /// Creates the checks for a run with the given guarantees.
     #[must_use]
     pub fn new(guarantees: Guarantees) -> Self {
-        Self { checks: CheckList::new(&guarantees), state: SharedState::new(guarantees), client_summary: None, records: None }
+        Self {
+            checks: CheckList::new(&guarantees),
+            state: SharedState::new(guarantees),
+            client_summary: None,
+            records: None,
+        }
     }
 
-    /// Switches to the guarantees and names of a scenario that extends the one with which the run started.
+    /// Switches to the guarantees and names of a scenario that extends the one with which the run
+    /// started.
     pub fn reconfigure(&mut self, guarantees: Guarantees, names: Names) {
         self.checks.reconfigure(&guarantees);
         (self.state.guarantees, self.state.names) = (guarantees, names);
@@ -58,7 +66,8 @@ impl Checks {
         self.records.get_or_insert_default();
     }
 
-    /// Clones the checks. Unlike `clone`, this method is always compiled with this crate's optimization.
+    /// Clones the checks. Unlike `clone`, this method is always compiled with this crate's
+    /// optimization.
     #[doc(hidden)]
     #[inline(never)]
     #[must_use]
@@ -87,8 +96,13 @@ impl Checks {
     /// Returns the client summary so far, or `None` if no summary is being collected.
     #[must_use]
     pub fn client_summary(&self) -> Option<ClientSummary> {
-        let report = self.client_summary.as_ref().map(|client_summary| client_summary.report(&self.state));
-        let leaderless = self.state.counts.leaderless_us.saturating_sub(self.state.quorum_time.first_election_us);
+        let report =
+            self.client_summary.as_ref().map(|client_summary| client_summary.report(&self.state));
+        let leaderless = self
+            .state
+            .counts
+            .leaderless_us
+            .saturating_sub(self.state.quorum_time.first_election_us);
         report.map(|client_summary| ClientSummary {
             without_quorum: Duration(leaderless),
             duplicates: self.duplicate_records(),
@@ -113,19 +127,22 @@ impl Checks {
         &self.state.counts
     }
 
-    /// Returns the number of acknowledged records affected by the run's first data loss. Later losses are not counted.
+    /// Returns the number of acknowledged records affected by the run's first data loss. Later
+    /// losses are not counted.
     #[must_use]
     pub fn lost_records(&self) -> u64 {
         self.checks.any_ack_durable.0.lost
     }
 
-    /// Returns the number of duplicates, which are records that were stored more often than their applications sent them.
+    /// Returns the number of duplicates, which are records that were stored more often than their
+    /// applications sent them.
     #[must_use]
     pub fn duplicate_records(&self) -> u64 {
         self.checks.no_duplicates.duplicates
     }
 
-    /// Returns how long the partitions of each group had no owner. Call this method after the run has ended.
+    /// Returns how long the partitions of each group had no owner. Call this method after the run
+    /// has ended.
     #[must_use]
     pub fn idle_times(&self) -> Vec<IdleTime> {
         self.state.idle_times.by_group()
@@ -136,11 +153,16 @@ impl Checks {
         self.observe_from(event, ConnectionNumber::default());
     }
 
-    /// Evaluates an event. If the event concerns a record, `sender` is the connection that the record was sent on.
+    /// Evaluates an event. If the event concerns a record, `sender` is the connection that the
+    /// record was sent on.
     pub(super) fn observe_from(&mut self, event: &Event, sender: ConnectionNumber) {
-        // `MessageSent` and `MessageDelivered` make up two thirds of all events. This separate, inlined call to `evaluate` lets the
-        // compiler generate a much smaller version of the function for those two events.
-        if let Fact::Network(fact @ (NetworkFact::MessageSent { .. } | NetworkFact::MessageDelivered { .. })) = &event.fact {
+        // `MessageSent` and `MessageDelivered` make up two thirds of all events. This separate,
+        // inlined call to `evaluate` lets the compiler generate a much smaller version of the
+        // function for those two events.
+        if let Fact::Network(
+            fact @ (NetworkFact::MessageSent { .. } | NetworkFact::MessageDelivered { .. }),
+        ) = &event.fact
+        {
             self.evaluate(event);
             if let Some(client_summary) = &mut self.client_summary {
                 client_summary.observe_message(event, fact);
@@ -164,8 +186,9 @@ impl Checks {
         }
     }
 
-    /// Evaluates the state at some times within skipped idle time, because a missed deadline is detected by repeated observations. The
-    /// times are denser near both ends, so that their number grows only with the logarithm of the length.
+    /// Evaluates the state at some times within skipped idle time, because a missed deadline is
+    /// detected by repeated observations. The times are denser near both ends, so that their number
+    /// grows only with the logarithm of the length.
     #[cold]
     fn evaluate_idle_time(&mut self, event: &Event, length: Duration) {
         let shortest = self.state.guarantees.heal_time.max(Duration::from_secs(1));
@@ -193,7 +216,8 @@ impl Checks {
         checks.count(&mut state.counts);
     }
 
-    /// Returns the results that [`Checks::finish`] would return now. The checks can continue afterward.
+    /// Returns the results that [`Checks::finish`] would return now. The checks can continue
+    /// afterward.
     #[must_use]
     pub fn results(&self) -> Vec<CheckResult> {
         self.checks.clone().finish(&self.state).results

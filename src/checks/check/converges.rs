@@ -1,23 +1,28 @@
 //! `converges`: the cluster recovers within `heal-time` after the last fault ends.
 //!
-//! A *quiet period* is a span of `heal-time` in which no fault starts, continues or ends, no process starts or terminates, and no
-//! application sends a new record. After a quiet period, all of these conditions must be true:
+//! A *quiet period* is a span of `heal-time` in which no fault starts, continues or ends, no
+//! process starts or terminates, and no application sends a new record. After a quiet period, all
+//! of these conditions must be true:
 //!
 //! * The metadata quorum has a leader if a majority of the voters is running.
-//! * Every partition with a live ISR member, eligible leader replica or last known leader has a leader.
+//! * Every partition with a live ISR member, eligible leader replica or last known leader has a
+//!   leader.
 //! * Each ISR consists of all live replicas with readable logs, and those logs are identical.
-//! * The high watermark equals the log end offset, unless the ISR is smaller than `min.insync.replicas`, in which case nothing is
-//!   committed (KIP-966).
+//! * The high watermark equals the log end offset, unless the ISR is smaller than
+//!   `min.insync.replicas`, in which case nothing is committed (KIP-966).
 //! * Every send has completed, and every live broker has applied the committed metadata.
 //! * No standalone consumer is stalled at a readable record (see `clients::stall`).
-//! * Every group with a live consumer and a coordinator is stable and remains stable until the next disruption.
+//! * Every group with a live consumer and a coordinator is stable and remains stable until the next
+//!   disruption.
 //!
-//! The check fails if a condition is false at its deadline (see `shared::stalls`). Each partition, group and client has a separate
-//! deadline, so activity elsewhere cannot hide a violation. The check also fails if a stable group receives a new assignment
-//! without a valid reason (see `group::assignment_stability`).
+//! The check fails if a condition is false at its deadline (see `shared::stalls`). Each partition,
+//! group and client has a separate deadline, so activity elsewhere cannot hide a violation. The
+//! check also fails if a stable group receives a new assignment without a valid reason (see
+//! `group::assignment_stability`).
 //!
-//! A partition that has a live replica but no replica that the controller can elect fails the check at the end of the run. No
-//! quiet period is needed in that case, because waiting does not help. A run that skips its tail is exempt.
+//! A partition that has a live replica but no replica that the controller can elect fails the check
+//! at the end of the run. No quiet period is needed in that case, because waiting does not help. A
+//! run that skips its tail is exempt.
 //!
 //! The check is not exercised if the run ends before a quiet period has passed.
 
@@ -59,9 +64,11 @@ impl Converges {
 impl Check for Converges {
     const INFO: CheckInfo = CheckInfo {
         name: "converges",
-        sentence: "The cluster and its clients recover within `heal-time` after the last fault ends.",
+        sentence: "The cluster and its clients recover within `heal-time` after the last fault \
+                   ends.",
         needs: "evaluations after a quiet period",
-        unexercised: "the run ended before the cluster had been free of disruptions for `heal-time`",
+        unexercised: "the run ended before the cluster had been free of disruptions for \
+                      `heal-time`",
         advisory: false,
     };
 
@@ -81,11 +88,19 @@ impl Check for Converges {
         match change {
             ObservedChange::ProgressDue { is_quiet } => self.evaluate(ctx, shared, is_quiet),
             ObservedChange::AssignmentChanged { group } => {
-                let detail =
-                    format!("group {group} received a new assignment, although nothing had changed since the group became stable");
-                let detection = Detection::new(ViolationKind("needless-rebalance"), None, detail).in_group(group);
+                let detail = format!(
+                    "group {group} received a new assignment, although nothing had changed since \
+                     the group became stable"
+                );
+                let detection = Detection::new(ViolationKind("needless-rebalance"), None, detail)
+                    .in_group(group);
                 let decided = shared.groups.group(group).map(|group| group.decided_at);
-                self.finding.report(ctx, detection.after(decided).with(Particulars::Stalled(dependencies(shared, group))));
+                self.finding.report(
+                    ctx,
+                    detection
+                        .after(decided)
+                        .with(Particulars::Stalled(dependencies(shared, group))),
+                );
             }
             _ => {}
         }
@@ -94,8 +109,12 @@ impl Check for Converges {
     fn finish(mut self, end: &RunEnd<'_>) -> Finding {
         let state = end.state;
         for ledger in state.ledger.data_partitions().filter(|_| !state.guarantees.skips_tail) {
-            // With unclean leader election, the controller may be about to elect a replica that has only just restarted.
-            let may_recover = || !self.is_quiet && state.retention_state.allows_unclean_election(ledger.partition.topic);
+            // With unclean leader election, the controller may be about to elect a replica that has
+            // only just restarted.
+            let may_recover = || {
+                !self.is_quiet
+                    && state.retention_state.allows_unclean_election(ledger.partition.topic)
+            };
             if let Some(detection) = unelectable(state, ledger).filter(|_| !may_recover()) {
                 self.finding.report_at_end(end, detection);
             }

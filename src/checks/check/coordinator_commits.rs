@@ -1,12 +1,16 @@
-//! `coordinator-commits`: a coordinator exposes a change only after its log has committed the change.
+//! `coordinator-commits`: a coordinator exposes a change only after its log has committed the
+//! change.
 //!
-//! The next coordinator knows only what it reads from the log. A client that has seen an uncommitted offset, assignment or producer
-//! epoch would therefore be ahead of the coordinator after a failover.
+//! The next coordinator knows only what it reads from the log. A client that has seen an
+//! uncommitted offset, assignment or producer epoch would therefore be ahead of the coordinator
+//! after a failover.
 //!
-//! The check fails if a coordinator responds successfully to a request while the records that it appended for that request are above
-//! the high watermark. `fetched-offset` and `transaction-boundaries` cover offsets and outcomes that are exposed to other requests.
+//! The check fails if a coordinator responds successfully to a request while the records that it
+//! appended for that request are above the high watermark. `fetched-offset` and
+//! `transaction-boundaries` cover offsets and outcomes that are exposed to other requests.
 //!
-//! The check is not exercised if no coordinator responded to a request for which it had appended records.
+//! The check is not exercised if no coordinator responded to a request for which it had appended
+//! records.
 
 use super::finding::{CheckContext, Finding};
 use super::list::{Check, RunEnd, Shared};
@@ -17,7 +21,8 @@ use tribunal_model::sorted::SortedMap;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct CoordinatorCommits {
-    /// The unanswered requests to coordinators, each with the end of the first batch that was appended for it.
+    /// The unanswered requests to coordinators, each with the end of the first batch that was
+    /// appended for it.
     requests: SortedMap<Step, Option<LogPosition>>,
     finding: Finding,
 }
@@ -52,7 +57,11 @@ impl Check for CoordinatorCommits {
     fn observes(fact: &Fact) -> bool {
         match fact {
             Fact::Network(NetworkFact::MessageSent { message, .. }) => changes_state(message.api),
-            _ => matches!(fact, Fact::Log(LogFact::RecordsAppended { .. }) | Fact::Network(NetworkFact::MessageDuplicated { .. })),
+            _ => matches!(
+                fact,
+                Fact::Log(LogFact::RecordsAppended { .. })
+                    | Fact::Network(NetworkFact::MessageDuplicated { .. })
+            ),
         }
     }
 
@@ -65,13 +74,22 @@ impl Check for CoordinatorCommits {
                 }
             }
             // The events do not show to which of the two copies a response belongs.
-            Fact::Network(NetworkFact::MessageDuplicated { sent, .. }) => _ = self.requests.remove(sent),
+            Fact::Network(NetworkFact::MessageDuplicated { sent, .. }) => {
+                _ = self.requests.remove(sent)
+            }
             Fact::Network(NetworkFact::MessageSent { message, .. }) if !message.is_response => {
                 self.requests.insert(ctx.event.step, None);
             }
             Fact::Network(NetworkFact::MessageSent { to, message }) => {
-                let Some(write) = self.requests.remove(&request).flatten().filter(|_| message.error.is_none()) else { return };
-                let log = shared.ledger.partition(write.partition).and_then(|ledger| ledger.replica(ctx.event.process));
+                let Some(write) =
+                    self.requests.remove(&request).flatten().filter(|_| message.error.is_none())
+                else {
+                    return;
+                };
+                let log = shared
+                    .ledger
+                    .partition(write.partition)
+                    .and_then(|ledger| ledger.replica(ctx.event.process));
                 self.finding.count_case();
                 if log.is_some_and(|log| log.high_watermark <= write.offset) {
                     let detail = format!(
@@ -81,7 +99,8 @@ impl Check for CoordinatorCommits {
                         ctx.names.process(*to),
                         ctx.names.location(write.partition, write.offset)
                     );
-                    let detection = ctx.detection(ViolationKind("early-response"), Some(write), detail);
+                    let detection =
+                        ctx.detection(ViolationKind("early-response"), Some(write), detail);
                     self.finding.report(ctx, detection.for_process(*to).after(request));
                 }
             }

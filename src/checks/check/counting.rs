@@ -3,8 +3,9 @@
 use super::counts::Counts;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{
-    CleaningReason, ClientFact, ControllerFact, DiskFault, Event, Fact, GroupFact, LogFact, NetworkFact, RaftFact, ReplicaFact,
-    ResignReason, SettleReason, ShareFact, TransactionCall, TransactionFact, WorldFact,
+    CleaningReason, ClientFact, ControllerFact, DiskFault, Event, Fact, GroupFact, LogFact,
+    NetworkFact, RaftFact, ReplicaFact, ResignReason, SettleReason, ShareFact, TransactionCall,
+    TransactionFact, WorldFact,
 };
 use tribunal_model::ids::{Incarnation, Offset};
 
@@ -21,7 +22,9 @@ impl Counts {
             Fact::World(fact) => self.count_world(fact),
             Fact::Group(fact) => self.count_group(fact),
             Fact::Share(fact) => self.count_share(fact),
-            Fact::Transaction(TransactionFact::TransactionTimedOut { .. }) => self.transactions_timed_out += 1,
+            Fact::Transaction(TransactionFact::TransactionTimedOut { .. }) => {
+                self.transactions_timed_out += 1
+            }
             _ => {}
         }
     }
@@ -45,10 +48,12 @@ impl Counts {
     fn count_share(&mut self, fact: &ShareFact) {
         match fact {
             ShareFact::RecordsAcquired { records, .. } => {
-                self.share_deliveries += records.iter().map(|range| range.last.next().since(range.first)).sum::<u64>();
+                self.share_deliveries +=
+                    records.iter().map(|range| range.last.next().since(range.first)).sum::<u64>();
             }
             ShareFact::RecordsSettled { why: SettleReason::LockExpired, batches, .. } => {
-                self.share_expired += batches.iter().map(|batch| batch.last.next().since(batch.first)).sum::<u64>();
+                self.share_expired +=
+                    batches.iter().map(|batch| batch.last.next().since(batch.first)).sum::<u64>();
             }
             ShareFact::ShareRecordProcessed { .. } => self.processed += 1,
             _ => {}
@@ -76,8 +81,10 @@ impl Counts {
             LogFact::CleaningFailed { .. } => self.failed_cleanings += 1,
             LogFact::SegmentCleaned { cleaned } => {
                 self.records_cleaned += cleaned.dropped.len() as u64;
-                let is_tombstone = |(_, reason): &&(Offset, CleaningReason)| *reason == CleaningReason::Tombstone;
-                self.tombstones_cleaned += cleaned.dropped.iter().filter(is_tombstone).count() as u64;
+                let is_tombstone =
+                    |(_, reason): &&(Offset, CleaningReason)| *reason == CleaningReason::Tombstone;
+                self.tombstones_cleaned +=
+                    cleaned.dropped.iter().filter(is_tombstone).count() as u64;
             }
             LogFact::SwapRecovered { .. } => self.swaps_recovered += 1,
             _ => {}
@@ -106,8 +113,12 @@ impl Counts {
             ClientFact::SendRefused { .. } => self.failed += 1,
             ClientFact::PollReturned { poll } => self.reads += poll.records.len() as u64,
             ClientFact::RecordProcessed { .. } => self.processed += 1,
-            ClientFact::TransactionReturned { call: TransactionCall::Commit, code: None, .. } => self.transactions_committed += 1,
-            ClientFact::TransactionReturned { call: TransactionCall::Abort, code: None, .. } => self.transactions_aborted += 1,
+            ClientFact::TransactionReturned {
+                call: TransactionCall::Commit, code: None, ..
+            } => self.transactions_committed += 1,
+            ClientFact::TransactionReturned {
+                call: TransactionCall::Abort, code: None, ..
+            } => self.transactions_aborted += 1,
             ClientFact::TransactionReturned { code: Some(_), .. }
             | ClientFact::TransactionCallRefused { .. }
             | ClientFact::ReadFailed { .. }
@@ -142,7 +153,9 @@ impl Counts {
     fn count_raft(&mut self, fact: &RaftFact) {
         match fact {
             RaftFact::QuorumLeaderElected { .. } => self.quorum_elections += 1,
-            RaftFact::QuorumLeaderResigned { why: ResignReason::CheckQuorum, .. } => self.quorum_resignations += 1,
+            RaftFact::QuorumLeaderResigned { why: ResignReason::CheckQuorum, .. } => {
+                self.quorum_resignations += 1
+            }
             RaftFact::VoteCast { .. } => self.votes += 1,
             RaftFact::SnapshotTaken { .. } => self.snapshots_taken += 1,
             RaftFact::SnapshotInstalled { .. } => self.snapshots_installed += 1,
@@ -152,7 +165,9 @@ impl Counts {
 
     fn count_world(&mut self, fact: &WorldFact) {
         match fact {
-            WorldFact::ProcessStarted { incarnation } => self.restarts += u64::from(*incarnation > Incarnation(1)),
+            WorldFact::ProcessStarted { incarnation } => {
+                self.restarts += u64::from(*incarnation > Incarnation(1))
+            }
             WorldFact::ProcessCrashed { .. } => self.crashes += 1,
             WorldFact::ProcessHalted { .. } => self.halts += 1,
             WorldFact::ProcessStopped { .. } => self.shutdowns += 1,
@@ -179,7 +194,8 @@ impl Counts {
     }
 }
 
-/// Returns whether a commit was rejected because its sender was fenced, rather than because of the commit's timing or content.
+/// Returns whether a commit was rejected because its sender was fenced, rather than because of the
+/// commit's timing or content.
 fn is_fencing(code: ErrorCode) -> bool {
     matches!(
         code,

@@ -1,19 +1,22 @@
-//! Counters that show what happened in a run. The counters reveal what a run actually tested. For example, a run in which no
-//! election occurred cannot show that elections work correctly.
+//! Counters that show what happened in a run. The counters reveal what a run actually tested. For
+//! example, a run in which no election occurred cannot show that elections work correctly.
 //!
-//! Each counter has a key in `--json` output (`isr_changes`) and a name in expectations (`isr-changes`). Counters whose names end
-//! in `us` hold simulated time in microseconds and are measured by [`crate::check::quorum::quorum_time`] and
-//! [`super::group::idle_time`]. [`super::share`] counts the records that share groups accepted or archived. [`super::counting`]
+//! Each counter has a key in `--json` output (`isr_changes`) and a name in expectations
+//! (`isr-changes`). Counters whose names end in `us` hold simulated time in microseconds and are
+//! measured by [`crate::check::quorum::quorum_time`] and [`super::group::idle_time`].
+//! [`super::share`] counts the records that share groups accepted or archived. [`super::counting`]
 //! updates all other counters.
 
 macro_rules! counts {
     ($($(#[doc = $doc:literal])+ $name:ident),* $(,)?) => {
-        /// The counters of one run, or their sums over many runs. The field names are the keys of `counts` in `--json` output.
+        /// The counters of one run, or their sums over many runs. The field names are the keys of
+        /// `counts` in `--json` output.
         #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
         pub struct Counts { $($(#[doc = $doc])+ pub $name: u64),* }
 
         impl Counts {
-            /// The counter names, in a fixed order. Scenario expectations use the same names with `-` instead of `_`.
+            /// The counter names, in a fixed order. Scenario expectations use the same names with
+            /// `-` instead of `_`.
             pub const NAMES: &'static [&'static str] = &[$(stringify!($name)),*];
 
             /// Returns the name and value of every counter, in a fixed order.
@@ -21,10 +24,13 @@ macro_rules! counts {
                 [$((stringify!($name), self.$name)),*].into_iter()
             }
 
-            /// Returns a counter by its name in expectations (`isr-changes`) or its key in `--json` output (`isr_changes`).
+            /// Returns a counter by its name in expectations (`isr-changes`) or its key in `--json`
+            /// output (`isr_changes`).
             #[must_use]
             pub fn by_name(&self, name: &str) -> Option<u64> {
-                let is_named = |key: &str| key.bytes().map(underscore_to_dash).eq(name.bytes().map(underscore_to_dash));
+                let is_named = |key: &str| key.bytes()
+                    .map(underscore_to_dash)
+                    .eq(name.bytes().map(underscore_to_dash));
                 self.iter().find(|(key, _)| is_named(key)).map(|(_, count)| count)
             }
 
@@ -92,7 +98,8 @@ counts! {
     refusals,
     /// The number of leader elections in the metadata quorum.
     quorum_elections,
-    /// The number of quorum leaders that resigned because a majority of the voters had stopped fetching.
+    /// The number of quorum leaders that resigned because a majority of the voters had stopped
+    /// fetching.
     quorum_resignations,
     /// The number of votes cast.
     votes,
@@ -162,7 +169,8 @@ counts! {
     commits,
     /// The number of rejected offset commits.
     refused_commits,
-    /// The number of offset commits rejected because the member's generation, epoch or instance ID was stale.
+    /// The number of offset commits rejected because the member's generation, epoch or instance ID
+    /// was stale.
     fenced_commits,
     /// The number of committed offsets that expired.
     expired_offsets,
@@ -170,8 +178,9 @@ counts! {
     protocol_changes,
     /// The number of records that applications processed.
     processed,
-    /// The simulated time during which a group's partition had no owner with a valid position. Only time after the group started
-    /// consuming the partition counts. The time is summed over all partitions of all groups.
+    /// The simulated time during which a group's partition had no owner with a valid position. Only
+    /// time after the group started consuming the partition counts. The time is summed over all
+    /// partitions of all groups.
     partition_idle_us,
     /// The partition idle time in classic groups with eager rebalancing.
     partition_idle_eager_us,
@@ -181,11 +190,11 @@ counts! {
     partition_idle_consumer_us,
     /// The number of segments deleted by retention.
     segments_deleted,
-    /// The number of segments that time-based retention deleted before `retention.ms` had passed, measured in simulated time rather
-    /// than by the broker's clock.
-    segments_deleted_early,
-    /// The number of segments that time-based retention deleted more than one check interval after `retention.ms` had passed,
+    /// The number of segments that time-based retention deleted before `retention.ms` had passed,
     /// measured in simulated time rather than by the broker's clock.
+    segments_deleted_early,
+    /// The number of segments that time-based retention deleted more than one check interval after
+    /// `retention.ms` had passed, measured in simulated time rather than by the broker's clock.
     segments_deleted_late,
     /// The number of completed log cleanings.
     cleanings,
@@ -195,11 +204,13 @@ counts! {
     records_cleaned,
     /// The number of tombstones removed after their delete horizon.
     tombstones_cleaned,
-    /// The number of times that a broker found an unfinished segment swap from the log cleaner at startup.
+    /// The number of times that a broker found an unfinished segment swap from the log cleaner at
+    /// startup.
     swaps_recovered,
     /// The number of failed transactional calls, polls and admin requests.
     failed_calls,
-    /// The number of records that failed because their transaction was aborted before they were sent.
+    /// The number of records that failed because their transaction was aborted before they were
+    /// sent.
     dropped_by_aborts,
     /// The number of transactions that applications committed.
     transactions_committed,

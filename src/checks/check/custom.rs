@@ -1,7 +1,7 @@
 //! Custom checks, which a program can add to the built-in checks.
 //!
-//! A custom check sees each event twice, once before and once after the shared [`RunState`] applies the event. The check can
-//! compare the two states to find out what the event changed.
+//! A custom check sees each event twice, once before and once after the shared [`RunState`] applies
+//! the event. The check can compare the two states to find out what the event changed.
 
 use super::checks::Checks;
 use super::{CheckResult, Status};
@@ -14,24 +14,29 @@ pub trait CustomCheck {
     /// Returns the name under which the check appears in the results, such as `billed-once`.
     fn name(&self) -> &'static str;
 
-    /// Called before the state applies an event. To report a violation, return an error that describes it in one sentence.
+    /// Called before the state applies an event. To report a violation, return an error that
+    /// describes it in one sentence.
     fn before(&mut self, _event: &Event, _state: RunState<'_>) -> Result<(), String> {
         Ok(())
     }
 
-    /// Called after the state has applied an event. To report a violation, return an error that describes it in one sentence.
+    /// Called after the state has applied an event. To report a violation, return an error that
+    /// describes it in one sentence.
     fn after(&mut self, event: &Event, state: RunState<'_>) -> Result<(), String>;
 
-    /// Called when the run has ended. To report a violation, return an error that describes it in one sentence.
+    /// Called when the run has ended. To report a violation, return an error that describes it in
+    /// one sentence.
     fn end(&mut self, _state: RunState<'_>) -> Result<(), String> {
         Ok(())
     }
 
-    /// Returns the number of cases that the check has evaluated. A check that evaluated no cases is reported as not exercised.
+    /// Returns the number of cases that the check has evaluated. A check that evaluated no cases is
+    /// reported as not exercised.
     fn cases(&self) -> u64;
 
-    /// Returns a copy of the check in its current state. This method is optional, but it makes forking a run faster. Without it, a
-    /// fork passes all earlier events to a new instance of the check.
+    /// Returns a copy of the check in its current state. This method is optional, but it makes
+    /// forking a run faster. Without it, a fork passes all earlier events to a new instance of the
+    /// check.
     fn fork<'a>(&self) -> Option<Box<dyn CustomCheck + 'a>>
     where
         Self: 'a,
@@ -57,8 +62,14 @@ impl<'a> CustomCheckRunner<'a> {
         self.observe_from(event, ConnectionNumber::default(), checks);
     }
 
-    /// Like [`Self::observe`], but also takes `sender`, the connection that carried the event's record, if any.
-    pub(super) fn observe_from(&mut self, event: &Event, sender: ConnectionNumber, checks: &mut Checks) {
+    /// Like [`Self::observe`], but also takes `sender`, the connection that carried the event's
+    /// record, if any.
+    pub(super) fn observe_from(
+        &mut self,
+        event: &Event,
+        sender: ConnectionNumber,
+        checks: &mut Checks,
+    ) {
         checks.enable_records();
         self.violation.evaluate(event, || self.check.before(event, checks.state()));
         checks.observe_from(event, sender);
@@ -99,11 +110,18 @@ impl<'a> CustomCheckSet<'a> {
 
     /// Returns a copy of the set, unless one of its checks cannot be copied.
     pub fn fork(&self) -> Option<Self> {
-        self.0.iter().map(|(check, violation)| Some((check.fork()?, violation.clone()))).collect::<Option<_>>().map(Self)
+        self.0
+            .iter()
+            .map(|(check, violation)| Some((check.fork()?, violation.clone())))
+            .collect::<Option<_>>()
+            .map(Self)
     }
 
     pub fn finish(self, checks: &Checks) -> Vec<CheckResult> {
-        self.0.into_iter().map(|(mut check, violation)| violation.finish(&mut *check, checks)).collect()
+        self.0
+            .into_iter()
+            .map(|(mut check, violation)| violation.finish(&mut *check, checks))
+            .collect()
     }
 }
 

@@ -1,7 +1,7 @@
 //! Collects what one check has found.
 //!
-//! Invariant: every violation is classified separately, at the time when it is reported. An excused violation therefore never
-//! replaces another violation.
+//! Invariant: every violation is classified separately, at the time when it is reported. An excused
+//! violation therefore never replaces another violation.
 
 use super::excuse::{self, Excuse};
 use super::list::{RunEnd, Shared};
@@ -28,30 +28,53 @@ impl<'a> CheckContext<'a> {
         Self { event, names: &state.names, state, check }
     }
 
-    /// Describes a violation by the current event. The subject includes the event's group and, if a client emitted the event, that
-    /// client.
-    pub(super) fn detection(self, kind: ViolationKind, location: Option<LogPosition>, detail: String) -> Detection {
-        let client = Some(self.event.process).filter(|process| matches!(process, ProcessId::Client(_)));
+    /// Describes a violation by the current event. The subject includes the event's group and, if a
+    /// client emitted the event, that client.
+    pub(super) fn detection(
+        self,
+        kind: ViolationKind,
+        location: Option<LogPosition>,
+        detail: String,
+    ) -> Detection {
+        let client =
+            Some(self.event.process).filter(|process| matches!(process, ProcessId::Client(_)));
         let mut detection = Detection::new(kind, location, detail).for_process(client);
         detection.subject.group = match &self.event.fact {
             Fact::Group(fact) => fact.group().cloned(),
             Fact::Share(fact) => fact.share_partition().map(|(group, _)| group.clone()),
-            _ => self.state.groups.consumer(self.event.process).map(|consumer| consumer.group.clone()),
+            _ => self
+                .state
+                .groups
+                .consumer(self.event.process)
+                .map(|consumer| consumer.group.clone()),
         };
         detection
     }
 }
 
 /// A violation's kind and subject without its offsets.
-pub(super) type Identity = (ViolationKind, Option<TopicPartition>, Option<GroupId>, Option<TransactionalId>, Option<ProcessId>);
+pub(super) type Identity = (
+    ViolationKind,
+    Option<TopicPartition>,
+    Option<GroupId>,
+    Option<TransactionalId>,
+    Option<ProcessId>,
+);
 
 pub(super) fn identity(kind: ViolationKind, subject: &Subject) -> Identity {
-    (kind, subject.partition, subject.group.clone(), subject.transactional_id.clone(), subject.process)
+    (
+        kind,
+        subject.partition,
+        subject.group.clone(),
+        subject.transactional_id.clone(),
+        subject.process,
+    )
 }
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Finding {
-    /// The violations in the order of their detection, each with the process that emitted the violating event.
+    /// The violations in the order of their detection, each with the process that emitted the
+    /// violating event.
     violations: Vec<(Violation, Option<ProcessId>)>,
     /// The index of the latest violation for each identity and excuse.
     latest: SortedMap<(Identity, Option<Excuse>), usize>,
@@ -82,14 +105,21 @@ impl Finding {
         !self.failed.is_empty()
     }
 
-    /// Returns whether the check has failed for this partition. A check whose violations persist can then skip the partition.
+    /// Returns whether the check has failed for this partition. A check whose violations persist
+    /// can then skip the partition.
     pub(super) fn has_failed_in(&self, partition: TopicPartition) -> bool {
         self.has_failed() && self.failed.contains(&Some(partition))
     }
 
     /// Reports a violation by the current event.
     #[cold]
-    pub(super) fn violate(&mut self, ctx: CheckContext<'_>, kind: ViolationKind, location: Option<LogPosition>, detail: String) {
+    pub(super) fn violate(
+        &mut self,
+        ctx: CheckContext<'_>,
+        kind: ViolationKind,
+        location: Option<LogPosition>,
+        detail: String,
+    ) {
         self.report(ctx, ctx.detection(kind, location, detail));
     }
 
@@ -103,18 +133,30 @@ impl Finding {
         self.add(end.check, None, end.state, detection);
     }
 
-    fn add(&mut self, check: &'static str, event: Option<&Event>, state: Shared<'_>, detection: Detection) {
+    fn add(
+        &mut self,
+        check: &'static str,
+        event: Option<&Event>,
+        state: Shared<'_>,
+        detection: Detection,
+    ) {
         let excuse = excuse::classify(check, &detection, event, state);
         let Detection { kind, subject, step, earlier_step, detail, .. } = detection;
-        let (step, at) = (step.or(event.map(|event| event.step)), event.map_or(state.now, |event| event.at));
+        let (step, at) =
+            (step.or(event.map(|event| event.step)), event.map_or(state.now, |event| event.at));
         // The detail may quote group IDs and transactional IDs, which can contain any character.
         let detail = one_line(detail).into_owned();
-        self.insert(Violation { check, kind, subject, step, at, earlier_step, detail, excuse }, event.map(|event| event.process));
+        self.insert(
+            Violation { check, kind, subject, step, at, earlier_step, detail, excuse },
+            event.map(|event| event.process),
+        );
     }
 
     fn insert(&mut self, violation: Violation, source: Option<ProcessId>) {
         let key = (identity(violation.kind, &violation.subject), violation.excuse.clone());
-        if let Some((latest, _)) = self.latest.get(&key).and_then(|index| self.violations.get_mut(*index)) {
+        if let Some((latest, _)) =
+            self.latest.get(&key).and_then(|index| self.violations.get_mut(*index))
+        {
             match (&mut latest.subject.offsets, &violation.subject.offsets) {
                 (None, None) => return,
                 (Some(known), Some(new)) if (known.start..=known.end).contains(&new.start) => {
@@ -131,8 +173,9 @@ impl Finding {
         self.violations.push((violation, source));
     }
 
-    /// Retracts the violations in `partition` that have the same process and time as `event`. Retraction is needed if an event, such as
-    /// a disk fault, appears in the trace only after its effects.
+    /// Retracts the violations in `partition` that have the same process and time as `event`.
+    /// Retraction is needed if an event, such as a disk fault, appears in the trace only after its
+    /// effects.
     pub(super) fn retract(&mut self, event: &Event, partition: TopicPartition) {
         if self.violations.last().is_none_or(|(last, _)| last.at != event.at) {
             return;
@@ -140,13 +183,16 @@ impl Finding {
         self.latest.clear();
         self.failed.clear();
         for (violation, source) in std::mem::take(&mut self.violations) {
-            if (source, violation.at, violation.subject.partition) != (Some(event.process), event.at, Some(partition)) {
+            if (source, violation.at, violation.subject.partition)
+                != (Some(event.process), event.at, Some(partition))
+            {
                 self.insert(violation, source);
             }
         }
     }
 
-    /// Marks the property as at risk, meaning that it holds at the end of the run but one more failure would violate it.
+    /// Marks the property as at risk, meaning that it holds at the end of the run but one more
+    /// failure would violate it.
     pub(super) fn warn(&mut self, location: LogPosition, detail: String) {
         self.risk.get_or_insert((location, detail));
     }

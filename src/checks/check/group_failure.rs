@@ -1,12 +1,14 @@
 //! Explains the failure of a consumer group through the group's own events.
 //!
-//! Following messages backward rarely explains such a failure. The coordinator responds only after its log has been replicated, so
-//! the messages lead into replica fetches. A group that is stuck exchanges only heartbeats, and the joins, protocol conversions and
-//! coordinator changes that left it stuck are not connected to those heartbeats.
+//! Following messages backward rarely explains such a failure. The coordinator responds only after
+//! its log has been replicated, so the messages lead into replica fetches. A group that is stuck
+//! exchanges only heartbeats, and the joins, protocol conversions and coordinator changes that left
+//! it stuck are not connected to those heartbeats.
 
 use super::CheckResult;
 use tribunal_model::event::{
-    ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, GroupId, OFFSETS_TOPIC, WorldFact, event_at, offsets_partition,
+    ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, GroupId, OFFSETS_TOPIC,
+    WorldFact, event_at, offsets_partition,
 };
 use tribunal_model::ids::{ProcessId, Step, TopicId, TopicPartition};
 use tribunal_model::sorted::SortedSet;
@@ -18,16 +20,19 @@ use tribunal_trace::groups::is_replication;
 #[non_exhaustive]
 pub struct GroupFailure {
     pub group: GroupId,
-    /// The violating event and its causes, up to the first replica fetch. The list is empty if the check failed because a deadline
-    /// passed, since the event at the step of such a violation is unrelated.
+    /// The violating event and its causes, up to the first replica fetch. The list is empty if the
+    /// check failed because a deadline passed, since the event at the step of such a violation is
+    /// unrelated.
     pub causes: Vec<Step>,
-    /// The events that shaped the group up to the violation, latest first. These include the events of the coordinator and of the
-    /// members, the changes of coordinator, and the faults that affected those processes.
+    /// The events that shaped the group up to the violation, latest first. These include the events
+    /// of the coordinator and of the members, the changes of coordinator, and the faults that
+    /// affected those processes.
     pub history: Vec<Step>,
 }
 
 impl GroupFailure {
-    /// Explains the violation in `check`. Returns `None` if there is no violation or if it does not concern a consumer group.
+    /// Explains the violation in `check`. Returns `None` if there is no violation or if it does not
+    /// concern a consumer group.
     #[must_use]
     pub fn from_events(events: &[Event], check: &CheckResult) -> Option<Self> {
         let step = check.step?;
@@ -40,15 +45,21 @@ impl GroupFailure {
             | "fetched-offset"
             | "processed-at-least-once"
             | "processed-at-most-once" => (group_at(&step)?, causal_chain(events, step)),
-            // This check fails when a broker appends a transaction marker, so only the causes of that event lead to a consumer.
+            // This check fails when a broker appends a transaction marker, so only the causes of
+            // that event lead to a consumer.
             "exactly-once" => {
                 let chain = causal_chain(events, step);
                 (chain.iter().find_map(group_at)?, chain)
             }
             _ => return None,
         };
-        let is_replication = |step: &Step| event_at(events, *step).is_some_and(|event| is_replication(events, event));
-        let causes = chain.into_iter().take_while(|cause| *cause == step || !is_replication(cause)).collect();
+        let is_replication = |step: &Step| {
+            event_at(events, *step).is_some_and(|event| is_replication(events, event))
+        };
+        let causes = chain
+            .into_iter()
+            .take_while(|cause| *cause == step || !is_replication(cause))
+            .collect();
         let preceding = events.get(..=usize::try_from(step.0).ok()?)?;
         let history = history(preceding, &group, check.place.map(|location| location.partition));
         Some(Self { group, causes, history })
@@ -61,19 +72,26 @@ fn group_of(events: &[Event], event: &Event) -> Option<GroupId> {
         return fact.group().cloned();
     }
     let preceding = events.get(..=usize::try_from(event.step.0).ok()?)?;
-    preceding.iter().rev().filter(|earlier| earlier.process == event.process).find_map(|earlier| used_group(earlier).cloned())
+    preceding
+        .iter()
+        .rev()
+        .filter(|earlier| earlier.process == event.process)
+        .find_map(|earlier| used_group(earlier).cloned())
 }
 
 /// Returns the group that a consumer subscribes with or commits offsets for in this event.
 fn used_group(event: &Event) -> Option<&GroupId> {
     match &event.fact {
-        Fact::Client(ClientFact::Subscribed { group, .. } | ClientFact::ResultSent { group, .. }) => Some(group),
+        Fact::Client(
+            ClientFact::Subscribed { group, .. } | ClientFact::ResultSent { group, .. },
+        ) => Some(group),
         Fact::Client(ClientFact::CommitInvoked { commit }) => Some(&commit.group),
         _ => None,
     }
 }
 
-/// Returns the steps of a group's events, latest first. Committed offsets are included only for `partition`.
+/// Returns the steps of a group's events, latest first. Committed offsets are included only for
+/// `partition`.
 fn history(events: &[Event], group: &GroupId, partition: Option<TopicPartition>) -> Vec<Step> {
     let mut dependencies = GroupDependencies::default();
     let mut history: Vec<&Event> = Vec::new();
@@ -90,13 +108,18 @@ fn history(events: &[Event], group: &GroupId, partition: Option<TopicPartition>)
     history.iter().rev().map(|event| event.step).collect()
 }
 
-/// Returns whether `next` supersedes `last`. Consumers commit periodically, so only the last of a series of commits is of interest.
+/// Returns whether `next` supersedes `last`. Consumers commit periodically, so only the last of a
+/// series of commits is of interest.
 fn is_repetition(last: &Event, next: &Event) -> bool {
     match (&last.fact, &next.fact) {
-        (Fact::Group(GroupFact::OffsetCommitted { member, .. }), Fact::Group(GroupFact::OffsetCommitted { member: other, .. }))
-        | (Fact::Group(GroupFact::CommitRefused { member, .. }), Fact::Group(GroupFact::CommitRefused { member: other, .. })) => {
-            member == other
-        }
+        (
+            Fact::Group(GroupFact::OffsetCommitted { member, .. }),
+            Fact::Group(GroupFact::OffsetCommitted { member: other, .. }),
+        )
+        | (
+            Fact::Group(GroupFact::CommitRefused { member, .. }),
+            Fact::Group(GroupFact::CommitRefused { member: other, .. }),
+        ) => member == other,
         _ => false,
     }
 }
@@ -118,26 +141,45 @@ impl GroupDependencies {
             self.consumers.insert(event.process);
         }
         match &event.fact {
-            Fact::Controller(ControllerFact::TopicCreated { topic }) if topic.name == OFFSETS_TOPIC => {
-                self.log = Some(TopicPartition { topic: topic.id, partition: offsets_partition(group, topic.partitions) });
+            Fact::Controller(ControllerFact::TopicCreated { topic })
+                if topic.name == OFFSETS_TOPIC =>
+            {
+                self.log = Some(TopicPartition {
+                    topic: topic.id,
+                    partition: offsets_partition(group, topic.partitions),
+                });
             }
-            Fact::Controller(ControllerFact::TopicCreated { topic }) => self.topics.push((topic.id, topic.name.clone())),
-            Fact::Client(ClientFact::Subscribed { group: event_group, topics }) if event_group == group => {
+            Fact::Controller(ControllerFact::TopicCreated { topic }) => {
+                self.topics.push((topic.id, topic.name.clone()))
+            }
+            Fact::Client(ClientFact::Subscribed { group: event_group, topics })
+                if event_group == group =>
+            {
                 self.subscribed.extend(topics.iter().cloned());
             }
-            Fact::Group(GroupFact::CoordinatorLoaded { partition, .. }) if self.log == Some(*partition) => {
+            Fact::Group(GroupFact::CoordinatorLoaded { partition, .. })
+                if self.log == Some(*partition) =>
+            {
                 self.coordinator = Some(event.process);
             }
             _ => {}
         }
     }
 
-    fn is_affected_by(&self, event: &Event, group: &GroupId, consumed_partition: Option<TopicPartition>) -> bool {
-        let is_involved = |process: ProcessId| self.consumers.contains(&process) || self.coordinator == Some(process);
+    fn is_affected_by(
+        &self,
+        event: &Event,
+        group: &GroupId,
+        consumed_partition: Option<TopicPartition>,
+    ) -> bool {
+        let is_involved = |process: ProcessId| {
+            self.consumers.contains(&process) || self.coordinator == Some(process)
+        };
         match &event.fact {
-            Fact::Group(GroupFact::CoordinatorLoaded { partition, .. } | GroupFact::CoordinatorUnloaded { partition }) => {
-                self.log == Some(*partition)
-            }
+            Fact::Group(
+                GroupFact::CoordinatorLoaded { partition, .. }
+                | GroupFact::CoordinatorUnloaded { partition },
+            ) => self.log == Some(*partition),
             Fact::Group(
                 GroupFact::OffsetCommitted { group: event_group, partition, .. }
                 | GroupFact::OffsetExpired { group: event_group, partition, .. }
@@ -153,14 +195,18 @@ impl GroupDependencies {
                 | ClientFact::PartitionsLost { group: event_group, .. }
                 | ClientFact::PollOverdue { group: event_group },
             ) => event_group == group,
-            Fact::Controller(ControllerFact::TopicDeleted { topic } | ControllerFact::PartitionsAdded { topic, .. }) => {
-                self.topics.iter().any(|(id, name)| id == topic && self.subscribed.contains(name))
-            }
+            Fact::Controller(
+                ControllerFact::TopicDeleted { topic }
+                | ControllerFact::PartitionsAdded { topic, .. },
+            ) => self.topics.iter().any(|(id, name)| id == topic && self.subscribed.contains(name)),
             Fact::World(fact) => {
-                let is_pause = matches!(fact, WorldFact::ProcessPaused {} | WorldFact::ProcessResumed {});
+                let is_pause =
+                    matches!(fact, WorldFact::ProcessPaused {} | WorldFact::ProcessResumed {});
                 (is_pause || fact.is_end_of_process()) && is_involved(event.process)
             }
-            Fact::Fault(FaultFact::LinkCut { from, to, .. }) => is_involved(*from) && is_involved(*to),
+            Fact::Fault(FaultFact::LinkCut { from, to, .. }) => {
+                is_involved(*from) && is_involved(*to)
+            }
             _ => false,
         }
     }

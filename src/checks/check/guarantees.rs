@@ -1,6 +1,7 @@
 //! The guarantees that a scenario's configuration provides.
 //!
-//! None of these values is enough to excuse a violation. The `excuse` module also requires evidence from the events.
+//! None of these values is enough to excuse a violation. The `excuse` module also requires evidence
+//! from the events.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,9 +17,11 @@ pub struct Guarantees {
     pub acks: BTreeSet<Acks>,
     /// Whether any topic allows unclean leader election, which can lose acknowledged records.
     pub unclean_leader_election: bool,
-    /// The producers with only one request in flight, whose records stay in order even when they are retried.
+    /// The producers with only one request in flight, whose records stay in order even when they
+    /// are retried.
     pub in_order: BTreeSet<ProcessId>,
-    /// The idempotent producers, whose records are stored once and in order even when they are retried (KIP-98).
+    /// The idempotent producers, whose records are stored once and in order even when they are
+    /// retried (KIP-98).
     pub idempotent: BTreeSet<ProcessId>,
     /// The sequence numbers other than 0 at which producers start.
     pub first_sequences: BTreeSet<Sequence>,
@@ -26,20 +29,23 @@ pub struct Guarantees {
     pub heal_time: Duration,
     /// The simulated duration of the run.
     pub duration: Duration,
-    /// Whether the run ends shortly after its faults, in which case the state at its end says nothing about recovery.
+    /// Whether the run ends shortly after its faults, in which case the state at its end says
+    /// nothing about recovery.
     pub skips_tail: bool,
     /// Whether a fault other than a crash never ends, in which case convergence is not guaranteed.
     pub never_healed: bool,
-    /// The protocol variants in effect at the start. Selecting an old variant does not disable any check, so the expectation must
-    /// name the checks that the variant violates.
+    /// The protocol variants in effect at the start. Selecting an old variant does not disable any
+    /// check, so the expectation must name the checks that the variant violates.
     pub variants: Variants,
-    /// Whether `min.insync.replicas` or more replicas of a partition may lose data on disk at the same time.
+    /// Whether `min.insync.replicas` or more replicas of a partition may lose data on disk at the
+    /// same time.
     pub copies_unbounded: bool,
     /// Whether at least half of the voters may lose data on disk.
     pub voters_unbounded: bool,
     /// The broker defaults for retention and compaction.
     pub topic_defaults: TopicConfig,
-    /// An interval that is long enough for a broker to run two retention checks, measured by the broker's own clock.
+    /// An interval that is long enough for a broker to run two retention checks, measured by the
+    /// broker's own clock.
     pub retention_patience: Duration,
     /// The processing guarantees of each consumer application.
     pub processing: BTreeMap<ProcessId, ProcessingGuarantees>,
@@ -47,13 +53,14 @@ pub struct Guarantees {
     pub read_committed: BTreeSet<ProcessId>,
     /// The groups whose members write a result for every record within a transaction.
     pub exactly_once: BTreeSet<String>,
-    /// The checks that are named in the scenario's expectation. These checks always affect the verdict.
+    /// The checks that are named in the scenario's expectation. These checks always affect the
+    /// verdict.
     pub named: BTreeSet<String>,
-    /// The standalone consumers that are expected to read continuously. The applications that use these consumers process records
-    /// quickly and issue no consumer commands.
+    /// The standalone consumers that are expected to read continuously. The applications that use
+    /// these consumers process records quickly and issue no consumer commands.
     pub steady_readers: BTreeSet<ProcessId>,
-    /// The start time and topics of each client. Only the client summary uses this field, because a client that cannot start emits
-    /// no events.
+    /// The start time and topics of each client. Only the client summary uses this field, because a
+    /// client that cannot start emits no events.
     pub begins: BTreeMap<ProcessId, ClientStart>,
 }
 
@@ -69,7 +76,8 @@ pub struct ClientStart {
 /// The processing guarantees that an application provides.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProcessingGuarantees {
-    /// The index of the application's group. Consumers with the same group index divide the partitions among themselves.
+    /// The index of the application's group. Consumers with the same group index divide the
+    /// partitions among themselves.
     pub group: usize,
     /// Whether every record is processed at least once.
     pub at_least_once: bool,
@@ -105,9 +113,12 @@ impl Default for Guarantees {
 }
 
 impl Guarantees {
-    /// Returns the processing guarantees of this consumer's application, or `None` if it provides none or has no group.
+    /// Returns the processing guarantees of this consumer's application, or `None` if it provides
+    /// none or has no group.
     pub(super) fn processing_of(&self, consumer: ProcessId) -> Option<&ProcessingGuarantees> {
-        self.processing.get(&consumer).filter(|processing| processing.at_least_once || processing.at_most_once)
+        self.processing
+            .get(&consumer)
+            .filter(|processing| processing.at_least_once || processing.at_most_once)
     }
 
     /// Returns whether the records of `producer` stay in order even when they are retried.

@@ -1,9 +1,11 @@
-//! Known bugs and pitfalls in Apache Kafka that the simulator reproduces because it follows Kafka's behavior. Each of them was
-//! observed on Apache Kafka 4.3.0 and has a scenario in `scenarios/found`. A pitfall contradicts no documentation of Kafka.
+//! Known bugs and pitfalls in Apache Kafka that the simulator reproduces because it follows Kafka's
+//! behavior. Each of them was observed on Apache Kafka 4.3.0 and has a scenario in
+//! `scenarios/found`. A pitfall contradicts no documentation of Kafka.
 //!
-//! A violation that a known bug causes does not fail the run, unless the scenario's expectation names the check. The `excuse`
-//! module attributes a violation to a bug only if the events show the bug's preconditions for the same subject. If
-//! [`KnownKafkaBug::LateIsrChange`] loses a committed record, the run still fails.
+//! A violation that a known bug causes does not fail the run, unless the scenario's expectation
+//! names the check. The `excuse` module attributes a violation to a bug only if the events show the
+//! bug's preconditions for the same subject. If [`KnownKafkaBug::LateIsrChange`] loses a committed
+//! record, the run still fails.
 
 use std::fmt::{self, Display, Formatter};
 
@@ -11,51 +13,59 @@ use std::fmt::{self, Display, Formatter};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum KnownKafkaBug {
-    /// A static member rejoined a Stable group between the two rebalances of a cooperative assignment.
+    /// A static member rejoined a Stable group between the two rebalances of a cooperative
+    /// assignment.
     HalfAssigned,
-    /// A topic was recreated, and a partition has two owners because the coordinator identifies topics by ID while the members use
-    /// names.
+    /// A topic was recreated, and a partition has two owners because the coordinator identifies
+    /// topics by ID while the members use names.
     TwoOwners,
-    /// A topic was recreated, and the group's offset from the deleted topic was committed for the new topic.
+    /// A topic was recreated, and the group's offset from the deleted topic was committed for the
+    /// new topic.
     SkippedAtFirst,
-    /// A leader with no state for a producer accepts a first batch with any sequence number (KAFKA-14359).
+    /// A leader with no state for a producer accepts a first batch with any sequence number
+    /// (KAFKA-14359).
     AnyFirstSequence,
-    /// A leader remembers only a producer's last five batches. The producer resends earlier batches in a new epoch, so they are
-    /// stored twice.
+    /// A leader remembers only a producer's last five batches. The producer resends earlier batches
+    /// in a new epoch, so they are stored twice.
     StoredTwice,
-    /// A leader never responds to a WriteTxnMarkers request for several transactions if the last transaction wrote to a deleted
-    /// topic.
+    /// A leader never responds to a WriteTxnMarkers request for several transactions if the last
+    /// transaction wrote to a deleted topic.
     UnansweredMarkers,
-    /// Changing `min.insync.replicas` cleared both the eligible leader replicas and the last known leader of an offline partition,
-    /// so the controller has no replica to elect.
+    /// Changing `min.insync.replicas` cleared both the eligible leader replicas and the last known
+    /// leader of an offline partition, so the controller has no replica to elect.
     NoEligibleLeader,
-    /// A transactional producer reused the sequence numbers of a failed batch, and that batch reached the broker late. A record is
-    /// then stored twice. Before transaction version 2, a record of the next transaction can also be acknowledged but not stored.
+    /// A transactional producer reused the sequence numbers of a failed batch, and that batch
+    /// reached the broker late. A record is then stored twice. Before transaction version 2, a
+    /// record of the next transaction can also be acknowledged but not stored.
     ReusedSequence,
-    /// A JoinGroup request from an earlier rebalance arrived late, so the coordinator did not wait for the member to revoke its
-    /// partitions.
+    /// A JoinGroup request from an earlier rebalance arrived late, so the coordinator did not wait
+    /// for the member to revoke its partitions.
     LateJoin,
-    /// A commit arrived after its partition had moved to another member. The member had kept its epoch because it still had other
-    /// partitions to revoke (KIP-848).
+    /// A commit arrived after its partition had moved to another member. The member had kept its
+    /// epoch because it still had other partitions to revoke (KIP-848).
     CommitAfterHandover,
     /// A transaction coordinator that had been replaced rejected a producer's current epoch.
     FormerCoordinator,
-    /// The coordinator moved after a group was downgraded to the classic protocol, so the pending rebalance never happened.
+    /// The coordinator moved after a group was downgraded to the classic protocol, so the pending
+    /// rebalance never happened.
     LostDowngradeRebalance,
-    /// The quorum leader resigned before it had replicated its own removal from the voters. It no longer stands for election, and it
-    /// rejects the other candidates because their logs are shorter.
+    /// The quorum leader resigned before it had replicated its own removal from the voters. It no
+    /// longer stands for election, and it rejects the other candidates because their logs are
+    /// shorter.
     RemovedLeader,
-    /// A retried write moved the stored start offset of a share partition backward. The share coordinator had already discarded the
-    /// state of the records in between, so the next partition leader delivered them again.
+    /// A retried write moved the stored start offset of a share partition backward. The share
+    /// coordinator had already discarded the state of the records in between, so the next partition
+    /// leader delivered them again.
     StaleShareWrite,
-    /// A request to initialize a share partition arrived after a repeated request had succeeded, and discarded the group's stored
-    /// state. The next partition leader applied `share.auto.offset.reset` again.
+    /// A request to initialize a share partition arrived after a repeated request had succeeded,
+    /// and discarded the group's stored state. The next partition leader applied
+    /// `share.auto.offset.reset` again.
     LateShareInitialization,
-    /// The controller applied a delayed AlterPartition request after it had rejected the retry. The leader had already stopped
-    /// waiting for the replica that the request adds to the ISR.
+    /// The controller applied a delayed AlterPartition request after it had rejected the retry. The
+    /// leader had already stopped waiting for the replica that the request adds to the ISR.
     LateIsrChange,
-    /// A group coordinator that had been replaced returned an outdated committed offset, so an application with exactly-once
-    /// processing wrote a second output for the same input.
+    /// A group coordinator that had been replaced returned an outdated committed offset, so an
+    /// application with exactly-once processing wrote a second output for the same input.
     StaleOffset,
 }
 
@@ -81,7 +91,8 @@ impl KnownKafkaBug {
         Self::StaleOffset,
     ];
 
-    /// Returns the name of the scenario that demonstrates the bug, in the form that `tribunal run` accepts.
+    /// Returns the name of the scenario that demonstrates the bug, in the form that `tribunal run`
+    /// accepts.
     #[must_use]
     pub fn scenario_name(self) -> &'static str {
         match self {
@@ -107,39 +118,81 @@ impl KnownKafkaBug {
 
     fn description(self) -> &'static str {
         match self {
-            Self::HalfAssigned => "a static member rejoined during a rebalance, which left a partition without an owner",
-            Self::RemovedLeader => {
-                "the quorum leader resigned while it was being removed from the voters, and no new leader was elected"
+            Self::HalfAssigned => {
+                "a static member rejoined during a rebalance, which left a partition without an \
+                 owner"
             }
-            Self::StaleShareWrite => "a retried write moved a share group's start offset backward, so records were delivered again",
+            Self::RemovedLeader => {
+                "the quorum leader resigned while it was being removed from the voters, and no new \
+                 leader was elected"
+            }
+            Self::StaleShareWrite => {
+                "a retried write moved a share group's start offset backward, so records were \
+                 delivered again"
+            }
             Self::LateShareInitialization => {
-                "a request to initialize a share partition arrived late and discarded its stored state"
+                "a request to initialize a share partition arrived late and discarded its stored \
+                 state"
             }
             Self::LateIsrChange => {
-                "a late request added a replica to the ISR after the leader had stopped waiting for that replica"
+                "a late request added a replica to the ISR after the leader had stopped waiting \
+                 for that replica"
             }
-            Self::StaleOffset => "a former group coordinator returned a stale offset in its OffsetFetch response",
-            Self::TwoOwners => "a topic was recreated, and two members temporarily read the same partition",
-            Self::SkippedAtFirst => "a topic was recreated, and a consumer group skipped its first records",
-            Self::AnyFirstSequence => "a new leader accepted a producer's later batch before the earlier batches",
-            Self::StoredTwice => "a producer started a new epoch, and its records were stored twice",
-            Self::UnansweredMarkers => "a topic was deleted, and other transactions stalled until a request timed out",
+            Self::StaleOffset => {
+                "a former group coordinator returned a stale offset in its OffsetFetch response"
+            }
+            Self::TwoOwners => {
+                "a topic was recreated, and two members temporarily read the same partition"
+            }
+            Self::SkippedAtFirst => {
+                "a topic was recreated, and a consumer group skipped its first records"
+            }
+            Self::AnyFirstSequence => {
+                "a new leader accepted a producer's later batch before the earlier batches"
+            }
+            Self::StoredTwice => {
+                "a producer started a new epoch, and its records were stored twice"
+            }
+            Self::UnansweredMarkers => {
+                "a topic was deleted, and other transactions stalled until a request timed out"
+            }
             Self::NoEligibleLeader => {
-                "min.insync.replicas was changed while a partition was offline, which left it without a leader"
+                "min.insync.replicas was changed while a partition was offline, which left it \
+                 without a leader"
             }
-            Self::ReusedSequence => "a producer reused the sequence numbers of a batch that had timed out and was stored late",
-            Self::LateJoin => "a JoinGroup request arrived late, and two members temporarily owned the same partition",
-            Self::CommitAfterHandover => "a commit arrived late and was stored after its partition had moved to another member",
-            Self::FormerCoordinator => "a former transaction coordinator fenced a producer because of its outdated state",
-            Self::LostDowngradeRebalance => "a coordinator moved after a group downgrade, which left a partition without an owner",
+            Self::ReusedSequence => {
+                "a producer reused the sequence numbers of a batch that had timed out and was \
+                 stored late"
+            }
+            Self::LateJoin => {
+                "a JoinGroup request arrived late, and two members temporarily owned the same \
+                 partition"
+            }
+            Self::CommitAfterHandover => {
+                "a commit arrived late and was stored after its partition had moved to another \
+                 member"
+            }
+            Self::FormerCoordinator => {
+                "a former transaction coordinator fenced a producer because of its outdated state"
+            }
+            Self::LostDowngradeRebalance => {
+                "a coordinator moved after a group downgrade, which left a partition without an \
+                 owner"
+            }
         }
     }
 }
 
 impl Display for KnownKafkaBug {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        let is_pitfall = matches!(self, Self::LateJoin | Self::CommitAfterHandover | Self::FormerCoordinator);
+        let is_pitfall =
+            matches!(self, Self::LateJoin | Self::CommitAfterHandover | Self::FormerCoordinator);
         let noun = if is_pitfall { "pitfall" } else { "bug" };
-        write!(f, "known {noun} in Apache Kafka: {} (tribunal run {})", self.description(), self.scenario_name())
+        write!(
+            f,
+            "known {noun} in Apache Kafka: {} (tribunal run {})",
+            self.description(),
+            self.scenario_name()
+        )
     }
 }

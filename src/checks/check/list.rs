@@ -1,7 +1,7 @@
 //! The `Check` trait and the list of all checks.
 //!
-//! To add a check, implement the trait in a new file and add one line to the list at the end of this file. The results table,
-//! `--json` output and scenario expectations all use that list.
+//! To add a check, implement the trait in a new file and add one line to the list at the end of
+//! this file. The results table, `--json` output and scenario expectations all use that list.
 
 use super::assertions_hold::AssertionsHold;
 use super::authorization::no_unauthorized_read::NoUnauthorizedRead;
@@ -77,11 +77,19 @@ pub(super) trait Check: Default {
 
     /// Called immediately after each change to the shared state.
     ///
-    /// Most changes are relevant to only a few checks. Mark implementations `#[inline(always)]` so that an irrelevant change costs
-    /// only a comparison. A call that is not inlined would also have to copy the `ObservedChange` argument.
-    fn on_change(&mut self, _ctx: CheckContext<'_>, _shared: Shared<'_>, _change: ObservedChange<'_>) {}
+    /// Most changes are relevant to only a few checks. Mark implementations `#[inline(always)]` so
+    /// that an irrelevant change costs only a comparison. A call that is not inlined would also
+    /// have to copy the `ObservedChange` argument.
+    fn on_change(
+        &mut self,
+        _ctx: CheckContext<'_>,
+        _shared: Shared<'_>,
+        _change: ObservedChange<'_>,
+    ) {
+    }
 
-    /// Returns whether `observe` should be called for this event. Events that the check does not observe add no overhead.
+    /// Returns whether `observe` should be called for this event. Events that the check does not
+    /// observe add no overhead.
     fn observes(_fact: &Fact) -> bool {
         false
     }
@@ -131,8 +139,9 @@ macro_rules! checks {
             /// Passes an event to every check that observes events of that kind.
             #[inline(always)]
             pub(super) fn observe(&mut self, event: &Event, shared: Shared<'_>) {
-                // In each match arm, the compiler knows the kind of event and removes the checks that do not observe that kind.
-                // Each arm passes a different const generic argument so that the compiler cannot merge the arms.
+                // In each match arm, the compiler knows the kind of event and removes the checks
+                // that do not observe that kind. Each arm passes a different const generic argument
+                // so that the compiler cannot merge the arms.
                 match &event.fact {
                     Fact::Network(_) => self.observe_kind::<0>(event, shared),
                     Fact::Log(_) => self.observe_kind::<1>(event, shared),
@@ -145,15 +154,24 @@ macro_rules! checks {
             #[inline(always)]
             fn observe_kind<const NUMBER: u8>(&mut self, event: &Event, shared: Shared<'_>) {
                 $(if <$check>::observes(&event.fact) {
-                    self.$name.observe(CheckContext::new(&<$check>::INFO.name, event, shared), shared);
+                    self.$name.observe(
+                        CheckContext::new(&<$check>::INFO.name,
+                        event,
+                        shared), shared
+                    );
                 })*
             }
 
-            /// Passes an event to every check that needs to see the event before the shared state applies it.
+            /// Passes an event to every check that needs to see the event before the shared state
+            /// applies it.
             #[inline(always)]
             pub(super) fn before(&mut self, event: &Event, shared: Shared<'_>) {
                 $(if <$check>::observes_before(&event.fact) {
-                    self.$name.before(CheckContext::new(&<$check>::INFO.name, event, shared), shared);
+                    self.$name.before(
+                        CheckContext::new(&<$check>::INFO.name,
+                        event,
+                        shared), shared
+                    );
                 })*
             }
 
@@ -162,8 +180,17 @@ macro_rules! checks {
             }
 
             /// Notifies every check of a change.
-            pub(super) fn on_change(&mut self, event: &Event, shared: Shared<'_>, change: ObservedChange<'_>) {
-                $(self.$name.on_change(CheckContext::new(&<$check>::INFO.name, event, shared), shared, change);)*
+            pub(super) fn on_change(
+                &mut self,
+                event: &Event,
+                shared: Shared<'_>,
+                change: ObservedChange<'_>
+            ) {
+                $(
+                    self.$name.on_change(CheckContext::new(&<$check>::INFO.name, event, shared),
+                    shared,
+                    change);
+                )*
             }
 
             /// Collects the counters that the checks maintain.
@@ -174,7 +201,10 @@ macro_rules! checks {
             /// Returns the results of all checks, in the order of [`CLAIMS`].
             pub(super) fn finish(self, state: Shared<'_>) -> CheckReport {
                 let mut report = CheckReport::default();
-                $(report.add(&<$check>::INFO, self.$name.finish(&RunEnd { check: <$check>::INFO.name, state }), state);)*
+                $(
+                    report.add(&<$check>::INFO,
+                    self.$name.finish(&RunEnd { check: <$check>::INFO.name, state }), state);
+                )*
                 report
             }
         }

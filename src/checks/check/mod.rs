@@ -1,11 +1,12 @@
 //! The checks, each of which verifies one property and is defined in a separate file.
 //!
-//! Checks read only events and never inspect a broker's state. The same code runs on a live run (`explore` keeps no trace) and on a
-//! saved trace. All checks share one model of the run ([`shared`]). That model includes the ledger, which holds the committed log
-//! and each replica's differences from that log.
+//! Checks read only events and never inspect a broker's state. The same code runs on a live run
+//! (`explore` keeps no trace) and on a saved trace. All checks share one model of the run
+//! ([`shared`]). That model includes the ledger, which holds the committed log and each replica's
+//! differences from that log.
 //!
-//! Invariant: the cost of processing an event depends only on the records in that event. Most events are irrelevant to every check
-//! and cost only a `match`.
+//! Invariant: the cost of processing an event depends only on the records in that event. Most
+//! events are irrelevant to every check and cost only a `match`.
 //!
 //! | directory | property |
 //! |---|---|
@@ -21,9 +22,10 @@
 //! | `excuse` | This directory decides which violations Apache Kafka shares, and contains no checks. |
 //! | `shared` | This directory holds the shared state and contains no checks. |
 //!
-//! Each check's file explains the property, the event that violates it, and when the check is not exercised. A check reports every
-//! [`Violation`] with its [`Subject`] and leaves any [`Excuse`] to the `excuse` module. `shared/state` applies the events and
-//! notifies the checks of each [`change`]. [`loss`] explains a lost record in at most twelve lines.
+//! Each check's file explains the property, the event that violates it, and when the check is not
+//! exercised. A check reports every [`Violation`] with its [`Subject`] and leaves any [`Excuse`] to
+//! the `excuse` module. `shared/state` applies the events and notifies the checks of each
+//! [`change`]. [`loss`] explains a lost record in at most twelve lines.
 
 mod assertions_hold;
 mod authorization;
@@ -87,12 +89,13 @@ pub struct CheckInfo {
     pub name: &'static str,
     /// A one-sentence statement of the property, which is printed together with the name.
     pub sentence: &'static str,
-    /// A plural noun phrase for the cases that exercise the check. The check's result prints this phrase with the number of cases.
+    /// A plural noun phrase for the cases that exercise the check. The check's result prints this
+    /// phrase with the number of cases.
     pub needs: &'static str,
     /// The message to show if nothing in the run exercised the check.
     pub unexercised: &'static str,
-    /// Whether the check is advisory. An advisory check covers a property that Kafka does not guarantee. Such a check affects a
-    /// run's outcome only if the expectation names the check.
+    /// Whether the check is advisory. An advisory check covers a property that Kafka does not
+    /// guarantee. Such a check affects a run's outcome only if the expectation names the check.
     pub advisory: bool,
 }
 
@@ -156,17 +159,19 @@ impl LogPosition {
     }
 }
 
-/// Distinguishes the different ways in which one check can be violated, such as `no-partition-leader` and `incomplete-isr` for
-/// `converges`.
+/// Distinguishes the different ways in which one check can be violated, such as
+/// `no-partition-leader` and `incomplete-isr` for `converges`.
 ///
-/// A kind is a short identifier that contains no names or numbers from the run. Kinds are stored in results files, so a kind must
-/// stay the same when its message is reworded. Kinds are unique only within a check.
+/// A kind is a short identifier that contains no names or numbers from the run. Kinds are stored in
+/// results files, so a kind must stay the same when its message is reworded. Kinds are unique only
+/// within a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ViolationKind(pub &'static str);
 
 /// The result of one check in a run.
 ///
-/// Later releases can add fields, so create a result with [`CheckResult::new`] rather than with a struct literal.
+/// Later releases can add fields, so create a result with [`CheckResult::new`] rather than with a
+/// struct literal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CheckResult {
     /// The check's name.
@@ -180,22 +185,35 @@ pub struct CheckResult {
     pub place: Option<LogPosition>,
     /// A one-line description of the finding.
     pub detail: String,
-    /// The known Apache Kafka bug that caused the violation in `detail`, if any. A known bug does not fail the run.
+    /// The known Apache Kafka bug that caused the violation in `detail`, if any. A known bug does
+    /// not fail the run.
     pub known: Option<KnownKafkaBug>,
-    /// The kind of violation that `detail` describes, if any. For a custom check, the kind is the check's name.
+    /// The kind of violation that `detail` describes, if any. For a custom check, the kind is the
+    /// check's name.
     pub kind: Option<ViolationKind>,
-    /// An earlier step that the violation contradicts, such as the acknowledgment of a lost record. If a consumer group did not
-    /// converge, this is the coordinator's latest decision about the group.
+    /// An earlier step that the violation contradicts, such as the acknowledgment of a lost record.
+    /// If a consumer group did not converge, this is the coordinator's latest decision about the
+    /// group.
     pub earlier_step: Option<Step>,
 }
 
 impl CheckResult {
-    /// Creates the result of a custom check. A violation fails the run, and its kind is the check's name. The other optional fields
-    /// are `None`.
+    /// Creates the result of a custom check. A violation fails the run, and its kind is the check's
+    /// name. The other optional fields are `None`.
     #[must_use]
     pub fn new(name: &'static str, status: Status, detail: impl Into<String>) -> Self {
         let kind = (status == Status::Violated).then_some(ViolationKind(name));
-        Self { name, status, decides: true, step: None, place: None, detail: detail.into(), known: None, kind, earlier_step: None }
+        Self {
+            name,
+            status,
+            decides: true,
+            step: None,
+            place: None,
+            detail: detail.into(),
+            known: None,
+            kind,
+            earlier_step: None,
+        }
     }
 
     /// Returns whether the property was violated, but every violation has an [`Excuse`].
@@ -204,7 +222,8 @@ impl CheckResult {
         self.status != Status::Violated && self.kind.is_some()
     }
 
-    /// Like [`Status::label`], but distinguishes an excused violation from a property that does not apply.
+    /// Like [`Status::label`], but distinguishes an excused violation from a property that does not
+    /// apply.
     #[must_use]
     pub fn label(&self) -> &'static str {
         if self.is_excused() { "excused" } else { self.status.label() }
@@ -220,7 +239,8 @@ impl CheckResult {
 // These former names remain available for existing programs.
 #[doc(hidden)]
 pub use self::{
-    CheckInfo as Claim, ClientStart as Begin, ClientSummary as Account, CustomCheckRunner as Watched, Guarantees as Promises,
-    KnownKafkaBug as KafkaFault, LogPosition as Place, ProcessingGuarantees as Processing, RebalanceProtocol as Rebalancing,
+    CheckInfo as Claim, ClientStart as Begin, ClientSummary as Account,
+    CustomCheckRunner as Watched, Guarantees as Promises, KnownKafkaBug as KafkaFault,
+    LogPosition as Place, ProcessingGuarantees as Processing, RebalanceProtocol as Rebalancing,
     check_info as claim, client_summary as account,
 };

@@ -9,7 +9,8 @@ use super::{CheckInfo, CheckResult, Status, Violation};
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct CheckReport {
-    /// One result for each check, in the order of [`CLAIMS`](super::CLAIMS). A result describes only the check's main violation.
+    /// One result for each check, in the order of [`CLAIMS`](super::CLAIMS). A result describes
+    /// only the check's main violation.
     pub results: Vec<CheckResult>,
     /// Every distinct violation, whether or not it is excused, ordered by check and then by time.
     pub violations: Vec<Violation>,
@@ -22,8 +23,8 @@ pub struct CheckReport {
 pub struct OpenQuestion {
     /// A clause that describes the stall.
     pub detail: String,
-    /// A clause that names the timeout that extends the deadline beyond `heal-time`. The value is `None` if the deadline had not
-    /// passed because of a recent fault.
+    /// A clause that names the timeout that extends the deadline beyond `heal-time`. The value is
+    /// `None` if the deadline had not passed because of a recent fault.
     pub timeout: Option<String>,
 }
 
@@ -38,14 +39,17 @@ impl CheckReport {
     }
 }
 
-/// Returns a check's result. If the scenario's expectation names the check, an excused violation counts like any other violation.
+/// Returns a check's result. If the scenario's expectation names the check, an excused violation
+/// counts like any other violation.
 fn result(info: &CheckInfo, finding: &Finding, state: Shared<'_>) -> CheckResult {
     let is_required = state.guarantees.named.contains(info.name);
     let result = |status, detail: &str| CheckResult {
         decides: is_required || !info.advisory,
         ..CheckResult::new(info.name, status, detail)
     };
-    let main = finding.violations().min_by_key(|violation| (violation.excuse.is_some(), violation.known_bug().is_none()));
+    let main = finding
+        .violations()
+        .min_by_key(|violation| (violation.excuse.is_some(), violation.known_bug().is_none()));
     if let Some(violation) = main {
         let known = violation.known_bug();
         let result = match violation.excuse.as_ref().filter(|_| !is_required) {
@@ -57,22 +61,37 @@ fn result(info: &CheckInfo, finding: &Finding, state: Shared<'_>) -> CheckResult
             }
             Some(excuse) => {
                 let detail = format!("{}; in this run, {}", excuse.reason, violation.detail);
-                CheckResult { decides: known.is_some() && !info.advisory, ..result(Status::NotPromised, &detail) }
+                CheckResult {
+                    decides: known.is_some() && !info.advisory,
+                    ..result(Status::NotPromised, &detail)
+                }
             }
         };
         let Violation { kind, step, earlier_step, .. } = *violation;
-        return CheckResult { kind: Some(kind), step, earlier_step, place: violation.subject.position(), known, ..result };
+        return CheckResult {
+            kind: Some(kind),
+            step,
+            earlier_step,
+            place: violation.subject.position(),
+            known,
+            ..result
+        };
     }
     if let Some(reason) = missing_guarantee(info.name, finding, state).filter(|_| !is_required) {
         return CheckResult { decides: false, ..result(Status::NotPromised, reason) };
     }
     match (&finding.open_question, &finding.risk) {
-        (Some(OpenQuestion { timeout: Some(timeout), .. }), _) => {
-            result(Status::NotExercised, &format!("the run is too short to decide, because {timeout}"))
+        (Some(OpenQuestion { timeout: Some(timeout), .. }), _) => result(
+            Status::NotExercised,
+            &format!("the run is too short to decide, because {timeout}"),
+        ),
+        (Some(_), _) if !is_required => {
+            result(Status::NotExercised, "a fault was active or recent at the end of the run")
         }
-        (Some(_), _) if !is_required => result(Status::NotExercised, "a fault was active or recent at the end of the run"),
         _ if finding.cases == 0 => result(Status::NotExercised, info.unexercised),
-        (_, Some((location, detail))) => CheckResult { place: Some(*location), ..result(Status::AtRisk, detail) },
+        (_, Some((location, detail))) => {
+            CheckResult { place: Some(*location), ..result(Status::AtRisk, detail) }
+        }
         (_, None) => result(Status::Ok, &format!("{}: {}", info.needs, finding.cases)),
     }
 }

@@ -1,5 +1,6 @@
-//! Decides whether a cluster has recovered from its faults, and whether it has also finished all of its work. Searches use these
-//! conditions to start the next fault and to end a run early. They are the conditions of the liveness checks, without the deadlines.
+//! Decides whether a cluster has recovered from its faults, and whether it has also finished all of
+//! its work. Searches use these conditions to start the next fault and to end a run early. They are
+//! the conditions of the liveness checks, without the deadlines.
 
 use super::Checks;
 use super::group::convergence::group_stalls;
@@ -12,7 +13,8 @@ const REPLICATING: [&str; 3] = ["unanswered-send", "stuck-high-watermark", "log-
 
 #[doc(hidden)]
 impl Checks {
-    /// Returns whether every ISR is complete, every group is stable, and no send has been pending for longer than `send_time`.
+    /// Returns whether every ISR is complete, every group is stable, and no send has been pending
+    /// for longer than `send_time`.
     pub fn has_recovered(&self, send_time: Duration) -> bool {
         let state = &self.state;
         let is_replicating = |stall: &Stall| REPLICATING.contains(&stall.detection.kind.0);
@@ -21,14 +23,17 @@ impl Checks {
             && group_stalls(state).is_empty()
     }
 
-    /// Returns whether the cluster has recovered, every send has completed, the replicas are identical and no transaction is open.
+    /// Returns whether the cluster has recovered, every send has completed, the replicas are
+    /// identical and no transaction is open.
     pub fn is_settled(&self) -> bool {
         let state = &self.state;
         let mut partitions = state.ledger.data_partitions();
         state.sends.oldest_pending().next().is_none()
             && !state.liveness.is_any_lagging()
             && state.coordinator_transactions.prepared().next().is_none()
-            && partitions.all(|ledger| ledger.transactions.open().next().is_none() && unelectable(state, ledger).is_none())
+            && partitions.all(|ledger| {
+                ledger.transactions.open().next().is_none() && unelectable(state, ledger).is_none()
+            })
             && cluster_stalls(state, state.now).is_empty()
             && group_stalls(state).is_empty()
     }

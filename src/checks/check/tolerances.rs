@@ -5,19 +5,24 @@ use std::collections::BTreeMap;
 use tribunal_model::ids::ProcessId;
 use tribunal_model::time::Duration;
 
-/// The settings that extend a run's [`Guarantees`](super::Guarantees). With the default value, every deadline is `heal-time`.
+/// The settings that extend a run's [`Guarantees`](super::Guarantees). With the default value,
+/// every deadline is `heal-time`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Tolerances {
     /// The time that each process may need to recover from a fault.
     pub recovery: BTreeMap<ProcessId, Deadline>,
-    /// The time that the metadata quorum may need to elect a leader, and that brokers may need to find that leader.
+    /// The time that the metadata quorum may need to elect a leader, and that brokers may need to
+    /// find that leader.
     pub election: Option<Deadline>,
-    /// The `max.poll.interval.ms` of each consumer, which limits a rebalance and the wait for a JoinGroup response.
+    /// The `max.poll.interval.ms` of each consumer, which limits a rebalance and the wait for a
+    /// JoinGroup response.
     pub rebalance: BTreeMap<ProcessId, Duration>,
-    /// The `metadata.max.age.ms` of each consumer, which limits the time until the consumer finds a new partition.
+    /// The `metadata.max.age.ms` of each consumer, which limits the time until the consumer finds a
+    /// new partition.
     pub metadata_age: BTreeMap<ProcessId, Duration>,
-    /// Whether a scripted fault destroys synced data on a broker. Random faults stay within what Kafka tolerates.
+    /// Whether a scripted fault destroys synced data on a broker. Random faults stay within what
+    /// Kafka tolerates.
     pub has_scripted_disk_loss: bool,
     /// Whether a jump of the wall clock moves deadlines, as it does from edition 3.
     pub has_wall_clock_timers: bool,
@@ -27,8 +32,12 @@ impl Tolerances {
     /// Returns the longest time that a recovery may take in addition to `heal-time`.
     #[doc(hidden)]
     pub fn longest(&self) -> Duration {
-        let deadlines = self.recovery.values().chain(&self.election).map(|deadline| deadline.length);
-        deadlines.chain(self.rebalance.values().chain(self.metadata_age.values()).copied()).max().unwrap_or_default()
+        let deadlines =
+            self.recovery.values().chain(&self.election).map(|deadline| deadline.length);
+        deadlines
+            .chain(self.rebalance.values().chain(self.metadata_age.values()).copied())
+            .max()
+            .unwrap_or_default()
     }
 }
 

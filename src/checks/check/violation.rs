@@ -24,14 +24,19 @@ pub struct Subject {
 }
 
 impl Subject {
-    /// Returns the partition and the first affected offset, which is 0 if the subject is the whole partition.
+    /// Returns the partition and the first affected offset, which is 0 if the subject is the whole
+    /// partition.
     #[must_use]
     pub fn position(&self) -> Option<LogPosition> {
-        Some(LogPosition::new(self.partition?, self.offsets.as_ref().map_or(Offset::ZERO, |offsets| offsets.start)))
+        Some(LogPosition::new(
+            self.partition?,
+            self.offsets.as_ref().map_or(Offset::ZERO, |offsets| offsets.start),
+        ))
     }
 }
 
-/// One distinct violation of a check. Repetitions for the same subject at the same or adjacent offsets count as one violation.
+/// One distinct violation of a check. Repetitions for the same subject at the same or adjacent
+/// offsets count as one violation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Violation {
@@ -39,7 +44,8 @@ pub struct Violation {
     pub check: &'static str,
     pub kind: ViolationKind,
     pub subject: Subject,
-    /// The step of the violation, or `None` if only the state at the end of the run shows the violation.
+    /// The step of the violation, or `None` if only the state at the end of the run shows the
+    /// violation.
     pub step: Option<Step>,
     /// The time at which the check detected the violation.
     pub at: Instant,
@@ -86,7 +92,8 @@ pub(super) enum Particulars {
     Input(LogPosition),
     /// The group's position in a recreated topic does not exceed its position in the deleted topic.
     InheritedPosition,
-    /// The state that a share partition's leader loaded contradicts the state that was stored earlier.
+    /// The state that a share partition's leader loaded contradicts the state that was stored
+    /// earlier.
     LoadedState,
     /// The subject made no progress, which it can make only with these processes and partitions.
     Stalled(Dependencies),
@@ -99,7 +106,14 @@ impl Detection {
             offsets: location.map(|location| location.offset..location.offset.next()),
             ..Subject::default()
         };
-        Self { kind, subject, particulars: Particulars::None, step: None, earlier_step: None, detail }
+        Self {
+            kind,
+            subject,
+            particulars: Particulars::None,
+            step: None,
+            earlier_step: None,
+            detail,
+        }
     }
 
     /// Sets the partition of a violation that concerns no particular offset.
@@ -110,7 +124,8 @@ impl Detection {
 
     /// Extends the affected offsets up to `end` (exclusive).
     pub(super) fn up_to(mut self, end: Offset) -> Self {
-        self.subject.offsets = self.subject.offsets.map(|offsets| offsets.start..end.max(offsets.end));
+        self.subject.offsets =
+            self.subject.offsets.map(|offsets| offsets.start..end.max(offsets.end));
         self
     }
 

@@ -1,9 +1,10 @@
 //! Defines the coverage points. Each coverage point names a rare situation that a run can reach.
 //!
-//! When `explore` reports "0 failed", that result applies only to the situations that the runs actually reached. Coverage points
-//! show which situations were reached and which remain untested.
+//! When `explore` reports "0 failed", that result applies only to the situations that the runs
+//! actually reached. Coverage points show which situations were reached and which remain untested.
 //!
-//! The `table` module defines the coverage points, and the `prior_state` module tracks the cluster state that their conditions use.
+//! The `table` module defines the coverage points, and the `prior_state` module tracks the cluster
+//! state that their conditions use.
 
 mod prior_state;
 mod table;
@@ -19,7 +20,8 @@ pub use table::MARKS;
 pub struct CoveragePoint {
     /// The name that `explore` prints.
     pub label: &'static str,
-    /// The identifier in results files and under the JSON key `marks`. The identifier never changes.
+    /// The identifier in results files and under the JSON key `marks`. The identifier never
+    /// changes.
     pub name: &'static str,
     /// A one-sentence description of the situation.
     pub text: &'static str,
@@ -37,9 +39,12 @@ impl Coverage {
     /// Processes an event. Events must be passed in step order.
     #[inline]
     pub fn observe(&mut self, event: &Event) {
-        // `MessageSent` and `MessageDelivered` events make up two thirds of a trace. These events trigger no coverage point and
-        // change no tracked state.
-        if let Fact::Network(NetworkFact::MessageSent { .. } | NetworkFact::MessageDelivered { .. }) = &event.fact {
+        // `MessageSent` and `MessageDelivered` events make up two thirds of a trace. These events
+        // trigger no coverage point and change no tracked state.
+        if let Fact::Network(
+            NetworkFact::MessageSent { .. } | NetworkFact::MessageDelivered { .. },
+        ) = &event.fact
+        {
             return;
         }
         self.reached.observe(event, &self.before);

@@ -1,13 +1,16 @@
-//! The cluster state before an event, limited to what the coverage points need. The state includes leaders, log lengths, stopped
-//! processes and open transactions.
+//! The cluster state before an event, limited to what the coverage points need. The state includes
+//! leaders, log lengths, stopped processes and open transactions.
 
 use std::sync::Arc;
 
 use tribunal_model::event::{
-    ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, GroupId, GroupState, LogFact, PartitionFacts, QuorumRole,
-    RaftFact, ReplicaFact, TransactionFact, TransactionState, WorldFact,
+    ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, GroupId, GroupState, LogFact,
+    PartitionFacts, QuorumRole, RaftFact, ReplicaFact, TransactionFact, TransactionState,
+    WorldFact,
 };
-use tribunal_model::ids::{BrokerId, BrokerSet, LeaderEpoch, Offset, ProcessId, ProducerId, TopicPartition};
+use tribunal_model::ids::{
+    BrokerId, BrokerSet, LeaderEpoch, Offset, ProcessId, ProducerId, TopicPartition,
+};
 use tribunal_model::sorted::{SortedMap, SortedSet};
 use tribunal_model::time::{Duration, Instant};
 
@@ -51,7 +54,8 @@ pub(super) struct PriorState {
     votes: SortedMap<ProcessId, (LeaderEpoch, Instant)>,
     groups: SortedMap<GroupId, GroupState>,
     coordinators: SortedMap<TopicPartition, ProcessId>,
-    /// The committed offsets. The maps are nested so that a lookup does not have to clone the group ID.
+    /// The committed offsets. The maps are nested so that a lookup does not have to clone the group
+    /// ID.
     committed: SortedMap<GroupId, SortedMap<TopicPartition, Offset>>,
     /// The consumers that claim to own each partition.
     owned: SortedMap<(GroupId, TopicPartition), SortedSet<ProcessId>>,
@@ -77,11 +81,20 @@ impl PriorState {
     }
 
     /// Returns whether an earlier leader wrote the record at `offset`.
-    pub(super) fn is_from_previous_leader(&self, partition: TopicPartition, offset: Offset) -> bool {
+    pub(super) fn is_from_previous_leader(
+        &self,
+        partition: TopicPartition,
+        offset: Offset,
+    ) -> bool {
         self.leaders.get(&partition).is_some_and(|leader| offset < leader.end)
     }
 
-    pub(super) fn has_longer_log_elsewhere(&self, process: ProcessId, partition: TopicPartition, end: Offset) -> bool {
+    pub(super) fn has_longer_log_elsewhere(
+        &self,
+        process: ProcessId,
+        partition: TopicPartition,
+        end: Offset,
+    ) -> bool {
         self.other_replicas(process, partition).any(|replica| replica.end > end)
     }
 
@@ -91,17 +104,26 @@ impl PriorState {
         partition: TopicPartition,
         high_watermark: Offset,
     ) -> bool {
-        self.other_replicas(process, partition).any(|replica| replica.high_watermark > high_watermark)
+        self.other_replicas(process, partition)
+            .any(|replica| replica.high_watermark > high_watermark)
     }
 
-    fn other_replicas(&self, process: ProcessId, partition: TopicPartition) -> impl Iterator<Item = &Replica> {
-        let in_partition =
-            self.replicas.range((partition, ProcessId::World)..).take_while(move |((other, _), _)| *other == partition);
+    fn other_replicas(
+        &self,
+        process: ProcessId,
+        partition: TopicPartition,
+    ) -> impl Iterator<Item = &Replica> {
+        let in_partition = self
+            .replicas
+            .range((partition, ProcessId::World)..)
+            .take_while(move |((other, _), _)| *other == partition);
         in_partition.filter(move |((_, other), _)| *other != process).map(|(_, replica)| replica)
     }
 
     pub(super) fn high_watermark(&self, process: ProcessId, partition: TopicPartition) -> Offset {
-        self.replicas.get(&(partition, process)).map_or(Offset::ZERO, |replica| replica.high_watermark)
+        self.replicas
+            .get(&(partition, process))
+            .map_or(Offset::ZERO, |replica| replica.high_watermark)
     }
 
     pub(super) fn end(&self, process: ProcessId, partition: TopicPartition) -> Offset {
@@ -154,19 +176,26 @@ impl PriorState {
         brokers.filter(|broker| !self.is_down(**broker)).all(|broker| *broker == last)
     }
 
-    /// Returns whether a controller is partitioned from another controller but can still reach at least one broker.
+    /// Returns whether a controller is partitioned from another controller but can still reach at
+    /// least one broker.
     pub(super) fn reaches_only_brokers(&self, controller: ProcessId) -> bool {
         let is_link_down = |other: &ProcessId| {
-            self.failed_links.contains(&(controller, *other)) || self.failed_links.contains(&(*other, controller))
+            self.failed_links.contains(&(controller, *other))
+                || self.failed_links.contains(&(*other, controller))
         };
-        let is_controller = |process: &&ProcessId| matches!(process, ProcessId::Controller(_)) && **process != controller;
+        let is_controller = |process: &&ProcessId| {
+            matches!(process, ProcessId::Controller(_)) && **process != controller
+        };
         let is_broker = |process: &&ProcessId| matches!(process, ProcessId::Broker(_));
-        self.started.keys().filter(is_controller).any(is_link_down) && !self.started.keys().filter(is_broker).all(is_link_down)
+        self.started.keys().filter(is_controller).any(is_link_down)
+            && !self.started.keys().filter(is_broker).all(is_link_down)
     }
 
     pub(super) fn has_voted_before_restart(&self, process: ProcessId, epoch: LeaderEpoch) -> bool {
         let since = self.started.get(&process);
-        self.votes.get(&process).is_some_and(|(voted, at)| *voted == epoch && since.is_some_and(|since| at < since))
+        self.votes
+            .get(&process)
+            .is_some_and(|(voted, at)| *voted == epoch && since.is_some_and(|since| at < since))
     }
 
     pub(super) fn role(&self, process: ProcessId) -> Option<QuorumRole> {
@@ -182,21 +211,37 @@ impl PriorState {
     }
 
     pub(super) fn has_rebalance(&self) -> bool {
-        let is_rebalancing = |state: &GroupState| matches!(state, GroupState::PreparingRebalance | GroupState::CompletingRebalance);
+        let is_rebalancing = |state: &GroupState| {
+            matches!(state, GroupState::PreparingRebalance | GroupState::CompletingRebalance)
+        };
         self.groups.values().any(is_rebalancing)
     }
 
-    pub(super) fn has_other_coordinator(&self, process: ProcessId, partition: TopicPartition) -> bool {
+    pub(super) fn has_other_coordinator(
+        &self,
+        process: ProcessId,
+        partition: TopicPartition,
+    ) -> bool {
         self.coordinators.get(&partition).is_some_and(|coordinator| *coordinator != process)
     }
 
     pub(super) fn committed(&self, group: &GroupId, partition: TopicPartition) -> Offset {
-        self.committed.get(group).and_then(|offsets| offsets.get(&partition)).copied().unwrap_or(Offset::ZERO)
+        self.committed
+            .get(group)
+            .and_then(|offsets| offsets.get(&partition))
+            .copied()
+            .unwrap_or(Offset::ZERO)
     }
 
     /// Returns whether another consumer claims to own any of `partitions`.
-    pub(super) fn has_other_owner(&self, process: ProcessId, group: &GroupId, partitions: &[TopicPartition]) -> bool {
-        let owners = partitions.iter().filter_map(|partition| self.owned.get(&(group.clone(), *partition)));
+    pub(super) fn has_other_owner(
+        &self,
+        process: ProcessId,
+        group: &GroupId,
+        partitions: &[TopicPartition],
+    ) -> bool {
+        let owners =
+            partitions.iter().filter_map(|partition| self.owned.get(&(group.clone(), *partition)));
         owners.flatten().any(|owner| *owner != process)
     }
 
@@ -216,12 +261,15 @@ impl PriorState {
             Fact::Replica(fact) => self.apply_replica(event, fact),
             Fact::Controller(ControllerFact::PartitionChanged { partition, now }) => {
                 let previous = self.partitions.insert(*partition, now.clone());
-                self.eligible.insert(*partition, previous.map_or(BrokerSet::EMPTY, |previous| previous.elr));
+                self.eligible
+                    .insert(*partition, previous.map_or(BrokerSet::EMPTY, |previous| previous.elr));
             }
             Fact::Raft(RaftFact::QuorumRoleChanged { role, .. }) => {
                 self.roles.insert(event.process, *role);
             }
-            Fact::Raft(RaftFact::QuorumLeaderElected { .. }) => self.quorum_leader = Some(event.process),
+            Fact::Raft(RaftFact::QuorumLeaderElected { .. }) => {
+                self.quorum_leader = Some(event.process)
+            }
             Fact::Raft(RaftFact::VoteCast { epoch, .. }) => {
                 self.votes.insert(event.process, (*epoch, event.at));
             }
@@ -234,7 +282,10 @@ impl PriorState {
                 self.failed_links.remove(&(*from, *to));
             }
             Fact::Group(fact) => self.apply_group(event, fact),
-            Fact::Transaction(TransactionFact::TransactionChanged { now, .. } | TransactionFact::TransactionLoaded { now, .. }) => {
+            Fact::Transaction(
+                TransactionFact::TransactionChanged { now, .. }
+                | TransactionFact::TransactionLoaded { now, .. },
+            ) => {
                 self.transaction_states.insert(now.producer.id, now.state);
             }
             _ => {}
@@ -243,22 +294,36 @@ impl PriorState {
 
     fn apply_log(&mut self, event: &Event, fact: &LogFact) {
         match fact {
-            LogFact::RecordsAppended { partition, batch } | LogFact::RecordsReplicated { partition, batch, .. } => {
+            LogFact::RecordsAppended { partition, batch }
+            | LogFact::RecordsReplicated { partition, batch, .. } => {
                 self.replica(event, *partition).end = batch.last.next();
             }
             LogFact::LogTruncated { partition, to, .. } => {
                 let replica = self.replica(event, *partition);
-                *replica = Replica { end: *to, high_watermark: replica.high_watermark.min(*to), is_cleaning: false };
+                *replica = Replica {
+                    end: *to,
+                    high_watermark: replica.high_watermark.min(*to),
+                    is_cleaning: false,
+                };
             }
             LogFact::LogRecovered { recovery } => {
-                let recovered = Replica { end: recovery.end, high_watermark: recovery.high_watermark, is_cleaning: false };
+                let recovered = Replica {
+                    end: recovery.end,
+                    high_watermark: recovery.high_watermark,
+                    is_cleaning: false,
+                };
                 *self.replica(event, recovery.partition) = recovered;
             }
-            LogFact::CleaningStarted { partition, .. } => self.replica(event, *partition).is_cleaning = true,
-            LogFact::CleaningFinished { partition, .. } | LogFact::CleaningFailed { partition, .. } => {
+            LogFact::CleaningStarted { partition, .. } => {
+                self.replica(event, *partition).is_cleaning = true
+            }
+            LogFact::CleaningFinished { partition, .. }
+            | LogFact::CleaningFailed { partition, .. } => {
                 self.replica(event, *partition).is_cleaning = false;
             }
-            LogFact::LogCreated { partition } => *self.replica(event, *partition) = Replica::default(),
+            LogFact::LogCreated { partition } => {
+                *self.replica(event, *partition) = Replica::default()
+            }
             LogFact::TransactionBegan { partition, producer, .. } => {
                 self.open_transactions.entry(*partition).or_default().insert(*producer);
             }
@@ -278,7 +343,10 @@ impl PriorState {
             ReplicaFact::BecameLeader { partition, epoch, end, .. }
                 if self.leaders.get(partition).is_none_or(|leader| leader.epoch < *epoch) =>
             {
-                self.leaders.insert(*partition, LastLeader { process: event.process, epoch: *epoch, end: *end });
+                self.leaders.insert(
+                    *partition,
+                    LastLeader { process: event.process, epoch: *epoch, end: *end },
+                );
             }
             ReplicaFact::HighWatermarkAdvanced { partition, new, .. }
             | ReplicaFact::HighWatermarkLearned { partition, new, .. } => {
@@ -287,7 +355,8 @@ impl PriorState {
             ReplicaFact::IsrProposed { partition, .. } => {
                 self.proposed.insert(*partition);
             }
-            ReplicaFact::IsrAdopted { partition, .. } | ReplicaFact::IsrProposalRefused { partition, .. } => {
+            ReplicaFact::IsrAdopted { partition, .. }
+            | ReplicaFact::IsrProposalRefused { partition, .. } => {
                 self.proposed.remove(partition);
             }
             _ => {}
@@ -326,12 +395,19 @@ impl PriorState {
         match fact {
             ClientFact::PartitionsAssigned { group, partitions, .. } => {
                 for partition in partitions.iter() {
-                    self.owned.entry((group.clone(), *partition)).or_default().insert(event.process);
+                    self.owned
+                        .entry((group.clone(), *partition))
+                        .or_default()
+                        .insert(event.process);
                 }
             }
-            ClientFact::PartitionsRevoked { group, partitions, .. } | ClientFact::PartitionsLost { group, partitions, .. } => {
+            ClientFact::PartitionsRevoked { group, partitions, .. }
+            | ClientFact::PartitionsLost { group, partitions, .. } => {
                 for partition in partitions.iter() {
-                    self.owned.entry((group.clone(), *partition)).or_default().remove(&event.process);
+                    self.owned
+                        .entry((group.clone(), *partition))
+                        .or_default()
+                        .remove(&event.process);
                 }
             }
             _ => {}
@@ -346,7 +422,9 @@ impl PriorState {
             GroupFact::CoordinatorLoaded { partition, .. } => {
                 self.coordinators.insert(*partition, event.process);
             }
-            GroupFact::CoordinatorUnloaded { partition } if !self.has_other_coordinator(event.process, *partition) => {
+            GroupFact::CoordinatorUnloaded { partition }
+                if !self.has_other_coordinator(event.process, *partition) =>
+            {
                 self.coordinators.remove(partition);
             }
             GroupFact::OffsetCommitted { group, partition, offset, .. } => {

@@ -1,16 +1,19 @@
-//! The table of coverage points. Each entry has a name, a description and a pattern for the event that reaches the coverage point.
-//! A pattern's guard can inspect `prior_state`, which is the cluster state before the event.
+//! The table of coverage points. Each entry has a name, a description and a pattern for the event
+//! that reaches the coverage point. A pattern's guard can inspect `prior_state`, which is the
+//! cluster state before the event.
 //!
-//! The form `"id" as "label"` gives a coverage point a new user-facing name, while stored results keep the identifier. Each event
-//! category can have at most 64 coverage points. `MessageSent` and `MessageDelivered` events are never matched.
+//! The form `"id" as "label"` gives a coverage point a new user-facing name, while stored results
+//! keep the identifier. Each event category can have at most 64 coverage points. `MessageSent` and
+//! `MessageDelivered` events are never matched.
 
 use super::CoveragePoint;
 use super::prior_state::PriorState;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{
-    ApiKey, CleaningReason, ClientFact, CloseReason, ControllerFact, CrashKind, DropReason, Event, Fact, FaultFact, GroupFact,
-    GroupState, LeaveReason, LogFact, NetworkFact, PositionReason, QuorumRole, RaftFact, ReplicaFact, ResignReason,
-    RetentionReason, SettleReason, ShareFact, TransactionCall, TransactionFact, TransactionState, TruncationReason, WorldFact,
+    ApiKey, CleaningReason, ClientFact, CloseReason, ControllerFact, CrashKind, DropReason, Event,
+    Fact, FaultFact, GroupFact, GroupState, LeaveReason, LogFact, NetworkFact, PositionReason,
+    QuorumRole, RaftFact, ReplicaFact, ResignReason, RetentionReason, SettleReason, ShareFact,
+    TransactionCall, TransactionFact, TransactionState, TruncationReason, WorldFact,
 };
 use tribunal_model::ids::{Incarnation, LeaderEpoch, Offset, ProcessId, TopicPartition};
 

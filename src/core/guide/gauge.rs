@@ -1,7 +1,10 @@
-//! Tracks the value that a quiz question asks about, and notes each step of the run at which the value changes.
+//! Tracks the value that a quiz question asks about, and notes each step of the run at which the
+//! value changes.
 
 use crate::check::{CheckResult, Status};
-use crate::event::{ClientFact, ControllerFact, Event, Fact, LogFact, Names, PartitionFacts, ShareFact};
+use crate::event::{
+    ClientFact, ControllerFact, Event, Fact, LogFact, Names, PartitionFacts, ShareFact,
+};
 use crate::ids::{BrokerId, BrokerSet, Offset, ProcessId, Step, TopicPartition};
 use crate::protocol::NamedPartition;
 use crate::scenario::{ConsumerSelector, Measure, QuestionOptions, QuestionSpec, Scenario};
@@ -12,7 +15,8 @@ use super::{Answer, Question, choices, text};
 
 /// The maximum number of simulation steps to cite when explaining an answer.
 const CITED_STEPS_MAX: usize = 3;
-/// The maximum number of steps between a change in the tracked value and the event that is cited to explain that change.
+/// The maximum number of steps between a change in the tracked value and the event that is cited to
+/// explain that change.
 const KEY_EVENT_DISTANCE: u32 = 12;
 
 /// The value of the quantity that a question asks about.
@@ -24,7 +28,8 @@ pub(super) enum GaugeValue {
     Brokers(BrokerSet),
     /// A set of group members, with one bit for each entry of [`ConsumerSelector::consumers`].
     Members(u64),
-    /// The quantity has no value, for example because there is no leader, owner or committed offset.
+    /// The quantity has no value, for example because there is no leader, owner or committed
+    /// offset.
     None,
 }
 
@@ -58,16 +63,20 @@ pub(super) fn replay(mut gauges: Vec<&mut Gauge<'_>>, events: &[Event], checks: 
     let mut acknowledged = 0;
     for event in events.iter().take_while(|event| event.step <= end) {
         view.apply(event);
-        acknowledged += u64::from(matches!(event.fact, Fact::Client(ClientFact::SendAcknowledged { .. })));
+        acknowledged +=
+            u64::from(matches!(event.fact, Fact::Client(ClientFact::SendAcknowledged { .. })));
         for gauge in gauges.iter_mut().filter(|gauge| event.step <= gauge.until) {
             gauge.observe(event, &view, checks);
             match &gauge.spec.measure {
                 // Only the members that are consuming when the question is asked can stop.
                 Measure::Stopped(group) if event.step == gauge.asked_at => {
-                    gauge.other = Some(members(group, |member| owns_partitions(&view, group, member)));
+                    gauge.other =
+                        Some(members(group, |member| owns_partitions(&view, group, member)));
                 }
                 Measure::Stopped(_) => {}
-                _ if event.step == gauge.until => gauge.other = gauge.distractor(&view, acknowledged),
+                _ if event.step == gauge.until => {
+                    gauge.other = gauge.distractor(&view, acknowledged)
+                }
                 _ => {}
             }
         }
@@ -75,7 +84,12 @@ pub(super) fn replay(mut gauges: Vec<&mut Gauge<'_>>, events: &[Event], checks: 
 }
 
 impl<'a> Gauge<'a> {
-    pub(super) fn new(spec: &'a QuestionSpec, asked_at: Step, options: Option<&'a QuestionOptions>, until: Step) -> Self {
+    pub(super) fn new(
+        spec: &'a QuestionSpec,
+        asked_at: Step,
+        options: Option<&'a QuestionOptions>,
+        until: Step,
+    ) -> Self {
         let mut gauge = Self {
             spec,
             asked_at,
@@ -100,7 +114,9 @@ impl<'a> Gauge<'a> {
         if let Measure::Stopped(group) = &self.spec.measure
             && self.revoked(event, group) > 0
         {
-            self.stopped |= members(group, |member| member == event.process && !owns_partitions(view, group, member));
+            self.stopped |= members(group, |member| {
+                member == event.process && !owns_partitions(view, group, member)
+            });
         }
         if event.step > self.asked_at && self.is_explained_by(event, view) {
             self.explained_by = Some(event.step);
@@ -118,96 +134,133 @@ impl<'a> Gauge<'a> {
         }
     }
 
-    /// Returns whether an event can change the tracked value. Some values require scanning a whole log, so this filter avoids
-    /// recomputing them for most events.
+    /// Returns whether an event can change the tracked value. Some values require scanning a whole
+    /// log, so this filter avoids recomputing them for most events.
     fn may_change(&self, fact: &Fact) -> bool {
         match &self.spec.measure {
             Measure::Violation(_) => true,
             Measure::Lost(_) => match fact {
-                Fact::Log(fact) => !matches!(fact, LogFact::RecordsAppended { .. } | LogFact::RecordsReplicated { .. }),
-                Fact::Replica(_) | Fact::Network(_) | Fact::Group(_) | Fact::Transaction(_) | Fact::Share(_) => false,
+                Fact::Log(fact) => !matches!(
+                    fact,
+                    LogFact::RecordsAppended { .. } | LogFact::RecordsReplicated { .. }
+                ),
+                Fact::Replica(_)
+                | Fact::Network(_)
+                | Fact::Group(_)
+                | Fact::Transaction(_)
+                | Fact::Share(_) => false,
                 Fact::Client(fact) => matches!(fact, ClientFact::SendAcknowledged { .. }),
                 Fact::Controller(_) | Fact::Raft(_) | Fact::Fault(_) | Fact::World(_) => true,
             },
-            Measure::Record(..) | Measure::Key(..) | Measure::KeyOffset(..) => matches!(fact, Fact::Log(_) | Fact::Controller(_)),
+            Measure::Record(..) | Measure::Key(..) | Measure::KeyOffset(..) => {
+                matches!(fact, Fact::Log(_) | Fact::Controller(_))
+            }
             _ => !matches!(fact, Fact::Network(_)),
         }
     }
 
     /// Returns the amount that an event adds to the running total.
     fn increment(&self, event: &Event, view: &View) -> u64 {
-        let is_from_consumer = |consumers: &ConsumerSelector| consumers.consumers.contains(&event.process);
+        let is_from_consumer =
+            |consumers: &ConsumerSelector| consumers.consumers.contains(&event.process);
         let processed = match &event.fact {
             Fact::Client(ClientFact::RecordProcessed { partition, offset, .. })
-            | Fact::Share(ShareFact::ShareRecordProcessed { partition, offset, .. }) => Some((*partition, *offset)),
+            | Fact::Share(ShareFact::ShareRecordProcessed { partition, offset, .. }) => {
+                Some((*partition, *offset))
+            }
             _ => None,
         };
         match (&self.spec.measure, &event.fact) {
-            (Measure::Acknowledged(producer), Fact::Client(ClientFact::SendAcknowledged { .. })) => {
-                u64::from(event.process == *producer)
-            }
-            (Measure::Read(consumers), Fact::Client(ClientFact::PollReturned { poll })) if is_from_consumer(consumers) => {
-                u64::try_from(poll.records.len()).unwrap_or(u64::MAX)
-            }
-            (Measure::Read(consumers), Fact::Share(ShareFact::ShareRecordsPolled { records, .. }))
+            (
+                Measure::Acknowledged(producer),
+                Fact::Client(ClientFact::SendAcknowledged { .. }),
+            ) => u64::from(event.process == *producer),
+            (Measure::Read(consumers), Fact::Client(ClientFact::PollReturned { poll }))
                 if is_from_consumer(consumers) =>
             {
-                u64::from(*records)
+                u64::try_from(poll.records.len()).unwrap_or(u64::MAX)
             }
-            (Measure::Processed(consumers), _) => u64::from(processed.is_some() && is_from_consumer(consumers)),
-            (Measure::TimesProcessed(consumers, target, expected), _) => u64::from(processed.is_some_and(|(partition, offset)| {
-                offset == *expected && is_from_consumer(consumers) && resolve_partition(view, target) == Some(partition)
-            })),
+            (
+                Measure::Read(consumers),
+                Fact::Share(ShareFact::ShareRecordsPolled { records, .. }),
+            ) if is_from_consumer(consumers) => u64::from(*records),
+            (Measure::Processed(consumers), _) => {
+                u64::from(processed.is_some() && is_from_consumer(consumers))
+            }
+            (Measure::TimesProcessed(consumers, target, expected), _) => {
+                u64::from(processed.is_some_and(|(partition, offset)| {
+                    offset == *expected
+                        && is_from_consumer(consumers)
+                        && resolve_partition(view, target) == Some(partition)
+                }))
+            }
             (Measure::Revoked(group), Fact::Client(_)) => self.revoked(event, group),
             _ => 0,
         }
     }
 
-    /// Returns the number of partitions that a member of `group` revokes or loses in an event, if the question covers that event.
+    /// Returns the number of partitions that a member of `group` revokes or loses in an event, if
+    /// the question covers that event.
     fn revoked(&self, event: &Event, group: &ConsumerSelector) -> u64 {
         let since = self.options.and_then(|options| options.since);
         let is_covered = since.map_or(event.step > self.asked_at, |since| event.at >= since);
         match &event.fact {
-            Fact::Client(ClientFact::PartitionsRevoked { partitions, .. } | ClientFact::PartitionsLost { partitions, .. })
-                if is_covered && group.consumers.contains(&event.process) =>
-            {
-                partitions.len() as u64
-            }
+            Fact::Client(
+                ClientFact::PartitionsRevoked { partitions, .. }
+                | ClientFact::PartitionsLost { partitions, .. },
+            ) if is_covered && group.consumers.contains(&event.process) => partitions.len() as u64,
             _ => 0,
         }
     }
 
-    /// Returns a plausible wrong answer. If the question asks how many records were consumed, the wrong answer is the number of
-    /// records available. If the question asks for an offset, the wrong answer is another of the leader's offsets that is easily
-    /// confused with it.
+    /// Returns a plausible wrong answer. If the question asks how many records were consumed, the
+    /// wrong answer is the number of records available. If the question asks for an offset, the
+    /// wrong answer is another of the leader's offsets that is easily confused with it.
     fn distractor(&self, view: &View, acknowledged: u64) -> Option<u64> {
         let readable = |consumers: &ConsumerSelector| {
             let is_read = |partition: &&PartitionView| {
-                consumers.consumers.iter().any(|consumer| partition.consumer_view(*consumer).is_some())
+                consumers
+                    .consumers
+                    .iter()
+                    .any(|consumer| partition.consumer_view(*consumer).is_some())
             };
-            let records = view.partitions().filter(is_read).map(|partition| partition.acked.iter().count()).sum::<usize>();
+            let records = view
+                .partitions()
+                .filter(is_read)
+                .map(|partition| partition.acked.iter().count())
+                .sum::<usize>();
             let records = u64::try_from(records).unwrap_or(u64::MAX);
             if self.value == GaugeValue::Number(records) { acknowledged } else { records }
         };
-        let leader = |target: &NamedPartition| view.partition(resolve_partition(view, target)?)?.leader();
+        let leader =
+            |target: &NamedPartition| view.partition(resolve_partition(view, target)?)?.leader();
         let offset = match &self.spec.measure {
             Measure::Acknowledged(_) => return Some(acknowledged),
             Measure::Revoked(group) => return Some(view.group(&group.name)?.owned.len() as u64),
-            Measure::Read(consumers) | Measure::Processed(consumers) => return Some(readable(consumers)),
+            Measure::Read(consumers) | Measure::Processed(consumers) => {
+                return Some(readable(consumers));
+            }
             Measure::LogStart(target, Some(_)) => leader(target)?.start,
-            Measure::LogEnd(target, Some(_)) | Measure::HighWatermark(target, None) => leader(target)?.end,
-            Measure::LogEnd(target, None) | Measure::HighWatermark(target, Some(_)) => leader(target)?.high_watermark,
+            Measure::LogEnd(target, Some(_)) | Measure::HighWatermark(target, None) => {
+                leader(target)?.end
+            }
+            Measure::LogEnd(target, None) | Measure::HighWatermark(target, Some(_)) => {
+                leader(target)?.high_watermark
+            }
             _ => return None,
         };
         Some(offset.0)
     }
 
-    /// Returns whether an event explains why the tracked value did not change. Such events include an unacknowledged send, a change
-    /// in a consumer's position and a log truncation.
+    /// Returns whether an event explains why the tracked value did not change. Such events include
+    /// an unacknowledged send, a change in a consumer's position and a log truncation.
     fn is_explained_by(&self, event: &Event, view: &View) -> bool {
         let fact = match (&event.fact, &self.spec.measure) {
             (Fact::Client(fact), _) => fact,
-            (Fact::Log(LogFact::LogTruncated { partition, .. }), Measure::Key(target, _) | Measure::Record(target, _)) => {
+            (
+                Fact::Log(LogFact::LogTruncated { partition, .. }),
+                Measure::Key(target, _) | Measure::Record(target, _),
+            ) => {
                 return resolve_partition(view, target) == Some(*partition);
             }
             _ => return false,
@@ -224,38 +277,57 @@ impl<'a> Gauge<'a> {
                 );
                 is_problem && event.process == *producer
             }
-            Measure::Read(consumers) | Measure::Processed(consumers) | Measure::TimesProcessed(consumers, ..) => {
-                matches!(fact, ClientFact::PositionSet { .. }) && consumers.consumers.contains(&event.process)
+            Measure::Read(consumers)
+            | Measure::Processed(consumers)
+            | Measure::TimesProcessed(consumers, ..) => {
+                matches!(fact, ClientFact::PositionSet { .. })
+                    && consumers.consumers.contains(&event.process)
             }
             _ => false,
         }
     }
 
     fn measure(&self, view: &View, checks: &[CheckResult], step: Step) -> GaugeValue {
-        let partition = |target: &NamedPartition| resolve_partition(view, target).and_then(|id| view.partition(id));
-        let offset = |target: &NamedPartition, broker_id: &Option<BrokerId>, get_offset: fn(&ReplicaView) -> Offset| {
-            let replica = partition(target)
-                .and_then(|partition| broker_id.map_or_else(|| partition.leader(), |broker_id| partition.replica(broker_id)));
+        let partition = |target: &NamedPartition| {
+            resolve_partition(view, target).and_then(|id| view.partition(id))
+        };
+        let offset = |target: &NamedPartition,
+                      broker_id: &Option<BrokerId>,
+                      get_offset: fn(&ReplicaView) -> Offset| {
+            let replica = partition(target).and_then(|partition| {
+                broker_id
+                    .map_or_else(|| partition.leader(), |broker_id| partition.replica(broker_id))
+            });
             replica.map_or(GaugeValue::None, |replica| GaugeValue::Number(get_offset(replica).0))
         };
         let number = |value: Option<u64>| value.map_or(GaugeValue::None, GaugeValue::Number);
-        let process = |value: Option<ProcessId>| value.map_or(GaugeValue::None, GaugeValue::Process);
+        let process =
+            |value: Option<ProcessId>| value.map_or(GaugeValue::None, GaugeValue::Process);
         match &self.spec.measure {
-            Measure::Leader(target) => process(partition(target).and_then(PartitionView::leader_id).map(ProcessId::Broker)),
-            Measure::Isr(target) => partition(target).map_or(GaugeValue::None, |partition| GaugeValue::Brokers(partition.isr())),
-            Measure::LogStart(target, broker_id) => offset(target, broker_id, |replica| replica.start),
+            Measure::Leader(target) => {
+                process(partition(target).and_then(PartitionView::leader_id).map(ProcessId::Broker))
+            }
+            Measure::Isr(target) => partition(target)
+                .map_or(GaugeValue::None, |partition| GaugeValue::Brokers(partition.isr())),
+            Measure::LogStart(target, broker_id) => {
+                offset(target, broker_id, |replica| replica.start)
+            }
             Measure::LogEnd(target, broker_id) => offset(target, broker_id, |replica| replica.end),
-            Measure::HighWatermark(target, broker_id) => offset(target, broker_id, |replica| replica.high_watermark),
+            Measure::HighWatermark(target, broker_id) => {
+                offset(target, broker_id, |replica| replica.high_watermark)
+            }
             Measure::Record(target, offset) => {
                 let leader = partition(target).and_then(PartitionView::leader);
                 GaugeValue::Bool(leader.is_some_and(|leader| leader.record(*offset).is_some()))
             }
-            Measure::Key(target, key) => {
-                GaugeValue::Bool(partition(target).and_then(|partition| first_with_key(partition, key)).is_some())
-            }
-            Measure::KeyOffset(target, key) => {
-                number(partition(target).and_then(|partition| first_with_key(partition, key)).map(|offset| offset.0))
-            }
+            Measure::Key(target, key) => GaugeValue::Bool(
+                partition(target).and_then(|partition| first_with_key(partition, key)).is_some(),
+            ),
+            Measure::KeyOffset(target, key) => number(
+                partition(target)
+                    .and_then(|partition| first_with_key(partition, key))
+                    .map(|offset| offset.0),
+            ),
             Measure::Lost(target) => number(Some(partition(target).map_or(0, lost))),
             Measure::Acknowledged(_)
             | Measure::Read(_)
@@ -268,28 +340,38 @@ impl<'a> Gauge<'a> {
                     let mut owned = view.group(&group.name)?.owned.iter();
                     owned.find(|owned| owned.partition == id)
                 });
-                // A member that was removed from the group may still claim the partition, so use the owner that the coordinator
-                // assigned most recently.
+                // A member that was removed from the group may still claim the partition, so use
+                // the owner that the coordinator assigned most recently.
                 process(owned.and_then(|owned| owned.owners().last()))
             }
-            Measure::Committed(group, target) => {
-                number(partition(target).and_then(|partition| partition.committed_by(group)).map(|offset| offset.0))
-            }
+            Measure::Committed(group, target) => number(
+                partition(target)
+                    .and_then(|partition| partition.committed_by(group))
+                    .map(|offset| offset.0),
+            ),
             Measure::Position(consumer, target) => number(
                 partition(target)
                     .and_then(|partition| partition.consumer_view(*consumer))
                     .map(|consumer_view| consumer_view.position.0),
             ),
-            Measure::Generation(group) => number(view.group(group).and_then(|group| u64::try_from(group.epoch).ok())),
-            Measure::Topic(name) => GaugeValue::Bool(view.topics().iter().any(|topic| topic.name == *name && !topic.is_deleted)),
+            Measure::Generation(group) => {
+                number(view.group(group).and_then(|group| u64::try_from(group.epoch).ok()))
+            }
+            Measure::Topic(name) => GaugeValue::Bool(
+                view.topics().iter().any(|topic| topic.name == *name && !topic.is_deleted),
+            ),
             Measure::Controller => {
                 let active = view.processes().iter().filter(|process| !process.is_dead());
                 // A former active controller may not yet know that it has been replaced.
-                let newest = active.filter_map(|process| Some((process.quorum.active?, process.process))).max();
+                let newest = active
+                    .filter_map(|process| Some((process.quorum.active?, process.process)))
+                    .max();
                 process(newest.map(|(_, process)| process))
             }
             Measure::Violation(name) => {
-                let violated = checks.iter().find(|check| check.name == *name && check.status == Status::Violated);
+                let violated = checks
+                    .iter()
+                    .find(|check| check.name == *name && check.status == Status::Violated);
                 // If a violation is not tied to a specific step, it applies to the whole run.
                 let found = violated.and_then(|check| check.step.or(Some(self.until)));
                 GaugeValue::Bool(found.is_some_and(|found| found <= step))
@@ -297,14 +379,27 @@ impl<'a> Gauge<'a> {
         }
     }
 
-    pub(super) fn question(&self, scenario: &Scenario, events: &[Event], names: &Names, checks: &[CheckResult]) -> Question {
+    pub(super) fn question(
+        &self,
+        scenario: &Scenario,
+        events: &[Event],
+        names: &Names,
+        checks: &[CheckResult],
+    ) -> Question {
         let measure = &self.spec.measure;
         let text = |value: &GaugeValue| text::value(*value, measure, names);
-        let choices = choices::choices(measure, scenario, self.value, self.initial_value, self.other);
+        let choices =
+            choices::choices(measure, scenario, self.value, self.initial_value, self.other);
         let has_feedback = self.options.is_some_and(|options| !options.feedback.is_empty());
         let when = text::time_phrase(self.spec.by);
         Question {
-            text: text::question(self.spec.text.as_deref(), measure, names, self.spec.by, has_feedback),
+            text: text::question(
+                self.spec.text.as_deref(),
+                measure,
+                names,
+                self.spec.by,
+                has_feedback,
+            ),
             choices: choices.iter().map(text).collect(),
             takes_numbers: matches!(self.value, GaugeValue::Number(_))
                 || choices.iter().any(|value| matches!(value, GaugeValue::Number(_))),
@@ -316,7 +411,12 @@ impl<'a> Gauge<'a> {
                 because: self.cited_steps(events),
             },
             // Do not suggest settings that this run already uses.
-            settings_to_try: if self.spec.settings_to_try.iter().all(|setting| scenario.settings.contains(setting)) {
+            settings_to_try: if self
+                .spec
+                .settings_to_try
+                .iter()
+                .all(|setting| scenario.settings.contains(setting))
+            {
                 Vec::new()
             } else {
                 self.spec.settings_to_try.clone()
@@ -351,7 +451,8 @@ impl<'a> Gauge<'a> {
                 .collect();
         }
         let last = self.changes.len().saturating_sub(CITED_STEPS_MAX);
-        let mut steps: Vec<Step> = self.changes.iter().skip(last).map(|step| explaining_step(events, *step)).collect();
+        let mut steps: Vec<Step> =
+            self.changes.iter().skip(last).map(|step| explaining_step(events, *step)).collect();
         steps.dedup();
         steps
     }
@@ -363,40 +464,52 @@ impl<'a> Gauge<'a> {
             return format!("No violation was found: {}.", check.detail.trim_end_matches('.'));
         }
         match (self.changes.len(), self.last_change_before) {
-            (0, None) if self.explained_by.is_some() => "The answer never changes. This step shows why:".to_owned(),
-            (0, None) => "The answer stays the same up to the time given in the question.".to_owned(),
-            (0, Some(_)) => {
-                "The answer does not change after the question is asked. This earlier step determined the answer:".to_owned()
+            (0, None) if self.explained_by.is_some() => {
+                "The answer never changes. This step shows why:".to_owned()
             }
+            (0, None) => {
+                "The answer stays the same up to the time given in the question.".to_owned()
+            }
+            (0, Some(_)) => "The answer does not change after the question is asked. This earlier \
+                             step determined the answer:"
+                .to_owned(),
             (1, _) => "This step determines the answer:".to_owned(),
             (..=CITED_STEPS_MAX, _) => "These steps determine the answer:".to_owned(),
-            (count, _) => format!("The answer changes at {count} different steps. The latest steps are:"),
+            (count, _) => {
+                format!("The answer changes at {count} different steps. The latest steps are:")
+            }
         }
     }
 }
 
-/// Returns the step of the event that best explains a change in the tracked value. The result is either `step` itself or a nearby
-/// step from the same process at the same time. For example, a learner would recognize a leader election more easily than the
-/// metadata change just before or after it.
+/// Returns the step of the event that best explains a change in the tracked value. The result is
+/// either `step` itself or a nearby step from the same process at the same time. For example, a
+/// learner would recognize a leader election more easily than the metadata change just before or
+/// after it.
 fn explaining_step(events: &[Event], step: Step) -> Step {
     let lookup = |step: Step| crate::event::event_at(events, step);
     let Some(changed) = lookup(step) else { return step };
     if changed.is_key_event() {
         return step;
     }
-    // Prefer later events, because the controller emits an election's metadata changes before it emits the election event.
+    // Prefer later events, because the controller emits an election's metadata changes before it
+    // emits the election event.
     let nearby = (1..=KEY_EVENT_DISTANCE)
         .flat_map(|distance| [step.0.checked_add(distance), step.0.checked_sub(distance)])
         .flatten()
         .map(Step);
-    let mut key_events = nearby
-        .filter_map(lookup)
-        .filter(|event| event.is_key_event() && event.process == changed.process && event.at == changed.at);
+    let mut key_events = nearby.filter_map(lookup).filter(|event| {
+        event.is_key_event() && event.process == changed.process && event.at == changed.at
+    });
     key_events.next().map_or(step, |event| event.step)
 }
 
 /// Returns the leader and replicas that an event reports for the given partition, if any.
-fn partition_facts<'a>(event: &'a Event, target: &NamedPartition, names: &Names) -> Option<&'a PartitionFacts> {
+fn partition_facts<'a>(
+    event: &'a Event,
+    target: &NamedPartition,
+    names: &Names,
+) -> Option<&'a PartitionFacts> {
     match &event.fact {
         Fact::Controller(ControllerFact::PartitionChanged { partition, now })
             if names.partition(*partition) == target.to_string() =>
@@ -409,16 +522,23 @@ fn partition_facts<'a>(event: &'a Event, target: &NamedPartition, names: &Names)
 
 /// Returns the members of a group that satisfy `predicate`, as in [`GaugeValue::Members`].
 fn members(group: &ConsumerSelector, predicate: impl Fn(ProcessId) -> bool) -> u64 {
-    (0..u64::BITS).zip(&group.consumers).filter(|(_, member)| predicate(**member)).map(|(bit, _)| 1 << bit).sum()
+    (0..u64::BITS)
+        .zip(&group.consumers)
+        .filter(|(_, member)| predicate(**member))
+        .map(|(bit, _)| 1 << bit)
+        .sum()
 }
 
 fn owns_partitions(view: &View, group: &ConsumerSelector, member: ProcessId) -> bool {
-    view.group(&group.name).and_then(|group| group.consumer(member)).is_some_and(|consumer| !consumer.owns.is_empty())
+    view.group(&group.name)
+        .and_then(|group| group.consumer(member))
+        .is_some_and(|consumer| !consumer.owns.is_empty())
 }
 
 /// Resolves a topic name and partition index to a partition id.
 fn resolve_partition(view: &View, target: &NamedPartition) -> Option<TopicPartition> {
-    let topic = view.topics().iter().rfind(|topic| topic.name == target.topic && !topic.is_deleted)?;
+    let topic =
+        view.topics().iter().rfind(|topic| topic.name == target.topic && !topic.is_deleted)?;
     Some(TopicPartition { topic: topic.id, partition: target.partition })
 }
 
@@ -426,11 +546,18 @@ fn resolve_partition(view: &View, target: &NamedPartition) -> Option<TopicPartit
 fn first_with_key(partition: &PartitionView, key: &str) -> Option<Offset> {
     let leader = partition.leader()?;
     let mut records = leader.records(leader.start, leader.end);
-    records.find(|record| record.key.is_some_and(|record_key| record_key == key.as_bytes())).map(|record| record.offset)
+    records
+        .find(|record| record.key.is_some_and(|record_key| record_key == key.as_bytes()))
+        .map(|record| record.offset)
 }
 
-/// Returns the number of acknowledged records that are missing but were not removed by retention or compaction.
+/// Returns the number of acknowledged records that are missing but were not removed by retention or
+/// compaction.
 fn lost(partition: &PartitionView) -> u64 {
-    let lost = partition.acked.iter().filter(|(offset, acked)| !partition.is_accounted_for(*offset, acked.digest)).count();
+    let lost = partition
+        .acked
+        .iter()
+        .filter(|(offset, acked)| !partition.is_accounted_for(*offset, acked.digest))
+        .count();
     u64::try_from(lost + partition.overwritten.len()).unwrap_or(u64::MAX)
 }

@@ -1,9 +1,9 @@
-//! Lesson guides. This module finds the points at which a scenario's guide pauses a run, and computes the answers to the guide's
-//! questions from the run's events.
+//! Lesson guides. This module finds the points at which a scenario's guide pauses a run, and
+//! computes the answers to the guide's questions from the run's events.
 //!
 //! ```
-//! use tribunal::guide::Guide;
 //! use tribunal::Scenario;
+//! use tribunal::guide::Guide;
 //!
 //! let scenario = Scenario::embedded("06-lost-ack").expect("the lesson is built in")?;
 //! let outcome = tribunal::run(&scenario, 7);
@@ -17,10 +17,11 @@
 //! # Ok::<(), tribunal::ScenarioError>(())
 //! ```
 //!
-//! [`choices`] builds the multiple-choice options, [`gauge`] tracks the value that a question asks about, and `text` formats the
-//! text.
+//! [`choices`] builds the multiple-choice options, [`gauge`] tracks the value that a question asks
+//! about, and `text` formats the text.
 //!
-//! Invariant: only the run determines an answer. A scenario file can explain possible answers, but it cannot select one.
+//! Invariant: only the run determines an answer. A scenario file can explain possible answers, but
+//! it cannot select one.
 
 mod choices;
 mod gauge;
@@ -57,7 +58,8 @@ pub struct GuideStep {
 /// A question that asks the learner to predict what happens later in the run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Question {
-    /// The question, including the time that it refers to, such as `Which broker leads orders-0 at 3s?`
+    /// The question, including the time that it refers to, such as
+    /// `Which broker leads orders-0 at 3s?`
     pub text: String,
     /// The multiple-choice options, which include the correct answer.
     pub choices: Vec<String>,
@@ -77,10 +79,12 @@ pub struct Answer {
     pub right: String,
     /// The answer and its explanation, in full sentences.
     pub statement: String,
-    /// A sentence that introduces the steps in `because`, or explains why there are none. It may be empty if there are none.
+    /// A sentence that introduces the steps in `because`, or explains why there are none. It may be
+    /// empty if there are none.
     pub reason: String,
-    /// The most recent steps that changed the value that the question asks about. If the value did not change after the question
-    /// was asked, the list holds the step that set the value or a step that explains why it stayed the same.
+    /// The most recent steps that changed the value that the question asks about. If the value did
+    /// not change after the question was asked, the list holds the step that set the value or a
+    /// step that explains why it stayed the same.
     pub because: Vec<Step>,
 }
 
@@ -92,8 +96,8 @@ pub struct Reply {
 }
 
 impl Guide {
-    /// Finds the points at which the scenario's guide pauses a run, and computes the answers to the guide's questions. `checks`
-    /// holds the check results of the same run.
+    /// Finds the points at which the scenario's guide pauses a run, and computes the answers to the
+    /// guide's questions. `checks` holds the check results of the same run.
     #[must_use]
     pub fn from_run(scenario: &Scenario, events: &[Event], checks: &[CheckResult]) -> Self {
         if scenario.guide.is_empty() || events.is_empty() {
@@ -102,26 +106,37 @@ impl Guide {
         let names = Names::from_events(events);
         let mut notes = Vec::new();
         let mut found = Vec::new();
-        for (spec, step) in scenario.guide.iter().zip(steps::trigger_steps(&scenario.guide, events)) {
+        for (spec, step) in scenario.guide.iter().zip(steps::trigger_steps(&scenario.guide, events))
+        {
             match step {
                 Some(step) => found.push((step, spec)),
                 None => {
-                    notes.push(format!("line {}: this guide stop waits for an event that does not occur in this run", spec.line));
+                    notes.push(format!(
+                        "line {}: this guide stop waits for an event that does not occur in this \
+                         run",
+                        spec.line
+                    ));
                 }
             }
         }
-        // The sort is stable, so guide entries at the same step keep their order from the scenario file.
+        // The sort is stable, so guide entries at the same step keep their order from the scenario
+        // file.
         found.sort_by_key(|(step, _)| *step);
         let lesson = scenario.lesson();
         let mut gauges = Vec::new();
         for (index, (asked_at, spec)) in found.iter().enumerate() {
             let Some(question) = &spec.question else { continue };
-            let until = question.by.map_or(events.len(), |deadline| events.partition_point(|event| event.at <= deadline));
+            let until = question.by.map_or(events.len(), |deadline| {
+                events.partition_point(|event| event.at <= deadline)
+            });
             let until = events.get(until.saturating_sub(1)).map_or(Step(0), |event| event.step);
             if until <= *asked_at {
-                let deadline = question.by.map_or_else(String::new, |deadline| format!(" ({})", seconds(deadline)));
+                let deadline = question
+                    .by
+                    .map_or_else(String::new, |deadline| format!(" ({})", seconds(deadline)));
                 notes.push(format!(
-                    "line {}: in this run, the guide stop is reached after the time given in its question{deadline}",
+                    "line {}: in this run, the guide stop is reached after the time given in its \
+                     question{deadline}",
                     spec.line
                 ));
                 continue;
@@ -130,8 +145,10 @@ impl Guide {
             gauges.push((index, options, Gauge::new(question, *asked_at, options, until)));
         }
         gauge::replay(gauges.iter_mut().map(|(.., gauge)| gauge).collect(), events, checks);
-        let mut guide_steps: Vec<GuideStep> =
-            found.iter().map(|(step, spec)| GuideStep { step: *step, text: spec.text.clone(), question: None }).collect();
+        let mut guide_steps: Vec<GuideStep> = found
+            .iter()
+            .map(|(step, spec)| GuideStep { step: *step, text: spec.text.clone(), question: None })
+            .collect();
         let next = &lesson.next;
         if let Some(last) = guide_steps.last_mut().filter(|_| !next.is_empty()) {
             last.text = format!("{} {next}", last.text);
@@ -154,13 +171,16 @@ impl Guide {
     }
 }
 
-/// Returns whether the author's feedback applies to a run. With settings that the guide does not suggest, or with faults added to
-/// a built-in lesson, the same answer may have a different cause.
+/// Returns whether the author's feedback applies to a run. With settings that the guide does not
+/// suggest, or with faults added to a built-in lesson, the same answer may have a different cause.
 fn is_covered_by_feedback(scenario: &Scenario) -> bool {
     let settings: BTreeSet<_> = scenario.settings.iter().collect();
     let mut questions = scenario.guide.iter().filter_map(|stop| stop.question.as_ref());
-    let is_suggested = settings.is_empty() || questions.any(|question| settings == question.settings_to_try.iter().collect());
-    let original = Scenario::embedded(&scenario.name).and_then(Result::ok).filter(|original| original.story == scenario.story);
+    let is_suggested = settings.is_empty()
+        || questions.any(|question| settings == question.settings_to_try.iter().collect());
+    let original = Scenario::embedded(&scenario.name)
+        .and_then(Result::ok)
+        .filter(|original| original.story == scenario.story);
     is_suggested && original.is_none_or(|original| original.faults.len() == scenario.faults.len())
 }
 
@@ -179,8 +199,8 @@ impl Answer {
 }
 
 impl Question {
-    /// Parses and grades a learner's reply. A valid reply is an option's letter, an option's text, or any number if the question
-    /// accepts numbers. Returns `None` for any other reply.
+    /// Parses and grades a learner's reply. A valid reply is an option's letter, an option's text,
+    /// or any number if the question accepts numbers. Returns `None` for any other reply.
     #[must_use]
     pub fn grade(&self, reply: &str) -> Option<Reply> {
         let reply = reply.trim().trim_end_matches([')', '.']).to_lowercase();
@@ -190,7 +210,13 @@ impl Question {
             let index = letters().position(|letter| reply == letter.to_string())?;
             self.choices.get(index)
         });
-        let number = || reply.parse::<u64>().ok().filter(|_| self.takes_numbers).map(|number| number.to_string());
+        let number = || {
+            reply
+                .parse::<u64>()
+                .ok()
+                .filter(|_| self.takes_numbers)
+                .map(|number| number.to_string())
+        };
         let chosen = chosen.cloned().or_else(number)?;
         Some(Reply { is_right: chosen == self.answer.right, chosen })
     }
@@ -201,7 +227,8 @@ impl Question {
     }
 }
 
-/// Returns the step of each entry in [`Scenario::guide`], or `None` for a stop that waits for an event that does not occur.
+/// Returns the step of each entry in [`Scenario::guide`], or `None` for a stop that waits for an
+/// event that does not occur.
 #[must_use]
 pub fn stop_steps(scenario: &Scenario, events: &[Event]) -> Vec<Option<Step>> {
     steps::trigger_steps(&scenario.guide, events)

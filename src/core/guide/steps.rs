@@ -6,10 +6,12 @@ use crate::event::{ControllerFact, Event, Fact};
 use crate::ids::{PartitionIndex, ProcessId, Step, TopicId, TopicPartition};
 use crate::scenario::{ActionCounter, GuideStepSpec, RecordCounter, Trigger, When};
 
-/// Returns the simulation step of each guide stop, or `None` for a stop whose triggering event does not occur in the run.
+/// Returns the simulation step of each guide stop, or `None` for a stop whose triggering event does
+/// not occur in the run.
 ///
-/// A stop that is scheduled for a specific time maps to the last event at or before that time. If a network partition starts at
-/// exactly that time, the learner therefore already sees it when the guide pauses.
+/// A stop that is scheduled for a specific time maps to the last event at or before that time. If a
+/// network partition starts at exactly that time, the learner therefore already sees it when the
+/// guide pauses.
 pub(super) fn trigger_steps(guide: &[GuideStepSpec], events: &[Event]) -> Vec<Option<Step>> {
     let mut trigger_steps: Vec<Option<Step>> = vec![None; guide.len()];
     let mut waiting: Vec<(usize, &Trigger)> = Vec::new();
@@ -36,7 +38,9 @@ pub(super) fn trigger_steps(guide: &[GuideStepSpec], events: &[Event]) -> Vec<Op
             Fact::Controller(ControllerFact::TopicCreated { topic }) => {
                 topics.insert(topic.name.clone(), topic.id);
             }
-            Fact::Controller(ControllerFact::TopicDeleted { topic }) => topics.retain(|_, existing| existing != topic),
+            Fact::Controller(ControllerFact::TopicDeleted { topic }) => {
+                topics.retain(|_, existing| existing != topic)
+            }
             _ => {}
         }
         records.observe(&event.fact);
@@ -44,10 +48,12 @@ pub(super) fn trigger_steps(guide: &[GuideStepSpec], events: &[Event]) -> Vec<Op
             Fact::Client(fact) => counters.entry(event.process).or_default().count(event.at, fact),
             _ => None,
         };
-        let is_partition =
-            |topic: &str, partition: PartitionIndex| topics.get(topic).map(|topic| TopicPartition { topic: *topic, partition });
+        let is_partition = |topic: &str, partition: PartitionIndex| {
+            topics.get(topic).map(|topic| TopicPartition { topic: *topic, partition })
+        };
         waiting.retain(|(index, trigger)| {
-            let is_triggered = trigger.matches(event.process, done, &records, &event.fact, is_partition);
+            let is_triggered =
+                trigger.matches(event.process, done, &records, &event.fact, is_partition);
             if let Some(step) = trigger_steps.get_mut(*index).filter(|_| is_triggered) {
                 *step = Some(event.step);
             }

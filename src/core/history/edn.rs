@@ -1,7 +1,8 @@
 //! A streaming EDN tokenizer.
 //!
-//! A history can be larger than the available memory, so the tokenizer never holds the whole text and builds no syntax tree.
-//! Unneeded forms are skipped without recursion, so deep nesting uses no stack space.
+//! A history can be larger than the available memory, so the tokenizer never holds the whole text
+//! and builds no syntax tree. Unneeded forms are skipped without recursion, so deep nesting uses no
+//! stack space.
 //!
 //! Invariant: every token and every error has a line number.
 
@@ -9,7 +10,8 @@ use std::io::{ErrorKind, Read};
 
 use super::HistoryError;
 
-/// The maximum nesting depth. Jepsen histories nest only about ten levels deep, so a file with deeper nesting cannot be a history.
+/// The maximum nesting depth. Jepsen histories nest only about ten levels deep, so a file with
+/// deeper nesting cannot be a history.
 const DEPTH_MAX: usize = 256;
 
 /// The maximum length of a string or name, in bytes.
@@ -36,7 +38,8 @@ impl Bracket {
     }
 }
 
-/// An EDN token. The text of a name or string is available from [`Tokenizer::text`] until the next token is read.
+/// An EDN token. The text of a name or string is available from [`Tokenizer::text`] until the next
+/// token is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Token {
     Open(Bracket),
@@ -104,16 +107,19 @@ impl<R: Read> Tokenizer<R> {
         HistoryError { line: self.line, message: message.into() }
     }
 
-    /// Returns the next token. Comments, tags (`#jepsen.history.Op`) and discarded forms (`#_ form`) are skipped.
+    /// Returns the next token. Comments, tags (`#jepsen.history.Op`) and discarded forms
+    /// (`#_ form`) are skipped.
     pub(super) fn next(&mut self) -> Result<Token, HistoryError> {
-        // In EDN, `#_ #_ a b` discards both `a` and `b`. Count the pending discards instead of recursing, because a long chain of
-        // `#_` markers could overflow the stack.
+        // In EDN, `#_ #_ a b` discards both `a` and `b`. Count the pending discards instead of
+        // recursing, because a long chain of `#_` markers could overflow the stack.
         let mut discarded = 0_u64;
         loop {
             match (self.next_raw()?, discarded) {
                 (None, _) => discarded += 1,
                 (Some(token), 0) => return Ok(token),
-                (Some(Token::Close | Token::End), _) => return Err(self.error("expected a form after `#_`")),
+                (Some(Token::Close | Token::End), _) => {
+                    return Err(self.error("expected a form after `#_`"));
+                }
                 (Some(Token::Open(_)), _) => {
                     self.skip_to(self.depth() - 1)?;
                     discarded -= 1;
@@ -187,7 +193,9 @@ impl<R: Read> Tokenizer<R> {
     /// Handles the end of the input, which is an error if a read failed or a bracket is still open.
     fn at_end(&self) -> Result<Token, HistoryError> {
         match (&self.io_error, self.open_brackets.last()) {
-            (Some(io_error), _) => Err(self.error(format!("cannot read the rest of the file: {io_error}"))),
+            (Some(io_error), _) => {
+                Err(self.error(format!("cannot read the rest of the file: {io_error}")))
+            }
             (None, Some((bracket, line))) => Err(self.error(format!(
                 "unexpected end of file: expected `{}` to close the bracket opened on line {line}",
                 bracket.closing_char()
@@ -216,9 +224,10 @@ impl<R: Read> Tokenizer<R> {
 
     fn open(&mut self, bracket: Bracket) -> Result<Token, HistoryError> {
         if self.open_brackets.len() >= DEPTH_MAX {
-            return Err(
-                self.error(format!("brackets are nested more than {DEPTH_MAX} levels deep, so this file is not a valid history"))
-            );
+            return Err(self.error(format!(
+                "brackets are nested more than {DEPTH_MAX} levels deep, so this file is not a \
+                 valid history"
+            )));
         }
         self.open_brackets.push((bracket, self.line));
         Ok(Token::Open(bracket))
@@ -231,7 +240,9 @@ impl<R: Read> Tokenizer<R> {
                 "unexpected `{found}`: expected `{}` to close the bracket opened on line {line}",
                 bracket.closing_char()
             ))),
-            None => Err(self.error(format!("unexpected `{found}`: there is no open bracket to close"))),
+            None => {
+                Err(self.error(format!("unexpected `{found}`: there is no open bracket to close")))
+            }
         }
     }
 
@@ -248,13 +259,17 @@ impl<R: Read> Tokenizer<R> {
     fn read_atom(&mut self, first: Option<u8>) -> Result<(), HistoryError> {
         self.text.clear();
         self.text.extend(first);
-        let is_end =
-            |byte: u8| byte.is_ascii_whitespace() || matches!(byte, b',' | b';' | b'"' | b'(' | b')' | b'[' | b']' | b'{' | b'}');
+        let is_end = |byte: u8| {
+            byte.is_ascii_whitespace()
+                || matches!(byte, b',' | b';' | b'"' | b'(' | b')' | b'[' | b']' | b'{' | b'}')
+        };
         while let Some(byte) = self.peek().filter(|byte| !is_end(*byte)) {
             self.text.push(byte);
             self.next += 1;
             if self.text.len() > TOKEN_MAX {
-                return Err(self.error(format!("a token is longer than the limit of {TOKEN_MAX} bytes")));
+                return Err(
+                    self.error(format!("a token is longer than the limit of {TOKEN_MAX} bytes"))
+                );
             }
         }
         Ok(())
@@ -279,7 +294,9 @@ impl<R: Read> Tokenizer<R> {
                 None => return Err(self.error("unterminated string")),
             }
             if self.text.len() > TOKEN_MAX {
-                return Err(self.error(format!("a string is longer than the limit of {TOKEN_MAX} bytes")));
+                return Err(
+                    self.error(format!("a string is longer than the limit of {TOKEN_MAX} bytes"))
+                );
             }
         }
     }
@@ -300,7 +317,8 @@ impl<R: Read> Tokenizer<R> {
         }
     }
 
-    /// Returns the next byte without consuming it, or `None` at the end of the input or after a read error.
+    /// Returns the next byte without consuming it, or `None` at the end of the input or after a
+    /// read error.
     #[inline]
     fn peek(&mut self) -> Option<u8> {
         if self.next == self.end {
@@ -331,7 +349,8 @@ impl<R: Read> Tokenizer<R> {
     }
 }
 
-/// Parses a decimal integer. Returns `None` if the text is not an integer or does not fit in an `i64`.
+/// Parses a decimal integer. Returns `None` if the text is not an integer or does not fit in an
+/// `i64`.
 fn number(text: &[u8]) -> Option<i64> {
     let (is_negative, digits) = match text {
         [b'-', digits @ ..] => (true, digits),

@@ -1,11 +1,13 @@
-//! Histories in the format of Jepsen's Kafka tests. A history lists the calls that clients made and the results that they received.
+//! Histories in the format of Jepsen's Kafka tests. A history lists the calls that clients made and
+//! the results that they received.
 //!
-//! [`record()`] builds the history of a run. [`History::write`] and [`History::read`] convert histories to and from Jepsen's EDN
-//! format, and [`evaluate()`] reports the same anomalies as Jepsen's checker. Jepsen can therefore check a simulated run, and Tribunal
-//! can check a history from a real Kafka cluster.
+//! [`record()`] builds the history of a run. [`History::write`] and [`History::read`] convert
+//! histories to and from Jepsen's EDN format, and [`evaluate()`] reports the same anomalies as
+//! Jepsen's checker. Jepsen can therefore check a simulated run, and Tribunal can check a history
+//! from a real Kafka cluster.
 //!
 //! ```
-//! use tribunal::history::{History, CheckerOptions, Validity, evaluate};
+//! use tribunal::history::{CheckerOptions, History, Validity, evaluate};
 //!
 //! // A record is acknowledged, and a consumer reads it at two offsets.
 //! let text = "{:process 0, :type :invoke, :f :send, :value [[:send 0 7]]}
@@ -25,7 +27,8 @@
 //! | `edn`, `read`, `write` | tokenize, parse and serialize EDN |
 //! | `checker` | indexes values (`values`), detects anomalies (`order`, `cycles`) and decides which anomalies are allowed (`policy`) |
 //!
-//! Invariant: time and memory use are O(n log n) in the length of the history, regardless of its contents.
+//! Invariant: time and memory use are O(n log n) in the length of the history, regardless of its
+//! contents.
 //!
 //! Source: `jepsen/src/jepsen/tests/kafka.clj` in Jepsen 0.3.
 //!
@@ -50,18 +53,21 @@ pub use record::record;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct History {
     pub operations: Vec<Operation>,
-    /// The Jepsen keys as they appear in the history file. In a Jepsen history, a key identifies one topic partition.
+    /// The Jepsen keys as they appear in the history file. In a Jepsen history, a key identifies
+    /// one topic partition.
     pub keys: Vec<Scalar>,
-    /// The partition name for each Jepsen key, such as `orders-0`. Histories written by Jepsen have no names.
+    /// The partition name for each Jepsen key, such as `orders-0`. Histories written by Jepsen have
+    /// no names.
     pub names: BTreeMap<Key, String>,
     /// The table of strings and other non-numeric values.
     pub texts: Vec<String>,
-    /// The half-open ranges of offsets that were removed by retention, compaction or deletion, or `None` if the history does not
-    /// contain this information.
+    /// The half-open ranges of offsets that were removed by retention, compaction or deletion, or
+    /// `None` if the history does not contain this information.
     pub removed: Option<BTreeMap<Key, Vec<(u64, u64)>>>,
     /// The anomalies that are possible with the run's configuration.
     pub unpromised: Vec<AllowedAnomaly>,
-    /// The injected faults. The checker ignores this list, which exists only for people who read the history file.
+    /// The injected faults. The checker ignores this list, which exists only for people who read
+    /// the history file.
     pub faults: Vec<(HistoryPoint, String)>,
 }
 
@@ -96,11 +102,11 @@ pub struct Operation {
     pub outcome: OperationOutcome,
     pub invoked: HistoryPoint,
     pub completed: HistoryPoint,
-    /// The records that the operation sent and read, in order. If the operation never completed, these are the records that it
-    /// tried to send.
+    /// The records that the operation sent and read, in order. If the operation never completed,
+    /// these are the records that it tried to send.
     pub actions: Vec<Action>,
-    /// The partitions that an `:assign` or `:subscribe` operation requested. For any other operation, the list holds the partitions
-    /// that a rebalance moved during the operation.
+    /// The partitions that an `:assign` or `:subscribe` operation requested. For any other
+    /// operation, the list holds the partitions that a rebalance moved during the operation.
     pub keys: Vec<Key>,
     /// Whether the operation is an `:assign` that seeks to the beginning.
     pub starts_anew: bool,
@@ -111,7 +117,8 @@ pub struct Operation {
 }
 
 impl Operation {
-    /// Creates an operation that has no records and no partitions. Set `actions` and `keys` to add them.
+    /// Creates an operation that has no records and no partitions. Set `actions` and `keys` to add
+    /// them.
     #[must_use]
     pub fn new(
         process: i64,
@@ -121,7 +128,18 @@ impl Operation {
         completed: HistoryPoint,
     ) -> Self {
         let (actions, keys) = (Vec::new(), Vec::new());
-        Self { process, function, outcome, invoked, completed, actions, keys, starts_anew: false, client: None, line: 0 }
+        Self {
+            process,
+            function,
+            outcome,
+            invoked,
+            completed,
+            actions,
+            keys,
+            starts_anew: false,
+            client: None,
+            line: 0,
+        }
     }
 }
 
@@ -185,11 +203,17 @@ impl Function {
     ];
 
     fn from_name(name: &[u8]) -> Self {
-        Self::ALL.iter().find(|(_, candidate)| candidate.as_bytes() == name).map_or(Self::Other, |(function, _)| *function)
+        Self::ALL
+            .iter()
+            .find(|(_, candidate)| candidate.as_bytes() == name)
+            .map_or(Self::Other, |(function, _)| *function)
     }
 
     fn as_str(self) -> &'static str {
-        Self::ALL.iter().find(|(function, _)| *function == self).map_or("crash", |(_, as_str)| as_str)
+        Self::ALL
+            .iter()
+            .find(|(function, _)| *function == self)
+            .map_or("crash", |(_, as_str)| as_str)
     }
 }
 
@@ -204,13 +228,16 @@ impl OperationOutcome {
 }
 
 impl History {
-    /// Returns the partition name for a Jepsen key, such as `orders-0`. If the history has no names, the result has the form `key
-    /// 0`.
+    /// Returns the partition name for a Jepsen key, such as `orders-0`. If the history has no
+    /// names, the result has the form `key 0`.
     #[must_use]
     pub fn key_name(&self, key: Key) -> String {
         self.names.get(&key).cloned().unwrap_or_else(|| {
             let key_scalar = self.keys.get(key.0 as usize);
-            format!("key {}", key_scalar.map_or_else(|| key.0.to_string(), |scalar| self.scalar(*scalar)))
+            format!(
+                "key {}",
+                key_scalar.map_or_else(|| key.0.to_string(), |scalar| self.scalar(*scalar))
+            )
         })
     }
 
@@ -240,6 +267,6 @@ fn merged(ranges: &mut Vec<(u64, u64)>) {
 // These former names remain available for existing programs.
 #[doc(hidden)]
 pub use self::{
-    AllowedAnomaly as Unpromised, CheckerOptions as JudgeOptions, CheckerResult as Judgement, HistoryPoint as Moment,
-    ParsedHistory as ReadHistory, Severity as Standing, evaluate as judge,
+    AllowedAnomaly as Unpromised, CheckerOptions as JudgeOptions, CheckerResult as Judgement,
+    HistoryPoint as Moment, ParsedHistory as ReadHistory, Severity as Standing, evaluate as judge,
 };

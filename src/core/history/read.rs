@@ -1,17 +1,20 @@
 //! Parses a history in Jepsen's EDN format.
 //!
-//! If the file contains an error, the parser keeps everything before the error, so that the valid prefix can still be checked.
+//! If the file contains an error, the parser keeps everything before the error, so that the valid
+//! prefix can still be checked.
 
 use std::collections::BTreeMap;
 use std::io::Read;
 
 use super::edn::{Bracket, Token, Tokenizer};
 use super::{
-    Action, AllowedAnomaly, Function, History, HistoryError, HistoryPoint, Key, Operation, OperationOutcome, Scalar, merged,
+    Action, AllowedAnomaly, Function, History, HistoryError, HistoryPoint, Key, Operation,
+    OperationOutcome, Scalar, merged,
 };
 use crate::encoding::decode;
 
-/// The maximum combined number of operations and records. The limit exists because the checker uses 32-bit indexes.
+/// The maximum combined number of operations and records. The limit exists because the checker uses
+/// 32-bit indexes.
 const RECORDS_MAX: u64 = 2_000_000_000;
 
 /// The result of parsing a history, which may be incomplete.
@@ -23,13 +26,15 @@ pub struct ParsedHistory {
 }
 
 impl History {
-    /// Parses a history, which is either a sequence of EDN maps or a single vector of maps. Map keys that the checker does not use
-    /// are ignored. The text may have any encoding that [`decode`] accepts.
+    /// Parses a history, which is either a sequence of EDN maps or a single vector of maps. Map
+    /// keys that the checker does not use are ignored. The text may have any encoding that
+    /// [`decode`] accepts.
     pub fn read(input: impl Read) -> ParsedHistory {
         let input = match decode(input) {
             Ok(input) => input,
             Err(error) => {
-                let error = HistoryError { line: 1, message: format!("cannot read the file: {error}") };
+                let error =
+                    HistoryError { line: 1, message: format!("cannot read the file: {error}") };
                 return ParsedHistory { history: Self::default(), error: Some(error) };
             }
         };
@@ -73,14 +78,16 @@ enum EntryType {
 struct EdnEntry {
     line: u64,
     time: u64,
-    /// The process number. The value is `Some(None)` if the process is not a client, such as Jepsen's nemesis.
+    /// The process number. The value is `Some(None)` if the process is not a client, such as
+    /// Jepsen's nemesis.
     process: Option<Option<i64>>,
     entry_type: Option<EntryType>,
     function: Option<Function>,
     /// The kind of Tribunal annotation that this entry contains, if any.
     annotation: Option<Annotation>,
     value: EntryValue,
-    /// The error to report if this entry is a client operation with an invalid `:value`. Nemesis entries may have arbitrary values.
+    /// The error to report if this entry is a client operation with an invalid `:value`. Nemesis
+    /// entries may have arbitrary values.
     value_error: Option<HistoryError>,
     rebalanced: Vec<Key>,
     resets_position: bool,
@@ -124,7 +131,8 @@ impl<R: Read> EdnParser<R> {
                 Token::Open(Bracket::Vector | Bracket::List) if self.tokens.depth() == 1 => {}
                 Token::Close => {}
                 _ => {
-                    let help = "expected an operation, such as {:process 0, :type :invoke, :f :poll, :value [[:poll]]}";
+                    let help = "expected an operation, such as {:process 0, :type :invoke, :f \
+                                :poll, :value [[:poll]]}";
                     return Err(self.tokens.error(help));
                 }
             }
@@ -148,7 +156,11 @@ impl<R: Read> EdnParser<R> {
                     entry.process = Some(match self.tokens.next()? {
                         Token::Number(process) => Some(process),
                         Token::Keyword => None,
-                        _ => return Err(self.tokens.error("`:process` must be a number or a keyword such as :nemesis")),
+                        _ => {
+                            return Err(self.tokens.error(
+                                "`:process` must be a number or a keyword such as :nemesis",
+                            ));
+                        }
                     });
                 }
                 b"type" => entry.entry_type = Some(self.entry_type()?),
@@ -170,9 +182,12 @@ impl<R: Read> EdnParser<R> {
                 b"value" => self.value(&mut entry)?,
                 b"rebalance-log" => entry.rebalanced = self.rebalance_log()?,
                 b"seek-to-beginning?" => {
-                    entry.resets_position = self.scalar_token()? == Token::Other && self.tokens.text() == b"true";
+                    entry.resets_position =
+                        self.scalar_token()? == Token::Other && self.tokens.text() == b"true";
                 }
-                b"client" => entry.client = (self.scalar_token()? == Token::Text).then(|| self.text()),
+                b"client" => {
+                    entry.client = (self.scalar_token()? == Token::Text).then(|| self.text())
+                }
                 _ => self.tokens.skip()?,
             }
         }
@@ -198,29 +213,40 @@ impl<R: Read> EdnParser<R> {
         }
     }
 
-    /// Parses the `:value` of an operation, which is a list of either keys or actions, or the map of an annotation.
+    /// Parses the `:value` of an operation, which is a list of either keys or actions, or the map
+    /// of an annotation.
     fn value(&mut self, entry: &mut EdnEntry) -> Result<(), HistoryError> {
         let depth = self.tokens.depth();
         match self.tokens.next()? {
             Token::Open(Bracket::Vector | Bracket::List | Bracket::Set) => {}
-            // An EDN map has no key order, so the `:f` that identifies an annotation may still follow.
-            token @ Token::Open(Bracket::Map) if entry.annotation.is_some() || entry.function.is_none() => {
+            // An EDN map has no key order, so the `:f` that identifies an annotation may still
+            // follow.
+            token @ Token::Open(Bracket::Map)
+                if entry.annotation.is_some() || entry.function.is_none() =>
+            {
                 entry.value.form = Some(self.form_from_token(token)?);
                 return Ok(());
             }
             Token::Open(Bracket::Map) => return self.tokens.skip_to(depth),
-            Token::Close | Token::End => return Err(self.tokens.error("expected a value after `:value`")),
+            Token::Close | Token::End => {
+                return Err(self.tokens.error("expected a value after `:value`"));
+            }
             _ => return Ok(()),
         }
         if let Err(error) = self.keys_or_actions(&mut entry.value, depth) {
             entry.value_error = Some(error);
-            // Skip the rest of the invalid value. If the EDN syntax itself is invalid, the value cannot be skipped either.
+            // Skip the rest of the invalid value. If the EDN syntax itself is invalid, the value
+            // cannot be skipped either.
             self.tokens.skip_to(depth)?;
         }
         Ok(())
     }
 
-    fn keys_or_actions(&mut self, value: &mut EntryValue, depth: usize) -> Result<(), HistoryError> {
+    fn keys_or_actions(
+        &mut self,
+        value: &mut EntryValue,
+        depth: usize,
+    ) -> Result<(), HistoryError> {
         while self.tokens.depth() > depth {
             match self.tokens.next()? {
                 Token::Close => {}
@@ -241,7 +267,11 @@ impl<R: Read> EdnParser<R> {
         match self.tokens.text() {
             b"send" if is_keyword => self.parse_send(actions)?,
             b"poll" if is_keyword => self.parse_poll(actions)?,
-            _ => return Err(self.tokens.error("expected [:send key value] or [:poll {key [[offset value] …]}]")),
+            _ => {
+                return Err(self
+                    .tokens
+                    .error("expected [:send key value] or [:poll {key [[offset value] …]}]"));
+            }
         }
         self.tokens.skip_to(depth)
     }
@@ -264,7 +294,11 @@ impl<R: Read> EdnParser<R> {
         match self.tokens.next()? {
             Token::Open(Bracket::Map) => {}
             Token::Close | Token::Nil => return Ok(()),
-            _ => return Err(self.tokens.error("expected a map from keys to vectors of [offset value] after :poll")),
+            _ => {
+                return Err(self
+                    .tokens
+                    .error("expected a map from keys to vectors of [offset value] after :poll"));
+            }
         }
         loop {
             let key = match self.tokens.next()? {
@@ -273,7 +307,9 @@ impl<R: Read> EdnParser<R> {
             };
             let key = self.intern_key(key);
             if !matches!(self.tokens.next()?, Token::Open(Bracket::Vector | Bracket::List)) {
-                return Err(self.tokens.error("expected a vector of [offset value] pairs for the polled key"));
+                return Err(self
+                    .tokens
+                    .error("expected a vector of [offset value] pairs for the polled key"));
             }
             loop {
                 match self.tokens.next()? {
@@ -282,7 +318,11 @@ impl<R: Read> EdnParser<R> {
                         let (offset, value) = self.offset_and_value()?;
                         actions.push(Action { is_read: true, key, value, offset });
                     }
-                    _ => return Err(self.tokens.error("expected a polled record of the form [offset value]")),
+                    _ => {
+                        return Err(self
+                            .tokens
+                            .error("expected a polled record of the form [offset value]"));
+                    }
                 }
             }
         }
@@ -312,7 +352,9 @@ impl<R: Read> EdnParser<R> {
             if let (Form::Scalar(Scalar::Text(name)), Form::Sequence(moved)) = entry
                 && self.history.texts.get(name as usize).is_some_and(|name| name == "keys")
             {
-                keys.extend(moved.iter().filter_map(Form::scalar).map(|scalar| self.intern_key(scalar)));
+                keys.extend(
+                    moved.iter().filter_map(Form::scalar).map(|scalar| self.intern_key(scalar)),
+                );
             }
         }
         Ok(keys)
@@ -349,7 +391,9 @@ impl<R: Read> EdnParser<R> {
             Token::Number(number) => Ok(Scalar::Number(number)),
             Token::Keyword | Token::Text | Token::Other => Ok(Scalar::Text(self.text())),
             Token::Nil => Err(self.tokens.error("expected a key or a value, but found nil")),
-            Token::Open(_) | Token::Close | Token::End => Err(self.tokens.error("expected a key or a value")),
+            Token::Open(_) | Token::Close | Token::End => {
+                Err(self.tokens.error("expected a key or a value"))
+            }
         }
     }
 
@@ -366,15 +410,21 @@ impl<R: Read> EdnParser<R> {
 }
 
 impl<R> EdnParser<R> {
-    /// Adds a parsed map to the history. An invocation stays pending until its completion is parsed.
+    /// Adds a parsed map to the history. An invocation stays pending until its completion is
+    /// parsed.
     fn add(&mut self, entry: EdnEntry) -> Result<(), HistoryError> {
         let error = |message: String| Err(HistoryError { line: entry.line, message });
         self.count += 1;
         self.records += entry.value.actions.len() as u64 + 1;
         if self.records > RECORDS_MAX {
-            return error(format!("the history is too large to check: it has more than {RECORDS_MAX} operations and records"));
+            return error(format!(
+                "the history is too large to check: it has more than {RECORDS_MAX} operations and \
+                 records"
+            ));
         }
-        let Some(process) = entry.process else { return error("this operation has no `:process`".to_owned()) };
+        let Some(process) = entry.process else {
+            return error("this operation has no `:process`".to_owned());
+        };
         let Some(process) = process else {
             if let (Some(annotation), Some(form)) = (entry.annotation, entry.value.form) {
                 self.annotate(annotation, form);
@@ -384,8 +434,12 @@ impl<R> EdnParser<R> {
         if let Some(error) = entry.value_error {
             return Err(error);
         }
-        let Some(entry_type) = entry.entry_type else { return error("this operation has no `:type`".to_owned()) };
-        let Some(function) = entry.function else { return error("this operation has no `:f`".to_owned()) };
+        let Some(entry_type) = entry.entry_type else {
+            return error("this operation has no `:type`".to_owned());
+        };
+        let Some(function) = entry.function else {
+            return error("this operation has no `:f`".to_owned());
+        };
         let point = HistoryPoint { order: self.count, time: entry.time };
         let moves_keys = matches!(function, Function::Assign | Function::Subscribe);
         let mut operation = Operation {
@@ -400,32 +454,42 @@ impl<R> EdnParser<R> {
             client: entry.client,
             line: entry.line,
         };
-        // After an error, the pending invocation stays in place, so that `end` adds it to the valid prefix of the history.
+        // After an error, the pending invocation stays in place, so that `end` adds it to the valid
+        // prefix of the history.
         let (outcome, invocation) = match (entry_type, self.pending.get_mut(&process)) {
             (EntryType::Invocation, None) => {
                 self.pending.insert(process, operation);
                 return Ok(());
             }
             (EntryType::Invocation, Some(Operation { line, .. })) => {
-                return error(format!("process {process} invokes an operation before its operation on line {line} has completed"));
+                return error(format!(
+                    "process {process} invokes an operation before its operation on line {line} \
+                     has completed"
+                ));
             }
             (EntryType::Completion(_), None) => {
-                return error(format!("process {process} completes an operation that it never invoked"));
+                return error(format!(
+                    "process {process} completes an operation that it never invoked"
+                ));
             }
             (EntryType::Completion(outcome), Some(invocation)) => (outcome, invocation),
         };
         let line = invocation.line;
         if invocation.function != function {
             let (invoked_name, completed_name) = (invocation.function.as_str(), function.as_str());
-            return error(format!("process {process} completes :{completed_name}, but it invoked :{invoked_name} on line {line}"));
+            return error(format!(
+                "process {process} completes :{completed_name}, but it invoked :{invoked_name} on \
+                 line {line}"
+            ));
         }
         // An acknowledged record that is missing from the completion would escape every check.
         if outcome == OperationOutcome::Ok
-            && send_count(&operation) < send_count(invocation).max(usize::from(function == Function::Send))
+            && send_count(&operation)
+                < send_count(invocation).max(usize::from(function == Function::Send))
         {
             return error(format!(
-                "the `:value` of this :ok operation must list every record that was sent on line {line}, as in \
-                 [[:send key [offset value]]]"
+                "the `:value` of this :ok operation must list every record that was sent on line \
+                 {line}, as in [[:send key [offset value]]]"
             ));
         }
         (operation.invoked, operation.outcome) = (invocation.invoked, outcome);
@@ -448,8 +512,9 @@ impl<R> EdnParser<R> {
         }
     }
 
-    /// Adds one of Tribunal's annotations to the history. Annotations are optional and other tools may write anything in a nemesis
-    /// entry, so a part with an unexpected form is skipped rather than reported as an error.
+    /// Adds one of Tribunal's annotations to the history. Annotations are optional and other tools
+    /// may write anything in a nemesis entry, so a part with an unexpected form is skipped rather
+    /// than reported as an error.
     fn annotate(&mut self, annotation: Annotation, form: Form) {
         let Form::Map(pairs) = form else { return };
         if annotation == Annotation::Removed {
@@ -463,35 +528,54 @@ impl<R> EdnParser<R> {
                 Annotation::NotGuaranteed => self.add_allowed_anomaly(&subject, value),
             };
         }
-        // The checker looks up offsets by binary search, so the ranges must be sorted and must not overlap.
+        // The checker looks up offsets by binary search, so the ranges must be sorted and must not
+        // overlap.
         self.history.removed.iter_mut().flat_map(BTreeMap::values_mut).for_each(merged);
     }
 
     /// Parses the name of a partition, such as `0 "orders-0"`.
     fn add_name(&mut self, key: &Form, name: &Form) -> Option<()> {
-        let (key, Scalar::Text(name)) = (self.intern_key(key.scalar()?), name.scalar()?) else { return None };
+        let (key, Scalar::Text(name)) = (self.intern_key(key.scalar()?), name.scalar()?) else {
+            return None;
+        };
         self.history.names.insert(key, self.history.texts.get(name as usize)?.clone());
         Some(())
     }
 
     /// Parses the offset ranges that were removed from a partition, such as `0 [[0 40] [52 60]]`.
     fn add_removed(&mut self, key: &Form, ranges: Form) -> Option<()> {
-        let (key, Form::Sequence(ranges)) = (self.intern_key(key.scalar()?), ranges) else { return None };
-        self.history.removed.as_mut()?.entry(key).or_default().extend(ranges.iter().filter_map(Form::range));
+        let (key, Form::Sequence(ranges)) = (self.intern_key(key.scalar()?), ranges) else {
+            return None;
+        };
+        self.history
+            .removed
+            .as_mut()?
+            .entry(key)
+            .or_default()
+            .extend(ranges.iter().filter_map(Form::range));
         Some(())
     }
 
-    /// Parses an anomaly that is allowed in all partitions, such as `:duplicate "reason"`, or only in the listed partitions, such as
-    /// `:duplicate ["reason" 0 2]`.
+    /// Parses an anomaly that is allowed in all partitions, such as `:duplicate "reason"`, or only
+    /// in the listed partitions, such as `:duplicate ["reason" 0 2]`.
     fn add_allowed_anomaly(&mut self, anomaly: &Form, value: Form) -> Option<()> {
         let (reason, keys) = match value {
             Form::Sequence(parts) => {
                 let (reason, keys) = parts.split_first()?;
-                (reason.scalar(), Some(keys.iter().filter_map(Form::scalar).map(|key| self.intern_key(key)).collect()))
+                (
+                    reason.scalar(),
+                    Some(
+                        keys.iter()
+                            .filter_map(Form::scalar)
+                            .map(|key| self.intern_key(key))
+                            .collect(),
+                    ),
+                )
             }
             reason => (reason.scalar(), None),
         };
-        let (anomaly, reason) = (self.history.scalar(anomaly.scalar()?), self.history.scalar(reason?));
+        let (anomaly, reason) =
+            (self.history.scalar(anomaly.scalar()?), self.history.scalar(reason?));
         self.history.unpromised.push(AllowedAnomaly { anomaly, why: reason, keys });
         Some(())
     }

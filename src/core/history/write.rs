@@ -10,12 +10,17 @@ use super::{Action, Function, History, HistoryPoint, Key, Operation, OperationOu
 impl History {
     /// Writes the history to `out` as EDN. Returns any I/O error from `out`.
     pub fn write(&self, out: &mut dyn Write) -> io::Result<()> {
-        let mut entries: Vec<(HistoryPoint, i64, EdnLine<'_>)> = Vec::with_capacity(self.operations.len() * 2 + self.faults.len());
+        let mut entries: Vec<(HistoryPoint, i64, EdnLine<'_>)> =
+            Vec::with_capacity(self.operations.len() * 2 + self.faults.len());
         for operation in &self.operations {
             entries.push((operation.invoked, operation.process, EdnLine::Invocation(operation)));
             // An operation that never completed has no completion line.
             if operation.completed.order < u64::MAX {
-                entries.push((operation.completed, operation.process, EdnLine::Completion(operation)));
+                entries.push((
+                    operation.completed,
+                    operation.process,
+                    EdnLine::Completion(operation),
+                ));
             }
         }
         entries.extend(self.faults.iter().map(|(at, text)| (*at, -1, EdnLine::Fault(text))));
@@ -32,13 +37,18 @@ impl History {
         };
         for (function, value) in self.annotations() {
             write_entry(0, &|line| {
-                let _ = write!(line, ":process :nemesis, :type :info, :f :tribunal/{function}, :value {value}");
+                let _ = write!(
+                    line,
+                    ":process :nemesis, :type :info, :f :tribunal/{function}, :value {value}"
+                );
             })?;
         }
         for (point, _, entry) in &entries {
             write_entry(point.time, &|line| match entry {
                 EdnLine::Invocation(operation) => self.write_operation(line, operation, None),
-                EdnLine::Completion(operation) => self.write_operation(line, operation, Some(operation.outcome)),
+                EdnLine::Completion(operation) => {
+                    self.write_operation(line, operation, Some(operation.outcome))
+                }
                 EdnLine::Fault(text) => {
                     line.push_str(":process :nemesis, :type :info, :f :fault, :value ");
                     write_text(line, text);
@@ -52,12 +62,16 @@ impl History {
         let mut annotations = Vec::new();
         let map = |entries: Vec<String>| format!("{{{}}}", entries.join(", "));
         if !self.names.is_empty() {
-            let name_entries = self.names.iter().map(|(key, name)| format!("{} {}", self.edn(self.scalar_of(*key)), text(name)));
+            let name_entries = self
+                .names
+                .iter()
+                .map(|(key, name)| format!("{} {}", self.edn(self.scalar_of(*key)), text(name)));
             annotations.push(("keys", map(name_entries.collect())));
         }
         if let Some(removed) = &self.removed {
             let per_key = removed.iter().map(|(key, ranges)| {
-                let ranges: Vec<String> = ranges.iter().map(|(from, end)| format!("[{from} {end}]")).collect();
+                let ranges: Vec<String> =
+                    ranges.iter().map(|(from, end)| format!("[{from} {end}]")).collect();
                 format!("{} [{}]", self.edn(self.scalar_of(*key)), ranges.join(" "))
             });
             annotations.push(("removed", map(per_key.collect())));
@@ -66,7 +80,10 @@ impl History {
             let reason = match &allowed.keys {
                 None => text(&allowed.why),
                 Some(keys) => {
-                    let keys: String = keys.iter().map(|key| format!(" {}", self.edn(self.scalar_of(*key)))).collect();
+                    let keys: String = keys
+                        .iter()
+                        .map(|key| format!(" {}", self.edn(self.scalar_of(*key))))
+                        .collect();
                     format!("[{}{keys}]", text(&allowed.why))
                 }
             };
@@ -75,13 +92,24 @@ impl History {
         annotations
     }
 
-    /// Formats an operation's invocation if `outcome` is `None`. Otherwise, formats the completion, which includes the operation's
-    /// results.
-    fn write_operation(&self, line: &mut String, operation: &Operation, outcome: Option<OperationOutcome>) {
+    /// Formats an operation's invocation if `outcome` is `None`. Otherwise, formats the completion,
+    /// which includes the operation's results.
+    fn write_operation(
+        &self,
+        line: &mut String,
+        operation: &Operation,
+        outcome: Option<OperationOutcome>,
+    ) {
         let function = operation.function.as_str();
         let entry_type = outcome.map_or("invoke", OperationOutcome::as_str);
-        let _ = write!(line, ":process {}, :type :{entry_type}, :f :{function}, :value ", operation.process);
-        let keys = |keys: &[Key]| keys.iter().map(|key| self.edn(self.scalar_of(*key))).collect::<Vec<_>>().join(" ");
+        let _ = write!(
+            line,
+            ":process {}, :type :{entry_type}, :f :{function}, :value ",
+            operation.process
+        );
+        let keys = |keys: &[Key]| {
+            keys.iter().map(|key| self.edn(self.scalar_of(*key))).collect::<Vec<_>>().join(" ")
+        };
         if matches!(operation.function, Function::Assign | Function::Subscribe) {
             let _ = write!(line, "[{}]", keys(&operation.keys));
         } else {
@@ -122,19 +150,26 @@ impl History {
     }
 
     fn write_reads(&self, line: &mut String, reads: &[Action]) {
-        // Group the consumed records by partition, because an EDN map can contain each partition only once. The records of each
-        // partition keep their order.
+        // Group the consumed records by partition, because an EDN map can contain each partition
+        // only once. The records of each partition keep their order.
         let mut reads: Vec<&Action> = reads.iter().collect();
         reads.sort_by_key(|read| read.key);
         line.push_str("[:poll {");
         let mut comma = "";
         for per_key in reads.chunk_by(|left, right| left.key == right.key) {
-            let key = per_key.first().map(|read| self.edn(self.scalar_of(read.key))).unwrap_or_default();
+            let key =
+                per_key.first().map(|read| self.edn(self.scalar_of(read.key))).unwrap_or_default();
             let _ = write!(line, "{}{key} [", std::mem::replace(&mut comma, ", "));
             let mut space = "";
             for read in per_key {
-                let offset = read.offset.map_or_else(|| "nil".to_owned(), |offset| offset.to_string());
-                let _ = write!(line, "{}[{offset} {}]", std::mem::replace(&mut space, " "), self.edn(read.value));
+                let offset =
+                    read.offset.map_or_else(|| "nil".to_owned(), |offset| offset.to_string());
+                let _ = write!(
+                    line,
+                    "{}[{offset} {}]",
+                    std::mem::replace(&mut space, " "),
+                    self.edn(read.value)
+                );
             }
             line.push(']');
         }

@@ -20,7 +20,8 @@ pub struct RecordOptions {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[doc(hidden)]
 pub struct ConsumerOptions {
-    /// The consumer group to join when subscribing to the topic, or `None` to assign partitions manually.
+    /// The consumer group to join when subscribing to the topic, or `None` to assign partitions
+    /// manually.
     pub group: Option<String>,
     pub topic: String,
     /// The partitions to assign if the consumer has no group.
@@ -29,8 +30,8 @@ pub struct ConsumerOptions {
     pub from: Option<String>,
     /// The consumer's Kafka configuration.
     pub config: Vec<(String, String)>,
-    /// Whether the application takes 1 ms to process each record. This processing time allows the session to stop the consumer
-    /// between two records.
+    /// Whether the application takes 1 ms to process each record. This processing time allows the
+    /// session to stop the consumer between two records.
     pub is_slow: bool,
 }
 
@@ -54,7 +55,8 @@ impl ShareConsumerOptions {
     pub(super) fn to_document(&self) -> Document {
         let processing = self.fails_on.as_ref().map(|text| Document::from_entry("fails-on", text));
         let explicit = [("share.acknowledgement.mode".to_owned(), "explicit".to_owned())];
-        let keys = Document::from_entry("share-group", &self.group).with("topics", vec![&self.topic]);
+        let keys =
+            Document::from_entry("share-group", &self.group).with("topics", vec![&self.topic]);
         keys.with_some("processing", processing).with_config(&explicit)
     }
 }
@@ -70,14 +72,19 @@ pub(super) fn call_name(call: TransactionCall) -> &'static str {
         TransactionCall::Begin => "begin",
         TransactionCall::Commit => "commit",
         TransactionCall::Abort => "abort",
-        TransactionCall::Send | TransactionCall::SendOffsets => panic!("the call {} requires an argument", call.text()),
+        TransactionCall::Send | TransactionCall::SendOffsets => {
+            panic!("the call {} requires an argument", call.text())
+        }
     }
 }
 
 impl RecordOptions {
     pub(super) fn to_document(&self) -> Document {
-        let headers: Vec<_> =
-            self.headers.iter().map(|(key, value)| Document::from_entry("key", key).with("value", value)).collect();
+        let headers: Vec<_> = self
+            .headers
+            .iter()
+            .map(|(key, value)| Document::from_entry("key", key).with("value", value))
+            .collect();
         Document::default()
             .with_some("key", self.key.as_ref())
             .with_some("value", self.value.as_ref())
@@ -92,11 +99,17 @@ impl ConsumerOptions {
             Some(group) => Document::from_entry("group", group).with("topics", vec![&self.topic]),
             None => Document::from_entry(
                 "assign",
-                self.partitions.iter().map(|number| format!("{}-{number}", self.topic)).collect::<Vec<_>>(),
+                self.partitions
+                    .iter()
+                    .map(|number| format!("{}-{number}", self.topic))
+                    .collect::<Vec<_>>(),
             ),
         };
         let from = self.from.as_ref().map(|from| Literal::parse(from, "from")).transpose()?;
         let processing = self.is_slow.then(|| Document::from_entry("per-record", "1ms"));
-        Ok(keys.with_some("from", from).with_some("processing", processing).with_config(&self.config))
+        Ok(keys
+            .with_some("from", from)
+            .with_some("processing", processing)
+            .with_config(&self.config))
     }
 }

@@ -1,8 +1,11 @@
-//! The cluster definition in a session's scenario. The rest of the scenario is generated from the session's commands.
+//! The cluster definition in a session's scenario. The rest of the scenario is generated from the
+//! session's commands.
 
 use super::named_clients;
 use crate::ids::{BrokerId, ProcessId};
-use crate::scenario::{ClusterLink, Document, Literal, Scenario, ScenarioError, format_time, read_time};
+use crate::scenario::{
+    ClusterLink, Document, Literal, Scenario, ScenarioError, format_time, read_time,
+};
 use crate::time::{Duration, Instant, Timestamp};
 
 /// The cluster definition of a session.
@@ -13,16 +16,17 @@ pub struct ClusterDefinition {
     pub(super) tables: Document,
     /// The names of the topics in `[[topics]]`.
     pub(super) topics: Vec<String>,
-    /// The names of the cluster's regions, plus the cluster's own name from the `[line]` table. Faults refer to these names,
-    /// so external clients cannot use them.
+    /// The names of the cluster's regions, plus the cluster's own name from the `[line]` table.
+    /// Faults refer to these names, so external clients cannot use them.
     pub(super) locations: Vec<String>,
-    /// The external clients that the scenario's regions and faults name, plus one client that represents the applications at the
-    /// remote end of the inter-cluster link (`[line]`).
+    /// The external clients that the scenario's regions and faults name, plus one client that
+    /// represents the applications at the remote end of the inter-cluster link (`[line]`).
     pub(super) expected: Vec<String>,
     /// The scenario's `[[faults]]` tables.
     pub(super) faults: Vec<Document>,
     pub(super) chaos: Option<DeferredChaos>,
-    /// The difference between the session's wall-clock time and the wall-clock time of an ordinary simulated run, in microseconds.
+    /// The difference between the session's wall-clock time and the wall-clock time of an ordinary
+    /// simulated run, in microseconds.
     pub(super) clock_offset_us: i64,
     /// The name, clock offset and clock drift of each server.
     clocks: Vec<(String, i64, i32)>,
@@ -32,8 +36,8 @@ pub struct ClusterDefinition {
     pub(super) edition: u32,
 }
 
-/// The random faults of a served cluster. Their times count from the moment at which an application first sends or receives a record,
-/// because an application can take seconds to start.
+/// The random faults of a served cluster. Their times count from the moment at which an application
+/// first sends or receives a record, because an application can take seconds to start.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct DeferredChaos {
     /// The scenario's `[chaos]` table.
@@ -43,21 +47,26 @@ pub(super) struct DeferredChaos {
 }
 
 /// The cluster of `tribunal shell`. The layout is part of the trace hash of every saved session.
-const SHELL_CLUSTER: &str = "profile = \"kafka\"\n\n[cluster]\nbrokers = 3\nconfig = { \"auto.create.topics.enable\" = true }\n";
+const SHELL_CLUSTER: &str = "profile = \"kafka\"\n\n[cluster]\nbrokers = 3\n\
+                             config = { \"auto.create.topics.enable\" = true }\n";
 
 impl ClusterDefinition {
     /// Returns the keys that define the cluster, and the cluster's faults.
     pub(super) fn documents(&self) -> Result<(Document, Document), ScenarioError> {
         let is_shell = self.tables == Self::default().tables;
         let keys = if is_shell { self.tables.clone() } else { self.tables.sorted()? };
-        // The layout of the faults is part of the trace hash, so they are printed like the other tables.
+        // The layout of the faults is part of the trace hash, so they are printed like the other
+        // tables.
         let mut faults = Document::default();
         faults.set_list("faults", self.faults.clone());
         Ok((keys, faults.sorted()?))
     }
 
     /// Returns the `[[clocks]]` tables for the servers and the given clients.
-    pub(super) fn clocks<'c>(&'c self, clients: impl Iterator<Item = &'c str>) -> impl Iterator<Item = Document> {
+    pub(super) fn clocks<'c>(
+        &'c self,
+        clients: impl Iterator<Item = &'c str>,
+    ) -> impl Iterator<Item = Document> {
         let servers = self.clocks.iter().map(|(name, skew, drift)| (name.as_str(), *skew, *drift));
         let clients = clients.map(|name| {
             let own = self.instance_clocks.iter().find(|(instance, ..)| instance == name);
@@ -65,8 +74,11 @@ impl ClusterDefinition {
         });
         servers.chain(clients).filter(|_| self.clock_offset_us != 0).map(|(name, skew, drift)| {
             let offset = self.clock_offset_us.saturating_add(skew);
-            let (sign, offset) = (if offset < 0 { "-" } else { "" }, format_time(Duration(offset.unsigned_abs())));
-            Document::from_entry("process", name).with("offset", format!("{sign}{offset}")).with("drift-ppm", drift)
+            let (sign, offset) =
+                (if offset < 0 { "-" } else { "" }, format_time(Duration(offset.unsigned_abs())));
+            Document::from_entry("process", name)
+                .with("offset", format!("{sign}{offset}"))
+                .with("drift-ppm", drift)
         })
     }
 }
@@ -90,8 +102,8 @@ impl Default for ClusterDefinition {
     }
 }
 
-/// The top-level keys that hold a scenario's metadata, expected results and clients. A session ignores these keys because they do
-/// not describe the cluster.
+/// The top-level keys that hold a scenario's metadata, expected results and clients. A session
+/// ignores these keys because they do not describe the cluster.
 const IGNORED_KEYS: [&str; 20] = [
     "name",
     "kind",
@@ -116,17 +128,21 @@ const IGNORED_KEYS: [&str; 20] = [
 ];
 
 impl ClusterDefinition {
-    /// Builds the cluster for external clients from a scenario, or uses the default three brokers. The servers' wall clocks start
-    /// at the time given by `now`.
+    /// Builds the cluster for external clients from a scenario, or uses the default three brokers.
+    /// The servers' wall clocks start at the time given by `now`.
     ///
-    /// Also returns the names of the scenario's clients, which are omitted from the session. Returns an error if the scenario is
-    /// invalid or has a fault that cannot affect an external application.
-    pub fn served(scenario: Option<&Scenario>, now: Timestamp) -> Result<(Self, Vec<String>), ScenarioError> {
+    /// Also returns the names of the scenario's clients, which are omitted from the session.
+    /// Returns an error if the scenario is invalid or has a fault that cannot affect an external
+    /// application.
+    pub fn served(
+        scenario: Option<&Scenario>,
+        now: Timestamp,
+    ) -> Result<(Self, Vec<String>), ScenarioError> {
         Self::served_with_instances(scenario, now, &|_| false)
     }
 
-    /// Like [`ClusterDefinition::served`], but accepts every fault for the clients whose processes Tribunal starts itself.
-    /// `is_instance` returns whether a name belongs to such a client.
+    /// Like [`ClusterDefinition::served`], but accepts every fault for the clients whose processes
+    /// Tribunal starts itself. `is_instance` returns whether a name belongs to such a client.
     #[doc(hidden)]
     pub fn served_with_instances(
         scenario: Option<&Scenario>,
@@ -134,21 +150,43 @@ impl ClusterDefinition {
         is_instance: &dyn Fn(&str) -> bool,
     ) -> Result<(Self, Vec<String>), ScenarioError> {
         scenario.map_or(Ok(()), |scenario| named_clients::check(scenario, is_instance))?;
-        let default = || Document::from_entry("profile", "kafka").with("cluster", Document::from_entry("brokers", 3));
+        let default = || {
+            Document::from_entry("profile", "kafka")
+                .with("cluster", Document::from_entry("brokers", 3))
+        };
         let root = scenario.map_or_else(|| Some(default()), Scenario::document);
-        let mut root =
-            root.ok_or_else(|| super::limits::session_error("the scenario's text is not valid TOML".to_owned(), None))?;
-        let ignored = ["producers", "consumers", "services"].into_iter().flat_map(|list| root.names(list, "id")).collect();
+        let mut root = root.ok_or_else(|| {
+            super::limits::session_error("the scenario's text is not valid TOML".to_owned(), None)
+        })?;
+        let ignored = ["producers", "consumers", "services"]
+            .into_iter()
+            .flat_map(|list| root.names(list, "id"))
+            .collect();
         root.retain(|key| !IGNORED_KEYS.contains(&key));
-        // The simulated latencies are as low as possible, because real clients and the host machine add their own latency.
+        // The simulated latencies are as low as possible, because real clients and the host machine
+        // add their own latency.
         root.set_default("network", Document::from_entry("latency", vec!["1us", "1us"]));
         let no_latency = || vec!["0us", "0us"];
-        root.set_default("disk", Document::from_entry("write", no_latency()).with("read", no_latency()).with("sync", no_latency()));
-        let replicas = i64::from(scenario.map_or(3, |scenario| scenario.cluster.initial_brokers().min(3)));
-        root.edit_existing_table("cluster", |cluster| cluster.edit_table("config", |config| add_broker_defaults(config, replicas)));
+        root.set_default(
+            "disk",
+            Document::from_entry("write", no_latency())
+                .with("read", no_latency())
+                .with("sync", no_latency()),
+        );
+        let replicas =
+            i64::from(scenario.map_or(3, |scenario| scenario.cluster.initial_brokers().min(3)));
+        root.edit_existing_table("cluster", |cluster| {
+            cluster.edit_table("config", |config| add_broker_defaults(config, replicas))
+        });
         root.remove("faults");
-        let period = scenario.and_then(|scenario| scenario.chaos.as_ref()).map(|chaos| (chaos.from, chaos.until));
-        let chaos = root.table("chaos").zip(period).map(|(table, (from, until))| DeferredChaos { table, from, until });
+        let period = scenario
+            .and_then(|scenario| scenario.chaos.as_ref())
+            .map(|chaos| (chaos.from, chaos.until));
+        let chaos = root.table("chaos").zip(period).map(|(table, (from, until))| DeferredChaos {
+            table,
+            from,
+            until,
+        });
         root.remove("chaos");
         let edition = scenario.map_or(2, |scenario| scenario.edition.max(2));
         if edition >= 3 {
@@ -156,27 +194,37 @@ impl ClusterDefinition {
             root.set("skip-idle", false);
         }
         let mut faults = scenario.map(Scenario::fault_documents).unwrap_or_default();
-        let targeted_clients = scenario.map(|scenario| named_clients::resolve(&mut faults, scenario));
-        // The expected guarantees are normally derived from the producers' settings, but the settings of external clients are
-        // unknown. Assume only the guarantee that every application relies on: records acknowledged with acks=all are durable.
+        let targeted_clients =
+            scenario.map(|scenario| named_clients::resolve(&mut faults, scenario));
+        // The expected guarantees are normally derived from the producers' settings, but the
+        // settings of external clients are unknown. Assume only the guarantee that every
+        // application relies on: records acknowledged with acks=all are durable.
         root.set_default("expect", Document::from_entry("holds", vec!["acks-all-durable"]));
         let link = scenario.and_then(|scenario| scenario.geography.line.as_ref());
         if let Some(link) = link {
             root.set("line", link_table(link));
         }
         let locations = scenario.into_iter().flat_map(|scenario| scenario.geography.locations());
-        let applications = applications_in_regions(&root, scenario).into_iter().chain(targeted_clients.into_iter().flatten());
+        let applications = applications_in_regions(&root, scenario)
+            .into_iter()
+            .chain(targeted_clients.into_iter().flatten());
         let cluster = Self {
-            locations: locations.filter(|location| link.is_none_or(|link| link.to != *location)).map(str::to_owned).collect(),
+            locations: locations
+                .filter(|location| link.is_none_or(|link| link.to != *location))
+                .map(str::to_owned)
+                .collect(),
             expected: link.map(|link| link.to.clone()).into_iter().chain(applications).collect(),
             description: "A session of `tribunal serve`.".to_owned(),
             tables: root,
-            topics: scenario.map_or_else(Vec::new, |scenario| scenario.topics.iter().map(|topic| topic.name.clone()).collect()),
+            topics: scenario.map_or_else(Vec::new, |scenario| {
+                scenario.topics.iter().map(|topic| topic.name.clone()).collect()
+            }),
             faults,
             chaos,
             clock_offset_us: (now.0 - Timestamp::RUN_START.0).saturating_mul(1_000),
             clocks: server_clocks(scenario),
-            instance_clocks: scenario.map_or_else(Vec::new, |scenario| instance_clocks(scenario, is_instance)),
+            instance_clocks: scenario
+                .map_or_else(Vec::new, |scenario| instance_clocks(scenario, is_instance)),
             edition,
         };
         Ok((cluster, ignored))
@@ -192,27 +240,39 @@ impl ClusterDefinition {
     /// Adds an extra delay to every fault that is triggered by an event.
     #[must_use]
     pub fn with_fault_delay(mut self, delay: Duration) -> Self {
-        for fault in self.faults.iter_mut().filter(|fault| delay != Duration::ZERO && fault.has("after")) {
+        for fault in
+            self.faults.iter_mut().filter(|fault| delay != Duration::ZERO && fault.has("after"))
+        {
             let wait = fault.string("delay-after").and_then(|wait| read_time(wait).ok());
-            *fault = std::mem::take(fault).with("delay-after", wait.unwrap_or_default().plus(delay));
+            *fault =
+                std::mem::take(fault).with("delay-after", wait.unwrap_or_default().plus(delay));
         }
         self
     }
 }
 
-/// Builds the `[line]` table, which describes the link to another cluster. The table names this cluster explicitly, because a
-/// session's scenario is always named `session`.
+/// Builds the `[line]` table, which describes the link to another cluster. The table names this
+/// cluster explicitly, because a session's scenario is always named `session`.
 fn link_table(link: &ClusterLink) -> Document {
-    Document::from_entry("from", &link.from).with("to", &link.to).with_some("distance", link.distance)
+    Document::from_entry("from", &link.from)
+        .with("to", &link.to)
+        .with_some("distance", link.distance)
 }
 
 /// Returns the region members that are external clients rather than part of the cluster.
 fn applications_in_regions(root: &Document, scenario: Option<&Scenario>) -> Vec<String> {
-    let servers: Vec<String> =
-        scenario.into_iter().flat_map(|scenario| scenario.cluster.servers()).map(|id| id.to_string()).collect();
-    let machines: Vec<Literal> = root.tables("regions").flat_map(|region| region.list("machines")).collect();
+    let servers: Vec<String> = scenario
+        .into_iter()
+        .flat_map(|scenario| scenario.cluster.servers())
+        .map(|id| id.to_string())
+        .collect();
+    let machines: Vec<Literal> =
+        root.tables("regions").flat_map(|region| region.list("machines")).collect();
     let members = machines.iter().filter_map(Literal::as_str);
-    members.filter(|name| *name != "admin" && !servers.iter().any(|server| server == name)).map(str::to_owned).collect()
+    members
+        .filter(|name| *name != "admin" && !servers.iter().any(|server| server == name))
+        .map(str::to_owned)
+        .collect()
 }
 
 /// Adds the broker settings of a served cluster, unless `config` already has them.
@@ -220,10 +280,11 @@ fn add_broker_defaults(config: &mut Document, replicas: i64) {
     // Kafka's default makes a new group wait three seconds for more members.
     config.set_default("group.initial.rebalance.delay.ms", 0);
     config.set_default("auto.create.topics.enable", true);
-    // An automatically created topic with a single replica would be unavailable as soon as its broker crashed.
+    // An automatically created topic with a single replica would be unavailable as soon as its
+    // broker crashed.
     config.set_default("default.replication.factor", replicas);
-    // Lower the replication factor of the internal topics, as Kafka's sample configuration does. With the defaults, a small
-    // cluster could not support consumer groups or transactions.
+    // Lower the replication factor of the internal topics, as Kafka's sample configuration does.
+    // With the defaults, a small cluster could not support consumer groups or transactions.
     if replicas < 3 {
         config.set_default("offsets.topic.replication.factor", replicas);
         config.set_default("transaction.state.log.replication.factor", replicas);
@@ -234,17 +295,27 @@ fn add_broker_defaults(config: &mut Document, replicas: i64) {
 }
 
 /// Returns the name, clock offset and clock drift of each instance that has a `[[clocks]]` table.
-fn instance_clocks(scenario: &Scenario, is_instance: &dyn Fn(&str) -> bool) -> Vec<(String, i64, i32)> {
+fn instance_clocks(
+    scenario: &Scenario,
+    is_instance: &dyn Fn(&str) -> bool,
+) -> Vec<(String, i64, i32)> {
     let instances = scenario.processes().into_iter().filter(|(_, name)| is_instance(name));
     let clock_of = |process| scenario.clocks.iter().find(|clock| clock.process == process);
-    instances.filter_map(|(process, name)| clock_of(process).map(|clock| (name, clock.offset_us, clock.drift_ppm))).collect()
+    instances
+        .filter_map(|(process, name)| {
+            clock_of(process).map(|clock| (name, clock.offset_us, clock.drift_ppm))
+        })
+        .collect()
 }
 
 /// Returns the name, clock offset and clock drift of each server.
 fn server_clocks(scenario: Option<&Scenario>) -> Vec<(String, i64, i32)> {
     let servers: Vec<ProcessId> = match scenario {
         Some(scenario) => scenario.cluster.servers().collect(),
-        None => (1..=3).map(|id| ProcessId::Broker(BrokerId(id))).chain([ProcessId::Controller(1)]).collect(),
+        None => (1..=3)
+            .map(|id| ProcessId::Broker(BrokerId(id)))
+            .chain([ProcessId::Controller(1)])
+            .collect(),
     };
     let clocks = scenario.map_or(&[][..], |scenario| &scenario.clocks);
     let clock_spec = |server: &ProcessId| clocks.iter().find(|clock| clock.process == *server);
@@ -266,13 +337,20 @@ mod tests {
 
     #[test]
     fn fault_delay_applies_only_to_faults_triggered_by_events() {
-        let text = "name = \"outage\"\nduration = \"1min\"\ncluster = { brokers = 3 }\ntopics = [{ name = \"orders\" }]\n\
-            faults = [{ at = \"2s\", crash = \"b1\" }, { after = \"9 records in orders\", crash = \"b2\" },\n\
-            { after = \"9 records in orders\", delay-after = \"1s\", crash = \"b3\" }]";
+        let text = "name = \"outage\"\nduration = \"1min\"\ncluster = { brokers = 3 }\n\
+                    topics = [{ name = \"orders\" }]\n\
+                    faults = [{ at = \"2s\", crash = \"b1\" }, { after = \"9 records in \
+                    orders\", crash = \"b2\" },\n\
+                    { after = \"9 records in orders\", delay-after = \"1s\", crash = \"b3\" }]";
         let scenario = Scenario::read(text, "outage").expect("it has no mistake");
-        let (cluster, _) = ClusterDefinition::served(Some(&scenario), Timestamp::RUN_START).expect("it can be served");
+        let (cluster, _) = ClusterDefinition::served(Some(&scenario), Timestamp::RUN_START)
+            .expect("it can be served");
         let delays = |cluster: ClusterDefinition| -> Vec<Option<String>> {
-            cluster.faults.iter().map(|fault| fault.string("delay-after").map(str::to_owned)).collect()
+            cluster
+                .faults
+                .iter()
+                .map(|fault| fault.string("delay-after").map(str::to_owned))
+                .collect()
         };
         assert_eq!(delays(cluster.clone()), [None, None, Some("1s".to_owned())]);
         assert_eq!(

@@ -1,8 +1,9 @@
-//! Adapts the recorded inputs of a session to a replay that has diverged, so that the replay still contains everything that the
-//! clients sent.
+//! Adapts the recorded inputs of a session to a replay that has diverged, so that the replay still
+//! contains everything that the clients sent.
 //!
-//! A session measures time by counting the simulator's turns, and it identifies connections by number. After a divergence, the same
-//! turns take a different time, and the same numbers belong to other connections.
+//! A session measures time by counting the simulator's turns, and it identifies connections by
+//! number. After a divergence, the same turns take a different time, and the same numbers belong to
+//! other connections.
 
 use std::collections::BTreeMap;
 
@@ -47,29 +48,51 @@ pub(super) struct ConnectionMap {
 
 impl ConnectionMap {
     pub(super) fn new(divergence: Step) -> Self {
-        Self { divergence, by_recorded_number: BTreeMap::new(), unused: Vec::new(), has_just_connected: false }
+        Self {
+            divergence,
+            by_recorded_number: BTreeMap::new(),
+            unused: Vec::new(),
+            has_just_connected: false,
+        }
     }
 
-    /// Selects the connection that most likely had the number `recorded`, because the file does not store the number of a new
-    /// connection. Numbers increase, so they have shifted by about as much as the number of the preceding connection.
-    fn take_unused(&mut self, recorded: ConnectionNumber, follows_connect: bool) -> Option<OpenedConnection> {
+    /// Selects the connection that most likely had the number `recorded`, because the file does not
+    /// store the number of a new connection. Numbers increase, so they have shifted by about as
+    /// much as the number of the preceding connection.
+    fn take_unused(
+        &mut self,
+        recorded: ConnectionNumber,
+        follows_connect: bool,
+    ) -> Option<OpenedConnection> {
         if follows_connect {
             return self.unused.pop();
         }
         let preceding = self.by_recorded_number.range(..recorded).next_back();
-        let expected = preceding.map_or(recorded.0, |(number, opened)| opened.number.0.saturating_add(recorded.0 - number.0));
-        let (index, _) = self.unused.iter().enumerate().rev().min_by_key(|(_, opened)| opened.number.0.abs_diff(expected))?;
+        let expected = preceding.map_or(recorded.0, |(number, opened)| {
+            opened.number.0.saturating_add(recorded.0 - number.0)
+        });
+        let (index, _) = self
+            .unused
+            .iter()
+            .enumerate()
+            .rev()
+            .min_by_key(|(_, opened)| opened.number.0.abs_diff(expected))?;
         Some(self.unused.remove(index))
     }
 
-    /// Returns the input with the replay's connection number, or `None` if nothing remains to be applied.
+    /// Returns the input with the replay's connection number, or `None` if nothing remains to be
+    /// applied.
     pub(super) fn adapt(&mut self, mut input: WorldInput, world: &mut World) -> Option<WorldInput> {
         let has_diverged = world.next_step() >= self.divergence;
         let is_request = matches!(input, WorldInput::Send { .. });
-        let follows_connect = std::mem::replace(&mut self.has_just_connected, matches!(input, WorldInput::Connect { .. }));
+        let follows_connect = std::mem::replace(
+            &mut self.has_just_connected,
+            matches!(input, WorldInput::Connect { .. }),
+        );
         match &mut input {
             &mut WorldInput::Connect { client, server } => {
-                let opened = OpenedConnection { number: world.connect(client, server), client, server };
+                let opened =
+                    OpenedConnection { number: world.connect(client, server), client, server };
                 if has_diverged {
                     self.unused.push(opened);
                 } else {
@@ -83,7 +106,8 @@ impl ConnectionMap {
             | WorldInput::HangUp { connection }
             | WorldInput::Call { connection, .. } => {
                 let known = self.by_recorded_number.get(connection).copied();
-                let mut opened = known.or_else(|| self.take_unused(*connection, follows_connect))?;
+                let mut opened =
+                    known.or_else(|| self.take_unused(*connection, follows_connect))?;
                 if has_diverged && is_request && !world.is_connected(opened.number) {
                     opened.number = world.connect(opened.client, opened.server);
                 }

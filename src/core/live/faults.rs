@@ -5,20 +5,31 @@ use super::{InjectionResult, Live, limits};
 use crate::config::nearest;
 use crate::event::{Fact, FaultFact};
 use crate::ids::ProcessId;
-use crate::scenario::{DURATION_MAX, Document, FaultAction, FaultSpec, Role, ScenarioError, Target};
+use crate::scenario::{
+    DURATION_MAX, Document, FaultAction, FaultSpec, Role, ScenarioError, Target,
+};
 use crate::time::Duration;
 
 impl Live {
-    /// Injects a fault immediately. `action` contains the keys of a `[[faults]]` table, without `at`. If `duration_key` names the fault's
-    /// duration key, the fault lasts until [`Live::end_fault`] is called. Returns the same errors as [`Live::run_admin_command`].
+    /// Injects a fault immediately. `action` contains the keys of a `[[faults]]` table, without
+    /// `at`. If `duration_key` names the fault's duration key, the fault lasts until
+    /// [`Live::end_fault`] is called. Returns the same errors as [`Live::run_admin_command`].
     ///
-    /// In a session with external clients, the fault can have the key `after`. It then waits for that event, and its targets are
-    /// resolved when it fires.
-    pub fn inject(&mut self, mut action: Document, duration_key: Option<&'static str>) -> Result<InjectionResult, ScenarioError> {
+    /// In a session with external clients, the fault can have the key `after`. It then waits for
+    /// that event, and its targets are resolved when it fires.
+    pub fn inject(
+        &mut self,
+        mut action: Document,
+        duration_key: Option<&'static str>,
+    ) -> Result<InjectionResult, ScenarioError> {
         check(&action, duration_key)?;
-        // In the saved scenario, the fault would also react to an event that occurred before the fault was injected.
+        // In the saved scenario, the fault would also react to an event that occurred before the
+        // fault was injected.
         if action.has("after") && !self.is_served() {
-            let (message, help) = ("`after` requires a cluster with external clients", "wait for the event, then inject the fault");
+            let (message, help) = (
+                "`after` requires a cluster with external clients",
+                "wait for the event, then inject the fault",
+            );
             return Err(fault_error(message.to_owned(), help.to_owned()));
         }
         self.use_application_names(&mut action);
@@ -35,14 +46,23 @@ impl Live {
     }
 
     /// Like [`Live::inject`], but `action` is TOML with one key on each line.
-    pub fn fault(&mut self, action: &str, duration_key: Option<&'static str>) -> Result<InjectionResult, ScenarioError> {
+    pub fn fault(
+        &mut self,
+        action: &str,
+        duration_key: Option<&'static str>,
+    ) -> Result<InjectionResult, ScenarioError> {
         self.inject(Document::parse(action, "fault")?, duration_key)
     }
 
-    /// Returns the processes that each target of the faults matches now, or `None` if a fault matches no process. Faults that wait
-    /// for an event are skipped. Returns an error if a target is invalid in a way that the scenario reader cannot detect.
-    pub(super) fn resolve_targets(&self, faults: &[FaultSpec]) -> Result<Option<Vec<Vec<ProcessId>>>, ScenarioError> {
-        let actions = || faults.iter().filter(|fault| fault.when.time().is_some()).map(|fault| &fault.action);
+    /// Returns the processes that each target of the faults matches now, or `None` if a fault
+    /// matches no process. Faults that wait for an event are skipped. Returns an error if a target
+    /// is invalid in a way that the scenario reader cannot detect.
+    pub(super) fn resolve_targets(
+        &self,
+        faults: &[FaultSpec],
+    ) -> Result<Option<Vec<Vec<ProcessId>>>, ScenarioError> {
+        let actions =
+            || faults.iter().filter(|fault| fault.when.time().is_some()).map(|fault| &fault.action);
         let targets = self.world.targets();
         if self.is_served() {
             actions().try_for_each(|action| self.check_groups(action))?;
@@ -50,15 +70,20 @@ impl Live {
         if actions().any(|action| targets.has_no_target(action)) {
             return Ok(None);
         }
-        // The parser rejects a fault that names one process at both ends of a link, but it cannot resolve roles.
+        // The parser rejects a fault that names one process at both ends of a link, but it cannot
+        // resolve roles.
         if let Some(process) = actions().find_map(|action| targets.on_both_sides(action)) {
-            return Err(limits::session_error(format!("`{}` is on both sides of the fault", self.name_of(process)), None));
+            return Err(limits::session_error(
+                format!("`{}` is on both sides of the fault", self.name_of(process)),
+                None,
+            ));
         }
         Ok(Some(actions().flat_map(|action| targets.matched_by(action)).collect()))
     }
 
-    /// Returns an error if a fault targets the coordinator of a group that no client has used. Every group ID maps to some broker,
-    /// so a misspelled ID would otherwise hit an unrelated broker.
+    /// Returns an error if a fault targets the coordinator of a group that no client has used.
+    /// Every group ID maps to some broker, so a misspelled ID would otherwise hit an unrelated
+    /// broker.
     fn check_groups(&self, action: &FaultAction) -> Result<(), ScenarioError> {
         let (targets, others) = action.sides().unwrap_or((action.victims(), &[]));
         let groups = &self.observed.groups;
@@ -77,8 +102,8 @@ impl Live {
         Err(fault_error(format!("no client has used a consumer group named `{group}`"), help))
     }
 
-    /// Returns the processes that each target of a fault matches now, without injecting the fault. Returns `None` if the fault is
-    /// invalid.
+    /// Returns the processes that each target of a fault matches now, without injecting the fault.
+    /// Returns `None` if the fault is invalid.
     pub fn targets_of(&mut self, action: Document) -> Option<Vec<Vec<ProcessId>>> {
         check(&action, None).ok()?;
         self.record_external_topics();
@@ -96,13 +121,18 @@ impl Live {
 
 /// Returns an error if a fault has a table header or a key that the session sets.
 fn check(action: &Document, duration_key: Option<&str>) -> Result<(), ScenarioError> {
-    let mut reserved = ["at"].into_iter().chain(duration_key.into_iter().flat_map(|key| [key, "heal"]));
+    let mut reserved =
+        ["at"].into_iter().chain(duration_key.into_iter().flat_map(|key| [key, "heal"]));
     let (message, help) = match reserved.find(|key| action.has(key)) {
-        Some(key) => (format!("`{key}` cannot be set, because the session determines this time"), format!("remove `{key}`")),
+        Some(key) => (
+            format!("`{key}` cannot be set, because the session determines this time"),
+            format!("remove `{key}`"),
+        ),
         None if !action.has_header() => return Ok(()),
-        None => {
-            ("a fault can contain only keys, not a table header such as [[faults]]".into(), "inject each fault separately".into())
-        }
+        None => (
+            "a fault can contain only keys, not a table header such as [[faults]]".into(),
+            "inject each fault separately".into(),
+        ),
     };
     Err(fault_error(message, help))
 }

@@ -1,4 +1,5 @@
-//! The limits of a live session. A session stays within the limits of a scenario file, so that a saved session can always be run.
+//! The limits of a live session. A session stays within the limits of a scenario file, so that a
+//! saved session can always be run.
 
 use super::script::{ScriptEntry, SessionScript};
 use crate::scenario::{BYTES_MAX, DURATION_MAX, ScenarioError};
@@ -13,8 +14,13 @@ pub(super) fn last_command_time() -> Instant {
     Instant(DURATION_MAX.0 - END_MARGIN.0)
 }
 
-/// Returns an error if adding the entries would exceed the session's limit on duration, size or number of faults.
-pub(super) fn check(script: &SessionScript, at: Instant, entries: &[ScriptEntry]) -> Result<(), ScenarioError> {
+/// Returns an error if adding the entries would exceed the session's limit on duration, size or
+/// number of faults.
+pub(super) fn check(
+    script: &SessionScript,
+    at: Instant,
+    entries: &[ScriptEntry],
+) -> Result<(), ScenarioError> {
     let size = script.size() + entries.iter().map(ScriptEntry::size).sum::<usize>();
     let has_fault = entries.iter().any(|entry| matches!(entry, ScriptEntry::Fault { .. }));
     let message = if at >= last_command_time() {
@@ -29,7 +35,8 @@ pub(super) fn check(script: &SessionScript, at: Instant, entries: &[ScriptEntry]
     Err(session_error(message, Some("save the session and start a new one".to_owned())))
 }
 
-/// Creates an error for a problem that depends on the session's state and is therefore invisible to the scenario parser.
+/// Creates an error for a problem that depends on the session's state and is therefore invisible to
+/// the scenario parser.
 pub(super) fn session_error(message: String, help: Option<String>) -> ScenarioError {
     let (file, source_text) = ("session".to_owned(), String::new());
     ScenarioError { file, line: 1, column: 1, span: (0, 0), message, help, source_text }
@@ -42,8 +49,13 @@ mod tests {
     #[test]
     fn session_ends_before_max_duration() {
         let command = [ScriptEntry::Admin("list-topics".to_owned())];
-        assert!(check(&SessionScript::new(1), Instant(last_command_time().0 - 1), &command).is_ok());
+        assert!(
+            check(&SessionScript::new(1), Instant(last_command_time().0 - 1), &command).is_ok()
+        );
         let at_limit = check(&SessionScript::new(1), last_command_time(), &command);
-        assert!(at_limit.is_err_and(|session_error| session_error.message.contains("30 simulated days")));
+        assert!(
+            at_limit
+                .is_err_and(|session_error| session_error.message.contains("30 simulated days"))
+        );
     }
 }

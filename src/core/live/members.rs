@@ -1,5 +1,5 @@
-//! Collects notifications about background consumers and about cluster changes that can delay a command. A background consumer
-//! keeps running between commands.
+//! Collects notifications about background consumers and about cluster changes that can delay a
+//! command. A background consumer keeps running between commands.
 
 use std::collections::BTreeMap;
 
@@ -8,16 +8,16 @@ use crate::ids::{Offset, ProcessId, TopicPartition};
 use crate::protocol::Response;
 use crate::record::{Record, RecordBatch};
 
-/// The maximum number of pending notifications. Further notifications are dropped, because thousands of lines after one command
-/// would not be useful.
+/// The maximum number of pending notifications. Further notifications are dropped, because
+/// thousands of lines after one command would not be useful.
 const NOTIFICATIONS_MAX: usize = 10_000;
 
 #[derive(Debug, Default)]
 pub(super) struct BackgroundConsumers {
     processes: Vec<ProcessId>,
     notifications: Vec<Event>,
-    /// The records that brokers have sent to the background consumers. Keeping these records in memory is acceptable, because a
-    /// session already retains every record that it produces.
+    /// The records that brokers have sent to the background consumers. Keeping these records in
+    /// memory is acceptable, because a session already retains every record that it produces.
     fetched: BTreeMap<(TopicPartition, Offset), Record>,
 }
 
@@ -30,8 +30,12 @@ impl BackgroundConsumers {
         self.fetched.get(&(partition, offset))
     }
 
-    /// Returns the record store for a process, or `None` if the process is not a background consumer.
-    pub(super) fn records_mut(&mut self, process: ProcessId) -> Option<&mut BTreeMap<(TopicPartition, Offset), Record>> {
+    /// Returns the record store for a process, or `None` if the process is not a background
+    /// consumer.
+    pub(super) fn records_mut(
+        &mut self,
+        process: ProcessId,
+    ) -> Option<&mut BTreeMap<(TopicPartition, Offset), Record>> {
         self.processes.contains(&process).then_some(&mut self.fetched)
     }
 
@@ -67,14 +71,25 @@ impl BackgroundConsumers {
     }
 }
 
-pub(super) fn store_records(response: &Response, fetched: &mut BTreeMap<(TopicPartition, Offset), Record>) {
+pub(super) fn store_records(
+    response: &Response,
+    fetched: &mut BTreeMap<(TopicPartition, Offset), Record>,
+) {
     let partitions: Vec<_> = match response {
-        Response::Fetch(response) => response.partitions.iter().map(|it| (it.partition, it.batches.as_slice())).collect(),
-        Response::ShareFetch(response) => response.partitions.iter().map(|it| (it.partition, it.batches.as_slice())).collect(),
+        Response::Fetch(response) => {
+            response.partitions.iter().map(|it| (it.partition, it.batches.as_slice())).collect()
+        }
+        Response::ShareFetch(response) => {
+            response.partitions.iter().map(|it| (it.partition, it.batches.as_slice())).collect()
+        }
         _ => return,
     };
     for (partition, batches) in partitions {
         let batches = batches.iter().filter_map(|bytes| RecordBatch::decode(bytes.clone()).ok());
-        fetched.extend(batches.flat_map(|batch| batch.records).map(|record| ((partition, record.offset), record)));
+        fetched.extend(
+            batches
+                .flat_map(|batch| batch.records)
+                .map(|record| ((partition, record.offset), record)),
+        );
     }
 }

@@ -1,11 +1,14 @@
-//! A live session is a running cluster that accepts commands. Sessions power `tribunal shell` and, in real time, [`external_clients`].
+//! A live session is a running cluster that accepts commands. Sessions power `tribunal shell` and,
+//! in real time, [`external_clients`].
 //!
-//! Each command takes effect at the first whole simulated millisecond after the latest event. The simulation then runs
-//! until the command completes. No simulated time passes between commands, and two commands never share a timestamp.
+//! Each command takes effect at the first whole simulated millisecond after the latest event. The
+//! simulation then runs until the command completes. No simulated time passes between commands, and
+//! two commands never share a timestamp.
 //!
-//! Invariant: a saved session ([`Live::save`]) is a scenario that produces the same events with the same seed, except for the
-//! scenario text in `RunStarted`. To guarantee this, each command is added to the session's [`Document`] and validated by the
-//! scenario reader before it is executed. Each client also gets an explicit `number`, assigned in start order.
+//! Invariant: a saved session ([`Live::save`]) is a scenario that produces the same events with the
+//! same seed, except for the scenario text in `RunStarted`. To guarantee this, each command is
+//! added to the session's [`Document`] and validated by the scenario reader before it is executed.
+//! Each client also gets an explicit `number`, assigned in start order.
 
 mod client_options;
 mod cluster_definition;
@@ -53,8 +56,9 @@ use script::{ClientTable, ScriptEntry, SessionScript};
 pub use session_file::RecordingExtent;
 use session_file::SessionWriter;
 
-/// The maximum time that a command waits for its result. By default, all client timeouts are shorter than this limit. For example,
-/// a producer times out after `max.block.ms` plus `delivery.timeout.ms`, which is three minutes.
+/// The maximum time that a command waits for its result. By default, all client timeouts are
+/// shorter than this limit. For example, a producer times out after `max.block.ms` plus
+/// `delivery.timeout.ms`, which is three minutes.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(200);
 
 /// A running cluster that accepts commands.
@@ -83,11 +87,14 @@ pub struct Live {
     last_command_at: Instant,
     /// A flag that interrupts the current command when set. See [`Live::set_interrupt_flag`].
     stop: Arc<AtomicBool>,
-    /// The I/O layer that connects external clients and controls the session's clock, if the session has external clients.
+    /// The I/O layer that connects external clients and controls the session's clock, if the
+    /// session has external clients.
     gateway: Option<Box<dyn Gateway>>,
-    /// The external clients, indexed by `client.id`. Each client also has a scenario name, which cannot contain dots or spaces.
+    /// The external clients, indexed by `client.id`. Each client also has a scenario name, which
+    /// cannot contain dots or spaces.
     applications: BTreeMap<String, (String, ProcessId)>,
-    /// The startup events, which are buffered until [`Live::open`] is called, or `None` if no such call is expected.
+    /// The startup events, which are buffered until [`Live::open`] is called, or `None` if no such
+    /// call is expected.
     startup_events: Option<Vec<LocatedEvent>>,
     /// Whether an external application has sent or received a record.
     has_active_application: bool,
@@ -97,7 +104,10 @@ pub struct Live {
 
 impl fmt::Debug for Live {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Live").field("now", &self.now()).field("script", &self.script).finish_non_exhaustive()
+        f.debug_struct("Live")
+            .field("now", &self.now())
+            .field("script", &self.script)
+            .finish_non_exhaustive()
     }
 }
 
@@ -108,12 +118,16 @@ impl Live {
         Self::run(SessionScript::new(seed), None).expect("an empty session is a valid scenario")
     }
 
-    /// Starts the cluster that `cluster` defines for external clients. Returns an error if the definition is invalid.
+    /// Starts the cluster that `cluster` defines for external clients. Returns an error if the
+    /// definition is invalid.
     pub fn start_cluster(seed: u64, cluster: ClusterDefinition) -> Result<Self, ScenarioError> {
         Self::run(SessionScript::for_cluster(seed, cluster)?, Some(Vec::new()))
     }
 
-    fn run(mut script: SessionScript, startup_events: Option<Vec<LocatedEvent>>) -> Result<Self, ScenarioError> {
+    fn run(
+        mut script: SessionScript,
+        startup_events: Option<Vec<LocatedEvent>>,
+    ) -> Result<Self, ScenarioError> {
         let applications = script.add_referenced_applications();
         let seed = script.seed();
         let scenario = script.full_document(DURATION_MAX).read_generated("session")?;
@@ -125,7 +139,8 @@ impl Live {
         let end_times = scenario.faults.iter().map(|fault| {
             let start_time = match fault.when {
                 When::At(at) | When::Bounded(at) => at,
-                // For a fault with a trigger, the scenario parser checks only that the delay and duration fit within the run.
+                // For a fault with a trigger, the scenario parser checks only that the delay and
+                // duration fit within the run.
                 When::After(_, wait) => Instant::ZERO.plus(wait),
             };
             start_time.plus(fault.lasts.unwrap_or(Duration::ZERO))
@@ -158,7 +173,8 @@ impl Live {
         Ok(live)
     }
 
-    /// Registers an interrupt flag. When `stop` is set, the current command returns early. The simulation can be resumed later.
+    /// Registers an interrupt flag. When `stop` is set, the current command returns early. The
+    /// simulation can be resumed later.
     pub fn set_interrupt_flag(&mut self, stop: Arc<AtomicBool>) {
         self.stop = stop;
     }
@@ -172,7 +188,9 @@ impl Live {
     /// Returns the wall-clock time, ignoring any clock faults.
     #[must_use]
     pub fn wall_time(&self) -> Timestamp {
-        let us = i64::try_from(self.now().0).unwrap_or(i64::MAX).saturating_add(self.script.clock_offset_us());
+        let us = i64::try_from(self.now().0)
+            .unwrap_or(i64::MAX)
+            .saturating_add(self.script.clock_offset_us());
         Timestamp(Timestamp::RUN_START.0 + us.div_euclid(1_000))
     }
 
@@ -201,7 +219,9 @@ impl Live {
 
     /// Returns every server and whether it is up, listing brokers before controllers.
     pub fn servers(&self) -> impl Iterator<Item = (ProcessId, bool)> {
-        self.world.processes().filter(|(id, _)| matches!(id, ProcessId::Broker(_) | ProcessId::Controller(_)))
+        self.world
+            .processes()
+            .filter(|(id, _)| matches!(id, ProcessId::Broker(_) | ProcessId::Controller(_)))
     }
 
     /// Returns whether a server is up.
@@ -223,7 +243,12 @@ impl Live {
     }
 
     #[must_use]
-    pub fn isr_in_order(&self, partition: TopicPartition, replicas: &[BrokerId], isr: BrokerSet) -> Vec<BrokerId> {
+    pub fn isr_in_order(
+        &self,
+        partition: TopicPartition,
+        replicas: &[BrokerId],
+        isr: BrokerSet,
+    ) -> Vec<BrokerId> {
         self.observed.ordered_isr(partition, replicas, isr)
     }
 
@@ -242,17 +267,23 @@ impl Live {
     #[must_use]
     pub fn name_of(&self, process: ProcessId) -> String {
         let client = match process {
-            ProcessId::Client(number) if process != self.admin => self.script.client_name(usize::from(number)),
+            ProcessId::Client(number) if process != self.admin => {
+                self.script.client_name(usize::from(number))
+            }
             ProcessId::Client(_) => Some("admin"),
             _ => None,
         };
         client.map_or_else(|| process.to_string(), str::to_owned)
     }
 
-    /// Returns whether the named process is up. Returns `None` if `name` is unknown or refers to a role.
+    /// Returns whether the named process is up. Returns `None` if `name` is unknown or refers to a
+    /// role.
     #[must_use]
     pub fn is_named_up(&self, name: &str) -> Option<bool> {
-        self.world.processes().find(|(process, _)| self.name_of(*process) == name).map(|(_, is_up)| is_up)
+        self.world
+            .processes()
+            .find(|(process, _)| self.name_of(*process) == name)
+            .map(|(_, is_up)| is_up)
     }
 
     /// Looks up a record produced in this session by the digest of its contents.
@@ -274,7 +305,8 @@ impl Live {
         &self.names
     }
 
-    /// Looks up a record that a broker has sent to the most recently started consumer or to a background consumer.
+    /// Looks up a record that a broker has sent to the most recently started consumer or to a
+    /// background consumer.
     #[must_use]
     #[doc(hidden)]
     pub fn fetched(&self, partition: TopicPartition, offset: Offset) -> Option<&Record> {
@@ -287,7 +319,8 @@ impl Live {
         without_passwords(self.document().text().to_owned())
     }
 
-    /// Returns the session as a scenario, or an error if the session exceeds the limits of a scenario.
+    /// Returns the session as a scenario, or an error if the session exceeds the limits of a
+    /// scenario.
     pub fn scenario(&self) -> Result<Scenario, ScenarioError> {
         self.document().read_generated("session")
     }
@@ -299,7 +332,8 @@ impl Live {
         self.script.full_document(Duration((end / 1_000 + 1) * 1_000).min(DURATION_MAX))
     }
 
-    /// Runs an admin command in the syntax of `[[admin]]` and waits for the response. An invalid command fails and has no effect.
+    /// Runs an admin command in the syntax of `[[admin]]` and waits for the response. An invalid
+    /// command fails and has no effect.
     #[doc(hidden)]
     pub fn run_admin_command(&mut self, command: &str) -> Result<AdminResult, ScenarioError> {
         self.responses.clear();
@@ -319,24 +353,39 @@ impl Live {
         Ok(AdminResult { code, responses: std::mem::take(&mut self.responses) })
     }
 
-    /// Starts a consumer and returns its name and process id. Returns the same errors as [`Live::run_admin_command`].
+    /// Starts a consumer and returns its name and process id. Returns the same errors as
+    /// [`Live::run_admin_command`].
     #[doc(hidden)]
-    pub fn start_consumer(&mut self, consumer: &ConsumerOptions) -> Result<(String, ProcessId), ScenarioError> {
+    pub fn start_consumer(
+        &mut self,
+        consumer: &ConsumerOptions,
+    ) -> Result<(String, ProcessId), ScenarioError> {
         let (id, number) = self.script.next_client('c');
         let keys = consumer.to_document()?;
-        self.execute(vec![ScriptEntry::Client { table: ClientTable::Consumers, id: id.clone(), number, keys }])?;
+        self.execute(vec![ScriptEntry::Client {
+            table: ClientTable::Consumers,
+            id: id.clone(),
+            number,
+            keys,
+        }])?;
         let process = client(number);
         self.consumer = Some(process);
         self.fetched.clear();
         Ok((id, process))
     }
 
-    /// Starts a background consumer that reads until it is stopped. If `name` is `None`, the consumer gets the next available name.
-    /// [`Live::take_notifications`] reports the consumer's activity.
+    /// Starts a background consumer that reads until it is stopped. If `name` is `None`, the
+    /// consumer gets the next available name. [`Live::take_notifications`] reports the consumer's
+    /// activity.
     ///
-    /// Returns an error if the name is taken, in addition to the errors of [`Live::run_admin_command`].
+    /// Returns an error if the name is taken, in addition to the errors of
+    /// [`Live::run_admin_command`].
     #[doc(hidden)]
-    pub fn start_member(&mut self, name: Option<&str>, consumer: &ConsumerOptions) -> Result<(String, ProcessId), ScenarioError> {
+    pub fn start_member(
+        &mut self,
+        name: Option<&str>,
+        consumer: &ConsumerOptions,
+    ) -> Result<(String, ProcessId), ScenarioError> {
         self.start_background(name, consumer.to_document()?)
     }
 
@@ -350,7 +399,11 @@ impl Live {
         self.start_background(name, consumer.to_document())
     }
 
-    fn start_background(&mut self, name: Option<&str>, keys: Document) -> Result<(String, ProcessId), ScenarioError> {
+    fn start_background(
+        &mut self,
+        name: Option<&str>,
+        keys: Document,
+    ) -> Result<(String, ProcessId), ScenarioError> {
         let (next, number) = self.script.next_client('c');
         let id = name.map_or(next, str::to_owned);
         if self.script.has_client(&id) {
@@ -360,25 +413,41 @@ impl Live {
                 Some(format!("choose another name, such as `{default_name}`")),
             ));
         }
-        self.execute(vec![ScriptEntry::Client { table: ClientTable::Consumers, id: id.clone(), number, keys }])?;
+        self.execute(vec![ScriptEntry::Client {
+            table: ClientTable::Consumers,
+            id: id.clone(),
+            number,
+            keys,
+        }])?;
         let process = client(number);
         self.members.add(process);
         Ok((id, process))
     }
 
-    /// Returns the background consumers' records and notifications, the session's sends and any cluster changes
-    /// since the previous call.
+    /// Returns the background consumers' records and notifications, the session's sends and any
+    /// cluster changes since the previous call.
     pub fn take_notifications(&mut self) -> Vec<Event> {
         self.members.take_notifications()
     }
 
-    /// Closes a consumer and waits until it has left its group, if it has one. Returns the same errors as [`Live::run_admin_command`].
-    pub fn stop_consumer(&mut self, id: &str, process: ProcessId, has_group: bool) -> Result<(), ScenarioError> {
+    /// Closes a consumer and waits until it has left its group, if it has one. Returns the same
+    /// errors as [`Live::run_admin_command`].
+    pub fn stop_consumer(
+        &mut self,
+        id: &str,
+        process: ProcessId,
+        has_group: bool,
+    ) -> Result<(), ScenarioError> {
         self.execute(vec![ScriptEntry::Close { id: id.to_owned() }])?;
-        // A consumer without a group emits no event when it closes, so there is nothing to wait for.
+        // A consumer without a group emits no event when it closes, so there is nothing to wait
+        // for.
         let limit = if has_group { Duration::from_secs(5) } else { Duration::from_millis(1) };
         let has_left = |fact: &Fact| {
-            matches!(fact, Fact::Client(ClientFact::GroupLeft { .. }) | Fact::World(crate::event::WorldFact::ProcessStopped { .. }))
+            matches!(
+                fact,
+                Fact::Client(ClientFact::GroupLeft { .. })
+                    | Fact::World(crate::event::WorldFact::ProcessStopped { .. })
+            )
         };
         self.run_for(limit, |event| event.process == process && has_left(&event.fact));
         Ok(())
@@ -404,7 +473,8 @@ impl Live {
         self.run_until(at, |_| false);
     }
 
-    /// Runs the simulation until `is_done` returns true or `limit` elapses, checking every 10 ms. Returns `false` on timeout.
+    /// Runs the simulation until `is_done` returns true or `limit` elapses, checking every 10 ms.
+    /// Returns `false` on timeout.
     pub fn wait_until(&mut self, limit: Duration, is_done: impl Fn(&Self) -> bool) -> bool {
         const INTERVAL: Duration = Duration::from_millis(10);
         let end = self.now().plus(limit);
@@ -417,10 +487,11 @@ impl Live {
         true
     }
 
-    /// Runs the simulation until the given processes terminate or `limit` elapses. Returns whether they all terminated. A process
-    /// that terminates and then restarts counts as terminated.
+    /// Runs the simulation until the given processes terminate or `limit` elapses. Returns whether
+    /// they all terminated. A process that terminates and then restarts counts as terminated.
     pub fn wait_for_end(&mut self, processes: &[ProcessId], limit: Duration) -> bool {
-        let up = self.world.processes().filter(|(process, is_up)| *is_up && processes.contains(process));
+        let up =
+            self.world.processes().filter(|(process, is_up)| *is_up && processes.contains(process));
         let mut left: Vec<ProcessId> = up.map(|(process, _)| process).collect();
         left.is_empty()
             || self.run_for(limit, |event| {
@@ -431,8 +502,9 @@ impl Live {
             })
     }
 
-    /// Returns the cluster-wide value of a configuration key from the scenario text, or `None` if the key is not set. This method
-    /// is meant for configuration keys that have no effect on the simulation itself.
+    /// Returns the cluster-wide value of a configuration key from the scenario text, or `None` if
+    /// the key is not set. This method is meant for configuration keys that have no effect on the
+    /// simulation itself.
     #[must_use]
     pub fn cluster_setting(&self, key: &str) -> Option<String> {
         let value = self.script.cluster().tables.table("cluster")?.table("config")?.get(key)?;
@@ -450,8 +522,9 @@ impl Live {
         self.run_for(time, |_| false);
     }
 
-    /// Runs the simulation until an event satisfies `is_done` or `limit` elapses. Returns whether such an event occurred. The
-    /// process that emitted the event is allowed to finish its current input.
+    /// Runs the simulation until an event satisfies `is_done` or `limit` elapses. Returns whether
+    /// such an event occurred. The process that emitted the event is allowed to finish its current
+    /// input.
     pub fn run_for(&mut self, limit: Duration, is_done: impl FnMut(&Event) -> bool) -> bool {
         let until = self.next_command_time().plus(limit);
         self.run_until(until, is_done)
@@ -464,12 +537,14 @@ impl Live {
         }
         let mut is_found = false;
         loop {
-            // Advance at least to the time of the last command, so that the next command does not get the same timestamp.
+            // Advance at least to the time of the last command, so that the next command does not
+            // get the same timestamp.
             let is_over = is_found || self.is_stopped();
             if is_over && self.now() >= self.last_command_at {
                 break;
             }
-            let is_last = !self.process_next_input(if is_over { self.last_command_at } else { until });
+            let is_last =
+                !self.process_next_input(if is_over { self.last_command_at } else { until });
             is_found |= self.observe_events(&mut is_done);
             if is_last {
                 break;
@@ -482,16 +557,21 @@ impl Live {
         self.stop.load(Ordering::Relaxed)
     }
 
-    /// Processes the next input that is due at or before `until`. Returns `false` if there is no such input.
+    /// Processes the next input that is due at or before `until`. Returns `false` if there is no
+    /// such input.
     fn process_next_input(&mut self, until: Instant) -> bool {
         let Some(mut turn) = self.world.begin_by(until) else { return false };
         // Capture responses from the inputs, because events do not contain the full responses.
         if turn.process() == self.admin {
             self.responses.extend(turn.response().cloned());
         } else if Some(turn.process()) == self.consumer {
-            turn.response().into_iter().for_each(|response| members::store_records(response, &mut self.fetched));
+            turn.response()
+                .into_iter()
+                .for_each(|response| members::store_records(response, &mut self.fetched));
         } else if let Some(fetched) = self.members.records_mut(turn.process()) {
-            turn.response().into_iter().for_each(|response| members::store_records(response, fetched));
+            turn.response()
+                .into_iter()
+                .for_each(|response| members::store_records(response, fetched));
         }
         self.world.step(&mut turn);
         self.world.end(turn);
@@ -505,7 +585,9 @@ impl Live {
         let mut is_found = false;
         for (event, source) in events.drain(..) {
             self.observed.observe(&event);
-            self.members.observe(&event, |process| self.applications.values().any(|(_, external)| *external == process));
+            self.members.observe(&event, |process| {
+                self.applications.values().any(|(_, external)| *external == process)
+            });
             self.names.observe(&event);
             if let Some(writer) = &mut self.writer {
                 writer.observe(&event, source);
@@ -515,12 +597,15 @@ impl Live {
             } else if let Some(startup_events) = &mut self.startup_events {
                 startup_events.push((event.clone(), source));
             }
-            self.has_active_application = self.has_active_application || self.is_application_activity(&event);
+            self.has_active_application =
+                self.has_active_application || self.is_application_activity(&event);
             match &event.fact {
                 Fact::Client(ClientFact::SendInvoked { record, .. }) => {
                     self.records.insert(record.digest, Arc::clone(record));
                 }
-                Fact::Client(ClientFact::AdminAnswered { .. }) => self.pending_commands = self.pending_commands.saturating_sub(1),
+                Fact::Client(ClientFact::AdminAnswered { .. }) => {
+                    self.pending_commands = self.pending_commands.saturating_sub(1)
+                }
                 _ => {}
             }
             is_found |= is_done(&event);
@@ -537,12 +622,18 @@ impl Live {
         Instant((self.now().0 / 1_000 + 1) * 1_000)
     }
 
-    /// Adds entries to the session's scenario, validates it, and schedules the entries in the simulator.
+    /// Adds entries to the session's scenario, validates it, and schedules the entries in the
+    /// simulator.
     ///
-    /// Returns the processes that each fault target matches, or `None` if a fault matches no process. An unmatched fault is removed
-    /// from the scenario text, because `tribunal run` would reject a saved scenario that contained it.
-    fn execute(&mut self, entries: Vec<ScriptEntry>) -> Result<Option<Vec<Vec<ProcessId>>>, ScenarioError> {
-        // Two commands must not share a timestamp, but some commands, such as starting a consumer, do not advance the simulation.
+    /// Returns the processes that each fault target matches, or `None` if a fault matches no
+    /// process. An unmatched fault is removed from the scenario text, because `tribunal run` would
+    /// reject a saved scenario that contained it.
+    fn execute(
+        &mut self,
+        entries: Vec<ScriptEntry>,
+    ) -> Result<Option<Vec<Vec<ProcessId>>>, ScenarioError> {
+        // Two commands must not share a timestamp, but some commands, such as starting a consumer,
+        // do not advance the simulation.
         if self.now() < self.last_command_at {
             self.run_until(self.last_command_at, |_| false);
         }
@@ -552,10 +643,12 @@ impl Live {
         entries.into_iter().for_each(|entry| self.script.add(at, entry));
         self.record_external_topics();
         let parsed = self.script.document_since(at, DURATION_MAX).read_generated("session");
-        // Remove a rejected entry from the scenario text. Otherwise, the entry would cause every later command to fail.
+        // Remove a rejected entry from the scenario text. Otherwise, the entry would cause every
+        // later command to fail.
         let scenario = parsed.inspect_err(|_| self.script.remove_from(at, size))?;
         if !scenario.faults.is_empty() {
-            // A role such as the leader is resolved when the fault fires, so first advance the simulation to that time.
+            // A role such as the leader is resolved when the fault fires, so first advance the
+            // simulation to that time.
             self.run_until(Instant(at.0 - 1), |_| false);
         }
         let resolved = self.resolve_targets(&scenario.faults);
@@ -568,7 +661,8 @@ impl Live {
                 When::At(at) | When::Bounded(at) => at,
                 When::After(_, wait) => at.plus(wait),
             };
-            self.faults_end = self.faults_end.max(start_time.plus(fault.lasts.unwrap_or(Duration::ZERO)));
+            self.faults_end =
+                self.faults_end.max(start_time.plus(fault.lasts.unwrap_or(Duration::ZERO)));
         }
         self.world.extend(&scenario, at);
         self.last_command_at = at;
@@ -577,13 +671,16 @@ impl Live {
 }
 
 fn client(number: usize) -> ProcessId {
-    ProcessId::Client(u16::try_from(number).expect("the scenario parser limits the number of clients"))
+    ProcessId::Client(
+        u16::try_from(number).expect("the scenario parser limits the number of clients"),
+    )
 }
 
 // These former names remain available for existing programs.
 #[doc(hidden)]
 pub use self::{
-    AdminResult as Answer, ClusterDefinition as ClusterText, ConsumerOptions as ReaderText, InjectionResult as Struck,
-    RecordOptions as RecordText, RecordingExtent as Recorded, SendOutcome as Sent, ShareConsumerOptions as ShareConsumerText,
+    AdminResult as Answer, ClusterDefinition as ClusterText, ConsumerOptions as ReaderText,
+    InjectionResult as Struck, RecordOptions as RecordText, RecordingExtent as Recorded,
+    SendOutcome as Sent, ShareConsumerOptions as ShareConsumerText,
     TransactionCallOutcome as Transacted, external_clients as outside,
 };

@@ -1,20 +1,26 @@
-//! Adapts the faults of a scenario to a served cluster, in which external applications replace the scenario's clients.
+//! Adapts the faults of a scenario to a served cluster, in which external applications replace the
+//! scenario's clients.
 //!
-//! A fault that names a producer, a consumer or a service affects the application that uses that name as its `client.id`.
+//! A fault that names a producer, a consumer or a service affects the application that uses that
+//! name as its `client.id`.
 
 use std::collections::BTreeSet;
 
 use crate::ids::ProcessId;
 use crate::scenario::fault_kinds::{ClientIds, FaultKind, change_sides};
-use crate::scenario::{Document, FaultAction, FaultSpec, Role, Scenario, ScenarioError, Target, Trigger, When};
+use crate::scenario::{
+    Document, FaultAction, FaultSpec, Role, Scenario, ScenarioError, Target, Trigger, When,
+};
 
 /// The name of the first instance that `tribunal test` starts.
 const FIRST_INSTANCE: &str = "app1";
 
-/// Returns the client names that the faults target. A target that selects several consumers is replaced with their names, because
-/// the session does not contain the scenario's `[[consumers]]` tables.
+/// Returns the client names that the faults target. A target that selects several consumers is
+/// replaced with their names, because the session does not contain the scenario's `[[consumers]]`
+/// tables.
 pub(super) fn resolve(faults: &mut [Document], scenario: &Scenario) -> BTreeSet<String> {
-    let declared: BTreeSet<String> = names(scenario).chain(scenario.former_client_names()).collect();
+    let declared: BTreeSet<String> =
+        names(scenario).chain(scenario.former_client_names()).collect();
     let mut targeted = BTreeSet::new();
     let mut expand = |original: &[&str]| {
         let mut targets: Vec<String> = Vec::new();
@@ -34,33 +40,47 @@ pub(super) fn resolve(faults: &mut [Document], scenario: &Scenario) -> BTreeSet<
     // These faults are accepted only for instances.
     let has_process_fault = |process: ProcessId| {
         scenario.faults.iter().any(|fault| match &fault.action {
-            FaultAction::ClockJump { target, .. } | FaultAction::ClockDrift { target, .. } => *target == Target::Process(process),
-            FaultAction::ShutDown { targets } | FaultAction::Pause { targets } => targets.contains(&Target::Process(process)),
+            FaultAction::ClockJump { target, .. } | FaultAction::ClockDrift { target, .. } => {
+                *target == Target::Process(process)
+            }
+            FaultAction::ShutDown { targets } | FaultAction::Pause { targets } => {
+                targets.contains(&Target::Process(process))
+            }
             _ => false,
         })
     };
     let processes = scenario.processes().into_iter();
-    targeted
-        .extend(processes.filter(|(process, name)| declared.contains(name) && has_process_fault(*process)).map(|(_, name)| name));
+    targeted.extend(
+        processes
+            .filter(|(process, name)| declared.contains(name) && has_process_fault(*process))
+            .map(|(_, name)| name),
+    );
     targeted
 }
 
 /// Returns the names of the scenario's producers, consumers and services.
 fn names(scenario: &Scenario) -> impl Iterator<Item = String> {
     let is_declared = |process: &ProcessId| is_application(*process, scenario);
-    scenario.processes().into_iter().filter(move |(process, _)| is_declared(process)).map(|(_, name)| name)
+    scenario
+        .processes()
+        .into_iter()
+        .filter(move |(process, _)| is_declared(process))
+        .map(|(_, name)| name)
 }
 
 fn is_application(process: ProcessId, scenario: &Scenario) -> bool {
     matches!(process, ProcessId::Client(_)) && process != scenario.admin.process
 }
 
-/// Expands `members(GROUP)`, or the ID of a table with `count`, into consumer names. `members(GROUP)` is kept too, because it also
-/// selects the applications that join the group. Any other target is returned unchanged.
+/// Expands `members(GROUP)`, or the ID of a table with `count`, into consumer names.
+/// `members(GROUP)` is kept too, because it also selects the applications that join the group. Any
+/// other target is returned unchanged.
 fn expand_target(target: &str, scenario: &Scenario) -> Vec<String> {
     let group = target.strip_prefix("members(").and_then(|rest| rest.strip_suffix(')'));
     let selected = scenario.consumers.iter().filter(|consumer| match group {
-        Some(group) => consumer.setup.config.group_id.as_deref().is_some_and(|group_id| group_id == group),
+        Some(group) => {
+            consumer.setup.config.group_id.as_deref().is_some_and(|group_id| group_id == group)
+        }
         None => consumer.crew.as_deref() == Some(target),
     });
     let mut names: Vec<String> = selected.map(|consumer| consumer.setup.name.clone()).collect();
@@ -70,16 +90,25 @@ fn expand_target(target: &str, scenario: &Scenario) -> Vec<String> {
     names
 }
 
-/// Returns an error if a fault needs access to the inside of a client, which the cluster does not have for an external application.
-/// Tribunal can signal the processes that it starts itself, for which `is_instance` returns true.
-pub(super) fn check(scenario: &Scenario, is_instance: &dyn Fn(&str) -> bool) -> Result<(), ScenarioError> {
-    let Some((fault, (problem, help))) =
-        scenario.faults.iter().find_map(|fault| Some((fault, unsupported_reason(fault, scenario, is_instance)?)))
+/// Returns an error if a fault needs access to the inside of a client, which the cluster does not
+/// have for an external application. Tribunal can signal the processes that it starts itself, for
+/// which `is_instance` returns true.
+pub(super) fn check(
+    scenario: &Scenario,
+    is_instance: &dyn Fn(&str) -> bool,
+) -> Result<(), ScenarioError> {
+    let Some((fault, (problem, help))) = scenario
+        .faults
+        .iter()
+        .find_map(|fault| Some((fault, unsupported_reason(fault, scenario, is_instance)?)))
     else {
         return Ok(());
     };
     let message = format!("the fault on line {} ({}) {problem}", fault.line, fault.text);
-    Err(ScenarioError { file: scenario.file.clone(), ..super::limits::session_error(message, Some(help.to_owned())) })
+    Err(ScenarioError {
+        file: scenario.file.clone(),
+        ..super::limits::session_error(message, Some(help.to_owned()))
+    })
 }
 
 /// Returns the reason why a fault cannot work with external applications, and an alternative.
@@ -89,7 +118,8 @@ fn unsupported_reason(
     is_instance: &dyn Fn(&str) -> bool,
 ) -> Option<(&'static str, &'static str)> {
     let is_external = |process: &ProcessId| {
-        is_application(*process, scenario) && !scenario.processes().iter().any(|(id, name)| id == process && is_instance(name))
+        is_application(*process, scenario)
+            && !scenario.processes().iter().any(|(id, name)| id == process && is_instance(name))
     };
     let is_client = |target: &Target| match target {
         Target::Process(process) => is_external(process),
@@ -98,25 +128,33 @@ fn unsupported_reason(
     };
     match (&fault.when, &fault.action) {
         (When::After(Trigger::Done { .. } | Trigger::Given { .. }, _), _) => Some((
-            "waits for an event inside a client, which the cluster cannot observe in an external application",
-            "use a trigger such as \"100 records in orders\" or \"group packers is Stable\", or an outage such as \
-             `--inject application-killed,at=after-commit`",
+            "waits for an event inside a client, which the cluster cannot observe in an external \
+             application",
+            "use a trigger such as \"100 records in orders\" or \"group packers is Stable\", or \
+             an outage such as `--inject application-killed,at=after-commit`",
         )),
-        (_, FaultAction::ClockJump { target, .. } | FaultAction::ClockDrift { target, .. }) if is_client(target) => Some((
-            "cannot change the clock of an external application",
-            "use --simulated-time, or change the clock of a broker instead",
-        )),
+        (_, FaultAction::ClockJump { target, .. } | FaultAction::ClockDrift { target, .. })
+            if is_client(target) =>
+        {
+            Some((
+                "cannot change the clock of an external application",
+                "use --simulated-time, or change the clock of a broker instead",
+            ))
+        }
         (_, FaultAction::ShutDown { targets }) if targets.iter().any(is_client) => Some((
             "cannot shut down an external application",
-            "use --instances and name an instance such as app1, or use `crash` to close the application's connections",
+            "use --instances and name an instance such as app1, or use `crash` to close the \
+             application's connections",
         )),
         (_, FaultAction::Pause { targets }) if targets.iter().any(is_client) => Some((
             "cannot pause an external application",
-            "use --instances and name an instance such as app1, or use `cut` to block the application's traffic",
+            "use --instances and name an instance such as app1, or use `cut` to block the \
+             application's traffic",
         )),
-        (_, FaultAction::SwitchProtocol { targets }) if targets.iter().any(is_client) => {
-            Some(("cannot switch the group protocol of an external application", "set `group.protocol` in the application"))
-        }
+        (_, FaultAction::SwitchProtocol { targets }) if targets.iter().any(is_client) => Some((
+            "cannot switch the group protocol of an external application",
+            "set `group.protocol` in the application",
+        )),
         _ => None,
     }
 }

@@ -40,10 +40,16 @@ impl ObservedState {
         self.registered.contains(&broker)
     }
 
-    /// Returns the members of an ISR in the order that Kafka's controller stores them. The controller starts with the replica order
-    /// and preserves it when removing members. An ISR proposed by a leader is instead ordered by broker ID, because Kafka 4.3.0
-    /// builds the proposal from a `HashSet` of small integers.
-    pub(super) fn ordered_isr(&self, partition: TopicPartition, replicas: &[BrokerId], isr: BrokerSet) -> Vec<BrokerId> {
+    /// Returns the members of an ISR in the order that Kafka's controller stores them. The
+    /// controller starts with the replica order and preserves it when removing members. An ISR
+    /// proposed by a leader is instead ordered by broker ID, because Kafka 4.3.0 builds the
+    /// proposal from a `HashSet` of small integers.
+    pub(super) fn ordered_isr(
+        &self,
+        partition: TopicPartition,
+        replicas: &[BrokerId],
+        isr: BrokerSet,
+    ) -> Vec<BrokerId> {
         if self.changed_by_leader.contains(&partition) {
             return isr.iter().collect();
         }
@@ -62,7 +68,9 @@ impl ObservedState {
             Fact::World(WorldFact::ProcessResumed {}) => {
                 self.paused.remove(&process);
             }
-            Fact::World(WorldFact::ProcessCrashed { .. } | WorldFact::ProcessStopped { .. }) => self.on_exit(process),
+            Fact::World(WorldFact::ProcessCrashed { .. } | WorldFact::ProcessStopped { .. }) => {
+                self.on_exit(process)
+            }
             Fact::World(WorldFact::ProcessHalted { why: error, .. }) => {
                 self.on_exit(process);
                 self.halts.push(Halt { at: event.at, process, reason: Arc::clone(error) });
@@ -71,10 +79,13 @@ impl ObservedState {
             Fact::Replica(ReplicaFact::IsrProposed { partition, isr, .. }) => {
                 self.proposed_isr.insert(*partition, *isr);
             }
-            Fact::Replica(ReplicaFact::IsrAdopted { partition, isr, .. }) if self.proposed_isr.get(partition) == Some(isr) => {
+            Fact::Replica(ReplicaFact::IsrAdopted { partition, isr, .. })
+                if self.proposed_isr.get(partition) == Some(isr) =>
+            {
                 self.changed_by_leader.insert(*partition);
             }
-            // Check the incarnation, because a registration sent before a broker restarted may be committed after the restart.
+            // Check the incarnation, because a registration sent before a broker restarted may be
+            // committed after the restart.
             Fact::Controller(ControllerFact::BrokerRegistered { broker, incarnation, .. })
                 if self.running.get(&ProcessId::Broker(*broker)) == Some(incarnation) =>
             {

@@ -1,7 +1,7 @@
 //! Rejects a stored session whose events have impossible offsets.
 //!
-//! The checks iterate over ranges of offsets, so one wrong offset could keep them busy almost forever. A checksum does not help if the
-//! file was edited and its checksum was recomputed.
+//! The checks iterate over ranges of offsets, so one wrong offset could keep them busy almost
+//! forever. A checksum does not help if the file was edited and its checksum was recomputed.
 
 use crate::event::{BatchFacts, ClientFact, Fact, LogFact, RaftFact, ReplicaFact};
 use crate::ids::Offset;
@@ -16,17 +16,25 @@ pub(super) fn check_offsets(events: &[LocatedEvent]) -> Result<(), String> {
     let limit = Offset(events.iter().map(records).sum());
     for (event, _) in events {
         if let Some(offset) = highest_offset(&event.fact).filter(|offset| *offset > limit) {
-            return Err(format!("event {} has the offset {offset}, but no log of the session is that long", event.step.0));
+            return Err(format!(
+                "event {} has the offset {offset}, but no log of the session is that long",
+                event.step.0
+            ));
         }
     }
     Ok(())
 }
 
-/// Returns the highest log offset in an event. A client may request or commit any offset, so those offsets are not included.
+/// Returns the highest log offset in an event. A client may request or commit any offset, so those
+/// offsets are not included.
 fn highest_offset(fact: &Fact) -> Option<Offset> {
-    let in_batch = |batch: &BatchFacts| batch.records.iter().map(|record| record.offset).chain([batch.base, batch.last]).max();
+    let in_batch = |batch: &BatchFacts| {
+        batch.records.iter().map(|record| record.offset).chain([batch.base, batch.last]).max()
+    };
     match fact {
-        Fact::Log(LogFact::RecordsAppended { batch, .. } | LogFact::RecordsReplicated { batch, .. }) => in_batch(batch),
+        Fact::Log(
+            LogFact::RecordsAppended { batch, .. } | LogFact::RecordsReplicated { batch, .. },
+        ) => in_batch(batch),
         Fact::Log(LogFact::LogRecovered { recovery }) => recovery
             .batches
             .iter()
@@ -37,7 +45,9 @@ fn highest_offset(fact: &Fact) -> Option<Offset> {
         Fact::Log(LogFact::SegmentCleaned { cleaned }) => Some(cleaned.base.max(cleaned.end)),
         Fact::Log(LogFact::TransactionEnded { first, marker, .. }) => Some(*marker).max(*first),
         Fact::Client(ClientFact::SendAcknowledged { offset, .. }) => *offset,
-        Fact::Client(ClientFact::PollReturned { poll }) => poll.records.iter().map(|record| record.offset).max(),
+        Fact::Client(ClientFact::PollReturned { poll }) => {
+            poll.records.iter().map(|record| record.offset).max()
+        }
         Fact::Client(ClientFact::RecordsFetched { from, to, .. })
         | Fact::Log(
             LogFact::LogTruncated { from, to, .. }
@@ -78,8 +88,17 @@ mod tests {
     #[test]
     fn rejects_offset_beyond_all_records() {
         let check = |offset| {
-            let fact = Fact::Log(LogFact::LogFlushed { partition: TopicPartition::METADATA, to: Offset(offset) });
-            let event = Event { step: Step(0), at: Instant::ZERO, process: ProcessId::World, trail: CausalContext::NONE, fact };
+            let fact = Fact::Log(LogFact::LogFlushed {
+                partition: TopicPartition::METADATA,
+                to: Offset(offset),
+            });
+            let event = Event {
+                step: Step(0),
+                at: Instant::ZERO,
+                process: ProcessId::World,
+                trail: CausalContext::NONE,
+                fact,
+            };
             check_offsets(&[(event, std::panic::Location::caller())])
         };
         assert!(check(1).is_ok() && check(1 << 40).is_err());

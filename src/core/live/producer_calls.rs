@@ -29,15 +29,20 @@ pub enum TransactionCallOutcome {
 }
 
 impl Live {
-    /// Sends a record to a topic and waits for the result. A producer is started for each topic when the first record is sent to
-    /// that topic. Returns the same errors as [`Live::run_admin_command`].
+    /// Sends a record to a topic and waits for the result. A producer is started for each topic
+    /// when the first record is sent to that topic. Returns the same errors as
+    /// [`Live::run_admin_command`].
     #[doc(hidden)]
-    pub fn send(&mut self, topic: &str, record: &RecordOptions) -> Result<SendOutcome, ScenarioError> {
+    pub fn send(
+        &mut self,
+        topic: &str,
+        record: &RecordOptions,
+    ) -> Result<SendOutcome, ScenarioError> {
         self.send_with(topic, &[], record)
     }
 
-    /// Like [`Live::send`], but with a producer configuration. Each distinct configuration uses a separate producer. Returns the
-    /// same errors as [`Live::run_admin_command`].
+    /// Like [`Live::send`], but with a producer configuration. Each distinct configuration uses a
+    /// separate producer. Returns the same errors as [`Live::run_admin_command`].
     #[doc(hidden)]
     pub fn send_with(
         &mut self,
@@ -45,13 +50,17 @@ impl Live {
         config: &[(String, String)],
         record: &RecordOptions,
     ) -> Result<SendOutcome, ScenarioError> {
-        let process = self.call_producer(topic, config, |id| ScriptEntry::Call { id, call: record.to_document() })?;
+        let process = self.call_producer(topic, config, |id| ScriptEntry::Call {
+            id,
+            call: record.to_document(),
+        })?;
         let (mut send_id, mut send_outcome) = (None, None);
         self.run_for(COMMAND_TIMEOUT, |event| {
             if let Fact::Client(fact) = &event.fact
                 && event.process == process
             {
-                // Do not overwrite the send result, because the current simulator input may still produce more events.
+                // Do not overwrite the send result, because the current simulator input may still
+                // produce more events.
                 send_outcome = send_outcome.or_else(|| outcome(fact, &mut send_id));
             }
             send_outcome.is_some()
@@ -59,9 +68,9 @@ impl Live {
         Ok(send_outcome.unwrap_or(SendOutcome::Unknown(ErrorCode::RequestTimedOut)))
     }
 
-    /// Makes a transaction call on a transactional producer and waits for the call to return. The producer is started if this is
-    /// its first call. To send records through this producer, use the same topic and configuration. Returns the same errors as
-    /// [`Live::run_admin_command`].
+    /// Makes a transaction call on a transactional producer and waits for the call to return. The
+    /// producer is started if this is its first call. To send records through this producer, use
+    /// the same topic and configuration. Returns the same errors as [`Live::run_admin_command`].
     ///
     /// # Panics
     ///
@@ -74,25 +83,30 @@ impl Live {
         call: TransactionCall,
     ) -> Result<TransactionCallOutcome, ScenarioError> {
         let keys = Document::from_entry("call", client_options::call_name(call));
-        let process = self.call_producer(topic, config, |id| ScriptEntry::Transact { id, call: keys })?;
+        let process =
+            self.call_producer(topic, config, |id| ScriptEntry::Transact { id, call: keys })?;
         let mut result = None;
         self.run_for(COMMAND_TIMEOUT, |event| {
             if event.process == process {
                 let found = match &event.fact {
-                    // `begin` returns immediately. The producer emits a separate result event only if the call fails.
-                    Fact::Client(ClientFact::TransactionCalled { call: TransactionCall::Begin, .. })
-                        if call == TransactionCall::Begin =>
-                    {
-                        Some(TransactionCallOutcome::Done)
-                    }
-                    Fact::Client(ClientFact::TransactionReturned { call: returned_call, code, .. }) if *returned_call == call => {
-                        Some(code.map_or(TransactionCallOutcome::Done, TransactionCallOutcome::Failed))
-                    }
-                    Fact::Client(ClientFact::TransactionCallRefused { call: returned_call, state, .. })
-                        if *returned_call == call =>
-                    {
-                        Some(TransactionCallOutcome::Refused(*state))
-                    }
+                    // `begin` returns immediately. The producer emits a separate result event only
+                    // if the call fails.
+                    Fact::Client(ClientFact::TransactionCalled {
+                        call: TransactionCall::Begin,
+                        ..
+                    }) if call == TransactionCall::Begin => Some(TransactionCallOutcome::Done),
+                    Fact::Client(ClientFact::TransactionReturned {
+                        call: returned_call,
+                        code,
+                        ..
+                    }) if *returned_call == call => Some(
+                        code.map_or(TransactionCallOutcome::Done, TransactionCallOutcome::Failed),
+                    ),
+                    Fact::Client(ClientFact::TransactionCallRefused {
+                        call: returned_call,
+                        state,
+                        ..
+                    }) if *returned_call == call => Some(TransactionCallOutcome::Refused(*state)),
                     _ => None,
                 };
                 result = found.or(result);
@@ -102,7 +116,8 @@ impl Live {
         Ok(result.unwrap_or(TransactionCallOutcome::Failed(ErrorCode::RequestTimedOut)))
     }
 
-    /// Schedules a call on the producer with this topic and configuration, and starts that producer if necessary.
+    /// Schedules a call on the producer with this topic and configuration, and starts that producer
+    /// if necessary.
     fn call_producer(
         &mut self,
         topic: &str,
@@ -113,7 +128,12 @@ impl Live {
         let mut entries = Vec::new();
         let (id, number) = self.script.find_producer(&keys).unwrap_or_else(|| {
             let (id, number) = self.script.next_client('p');
-            entries.push(ScriptEntry::Client { table: ClientTable::Producers, id: id.clone(), number, keys });
+            entries.push(ScriptEntry::Client {
+                table: ClientTable::Producers,
+                id: id.clone(),
+                number,
+                keys,
+            });
             (id, number)
         });
         entries.push(call(id));
@@ -122,22 +142,30 @@ impl Live {
     }
 }
 
-/// Extracts the result of a send from the event `fact`, if it contains one. `first` identifies the first send call that the
-/// producer received after the current session command was issued.
+/// Extracts the result of a send from the event `fact`, if it contains one. `first` identifies the
+/// first send call that the producer received after the current session command was issued.
 fn outcome(fact: &ClientFact, first: &mut Option<SendId>) -> Option<SendOutcome> {
     match fact {
         ClientFact::SendInvoked { send, .. } => {
-            // The first new send belongs to this command, because the sends of any other pending records started earlier.
+            // The first new send belongs to this command, because the sends of any other pending
+            // records started earlier.
             first.get_or_insert(*send);
             None
         }
         ClientFact::SendAcknowledged { partition, send, offset, .. } if *first == Some(*send) => {
             Some(SendOutcome::Acknowledged(*partition, *offset))
         }
-        ClientFact::SendUnknown { send, code, .. } if *first == Some(*send) => Some(SendOutcome::Unknown(*code)),
-        ClientFact::SendFailed { send, code, .. } if *first == Some(*send) => Some(SendOutcome::Refused(*code)),
-        // If the topic's partitions are unknown, the producer rejects the record without emitting a `SendInvoked` event.
-        ClientFact::SendRefused { code, .. } if first.is_none() => Some(SendOutcome::Refused(*code)),
+        ClientFact::SendUnknown { send, code, .. } if *first == Some(*send) => {
+            Some(SendOutcome::Unknown(*code))
+        }
+        ClientFact::SendFailed { send, code, .. } if *first == Some(*send) => {
+            Some(SendOutcome::Refused(*code))
+        }
+        // If the topic's partitions are unknown, the producer rejects the record without emitting a
+        // `SendInvoked` event.
+        ClientFact::SendRefused { code, .. } if first.is_none() => {
+            Some(SendOutcome::Refused(*code))
+        }
         _ => None,
     }
 }

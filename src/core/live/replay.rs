@@ -1,5 +1,6 @@
-//! Replays a session with external clients from the file that [`Live::record_session`](super::Live::record_session) wrote. A replay
-//! compares every event with the recording and needs no clients, sockets or real clock.
+//! Replays a session with external clients from the file that
+//! [`Live::record_session`](super::Live::record_session) wrote. A replay compares every event with
+//! the recording and needs no clients, sockets or real clock.
 
 use std::collections::VecDeque;
 use std::fs::File;
@@ -48,7 +49,8 @@ pub enum SessionError {
 /// A recorded session that can be replayed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SessionFile {
-    /// The version and the simulator revision that recorded the session. Another revision may replay it with different events.
+    /// The version and the simulator revision that recorded the session. Another revision may
+    /// replay it with different events.
     pub written_by: String,
     kind: Kind,
     body: Bytes,
@@ -57,8 +59,9 @@ pub struct SessionFile {
 /// The result of replaying a session.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Replay {
-    /// The trace, in the form that [`Live::save_trace`](super::Live::save_trace) writes. If the replay diverges from the recording,
-    /// the trace continues with this version's responses to the recorded requests.
+    /// The trace, in the form that [`Live::save_trace`](super::Live::save_trace) writes. If the
+    /// replay diverges from the recording, the trace continues with this version's responses to the
+    /// recorded requests.
     pub trace: Trace,
     /// The first step at which the replay differs from the recorded session, if any.
     pub difference: Option<Step>,
@@ -69,11 +72,14 @@ pub struct Replay {
 pub fn is_session_file(path: &Path) -> bool {
     let mut magic = [0; 8];
     // Reading from a pipe or a terminal would block or consume its input.
-    path.is_file() && File::open(path).and_then(|mut file| file.read_exact(&mut magic)).is_ok() && magic == *KIND.magic
+    path.is_file()
+        && File::open(path).and_then(|mut file| file.read_exact(&mut magic)).is_ok()
+        && magic == *KIND.magic
 }
 
 impl SessionFile {
-    /// Reads a session file. Returns an error if the file is unreadable or is not a complete session file.
+    /// Reads a session file. Returns an error if the file is unreadable or is not a complete
+    /// session file.
     pub fn read(path: &Path) -> Result<Self, SessionError> {
         let read_error = |io_error: io::Error| SessionError::Unreadable(io_error.to_string());
         let mut file = File::open(path).map_err(read_error)?;
@@ -83,7 +89,8 @@ impl SessionFile {
         if bytes != KIND.magic {
             return Err(SessionError::OtherKind);
         }
-        // The size limit includes the scenario text and the names from it, which are stored after the last input.
+        // The size limit includes the scenario text and the names from it, which are stored after
+        // the last input.
         let bytes_max = BYTES_MAX + 4 * scenario::BYTES_MAX + 1_024;
         file.take(bytes_max).read_to_end(&mut bytes).map_err(read_error)?;
         if bytes.len() as u64 > bytes_max {
@@ -96,8 +103,12 @@ impl SessionFile {
     #[doc(hidden)]
     pub fn from_bytes(bytes: Vec<u8>) -> Result<Self, SessionError> {
         let (kind, decoded) = match container::body(&bytes, KIND) {
-            Err(ContainerError::OtherFormat { format: 1, .. }) => (FORMAT_1, container::body(&bytes, FORMAT_1)),
-            Err(ContainerError::OtherFormat { format: 2, .. }) => (FORMAT_2, container::body(&bytes, FORMAT_2)),
+            Err(ContainerError::OtherFormat { format: 1, .. }) => {
+                (FORMAT_1, container::body(&bytes, FORMAT_1))
+            }
+            Err(ContainerError::OtherFormat { format: 2, .. }) => {
+                (FORMAT_2, container::body(&bytes, FORMAT_2))
+            }
             decoded => (KIND, decoded),
         };
         let (writer_version, body) = decoded.map_err(|error| match error {
@@ -116,14 +127,15 @@ impl SessionFile {
     /// Replays the session. Returns [`SessionError::Damaged`] if the recorded inputs are invalid.
     pub fn replay(&self) -> Result<Replay, SessionError> {
         let mut outcome = Err(String::new());
-        // The simulator assumes that its inputs are valid. Inputs recorded by another version may violate the simulator's
-        // assertions, so catch any panic.
+        // The simulator assumes that its inputs are valid. Inputs recorded by another version may
+        // violate the simulator's assertions, so catch any panic.
         let guard = catch_assertion(|| outcome = self.run());
         guard.and(outcome).map_err(SessionError::Damaged)
     }
 
-    /// Returns the trace that the file stores, without simulating the session. Returns `None` for a file of an earlier release, which
-    /// stores only the inputs for [`SessionFile::replay`], and [`SessionError::Damaged`] if the events are invalid.
+    /// Returns the trace that the file stores, without simulating the session. Returns `None` for a
+    /// file of an earlier release, which stores only the inputs for [`SessionFile::replay`], and
+    /// [`SessionError::Damaged`] if the events are invalid.
     pub fn stored_trace(&self) -> Result<Option<Trace>, SessionError> {
         (self.kind == KIND).then(|| self.read_events()).transpose().map_err(SessionError::Damaged)
     }
@@ -132,13 +144,18 @@ impl SessionFile {
     #[must_use]
     pub fn recorded_events(&self) -> u64 {
         // A trace has one more event than its recording, which marks the end of the run.
-        self.entries().map(|entry| event_hashes(entry).map_or(0, |hashes| hashes.len() as u64)).sum::<u64>() + 1
+        self.entries()
+            .map(|entry| event_hashes(entry).map_or(0, |hashes| hashes.len() as u64))
+            .sum::<u64>()
+            + 1
     }
 
     /// Returns the recorded inputs in order, starting with the scenario.
     #[doc(hidden)]
     pub fn inputs(&self) -> impl Iterator<Item = WorldInput> {
-        self.entries().filter_map(|entry| if let SessionEntry::Input(input) = entry { Some(input) } else { None })
+        self.entries().filter_map(|entry| {
+            if let SessionEntry::Input(input) = entry { Some(input) } else { None }
+        })
     }
 
     /// Returns the entries up to the first invalid one.
@@ -156,7 +173,11 @@ impl SessionFile {
                 SessionEntry::Events(bytes) => {
                     for (event, source) in decode_events(&bytes)? {
                         if u64::from(event.step.0) != events.len() as u64 {
-                            return Err(format!("event {} is labeled as step {}", events.len(), event.step.0));
+                            return Err(format!(
+                                "event {} is labeled as step {}",
+                                events.len(),
+                                event.step.0
+                            ));
                         }
                         // The stored source locations replace this placeholder.
                         events.push((event, Location::caller()));
@@ -167,9 +188,16 @@ impl SessionFile {
                     check_offsets(&events)?;
                     // `RunEnded` has the source location of `RunStarted`.
                     source_of.extend(source_of.first().copied());
-                    return Ok(Trace { sources, source_of, written_by: self.written_by.clone(), ..build_trace(&events, *run)? });
+                    return Ok(Trace {
+                        sources,
+                        source_of,
+                        written_by: self.written_by.clone(),
+                        ..build_trace(&events, *run)?
+                    });
                 }
-                SessionEntry::End { .. } => return Err("the recording does not end with a valid scenario".to_owned()),
+                SessionEntry::End { .. } => {
+                    return Err("the recording does not end with a valid scenario".to_owned());
+                }
                 SessionEntry::Input(_) | SessionEntry::Checks(_) => {}
             }
         }
@@ -182,19 +210,25 @@ impl SessionFile {
         let mut replayer = Replayer::new(&text, seed, self.kind)?;
         let (difference, final_text) = self.compare(&mut replayer)?;
         if let Some(step) = difference {
-            // The events follow their inputs in the file, so some inputs after the divergence have been applied unchanged.
+            // The events follow their inputs in the file, so some inputs after the divergence have
+            // been applied unchanged.
             replayer = Replayer::new(&text, seed, self.kind)?;
             self.apply_diverging(&mut replayer, step);
         }
         replayer.checked.extend(replayer.unchecked);
-        Ok(Replay { trace: build_trace(&replayer.checked, final_run_facts(&final_text, seed)?)?, difference })
+        Ok(Replay {
+            trace: build_trace(&replayer.checked, final_run_facts(&final_text, seed)?)?,
+            difference,
+        })
     }
 
-    /// Applies the inputs until the replay differs from the recording. Returns the step of that difference and the final scenario text.
+    /// Applies the inputs until the replay differs from the recording. Returns the step of that
+    /// difference and the final scenario text.
     fn compare(&self, replayer: &mut Replayer) -> Result<(Option<Step>, String), String> {
         let mut body = &self.body[..];
         let mut difference = None;
-        // The error of the first input that could not be applied. No further input is applied after such an error.
+        // The error of the first input that could not be applied. No further input is applied after
+        // such an error.
         let mut invalid = None;
         loop {
             match SessionEntry::take(&mut body).map_err(|error| error.to_string())? {
@@ -202,23 +236,33 @@ impl SessionFile {
                     if let Some(error) = invalid.filter(|_| difference.is_none()) {
                         return Err(error);
                     }
-                    return Ok((difference.or(replayer.unchecked.front().map(|(event, _)| event.step)), text));
+                    return Ok((
+                        difference.or(replayer.unchecked.front().map(|(event, _)| event.step)),
+                        text,
+                    ));
                 }
                 _ if difference.is_some() => {}
-                SessionEntry::Input(input) if invalid.is_none() && !matches!(input, WorldInput::New { .. }) => {
-                    // The file stores at least four bytes for every event. The remaining file size therefore limits the number of
-                    // events, even if an input's count is corrupt.
+                SessionEntry::Input(input)
+                    if invalid.is_none() && !matches!(input, WorldInput::New { .. }) =>
+                {
+                    // The file stores at least four bytes for every event. The remaining file size
+                    // therefore limits the number of events, even if an input's count is corrupt.
                     let (mut applied, events_max) = (Ok(()), body.len() / 4 + EXTRA_EVENTS);
-                    invalid = catch_assertion(|| applied = replayer.apply_input(input, events_max)).and(applied).err();
+                    invalid = catch_assertion(|| applied = replayer.apply_input(input, events_max))
+                        .and(applied)
+                        .err();
                 }
                 entry @ (SessionEntry::Checks(_) | SessionEntry::Events(_)) => {
                     let first = event_hashes(entry)?.into_iter().find_map(|value| {
                         let has_event = !replayer.unchecked.is_empty();
                         replayer.check(value).err().map(|step| (step, has_event))
                     });
-                    // The events follow their inputs, so an input can fail before the divergence that made it invalid is found. If
-                    // every event up to that input matches the recording, the input itself is corrupt.
-                    if let Some(error) = invalid.take_if(|_| first.is_none_or(|(_, has_event)| !has_event)) {
+                    // The events follow their inputs, so an input can fail before the divergence
+                    // that made it invalid is found. If every event up to that input matches the
+                    // recording, the input itself is corrupt.
+                    if let Some(error) =
+                        invalid.take_if(|_| first.is_none_or(|(_, has_event)| !has_event))
+                    {
                         return Err(error);
                     }
                     difference = first.map(|(step, _)| step);
@@ -234,7 +278,8 @@ impl SessionFile {
         let events_max = usize::try_from(2 * self.recorded_events()).unwrap_or(0) + EXTRA_EVENTS;
         for (input, limit) in self.inputs().zip(time_limits(self.inputs())).skip(1) {
             replayer.time_limit = limit;
-            // An input that is no longer valid must not hide the later requests, so errors are ignored.
+            // An input that is no longer valid must not hide the later requests, so errors are
+            // ignored.
             let _ = catch_assertion(|| {
                 if let Some(input) = connections.adapt(input, &mut replayer.world) {
                     let _ = replayer.apply_input(input, events_max);
@@ -260,12 +305,15 @@ fn event_hashes(entry: SessionEntry) -> Result<Vec<u32>, String> {
     let mut buffer = Vec::new();
     Ok(match entry {
         SessionEntry::Checks(hashes) => hashes,
-        SessionEntry::Events(bytes) => decode_events(&bytes)?.iter().map(|(event, _)| event_hash(event, &mut buffer)).collect(),
+        SessionEntry::Events(bytes) => {
+            decode_events(&bytes)?.iter().map(|(event, _)| event_hash(event, &mut buffer)).collect()
+        }
         _ => Vec::new(),
     })
 }
 
-/// The number of extra events that the remaining inputs may produce after a replay has diverged from the recording.
+/// The number of extra events that the remaining inputs may produce after a replay has diverged
+/// from the recording.
 const EXTRA_EVENTS: usize = 100_000;
 
 /// A replay in progress.
@@ -303,13 +351,16 @@ impl Replayer {
         })
     }
 
-    /// Applies a recorded input to the simulator. Fails if more than `events_max` events are waiting to be compared with the
-    /// recording.
+    /// Applies a recorded input to the simulator. Fails if more than `events_max` events are
+    /// waiting to be compared with the recording.
     fn apply_input(&mut self, input: WorldInput, events_max: usize) -> Result<(), String> {
         match input {
             WorldInput::Entries { count } => {
                 for _ in 0..count {
-                    let next = self.world.next_time().ok_or("the simulation ended before the recorded session did")?;
+                    let next = self
+                        .world
+                        .next_time()
+                        .ok_or("the simulation ended before the recorded session did")?;
                     if next > self.time_limit {
                         break;
                     }
@@ -325,14 +376,22 @@ impl Replayer {
                 }
             }
             WorldInput::Connect { client, server } => drop(self.world.connect(client, server)),
-            WorldInput::Send { connection, correlation, request } => self.world.send_on(connection, correlation, request),
-            WorldInput::Tell { client, fact: Fact::Client(fact) } => self.world.emit_client_event(client, fact),
-            WorldInput::LogIn { connection, identity, login } => self.world.authenticate(connection, identity, login),
+            WorldInput::Send { connection, correlation, request } => {
+                self.world.send_on(connection, correlation, request)
+            }
+            WorldInput::Tell { client, fact: Fact::Client(fact) } => {
+                self.world.emit_client_event(client, fact)
+            }
+            WorldInput::LogIn { connection, identity, login } => {
+                self.world.authenticate(connection, identity, login)
+            }
             WorldInput::KafkaGroupErrors => self.world.use_kafka_group_errors(),
             WorldInput::External { client, change } => self.world.change_external(client, change),
             WorldInput::ClientId { connection, id } => self.world.set_client_id(connection, &id),
             WorldInput::HangUp { connection } => self.world.disconnect(connection),
-            WorldInput::Call { connection, api: Some(api) } => self.world.begin_call(connection, api),
+            WorldInput::Call { connection, api: Some(api) } => {
+                self.world.begin_call(connection, api)
+            }
             WorldInput::Call { connection, api: None } => drop(self.world.end_call(connection)),
             WorldInput::Grow { text, from } => self.world.extend(&parse_scenario(&text)?, from),
             WorldInput::EndFault { fault, at } => self.world.end_fault(usize::from(fault.0), at),
@@ -344,7 +403,8 @@ impl Replayer {
         Ok(())
     }
 
-    /// Processes the next input that is due at or before `end`. Returns `false` if there is no such input.
+    /// Processes the next input that is due at or before `end`. Returns `false` if there is no such
+    /// input.
     fn advance(&mut self, end: Instant, events_max: usize) -> Result<bool, String> {
         let Some(mut turn) = self.world.begin_by(end) else { return Ok(false) };
         self.world.step(&mut turn);
@@ -364,25 +424,33 @@ impl Replayer {
         self.world.take_arrivals();
     }
 
-    /// Compares the next event with its recorded hash. Returns the step number as an error if the event differs or is missing.
+    /// Compares the next event with its recorded hash. Returns the step number as an error if the
+    /// event differs or is missing.
     fn check(&mut self, value: u32) -> Result<(), Step> {
         let (event, source) = self.unchecked.pop_front().ok_or(self.world.next_step())?;
-        // Ignore a hash mismatch for an event with an error message, because the wording may differ between releases. If the replay
-        // hit a different error than the recording, later events will reveal the divergence.
+        // Ignore a hash mismatch for an event with an error message, because the wording may differ
+        // between releases. If the replay hit a different error than the recording, later events
+        // will reveal the divergence.
         let is_same = event_hash(&event, &mut self.buffer) == value
             || has_error_message(&event.fact)
-            || self.with_recorded_text(&event).is_some_and(|event| event_hash(&event, &mut self.buffer) == value);
+            || self
+                .with_recorded_text(&event)
+                .is_some_and(|event| event_hash(&event, &mut self.buffer) == value);
         let step = event.step;
         self.checked.push((event, source));
         if is_same { Ok(()) } else { Err(step) }
     }
 
-    /// Returns the `RunStarted` event with the recorded scenario text, or `None` for any other event. Sessions of earlier releases
-    /// contain the values of password settings, which the parser hides.
+    /// Returns the `RunStarted` event with the recorded scenario text, or `None` for any other
+    /// event. Sessions of earlier releases contain the values of password settings, which the
+    /// parser hides.
     fn with_recorded_text(&self, event: &Event) -> Option<Event> {
         let Fact::World(WorldFact::RunStarted { run }) = &event.fact else { return None };
         let run = RunFacts { text: scenario::run_text(&self.text), ..RunFacts::clone(run) };
-        Some(Event { fact: Fact::World(WorldFact::RunStarted { run: run.into() }), ..event.clone() })
+        Some(Event {
+            fact: Fact::World(WorldFact::RunStarted { run: run.into() }),
+            ..event.clone()
+        })
     }
 }
 

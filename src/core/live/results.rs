@@ -21,6 +21,7 @@ pub struct InjectionResult {
     pub number: usize,
     /// Whether the fault had no effect because its target matched no process.
     pub was_missed: bool,
-    /// The matching processes for each of the fault's targets, in order. For a link fault, both ends of the link are listed.
+    /// The matching processes for each of the fault's targets, in order. For a link fault, both
+    /// ends of the link are listed.
     pub matched: Vec<Vec<ProcessId>>,
 }

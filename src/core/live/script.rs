@@ -22,8 +22,8 @@ pub(super) enum ScriptEntry {
     Transact { id: String, call: Document },
     /// A command that closes a client.
     Close { id: String },
-    /// A fault's keys, excluding its start time and duration. If the fault can be ended, `duration_key` names the key that sets its
-    /// duration.
+    /// A fault's keys, excluding its start time and duration. If the fault can be ended,
+    /// `duration_key` names the key that sets its duration.
     Fault { action: Document, duration_key: Option<&'static str> },
 }
 
@@ -33,7 +33,12 @@ const ENTRY_OVERHEAD: usize = 200;
 impl ScriptEntry {
     /// Returns the placeholder for an external client, which is a consumer that does nothing.
     pub(super) fn application(id: String, number: usize) -> Self {
-        Self::Client { table: ClientTable::Consumers, id, number, keys: Document::from_entry("do", Vec::<Document>::new()) }
+        Self::Client {
+            table: ClientTable::Consumers,
+            id,
+            number,
+            keys: Document::from_entry("do", Vec::<Document>::new()),
+        }
     }
 
     /// Returns an upper bound on the bytes that the entry adds to the scenario text.
@@ -104,7 +109,8 @@ pub(super) struct SessionScript {
     /// The keys that define the cluster, and the faults that it has from the start.
     cluster_keys: Document,
     cluster_faults: Document,
-    /// The topics created by external clients, each with its partition count and replication factor.
+    /// The topics created by external clients, each with its partition count and replication
+    /// factor.
     topics: Vec<(String, u32, usize)>,
     admin_commands: Vec<(Instant, String)>,
     clients: Vec<Client>,
@@ -118,7 +124,10 @@ impl SessionScript {
         Self::for_cluster(seed, ClusterDefinition::default()).expect("the default cluster is valid")
     }
 
-    pub(super) fn for_cluster(seed: u64, cluster: ClusterDefinition) -> Result<Self, ScenarioError> {
+    pub(super) fn for_cluster(
+        seed: u64,
+        cluster: ClusterDefinition,
+    ) -> Result<Self, ScenarioError> {
         let (cluster_keys, cluster_faults) = cluster.documents()?;
         Ok(Self { seed, cluster, cluster_keys, cluster_faults, ..Self::default() })
     }
@@ -127,12 +136,14 @@ impl SessionScript {
         self.seed
     }
 
-    /// Returns the difference between the session's wall-clock time and that of an ordinary simulated run, in microseconds.
+    /// Returns the difference between the session's wall-clock time and that of an ordinary
+    /// simulated run, in microseconds.
     pub(super) fn clock_offset_us(&self) -> i64 {
         self.cluster.clock_offset_us
     }
 
-    /// Returns the name and client number to assign to the next client. Client number 1 is reserved for the admin client.
+    /// Returns the name and client number to assign to the next client. Client number 1 is reserved
+    /// for the admin client.
     pub(super) fn next_client(&self, prefix: char) -> (String, usize) {
         let same_kind = self.clients.iter().filter(|client| client.id.starts_with(prefix)).count();
         // Skip any generated name that the user has already given to another client.
@@ -149,25 +160,36 @@ impl SessionScript {
         self.clients.iter().any(|client| client.id == id)
     }
 
-    /// Returns the name and client number to assign to an external client. The requested name is sanitized if it is not a valid
-    /// client name, and gets a numeric suffix if it is taken.
+    /// Returns the name and client number to assign to an external client. The requested name is
+    /// sanitized if it is not a valid client name, and gets a numeric suffix if it is taken.
     pub(super) fn next_external_client(&self, client_id: &str) -> (String, usize) {
         let is_legal = |ch: char| ch.is_ascii_alphanumeric() || matches!(ch, '_' | '-');
-        let name: String = client_id.chars().take(NAME_MAX).map(|ch| if is_legal(ch) { ch } else { '-' }).collect();
-        let is_server = name.strip_prefix(['b', 'k']).is_some_and(|rest| rest.bytes().all(|digit| digit.is_ascii_digit()));
-        let is_usable = name.starts_with(|ch: char| ch.is_ascii_alphabetic()) && !is_server && !is_reserved(&name);
+        let name: String = client_id
+            .chars()
+            .take(NAME_MAX)
+            .map(|ch| if is_legal(ch) { ch } else { '-' })
+            .collect();
+        let is_server = name
+            .strip_prefix(['b', 'k'])
+            .is_some_and(|rest| rest.bytes().all(|digit| digit.is_ascii_digit()));
+        let is_usable = name.starts_with(|ch: char| ch.is_ascii_alphabetic())
+            && !is_server
+            && !is_reserved(&name);
         let name = if is_usable { name } else { format!("app-{name}") };
-        let is_taken = |name: &str| self.has_client(name) || self.cluster.locations.iter().any(|location| location == name);
+        let is_taken = |name: &str| {
+            self.has_client(name) || self.cluster.locations.iter().any(|location| location == name)
+        };
         let alternatives = (2..).map(|number: u32| format!("{name}-{number}"));
-        let unused_name = std::iter::once(name.clone()).chain(alternatives).find(|name| !is_taken(name));
+        let unused_name =
+            std::iter::once(name.clone()).chain(alternatives).find(|name| !is_taken(name));
         (unused_name.unwrap_or_default(), self.clients.len() + 2)
     }
 
-    /// Creates processes for the external clients that the cluster's regions or faults refer to. Returns a map from each
-    /// `client.id` to the client's scenario name and process.
+    /// Creates processes for the external clients that the cluster's regions or faults refer to.
+    /// Returns a map from each `client.id` to the client's scenario name and process.
     ///
-    /// The simulated process for an external client is normally created when the client connects. Creating the process at startup
-    /// allows a fault to affect the client's first request.
+    /// The simulated process for an external client is normally created when the client connects.
+    /// Creating the process at startup allows a fault to affect the client's first request.
     pub(super) fn add_referenced_applications(&mut self) -> BTreeMap<String, (String, ProcessId)> {
         let mut applications = BTreeMap::new();
         let mut clients: BTreeSet<String> = self.cluster.expected.iter().cloned().collect();
@@ -179,7 +201,10 @@ impl SessionScript {
         }
         self.cluster_faults.change_strings(|key, text| {
             let client = response_fault_client(key, text)?;
-            applications.get(client).filter(|(name, _)| name != client).map(|(name, _)| with_client(text, client, name))
+            applications
+                .get(client)
+                .filter(|(name, _)| name != client)
+                .map(|(name, _)| with_client(text, client, name))
         });
         applications
     }
@@ -191,14 +216,19 @@ impl SessionScript {
 
     /// Returns the name and client number of the producer with exactly these keys, if one exists.
     pub(super) fn find_producer(&self, keys: &Document) -> Option<(String, usize)> {
-        let found = self.clients.iter().find(|client| client.table == ClientTable::Producers && client.keys.text() == keys.text());
+        let found = self.clients.iter().find(|client| {
+            client.table == ClientTable::Producers && client.keys.text() == keys.text()
+        });
         found.map(|client| (client.id.clone(), client.number))
     }
 
     /// Returns whether a topic is internal, defined in the cluster's text, or created by a command.
     pub(super) fn has_topic(&self, name: &str) -> bool {
-        let creates =
-            |command: &str| command.strip_prefix("create-topic ").is_some_and(|rest| rest.split(' ').next() == Some(name));
+        let creates = |command: &str| {
+            command
+                .strip_prefix("create-topic ")
+                .is_some_and(|rest| rest.split(' ').next() == Some(name))
+        };
         let is_declared = |client: &Client| client.keys.string("topic") == Some(name);
         [OFFSETS_TOPIC, TRANSACTIONS_TOPIC].contains(&name)
             || self.cluster.topics.iter().any(|known| known == name)
@@ -206,11 +236,13 @@ impl SessionScript {
             || self.clients.iter().any(is_declared)
     }
 
-    /// Adds the cluster's random faults, whose times count from `start`. Returns the time at which they end, or `None` if there are
-    /// none or they have been added already.
+    /// Adds the cluster's random faults, whose times count from `start`. Returns the time at which
+    /// they end, or `None` if there are none or they have been added already.
     pub(super) fn add_chaos(&mut self, start: Instant) -> Option<Instant> {
         let DeferredChaos { mut table, from, until } = self.cluster.chaos.take()?;
-        let [from, until] = [from, until].map(|time| start.plus(time.since(Instant::ZERO)).min(super::limits::last_command_time()));
+        let [from, until] = [from, until].map(|time| {
+            start.plus(time.since(Instant::ZERO)).min(super::limits::last_command_time())
+        });
         table.set("from", from.since(Instant::ZERO));
         table.set("until", until.since(Instant::ZERO));
         self.cluster.tables.edit_table("chaos", |chaos| *chaos = table);
@@ -263,12 +295,14 @@ impl SessionScript {
                     client.stop = Some(at);
                 }
             }
-            ScriptEntry::Fault { action, duration_key } => self.faults.push(Fault { at, action, duration_key, end: None }),
+            ScriptEntry::Fault { action, duration_key } => {
+                self.faults.push(Fault { at, action, duration_key, end: None })
+            }
         }
     }
 
-    /// Removes the entries at or after `at` because they could not be executed. `size` is the size of the scenario text before the
-    /// entries were added.
+    /// Removes the entries at or after `at` because they could not be executed. `size` is the size
+    /// of the scenario text before the entries were added.
     pub(super) fn remove_from(&mut self, at: Instant, size: usize) {
         self.size = size;
         self.admin_commands.retain(|(when, _)| *when < at);
@@ -293,7 +327,8 @@ impl SessionScript {
         self.document_since(Instant::ZERO, duration)
     }
 
-    /// Returns a scenario that declares all clients and topics but includes only the commands at or after `from`.
+    /// Returns a scenario that declares all clients and topics but includes only the commands at or
+    /// after `from`.
     pub(super) fn document_since(&self, from: Instant, duration: Duration) -> Document {
         let mut document = Document::from_entry("name", "session")
             .with("edition", i64::from(self.cluster.edition))
@@ -301,21 +336,30 @@ impl SessionScript {
             .with("seed", Literal::number(format_args!("{:#x}", self.seed)))
             .with("duration", duration)
             .concat(self.cluster_keys.clone());
-        let clients = std::iter::once("admin").chain(self.clients.iter().map(|client| client.id.as_str()));
+        let clients =
+            std::iter::once("admin").chain(self.clients.iter().map(|client| client.id.as_str()));
         self.cluster.clocks(clients).for_each(|clock| document.push("clocks", clock));
-        // Include the faults from the cluster definition only if `from` is zero, so that each fault is scheduled only once.
+        // Include the faults from the cluster definition only if `from` is zero, so that each fault
+        // is scheduled only once.
         if from == Instant::ZERO {
             document = document.concat(self.cluster_faults.clone());
         }
         for (name, partitions, replicas) in &self.topics {
             document.push(
                 "topics",
-                Document::from_entry("name", name).with("partitions", *partitions).with("replication-factor", *replicas),
+                Document::from_entry("name", name)
+                    .with("partitions", *partitions)
+                    .with("replication-factor", *replicas),
             );
         }
-        // Omit commands earlier than `from`, so that reading does not slow down as the session grows. Keep the commands that create
-        // partitions, because the scenario reader rejects references to unknown topics and partitions.
-        for (at, command) in self.admin_commands.iter().filter(|(at, command)| *at >= from || creates_partitions(command)) {
+        // Omit commands earlier than `from`, so that reading does not slow down as the session
+        // grows. Keep the commands that create partitions, because the scenario reader rejects
+        // references to unknown topics and partitions.
+        for (at, command) in self
+            .admin_commands
+            .iter()
+            .filter(|(at, command)| *at >= from || creates_partitions(command))
+        {
             document.push("admin", time_entry(*at).with("do", command));
         }
         for table in [ClientTable::Producers, ClientTable::Consumers] {
@@ -324,7 +368,10 @@ impl SessionScript {
                 .filter(|client| client.table == table)
                 .for_each(|client| document.push(table.name(), client.keys(from)));
         }
-        self.faults.iter().filter(|fault| fault.at >= from).for_each(|fault| document.push("faults", fault.keys()));
+        self.faults
+            .iter()
+            .filter(|fault| fault.at >= from)
+            .for_each(|fault| document.push("faults", fault.keys()));
         document
     }
 
@@ -335,30 +382,46 @@ impl SessionScript {
 
 impl Client {
     fn keys(&self, from: Instant) -> Document {
-        // Always keep the first call, because a transactional producer with no explicit calls would begin and end transactions
-        // automatically.
-        let transactions = self.transactions.iter().enumerate().filter(|(index, (at, _))| *index == 0 || *at >= from);
+        // Always keep the first call, because a transactional producer with no explicit calls would
+        // begin and end transactions automatically.
+        let transactions = self
+            .transactions
+            .iter()
+            .enumerate()
+            .filter(|(index, (at, _))| *index == 0 || *at >= from);
         Document::from_entry("id", &self.id)
             .with("number", self.number)
             .with("start", self.start.since(Instant::ZERO))
             .concat(self.keys.clone())
-            .with_some("stop", self.stop.filter(|stop| *stop >= from).map(|stop| stop.since(Instant::ZERO)))
-            .with_some(self.table.calls_key(), call_list(self.calls.iter().filter(|(at, _)| *at >= from)))
+            .with_some(
+                "stop",
+                self.stop.filter(|stop| *stop >= from).map(|stop| stop.since(Instant::ZERO)),
+            )
+            .with_some(
+                self.table.calls_key(),
+                call_list(self.calls.iter().filter(|(at, _)| *at >= from)),
+            )
             .with_some("do", call_list(transactions.map(|(_, call)| call)))
     }
 }
 
 fn call_list<'c>(calls: impl Iterator<Item = &'c (Instant, Document)>) -> Option<Literal> {
-    let calls: Vec<Literal> = calls.map(|(at, call)| time_entry(*at).concat(call.clone()).into()).collect();
+    let calls: Vec<Literal> =
+        calls.map(|(at, call)| time_entry(*at).concat(call.clone()).into()).collect();
     (!calls.is_empty()).then(|| Literal::lines(calls))
 }
 
 impl Fault {
     fn keys(&self) -> Document {
-        let keys = if self.action.has("after") { self.action.clone() } else { time_entry(self.at).concat(self.action.clone()) };
+        let keys = if self.action.has("after") {
+            self.action.clone()
+        } else {
+            time_entry(self.at).concat(self.action.clone())
+        };
         match (self.duration_key, self.end) {
             (Some(key), Some(end)) => keys.with(key, end.since(self.at)),
-            // The fault lasts until `end_fault` is called, but the scenario reader requires every fault to state when it ends.
+            // The fault lasts until `end_fault` is called, but the scenario reader requires every
+            // fault to state when it ends.
             (Some(_), None) => keys.with("heal", "never"),
             (None, _) => keys,
         }
@@ -382,13 +445,20 @@ mod tests {
     fn application_targeted_by_fault_is_declared_at_startup() {
         let fault = |response: &str| Document::from_entry("at", "1s").with("answer", response);
         let mut cluster = ClusterDefinition::default();
-        cluster.faults = ["Produce=drop,client=my.shop", "Fetch=1s,client=my.shop.2,times=2"].map(fault).into();
+        cluster.faults =
+            ["Produce=drop,client=my.shop", "Fetch=1s,client=my.shop.2,times=2"].map(fault).into();
         let mut script = SessionScript::for_cluster(1, cluster).expect("the cluster is valid");
         let applications = script.add_referenced_applications();
-        let names: Vec<(&str, &str)> = applications.iter().map(|(client, (name, _))| (client.as_str(), name.as_str())).collect();
+        let names: Vec<(&str, &str)> = applications
+            .iter()
+            .map(|(client, (name, _))| (client.as_str(), name.as_str()))
+            .collect();
         assert_eq!(names, [("my.shop", "my-shop"), ("my.shop.2", "my-shop-2")]);
         let text = script.full_document(Duration::from_secs(9)).text().to_owned();
-        assert!(text.contains("client=my-shop\"") && text.contains("client=my-shop-2,times=2\""), "{text}");
+        assert!(
+            text.contains("client=my-shop\"") && text.contains("client=my-shop-2,times=2\""),
+            "{text}"
+        );
         crate::scenario::Scenario::read(&text, "session").expect("it has no mistake");
     }
 
@@ -396,11 +466,18 @@ mod tests {
     fn session_script_omits_removed_entries() {
         let mut script = SessionScript::new(7);
         script.add(Instant(1_000), ScriptEntry::Admin("create-topic orders".to_owned()));
-        let (before, size) = (script.full_document(Duration::from_secs(1)).text().to_owned(), script.size());
+        let (before, size) =
+            (script.full_document(Duration::from_secs(1)).text().to_owned(), script.size());
         let (id, keys) = ("c1".to_owned(), Document::from_entry("assign", vec!["orders-0"]));
-        script.add(Instant(2_000), ScriptEntry::Client { table: ClientTable::Consumers, id: id.clone(), number: 2, keys });
+        script.add(
+            Instant(2_000),
+            ScriptEntry::Client { table: ClientTable::Consumers, id: id.clone(), number: 2, keys },
+        );
         script.add(Instant(2_000), ScriptEntry::Close { id });
-        script.add(Instant(2_000), ScriptEntry::Fault { action: Document::from_entry("crash", "b1"), duration_key: None });
+        script.add(
+            Instant(2_000),
+            ScriptEntry::Fault { action: Document::from_entry("crash", "b1"), duration_key: None },
+        );
         assert_ne!(script.full_document(Duration::from_secs(1)).text().to_owned(), before);
         script.remove_from(Instant(2_000), size);
         assert_eq!(script.full_document(Duration::from_secs(1)).text().to_owned(), before);

@@ -1,8 +1,10 @@
-//! Writes session files. A session file stores every external input to a session, so that [`replay`](super::replay) can reproduce
-//! the session. The file also stores the events, so that any later release can show the session without simulating it.
+//! Writes session files. A session file stores every external input to a session, so that
+//! [`replay`](super::replay) can reproduce the session. The file also stores the events, so that
+//! any later release can show the session without simulating it.
 //!
-//! The body of the file (see [`container`](crate::trace::container)) is a list of [`SessionEntry`]s. The simulator's inputs appear in
-//! order, followed by the events that those inputs caused. The last entry marks the end of the session.
+//! The body of the file (see [`container`](crate::trace::container)) is a list of
+//! [`SessionEntry`]s. The simulator's inputs appear in order, followed by the events that those
+//! inputs caused. The last entry marks the end of the session.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -24,7 +26,8 @@ use crate::trace::revision;
 pub(super) const KIND: Kind = Kind { magic: b"TRIBSESS", format: 3 };
 /// Format 2 stores only the hashes of the events.
 pub(super) const FORMAT_2: Kind = Kind { format: 2, ..KIND };
-/// Format 1 has the same encoding as format 2, but its sessions create their topics without waiting for the brokers.
+/// Format 1 has the same encoding as format 2, but its sessions create their topics without waiting
+/// for the brokers.
 pub(super) const FORMAT_1: Kind = Kind { format: 1, ..KIND };
 
 /// The maximum size of a session file's body, in bytes. A replay loads the entire body into memory.
@@ -37,20 +40,23 @@ const FLUSH_BYTES: usize = 1 << 16;
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum SessionEntry {
     Input(WorldInput),
-    /// In formats 1 and 2, the hashes of the events that the preceding inputs caused, as computed by [`event_hash`].
+    /// In formats 1 and 2, the hashes of the events that the preceding inputs caused, as computed
+    /// by [`event_hash`].
     Checks(Vec<u32>),
     /// The final scenario text, which includes the names of all clients.
     End {
         text: String,
     },
-    /// The encoded events that the preceding inputs caused, each followed by the index of its `Source`.
+    /// The encoded events that the preceding inputs caused, each followed by the index of its
+    /// `Source`.
     Events(Bytes),
     /// The next entry in the table of the source locations that emitted events.
     Source {
         file: String,
         line: u32,
     },
-    /// The final contents of `RunStarted`, which include the clients and faults that were added during the session.
+    /// The final contents of `RunStarted`, which include the clients and faults that were added
+    /// during the session.
     Run(Box<RunFacts>),
 }
 
@@ -63,7 +69,8 @@ tagged_union!(SessionEntry, "part of a session", {
     5 Run(run),
 });
 
-/// Returns the hash that a replay uses to compare an event with the recorded session. `buffer` is scratch space.
+/// Returns the hash that a replay uses to compare an event with the recorded session. `buffer` is
+/// scratch space.
 pub(super) fn event_hash(event: &Event, buffer: &mut Vec<u8>) -> u32 {
     buffer.clear();
     event.put(buffer);
@@ -119,17 +126,19 @@ impl SessionWriter {
         }
         let next = u16::try_from(self.sources.len()).unwrap_or(u16::MAX);
         let index = self.sources.entry(std::ptr::from_ref(source).addr()).or_insert_with(|| {
-            SessionEntry::Source { file: source.file().to_owned(), line: source.line() }.put(&mut self.inputs);
+            SessionEntry::Source { file: source.file().to_owned(), line: source.line() }
+                .put(&mut self.inputs);
             next
         });
         event.put(&mut self.events);
         index.put(&mut self.events);
     }
 
-    /// Collects the simulator's new inputs. The writer must already have observed all events that the new inputs caused.
+    /// Collects the simulator's new inputs. The writer must already have observed all events that
+    /// the new inputs caused.
     pub(super) fn collect_inputs(&mut self, world: &mut World) {
-        // If only one input is pending, it is a count of the queue entries that the simulator has processed. Do not encode that
-        // count yet, because the simulator may still increment it.
+        // If only one input is pending, it is a count of the queue entries that the simulator has
+        // processed. Do not encode that count yet, because the simulator may still increment it.
         if world.input_count() > 1 {
             self.encode(world);
         }
@@ -140,11 +149,13 @@ impl SessionWriter {
 
     fn encode(&mut self, world: &mut World) {
         world.take_inputs(&mut self.new_inputs);
-        self.new_inputs.drain(..).for_each(|input| SessionEntry::Input(input).put(&mut self.inputs));
+        self.new_inputs
+            .drain(..)
+            .for_each(|input| SessionEntry::Input(input).put(&mut self.inputs));
     }
 
-    /// Writes the buffered inputs together with their events. Inputs are never written without their events, or vice
-    /// versa, so the file can always be replayed to its end.
+    /// Writes the buffered inputs together with their events. Inputs are never written without
+    /// their events, or vice versa, so the file can always be replayed to its end.
     fn write(&mut self, world: &mut World) {
         self.encode(world);
         SessionEntry::Events(std::mem::take(&mut self.events).into()).put(&mut self.inputs);
@@ -159,7 +170,12 @@ impl SessionWriter {
         }
     }
 
-    fn finish(mut self, world: &mut World, text: String, run: Option<RunFacts>) -> io::Result<RecordingExtent> {
+    fn finish(
+        mut self,
+        world: &mut World,
+        text: String,
+        run: Option<RunFacts>,
+    ) -> io::Result<RecordingExtent> {
         self.write(world);
         if let Some(error) = self.error {
             return Err(error);
@@ -170,20 +186,29 @@ impl SessionWriter {
         SessionEntry::End { text }.put(&mut self.inputs);
         self.file.write(&self.inputs)?;
         self.file.finish()?;
-        Ok(if self.is_full { RecordingExtent::Until(self.written_until) } else { RecordingExtent::Whole })
+        Ok(if self.is_full {
+            RecordingExtent::Until(self.written_until)
+        } else {
+            RecordingExtent::Whole
+        })
     }
 }
 
 impl Live {
-    /// Starts recording a session file. Call this method before [`Live::open`]. Returns an error if the file cannot be written.
+    /// Starts recording a session file. Call this method before [`Live::open`]. Returns an error if
+    /// the file cannot be written.
     ///
     /// # Panics
     ///
     /// Panics if the session was not created by [`Live::start_cluster`].
     pub fn record_session(&mut self, file: &Path) -> Result<(), String> {
         let mut writer = SessionWriter::create(file).map_err(|error| write_error(file, &error))?;
-        let startup_events = self.startup_events.as_ref().expect("recording must start before `Live::open` is called");
-        // The scenario must be the first entry, and observing an event can add an entry for its source location.
+        let startup_events = self
+            .startup_events
+            .as_ref()
+            .expect("recording must start before `Live::open` is called");
+        // The scenario must be the first entry, and observing an event can add an entry for its
+        // source location.
         writer.encode(&mut self.world);
         startup_events.iter().for_each(|(event, source)| writer.observe(event, source));
         writer.collect_inputs(&mut self.world);
@@ -191,8 +216,8 @@ impl Live {
         Ok(())
     }
 
-    /// Finishes the session file, if the session is being recorded. The session file is kept only if this method is called. Returns
-    /// an error if the file cannot be written.
+    /// Finishes the session file, if the session is being recorded. The session file is kept only
+    /// if this method is called. Returns an error if the file cannot be written.
     pub fn finish_recording(&mut self) -> Option<Result<RecordingExtent, String>> {
         self.observe_events(&mut |_| false);
         let writer = self.writer.take()?;

@@ -27,13 +27,15 @@ const ANY_LOSS: &str = "any-ack-durable";
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
     pub seed: u64,
-    /// The name of the failed check, or one of the [`RULES`](super::verdict::RULES), such as [`COUNTS`].
+    /// The name of the failed check, or one of the [`RULES`](super::verdict::RULES), such as
+    /// [`COUNTS`].
     pub check: &'static str,
     pub detail: String,
 }
 
 impl Failure {
-    /// Describes a failure of the run with `seed`, for example to shrink a failure that an earlier search found.
+    /// Describes a failure of the run with `seed`, for example to shrink a failure that an earlier
+    /// search found.
     #[must_use]
     pub fn new(seed: u64, check: &'static str, detail: impl Into<String>) -> Self {
         Self { seed, check, detail: detail.into() }
@@ -54,7 +56,8 @@ pub struct Loss {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Duplicates {
     pub seed: u64,
-    /// The number of duplicate records in the logs, excluding records that an application itself sent more than once.
+    /// The number of duplicate records in the logs, excluding records that an application itself
+    /// sent more than once.
     pub stored: u64,
     /// The number of records that a consumer group read again.
     pub read: u64,
@@ -113,32 +116,40 @@ pub struct Batch {
     pub failed: u64,
     /// All failures, sorted by seed.
     pub failures: Vec<Failure>,
-    /// The kinds of the failures, indexed by seed and check name. If a check failed several times for one seed, its failure kinds
-    /// are listed in the same order as its entries in `failures`. [`Batch::failures_with_kinds`] pairs each failure with its kind.
+    /// The kinds of the failures, indexed by seed and check name. If a check failed several times
+    /// for one seed, its failure kinds are listed in the same order as its entries in `failures`.
+    /// [`Batch::failures_with_kinds`] pairs each failure with its kind.
     pub failure_kinds: BTreeMap<(u64, &'static str), Vec<FailureKind>>,
-    /// The required parts of the test that runs did not exercise, such as an expected violation, each with its number of runs. A
-    /// finished search turns the parts that no run exercised into failures and clears this map.
+    /// The required parts of the test that runs did not exercise, such as an expected violation,
+    /// each with its number of runs. A finished search turns the parts that no run exercised into
+    /// failures and clears this map.
     pub unexercised: BTreeMap<(&'static str, FailureKind, String), u64>,
-    /// The entries of [`Verdict::not_tested`](crate::Verdict::not_tested), each with its number of runs.
+    /// The entries of [`Verdict::not_tested`](crate::Verdict::not_tested), each with its number of
+    /// runs.
     pub not_tested: BTreeMap<String, u64>,
-    /// The seed and the first entry of [`Verdict::doubts`](crate::Verdict::doubts) for each run that has any, sorted by seed.
+    /// The seed and the first entry of [`Verdict::doubts`](crate::Verdict::doubts) for each run
+    /// that has any, sorted by seed.
     pub doubts: Vec<(u64, String)>,
-    /// The runs that lost an acknowledged record but still passed, sorted by seed. A loss is not a failure if the configuration
-    /// does not guarantee durability or if the scenario expects the loss.
+    /// The runs that lost an acknowledged record but still passed, sorted by seed. A loss is not a
+    /// failure if the configuration does not guarantee durability or if the scenario expects the
+    /// loss.
     pub losses: Vec<Loss>,
     /// The seeds for which a send or another client call failed or never received a response.
     pub refusing: Vec<u64>,
     /// The runs in which records were stored or consumed more than once, sorted by seed.
     pub repeats: Vec<Duplicates>,
-    /// The longest client wait of each run, sorted by seed. A run is omitted if its longest wait was shorter than one second.
+    /// The longest client wait of each run, sorted by seed. A run is omitted if its longest wait
+    /// was shorter than one second.
     pub waits: Vec<Wait>,
-    /// The known Apache Kafka bugs that the runs triggered. Each bug maps to the lowest seed that triggered it and the number of
-    /// affected runs.
+    /// The known Apache Kafka bugs that the runs triggered. Each bug maps to the lowest seed that
+    /// triggered it and the number of affected runs.
     pub known: BTreeMap<KnownKafkaBug, (u64, u64)>,
-    /// The disks that were protected from random faults because each held the last in-sync replica of a partition.
+    /// The disks that were protected from random faults because each held the last in-sync replica
+    /// of a partition.
     pub spared: ProtectedDisks,
-    /// The coverage points that were reached. Each coverage point maps to the lowest seed that reached it and the number of runs
-    /// that reached it. Any entry of [`MARKS`] that is missing from this map was not tested.
+    /// The coverage points that were reached. Each coverage point maps to the lowest seed that
+    /// reached it and the number of runs that reached it. Any entry of [`MARKS`] that is missing
+    /// from this map was not tested.
     pub marks: BTreeMap<&'static CoveragePoint, (u64, u64)>,
     /// The total number of events in all runs.
     pub events: u64,
@@ -146,8 +157,8 @@ pub struct Batch {
     pub turns: u64,
     /// The counters, summed over all runs.
     pub counts: Counts,
-    /// The number of runs that ended one second after their random faults (`tail = "short"`). The checks at the end of a run count
-    /// only in the other runs.
+    /// The number of runs that ended one second after their random faults (`tail = "short"`). The
+    /// checks at the end of a run count only in the other runs.
     pub short_tails: u64,
     /// The number of entries that [`Batch::condense`] has removed from each list.
     pub omitted: RunCounts,
@@ -176,8 +187,8 @@ impl RunCounts {
     }
 }
 
-/// Runs a scenario with every seed in `seeds`, using all cores, and returns the combined results. Use [`run`](super::run) to
-/// reproduce a single run.
+/// Runs a scenario with every seed in `seeds`, using all cores, and returns the combined results.
+/// Use [`run`](super::run) to reproduce a single run.
 #[must_use]
 pub fn run_seeds(scenario: &Scenario, seeds: impl RangeBounds<u64>) -> Batch {
     Trial::new(scenario).run_seeds(seeds)
@@ -189,17 +200,27 @@ impl Batch {
     pub fn from_outcome(outcome: &Outcome) -> Self {
         let Outcome { seed, verdict, .. } = outcome;
         let seed = *seed;
-        let (untested, failures): (Vec<_>, Vec<_>) = verdict.failures.iter().partition(|failure| failure.depends_on_seed);
-        let is_loss_failure = |failure: &&FailureReason| failure.check == ANY_LOSS || failure.allowance() == Some(Allowance::Lost);
+        let (untested, failures): (Vec<_>, Vec<_>) =
+            verdict.failures.iter().partition(|failure| failure.depends_on_seed);
+        let is_loss_failure = |failure: &&FailureReason| {
+            failure.check == ANY_LOSS || failure.allowance() == Some(Allowance::Lost)
+        };
         let has_loss = verdict.lost_records > 0 && !failures.iter().any(is_loss_failure);
-        let losses =
-            has_loss.then(|| Loss { seed, records: verdict.lost_records, detail: describe_loss(outcome) }).into_iter().collect();
-        let disks = outcome.summary.faults.iter().filter(|fault| fault.effect.was_spared).count() as u64;
+        let losses = has_loss
+            .then(|| Loss { seed, records: verdict.lost_records, detail: describe_loss(outcome) })
+            .into_iter()
+            .collect();
+        let disks =
+            outcome.summary.faults.iter().filter(|fault| fault.effect.was_spared).count() as u64;
         let is_protected = disks > 0;
-        let known_bugs: BTreeSet<_> = verdict.violations.iter().filter_map(crate::check::Violation::known_bug).collect();
+        let known_bugs: BTreeSet<_> =
+            verdict.violations.iter().filter_map(crate::check::Violation::known_bug).collect();
         let Counts { failed, unknown, failed_calls, dropped_by_aborts, .. } = outcome.counts;
         let is_rejecting = failed - dropped_by_aborts + unknown + failed_calls > 0;
-        let (stored, read) = (verdict.duplicate_records, outcome.account.as_ref().map_or(0, ClientSummary::reread_records));
+        let (stored, read) = (
+            verdict.duplicate_records,
+            outcome.account.as_ref().map_or(0, ClientSummary::reread_records),
+        );
         let longest = outcome.account.as_ref().and_then(ClientSummary::longest_wait);
         let mut batch = Self {
             seeds: 1,
@@ -208,16 +229,33 @@ impl Batch {
             lengths: failures.first().map(|_| (seed, outcome.summary.events)).into_iter().collect(),
             failures: Vec::new(),
             failure_kinds: BTreeMap::new(),
-            unexercised: untested.iter().map(|it| ((it.check, it.kind.clone(), it.detail.clone()), 1)).collect(),
+            unexercised: untested
+                .iter()
+                .map(|it| ((it.check, it.kind.clone(), it.detail.clone()), 1))
+                .collect(),
             not_tested: verdict.not_tested.iter().map(|text| (text.clone(), 1)).collect(),
             doubts: verdict.doubts.first().map(|doubt| (seed, doubt.clone())).into_iter().collect(),
             losses,
             refusing: is_rejecting.then_some(seed).into_iter().collect(),
-            repeats: (stored + read > 0).then_some(Duplicates { seed, stored, read }).into_iter().collect(),
-            waits: longest.map(|(length, detail)| Wait { seed, length, detail }).into_iter().collect(),
+            repeats: (stored + read > 0)
+                .then_some(Duplicates { seed, stored, read })
+                .into_iter()
+                .collect(),
+            waits: longest
+                .map(|(length, detail)| Wait { seed, length, detail })
+                .into_iter()
+                .collect(),
             known: known_bugs.into_iter().map(|fault| (fault, (seed, 1))).collect(),
-            spared: ProtectedDisks { disks, runs: u64::from(is_protected), first: is_protected.then_some(seed) },
-            marks: outcome.marks.iter().map(|coverage_point| (*coverage_point, (seed, 1))).collect(),
+            spared: ProtectedDisks {
+                disks,
+                runs: u64::from(is_protected),
+                first: is_protected.then_some(seed),
+            },
+            marks: outcome
+                .marks
+                .iter()
+                .map(|coverage_point| (*coverage_point, (seed, 1)))
+                .collect(),
             events: outcome.summary.events,
             turns: outcome.summary.turns,
             counts: outcome.counts,
@@ -230,22 +268,25 @@ impl Batch {
         batch
     }
 
-    /// Appends a failure and records its kind. The caller is responsible for updating [`Batch::failed`].
+    /// Appends a failure and records its kind. The caller is responsible for updating
+    /// [`Batch::failed`].
     pub fn add_failure(&mut self, failure: Failure, kind: FailureKind) {
         self.failure_kinds.entry((failure.seed, failure.check)).or_default().push(kind);
         self.failures.push(failure);
     }
 
-    /// Returns each failure with its kind. A failure has no kind if it was added directly to [`Batch::failures`] or was read from a
-    /// results file that stores no kinds.
+    /// Returns each failure with its kind. A failure has no kind if it was added directly to
+    /// [`Batch::failures`] or was read from a results file that stores no kinds.
     pub fn failures_with_kinds(&self) -> impl Iterator<Item = (&Failure, Option<&FailureKind>)> {
-        let mut remaining: BTreeMap<_, _> = self.failure_kinds.iter().map(|(key, kinds)| (*key, kinds.iter())).collect();
-        self.failures
-            .iter()
-            .map(move |failure| (failure, remaining.get_mut(&(failure.seed, failure.check)).and_then(Iterator::next)))
+        let mut remaining: BTreeMap<_, _> =
+            self.failure_kinds.iter().map(|(key, kinds)| (*key, kinds.iter())).collect();
+        self.failures.iter().map(move |failure| {
+            (failure, remaining.get_mut(&(failure.seed, failure.check)).and_then(Iterator::next))
+        })
     }
 
-    /// Adds the results of another batch. Call [`Batch::sort`] afterward to restore the order of the lists.
+    /// Adds the results of another batch. Call [`Batch::sort`] afterward to restore the order of
+    /// the lists.
     pub fn add(&mut self, other: &Self) {
         let Self {
             seeds,
@@ -278,15 +319,24 @@ impl Batch {
         for (key, kinds) in &other.failure_kinds {
             failure_kinds.entry(*key).or_default().extend(kinds.iter().cloned());
         }
-        other.unexercised.iter().for_each(|(part, runs)| *unexercised.entry(part.clone()).or_default() += runs);
-        other.not_tested.iter().for_each(|(part, runs)| *not_tested.entry(part.clone()).or_default() += runs);
+        other
+            .unexercised
+            .iter()
+            .for_each(|(part, runs)| *unexercised.entry(part.clone()).or_default() += runs);
+        other
+            .not_tested
+            .iter()
+            .for_each(|(part, runs)| *not_tested.entry(part.clone()).or_default() += runs);
         doubts.extend(other.doubts.iter().cloned());
         losses.extend(other.losses.iter().cloned());
         rejecting.extend(&other.refusing);
         duplicates.extend(&other.repeats);
         waits.extend(other.waits.iter().cloned());
         other.known.iter().for_each(|(fault, runs)| add_runs(known_bugs.entry(*fault), *runs));
-        other.marks.iter().for_each(|(coverage_point, runs)| add_runs(marks.entry(*coverage_point), *runs));
+        other
+            .marks
+            .iter()
+            .for_each(|(coverage_point, runs)| add_runs(marks.entry(*coverage_point), *runs));
         spared.disks += other.spared.disks;
         spared.runs += other.spared.runs;
         spared.first = spared.first.into_iter().chain(other.spared.first).min();
@@ -297,16 +347,30 @@ impl Batch {
         *omitted = omitted.plus(other.omitted);
     }
 
-    /// Returns the number of runs that belong in each list, including those that [`Batch::condense`] has removed.
+    /// Returns the number of runs that belong in each list, including those that
+    /// [`Batch::condense`] has removed.
     #[must_use]
     pub fn run_counts(&self) -> RunCounts {
-        let lengths = [self.doubts.len(), self.losses.len(), self.refusing.len(), self.repeats.len(), self.waits.len()];
+        let lengths = [
+            self.doubts.len(),
+            self.losses.len(),
+            self.refusing.len(),
+            self.repeats.len(),
+            self.waits.len(),
+        ];
         let [doubts, losses, rejecting, duplicates, waits] = lengths.map(|length| length as u64);
-        self.omitted.plus(RunCounts { doubts, losses, refusing: rejecting, repeats: duplicates, waits })
+        self.omitted.plus(RunCounts {
+            doubts,
+            losses,
+            refusing: rejecting,
+            repeats: duplicates,
+            waits,
+        })
     }
 
-    /// Reduces each list of runs that did not fail to its worst run, and [`Batch::done`] to its lowest seed. The size of the batch
-    /// then depends only on its failures. Among equally bad runs, the one with the lowest seed is kept.
+    /// Reduces each list of runs that did not fail to its worst run, and [`Batch::done`] to its
+    /// lowest seed. The size of the batch then depends only on its failures. Among equally bad
+    /// runs, the one with the lowest seed is kept.
     pub fn condense(&mut self) {
         /// Keeps the entry with the lowest key, and returns the number of removed entries.
         fn keep_min<T, K: Ord>(list: &mut Vec<T>, key: impl Fn(&T) -> K) -> u64 {
@@ -319,13 +383,16 @@ impl Batch {
             doubts: keep_min(&mut self.doubts, |(seed, _)| *seed),
             losses: keep_min(&mut self.losses, |loss| (Reverse(loss.records), loss.seed)),
             refusing: keep_min(&mut self.refusing, |seed| *seed),
-            repeats: keep_min(&mut self.repeats, |duplicates| (Reverse(duplicates.stored + duplicates.read), duplicates.seed)),
+            repeats: keep_min(&mut self.repeats, |duplicates| {
+                (Reverse(duplicates.stored + duplicates.read), duplicates.seed)
+            }),
             waits: keep_min(&mut self.waits, |wait| (Reverse(wait.length), wait.seed)),
         });
         self.done = self.done.first().copied().into_iter().collect();
     }
 
-    /// Sorts the lists by seed. Sorting is needed because results arrive in the order in which threads and machines finish.
+    /// Sorts the lists by seed. Sorting is needed because results arrive in the order in which
+    /// threads and machines finish.
     pub fn sort(&mut self) {
         self.failures.sort_by_key(|failure| failure.seed);
         self.losses.sort_by_key(|loss| loss.seed);
@@ -340,13 +407,16 @@ impl Batch {
         MARKS.iter().filter(|coverage_point| !self.marks.contains_key(coverage_point))
     }
 
-    /// Groups the failures by check and [`FailureKind`]. Failures without a recorded kind are grouped by check alone.
+    /// Groups the failures by check and [`FailureKind`]. Failures without a recorded kind are
+    /// grouped by check alone.
     #[must_use]
     pub fn kinds(&self) -> Vec<Kind<'_>> {
         let mut kinds: BTreeMap<_, (BTreeSet<u64>, Kind<'_>)> = BTreeMap::new();
         for (failure, failure_kind) in self.failures_with_kinds() {
             let events = self.lengths.get(&failure.seed).copied().unwrap_or(u64::MAX);
-            let new = || (BTreeSet::new(), Kind { shortest: failure, kind: failure_kind, events, count: 0 });
+            let new = || {
+                (BTreeSet::new(), Kind { shortest: failure, kind: failure_kind, events, count: 0 })
+            };
             let (seeds, kind) = kinds.entry((failure.check, failure_kind)).or_insert_with(new);
             kind.count += usize::from(seeds.insert(failure.seed));
             if events < kind.events {
@@ -356,20 +426,22 @@ impl Batch {
         kinds.into_values().map(|(_, kind)| kind).collect()
     }
 
-    /// Returns the number of runs that the conclusion reports for `group`. The conclusion names a violated check only once, so its
-    /// number covers every kind of violation of that check.
+    /// Returns the number of runs that the conclusion reports for `group`. The conclusion names a
+    /// violated check only once, so its number covers every kind of violation of that check.
     pub(super) fn runs_in_conclusion(&self, group: &Kind<'_>) -> usize {
-        let is_violation = |kind: Option<&FailureKind>| matches!(kind, None | Some(FailureKind::Violation(_)));
+        let is_violation =
+            |kind: Option<&FailureKind>| matches!(kind, None | Some(FailureKind::Violation(_)));
         if !is_violation(group.kind) {
             return group.count;
         }
-        let violations =
-            self.failures_with_kinds().filter(|(failure, kind)| failure.check == group.shortest.check && is_violation(*kind));
+        let violations = self
+            .failures_with_kinds()
+            .filter(|(failure, kind)| failure.check == group.shortest.check && is_violation(*kind));
         violations.map(|(failure, _)| failure.seed).collect::<BTreeSet<_>>().len()
     }
 
-    /// Adds a [`FailureKind::NothingTested`] failure, because a check that was never exercised must not count as passed. `reason`
-    /// states what did not happen.
+    /// Adds a [`FailureKind::NothingTested`] failure, because a check that was never exercised must
+    /// not count as passed. `reason` states what did not happen.
     #[doc(hidden)]
     pub fn add_untested(&mut self, first_seed: u64, check: &'static str, reason: &str) {
         let detail = format!("{reason}, so nothing was tested");
@@ -385,11 +457,13 @@ impl Batch {
         }
     }
 
-    /// Removes the parts of the test that some runs did not exercise, and returns a batch with a failure for each part that no run
-    /// exercised. A batch that has other failures may have been stopped early, so it gets no such failure.
+    /// Removes the parts of the test that some runs did not exercise, and returns a batch with a
+    /// failure for each part that no run exercised. A batch that has other failures may have been
+    /// stopped early, so it gets no such failure.
     #[doc(hidden)]
     pub fn take_untested(&mut self) -> Self {
-        let (mut untested, seed) = (Self::default(), self.done.first().copied().unwrap_or_default());
+        let (mut untested, seed) =
+            (Self::default(), self.done.first().copied().unwrap_or_default());
         for ((check, kind, detail), runs) in std::mem::take(&mut self.unexercised) {
             if runs == self.seeds && self.failed == 0 {
                 untested.add_failure(Failure { seed, check, detail }, kind);
@@ -403,28 +477,43 @@ impl Batch {
     #[must_use]
     pub fn failures_by_check(&self) -> Vec<CheckFailures<'_>> {
         let mut by_check: BTreeMap<&str, CheckFailures<'_>> = BTreeMap::new();
-        // One seed can fail the same check several times, once for each unexpected counter value. Failures are sorted by seed, so
-        // comparing with the previous seed avoids counting a seed twice.
+        // One seed can fail the same check several times, once for each unexpected counter value.
+        // Failures are sorted by seed, so comparing with the previous seed avoids counting a seed
+        // twice.
         let mut last_seeds: BTreeMap<&str, u64> = BTreeMap::new();
         for failure in &self.failures {
             let is_new = last_seeds.insert(failure.check, failure.seed) != Some(failure.seed);
-            by_check.entry(failure.check).or_insert(CheckFailures { first: failure, count: 0 }).count += usize::from(is_new);
+            by_check
+                .entry(failure.check)
+                .or_insert(CheckFailures { first: failure, count: 0 })
+                .count += usize::from(is_new);
         }
         by_check.into_values().collect()
     }
 
-    /// Returns the throughput in events per second and in simulator inputs per second. `wall` is the real time that the runs took.
+    /// Returns the throughput in events per second and in simulator inputs per second. `wall` is
+    /// the real time that the runs took.
     #[must_use]
     pub fn rates(&self, wall: Duration) -> (u64, u64) {
-        let rate = |count: u64| u64::try_from(u128::from(count) * 1_000_000 / u128::from(wall.0.max(1))).unwrap_or(u64::MAX);
+        let rate = |count: u64| {
+            u64::try_from(u128::from(count) * 1_000_000 / u128::from(wall.0.max(1)))
+                .unwrap_or(u64::MAX)
+        };
         (rate(self.events), rate(self.turns))
     }
 }
 
 /// Describes how a run lost its first acknowledged record.
 fn describe_loss(outcome: &Outcome) -> String {
-    let violation = outcome.check(ANY_LOSS).filter(|check| check.status == Status::Violated).map(|check| &check.detail);
-    let mut lost = outcome.account.iter().flat_map(|client_summary| &client_summary.producers).flat_map(|producer| &producer.lost);
+    let violation = outcome
+        .check(ANY_LOSS)
+        .filter(|check| check.status == Status::Violated)
+        .map(|check| &check.detail);
+    let mut lost = outcome
+        .account
+        .iter()
+        .flat_map(|client_summary| &client_summary.producers)
+        .flat_map(|producer| &producer.lost);
     violation.or_else(|| lost.next().map(|lost| &lost.why)).cloned().unwrap_or_default()
 }
 

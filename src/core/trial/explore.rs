@@ -1,7 +1,8 @@
 //! Distributes seeds across all cores. Each run is a separate simulation on a single thread.
 //!
-//! Invariant: a seed's result does not depend on other seeds, the number of threads or thread scheduling. Runs start in ascending
-//! seed order, so stopping at the first failure finds the same lowest failing seed with any number of threads.
+//! Invariant: a seed's result does not depend on other seeds, the number of threads or thread
+//! scheduling. Runs start in ascending seed order, so stopping at the first failure finds the same
+//! lowest failing seed with any number of threads.
 
 use std::ops::{Bound, ControlFlow, Range, RangeBounds};
 use std::panic::resume_unwind;
@@ -20,7 +21,8 @@ pub struct Plan {
     pub shard: Shard,
 }
 
-/// A subset of a seed range. The range is divided round-robin into `of` shards, and `index` is the zero-based number of this shard.
+/// A subset of a seed range. The range is divided round-robin into `of` shards, and `index` is the
+/// zero-based number of this shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Shard {
     pub index: u64,
@@ -79,12 +81,19 @@ pub fn seed_range(seeds: impl RangeBounds<u64>) -> Range<u64> {
     start..end.expect("a range of seeds must end before u64::MAX, as 0..100 does")
 }
 
-/// Calls `run` in parallel for every seed in `plan`, and passes each result to `on_result` on the calling thread in order of completion.
+/// Calls `run` in parallel for every seed in `plan`, and passes each result to `on_result` on the
+/// calling thread in order of completion.
 ///
-/// If `on_result` returns `ControlFlow::Break`, no new runs start, but the runs in progress still deliver their results.
-pub fn explore<R: Send>(plan: &Plan, run: impl Fn(u64) -> R + Sync, mut on_result: impl FnMut(u64, R) -> ControlFlow<()>) {
+/// If `on_result` returns `ControlFlow::Break`, no new runs start, but the runs in progress still
+/// deliver their results.
+pub fn explore<R: Send>(
+    plan: &Plan,
+    run: impl Fn(u64) -> R + Sync,
+    mut on_result: impl FnMut(u64, R) -> ControlFlow<()>,
+) {
     let (next, is_stopped) = (AtomicU64::new(0), AtomicBool::new(false));
-    let jobs = plan.jobs.clamp(1, JOBS_MAX).min(usize::try_from(plan.count()).unwrap_or(JOBS_MAX).max(1));
+    let jobs =
+        plan.jobs.clamp(1, JOBS_MAX).min(usize::try_from(plan.count()).unwrap_or(JOBS_MAX).max(1));
     if jobs == 1 {
         // Avoid spawning a thread, because threads are not available in a browser.
         for number in 0..plan.count() {
@@ -101,8 +110,9 @@ pub fn explore<R: Send>(plan: &Plan, run: impl Fn(u64) -> R + Sync, mut on_resul
             let results = results.clone();
             let (next, is_stopped, run) = (&next, &is_stopped, &run);
             scope.spawn(move || {
-                // Check the stop flag before taking the next seed from the shared counter. A worker then runs every seed that it
-                // takes, so stopping leaves no gaps in the tested seeds.
+                // Check the stop flag before taking the next seed from the shared counter. A worker
+                // then runs every seed that it takes, so stopping leaves no gaps in the tested
+                // seeds.
                 while !is_stopped.load(Ordering::SeqCst) {
                     let number = next.fetch_add(1, Ordering::SeqCst);
                     if number >= plan.count() {
@@ -117,7 +127,8 @@ pub fn explore<R: Send>(plan: &Plan, run: impl Fn(u64) -> R + Sync, mut on_resul
             })
         });
         let workers = workers.collect::<Vec<_>>();
-        // The loop below ends when all senders have been dropped, and this is the only sender outside the workers.
+        // The loop below ends when all senders have been dropped, and this is the only sender
+        // outside the workers.
         drop(results);
         for (seed, result) in receiver {
             if on_result(seed, result).is_break() {

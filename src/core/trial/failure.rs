@@ -13,8 +13,9 @@ use crate::scenario::Scenario;
 
 /// A failed test, together with the scenario that reproduces the failure.
 ///
-/// `Display` and `Debug` print the same report: the check, what went wrong, the most severe incident, the scenario if it was shrunk,
-/// and a command that replays the run. Any test function can return this type as its error.
+/// `Display` and `Debug` print the same report: the check, what went wrong, the most severe
+/// incident, the scenario if it was shrunk, and a command that replays the run. Any test function
+/// can return this type as its error.
 pub struct TestFailure(Box<Details>);
 
 struct Details {
@@ -47,8 +48,8 @@ impl TestFailure {
         &self.0.diagnosis
     }
 
-    /// Returns a command that replays the run step by step. Returns `None` if nothing was tested, if a service got stuck, or if the
-    /// file could not be written.
+    /// Returns a command that replays the run step by step. Returns `None` if nothing was tested,
+    /// if a service got stuck, or if the file could not be written.
     #[must_use]
     pub fn command(&self) -> Option<&str> {
         self.0.command.as_deref()
@@ -57,27 +58,40 @@ impl TestFailure {
 
 #[doc(hidden)]
 impl TestFailure {
-    /// Creates a report without a replay command. `runs` says which runs failed, and is `None` if nothing was tested.
+    /// Creates a report without a replay command. `runs` says which runs failed, and is `None` if
+    /// nothing was tested.
     pub fn new(failure: Failure, runs: Option<String>, scenario: Scenario) -> Self {
-        Self(Box::new(Details { failure, runs, scenario, introduction: None, command: None, diagnosis: Diagnosis::default() }))
+        Self(Box::new(Details {
+            failure,
+            runs,
+            scenario,
+            introduction: None,
+            command: None,
+            diagnosis: Diagnosis::default(),
+        }))
     }
 
     /// Includes the scenario's text in the report.
     pub fn showing_scenario(mut self, is_shrunk: bool) -> Self {
-        self.0.introduction = Some(if is_shrunk { "This shrunk scenario" } else { "This scenario" });
+        self.0.introduction =
+            Some(if is_shrunk { "This shrunk scenario" } else { "This scenario" });
         self
     }
 
-    /// Saves the scenario and the trace of its run, and adds the command that opens the trace at the failure. `run` must apply the
-    /// test's custom checks and services.
+    /// Saves the scenario and the trace of its run, and adds the command that opens the trace at
+    /// the failure. `run` must apply the test's custom checks and services.
     #[track_caller]
     pub fn with_replay(mut self, run: &dyn Fn(&Scenario) -> Outcome) -> Self {
         let Details { failure, scenario, command, diagnosis, .. } = &mut *self.0;
         let mut outcome = run(scenario);
-        let reason = outcome.verdict.failures.iter().find(|reason| reason.check == failure.check).cloned();
+        let reason =
+            outcome.verdict.failures.iter().find(|reason| reason.check == failure.check).cloned();
         match &reason {
             Some(reason) => failure.detail.clone_from(&reason.detail),
-            None => failure.detail += " (the failure did not occur again in a replay, so the test may not be deterministic)",
+            None => {
+                failure.detail += " (the failure did not occur again in a replay, so the test may \
+                                   not be deterministic)"
+            }
         }
         if check_info(failure.check).is_none()
             && outcome.check(failure.check).is_some()
@@ -87,8 +101,11 @@ impl TestFailure {
             outcome = run(scenario);
         }
         *diagnosis = Diagnosis::from_outcome(scenario, &outcome);
-        let step = reason.and_then(|reason| reason.step).or(outcome.events().last().map(|event| event.step));
-        if let Some((file, trace)) = test_output::file(Location::caller(), failure.check, "trace").zip(outcome.trace)
+        let step = reason
+            .and_then(|reason| reason.step)
+            .or(outcome.events().last().map(|event| event.step));
+        if let Some((file, trace)) =
+            test_output::file(Location::caller(), failure.check, "trace").zip(outcome.trace)
             && std::fs::write(file.with_extension("toml"), &scenario.text).is_ok()
             && trace.write(&file).is_ok()
         {
@@ -104,12 +121,21 @@ impl fmt::Display for TestFailure {
         write!(f, "{}: {}", failure.check, shown(&failure.detail))?;
         let Some(count) = runs else { return Ok(()) };
         let command = command.as_ref().map(|command| format!("\n  {command}")).unwrap_or_default();
-        let incident = diagnosis.incidents.first().map(|worst| format!("\n\nMost severe incident: {worst}\n")).unwrap_or_default();
+        let incident = diagnosis
+            .incidents
+            .first()
+            .map(|worst| format!("\n\nMost severe incident: {worst}\n"))
+            .unwrap_or_default();
         if let Some(introduction) = introduction {
             let text = scenario.text.trim_end();
-            write!(f, "{incident}\n{count}. {introduction} reproduces the failure:\n\n{text}\n\nTo replay the run:{command}")?;
+            write!(
+                f,
+                "{incident}\n{count}. {introduction} reproduces the failure:\n\n{text}\n\n\
+                 To replay the run:{command}"
+            )?;
         } else {
-            // The replay command must not be at the end of the message, because proptest appends a period to the message.
+            // The replay command must not be at the end of the message, because proptest appends a
+            // period to the message.
             write!(f, "{command}{incident}\n{count}")?;
         }
         Ok(())

@@ -1,6 +1,7 @@
 //! Runs scenarios, checks the runs and compares the results with each scenario's expectation.
 //!
-//! Use [`run`] for one seed, [`run_seeds`](batch::run_seeds) for many seeds, and [`Trial`] for either with additional options.
+//! Use [`run`] for one seed, [`run_seeds`](batch::run_seeds) for many seeds, and [`Trial`] for
+//! either with additional options.
 //!
 //! | module | purpose |
 //! |---|---|
@@ -60,13 +61,14 @@ pub struct Outcome {
     pub summary: RunSummary,
     /// A hash of all events in the run.
     pub hash: u64,
-    /// The results of the built-in checks in the order of [`CLAIMS`](crate::check::CLAIMS), followed by the results of the custom
-    /// checks.
+    /// The results of the built-in checks in the order of [`CLAIMS`](crate::check::CLAIMS),
+    /// followed by the results of the custom checks.
     pub checks: Vec<CheckResult>,
     pub counts: Counts,
     /// The number of acknowledged records affected by the run's first data loss.
     pub lost_records: u64,
-    /// The number of duplicate records in the logs, excluding records that an application itself sent more than once.
+    /// The number of duplicate records in the logs, excluding records that an application itself
+    /// sent more than once.
     pub stored_again: u64,
     /// The time that partitions spent without a consumer, for each consumer group.
     pub idle_times: Vec<IdleTime>,
@@ -74,14 +76,16 @@ pub struct Outcome {
     pub account: Option<ClientSummary>,
     /// The recorded events, unless recording was disabled with [`Trial::keep_trace`].
     pub trace: Option<Trace>,
-    /// The scenario, if the trace was kept and the scenario alone reproduces the run. [`Outcome::explain`] reruns this scenario
-    /// with other settings.
+    /// The scenario, if the trace was kept and the scenario alone reproduces the run.
+    /// [`Outcome::explain`] reruns this scenario with other settings.
     pub scenario: Option<Box<Scenario>>,
     /// Whether the run passed and why, and what it did not test.
     pub verdict: Verdict,
-    /// Whether the run met its expectation, or `None` if no expectation applies. See [`Verdict::met`].
+    /// Whether the run met its expectation, or `None` if no expectation applies. See
+    /// [`Verdict::met`].
     pub met: Option<bool>,
-    /// The coverage points that the run reached. Coverage is collected only for runs that are part of a [`batch`].
+    /// The coverage points that the run reached. Coverage is collected only for runs that are part
+    /// of a [`batch`].
     pub marks: Vec<&'static CoveragePoint>,
     /// One message for each counter that does not meet the expectation.
     pub miscounts: Vec<String>,
@@ -90,14 +94,15 @@ pub struct Outcome {
 }
 
 impl Outcome {
-    /// Returns the result of a check such as `acks-all-durable`, or `None` if no check has that name.
-    /// [`CLAIMS`](crate::check::CLAIMS) lists the built-in checks.
+    /// Returns the result of a check such as `acks-all-durable`, or `None` if no check has that
+    /// name. [`CLAIMS`](crate::check::CLAIMS) lists the built-in checks.
     #[must_use]
     pub fn check(&self, name: &str) -> Option<&CheckResult> {
         self.checks.iter().find(|check| check.name == name)
     }
 
-    /// Returns all events in order. The slice is empty if recording was disabled with [`Trial::keep_trace`].
+    /// Returns all events in order. The slice is empty if recording was disabled with
+    /// [`Trial::keep_trace`].
     #[must_use]
     pub fn events(&self) -> &[Event] {
         self.trace.as_ref().map_or(&[], |trace| &trace.events)
@@ -105,8 +110,9 @@ impl Outcome {
 
     /// Runs a custom check on the recorded events.
     ///
-    /// The `check` closure receives every event in order and can keep state in captured variables. The first error that the closure
-    /// returns becomes the violation. If recording was disabled with [`Trial::keep_trace`], the status is [`Status::NotExercised`].
+    /// The `check` closure receives every event in order and can keep state in captured variables.
+    /// The first error that the closure returns becomes the violation. If recording was disabled
+    /// with [`Trial::keep_trace`], the status is [`Status::NotExercised`].
     ///
     /// ```
     /// use tribunal::{Duration, Fact, Scenario, Status, WorldFact};
@@ -121,26 +127,35 @@ impl Outcome {
     /// # Ok::<(), tribunal::ScenarioError>(())
     /// ```
     #[must_use]
-    pub fn check_events(&self, name: &'static str, mut check: impl FnMut(&Event) -> Result<(), String>) -> CheckResult {
+    pub fn check_events(
+        &self,
+        name: &'static str,
+        mut check: impl FnMut(&Event) -> Result<(), String>,
+    ) -> CheckResult {
         let events = self.events();
-        let violation = events.iter().find_map(|event| check(event).err().map(|detail| (event.step, detail)));
+        let violation =
+            events.iter().find_map(|event| check(event).err().map(|detail| (event.step, detail)));
         match violation {
-            Some((step, detail)) => CheckResult::new(name, Status::Violated, detail).with_step(step),
-            None if events.is_empty() => CheckResult::new(name, Status::NotExercised, "no events were recorded"),
+            Some((step, detail)) => {
+                CheckResult::new(name, Status::Violated, detail).with_step(step)
+            }
+            None if events.is_empty() => {
+                CheckResult::new(name, Status::NotExercised, "no events were recorded")
+            }
             None => CheckResult::new(name, Status::Ok, format!("events: {}", events.len())),
         }
     }
 }
 
-/// Runs a scenario with one seed, records the events and evaluates all checks. The same scenario and seed produce the same outcome
-/// on every machine.
+/// Runs a scenario with one seed, records the events and evaluates all checks. The same scenario
+/// and seed produce the same outcome on every machine.
 #[must_use]
 pub fn run(scenario: &Scenario, seed: u64) -> Outcome {
     Trial::new(scenario).run(seed)
 }
 
-/// Runs a scenario, passes every event to `record` and evaluates the checks. The caller fills in the outcome's hash and trace, so
-/// that batch runs can avoid computing them.
+/// Runs a scenario, passes every event to `record` and evaluates the checks. The caller fills in
+/// the outcome's hash and trace, so that batch runs can avoid computing them.
 fn run_and_evaluate(
     scenario: &Scenario,
     run: &RunOptions,
@@ -156,12 +171,19 @@ fn run_and_evaluate(
         custom_checks.observe(event, &mut checks);
     };
     let summary = host::run(scenario, run, &mut observe);
-    let (custom_results, client_summary) = (custom_checks.finish(&checks), checks.client_summary().unwrap_or_default());
-    Outcome::from_checks(&sampled, (run.seed, summary), (checks, custom_results, client_summary), ServiceCode::Provided(&[]))
+    let (custom_results, client_summary) =
+        (custom_checks.finish(&checks), checks.client_summary().unwrap_or_default());
+    Outcome::from_checks(
+        &sampled,
+        (run.seed, summary),
+        (checks, custom_results, client_summary),
+        ServiceCode::Provided(&[]),
+    )
 }
 
 impl Outcome {
-    /// Finishes the checks of a run and evaluates its verdict. The outcome has neither a hash nor a trace.
+    /// Finishes the checks of a run and evaluates its verdict. The outcome has neither a hash nor a
+    /// trace.
     #[doc(hidden)]
     pub fn from_checks(
         scenario: &Scenario,
@@ -169,9 +191,11 @@ impl Outcome {
         (checks, custom_results, client_summary): (Checks, Vec<CheckResult>, ClientSummary),
         services: ServiceCode<'_>,
     ) -> Self {
-        let (counts, idle_times, names) = (*checks.counts(), checks.idle_times(), checks.names().clone());
+        let (counts, idle_times, names) =
+            (*checks.counts(), checks.idle_times(), checks.names().clone());
         let (lost_records, duplicates) = (checks.lost_records(), checks.duplicate_records());
-        let CheckReport { results: mut checks, violations, open_questions, .. } = checks.into_report();
+        let CheckReport { results: mut checks, violations, open_questions, .. } =
+            checks.into_report();
         checks.extend(custom_results);
         let evidence = RunEvidence {
             scenario,
@@ -212,38 +236,57 @@ impl Outcome {
         let not_binding = verdict.failures.iter().filter(|failure| !failure.is_binding);
         let not_binding = not_binding.map(|failure| {
             format!(
-                "{}, but the scenario declares no expected result, so this counts as a failure only with --strict",
+                "{}, but the scenario declares no expected result, so this counts as a failure \
+                 only with --strict",
                 failure.summary
             )
         });
-        Self { met: verdict.met(), warnings: verdict.all_warnings().cloned().chain(not_binding).collect(), verdict, ..self }
+        Self {
+            met: verdict.met(),
+            warnings: verdict.all_warnings().cloned().chain(not_binding).collect(),
+            verdict,
+            ..self
+        }
     }
 }
 
-/// Returns whether the check results and counters meet the scenario's expectation, or `None` if the scenario has no expectation for
-/// its current settings. This function compares only the checks and counters. Use [`Verdict::from_run`] to apply all rules.
+/// Returns whether the check results and counters meet the scenario's expectation, or `None` if the
+/// scenario has no expectation for its current settings. This function compares only the checks and
+/// counters. Use [`Verdict::from_run`] to apply all rules.
 #[must_use]
 pub fn evaluate(scenario: &Scenario, checks: &[CheckResult], counts: &Counts) -> Option<bool> {
-    scenario.expectation().map(|expectation| is_met(expectation, checks) && count_mismatches(scenario, counts).is_empty())
+    scenario.expectation().map(|expectation| {
+        is_met(expectation, checks) && count_mismatches(scenario, counts).is_empty()
+    })
 }
 
-/// Returns a message such as `elections is 3, expected <= 2` for each counter that does not meet the expectation.
+/// Returns a message such as `elections is 3, expected <= 2` for each counter that does not meet
+/// the expectation.
 #[must_use]
 pub fn count_mismatches(scenario: &Scenario, counts: &Counts) -> Vec<String> {
     verdict::unmet_counts(scenario, counts).map(|(_, detail)| detail).collect()
 }
 
-/// Returns the violations that the scenario does not expect. `tribunal explore` counts any run with such a violation as failed.
-pub fn failures<'a>(scenario: &Scenario, checks: &'a [CheckResult]) -> impl Iterator<Item = &'a CheckResult> {
+/// Returns the violations that the scenario does not expect. `tribunal explore` counts any run with
+/// such a violation as failed.
+pub fn failures<'a>(
+    scenario: &Scenario,
+    checks: &'a [CheckResult],
+) -> impl Iterator<Item = &'a CheckResult> {
     let allowed = scenario.expectation().map(Expectation::allowed_violations).unwrap_or_default();
-    checks.iter().filter(move |check| check.decides && is_violated(check) && !allowed.contains(check.name))
+    checks
+        .iter()
+        .filter(move |check| check.decides && is_violated(check) && !allowed.contains(check.name))
 }
 
-/// Returns whether every expected violation occurred and no unexpected violation affects the verdict.
+/// Returns whether every expected violation occurred and no unexpected violation affects the
+/// verdict.
 fn is_met(expectation: &Expectation, checks: &[CheckResult]) -> bool {
-    let occurred = |name: &String| checks.iter().any(|check| check.name == name && is_violated(check));
+    let occurred =
+        |name: &String| checks.iter().any(|check| check.name == name && is_violated(check));
     let allowed = expectation.allowed_violations();
-    let holds = |check: &CheckResult| !check.decides || !is_violated(check) || allowed.contains(check.name);
+    let holds =
+        |check: &CheckResult| !check.decides || !is_violated(check) || allowed.contains(check.name);
     expectation.violated.iter().all(occurred) && checks.iter().all(holds)
 }
 
@@ -253,4 +296,6 @@ fn is_violated(check: &CheckResult) -> bool {
 
 // These former names remain available for existing programs.
 #[doc(hidden)]
-pub use self::{count_mismatches as miscounts, evaluate as judge, fixes as remedy, point_of_no_return as doom};
+pub use self::{
+    count_mismatches as miscounts, evaluate as judge, fixes as remedy, point_of_no_return as doom,
+};

@@ -33,9 +33,16 @@ impl CheckSource for Trial<'_> {
         let mut checks = CustomCheckSet::default();
         for definition in &self.checks {
             match definition {
-                CheckDefinition::Factory(new_check) => checks.add(Box::new(PanicGuard(new_check()))),
+                CheckDefinition::Factory(new_check) => {
+                    checks.add(Box::new(PanicGuard(new_check())))
+                }
                 CheckDefinition::Property(name, quantifier, predicate) => {
-                    checks.add(Box::new(PropertyCheck { name, quantifier: *quantifier, predicate: &**predicate, cases: 0 }));
+                    checks.add(Box::new(PropertyCheck {
+                        name,
+                        quantifier: *quantifier,
+                        predicate: &**predicate,
+                        cases: 0,
+                    }));
                 }
             }
         }
@@ -43,8 +50,8 @@ impl CheckSource for Trial<'_> {
     }
 }
 
-/// A builder for running a scenario with options. With the default options, a trial behaves like [`run`](super::run) and
-/// [`run_seeds`](super::batch::run_seeds).
+/// A builder for running a scenario with options. With the default options, a trial behaves like
+/// [`run`](super::run) and [`run_seeds`](super::batch::run_seeds).
 ///
 /// ```
 /// use tribunal::{Duration, Scenario, Trial};
@@ -79,12 +86,14 @@ impl<'a> Trial<'a> {
         }
     }
 
-    /// Selects the host that executes the run. All hosts produce the same events. The default is [`HostKind::Plain`].
+    /// Selects the host that executes the run. All hosts produce the same events. The default is
+    /// [`HostKind::Plain`].
     pub fn host(self, host: HostKind) -> Self {
         Self { host, ..self }
     }
 
-    /// Sets whether [`Trial::run`] records the events in its outcome. The default is `true`. Batch runs never record events.
+    /// Sets whether [`Trial::run`] records the events in its outcome. The default is `true`. Batch
+    /// runs never record events.
     pub fn keep_trace(self, keeps_trace: bool) -> Self {
         Self { keeps_trace, ..self }
     }
@@ -100,16 +109,18 @@ impl<'a> Trial<'a> {
         self.with_client_summary()
     }
 
-    /// Sets whether a batch keeps only the worst of the runs that did not fail (see [`Batch::condense`]), so that the memory of a
-    /// search does not grow with its seeds. The default is `false`.
+    /// Sets whether a batch keeps only the worst of the runs that did not fail (see
+    /// [`Batch::condense`]), so that the memory of a search does not grow with its seeds. The
+    /// default is `false`.
     pub fn condensed(self, is_condensed: bool) -> Self {
         Self { is_condensed, ..self }
     }
 
     /// Adds a custom check. `new_check` creates a fresh instance of the check for each run.
     ///
-    /// The check observes the run as it happens and can see which records are committed. The results of all custom checks follow
-    /// those of the built-in checks in [`Outcome::checks`]. A panic in the check counts as a violation.
+    /// The check observes the run as it happens and can see which records are committed. The
+    /// results of all custom checks follow those of the built-in checks in [`Outcome::checks`]. A
+    /// panic in the check counts as a violation.
     ///
     /// ```
     /// use tribunal::{ClientFact, CustomCheck, Duration, Event, Fact, RunState, Scenario, Trial};
@@ -126,10 +137,16 @@ impl<'a> Trial<'a> {
     ///     }
     ///
     ///     fn after(&mut self, event: &Event, state: RunState<'_>) -> Result<(), String> {
-    ///         let Fact::Client(ClientFact::PollReturned { poll }) = &event.fact else { return Ok(()) };
+    ///         let Fact::Client(ClientFact::PollReturned { poll }) = &event.fact else {
+    ///             return Ok(());
+    ///         };
     ///         self.reads += 1;
     ///         let end = state.committed_end(poll.partition);
-    ///         if poll.position <= end { Ok(()) } else { Err(format!("a consumer read past the committed end offset {end}")) }
+    ///         if poll.position <= end {
+    ///             Ok(())
+    ///         } else {
+    ///             Err(format!("a consumer read past the committed end offset {end}"))
+    ///         }
     ///     }
     ///
     ///     fn cases(&self) -> u64 {
@@ -141,43 +158,89 @@ impl<'a> Trial<'a> {
     ///     .duration(Duration::from_secs(5))
     ///     .topic("orders", |topic| topic.replication_factor(3))
     ///     .producer("p1", "orders", |producer| producer.records_per_second(50))
-    ///     .consumer("c1", |consumer| consumer.group("billing").subscribe(["orders"]).config("auto.offset.reset", "earliest"))
-    ///     .fault(|fault| fault.at(Duration::from_secs(2)).crash("leader(orders-0)").restart_after(Duration::from_secs(1)))
+    ///     .consumer("c1", |consumer| {
+    ///         consumer
+    ///             .group("billing")
+    ///             .subscribe(["orders"])
+    ///             .config("auto.offset.reset", "earliest")
+    ///     })
+    ///     .fault(|fault| {
+    ///         fault
+    ///             .at(Duration::from_secs(2))
+    ///             .crash("leader(orders-0)")
+    ///             .restart_after(Duration::from_secs(1))
+    ///     })
     ///     .build()?;
     /// let batch = Trial::new(&scenario).with_check(ReadsAreSafe::default).run_seeds(0..20);
     /// assert_eq!(batch.failures, []);
     /// # Ok::<(), tribunal::ScenarioError>(())
     /// ```
     ///
-    /// A batch also fails if none of its runs exercises the custom check, because the check has then tested nothing.
-    pub fn with_check<C: CustomCheck + 'a>(mut self, new_check: impl Fn() -> C + Sync + 'a) -> Self {
+    /// A batch also fails if none of its runs exercises the custom check, because the check has
+    /// then tested nothing.
+    pub fn with_check<C: CustomCheck + 'a>(
+        mut self,
+        new_check: impl Fn() -> C + Sync + 'a,
+    ) -> Self {
         self.checks.push(CheckDefinition::Factory(Box::new(move || Box::new(new_check()))));
         self
     }
 
     /// Adds a property that must hold after every change of a record, a partition or a process.
     ///
-    /// A test fails if the property never sees a record of the topics that it reads, because it has then tested nothing.
-    pub fn always<R: PropertyResult>(self, name: &'static str, property: impl Fn(RunState<'_>) -> R + Sync + 'a) -> Self {
+    /// A test fails if the property never sees a record of the topics that it reads, because it has
+    /// then tested nothing.
+    pub fn always<R: PropertyResult>(
+        self,
+        name: &'static str,
+        property: impl Fn(RunState<'_>) -> R + Sync + 'a,
+    ) -> Self {
         self.with_property(name, Quantifier::Always, Box::new(move |run| property(run).violation()))
     }
 
-    /// Adds a property that must hold at the end of every run. In [`Trial::check_random`] and [`Trial::check_exhaustive`], a run ends
-    /// when the cluster has recovered, every send has completed and the consumers have caught up.
-    pub fn at_end<R: PropertyResult>(self, name: &'static str, property: impl Fn(RunState<'_>) -> R + Sync + 'a) -> Self {
+    /// Adds a property that must hold at the end of every run. In [`Trial::check_random`] and
+    /// [`Trial::check_exhaustive`], a run ends when the cluster has recovered, every send has
+    /// completed and the consumers have caught up.
+    pub fn at_end<R: PropertyResult>(
+        self,
+        name: &'static str,
+        property: impl Fn(RunState<'_>) -> R + Sync + 'a,
+    ) -> Self {
         self.with_property(name, Quantifier::AtEnd, Box::new(move |run| property(run).violation()))
     }
 
-    /// Adds a condition that must be true at some point in at least one run of the test. Use it to verify that the test reaches the
-    /// situation that it is meant for.
-    pub fn sometimes(self, name: &'static str, condition: impl Fn(RunState<'_>) -> bool + Sync + 'a) -> Self {
-        self.with_property(name, Quantifier::Sometimes, Box::new(move |run| condition(run).violation()))
+    /// Adds a condition that must be true at some point in at least one run of the test. Use it to
+    /// verify that the test reaches the situation that it is meant for.
+    pub fn sometimes(
+        self,
+        name: &'static str,
+        condition: impl Fn(RunState<'_>) -> bool + Sync + 'a,
+    ) -> Self {
+        self.with_property(
+            name,
+            Quantifier::Sometimes,
+            Box::new(move |run| condition(run).violation()),
+        )
     }
 
-    fn with_property(mut self, name: &'static str, quantifier: Quantifier, predicate: Box<Predicate<'a>>) -> Self {
-        let is_taken = |other: &CheckDefinition<'_>| matches!(other, CheckDefinition::Property(other, ..) if *other == name);
-        let is_unique = crate::check::check_info(name).is_none() && !self.checks.iter().any(is_taken);
-        assert!(is_unique, "`{name}` is already the name of a built-in check or another property; choose a different name");
+    fn with_property(
+        mut self,
+        name: &'static str,
+        quantifier: Quantifier,
+        predicate: Box<Predicate<'a>>,
+    ) -> Self {
+        let is_taken = |other: &CheckDefinition<'_>| {
+            matches!(
+                other, CheckDefinition::Property(other, ..) if *other == name
+            )
+        };
+        let is_unique =
+            crate::check::check_info(name).is_none() && !self.checks.iter().any(is_taken);
+        assert!(
+            is_unique,
+            "`{name}` is already the name of a built-in check or another property; choose a \
+             different name"
+        );
         self.checks.push(CheckDefinition::Property(name, quantifier, predicate));
         self
     }
@@ -186,7 +249,8 @@ impl<'a> Trial<'a> {
         if self.checks.is_empty() { None } else { Some(self) }
     }
 
-    /// Starts a run that the caller drives step by step, with this trial's properties and custom checks.
+    /// Starts a run that the caller drives step by step, with this trial's properties and custom
+    /// checks.
     pub fn start(&self, seed: u64) -> Simulation<'_> {
         Simulation::with_checks(self.scenario, seed, self.check_source())
     }
@@ -211,12 +275,22 @@ impl<'a> Trial<'a> {
         self.run_observed(seed, custom_checks, |_| {})
     }
 
-    pub(super) fn run_observed(&self, seed: u64, custom_checks: CustomCheckSet<'_>, mut observe: impl FnMut(&Event)) -> Outcome {
+    pub(super) fn run_observed(
+        &self,
+        seed: u64,
+        custom_checks: CustomCheckSet<'_>,
+        mut observe: impl FnMut(&Event),
+    ) -> Outcome {
         let mut recorder = Recorder::new(self.keeps_trace);
-        let outcome = run_and_evaluate(self.scenario, &self.options(seed), custom_checks, &mut |event, source| {
-            recorder.observe(event, source);
-            observe(event);
-        });
+        let outcome = run_and_evaluate(
+            self.scenario,
+            &self.options(seed),
+            custom_checks,
+            &mut |event, source| {
+                recorder.observe(event, source);
+                observe(event);
+            },
+        );
         Outcome {
             hash: recorder.hash(),
             account: outcome.account.filter(|_| self.keeps_client_summary),
@@ -226,20 +300,21 @@ impl<'a> Trial<'a> {
         }
     }
 
-    /// Runs the scenario with every seed in `seeds`, using all cores, and returns the combined results. An empty range is a
-    /// failure, because it tests nothing.
+    /// Runs the scenario with every seed in `seeds`, using all cores, and returns the combined
+    /// results. An empty range is a failure, because it tests nothing.
     #[must_use]
     pub fn run_seeds(&self, seeds: impl RangeBounds<u64>) -> Batch {
         let plan = Plan::from_seeds(seed_range(seeds));
-        let mut batch = self.run_plan(&plan, &BTreeSet::new(), &mut |_, _| ControlFlow::Continue(()));
+        let mut batch =
+            self.run_plan(&plan, &BTreeSet::new(), &mut |_, _| ControlFlow::Continue(()));
         batch.require_seeds(plan.seeds.start);
         batch
     }
 
     /// Runs every seed in `plan` that is not already in `done`.
     ///
-    /// After each run, `after_each` receives the combined results so far and the results of that run alone. The callback can stop
-    /// the search by returning `ControlFlow::Break`.
+    /// After each run, `after_each` receives the combined results so far and the results of that
+    /// run alone. The callback can stop the search by returning `ControlFlow::Break`.
     pub fn run_plan(
         &self,
         plan: &Plan,
@@ -249,7 +324,8 @@ impl<'a> Trial<'a> {
         self.run_plan_with_digests(plan, done, |batch, last, _| after_each(batch, last))
     }
 
-    /// Like [`Trial::run_plan`], but `after_each` also receives the digest of the run. A failure of the whole search has no digest.
+    /// Like [`Trial::run_plan`], but `after_each` also receives the digest of the run. A failure of
+    /// the whole search has no digest.
     #[doc(hidden)]
     pub fn run_plan_with_digests(
         &self,
@@ -268,7 +344,8 @@ impl<'a> Trial<'a> {
             }
             after_each(&batch, &last, Some(digest))
         });
-        // Other shards and earlier runs of a resumed search may have exercised what these runs did not.
+        // Other shards and earlier runs of a resumed search may have exercised what these runs did
+        // not.
         let untested = batch.take_untested();
         if untested.failed > 0 && done.is_empty() && plan.shard == Shard::WHOLE {
             batch.add(&untested);
@@ -278,14 +355,19 @@ impl<'a> Trial<'a> {
         batch
     }
 
-    /// Runs one seed of a batch with a client summary and coverage tracking. Batches do not use the event hash, so it is not
-    /// computed.
+    /// Runs one seed of a batch with a client summary and coverage tracking. Batches do not use the
+    /// event hash, so it is not computed.
     fn run_in_batch(&self, seed: u64) -> (Outcome, RunDigest) {
         let (mut coverage, mut digest) = (Coverage::default(), RunDigest::default());
-        let outcome = run_and_evaluate(self.scenario, &self.options(seed), self.new_checks(), &mut |event, _| {
-            coverage.observe(event);
-            digest.observe(event);
-        });
+        let outcome = run_and_evaluate(
+            self.scenario,
+            &self.options(seed),
+            self.new_checks(),
+            &mut |event, _| {
+                coverage.observe(event);
+                digest.observe(event);
+            },
+        );
         (Outcome { marks: coverage.reached().collect(), ..outcome }, digest)
     }
 

@@ -1,13 +1,14 @@
 //! Finds the point of no return, after which a run's failure was inevitable.
 //!
-//! The search forks the run at several points in time, continues each fork with different random seeds, and counts how many of
-//! these continuations (*futures*) still fail.
+//! The search forks the run at several points in time, continues each fork with different random
+//! seeds, and counts how many of these continuations (*futures*) still fail.
 //!
-//! A future may run past the scenario's `duration`. Other random choices can delay a failure, and a scenario that ends right after
-//! its failure, as a shrunk scenario does, would otherwise count every delayed failure as a pass.
+//! A future may run past the scenario's `duration`. Other random choices can delay a failure, and a
+//! scenario that ends right after its failure, as a shrunk scenario does, would otherwise count
+//! every delayed failure as a pass.
 //!
-//! Invariant: all continuations from one fork point share the same history. Scripted faults and pinned choices belong to the
-//! scenario, so they are the same in every continuation.
+//! Invariant: all continuations from one fork point share the same history. Scripted faults and
+//! pinned choices belong to the scenario, so they are the same in every continuation.
 
 use std::ops::ControlFlow;
 
@@ -23,7 +24,8 @@ use crate::time::{Duration, Instant};
 const INTERVALS: u64 = 12;
 /// A failure counts as inevitable if at most this many continuations from a fork point pass.
 const PASSING_MAX: u64 = 1;
-/// The maximum number of bisection steps. This limit is enough to locate the point of no return to within a few simulator steps.
+/// The maximum number of bisection steps. This limit is enough to locate the point of no return to
+/// within a few simulator steps.
 const BISECTIONS_MAX: u32 = 10;
 
 /// A point at which a run was forked, and the number of forked runs that failed.
@@ -42,7 +44,8 @@ pub struct PointOfNoReturn {
     pub futures: u64,
     /// The fork points in chronological order. The last fork point is at the time of the failure.
     pub moments: Vec<ForkPoint>,
-    /// The two steps between which the failure became inevitable. At the first step of the pair, the run could still have passed.
+    /// The two steps between which the failure became inevitable. At the first step of the pair,
+    /// the run could still have passed.
     pub decided: Option<(Step, Step)>,
 }
 
@@ -60,18 +63,27 @@ impl PausedRun {
     }
 
     fn fork_point(&self, failing: u64) -> ForkPoint {
-        ForkPoint { at: self.session.world().now(), step: self.session.world().next_step(), failing }
+        ForkPoint {
+            at: self.session.world().now(),
+            step: self.session.world().next_step(),
+            failing,
+        }
     }
 
-    /// Continues the run once for each seed in `plan`, and returns how many of the continuations violate `check`. `end` is the end
-    /// of the original run.
+    /// Continues the run once for each seed in `plan`, and returns how many of the continuations
+    /// violate `check`. `end` is the end of the original run.
     fn count_failures(&self, check: &str, plan: &Plan, end: Instant) -> u64 {
-        let is_violated =
-            |checks: Checks| checks.finish().iter().any(|result| result.name == check && result.status == Status::Violated);
+        let is_violated = |checks: Checks| {
+            checks
+                .finish()
+                .iter()
+                .any(|result| result.name == check && result.status == Status::Violated)
+        };
         let run_seed = |seed| {
             let Self { mut session, mut checks } = self.clone();
             session.world_mut().reseed(seed);
-            // Evaluate the check at the original end first, because some checks look for work that is unfinished at the end.
+            // Evaluate the check at the original end first, because some checks look for work that
+            // is unfinished at the end.
             session.run_to_time(end, &mut |event, _| checks.observe(event));
             is_violated(checks.clone()) || {
                 session.run_to_end(&mut |event, _| checks.observe(event));
@@ -87,15 +99,23 @@ impl PausedRun {
     }
 }
 
-/// Searches for the point after which the run with `seed` inevitably violates `check`. `continuations` is the number of continuations to
-/// try at each fork point. Returns `None` if the run does not violate `check`.
+/// Searches for the point after which the run with `seed` inevitably violates `check`.
+/// `continuations` is the number of continuations to try at each fork point. Returns `None` if the
+/// run does not violate `check`.
 #[must_use]
-pub fn point_of_no_return(scenario: &Scenario, seed: u64, check: &str, continuations: u64) -> Option<PointOfNoReturn> {
-    point_of_no_return_until(scenario, seed, check, continuations, &mut |_| ControlFlow::Continue(()))
+pub fn point_of_no_return(
+    scenario: &Scenario,
+    seed: u64,
+    check: &str,
+    continuations: u64,
+) -> Option<PointOfNoReturn> {
+    point_of_no_return_until(scenario, seed, check, continuations, &mut |_| {
+        ControlFlow::Continue(())
+    })
 }
 
-/// Like [`point_of_no_return`], but reports partial results to `progress`, which can cancel the search. Returns `None` if the search is canceled
-/// before all fork points have been tried.
+/// Like [`point_of_no_return`], but reports partial results to `progress`, which can cancel the
+/// search. Returns `None` if the search is canceled before all fork points have been tried.
 pub fn point_of_no_return_until(
     scenario: &Scenario,
     seed: u64,
@@ -103,10 +123,18 @@ pub fn point_of_no_return_until(
     continuations: u64,
     progress: &mut dyn FnMut(&[ForkPoint]) -> ControlFlow<()>,
 ) -> Option<PointOfNoReturn> {
-    point_of_no_return_with_jobs(scenario, seed, check, continuations, Plan::from_seeds(0..0).jobs, progress)
+    point_of_no_return_with_jobs(
+        scenario,
+        seed,
+        check,
+        continuations,
+        Plan::from_seeds(0..0).jobs,
+        progress,
+    )
 }
 
-/// Like [`point_of_no_return_until`], but runs at most `jobs` continuations in parallel. The result does not depend on `jobs`.
+/// Like [`point_of_no_return_until`], but runs at most `jobs` continuations in parallel. The result
+/// does not depend on `jobs`.
 pub fn point_of_no_return_with_jobs(
     scenario: &Scenario,
     seed: u64,
@@ -122,7 +150,9 @@ pub fn point_of_no_return_with_jobs(
     };
     let end = failure_time(begin(&original), check)?;
     let plan = Plan { jobs, ..Plan::from_seeds(0..continuations) };
-    let count_failing = |paused: &PausedRun| paused.count_failures(check, &plan, Instant::ZERO.plus(original.duration));
+    let count_failing = |paused: &PausedRun| {
+        paused.count_failures(check, &plan, Instant::ZERO.plus(original.duration))
+    };
     let (mut paused, mut fork_points) = (begin(&extend_duration(&original, end)), Vec::new());
     let mut undecided = paused.clone();
     let is_decided = |failing: u64| failing + PASSING_MAX >= continuations;
@@ -141,48 +171,52 @@ pub fn point_of_no_return_with_jobs(
         }
     }
     // Bisect between the last fork point at which the run could still pass and the next fork point.
-    let decided = decided.filter(|_| fork_points.iter().any(|fork_point| !is_decided(fork_point.failing))).map(|decided| {
-        let mut late = decided;
-        let mut step = Step(0);
-        for _ in 0..BISECTIONS_MAX {
-            // The caller has already received the result for every fork point. Let it cancel the bisection if that result is
-            // precise enough.
-            if progress(&fork_points).is_break() {
-                break;
+    let decided = decided
+        .filter(|_| fork_points.iter().any(|fork_point| !is_decided(fork_point.failing)))
+        .map(|decided| {
+            let mut late = decided;
+            let mut step = Step(0);
+            for _ in 0..BISECTIONS_MAX {
+                // The caller has already received the result for every fork point. Let it cancel
+                // the bisection if that result is precise enough.
+                if progress(&fork_points).is_break() {
+                    break;
+                }
+                let early = undecided.session.world().now();
+                let half = Duration(late.since(early).0 / 2);
+                if half == Duration::ZERO {
+                    break;
+                }
+                let mut middle = undecided.clone();
+                middle.advance(early.plus(half));
+                if is_decided(count_failing(&middle)) {
+                    late = early.plus(half);
+                    step = middle.session.world().next_step();
+                } else {
+                    undecided = middle;
+                }
             }
-            let early = undecided.session.world().now();
-            let half = Duration(late.since(early).0 / 2);
-            if half == Duration::ZERO {
-                break;
+            if step == Step(0) {
+                let mut paused = undecided.clone();
+                paused.advance(late);
+                step = paused.session.world().next_step();
             }
-            let mut middle = undecided.clone();
-            middle.advance(early.plus(half));
-            if is_decided(count_failing(&middle)) {
-                late = early.plus(half);
-                step = middle.session.world().next_step();
-            } else {
-                undecided = middle;
-            }
-        }
-        if step == Step(0) {
-            let mut paused = undecided.clone();
-            paused.advance(late);
-            step = paused.session.world().next_step();
-        }
-        (undecided.session.world().next_step(), step)
-    });
+            (undecided.session.world().next_step(), step)
+        });
     Some(PointOfNoReturn { futures: continuations, moments: fork_points, decided })
 }
 
-/// Returns a copy of the scenario that leaves enough time for a delayed repetition of the failure at `failed_at`. The workload and
-/// the faults are unchanged, so the added time is quiet.
+/// Returns a copy of the scenario that leaves enough time for a delayed repetition of the failure
+/// at `failed_at`. The workload and the faults are unchanged, so the added time is quiet.
 fn extend_duration(scenario: &Scenario, failed_at: Instant) -> Scenario {
-    // The checks of progress wait for another `heal-time` whenever a coordinator moves. A failure that occurs sooner than
-    // `heal-time` does not involve those checks, and gets a margin in proportion to its time.
+    // The checks of progress wait for another `heal-time` whenever a coordinator moves. A failure
+    // that occurs sooner than `heal-time` does not involve those checks, and gets a margin in
+    // proportion to its time.
     let margin = scenario.heal_time.min(failed_at.since(Instant::ZERO));
     let duration = scenario.duration.max(failed_at.plus(margin).plus(margin).since(Instant::ZERO));
     let mut longer = Scenario { duration, ..scenario.clone() };
-    // Shrinking and swarm testing disable a client by delaying its start until the end of the run. Keep such a client disabled.
+    // Shrinking and swarm testing disable a client by delaying its start until the end of the run.
+    // Keep such a client disabled.
     let end = Instant::ZERO.plus(scenario.duration);
     let producers = longer.producers.iter_mut().map(|producer| &mut producer.start);
     let starts = producers.chain(longer.consumers.iter_mut().map(|consumer| &mut consumer.start));
@@ -201,7 +235,8 @@ fn failure_time(mut paused: PausedRun, check: &str) -> Option<Instant> {
         checks.observe(event);
     });
     let results = paused.checks.finish();
-    let violated = results.iter().find(|result| result.name == check && result.status == Status::Violated)?;
+    let violated =
+        results.iter().find(|result| result.name == check && result.status == Status::Violated)?;
     let step = violated.step.and_then(|step| usize::try_from(step.0).ok());
     step.and_then(|step| times.get(step)).or(times.last()).copied()
 }
@@ -209,6 +244,6 @@ fn failure_time(mut paused: PausedRun, check: &str) -> Option<Instant> {
 // These former names remain available for existing programs.
 #[doc(hidden)]
 pub use self::{
-    ForkPoint as DoomedMoment, PointOfNoReturn as Doom, point_of_no_return as doom, point_of_no_return_until as doom_until,
-    point_of_no_return_with_jobs as doom_with_jobs,
+    ForkPoint as DoomedMoment, PointOfNoReturn as Doom, point_of_no_return as doom,
+    point_of_no_return_until as doom_until, point_of_no_return_with_jobs as doom_with_jobs,
 };

@@ -4,8 +4,8 @@ use crate::check::{CustomCheck, RunState};
 use crate::event::{Event, Fact, ReplicaFact};
 use crate::sim::assertion::catch_assertion;
 
-/// The value that a property returns: a `bool`, a `Result` whose error describes the violation, or `()` if the property uses
-/// `assert!`.
+/// The value that a property returns: a `bool`, a `Result` whose error describes the violation, or
+/// `()` if the property uses `assert!`.
 pub trait PropertyResult {
     /// Returns the description of the violation, or `None` if the property holds.
     fn violation(self) -> Option<String>;
@@ -72,7 +72,11 @@ impl CustomCheck for PropertyCheck<'_> {
             // These frequent events change neither records nor partitions.
             (
                 _,
-                Fact::Network(_) | Fact::Replica(ReplicaFact::FollowerProgressed { .. } | ReplicaFact::HighWatermarkLearned { .. }),
+                Fact::Network(_)
+                | Fact::Replica(
+                    ReplicaFact::FollowerProgressed { .. }
+                    | ReplicaFact::HighWatermarkLearned { .. },
+                ),
             ) => Ok(()),
             _ => self.evaluate(state),
         }
@@ -94,13 +98,15 @@ impl CustomCheck for PropertyCheck<'_> {
     }
 }
 
-/// Turns a panic in a custom check into a violation, so that the failure has a seed and a step like any other.
+/// Turns a panic in a custom check into a violation, so that the failure has a seed and a step like
+/// any other.
 #[doc(hidden)]
 pub struct PanicGuard<C>(pub C);
 
 fn guarded(evaluate: impl FnOnce() -> Result<(), String>) -> Result<(), String> {
     let mut result = Ok(());
-    catch_assertion(|| result = evaluate()).map_err(|panic| format!("the check panicked: {panic}"))?;
+    catch_assertion(|| result = evaluate())
+        .map_err(|panic| format!("the check panicked: {panic}"))?;
     result
 }
 

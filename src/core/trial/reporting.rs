@@ -25,24 +25,42 @@ impl Trial<'_> {
         (self.run_observed(seed, self.new_checks(), |event| digest.observe(event)), digest)
     }
 
-    /// Like [`Trial::run_with_digest`], but the outcome's trace is an [`Excerpt`]. Such a trace is sufficient for a timeline and for
-    /// [`Outcome::explain_with_command`], and must not be saved or checked.
+    /// Like [`Trial::run_with_digest`], but the outcome's trace is an [`Excerpt`]. Such a trace is
+    /// sufficient for a timeline and for [`Outcome::explain_with_command`], and must not be saved
+    /// or checked.
     ///
-    /// The scenario is simulated again only if the report needs a discarded event. For example, a check can detect a missed deadline
-    /// at a heartbeat early in a long run.
+    /// The scenario is simulated again only if the report needs a discarded event. For example, a
+    /// check can detect a missed deadline at a heartbeat early in a long run.
     #[must_use]
     pub fn run_with_excerpt(&self, seed: u64, mut selection: Selection) -> (Outcome, RunDigest) {
         loop {
-            let (mut recorder, mut digest, mut excerpt) = (Recorder::new(false), RunDigest::default(), Excerpt::new(&selection));
-            let outcome = run_and_evaluate(self.scenario, &self.options(seed), self.new_checks(), &mut |event, source| {
-                recorder.observe(event, source);
-                digest.observe(event);
-                excerpt.observe(event);
-            });
+            let (mut recorder, mut digest, mut excerpt) =
+                (Recorder::new(false), RunDigest::default(), Excerpt::new(&selection));
+            let outcome = run_and_evaluate(
+                self.scenario,
+                &self.options(seed),
+                self.new_checks(),
+                &mut |event, source| {
+                    recorder.observe(event, source);
+                    digest.observe(event);
+                    excerpt.observe(event);
+                },
+            );
             let events = excerpt.into_events();
-            if events.len() as u64 == recorder.count() || !select_missing(&mut selection, &events, &outcome.checks) {
-                let (trace, scenario) = (Trace { events, ..recorder.into_trace() }, Box::new(self.scenario.clone()));
-                return (Outcome { hash: trace.hash, trace: Some(trace), scenario: Some(scenario), ..outcome }, digest);
+            if events.len() as u64 == recorder.count()
+                || !select_missing(&mut selection, &events, &outcome.checks)
+            {
+                let (trace, scenario) =
+                    (Trace { events, ..recorder.into_trace() }, Box::new(self.scenario.clone()));
+                return (
+                    Outcome {
+                        hash: trace.hash,
+                        trace: Some(trace),
+                        scenario: Some(scenario),
+                        ..outcome
+                    },
+                    digest,
+                );
             }
         }
     }
@@ -62,32 +80,52 @@ fn select_missing(selection: &mut Selection, events: &[Event], checks: &[CheckRe
 
 #[doc(hidden)]
 impl Outcome {
-    /// Describes how the run failed a check or a rule, even if the scenario expects that failure. Returns `None` if it did not fail.
+    /// Describes how the run failed a check or a rule, even if the scenario expects that failure.
+    /// Returns `None` if it did not fail.
     #[must_use]
     pub fn failure_detail(&self, name: &str) -> Option<&str> {
-        let failure = self.verdict.failures.iter().find(|failure| failure.check == name && !failure.depends_on_seed);
+        let failure = self
+            .verdict
+            .failures
+            .iter()
+            .find(|failure| failure.check == name && !failure.depends_on_seed);
         let violation = self.check(name).filter(|check| is_violated(check));
-        violation.map(|check| check.detail.as_str()).or(failure.map(|failure| failure.detail.as_str()))
+        violation
+            .map(|check| check.detail.as_str())
+            .or(failure.map(|failure| failure.detail.as_str()))
     }
 
-    /// Like [`Outcome::explain_with_command`] for a `tribunal` command, to which the explanation adds the run's fingerprint.
+    /// Like [`Outcome::explain_with_command`] for a `tribunal` command, to which the explanation
+    /// adds the run's fingerprint.
     #[must_use]
-    pub fn explain_with_fingerprint(&self, check: &CheckResult, command: Option<&str>) -> Explanation {
+    pub fn explain_with_fingerprint(
+        &self,
+        check: &CheckResult,
+        command: Option<&str>,
+    ) -> Explanation {
         self.add_fingerprint(self.explain_with_command(check, command), check)
     }
 
-    /// Returns the events that show a violation, and the command that replays it. The diagnosis has the cause and the fix.
+    /// Returns the events that show a violation, and the command that replays it. The diagnosis has
+    /// the cause and the fix.
     #[must_use]
     #[doc(hidden)]
     pub fn evidence(&self, check: &CheckResult, command: &str) -> Explanation {
-        self.add_fingerprint(Explanation::from_events(self.events(), check, Some(command)).evidence_only(), check)
+        self.add_fingerprint(
+            Explanation::from_events(self.events(), check, Some(command)).evidence_only(),
+            check,
+        )
     }
 
     fn add_fingerprint(&self, explanation: Explanation, check: &CheckResult) -> Explanation {
         let Some(scenario) = &self.scenario else { return explanation };
         // The program cannot evaluate a custom check.
         let failed = (is_violated(check) && check_info(check.name).is_some()).then_some(check.name);
-        let fingerprint = Fingerprint::new(scenario_digest(scenario), self.seed, RunDigest::from_events(self.events()));
+        let fingerprint = Fingerprint::new(
+            scenario_digest(scenario),
+            self.seed,
+            RunDigest::from_events(self.events()),
+        );
         explanation.with_fingerprint(fingerprint.with_check(failed))
     }
 }

@@ -8,11 +8,12 @@ use crate::ids::Step;
 /// The maximum length of each part of a file name.
 const PART_MAX: usize = 100;
 
-/// Returns the path of a file that belongs to the calling test, or `None` if its directory cannot be created. The directory is
-/// inside cargo's target directory, so `cargo clean` removes the files.
+/// Returns the path of a file that belongs to the calling test, or `None` if its directory cannot
+/// be created. The directory is inside cargo's target directory, so `cargo clean` removes the
+/// files.
 ///
-/// The name consists of the caller's source file, the test and `name`. Different tests therefore never share a file, and running
-/// the same test again overwrites its files.
+/// The name consists of the caller's source file, the test and `name`. Different tests therefore
+/// never share a file, and running the same test again overwrites its files.
 #[doc(hidden)]
 pub fn file(caller: &Location<'_>, name: &str, extension: &str) -> Option<PathBuf> {
     let program = std::env::current_exe().unwrap_or_default();
@@ -31,7 +32,8 @@ pub(super) fn test_name() -> Option<String> {
     std::thread::current().name().filter(|name| *name != "main").map(str::to_owned)
 }
 
-/// Replaces the characters that are not safe in a file name. If the text is too long, its end is kept.
+/// Replaces the characters that are not safe in a file name. If the text is too long, its end is
+/// kept.
 fn sanitize(text: &str) -> String {
     let chars = text.chars().skip(text.chars().count().saturating_sub(PART_MAX));
     chars.map(|ch| if ch.is_ascii_alphanumeric() || ch == '_' { ch } else { '-' }).collect()
@@ -40,7 +42,10 @@ fn sanitize(text: &str) -> String {
 /// Returns the command that opens a file in the terminal UI, at `step` if it is given.
 #[doc(hidden)]
 pub fn watch_command(file: &Path, step: Option<Step>) -> String {
-    let (file, step_option) = (file.display().to_string(), step.map(|step| format!(" --at {}", step.0)).unwrap_or_default());
+    let (file, step_option) = (
+        file.display().to_string(),
+        step.map(|step| format!(" --at {}", step.0)).unwrap_or_default(),
+    );
     let is_plain = file.chars().all(|ch| ch.is_alphanumeric() || "/\\:._-+@".contains(ch));
     if is_plain {
         format!("tribunal watch {file}{step_option}")

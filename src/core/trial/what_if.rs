@@ -1,14 +1,17 @@
-//! Lists the faults that can be injected at a given step of a run, and applies them to the scenario.
+//! Lists the faults that can be injected at a given step of a run, and applies them to the
+//! scenario.
 //!
-//! A *fork* adds one fault or pinned choice to the original scenario and runs it again from the start. The fork and the original
-//! run have the same events up to the selected step, because random choices are independent of each other (see
-//! [`choice`](crate::choice)).
+//! A *fork* adds one fault or pinned choice to the original scenario and runs it again from the
+//! start. The fork and the original run have the same events up to the selected step, because
+//! random choices are independent of each other (see [`choice`](crate::choice)).
 
 use crate::choice::{ChoiceKind, Pin, Subject};
 use crate::config::Profile;
 use crate::event::{ApiKey, Event, Fact, Names, NetworkFact, event_at};
 use crate::ids::{ProcessId, Step};
-use crate::scenario::{Document, Literal, Scenario, ScenarioError, format_time, response_fault_apis};
+use crate::scenario::{
+    Document, Literal, Scenario, ScenarioError, format_time, response_fault_apis,
+};
 use crate::time::Duration;
 use crate::trace::View;
 use crate::trace::view::ProcessState;
@@ -54,8 +57,9 @@ impl Argument {
     }
 }
 
-/// Returns the possible fault targets for the event at `step`. The targets are the event's process, any message that caused or
-/// resulted from the event, and that message's sender and receiver. The simulator itself is never a target.
+/// Returns the possible fault targets for the event at `step`. The targets are the event's process,
+/// any message that caused or resulted from the event, and that message's sender and receiver. The
+/// simulator itself is never a target.
 #[must_use]
 pub fn targets(events: &[Event], step: Step) -> Vec<Target> {
     let Some(event) = event_at(events, step) else { return Vec::new() };
@@ -67,9 +71,10 @@ pub fn targets(events: &[Event], step: Step) -> Vec<Target> {
     };
     let index = usize::try_from(step.0).unwrap_or(usize::MAX);
     let later = events.get(index..).unwrap_or(&[]).iter().take(LOOKAHEAD);
-    let sends = |event: &&Event| matches!(event.fact, Fact::Network(NetworkFact::MessageSent { .. }));
-    // For a network event, the target is the affected message. For any other event, the targets are the first
-    // message that the event caused and the message that caused the event.
+    let sends =
+        |event: &&Event| matches!(event.fact, Fact::Network(NetworkFact::MessageSent { .. }));
+    // For a network event, the target is the affected message. For any other event, the targets are
+    // the first message that the event caused and the message that caused the event.
     let arrived = |step: Step| match event_at(events, step).map(|event| &event.fact) {
         Some(Fact::Network(NetworkFact::MessageDelivered { sent, .. })) => Some(*sent),
         _ => None,
@@ -85,7 +90,9 @@ pub fn targets(events: &[Event], step: Step) -> Vec<Target> {
             | NetworkFact::RequestRefused { sent, .. },
         ) => add(Target::Message(*sent)),
         _ => {
-            let caused = later.filter(sends).find(|sent| sent.process == event.process && sent.trail.cause == step);
+            let caused = later
+                .filter(sends)
+                .find(|sent| sent.process == event.process && sent.trail.cause == step);
             caused.into_iter().for_each(|sent| add(Target::Message(sent.step)));
             arrived(event.trail.cause).into_iter().for_each(|sent| add(Target::Message(sent)));
         }
@@ -93,13 +100,17 @@ pub fn targets(events: &[Event], step: Step) -> Vec<Target> {
     if event.process != ProcessId::World {
         add(Target::Process(event.process));
     }
-    // List the process first unless the step is a network event, because process faults are easier to understand than message
-    // faults.
+    // List the process first unless the step is a network event, because process faults are easier
+    // to understand than message faults.
     if !matches!(event.fact, Fact::Network(_)) {
         targets.sort_by_key(|target| matches!(target, Target::Message(_)));
     }
-    if let Some(sent) = targets.iter().find_map(|target| if let Target::Message(sent) = target { Some(*sent) } else { None })
-        && let Some(Event { process, fact: Fact::Network(NetworkFact::MessageSent { to, .. }), .. }) = event_at(events, sent)
+    if let Some(sent) = targets
+        .iter()
+        .find_map(|target| if let Target::Message(sent) = target { Some(*sent) } else { None })
+        && let Some(Event {
+            process, fact: Fact::Network(NetworkFact::MessageSent { to, .. }), ..
+        }) = event_at(events, sent)
     {
         for peer in [*process, *to].map(Target::Process) {
             if !targets.contains(&peer) {
@@ -110,10 +121,16 @@ pub fn targets(events: &[Event], step: Step) -> Vec<Target> {
     targets
 }
 
-/// Returns the changes that can be applied to `target` at the current step. The list can be empty, for example if the process has
-/// not started.
+/// Returns the changes that can be applied to `target` at the current step. The list can be empty,
+/// for example if the process has not started.
 #[must_use]
-pub fn changes(scenario: &Scenario, events: &[Event], names: &Names, view: &View, target: Target) -> Vec<Change> {
+pub fn changes(
+    scenario: &Scenario,
+    events: &[Event],
+    names: &Names,
+    view: &View,
+    target: Target,
+) -> Vec<Change> {
     let candidates = match target {
         Target::Process(process) => process_changes(scenario, names, view, process),
         Target::Message(sent) => {
@@ -122,19 +139,28 @@ pub fn changes(scenario: &Scenario, events: &[Event], names: &Names, view: &View
             changes
         }
     };
-    // The scenario parser decides which changes are valid. For example, a consumer can be shut down but an admin client cannot.
+    // The scenario parser decides which changes are valid. For example, a consumer can be shut down
+    // but an admin client cannot.
     candidates.into_iter().filter(|change| change.argument.apply(scenario).is_ok()).collect()
 }
 
-fn process_changes(scenario: &Scenario, names: &Names, view: &View, process: ProcessId) -> Vec<Change> {
+fn process_changes(
+    scenario: &Scenario,
+    names: &Names,
+    view: &View,
+    process: ProcessId,
+) -> Vec<Change> {
     let name = names.process(process);
     let state = view.process(process).map(|process_view| process_view.state).unwrap_or_default();
-    // Inject the fault after all events at this instant, so that the forked run matches the original run up to this point.
+    // Inject the fault after all events at this instant, so that the forked run matches the
+    // original run up to this point.
     let at = Duration(view.at().plus(Duration(1)).0);
     // A fault must end before the run does.
-    let left = Duration::from_millis((scenario.duration.0.saturating_sub(view.at().0) / 2_000).max(1));
+    let left =
+        Duration::from_millis((scenario.duration.0.saturating_sub(view.at().0) / 2_000).max(1));
     let factor = if scenario.profile == Profile::Kafka { 10 } else { 1 };
-    let [short, long] = [1, 3].map(|seconds| format_time(Duration::from_secs(seconds * factor).min(left)));
+    let [short, long] =
+        [1, 3].map(|seconds| format_time(Duration::from_secs(seconds * factor).min(left)));
     let name: &str = &name;
     if matches!(state, ProcessState::Down(_) | ProcessState::Halted | ProcessState::Stopped) {
         return vec![fault("restarts", at, Document::from_entry("restart", name))];
@@ -152,23 +178,43 @@ fn process_changes(scenario: &Scenario, names: &Names, view: &View, process: Pro
     let delay = Document::from_entry("from", name).with("to", others.clone()).with("by", "300ms");
     let disk = |fault: &str| Document::from_entry("of", name).with("fault", fault);
     let changes: [(&str, Document); 10] = [
-        (&format!("crashes and restarts after {short}"), Document::from_entry("crash", name).with("restart-after", &short)),
+        (
+            &format!("crashes and restarts after {short}"),
+            Document::from_entry("crash", name).with("restart-after", &short),
+        ),
         ("crashes and stays down", Document::from_entry("crash", name)),
         (
             &format!("loses power and unsynced data, restarts after {short}"),
             Document::from_entry("power-off", name).with("restart-after", &short),
         ),
-        (&format!("pauses for {long}"), Document::from_entry("pause", name).with("resume-after", &long)),
+        (
+            &format!("pauses for {long}"),
+            Document::from_entry("pause", name).with("resume-after", &long),
+        ),
         (
             &format!("is isolated from the network for {long}"),
-            Document::from_entry("cut", vec![Literal::from(name), others.into()]).with("heal-after", &long),
+            Document::from_entry("cut", vec![Literal::from(name), others.into()])
+                .with("heal-after", &long),
         ),
-        (&format!("has its messages delayed by 300ms for {long}"), Document::from_entry("delay", delay).with("heal-after", &long)),
-        ("has its clock jump 1h ahead", Document::from_entry("clock-jump", Document::from_entry("process", name).with("by", "1h"))),
-        ("fails its next disk sync", Document::from_entry("disk", disk("sync-fails").with("times", 1))),
+        (
+            &format!("has its messages delayed by 300ms for {long}"),
+            Document::from_entry("delay", delay).with("heal-after", &long),
+        ),
+        (
+            "has its clock jump 1h ahead",
+            Document::from_entry(
+                "clock-jump",
+                Document::from_entry("process", name).with("by", "1h"),
+            ),
+        ),
+        (
+            "fails its next disk sync",
+            Document::from_entry("disk", disk("sync-fails").with("times", 1)),
+        ),
         (
             &format!("has disk stalls for {short}"),
-            Document::from_entry("disk", disk("stalls").with("stall", "300ms")).with("heal-after", &short),
+            Document::from_entry("disk", disk("stalls").with("stall", "300ms"))
+                .with("heal-after", &short),
         ),
         ("shuts down gracefully", Document::from_entry("shutdown", name)),
     ];
@@ -177,23 +223,32 @@ fn process_changes(scenario: &Scenario, names: &Names, view: &View, process: Pro
 
 /// Returns the change that injects a fault at the time `at`.
 fn fault(text: &str, at: Duration, keys: Document) -> Change {
-    Change { text: text.to_owned(), argument: Argument::Fault(Document::from_entry("at", at).concat(keys).one_line()) }
+    Change {
+        text: text.to_owned(),
+        argument: Argument::Fault(Document::from_entry("at", at).concat(keys).one_line()),
+    }
 }
 
 fn message_changes(scenario: &Scenario, events: &[Event], sent: Step) -> Vec<Change> {
     let Some(event) = event_at(events, sent) else { return Vec::new() };
-    let Fact::Network(NetworkFact::MessageSent { to, message }) = &event.fact else { return Vec::new() };
-    // A pinned choice identifies a message by its index among the messages of the same type on the same link.
+    let Fact::Network(NetworkFact::MessageSent { to, message }) = &event.fact else {
+        return Vec::new();
+    };
+    // A pinned choice identifies a message by its index among the messages of the same type on the
+    // same link.
     let is_same_kind = |other: &&Event| {
         other.process == event.process
             && matches!(&other.fact, Fact::Network(NetworkFact::MessageSent { to: receiver, message: another })
-                if receiver == to && (another.api, another.is_response) == (message.api, message.is_response))
+                if receiver == to && (
+                    another.api, another.is_response
+                ) == (message.api, message.is_response))
     };
     let earlier = events.get(..usize::try_from(sent.0).unwrap_or(0)).unwrap_or(&[]);
     let nth = earlier.iter().filter(is_same_kind).count();
     let subject = Subject::message(event.process, *to, message.api as u8, message.is_response);
     let choice = |text: &str, kind, outcome| {
-        let pin = Pin { kind, subject, nth: u32::try_from(nth).unwrap_or(u32::MAX), answer: outcome };
+        let pin =
+            Pin { kind, subject, nth: u32::try_from(nth).unwrap_or(u32::MAX), answer: outcome };
         Change { text: text.to_owned(), argument: Argument::Choice(scenario.pin_text(&pin)) }
     };
     let mut changes = vec![
@@ -207,36 +262,50 @@ fn message_changes(scenario: &Scenario, events: &[Event], sent: Step) -> Vec<Cha
     changes
 }
 
-/// Returns the response faults that a broker can inject for a client request. `sent` is the step at which the request or its
-/// response was sent.
+/// Returns the response faults that a broker can inject for a client request. `sent` is the step at
+/// which the request or its response was sent.
 fn response_changes(events: &[Event], names: &Names, sent: Step) -> Vec<Change> {
     let Some(event) = event_at(events, sent) else { return Vec::new() };
-    let Fact::Network(NetworkFact::MessageSent { to, message }) = &event.fact else { return Vec::new() };
+    let Fact::Network(NetworkFact::MessageSent { to, message }) = &event.fact else {
+        return Vec::new();
+    };
     let client = if message.is_response { *to } else { event.process };
     let api = response_fault_apis().find(|(_, number)| *number == message.api as u8);
     let (Some((api, _)), ProcessId::Client(_)) = (api, client) else { return Vec::new() };
     // The `origin` field of a response's event holds the step at which the request was sent.
-    let Some(request) = event_at(events, if message.is_response { event.trail.origin } else { sent }) else { return Vec::new() };
+    let Some(request) =
+        event_at(events, if message.is_response { event.trail.origin } else { sent })
+    else {
+        return Vec::new();
+    };
     let is_same_api = |step: Step| {
         matches!(event_at(events, step).map(|event| (event.process, &event.fact)),
             Some((process, Fact::Network(NetworkFact::MessageSent { message: other, .. })))
                 if process == client && (other.api, other.is_response) == (message.api, false))
     };
-    // The response fault becomes active just after this request is sent. The fault selects its target by counting requests in the
-    // order in which brokers receive them.
+    // The response fault becomes active just after this request is sent. The fault selects its
+    // target by counting requests in the order in which brokers receive them.
     let at = request.at.plus(Duration(1));
-    let later = events.get(usize::try_from(request.step.0).unwrap_or(usize::MAX)..).unwrap_or(&[]).iter();
+    let later =
+        events.get(usize::try_from(request.step.0).unwrap_or(usize::MAX)..).unwrap_or(&[]).iter();
     let mut received = later.filter(|event| event.at >= at).filter_map(|event| match event.fact {
-        Fact::Network(NetworkFact::MessageDelivered { sent, .. }) if is_same_api(sent) => Some(sent),
+        Fact::Network(NetworkFact::MessageDelivered { sent, .. }) if is_same_api(sent) => {
+            Some(sent)
+        }
         _ => None,
     });
     let Some(earlier) = received.position(|other| other == request.step) else { return Vec::new() };
     let (at, from, client) = (Duration(at.0), earlier + 1, names.process(client));
     let change = |text: &str, effect: &str| {
-        fault(text, at, Document::from_entry("response", format!("{api}={effect},from={from},client={client}")))
+        fault(
+            text,
+            at,
+            Document::from_entry("response", format!("{api}={effect},from={from},client={client}")),
+        )
     };
     let mut changes = if message.is_response {
-        // Do not offer a delay here, because the network faults for this response already include one.
+        // Do not offer a delay here, because the network faults for this response already include
+        // one.
         vec![change("is dropped, and the broker closes the connection", "drop")]
     } else {
         vec![
@@ -248,10 +317,14 @@ fn response_changes(events: &[Event], names: &Names, sent: Step) -> Vec<Change> 
         ApiKey::Produce => "NOT_ENOUGH_REPLICAS",
         ApiKey::Fetch | ApiKey::ListOffsets => "NOT_LEADER_OR_FOLLOWER",
         ApiKey::OffsetCommit | ApiKey::Heartbeat | ApiKey::SyncGroup => "REBALANCE_IN_PROGRESS",
-        ApiKey::EndTxn | ApiKey::AddPartitionsToTxn | ApiKey::AddOffsetsToTxn | ApiKey::TxnOffsetCommit => "NOT_COORDINATOR",
+        ApiKey::EndTxn
+        | ApiKey::AddPartitionsToTxn
+        | ApiKey::AddOffsetsToTxn
+        | ApiKey::TxnOffsetCommit => "NOT_COORDINATOR",
         _ => return changes,
     };
-    let rejection_text = if message.is_response { "reports that the request was rejected" } else { "is rejected" };
+    let rejection_text =
+        if message.is_response { "reports that the request was rejected" } else { "is rejected" };
     changes.push(change(&format!("{rejection_text}: {error}"), error));
     changes
 }

@@ -1,25 +1,29 @@
 //! A broker's log cleaner, which compacts one log at a time, starting with the dirtiest log.
 //!
-//! The cleaner splits its work into small steps so that the broker can handle requests in between. Each cleaner step runs in a
-//! separate call to the broker's `step` method.
+//! The cleaner splits its work into small steps so that the broker can handle requests in between.
+//! Each cleaner step runs in a separate call to the broker's `step` method.
 //!
 //! ```text
 //!   search ──► found the dirtiest log that needs cleaning ──► clean it step by step ──► search again immediately
 //!     └── nothing to clean: wait `log.cleaner.backoff.ms` ──► search
 //! ```
 //!
-//! The cleaner also applies retention to compacted logs, both after each cleaning pass and whenever it finds no log to clean. For a
-//! compacted log, retention enforces the `compact,delete` policy and deletes the segments below the log start offset.
+//! The cleaner also applies retention to compacted logs, both after each cleaning pass and whenever
+//! it finds no log to clean. For a compacted log, retention enforces the `compact,delete` policy
+//! and deletes the segments below the log start offset.
 //!
-//! If a log cannot be cleaned, both compaction and retention skip that log until the process restarts. If the cleaner is disabled
-//! (`log.cleaner.enable = false`), nothing is deleted from compacted logs. With `cleaner-partial-map = off`, an uncleanable log
-//! stops the cleaner for all logs on the broker, as it did before KAFKA-3587.
+//! If a log cannot be cleaned, both compaction and retention skip that log until the process
+//! restarts. If the cleaner is disabled (`log.cleaner.enable = false`), nothing is deleted from
+//! compacted logs. With `cleaner-partial-map = off`, an uncleanable log stops the cleaner for all
+//! logs on the broker, as it did before KAFKA-3587.
 //!
-//! Invariant: only one log is cleaned at a time, and retention does not delete from the log that is being cleaned.
+//! Invariant: only one log is cleaned at a time, and retention does not delete from the log that is
+//! being cleaned.
 //!
 //! Source: Kafka's `LogCleaner.CleanerThread`, `LogCleanerManager`.
 //!
-//! Kafka differs: Kafka's cleaner starts together with the broker, whereas this cleaner starts after `log.initial.task.delay.ms`.
+//! Kafka differs: Kafka's cleaner starts together with the broker, whereas this cleaner starts
+//! after `log.initial.task.delay.ms`.
 
 use tribunal_model::sorted::SortedSet;
 
@@ -51,7 +55,8 @@ pub(super) enum CleanerOutcome {
     Idle,
     /// The cleaner found a log to clean, and the first step is due immediately.
     Started,
-    /// The cleaner performed a step, which may have removed segments. The next cleaner step is due immediately.
+    /// The cleaner performed a step, which may have removed segments. The next cleaner step is due
+    /// immediately.
     Cleaned,
 }
 
@@ -64,15 +69,20 @@ impl Cleaner {
         }
     }
 
-    fn continue_cleaning(&mut self, core: &mut BrokerCore, mut cleaning: Cleaning, cx: &mut Context<'_>) -> CleanerOutcome {
+    fn continue_cleaning(
+        &mut self,
+        core: &mut BrokerCore,
+        mut cleaning: Cleaning,
+        cx: &mut Context<'_>,
+    ) -> CleanerOutcome {
         let partition = cleaning.partition();
         let replica = core.partitions.get_mut(partition);
         match replica.map_or(Progress::Aborted, |replica| replica.clean_step(&mut cleaning, cx)) {
             Progress::Continues => self.in_progress = Some(cleaning),
             Progress::Aborted => {}
             Progress::Finished => {
-                // Write the checkpoint immediately. Otherwise the cleaned range would count as dirty after a crash and be cleaned
-                // again.
+                // Write the checkpoint immediately. Otherwise the cleaned range would count as
+                // dirty after a crash and be cleaned again.
                 core.write_checkpoint(CheckpointFile::Cleaner, cx);
                 self.apply_retention_to_compacted(core, cx);
             }
@@ -93,14 +103,20 @@ impl Cleaner {
             return CleanerOutcome::Idle;
         };
         let rules = cleaner_rules(&core.setup);
-        let Some(replica) = core.partitions.get(candidate.partition) else { return CleanerOutcome::Off };
+        let Some(replica) = core.partitions.get(candidate.partition) else {
+            return CleanerOutcome::Off;
+        };
         self.in_progress = Some(Cleaning::begin(candidate, rules, replica.log(), cx));
         CleanerOutcome::Started
     }
 
     fn dirtiest(&self, core: &BrokerCore, cx: &mut Context<'_>) -> Option<Candidate> {
         let mut dirtiest: Option<Candidate> = None;
-        for replica in core.partitions.iter().filter(|replica| !self.uncleanable.contains(&replica.partition())) {
+        for replica in core
+            .partitions
+            .iter()
+            .filter(|replica| !self.uncleanable.contains(&replica.partition()))
+        {
             let Some(found) = replica.cleaning_candidate(cx) else { continue };
             if dirtiest.is_none_or(|best| found.compare_dirty_ratio(&best).is_gt()) {
                 dirtiest = Some(found);
@@ -111,7 +127,10 @@ impl Cleaner {
 
     fn apply_retention_to_compacted(&self, core: &mut BrokerCore, cx: &mut Context<'_>) {
         let is_eligible = |replica: &Partition| !self.uncleanable.contains(&replica.partition());
-        core.delete_expired_where(|replica| replica.log().config().cleanup_policy.compact && is_eligible(replica), cx);
+        core.delete_expired_where(
+            |replica| replica.log().config().cleanup_policy.compact && is_eligible(replica),
+            cx,
+        );
     }
 }
 

@@ -1,10 +1,12 @@
-//! Handles FindCoordinator requests and gives the group, transaction and share coordinators access to the broker.
+//! Handles FindCoordinator requests and gives the group, transaction and share coordinators access
+//! to the broker.
 //!
-//! Each group ID hashes to a partition of `__consumer_offsets`, and each transactional ID hashes to a partition of
-//! `__transaction_state`. The leader of that partition is the coordinator for the ID.
+//! Each group ID hashes to a partition of `__consumer_offsets`, and each transactional ID hashes to
+//! a partition of `__transaction_state`. The leader of that partition is the coordinator for the
+//! ID.
 //!
-//! Invariant: records that a coordinator appends are treated like any other records, so they are replicated and can cause delayed
-//! requests to complete.
+//! Invariant: records that a coordinator appends are treated like any other records, so they are
+//! replicated and can cause delayed requests to complete.
 //!
 //! Source: Kafka's `KafkaApis.handleFindCoordinator`.
 
@@ -26,7 +28,11 @@ use tribunal_model::protocol::{CoordinatorType, FindCoordinatorRequest, FindCoor
 
 impl Handler<FindCoordinatorRequest> for Broker {
     fn handle(&mut self, request: FindCoordinatorRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
-        let found = request.groups.iter().map(|id| (id.clone(), self.find_coordinator(request.of, id, cx))).collect();
+        let found = request
+            .groups
+            .iter()
+            .map(|id| (id.clone(), self.find_coordinator(request.of, id, cx)))
+            .collect();
         cx.reply(reply_to, FindCoordinatorResponse { coordinators: found }.into());
     }
 }
@@ -43,13 +49,16 @@ impl Broker {
             CoordinatorType::Group => (OFFSETS_TOPIC, ErrorCode::InvalidGroupId),
             CoordinatorType::Transaction => (TRANSACTIONS_TOPIC, ErrorCode::InvalidRequest),
         };
-        // Kafka differs: Kafka returns a coordinator even for an empty transactional ID, and that coordinator rejects every request.
-        if id.is_empty() && !(key_type == CoordinatorType::Group && cx.corrections().has_kafka_group_errors) {
+        // Kafka differs: Kafka returns a coordinator even for an empty transactional ID, and that
+        // coordinator rejects every request.
+        if id.is_empty()
+            && !(key_type == CoordinatorType::Group && cx.corrections().has_kafka_group_errors)
+        {
             return Err(empty_id_error);
         }
         if internal_topic(name, &self.core.image).is_none() {
-            // The first FindCoordinator request triggers the creation of the internal topic. The client retries until the topic's
-            // partitions have leaders.
+            // The first FindCoordinator request triggers the creation of the internal topic. The
+            // client retries until the topic's partitions have leaders.
             self.create_topics_on_demand([name].into_iter(), cx);
         }
         coordinator_for_key(name, id, &self.core.image).ok_or(ErrorCode::CoordinatorNotAvailable)
@@ -80,11 +89,13 @@ impl Broker {
         cx: &mut Context<'_>,
         action: impl FnOnce(&mut ShareCoordinator, &mut CoordinatorContext<'_, '_>),
     ) {
-        self.with_coordinator_context(cx, |_, _, shares, ctx| action(&mut shares.get_or_insert_default().coordinator, ctx));
+        self.with_coordinator_context(cx, |_, _, shares, ctx| {
+            action(&mut shares.get_or_insert_default().coordinator, ctx)
+        });
     }
 
-    /// Gives a coordinator access to this broker for the duration of one call. If the coordinator appends records, this method then
-    /// completes any delayed requests that were waiting for them.
+    /// Gives a coordinator access to this broker for the duration of one call. If the coordinator
+    /// appends records, this method then completes any delayed requests that were waiting for them.
     fn with_coordinator_context(
         &mut self,
         cx: &mut Context<'_>,
@@ -110,9 +121,16 @@ impl Broker {
             appended: Vec::new(),
             markers: Vec::new(),
         };
-        action(&mut self.groups.coordinator, &mut self.transactions.coordinator, &mut self.shares, &mut ctx);
-        let (appended, markers) = (std::mem::take(&mut ctx.appended), std::mem::take(&mut ctx.markers));
-        // Complete the delayed requests only after the coordinator has released its borrow, because they need the whole broker.
+        action(
+            &mut self.groups.coordinator,
+            &mut self.transactions.coordinator,
+            &mut self.shares,
+            &mut ctx,
+        );
+        let (appended, markers) =
+            (std::mem::take(&mut ctx.appended), std::mem::take(&mut ctx.markers));
+        // Complete the delayed requests only after the coordinator has released its borrow, because
+        // they need the whole broker.
         for (partition, appended) in appended {
             self.periodic_tasks.flush_rolled_soon(partition, &self.core, cx);
             self.complete_after_append(partition, appended.event, cx);
@@ -127,20 +145,30 @@ impl Broker {
 }
 
 /// Returns the leader of the partition of an internal topic to which `key` hashes.
-pub(super) fn coordinator_for_key(topic: &str, key: &str, image: &MetadataImage) -> Option<BrokerId> {
+pub(super) fn coordinator_for_key(
+    topic: &str,
+    key: &str,
+    image: &MetadataImage,
+) -> Option<BrokerId> {
     let (topic, partitions) = internal_topic(topic, image)?;
-    let leader = image.partition(TopicPartition::new(topic, offsets_partition(key, partitions)))?.leader;
+    let leader =
+        image.partition(TopicPartition::new(topic, offsets_partition(key, partitions)))?.leader;
     // The metadata may still list a fenced leader, which the client would not be able to reach.
     leader.filter(|leader| image.alive().contains(*leader))
 }
 
-/// Returns the ID and partition count of an internal topic, or `None` if the topic has no partitions yet.
+/// Returns the ID and partition count of an internal topic, or `None` if the topic has no
+/// partitions yet.
 pub(super) fn internal_topic(name: &str, image: &MetadataImage) -> Option<(TopicId, u32)> {
     let topic = image.topic_by_name(name)?;
     let partitions = u32::try_from(image.partition_count_of(topic.id)).ok()?;
     Some((topic.id, partitions)).filter(|(_, partitions)| *partitions > 0)
 }
 
-pub(super) fn is_partition_of(name: &str, image: &MetadataImage, partition: TopicPartition) -> bool {
+pub(super) fn is_partition_of(
+    name: &str,
+    image: &MetadataImage,
+    partition: TopicPartition,
+) -> bool {
     image.topic_by_name(name).is_some_and(|topic| topic.id == partition.topic)
 }

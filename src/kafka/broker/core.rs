@@ -1,8 +1,9 @@
-//! The state that all components of a broker share: the configuration, the metadata image and the local replicas.
+//! The state that all components of a broker share: the configuration, the metadata image and the
+//! local replicas.
 //!
-//! Each component of a [`Broker`](super::Broker), such as `Lifecycle`, `Forwarding` or `Cleaner`, owns its state. A component's
-//! methods take the shared `BrokerCore` as an argument. If an action needs access to the whole broker, the method returns that
-//! action for the caller to perform.
+//! Each component of a [`Broker`](super::Broker), such as `Lifecycle`, `Forwarding` or `Cleaner`,
+//! owns its state. A component's methods take the shared `BrokerCore` as an argument. If an action
+//! needs access to the whole broker, the method returns that action for the caller to perform.
 
 use std::sync::Arc;
 
@@ -16,7 +17,8 @@ use crate::replica::{Membership, Partitions, ReplicaSetup};
 pub(super) struct BrokerCore {
     /// The static configuration that the broker started with.
     pub(super) file: Arc<BrokerSetup>,
-    /// The effective configuration, which is the static configuration with the dynamic overrides applied.
+    /// The effective configuration, which is the static configuration with the dynamic overrides
+    /// applied.
     pub(super) setup: Arc<BrokerSetup>,
     pub(super) replica_setup: Arc<ReplicaSetup>,
     pub(super) metadata: MetadataSource,

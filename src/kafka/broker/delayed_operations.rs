@@ -3,9 +3,11 @@
 //! Each kind of change to a partition causes the broker to recheck certain requests:
 //!
 //! * An append can complete follower fetches.
-//! * An increase in the high watermark can complete Produce requests and consumer fetches, but *not* follower fetches (KAFKA-9952).
+//! * An increase in the high watermark can complete Produce requests and consumer fetches, but
+//!   *not* follower fetches (KAFKA-9952).
 //! * An increase in a follower's log start offset can complete DeleteRecords requests.
-//! * A new role, a new leader epoch or the removal of the replica can complete requests of every kind.
+//! * A new role, a new leader epoch or the removal of the replica can complete requests of every
+//!   kind.
 //!
 //! Invariant: a request whose condition is not met keeps waiting until it times out.
 //!
@@ -25,18 +27,29 @@ use tribunal_model::ids::{Step, TopicPartition};
 use tribunal_model::protocol::DeleteRecordsResponse;
 
 impl Broker {
-    /// Completes follower fetches after records have been appended to a partition. The `cause` argument identifies the event that
-    /// reported the append.
-    pub(super) fn complete_after_append(&mut self, partition: TopicPartition, cause: Step, cx: &mut Context<'_>) {
+    /// Completes follower fetches after records have been appended to a partition. The `cause`
+    /// argument identifies the event that reported the append.
+    pub(super) fn complete_after_append(
+        &mut self,
+        partition: TopicPartition,
+        cause: Step,
+        cx: &mut Context<'_>,
+    ) {
         let waiting = self.purgatory.follower_fetches().to_vec();
         self.complete_fetches(&waiting, partition, cause, cx);
     }
 
-    /// Completes delayed requests after the high watermark of a partition has advanced. The `cause` argument identifies the event
-    /// that reported the new high watermark.
-    pub(super) fn complete_after_commit(&mut self, partition: TopicPartition, cause: Step, cx: &mut Context<'_>) {
+    /// Completes delayed requests after the high watermark of a partition has advanced. The `cause`
+    /// argument identifies the event that reported the new high watermark.
+    pub(super) fn complete_after_commit(
+        &mut self,
+        partition: TopicPartition,
+        cause: Step,
+        cx: &mut Context<'_>,
+    ) {
         let Some(replica) = self.core.partitions.get(partition) else { return };
-        let (produces, consumers) = (replica.waiting.produces.clone(), replica.waiting.consumers.clone());
+        let (produces, consumers) =
+            (replica.waiting.produces.clone(), replica.waiting.consumers.clone());
         self.complete_produces(&produces, cause, cx);
         self.complete_fetches(&consumers, partition, cause, cx);
         self.complete_group_writes(partition, cx);
@@ -45,8 +58,18 @@ impl Broker {
     }
 
     /// Completes DeleteRecords requests after a follower has reported a higher log start offset.
-    pub(super) fn complete_after_delete(&mut self, partition: TopicPartition, cause: Step, cx: &mut Context<'_>) {
-        let waiting = self.core.partitions.get(partition).map(|replica| replica.waiting.deletes.clone()).unwrap_or_default();
+    pub(super) fn complete_after_delete(
+        &mut self,
+        partition: TopicPartition,
+        cause: Step,
+        cx: &mut Context<'_>,
+    ) {
+        let waiting = self
+            .core
+            .partitions
+            .get(partition)
+            .map(|replica| replica.waiting.deletes.clone())
+            .unwrap_or_default();
         self.complete_deletes(&waiting, cause, cx);
     }
 
@@ -60,28 +83,40 @@ impl Broker {
     ) {
         self.complete_produces(&waiting.produces, cause, cx);
         self.complete_deletes(&waiting.deletes, cause, cx);
-        self.complete_fetches(&[self.purgatory.follower_fetches(), &waiting.consumers].concat(), partition, cause, cx);
+        self.complete_fetches(
+            &[self.purgatory.follower_fetches(), &waiting.consumers].concat(),
+            partition,
+            cause,
+            cx,
+        );
         self.update_group_role(partition, cx);
         self.update_transaction_role(partition, cx);
         self.update_share_role(partition, cx);
     }
 
     /// Completes delayed requests after a replica's role or leader epoch has changed.
-    pub(super) fn complete_after_role_change(&mut self, partition: TopicPartition, change: RoleChange, cx: &mut Context<'_>) {
+    pub(super) fn complete_after_role_change(
+        &mut self,
+        partition: TopicPartition,
+        change: RoleChange,
+        cx: &mut Context<'_>,
+    ) {
         if let Some(role_changed) = change.announced {
             let Some(replica) = self.core.partitions.get(partition) else { return };
             let fetches = [self.purgatory.follower_fetches(), &replica.waiting.consumers].concat();
-            // If this broker remains the leader in the new epoch, Produce and DeleteRecords requests keep waiting, because their
-            // changes are still in the log.
-            let orphaned = change.stopped_leading.then(|| (replica.waiting.produces.clone(), replica.waiting.deletes.clone()));
+            // If this broker remains the leader in the new epoch, Produce and DeleteRecords
+            // requests keep waiting, because their changes are still in the log.
+            let orphaned = change
+                .stopped_leading
+                .then(|| (replica.waiting.produces.clone(), replica.waiting.deletes.clone()));
             if let Some((produces, deletes)) = orphaned {
                 self.complete_produces(&produces, role_changed, cx);
                 self.complete_deletes(&deletes, role_changed, cx);
             }
             self.complete_fetches(&fetches, partition, role_changed, cx);
         }
-        // A new leader that is the only ISR member commits all of its records immediately, so also complete the requests that were
-        // waiting for the high watermark.
+        // A new leader that is the only ISR member commits all of its records immediately, so also
+        // complete the requests that were waiting for the high watermark.
         if let Some(hw_advanced) = change.high_watermark {
             self.complete_after_commit(partition, hw_advanced, cx);
         }
@@ -90,14 +125,17 @@ impl Broker {
         self.update_share_role(partition, cx);
     }
 
-    /// Completes the requests that have timed out. Fetches return the available records, and other requests fail with
-    /// REQUEST_TIMED_OUT.
+    /// Completes the requests that have timed out. Fetches return the available records, and other
+    /// requests fail with REQUEST_TIMED_OUT.
     pub(super) fn complete_expired(&mut self, cx: &mut Context<'_>) {
         let now = cx.mono();
-        while let Some((expired, causal_context)) = self.purgatory.pop_expired(now, &mut self.core.partitions) {
+        while let Some((expired, causal_context)) =
+            self.purgatory.pop_expired(now, &mut self.core.partitions)
+        {
             cx.resume(causal_context);
             match expired {
-                // A fetch never fails with a timeout error. Even an empty response shows the client that the leader is alive.
+                // A fetch never fails with a timeout error. Even an empty response shows the client
+                // that the leader is alive.
                 Expired::Fetch(fetch) => {
                     let fetch_result = self.read_delayed_fetch(&fetch.request, cx);
                     cx.reply(fetch.reply_to, fetch_result.response.into());
@@ -108,15 +146,23 @@ impl Broker {
         }
     }
 
-    fn complete_fetches(&mut self, waiting: &[DelayedId], partition: TopicPartition, cause: Step, cx: &mut Context<'_>) {
+    fn complete_fetches(
+        &mut self,
+        waiting: &[DelayedId],
+        partition: TopicPartition,
+        cause: Step,
+        cx: &mut Context<'_>,
+    ) {
         for id in waiting {
             let Some(delayed) = self.purgatory.fetch(*id).cloned() else { continue };
             if !self.can_complete_fetch(&delayed.request, partition, cx) {
                 continue;
             }
             drop(delayed);
-            let fetch =
-                self.purgatory.take_fetch(*id, &mut self.core.partitions).expect("the request was just found in the purgatory");
+            let fetch = self
+                .purgatory
+                .take_fetch(*id, &mut self.core.partitions)
+                .expect("the request was just found in the purgatory");
             let fetch_result = self.read_delayed_fetch(&fetch.request, cx);
             cx.reply_released(fetch.reply_to, fetch_result.response.into(), cause);
         }
@@ -128,8 +174,10 @@ impl Broker {
             if !try_complete(delayed, &self.core.partitions, &self.core.image, cx) {
                 continue;
             }
-            let produce =
-                self.purgatory.take_produce(*id, &mut self.core.partitions).expect("the request was just found in the purgatory");
+            let produce = self
+                .purgatory
+                .take_produce(*id, &mut self.core.partitions)
+                .expect("the request was just found in the purgatory");
             cx.reply_released(produce.reply_to, produce.into_response(), cause);
         }
     }
@@ -137,12 +185,24 @@ impl Broker {
     fn complete_deletes(&mut self, waiting: &[DelayedId], cause: Step, cx: &mut Context<'_>) {
         for id in waiting {
             let Some(delayed) = self.purgatory.delete_mut(*id) else { continue };
-            if !delete_records::try_complete(delayed, &self.core.partitions, &self.core.members, &self.core.image, cx) {
+            if !delete_records::try_complete(
+                delayed,
+                &self.core.partitions,
+                &self.core.members,
+                &self.core.image,
+                cx,
+            ) {
                 continue;
             }
-            let delete =
-                self.purgatory.take_delete(*id, &mut self.core.partitions).expect("the request was just found in the purgatory");
-            cx.reply_released(delete.reply_to, DeleteRecordsResponse { partitions: delete.answer }.into(), cause);
+            let delete = self
+                .purgatory
+                .take_delete(*id, &mut self.core.partitions)
+                .expect("the request was just found in the purgatory");
+            cx.reply_released(
+                delete.reply_to,
+                DeleteRecordsResponse { partitions: delete.answer }.into(),
+                cause,
+            );
         }
     }
 
@@ -151,8 +211,12 @@ impl Broker {
         for pending in std::mem::take(&mut produce.open) {
             let code = ErrorCode::RequestTimedOut;
             emit_rejection(ApiKey::Produce, pending.partition, code, cx);
-            let entry = produce.answer.get_mut(pending.place).expect("a pending partition has an entry in the response");
-            *entry = error_response(pending.partition, code, &self.core.partitions, &self.core.image);
+            let entry = produce
+                .answer
+                .get_mut(pending.place)
+                .expect("a pending partition has an entry in the response");
+            *entry =
+                error_response(pending.partition, code, &self.core.partitions, &self.core.image);
         }
         cx.reply(produce.reply_to, produce.into_response());
     }
@@ -162,7 +226,10 @@ fn time_out_delete(mut delete: DelayedDelete, cx: &mut Context<'_>) {
     for pending in std::mem::take(&mut delete.open) {
         let code = ErrorCode::RequestTimedOut;
         emit_rejection(ApiKey::DeleteRecords, pending.partition, code, cx);
-        let (_, entry) = delete.answer.get_mut(pending.place).expect("a pending partition has an entry in the response");
+        let (_, entry) = delete
+            .answer
+            .get_mut(pending.place)
+            .expect("a pending partition has an entry in the response");
         *entry = Err(code);
     }
     cx.reply(delete.reply_to, DeleteRecordsResponse { partitions: delete.answer }.into());

@@ -1,10 +1,11 @@
 //! Forwards client requests that only the controller can serve, and relays the responses.
 //!
-//! The broker resends a request until the controller responds or the request times out. A client can therefore receive
-//! TOPIC_ALREADY_EXISTS because an earlier attempt of the same request succeeded. Requests that do not specify a timeout use
-//! `controller.socket.timeout.ms`.
+//! The broker resends a request until the controller responds or the request times out. A client
+//! can therefore receive TOPIC_ALREADY_EXISTS because an earlier attempt of the same request
+//! succeeded. Requests that do not specify a timeout use `controller.socket.timeout.ms`.
 //!
-//! Invariant: every request gets exactly one response, which is either the controller's response or REQUEST_TIMED_OUT.
+//! Invariant: every request gets exactly one response, which is either the controller's response or
+//! REQUEST_TIMED_OUT.
 //!
 //! Source: KIP-590; Kafka's `ForwardingManager`.
 
@@ -51,16 +52,31 @@ impl Forwarding {
     }
 
     /// Forwards a request to the controller. The response is later relayed to the client.
-    pub(super) fn forward(&mut self, core: &BrokerCore, reply_to: ReplyTo, request: Request, cx: &mut Context<'_>) {
+    pub(super) fn forward(
+        &mut self,
+        core: &BrokerCore,
+        reply_to: ReplyTo,
+        request: Request,
+        cx: &mut Context<'_>,
+    ) {
         let timeout = request.timeout().unwrap_or(core.setup.config.controller_socket_timeout);
         let deadline = cx.mono().plus(timeout);
-        // Wrap the request in an envelope, so that the controller authorizes the client's principal rather than this broker's
-        // principal.
+        // Wrap the request in an envelope, so that the controller authorizes the client's principal
+        // rather than this broker's principal.
         let request = match cx.peer() {
-            Some(peer) => EnvelopeRequest { client: Arc::clone(&peer.identity), request: Box::new(request) }.into(),
+            Some(peer) => {
+                EnvelopeRequest { client: Arc::clone(&peer.identity), request: Box::new(request) }
+                    .into()
+            }
             None => request,
         };
-        self.pending.push(Forwarded { reply_to, request, deadline, causal_context: cx.causal_context(), sent: None });
+        self.pending.push(Forwarded {
+            reply_to,
+            request,
+            deadline,
+            causal_context: cx.causal_context(),
+            sent: None,
+        });
         self.send(core, cx);
     }
 
@@ -71,9 +87,11 @@ impl Forwarding {
         response: Response,
         cx: &mut Context<'_>,
     ) {
-        let matches_correlation = |item: &Forwarded| item.sent.is_some_and(|(_, sent)| sent == correlation);
+        let matches_correlation =
+            |item: &Forwarded| item.sent.is_some_and(|(_, sent)| sent == correlation);
         let Some(index) = self.pending.iter().position(matches_correlation) else { return };
-        // This server is no longer the active controller, so the other requests on this connection would also fail.
+        // This server is no longer the active controller, so the other requests on this connection
+        // would also fail.
         if response.facts().error == Some(ErrorCode::NotController) {
             self.handle_disconnect(core, cx);
             return;
@@ -114,11 +132,17 @@ impl Forwarding {
         for item in pending.iter_mut().filter(|item| item.sent.is_none()) {
             *correlation += 1;
             item.sent = Some((controller, CorrelationId(*correlation)));
-            cx.request(controller, Purpose::ToController, CorrelationId(*correlation), item.request.clone());
+            cx.request(
+                controller,
+                Purpose::ToController,
+                CorrelationId(*correlation),
+                item.request.clone(),
+            );
         }
     }
 
     fn retry_later(&mut self, core: &BrokerCore, cx: &Context<'_>) {
-        self.retry = Some((cx.mono().plus(core.setup.config.quorum_retry_backoff), cx.causal_context()));
+        self.retry =
+            Some((cx.mono().plus(core.setup.config.quorum_retry_backoff), cx.causal_context()));
     }
 }

@@ -1,10 +1,12 @@
 //! Hosts the group coordinator on a broker.
 //!
-//! Each consumer group maps to a partition of `__consumer_offsets`, and the leader of that partition coordinates the group. This
-//! module passes requests, leadership changes and topic changes to the coordinator.
+//! Each consumer group maps to a partition of `__consumer_offsets`, and the leader of that
+//! partition coordinates the group. This module passes requests, leadership changes and topic
+//! changes to the coordinator.
 //!
-//! Invariant: when the broker becomes the leader of a `__consumer_offsets` partition, the coordinator takes over that partition in
-//! the new leader epoch. The coordinator resigns when the broker loses the leadership.
+//! Invariant: when the broker becomes the leader of a `__consumer_offsets` partition, the
+//! coordinator takes over that partition in the new leader epoch. The coordinator resigns when the
+//! broker loses the leadership.
 //!
 //! Source: Kafka's `GroupCoordinatorService`.
 
@@ -36,12 +38,19 @@ impl Groups {
 }
 
 impl Broker {
-    pub(super) fn handle_group_request(&mut self, reply_to: ReplyTo, request: &Request, cx: &mut Context<'_>) {
-        self.with_group_coordinator(cx, |coordinator, ctx| coordinator.handle(request, reply_to, ctx));
+    pub(super) fn handle_group_request(
+        &mut self,
+        reply_to: ReplyTo,
+        request: &Request,
+        cx: &mut Context<'_>,
+    ) {
+        self.with_group_coordinator(cx, |coordinator, ctx| {
+            coordinator.handle(request, reply_to, ctx)
+        });
     }
 
-    /// Commits a group's offsets as part of a transaction. Rejects the request if the transaction could not be verified (see
-    /// `verification`).
+    /// Commits a group's offsets as part of a transaction. Rejects the request if the transaction
+    /// could not be verified (see `verification`).
     pub(super) fn commit_txn_offsets(
         &mut self,
         reply_to: ReplyTo,
@@ -49,7 +58,9 @@ impl Broker {
         unverified: &VerificationErrors,
         cx: &mut Context<'_>,
     ) {
-        let Request::TxnOffsetCommit(commit) = request else { unreachable!("the request must be a TxnOffsetCommit") };
+        let Request::TxnOffsetCommit(commit) = request else {
+            unreachable!("the request must be a TxnOffsetCommit")
+        };
         let verification_error = unverified.first().map(|(_, code)| match code {
             // Translate the error into one that makes the producer retry.
             ErrorCode::NotEnoughReplicas => ErrorCode::CoordinatorLoadInProgress,
@@ -72,10 +83,17 @@ impl Broker {
         }
     }
 
-    /// Completes the group coordinator's pending writes after the high watermark of a partition has advanced.
-    pub(super) fn complete_group_writes(&mut self, partition: TopicPartition, cx: &mut Context<'_>) {
+    /// Completes the group coordinator's pending writes after the high watermark of a partition has
+    /// advanced.
+    pub(super) fn complete_group_writes(
+        &mut self,
+        partition: TopicPartition,
+        cx: &mut Context<'_>,
+    ) {
         if is_partition_of(OFFSETS_TOPIC, &self.core.image, partition) {
-            self.with_group_coordinator(cx, |coordinator, ctx| coordinator.complete_committed_writes(partition, ctx));
+            self.with_group_coordinator(cx, |coordinator, ctx| {
+                coordinator.complete_committed_writes(partition, ctx)
+            });
         }
     }
 
@@ -85,9 +103,12 @@ impl Broker {
             return;
         }
         let replica = self.core.partitions.get(partition);
-        // The leader epoch distinguishes two separate periods in which the same broker was the leader. If another broker has been
-        // the leader in the meantime, the coordinator must reload the consumer groups.
-        let epoch = replica.filter(|replica| replica.is_leader()).and_then(crate::replica::Partition::epoch);
+        // The leader epoch distinguishes two separate periods in which the same broker was the
+        // leader. If another broker has been the leader in the meantime, the coordinator must
+        // reload the consumer groups.
+        let epoch = replica
+            .filter(|replica| replica.is_leader())
+            .and_then(crate::replica::Partition::epoch);
         self.with_group_coordinator(cx, |coordinator, ctx| match epoch {
             Some(epoch) => coordinator.become_leader(partition, epoch, ctx),
             None => coordinator.resign(partition, ctx),
@@ -103,10 +124,14 @@ impl Broker {
                 let name = self.groups.topics.name(*topic).map(str::to_owned);
                 self.groups.topics.remove(*topic);
                 if let Some(name) = name {
-                    let deleted: Vec<_> =
-                        (0..*partitions).map(|index| TopicPartition::new(*topic, PartitionIndex(index))).collect();
-                    // A recreated topic starts at offset 0, so the old committed offsets would make its consumers skip records.
-                    self.with_group_coordinator(cx, |coordinator, ctx| coordinator.delete_topic_offsets(&name, &deleted, ctx));
+                    let deleted: Vec<_> = (0..*partitions)
+                        .map(|index| TopicPartition::new(*topic, PartitionIndex(index)))
+                        .collect();
+                    // A recreated topic starts at offset 0, so the old committed offsets would make
+                    // its consumers skip records.
+                    self.with_group_coordinator(cx, |coordinator, ctx| {
+                        coordinator.delete_topic_offsets(&name, &deleted, ctx)
+                    });
                 }
             }
             _ => {}

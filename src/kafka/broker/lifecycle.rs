@@ -1,11 +1,13 @@
 //! The broker lifecycle: registration, heartbeats and controlled shutdown.
 //!
-//! At startup, a broker registers with the controller and receives a broker epoch. The broker is initially fenced, so it cannot be
-//! elected leader. After catching up with the metadata log, the broker becomes the leader or a follower of each assigned partition
-//! and asks to be unfenced. From then on, regular heartbeats keep the broker's session alive.
+//! At startup, a broker registers with the controller and receives a broker epoch. The broker is
+//! initially fenced, so it cannot be elected leader. After catching up with the metadata log, the
+//! broker becomes the leader or a follower of each assigned partition and asks to be unfenced. From
+//! then on, regular heartbeats keep the broker's session alive.
 //!
-//! A broker starts replicating from leaders as soon as it has read the metadata, even if it is not registered yet. If registration
-//! does not succeed within `initial.broker.registration.timeout.ms`, the process exits.
+//! A broker starts replicating from leaders as soon as it has read the metadata, even if it is not
+//! registered yet. If registration does not succeed within
+//! `initial.broker.registration.timeout.ms`, the process exits.
 //!
 //! ```text
 //!   Starting ──registered──► CatchingUp ──caught up: takes its roles──► Recovered ──unfenced──► Running
@@ -14,8 +16,9 @@
 //!   Starting, CatchingUp, Recovered ──shutdown──► the process exits
 //! ```
 //!
-//! Invariant: a broker registers once per incarnation and has at most one registration or heartbeat request in flight. A broker
-//! leads no partition until it has read the metadata log up to its own registration.
+//! Invariant: a broker registers once per incarnation and has at most one registration or heartbeat
+//! request in flight. A broker leads no partition until it has read the metadata log up to its own
+//! registration.
 //!
 //! Source: KIP-631, KIP-966; Kafka's `BrokerLifecycleManager`, `NodeToControllerChannelManager`.
 
@@ -24,18 +27,20 @@ use tribunal_model::context::{Context, IdleSkip};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::Purpose;
 use tribunal_model::ids::{BrokerEpoch, CorrelationId, ProcessId};
-use tribunal_model::protocol::{BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerRegistrationRequest, Request, Response};
+use tribunal_model::protocol::{
+    BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerRegistrationRequest, Request, Response,
+};
 use tribunal_model::time::{CausalContext, Duration, Instant};
 
 /// The reason with which a broker halts if its first registration times out.
-pub const REGISTRATION_TIMED_OUT: &str =
-    "the broker could not register with the controller quorum in time (initial.broker.registration.timeout.ms)";
+pub const REGISTRATION_TIMED_OUT: &str = "the broker could not register with the controller \
+                                          quorum in time (initial.broker.registration.timeout.ms)";
 
 /// The heartbeat interval while the broker is catching up. Kafka also hard-codes this value.
 const CATCH_UP_INTERVAL: Duration = Duration::from_millis(10);
 
-/// The timeout for a controlled shutdown, in heartbeat intervals. Kafka uses a fixed timeout of 5 minutes, which is 150 times the
-/// default heartbeat interval of 2 seconds.
+/// The timeout for a controlled shutdown, in heartbeat intervals. Kafka uses a fixed timeout of 5
+/// minutes, which is 150 times the default heartbeat interval of 2 seconds.
 const SHUTDOWN_INTERVALS: u64 = 150;
 
 /// The lifecycle state of a broker, modeled on Kafka's `BrokerState`.
@@ -45,12 +50,13 @@ pub enum LifecycleState {
     Starting,
     /// The broker is registered but has not yet read the metadata log up to its own registration.
     CatchingUp,
-    /// The broker has become the leader or a follower of each assigned partition and is asking to be unfenced.
+    /// The broker has become the leader or a follower of each assigned partition and is asking to
+    /// be unfenced.
     Recovered,
     /// The broker has been unfenced at least once since it started.
     Running,
-    /// The broker is in controlled shutdown and remains the leader of its partitions until the controller has moved the leadership
-    /// to other brokers.
+    /// The broker is in controlled shutdown and remains the leader of its partitions until the
+    /// controller has moved the leadership to other brokers.
     ShuttingDown,
 }
 
@@ -65,7 +71,8 @@ pub struct Lifecycle {
     shutdown_deadline: Option<(Instant, CausalContext)>,
     /// Whether the last heartbeat requested a controlled shutdown.
     has_requested_shutdown: bool,
-    /// Whether the broker has reached the end of the metadata log and started replicating from leaders.
+    /// Whether the broker has reached the end of the metadata log and started replicating from
+    /// leaders.
     is_following: bool,
     /// The time at which the registration times out.
     registration_deadline: Option<(Instant, CausalContext)>,
@@ -78,8 +85,8 @@ pub struct Lifecycle {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum LifecycleAction {
     None,
-    /// The broker has caught up with the metadata log, so it must become the leader or a follower of each assigned partition and
-    /// then ask to be unfenced.
+    /// The broker has caught up with the metadata log, so it must become the leader or a follower
+    /// of each assigned partition and then ask to be unfenced.
     ApplyRoles,
     /// The broker must close its logs and exit.
     ShutDown,
@@ -109,7 +116,10 @@ impl Lifecycle {
 
     #[must_use]
     pub fn is_caught_up(&self) -> bool {
-        matches!(self.state, LifecycleState::Recovered | LifecycleState::Running | LifecycleState::ShuttingDown)
+        matches!(
+            self.state,
+            LifecycleState::Recovered | LifecycleState::Running | LifecycleState::ShuttingDown
+        )
     }
 
     /// Returns whether the broker accepts connections.
@@ -121,15 +131,16 @@ impl Lifecycle {
         self.is_following || self.is_caught_up()
     }
 
-    /// Allows the broker to start replicating from partition leaders once it has reached the end of the metadata log. Returns
-    /// `true` only the first time that replication is allowed.
+    /// Allows the broker to start replicating from partition leaders once it has reached the end of
+    /// the metadata log. Returns `true` only the first time that replication is allowed.
     pub(super) fn begin_following(&mut self, is_up_to_date: bool) -> bool {
         let should_start = is_up_to_date && !self.may_follow();
         self.is_following |= is_up_to_date;
         should_start
     }
 
-    /// Returns the next heartbeat deadline if the broker is running. In all other states, heartbeats depend on the disk.
+    /// Returns the next heartbeat deadline if the broker is running. In all other states,
+    /// heartbeats depend on the disk.
     pub(super) fn next_heartbeat(&self) -> Option<Instant> {
         if self.state == LifecycleState::Running { self.next_deadline() } else { None }
     }
@@ -149,23 +160,43 @@ impl Lifecycle {
     /// Starts the registration after the logs have been loaded.
     pub(super) fn begin(&mut self, core: &BrokerCore, cx: &mut Context<'_>) {
         self.previous_epoch = core.logs.previous_epoch();
-        self.registration_deadline = Some((cx.mono().plus(core.setup.config.initial_registration_timeout), cx.causal_context()));
+        self.registration_deadline = Some((
+            cx.mono().plus(core.setup.config.initial_registration_timeout),
+            cx.causal_context(),
+        ));
         self.send(core, cx);
     }
 
-    /// Starts a shutdown. A running broker first asks the controller to move the leadership of its partitions to other brokers.
-    pub(super) fn begin_shutdown(&mut self, core: &BrokerCore, cx: &mut Context<'_>) -> LifecycleAction {
+    /// Starts a shutdown. A running broker first asks the controller to move the leadership of its
+    /// partitions to other brokers.
+    pub(super) fn begin_shutdown(
+        &mut self,
+        core: &BrokerCore,
+        cx: &mut Context<'_>,
+    ) -> LifecycleAction {
         match self.state {
-            // A broker that has never been unfenced leads no partitions, so there is no leadership to transfer.
-            LifecycleState::Starting | LifecycleState::CatchingUp | LifecycleState::Recovered => return LifecycleAction::ShutDown,
+            // A broker that has never been unfenced leads no partitions, so there is no leadership
+            // to transfer.
+            LifecycleState::Starting | LifecycleState::CatchingUp | LifecycleState::Recovered => {
+                return LifecycleAction::ShutDown;
+            }
             LifecycleState::ShuttingDown => {}
-            // The broker still closes its logs cleanly, but its partitions have no leader until its session expires.
-            LifecycleState::Running if cx.corrections().server.is_some_and(|config| !config.controlled_shutdown) => {
+            // The broker still closes its logs cleanly, but its partitions have no leader until its
+            // session expires.
+            LifecycleState::Running
+                if cx.corrections().server.is_some_and(|config| !config.controlled_shutdown) =>
+            {
                 return LifecycleAction::ShutDown;
             }
             LifecycleState::Running => {
                 self.state = LifecycleState::ShuttingDown;
-                let timeout = Duration(core.setup.config.broker_heartbeat_interval.0.saturating_mul(SHUTDOWN_INTERVALS));
+                let timeout = Duration(
+                    core.setup
+                        .config
+                        .broker_heartbeat_interval
+                        .0
+                        .saturating_mul(SHUTDOWN_INTERVALS),
+                );
                 self.shutdown_deadline = Some((cx.mono().plus(timeout), cx.causal_context()));
                 // If a request is in flight, the next heartbeat will request the shutdown.
                 let is_waiting = matches!(self.next, NextRequest::Await { .. });
@@ -184,15 +215,20 @@ impl Lifecycle {
         }
     }
 
-    pub(super) fn handle_deadline(&mut self, core: &BrokerCore, cx: &mut Context<'_>) -> LifecycleAction {
+    pub(super) fn handle_deadline(
+        &mut self,
+        core: &BrokerCore,
+        cx: &mut Context<'_>,
+    ) -> LifecycleAction {
         let now = cx.mono();
-        // Exit even though the broker may still lead partitions. Clients will notice the closed connections, and the controller
-        // will notice the missing heartbeats.
+        // Exit even though the broker may still lead partitions. Clients will notice the closed
+        // connections, and the controller will notice the missing heartbeats.
         if let Some((_, causal_context)) = self.shutdown_deadline.take_if(|(at, _)| *at <= now) {
             cx.resume(causal_context);
             return LifecycleAction::ShutDown;
         }
-        if let Some((_, causal_context)) = self.registration_deadline.take_if(|(at, _)| *at <= now) {
+        if let Some((_, causal_context)) = self.registration_deadline.take_if(|(at, _)| *at <= now)
+        {
             cx.resume(causal_context);
             cx.halt(REGISTRATION_TIMED_OUT.to_owned());
             return LifecycleAction::None;
@@ -207,7 +243,10 @@ impl Lifecycle {
                 cx.close(server, Purpose::Heartbeat);
                 self.send_after_interval(core, cx);
             }
-            NextRequest::Idle | NextRequest::FindController | NextRequest::Send(..) | NextRequest::Await { .. } => {}
+            NextRequest::Idle
+            | NextRequest::FindController
+            | NextRequest::Send(..)
+            | NextRequest::Await { .. } => {}
         }
         LifecycleAction::None
     }
@@ -226,7 +265,10 @@ impl Lifecycle {
         cx: &mut Context<'_>,
     ) -> LifecycleAction {
         // Ignore a response that arrives after its timeout, because the request has been resent.
-        let is_awaited = matches!(self.next, NextRequest::Await { correlation: awaited, .. } if awaited == correlation);
+        let is_awaited = matches!(
+            self.next,
+            NextRequest::Await { correlation: awaited, .. } if awaited == correlation
+        );
         if !is_awaited {
             return LifecycleAction::None;
         }
@@ -240,7 +282,12 @@ impl Lifecycle {
         }
     }
 
-    fn handle_registration(&mut self, core: &BrokerCore, result: Result<BrokerEpoch, ErrorCode>, cx: &mut Context<'_>) {
+    fn handle_registration(
+        &mut self,
+        core: &BrokerCore,
+        result: Result<BrokerEpoch, ErrorCode>,
+        cx: &mut Context<'_>,
+    ) {
         match result {
             Ok(epoch) => {
                 self.epoch = Some(epoch);
@@ -248,13 +295,18 @@ impl Lifecycle {
                 self.state = LifecycleState::CatchingUp;
                 self.send(core, cx);
             }
-            // An error response shows that the controller is reachable, so do not increase the backoff
-            // (`scheduleNextCommunicationAfterFailure`).
+            // An error response shows that the controller is reachable, so do not increase the
+            // backoff (`scheduleNextCommunicationAfterFailure`).
             Err(_) => self.send_after_interval(core, cx),
         }
     }
 
-    fn handle_heartbeat(&mut self, core: &BrokerCore, response: BrokerHeartbeatResponse, cx: &mut Context<'_>) -> LifecycleAction {
+    fn handle_heartbeat(
+        &mut self,
+        core: &BrokerCore,
+        response: BrokerHeartbeatResponse,
+        cx: &mut Context<'_>,
+    ) -> LifecycleAction {
         if response.error.is_some() {
             self.send_after_interval(core, cx);
             return LifecycleAction::None;
@@ -262,8 +314,8 @@ impl Lifecycle {
         match self.state {
             LifecycleState::CatchingUp if response.is_caught_up => {
                 self.state = LifecycleState::Recovered;
-                // Apply the leader and follower roles before asking to be unfenced, because an unfenced broker can be elected
-                // immediately and must be ready to serve requests.
+                // Apply the leader and follower roles before asking to be unfenced, because an
+                // unfenced broker can be elected immediately and must be ready to serve requests.
                 return LifecycleAction::ApplyRoles;
             }
             LifecycleState::CatchingUp => self.send_after(CATCH_UP_INTERVAL, cx),
@@ -271,23 +323,25 @@ impl Lifecycle {
                 self.state = LifecycleState::Running;
                 self.send_after_interval(core, cx);
             }
-            LifecycleState::Recovered | LifecycleState::Running => self.send_after_interval(core, cx),
+            LifecycleState::Recovered | LifecycleState::Running => {
+                self.send_after_interval(core, cx)
+            }
             LifecycleState::ShuttingDown if response.should_shut_down => {
                 self.shutdown_deadline = None;
                 return LifecycleAction::ShutDown;
             }
             // This response is for a heartbeat that was sent before the shutdown began.
             LifecycleState::ShuttingDown if !self.has_requested_shutdown => self.send(core, cx),
-            // Kafka differs: Kafka sends the second heartbeat of a shutdown after 50 ms and uses the normal interval only for later
-            // heartbeats.
+            // Kafka differs: Kafka sends the second heartbeat of a shutdown after 50 ms and uses
+            // the normal interval only for later heartbeats.
             LifecycleState::ShuttingDown => self.send_after_interval(core, cx),
             LifecycleState::Starting => panic!("an unregistered broker must not send heartbeats"),
         }
         LifecycleAction::None
     }
 
-    /// Sends a registration or a heartbeat, depending on the state. Defers the request until the broker knows which controller is
-    /// active.
+    /// Sends a registration or a heartbeat, depending on the state. Defers the request until the
+    /// broker knows which controller is active.
     pub(super) fn send(&mut self, core: &BrokerCore, cx: &mut Context<'_>) {
         let Some(server) = core.metadata.leader() else {
             self.next = NextRequest::FindController;
@@ -299,9 +353,14 @@ impl Lifecycle {
         cx.request(server, Purpose::Heartbeat, correlation, self.request(core, cx));
         let config = &core.setup.config;
         // The timeout must leave time to retry a lost heartbeat before the session expires.
-        let timeout = config.controller_socket_timeout.min(Duration(config.broker_session_timeout.0 / 2));
-        self.next =
-            NextRequest::Await { server, correlation, deadline: cx.mono().plus(timeout), causal_context: cx.causal_context() };
+        let timeout =
+            config.controller_socket_timeout.min(Duration(config.broker_session_timeout.0 / 2));
+        self.next = NextRequest::Await {
+            server,
+            correlation,
+            deadline: cx.mono().plus(timeout),
+            causal_context: cx.causal_context(),
+        };
     }
 
     fn request(&self, core: &BrokerCore, cx: &Context<'_>) -> Request {
@@ -310,8 +369,8 @@ impl Lifecycle {
             None => BrokerRegistrationRequest {
                 broker,
                 incarnation: cx.incarnation(),
-                // The previous broker epoch proves that the broker shut down cleanly and lost no records, so it can remain an
-                // eligible leader replica (KIP-966).
+                // The previous broker epoch proves that the broker shut down cleanly and lost no
+                // records, so it can remain an eligible leader replica (KIP-966).
                 previous_broker_epoch: self.previous_epoch,
                 rack: core.setup.config.broker_rack.clone(),
             }

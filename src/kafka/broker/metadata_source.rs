@@ -1,7 +1,7 @@
 //! Receives committed metadata records and applies them to the broker.
 //!
-//! A standalone broker fetches the metadata log from the quorum leader as an observer. A broker in a combined node receives the
-//! records directly from the controller in the same process.
+//! A standalone broker fetches the metadata log from the quorum leader as an observer. A broker in
+//! a combined node receives the records directly from the controller in the same process.
 //!
 //! Invariant: every record is delivered to the broker exactly once, unless a snapshot replaces it.
 //!
@@ -34,8 +34,8 @@ pub(super) enum MetadataSource {
 }
 
 impl MetadataSource {
-    /// Returns the quorum leader that this broker knows about. Heartbeats, AlterPartition requests and forwarded requests go to
-    /// that leader.
+    /// Returns the quorum leader that this broker knows about. Heartbeats, AlterPartition requests
+    /// and forwarded requests go to that leader.
     pub(super) fn leader(&self) -> Option<ProcessId> {
         match self {
             Self::Fetched(observer) => observer.leader(),
@@ -76,7 +76,8 @@ impl MetadataSource {
 }
 
 impl Broker {
-    /// Applies the metadata that the controller in the same process has committed up to `end`, and updates the known quorum leader.
+    /// Applies the metadata that the controller in the same process has committed up to `end`, and
+    /// updates the known quorum leader.
     ///
     /// # Panics
     ///
@@ -88,14 +89,16 @@ impl Broker {
         leader: Option<ProcessId>,
         cx: &mut Context<'_>,
     ) {
-        let MetadataSource::Local { end: known_end, leader: known_leader } = &mut self.core.metadata else {
+        let MetadataSource::Local { end: known_end, leader: known_leader } =
+            &mut self.core.metadata
+        else {
             panic!("only a broker in a combined node can receive metadata directly")
         };
         let before = std::mem::replace(known_end, end);
         *known_leader = leader;
         self.apply_metadata(drained, before, cx);
-        // A role change can complete delayed requests. Apply the authorization results to the responses here, because this method
-        // runs outside the broker's `step` method.
+        // A role change can complete delayed requests. Apply the authorization results to the
+        // responses here, because this method runs outside the broker's `step` method.
         self.authorizer.filter_responses(cx);
     }
 
@@ -108,11 +111,12 @@ impl Broker {
         }
     }
 
-    /// Applies newly committed metadata. The quorum's control records do not change the image but still count as applied, as in
-    /// Kafka's `MetadataLoader`.
+    /// Applies newly committed metadata. The quorum's control records do not change the image but
+    /// still count as applied, as in Kafka's `MetadataLoader`.
     fn apply_metadata(&mut self, drained: CommittedMetadata, before: Offset, cx: &mut Context<'_>) {
         let end = self.core.metadata.end();
-        // Nothing new has been committed, but the broker may have just discovered the quorum leader.
+        // Nothing new has been committed, but the broker may have just discovered the quorum
+        // leader.
         if end == before && drained.snapshot.is_none() {
             self.lifecycle.resume_after_discovery(&self.core, cx);
             return;
@@ -125,10 +129,12 @@ impl Broker {
             }
         };
         cx.emit(RaftFact::MetadataApplied { end });
-        // Apply configuration and feature changes first, because they affect how the other changes are applied.
+        // Apply configuration and feature changes first, because they affect how the other changes
+        // are applied.
         self.apply_config_changes(&changes);
-        // Apply all registration and fencing changes in the batch before any role changes, as `BrokerMetadataPublisher` does.
-        // Otherwise a leader could keep waiting for followers that are fenced later in the same batch.
+        // Apply all registration and fencing changes in the batch before any role changes, as
+        // `BrokerMetadataPublisher` does. Otherwise a leader could keep waiting for followers that
+        // are fenced later in the same batch.
         for change in &changes {
             self.apply_registration(change);
         }
@@ -143,8 +149,8 @@ impl Broker {
         self.replicate(cx);
     }
 
-    /// Updates the metadata image and returns the changes. A snapshot replaces the image, and its changes are computed by comparing
-    /// the two images.
+    /// Updates the metadata image and returns the changes. A snapshot replaces the image, and its
+    /// changes are computed by comparing the two images.
     fn apply_drained(&mut self, drained: CommittedMetadata) -> Result<Vec<Change>, StorageError> {
         let CommittedMetadata { snapshot, records } = drained;
         let mut changes = Vec::new();

@@ -1,45 +1,57 @@
 //! The Kafka broker, which stores partition replicas and serves clients and other brokers.
 //!
-//! At startup, a broker loads its logs from disk, registers with the controller and starts reading the metadata log. The metadata
-//! assigns replicas to the broker and specifies which of them are leaders. A broker does not lead any partition until it has
-//! registered and caught up with the metadata. The broker then sends regular heartbeats. If the heartbeats stop, the controller
+//! At startup, a broker loads its logs from disk, registers with the controller and starts reading
+//! the metadata log. The metadata assigns replicas to the broker and specifies which of them are
+//! leaders. A broker does not lead any partition until it has registered and caught up with the
+//! metadata. The broker then sends regular heartbeats. If the heartbeats stop, the controller
 //! fences the broker and elects other leaders.
 //!
-//! As a leader, the broker appends the records from Produce requests and serves Fetch requests from consumers and followers. The
-//! broker tracks each follower's progress, advances the high watermark and proposes ISR changes to the controller. A request that
-//! cannot be completed yet, such as a Produce request with `acks=all`, waits in the purgatory. As a follower, the broker runs one
+//! As a leader, the broker appends the records from Produce requests and serves Fetch requests from
+//! consumers and followers. The broker tracks each follower's progress, advances the high watermark
+//! and proposes ISR changes to the controller. A request that cannot be completed yet, such as a
+//! Produce request with `acks=all`, waits in the purgatory. As a follower, the broker runs one
 //! fetcher for each leader and appends the fetched records to its own logs.
 //!
-//! The broker also hosts the group coordinator and the transaction coordinator, and forwards administrative requests to the
-//! controller. Periodic tasks remove lagging followers from the ISR, write checkpoints, and apply retention and compaction.
+//! The broker also hosts the group coordinator and the transaction coordinator, and forwards
+//! administrative requests to the controller. Periodic tasks remove lagging followers from the ISR,
+//! write checkpoints, and apply retention and compaction.
 //!
-//! Invariant: a broker acts only on its own metadata image, which may be stale. If the image names this broker as a partition's
-//! leader, the broker serves the partition even after the controller has elected another leader. Requests for other partitions are
-//! rejected.
+//! Invariant: a broker acts only on its own metadata image, which may be stale. If the image names
+//! this broker as a partition's leader, the broker serves the partition even after the controller
+//! has elected another leader. Requests for other partitions are rejected.
 //!
 //! Source: Kafka's `BrokerServer`, `KafkaApis`, `ReplicaManager`.
 //!
 //! Not modeled: multiple listeners, fetch sessions (KIP-227), request queues and threads.
 //!
 //! * `core` holds the state that all components share.
-//! * `security` authenticates and authorizes each request, and [`router`] then dispatches the request.
+//! * `security` authenticates and authorizes each request, and [`router`] then dispatches the
+//!   request.
 //! * `quotas` throttles the clients that exceed their produce or fetch quotas.
-//! * [`produce`], [`fetch`], [`list_offsets`], [`offset_for_leader_epoch`], [`metadata`], `delete_records` and `describe_configs`
-//!   each handle one API.
-//! * [`forwarding`] forwards requests to the controller, and [`delayed_operations`] completes delayed requests.
-//! * `coordination` handles FindCoordinator requests. [`groups`] and `transactions` host the two coordinators.
+//! * [`produce`], [`fetch`], [`list_offsets`], [`offset_for_leader_epoch`], [`metadata`],
+//!   `delete_records` and `describe_configs` each handle one API.
+//! * [`forwarding`] forwards requests to the controller, and [`delayed_operations`] completes
+//!   delayed requests.
+//! * `coordination` handles FindCoordinator requests. [`groups`] and `transactions` host the two
+//!   coordinators.
 //! * `share` serves share groups and hosts the share coordinator.
-//! * `verification` checks whether a batch may start a transaction, and `peers` sends those checks to other brokers.
-//! * `auto_topics` creates topics automatically, and `producer_ids` assigns IDs to idempotent producers.
-//! * [`lifecycle`] handles registration and heartbeats, and the `shutdown` module performs the final step of a clean shutdown.
-//! * `metadata_source` receives and applies metadata. [`roles`] updates the local replicas, and `dynamic_config` updates the configuration.
+//! * `verification` checks whether a batch may start a transaction, and `peers` sends those checks
+//!   to other brokers.
+//! * `auto_topics` creates topics automatically, and `producer_ids` assigns IDs to idempotent
+//!   producers.
+//! * [`lifecycle`] handles registration and heartbeats, and the `shutdown` module performs the
+//!   final step of a clean shutdown.
+//! * `metadata_source` receives and applies metadata. [`roles`] updates the local replicas, and
+//!   `dynamic_config` updates the configuration.
 //! * [`logs`] manages the log directories and their checkpoints.
-//! * [`replicator`] fetches from leaders, and [`alter_partition`] sends ISR proposals to the controller.
+//! * [`replicator`] fetches from leaders, and [`alter_partition`] sends ISR proposals to the
+//!   controller.
 //! * [`periodic_tasks`] schedules the periodic tasks, including `retention` and the log `cleaner`.
 //!
-//! Tests: golden scripts in `tests/machines/golden/replica-cluster`, `tests/machines/golden/recovery_broker`,
-//! `tests/machines/cluster.rs`, `tests/machines/broker_cleanup.rs`; property tests in `tests/machines/properties/metadata_log.rs`,
-//! `tests/machines/properties/view.rs`.
+//! Tests: golden scripts in `tests/machines/golden/replica-cluster`,
+//! `tests/machines/golden/recovery_broker`, `tests/machines/cluster.rs`,
+//! `tests/machines/broker_cleanup.rs`; property tests in
+//! `tests/machines/properties/metadata_log.rs`, `tests/machines/properties/view.rs`.
 
 pub mod alter_partition;
 mod auto_topics;
@@ -141,11 +153,16 @@ impl Broker {
     /// Creates a broker that has not started yet. The broker reads its disks in its first step.
     #[must_use]
     pub fn new(setup: BrokerSetup) -> Self {
-        let observer = ObserverSetup { me: setup.me, voters: setup.controllers.clone(), config: setup.config.clone() };
+        let observer = ObserverSetup {
+            me: setup.me,
+            voters: setup.controllers.clone(),
+            config: setup.config.clone(),
+        };
         Self::with_source(setup, MetadataSource::Fetched(Box::new(Observer::new(observer))))
     }
 
-    /// Creates a broker that shares a process with a controller and receives its metadata through [`Broker::apply_local_metadata`].
+    /// Creates a broker that shares a process with a controller and receives its metadata through
+    /// [`Broker::apply_local_metadata`].
     #[must_use]
     pub fn combined(setup: BrokerSetup) -> Self {
         Self::with_source(setup, MetadataSource::Local { end: Offset::ZERO, leader: None })
@@ -193,8 +210,12 @@ impl Broker {
     fn handle_message(&mut self, message: Message, cx: &mut Context<'_>) {
         match message {
             // A Kafka broker refuses connections until it has been unfenced for the first time.
-            Message::Request { reply_to, .. } if !self.lifecycle.is_port_open() => cx.disconnect(reply_to),
-            Message::Request { reply_to, request, .. } if cx.peer().is_some() => self.authorize_and_route(reply_to, request, cx),
+            Message::Request { reply_to, .. } if !self.lifecycle.is_port_open() => {
+                cx.disconnect(reply_to)
+            }
+            Message::Request { reply_to, request, .. } if cx.peer().is_some() => {
+                self.authorize_and_route(reply_to, request, cx)
+            }
             Message::Request { from: _, reply_to, request } => self.route(reply_to, request, cx),
             Message::Response { from, purpose, correlation, response } => {
                 self.handle_response(from, purpose, correlation, response, cx);
@@ -291,7 +312,8 @@ impl Broker {
             self.apply_fetched_metadata(cx);
         }
         self.create_waiting_logs(cx);
-        // New metadata has already been applied, so the remaining timers see each replica's current leader or follower role.
+        // New metadata has already been applied, so the remaining timers see each replica's current
+        // leader or follower role.
         self.complete_expired(cx);
         self.handle_heartbeat_deadline(cx);
         self.handle_replication_deadline(cx);
@@ -322,9 +344,13 @@ impl Machine for Broker {
                 self.apply_lifecycle_action(step, cx);
             }
             Input::Command(Command::RemoveMember(group, member)) => {
-                self.with_group_coordinator(cx, |coordinator, ctx| coordinator.remove_member(&group, &member, ctx));
+                self.with_group_coordinator(cx, |coordinator, ctx| {
+                    coordinator.remove_member(&group, &member, ctx)
+                });
             }
-            Input::Command(Command::ConnectionClosed(connection)) => self.handle_closed_connection(connection, cx),
+            Input::Command(Command::ConnectionClosed(connection)) => {
+                self.handle_closed_connection(connection, cx)
+            }
             Input::Command(_) => panic!("scenarios send this command only to clients"),
         }
         self.update_disk_state(cx);
@@ -358,8 +384,9 @@ impl Machine for Broker {
         skip.require(requests.iter().all(Option::is_none));
     }
 
-    /// Returns the next heartbeat deadline. In Kafka, heartbeats use a dedicated thread and connection and do not touch the disk. A
-    /// broker with a stalled disk therefore stays registered and keeps leading partitions that it cannot serve.
+    /// Returns the next heartbeat deadline. In Kafka, heartbeats use a dedicated thread and
+    /// connection and do not touch the disk. A broker with a stalled disk therefore stays
+    /// registered and keeps leading partitions that it cannot serve.
     fn next_heartbeat(&self) -> Option<Instant> {
         self.lifecycle.next_heartbeat()
     }
@@ -378,10 +405,11 @@ impl Machine for Broker {
             self.new_partitions.next_deadline(),
             self.shares.as_ref().and_then(|shares| shares.next_deadline()),
         ];
-        // This method runs after every call to `step`, so it avoids branches by comparing plain integers instead of `Option`
-        // values.
+        // This method runs after every call to `step`, so it avoids branches by comparing plain
+        // integers instead of `Option` values.
         let never = Instant(u64::MAX);
-        Some(deadlines.into_iter().fold(never, |first, at| first.min(at.unwrap_or(never)))).filter(|first| *first != never)
+        Some(deadlines.into_iter().fold(never, |first, at| first.min(at.unwrap_or(never))))
+            .filter(|first| *first != never)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Handles OffsetForLeaderEpoch requests.
 //!
-//! The leader returns the offset at which a given leader epoch ends in its log. A consumer or follower compares that offset with
-//! its own position to detect that the log has been truncated.
+//! The leader returns the offset at which a given leader epoch ends in its log. A consumer or
+//! follower compares that offset with its own position to detect that the log has been truncated.
 //!
 //! Source: KIP-101, KIP-279, KIP-320; Kafka's `ReplicaManager.lastOffsetForLeaderEpoch`.
 
@@ -12,18 +12,29 @@ use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::ApiKey;
 use tribunal_model::protocol::{
-    DivergingEpoch, EndOffset, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse, OffsetForLeaderPartition,
+    DivergingEpoch, EndOffset, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse,
+    OffsetForLeaderPartition,
 };
 
 impl Handler<OffsetForLeaderEpochRequest> for Broker {
-    fn handle(&mut self, request: OffsetForLeaderEpochRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
-        let partitions = request.partitions.iter().map(|item| self.end_offset_for_epoch(item, cx)).collect();
+    fn handle(
+        &mut self,
+        request: OffsetForLeaderEpochRequest,
+        reply_to: ReplyTo,
+        cx: &mut Context<'_>,
+    ) {
+        let partitions =
+            request.partitions.iter().map(|item| self.end_offset_for_epoch(item, cx)).collect();
         cx.reply(reply_to, OffsetForLeaderEpochResponse { partitions }.into());
     }
 }
 
 impl Broker {
-    fn end_offset_for_epoch(&self, item: &OffsetForLeaderPartition, cx: &mut Context<'_>) -> EndOffset {
+    fn end_offset_for_epoch(
+        &self,
+        item: &OffsetForLeaderPartition,
+        cx: &mut Context<'_>,
+    ) -> EndOffset {
         let partition = item.partition;
         match self.look_up_epoch(item) {
             Ok(found) => EndOffset {
@@ -39,10 +50,17 @@ impl Broker {
         }
     }
 
-    fn look_up_epoch(&self, item: &OffsetForLeaderPartition) -> Result<Option<DivergingEpoch>, ErrorCode> {
-        let replica = self.core.partitions.get(item.partition).ok_or_else(|| self.missing_replica_error(item.partition))?;
-        // Respond only if this replica is the leader in the epoch that the client expects, because another replica's log may
-        // contain different epochs (KIP-320).
+    fn look_up_epoch(
+        &self,
+        item: &OffsetForLeaderPartition,
+    ) -> Result<Option<DivergingEpoch>, ErrorCode> {
+        let replica = self
+            .core
+            .partitions
+            .get(item.partition)
+            .ok_or_else(|| self.missing_replica_error(item.partition))?;
+        // Respond only if this replica is the leader in the epoch that the client expects, because
+        // another replica's log may contain different epochs (KIP-320).
         replica.leader_state(item.current_leader_epoch)?;
         Ok(replica.end_of_epoch(item.leader_epoch))
     }

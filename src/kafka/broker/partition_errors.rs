@@ -11,8 +11,8 @@ use tribunal_model::ids::TopicPartition;
 use tribunal_model::protocol::LeaderIdAndEpoch;
 
 impl Broker {
-    /// Returns the error code for a partition that has no local replica. A replica is missing if its log is unreadable, or if the
-    /// partition is assigned to other brokers or does not exist.
+    /// Returns the error code for a partition that has no local replica. A replica is missing if
+    /// its log is unreadable, or if the partition is assigned to other brokers or does not exist.
     ///
     /// Source: `ReplicaManager.getPartitionOrError`.
     pub(super) fn missing_replica_error(&self, partition: TopicPartition) -> ErrorCode {
@@ -30,8 +30,13 @@ pub(super) fn missing_replica_error(image: &MetadataImage, partition: TopicParti
     if is_known { ErrorCode::NotLeaderOrFollower } else { ErrorCode::UnknownTopicOrPartition }
 }
 
-/// Returns the current leader to include in an error response, which saves the client a Metadata request.
-pub(super) fn leader_hint(image: &MetadataImage, partition: TopicPartition, code: ErrorCode) -> Option<LeaderIdAndEpoch> {
+/// Returns the current leader to include in an error response, which saves the client a Metadata
+/// request.
+pub(super) fn leader_hint(
+    image: &MetadataImage,
+    partition: TopicPartition,
+    code: ErrorCode,
+) -> Option<LeaderIdAndEpoch> {
     // Only these two errors indicate that the request went to the wrong broker.
     if !matches!(code, ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch) {
         return None;
@@ -41,6 +46,11 @@ pub(super) fn leader_hint(image: &MetadataImage, partition: TopicPartition, code
 }
 
 #[track_caller]
-pub(super) fn emit_rejection(api: ApiKey, partition: TopicPartition, code: ErrorCode, cx: &mut Context<'_>) {
+pub(super) fn emit_rejection(
+    api: ApiKey,
+    partition: TopicPartition,
+    code: ErrorCode,
+    cx: &mut Context<'_>,
+) {
     cx.emit(ReplicaFact::RequestRefused { api, partition, code });
 }

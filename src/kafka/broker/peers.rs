@@ -1,9 +1,12 @@
-//! Sends the AddPartitionsToTxn requests with which a leader verifies that a partition belongs to a transaction.
+//! Sends the AddPartitionsToTxn requests with which a leader verifies that a partition belongs to a
+//! transaction.
 //!
-//! Each request goes to the broker that hosts the transaction coordinator, which may be this broker.
+//! Each request goes to the broker that hosts the transaction coordinator, which may be this
+//! broker.
 //!
-//! Invariant: every request either gets a response or is reported as lost, exactly once. If a request times out, the broker closes
-//! the connection, and all requests on that connection are lost.
+//! Invariant: every request either gets a response or is reported as lost, exactly once. If a
+//! request times out, the broker closes the connection, and all requests on that connection are
+//! lost.
 //!
 //! Source: Kafka's `AddPartitionsToTxnManager`.
 
@@ -39,19 +42,36 @@ impl Peers {
 }
 
 impl Broker {
-    pub(super) fn send_to_peer(&mut self, to: BrokerId, request: Request, waiting: ReplyTo, cx: &mut Context<'_>) {
+    pub(super) fn send_to_peer(
+        &mut self,
+        to: BrokerId,
+        request: Request,
+        waiting: ReplyTo,
+        cx: &mut Context<'_>,
+    ) {
         let peers = &mut self.transactions.peers;
         peers.correlation += 1;
         let correlation = CorrelationId(peers.correlation);
         let deadline = cx.mono().plus(self.core.setup.config.request_timeout);
-        peers.in_flight.insert(correlation, InFlightPeerRequest { to, deadline, causal_context: cx.causal_context(), waiting });
+        peers.in_flight.insert(
+            correlation,
+            InFlightPeerRequest { to, deadline, causal_context: cx.causal_context(), waiting },
+        );
         cx.request(ProcessId::Broker(to), Purpose::Transactions, correlation, request);
     }
 
-    pub(super) fn handle_peer_response(&mut self, correlation: CorrelationId, response: &Response, cx: &mut Context<'_>) {
+    pub(super) fn handle_peer_response(
+        &mut self,
+        correlation: CorrelationId,
+        response: &Response,
+        cx: &mut Context<'_>,
+    ) {
         let Some(sent) = self.transactions.peers.in_flight.remove(&correlation) else { return };
         let Response::AddPartitionsToTxn(response) = response else {
-            unreachable!("expected an AddPartitionsToTxn response, got API {}", response.api() as u8)
+            unreachable!(
+                "expected an AddPartitionsToTxn response, got API {}",
+                response.api() as u8
+            )
         };
         self.finish_verification(sent.waiting, Some(&response.partitions), cx);
     }
@@ -70,7 +90,9 @@ impl Broker {
 
     pub(super) fn handle_peer_deadline(&mut self, cx: &mut Context<'_>) {
         let now = cx.mono();
-        let overdue = |peers: &Peers| peers.in_flight.values().find(|sent| sent.deadline <= now).map(|sent| sent.to);
+        let overdue = |peers: &Peers| {
+            peers.in_flight.values().find(|sent| sent.deadline <= now).map(|sent| sent.to)
+        };
         while let Some(to) = overdue(&self.transactions.peers) {
             cx.close(ProcessId::Broker(to), Purpose::Transactions);
             self.handle_peer_disconnect(ProcessId::Broker(to), cx);

@@ -1,9 +1,11 @@
 //! Schedules a broker's periodic tasks.
 //!
-//! These tasks remove lagging followers from the ISR, write checkpoints, flush closed segments, and run retention and compaction.
+//! These tasks remove lagging followers from the ISR, write checkpoints, flush closed segments, and
+//! run retention and compaction.
 //!
-//! Source: Kafka's `ReplicaManager.startup` (`isr-expiration`, which runs twice per `replica.lag.time.max.ms`),
-//! `checkpointHighWatermarks`, `LogManager.startup` and `UnifiedLog.roll` (`flush-log`).
+//! Source: Kafka's `ReplicaManager.startup` (`isr-expiration`, which runs twice per
+//! `replica.lag.time.max.ms`), `checkpointHighWatermarks`, `LogManager.startup` and
+//! `UnifiedLog.roll` (`flush-log`).
 
 use tribunal_model::config::BrokerConfig;
 use tribunal_model::sorted::SortedSet;
@@ -30,10 +32,11 @@ enum PeriodicTask {
     HighWatermarkCheckpoint,
     RecoveryPointCheckpoint,
     LogStartCheckpoint,
-    /// Flushes logs according to `flush.ms`. This task runs only if `log.flush.scheduler.interval.ms` is set.
+    /// Flushes logs according to `flush.ms`. This task runs only if
+    /// `log.flush.scheduler.interval.ms` is set.
     FlushOverdue,
-    /// Flushes closed segments. This task runs once after each segment roll, in the next call to `step`. Kafka uses a background
-    /// thread for this task.
+    /// Flushes closed segments. This task runs once after each segment roll, in the next call to
+    /// `step`. Kafka uses a background thread for this task.
     FlushRolled,
     /// Removes segments that have exceeded a retention limit.
     Retention,
@@ -47,8 +50,8 @@ impl PeriodicTask {
     /// Returns the fixed interval between two runs, or `Duration::MAX` if the task has none.
     fn period(self, config: &BrokerConfig) -> Duration {
         match self {
-            // Check twice per period, so that a lagging follower leaves the ISR within 1.5 times `replica.lag.time.max.ms`
-            // (`ReplicaManager.startup`).
+            // Check twice per period, so that a lagging follower leaves the ISR within 1.5 times
+            // `replica.lag.time.max.ms` (`ReplicaManager.startup`).
             Self::IsrCheck => Duration(config.replica_lag_time_max.0 / 2),
             Self::HighWatermarkCheckpoint => config.high_watermark_checkpoint_interval,
             Self::RecoveryPointCheckpoint => config.flush_offset_checkpoint_interval,
@@ -78,8 +81,8 @@ impl PeriodicTasks {
         for task in tasks {
             self.schedule(task, core, cx);
         }
-        // Kafka differs: Kafka also applies `log.initial.task.delay.ms` to flushes and checkpoints, and starts the cleaner
-        // immediately.
+        // Kafka differs: Kafka also applies `log.initial.task.delay.ms` to flushes and checkpoints,
+        // and starts the cleaner immediately.
         let first = cx.mono().plus(core.setup.config.initial_task_delay);
         for task in [PeriodicTask::Retention, PeriodicTask::Cleaner] {
             self.timers.set(task, first, cx.causal_context());
@@ -87,8 +90,16 @@ impl PeriodicTasks {
     }
 
     /// Schedules a flush of the closed segments if an append has rolled the log.
-    pub(super) fn flush_rolled_soon(&mut self, partition: TopicPartition, core: &BrokerCore, cx: &Context<'_>) {
-        let has_rolled = core.partitions.get(partition).is_some_and(|replica| replica.log().has_unflushed_closed());
+    pub(super) fn flush_rolled_soon(
+        &mut self,
+        partition: TopicPartition,
+        core: &BrokerCore,
+        cx: &Context<'_>,
+    ) {
+        let has_rolled = core
+            .partitions
+            .get(partition)
+            .is_some_and(|replica| replica.log().has_unflushed_closed());
         if has_rolled && self.rolled.insert(partition) {
             self.timers.set(PeriodicTask::FlushRolled, cx.mono(), cx.causal_context());
         }
@@ -120,7 +131,9 @@ impl PeriodicTasks {
     pub(crate) fn skip_idle(&mut self, config: &BrokerConfig, skip: &mut IdleSkip) {
         self.timers.update_all(|task, at, _| match task {
             PeriodicTask::FlushRolled | PeriodicTask::Removal => {}
-            PeriodicTask::HighWatermarkCheckpoint => skip.repeating(at, task.period(config), skip.last.traffic),
+            PeriodicTask::HighWatermarkCheckpoint => {
+                skip.repeating(at, task.period(config), skip.last.traffic)
+            }
             PeriodicTask::Cleaner => skip.periodic(at, config.cleaner_backoff),
             _ => skip.periodic(at, task.period(config)),
         });
@@ -138,9 +151,15 @@ impl Broker {
             let Self { core, periodic_tasks: upkeep, cleaner, .. } = self;
             match task {
                 PeriodicTask::IsrCheck => {}
-                PeriodicTask::HighWatermarkCheckpoint => core.write_checkpoint(CheckpointFile::HighWatermarks, cx),
-                PeriodicTask::RecoveryPointCheckpoint => core.write_checkpoint(CheckpointFile::RecoveryPoints, cx),
-                PeriodicTask::LogStartCheckpoint => core.write_checkpoint(CheckpointFile::LogStarts, cx),
+                PeriodicTask::HighWatermarkCheckpoint => {
+                    core.write_checkpoint(CheckpointFile::HighWatermarks, cx)
+                }
+                PeriodicTask::RecoveryPointCheckpoint => {
+                    core.write_checkpoint(CheckpointFile::RecoveryPoints, cx)
+                }
+                PeriodicTask::LogStartCheckpoint => {
+                    core.write_checkpoint(CheckpointFile::LogStarts, cx)
+                }
                 PeriodicTask::FlushOverdue => core.flush_overdue_logs(cx),
                 PeriodicTask::FlushRolled => upkeep.flush_rolled(core, cx),
                 PeriodicTask::Retention => {
@@ -157,7 +176,11 @@ impl Broker {
                         upkeep.timers.set(PeriodicTask::Cleaner, now, cx.causal_context());
                         return; // Let the broker handle other input before the next cleaner step.
                     }
-                    upkeep.timers.set(PeriodicTask::Cleaner, now.plus(core.setup.config.cleaner_backoff), cx.causal_context());
+                    upkeep.timers.set(
+                        PeriodicTask::Cleaner,
+                        now.plus(core.setup.config.cleaner_backoff),
+                        cx.causal_context(),
+                    );
                 }
                 PeriodicTask::Removal => {
                     core.delete_removed_segments(cx);
@@ -169,10 +192,12 @@ impl Broker {
     }
 
     fn check_isrs(&mut self, cx: &mut Context<'_>) {
-        let lagging = self.core.partitions.iter().filter(|replica| replica.has_lagging_member(cx.mono()));
+        let lagging =
+            self.core.partitions.iter().filter(|replica| replica.has_lagging_member(cx.mono()));
         let lagging: Vec<_> = lagging.map(Partition::partition).collect();
         for partition in lagging {
-            let replica = self.core.partitions.get_mut(partition).expect("the replica was just found");
+            let replica =
+                self.core.partitions.get_mut(partition).expect("the replica was just found");
             if let Some(proposal) = replica.propose_shrink(&self.core.members, cx) {
                 self.submit_proposal(proposal, cx);
             }

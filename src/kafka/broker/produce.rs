@@ -1,10 +1,12 @@
 //! Handles Produce requests.
 //!
-//! The leader appends each batch to its log. With `acks=0`, the broker sends no response, and with `acks=1`, it responds
-//! immediately after the append. With `acks=all`, the request waits until the records are committed.
+//! The leader appends each batch to its log. With `acks=0`, the broker sends no response, and with
+//! `acks=1`, it responds immediately after the append. With `acks=all`, the request waits until the
+//! records are committed.
 //!
-//! Invariant: with `acks=all`, the producer receives a successful response only after the high watermark has passed the records.
-//! The ISR must also be large enough, both before the append and at the time of the response.
+//! Invariant: with `acks=all`, the producer receives a successful response only after the high
+//! watermark has passed the records. The ISR must also be large enough, both before the append and
+//! at the time of the response.
 //!
 //! Source: Kafka's `KafkaApis.handleProduceRequest`, `ReplicaManager.appendRecords`.
 
@@ -19,7 +21,9 @@ use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{Acks, ApiKey, ReplicaFact};
 use tribunal_model::ids::{BrokerSet, Offset, TopicPartition};
-use tribunal_model::protocol::{ProducePartition, ProduceRequest, ProduceResponse, ProducedPartition};
+use tribunal_model::protocol::{
+    ProducePartition, ProduceRequest, ProduceResponse, ProducedPartition,
+};
 use tribunal_model::time::Duration;
 
 impl Handler<ProduceRequest> for Broker {
@@ -35,11 +39,11 @@ impl Handler<ProduceRequest> for Broker {
 
 impl Broker {
     // ANCHOR: handle-produce
-    /// Appends every batch in the request. The broker responds immediately with `acks=1`, after the records are committed with
-    /// `acks=all`, and never with `acks=0`.
+    /// Appends every batch in the request. The broker responds immediately with `acks=1`, after the
+    /// records are committed with `acks=all`, and never with `acks=0`.
     ///
-    /// If a batch with `acks=0` is rejected, the broker closes the connection, which makes the producer refresh its metadata and
-    /// find the new leader.
+    /// If a batch with `acks=0` is rejected, the broker closes the connection, which makes the
+    /// producer refresh its metadata and find the new leader.
     ///
     /// Nothing is appended to the partitions in `unverified` (see `verification`).
     pub(super) fn append_batches(
@@ -53,7 +57,10 @@ impl Broker {
         let mut pending = Vec::new();
         for (index, item) in request.partitions.iter().enumerate() {
             let partition = item.partition;
-            let rejected = unverified.iter().find(|(rejected, _)| *rejected == partition).map(|(_, code)| *code);
+            let rejected = unverified
+                .iter()
+                .find(|(rejected, _)| *rejected == partition)
+                .map(|(_, code)| *code);
             match rejected.map_or_else(|| self.append(item, request.acks, cx), Err) {
                 Ok(appended) => {
                     response.push(self.success_response(partition, &appended));
@@ -61,12 +68,19 @@ impl Broker {
                 }
                 Err(code) => {
                     emit_rejection(ApiKey::Produce, partition, code, cx);
-                    response.push(error_response(partition, code, &self.core.partitions, &self.core.image));
+                    response.push(error_response(
+                        partition,
+                        code,
+                        &self.core.partitions,
+                        &self.core.image,
+                    ));
                 }
             }
         }
         match request.acks {
-            Acks::None if response.iter().any(|produced| produced.result.is_err()) => cx.disconnect(reply_to),
+            Acks::None if response.iter().any(|produced| produced.result.is_err()) => {
+                cx.disconnect(reply_to)
+            }
             Acks::None => {}
             Acks::Leader => cx.reply(reply_to, ProduceResponse { partitions: response }.into()),
             Acks::All => {
@@ -81,7 +95,12 @@ impl Broker {
     // ANCHOR_END: handle-produce
 
     /// Appends one batch and completes the fetches that were waiting for new records.
-    fn append(&mut self, item: &ProducePartition, acks: Acks, cx: &mut Context<'_>) -> Result<Appended, ErrorCode> {
+    fn append(
+        &mut self,
+        item: &ProducePartition,
+        acks: Acks,
+        cx: &mut Context<'_>,
+    ) -> Result<Appended, ErrorCode> {
         let missing_replica_error = self.missing_replica_error(item.partition);
         let replica = self.core.partitions.get_mut(item.partition).ok_or(missing_replica_error)?;
         let appended = replica.append(&item.batch, acks, &self.core.members, cx)?;
@@ -90,7 +109,12 @@ impl Broker {
     }
 
     /// Completes the requests that were waiting for an append.
-    pub(super) fn after_append(&mut self, partition: TopicPartition, appended: &Appended, cx: &mut Context<'_>) {
+    pub(super) fn after_append(
+        &mut self,
+        partition: TopicPartition,
+        appended: &Appended,
+        cx: &mut Context<'_>,
+    ) {
         self.periodic_tasks.flush_rolled_soon(partition, &self.core, cx);
         self.complete_after_append(partition, appended.event, cx);
         if let Some(hw_advanced) = appended.high_watermark {
@@ -98,8 +122,14 @@ impl Broker {
         }
     }
 
-    pub(super) fn respond_or_delay(&mut self, mut produce: DelayedProduce, timeout: Duration, cx: &mut Context<'_>) {
-        // There is no need to wait if the leader is the only ISR member or the ISR already has the records.
+    pub(super) fn respond_or_delay(
+        &mut self,
+        mut produce: DelayedProduce,
+        timeout: Duration,
+        cx: &mut Context<'_>,
+    ) {
+        // There is no need to wait if the leader is the only ISR member or the ISR already has the
+        // records.
         if try_complete(&mut produce, &self.core.partitions, &self.core.image, cx) {
             cx.reply(produce.reply_to, produce.into_response());
         } else {
@@ -107,8 +137,13 @@ impl Broker {
         }
     }
 
-    fn success_response(&self, partition: TopicPartition, appended: &Appended) -> ProducedPartition {
-        let replica = self.core.partitions.get(partition).expect("the replica was just appended to");
+    fn success_response(
+        &self,
+        partition: TopicPartition,
+        appended: &Appended,
+    ) -> ProducedPartition {
+        let replica =
+            self.core.partitions.get(partition).expect("the replica was just appended to");
         ProducedPartition {
             partition,
             result: Ok(appended.base),
@@ -119,8 +154,8 @@ impl Broker {
     }
 }
 
-/// Marks a partition as complete if its records are committed or this broker is no longer its leader.
-/// Returns `true` if no partition is still pending.
+/// Marks a partition as complete if its records are committed or this broker is no longer its
+/// leader. Returns `true` if no partition is still pending.
 pub(super) fn try_complete(
     delayed: &mut DelayedProduce,
     partitions: &Partitions,
@@ -132,13 +167,19 @@ pub(super) fn try_complete(
         let replica = partitions.get(item.partition);
         let outcome = replica.map_or_else(
             || Some(Err(missing_replica_error(image, item.partition))),
-            |replica| replica.check_enough_replicas(item.last.next()).map(|outcome| outcome.map(|isr| (isr, replica))),
+            |replica| {
+                replica
+                    .check_enough_replicas(item.last.next())
+                    .map(|outcome| outcome.map(|isr| (isr, replica)))
+            },
         );
         let Some(outcome) = outcome else { return true };
-        let entry = response.get_mut(item.place).expect("a pending partition has an entry in the response");
+        let entry =
+            response.get_mut(item.place).expect("a pending partition has an entry in the response");
         match outcome {
             Ok((isr, replica)) => emit_committed(entry, item.last, isr, replica, cx),
-            // The records are in the log and may still be committed, so the producer cannot know the outcome.
+            // The records are in the log and may still be committed, so the producer cannot know
+            // the outcome.
             Err(code) => {
                 emit_rejection(ApiKey::Produce, item.partition, code, cx);
                 *entry = error_response(item.partition, code, partitions, image);
@@ -160,13 +201,28 @@ pub(super) fn error_response(
         partition,
         result: Err(code),
         log_append_time: None,
-        log_start_offset: partitions.get(partition).map_or(Offset::ZERO, |replica| replica.log().start_offset()),
+        log_start_offset: partitions
+            .get(partition)
+            .map_or(Offset::ZERO, |replica| replica.log().start_offset()),
         current_leader: leader_hint(image, partition, code),
     }
 }
 
-fn emit_committed(entry: &ProducedPartition, last: Offset, isr: BrokerSet, replica: &Partition, cx: &mut Context<'_>) {
+fn emit_committed(
+    entry: &ProducedPartition,
+    last: Offset,
+    isr: BrokerSet,
+    replica: &Partition,
+    cx: &mut Context<'_>,
+) {
     let base = entry.result.expect("the append to a pending partition succeeded");
-    let min_insync = u32::try_from(replica.effective_min_isr()).expect("there are at most 64 brokers");
-    cx.emit(ReplicaFact::ProduceCommitted { partition: entry.partition, base, last, isr, min_insync });
+    let min_insync =
+        u32::try_from(replica.effective_min_isr()).expect("there are at most 64 brokers");
+    cx.emit(ReplicaFact::ProduceCommitted {
+        partition: entry.partition,
+        base,
+        last,
+        isr,
+        min_insync,
+    });
 }

@@ -1,18 +1,21 @@
 //! Assigns producer IDs to idempotent producers.
 //!
-//! The broker requests a block of IDs from the controller and hands out one ID for each InitProducerId request.
+//! The broker requests a block of IDs from the controller and hands out one ID for each
+//! InitProducerId request.
 //!
 //! Source: KIP-730; Kafka's `RPCProducerIdManager`, `TransactionCoordinator.handleInitProducerId`.
 //!
-//! Kafka differs: Kafka requests the next block when 10% of the IDs remain, whereas this broker waits until it has assigned the
-//! last ID.
+//! Kafka differs: Kafka requests the next block when 10% of the IDs remain, whereas this broker
+//! waits until it has assigned the last ID.
 
 use super::Broker;
 use crate::coordinator::producer_ids::ProducerIds;
 use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::event::Purpose;
 use tribunal_model::ids::{CorrelationId, ProducerEpoch, ProducerIdentity};
-use tribunal_model::protocol::{AllocateProducerIdsRequest, AllocateProducerIdsResponse, InitProducerIdResponse};
+use tribunal_model::protocol::{
+    AllocateProducerIdsRequest, AllocateProducerIdsResponse, InitProducerIdResponse,
+};
 use tribunal_model::time::Instant;
 
 /// The producer IDs that this broker can assign, and any pending request for more IDs.
@@ -24,11 +27,15 @@ pub struct ProducerIdSource {
 }
 
 impl Broker {
-    /// Responds with a new producer ID. If no ID is available, the producer must retry, as it would while a coordinator is loading.
+    /// Responds with a new producer ID. If no ID is available, the producer must retry, as it would
+    /// while a coordinator is loading.
     pub(super) fn handle_init_producer_id(&mut self, reply_to: ReplyTo, cx: &mut Context<'_>) {
         let id = self.producer_ids.free.take();
         self.refill_producer_ids(cx);
-        let result = id.map(|id| ProducerIdentity { id, epoch: ProducerEpoch(self.core.setup.config.first_producer_epoch) });
+        let result = id.map(|id| ProducerIdentity {
+            id,
+            epoch: ProducerEpoch(self.core.setup.config.first_producer_epoch),
+        });
         cx.reply(reply_to, InitProducerIdResponse { result }.into());
     }
 
@@ -44,15 +51,25 @@ impl Broker {
         if self.producer_ids.in_flight.is_some_and(|(_, deadline)| now < deadline) {
             return;
         }
-        // If the controller is unknown or the broker is not registered, the next InitProducerId request triggers another attempt.
-        let (Some(controller), Some(broker_epoch)) = (self.core.metadata.leader(), self.lifecycle.epoch()) else { return };
+        // If the controller is unknown or the broker is not registered, the next InitProducerId
+        // request triggers another attempt.
+        let (Some(controller), Some(broker_epoch)) =
+            (self.core.metadata.leader(), self.lifecycle.epoch())
+        else {
+            return;
+        };
         let correlation = self.forwarding.next_correlation();
         let request = AllocateProducerIdsRequest { broker: self.core.setup.me, broker_epoch };
         cx.request(controller, Purpose::ToController, correlation, request.into());
-        self.producer_ids.in_flight = Some((correlation, now.plus(self.core.setup.config.controller_socket_timeout)));
+        self.producer_ids.in_flight =
+            Some((correlation, now.plus(self.core.setup.config.controller_socket_timeout)));
     }
 
-    pub(super) fn handle_producer_ids_response(&mut self, correlation: CorrelationId, response: AllocateProducerIdsResponse) {
+    pub(super) fn handle_producer_ids_response(
+        &mut self,
+        correlation: CorrelationId,
+        response: AllocateProducerIdsResponse,
+    ) {
         // Ignore the response to an older request, because `free` may already hold a newer block.
         if self.producer_ids.in_flight.take_if(|(sent, _)| *sent == correlation).is_none() {
             return;

@@ -1,10 +1,12 @@
 //! Applies metadata changes to this broker's replicas.
 //!
-//! When the metadata assigns a partition to the broker, the broker creates the log and makes the replica a leader or a follower.
-//! When a partition is deleted or moves to other brokers, the broker deletes the local replica.
+//! When the metadata assigns a partition to the broker, the broker creates the log and makes the
+//! replica a leader or a follower. When a partition is deleted or moves to other brokers, the
+//! broker deletes the local replica.
 //!
-//! Invariant: committed metadata records are applied exactly once and in order. A broker starts following leaders as soon as it
-//! first reaches the end of the metadata log, but it leads partitions only after it has registered and caught up.
+//! Invariant: committed metadata records are applied exactly once and in order. A broker starts
+//! following leaders as soon as it first reaches the end of the metadata log, but it leads
+//! partitions only after it has registered and caught up.
 //!
 //! Source: KIP-631; Kafka's `BrokerMetadataPublisher`, `ReplicaManager.applyDelta`.
 
@@ -19,20 +21,21 @@ use tribunal_model::ids::{PartitionIndex, TopicPartition};
 use tribunal_model::protocol::ConfigResource;
 use tribunal_model::time::{CausalContext, Instant};
 
-/// The maximum number of logs that a broker creates immediately when it applies new metadata. The broker creates the remaining logs
-/// in later calls to `step` and serves requests in between. This interleaving imitates Kafka, which applies metadata and serves
-/// clients on separate threads.
+/// The maximum number of logs that a broker creates immediately when it applies new metadata. The
+/// broker creates the remaining logs in later calls to `step` and serves requests in between. This
+/// interleaving imitates Kafka, which applies metadata and serves clients on separate threads.
 const MAX_IMMEDIATE_LOGS: usize = 64;
-/// The number of deferred logs to create in each call to `step`. Creating a log takes about a millisecond, and the broker can
-/// handle a request between calls.
+/// The number of deferred logs to create in each call to `step`. Creating a log takes about a
+/// millisecond, and the broker can handle a request between calls.
 const LOGS_PER_STEP: usize = 8;
 
-/// The newly assigned partitions whose logs have not been created yet. The broker does not act as the leader of a partition until
-/// the partition's log exists.
+/// The newly assigned partitions whose logs have not been created yet. The broker does not act as
+/// the leader of a partition until the partition's log exists.
 #[derive(Clone, Debug, Default)]
 pub struct NewPartitions {
     waiting: SortedSet<TopicPartition>,
-    /// The time at which a log's creation was first deferred, and the event that caused the deferral.
+    /// The time at which a log's creation was first deferred, and the event that caused the
+    /// deferral.
     since: Option<(Instant, CausalContext)>,
     /// The number of logs created in the current step.
     created: usize,
@@ -44,8 +47,8 @@ impl NewPartitions {
         self.since.map(|(at, _)| at)
     }
 
-    /// Defers the creation of a partition's log if the broker has already created the maximum number of logs in this step. Returns
-    /// whether the creation was deferred.
+    /// Defers the creation of a partition's log if the broker has already created the maximum
+    /// number of logs in this step. Returns whether the creation was deferred.
     fn defer_if_over_limit(&mut self, partition: TopicPartition, cx: &Context<'_>) -> bool {
         if self.waiting.is_empty() && self.created < MAX_IMMEDIATE_LOGS {
             self.created += 1;
@@ -58,9 +61,11 @@ impl NewPartitions {
 }
 
 impl Broker {
-    /// Loads all logs from disk, and then starts fetching metadata and registering with the controller.
+    /// Loads all logs from disk, and then starts fetching metadata and registering with the
+    /// controller.
     pub(super) fn start(&mut self, cx: &mut Context<'_>) {
-        // Load the logs first. Recovery needs no metadata, and the registration must report whether the last shutdown was clean.
+        // Load the logs first. Recovery needs no metadata, and the registration must report whether
+        // the last shutdown was clean.
         self.core.open_logs(cx);
         self.periodic_tasks.begin(&self.core, cx);
         if let Some(observer) = self.core.metadata.observer() {
@@ -69,12 +74,15 @@ impl Broker {
         self.lifecycle.begin(&self.core, cx);
     }
 
-    /// Makes this broker the leader or a follower of each assigned partition, once the broker has caught up with the metadata log
-    /// for the first time. Deletes the local logs of partitions that are no longer assigned to the broker (KAFKA-14616).
+    /// Makes this broker the leader or a follower of each assigned partition, once the broker has
+    /// caught up with the metadata log for the first time. Deletes the local logs of partitions
+    /// that are no longer assigned to the broker (KAFKA-14616).
     pub(super) fn apply_all_roles(&mut self, cx: &mut Context<'_>) {
         let image = Arc::clone(&self.core.image);
         let is_assigned = |partition| {
-            image.partition(partition).is_some_and(|partition_state| partition_state.replicas.contains(&self.core.setup.me))
+            image.partition(partition).is_some_and(|partition_state| {
+                partition_state.replicas.contains(&self.core.setup.me)
+            })
         };
         let hosted = self.core.partitions.iter().map(Partition::partition);
         // A topic may have been deleted or a partition reassigned while the broker was down.
@@ -90,8 +98,9 @@ impl Broker {
         self.replicate(cx);
     }
 
-    /// Starts replicating before the broker has registered. The controller may reject the registration until the previous
-    /// incarnation's session has expired, and the broker remains in the ISR until then.
+    /// Starts replicating before the broker has registered. The controller may reject the
+    /// registration until the previous incarnation's session has expired, and the broker remains in
+    /// the ISR until then.
     pub(super) fn follow_leaders_early(&mut self, cx: &mut Context<'_>) {
         let image = Arc::clone(&self.core.image);
         for (partition, partition_state) in image.partitions() {
@@ -104,11 +113,13 @@ impl Broker {
     pub(super) fn apply_change(&mut self, change: &Change, cx: &mut Context<'_>) {
         self.update_group_topics(change, cx);
         match change {
-            Change::PartitionCreated(partition, _) | Change::PartitionChanged { partition, .. } if self.lifecycle.may_follow() => {
+            Change::PartitionCreated(partition, _) | Change::PartitionChanged { partition, .. }
+                if self.lifecycle.may_follow() =>
+            {
                 let image = Arc::clone(&self.core.image);
-                let is_assigned = image
-                    .partition(*partition)
-                    .is_some_and(|partition_state| partition_state.replicas.contains(&self.core.setup.me));
+                let is_assigned = image.partition(*partition).is_some_and(|partition_state| {
+                    partition_state.replicas.contains(&self.core.setup.me)
+                });
                 let is_new = is_assigned && self.core.partitions.get(*partition).is_none();
                 if !(is_new && self.new_partitions.defer_if_over_limit(*partition, cx)) {
                     self.apply_role(*partition, &image, cx);
@@ -117,7 +128,11 @@ impl Broker {
             Change::TopicDeleted { topic, partitions } => {
                 let image = Arc::clone(&self.core.image);
                 for index in 0..*partitions {
-                    self.drop_replica(TopicPartition::new(*topic, PartitionIndex(index)), &image, cx);
+                    self.drop_replica(
+                        TopicPartition::new(*topic, PartitionIndex(index)),
+                        &image,
+                        cx,
+                    );
                 }
                 self.delete_topic_share_state(*topic, cx);
             }
@@ -126,8 +141,8 @@ impl Broker {
                     self.apply_topic_config(topic);
                 }
             }
-            // Registrations, broker configuration and features have already been applied, and the remaining changes do not affect
-            // replicas.
+            // Registrations, broker configuration and features have already been applied, and the
+            // remaining changes do not affect replicas.
             _ => {}
         }
     }
@@ -163,15 +178,22 @@ impl Broker {
             return;
         };
         if let Some(registration) = self.core.image.broker(*broker) {
-            // Treat a broker in controlled shutdown as fenced, because it must not join an ISR either (KIP-841).
+            // Treat a broker in controlled shutdown as fenced, because it must not join an ISR
+            // either (KIP-841).
             let fenced = registration.fenced || registration.in_controlled_shutdown;
             self.core.members.set(*broker, Registration { epoch: registration.epoch, fenced });
             self.core.members.set_rack(*broker, registration.rack.clone());
         }
     }
 
-    /// Updates one replica to match the metadata image. If the partition changed several times, only its latest state is applied.
-    fn apply_role(&mut self, partition: TopicPartition, image: &MetadataImage, cx: &mut Context<'_>) {
+    /// Updates one replica to match the metadata image. If the partition changed several times,
+    /// only its latest state is applied.
+    fn apply_role(
+        &mut self,
+        partition: TopicPartition,
+        image: &MetadataImage,
+        cx: &mut Context<'_>,
+    ) {
         // The partition was created and deleted within the same batch of metadata records.
         let Some(partition_state) = image.partition(partition) else {
             self.drop_replica(partition, image, cx);
@@ -186,14 +208,16 @@ impl Broker {
             return;
         }
         if partition_state.leader == Some(broker_id) && !self.lifecycle.is_caught_up() {
-            // A Kafka broker does not accept connections from clients or followers until it is unfenced, so it cannot act as a
-            // leader yet.
+            // A Kafka broker does not accept connections from clients or followers until it is
+            // unfenced, so it cannot act as a leader yet.
             self.replicator.remove_partition(partition, cx);
             return;
         }
-        let replica = self.core.partitions.get_mut(partition).expect("the log was just created or found");
+        let replica =
+            self.core.partitions.get_mut(partition).expect("the log was just created or found");
         let change = if partition_state.leader == Some(broker_id) {
-            // Stop fetching first, so that a response from the former leader cannot be appended to the new leader's log.
+            // Stop fetching first, so that a response from the former leader cannot be appended to
+            // the new leader's log.
             self.replicator.remove_partition(partition, cx);
             replica.become_leader(partition_state, &self.core.members, cx)
         } else {
@@ -204,9 +228,14 @@ impl Broker {
         self.complete_after_role_change(partition, change, cx);
     }
 
-    /// Deletes the log of a partition that is no longer assigned to this broker, and completes the requests that were waiting for
-    /// that partition.
-    fn drop_replica(&mut self, partition: TopicPartition, image: &MetadataImage, cx: &mut Context<'_>) {
+    /// Deletes the log of a partition that is no longer assigned to this broker, and completes the
+    /// requests that were waiting for that partition.
+    fn drop_replica(
+        &mut self,
+        partition: TopicPartition,
+        image: &MetadataImage,
+        cx: &mut Context<'_>,
+    ) {
         self.core.logs.clear_offline(partition);
         let Some(mut replica) = self.core.partitions.remove(partition) else { return };
         // Stop fetching first, so that the fetcher cannot write to a log that is being deleted.

@@ -1,7 +1,8 @@
 //! The final step of a clean broker shutdown.
 //!
-//! Invariant: the process exits only after it has flushed every log on a working disk and written the clean shutdown marker
-//! ([`super::logs`]). The next incarnation reads the broker epoch from the marker and reports that epoch to the controller.
+//! Invariant: the process exits only after it has flushed every log on a working disk and written
+//! the clean shutdown marker ([`super::logs`]). The next incarnation reads the broker epoch from
+//! the marker and reports that epoch to the controller.
 //!
 //! Source: KIP-966 (the previous broker epoch); Kafka's `BrokerServer.shutdown`.
 

@@ -1,16 +1,16 @@
-//! The producer's record accumulator, which keeps a queue of unsent batches for each partition. The total size of the batches is
-//! limited by `buffer.memory`.
+//! The producer's record accumulator, which keeps a queue of unsent batches for each partition. The
+//! total size of the batches is limited by `buffer.memory`.
 //!
-//! A partition is ready to send when its first batch is full or closed, when a second batch is queued, when `linger.ms` has
-//! elapsed, or when the buffer memory is exhausted. A partition is never ready while it is muted or while its first batch is
-//! backing off.
+//! A partition is ready to send when its first batch is full or closed, when a second batch is
+//! queued, when `linger.ms` has elapsed, or when the buffer memory is exhausted. A partition is
+//! never ready while it is muted or while its first batch is backing off.
 //!
-//! Invariant: every batch is queued, in flight or finished, and a finished batch releases its memory exactly once. With
-//! `max.in.flight.requests.per.connection` = 1, a partition is muted while one of its batches is in flight, so that no batch
-//! overtakes a retry.
+//! Invariant: every batch is queued, in flight or finished, and a finished batch releases its
+//! memory exactly once. With `max.in.flight.requests.per.connection` = 1, a partition is muted
+//! while one of its batches is in flight, so that no batch overtakes a retry.
 //!
-//! Source: Kafka's `RecordAccumulator` and `BufferPool`; KIP-91 (`delivery.timeout.ms`), KIP-951 (no backoff after a leader
-//! change).
+//! Source: Kafka's `RecordAccumulator` and `BufferPool`; KIP-91 (`delivery.timeout.ms`), KIP-951
+//! (no backoff after a leader change).
 //!
 //! This module does not model `flush()`, `close()` or compression.
 
@@ -86,9 +86,13 @@ impl Accumulator {
         }
     }
 
-    /// Appends a record to the last batch of its partition, or to a new batch. Returns [`BufferExhausted`] if there is not enough
-    /// memory for a new batch.
-    pub(super) fn append(&mut self, partitioned: &PartitionedRecord<'_>, now: Instant) -> Result<BatchAppend, BufferExhausted> {
+    /// Appends a record to the last batch of its partition, or to a new batch. Returns
+    /// [`BufferExhausted`] if there is not enough memory for a new batch.
+    pub(super) fn append(
+        &mut self,
+        partitioned: &PartitionedRecord<'_>,
+        now: Instant,
+    ) -> Result<BatchAppend, BufferExhausted> {
         let limit = self.batch_size;
         let id = partitioned.queue;
         if let Some(last) = self.last_batch(id).filter(|last| last.has_room(partitioned, limit)) {
@@ -96,14 +100,19 @@ impl Accumulator {
             let is_full = last.size() >= limit;
             return Ok(BatchAppend { bytes, all_batches_full: is_full, new_batch: None });
         }
-        // Kafka allocates the whole buffer when it opens a batch (`RecordAccumulator.append`). A new batch therefore reserves
-        // `batch.size` bytes, or more if its first record is larger than that.
+        // Kafka allocates the whole buffer when it opens a batch (`RecordAccumulator.append`). A
+        // new batch therefore reserves `batch.size` bytes, or more if its first record is larger
+        // than that.
         let reserved = limit.max(BATCH_OVERHEAD + record_size_bound(partitioned.record));
         if self.available < reserved {
             return Err(BufferExhausted);
         }
         self.available -= reserved;
-        let mut batch = ProducerBatch::open((partitioned.queue, partitioned.partition), partitioned.timestamp, reserved);
+        let mut batch = ProducerBatch::open(
+            (partitioned.queue, partitioned.partition),
+            partitioned.timestamp,
+            reserved,
+        );
         batch.append(partitioned);
         let (bytes, is_full) = (batch.size(), batch.size() >= limit);
         let key = self.next_key(now);
@@ -113,37 +122,52 @@ impl Accumulator {
     }
 
     /// Returns whether appending the record to this partition would require a new batch.
-    pub(super) fn needs_batch(&mut self, queue: QueueId, record: &NewRecord, timestamp: Timestamp) -> bool {
+    pub(super) fn needs_batch(
+        &mut self,
+        queue: QueueId,
+        record: &NewRecord,
+        timestamp: Timestamp,
+    ) -> bool {
         let limit = self.batch_size;
-        self.last_batch(queue).is_none_or(|last| last.size() >= limit || !last.fits(record, timestamp, limit))
+        self.last_batch(queue)
+            .is_none_or(|last| last.size() >= limit || !last.fits(record, timestamp, limit))
     }
 
     /// Returns when the partition will be ready to send, given the current leader epoch.
-    pub(super) fn readiness(&self, queue: QueueId, leader_epoch: Option<LeaderEpoch>, now: Instant) -> Readiness {
-        let Some(queue) = self.queues.get(&queue).filter(|queue| !queue.is_muted) else { return Readiness::Idle };
+    pub(super) fn readiness(
+        &self,
+        queue: QueueId,
+        leader_epoch: Option<LeaderEpoch>,
+        now: Instant,
+    ) -> Readiness {
+        let Some(queue) = self.queues.get(&queue).filter(|queue| !queue.is_muted) else {
+            return Readiness::Idle;
+        };
         let Some(key) = queue.waiting.front() else { return Readiness::Idle };
         let batch = self.batches.get(key).expect("a queued batch is unfinished");
         if let Some(retry_at) = batch.retry_at {
-            // The backoff applies only to the leader of the failed attempt, so a retry to a new leader is sent immediately
-            // (KIP-951).
+            // The backoff applies only to the leader of the failed attempt, so a retry to a new
+            // leader is sent immediately (KIP-951).
             let is_same_leader = leader_epoch <= batch.last_attempt_epoch;
             if now < retry_at && is_same_leader {
                 return Readiness::At(retry_at, batch.causal_context);
             }
         }
-        // Records are only appended to the last batch in the queue, so every earlier batch counts as full.
-        let is_full = batch.is_closed() || batch.size() >= self.batch_size || queue.waiting.len() > 1;
+        // Records are only appended to the last batch in the queue, so every earlier batch counts
+        // as full.
+        let is_full =
+            batch.is_closed() || batch.size() >= self.batch_size || queue.waiting.len() > 1;
         let lingers_until = batch.time_at_age(*key, self.linger);
-        // If a send is waiting for memory, lingering would block the application, because memory is only released by sending
-        // batches (`RecordAccumulator.batchReady`).
+        // If a send is waiting for memory, lingering would block the application, because memory is
+        // only released by sending batches (`RecordAccumulator.batchReady`).
         if is_full || self.is_exhausted || now >= lingers_until {
             return Readiness::Ready;
         }
         Readiness::At(lingers_until, batch.causal_context)
     }
 
-    /// Removes the first batch from a partition's queue and marks it as in flight. Returns `None` if the partition is muted, or if
-    /// the batch is backing off or is larger than `max_bytes`.
+    /// Removes the first batch from a partition's queue and marks it as in flight. Returns `None`
+    /// if the partition is muted, or if the batch is backing off or is larger than `max_bytes`.
     pub(super) fn drain_first(
         &mut self,
         queue: QueueId,
@@ -155,14 +179,15 @@ impl Accumulator {
         let queue = self.queues.get_mut(&queue).filter(|queue| !queue.is_muted)?;
         let key = *queue.waiting.front()?;
         let batch = self.batches.get_mut(&key).expect("a queued batch is unfinished");
-        let is_backing_off = batch.retry_at.is_some_and(|retry_at| now < retry_at) && leader_epoch <= batch.last_attempt_epoch;
+        let is_backing_off = batch.retry_at.is_some_and(|retry_at| now < retry_at)
+            && leader_epoch <= batch.last_attempt_epoch;
         let is_too_large = max_bytes.is_some_and(|max| batch.size() > max);
         if is_backing_off || is_too_large {
             return None;
         }
         queue.waiting.pop_front();
-        // With only one request allowed in flight, the next batch waits for the response so that it cannot overtake a retry
-        // (Kafka's `guaranteeMessageOrder`; KAFKA-3197).
+        // With only one request allowed in flight, the next batch waits for the response so that it
+        // cannot overtake a retry (Kafka's `guaranteeMessageOrder`; KAFKA-3197).
         queue.is_muted = guarantees_order;
         batch.is_in_flight = true;
         Some(key)
@@ -180,8 +205,8 @@ impl Accumulator {
     }
 
     // ANCHOR: reenqueue
-    /// Puts a batch back at the front of its queue. If several batches were in flight, the last batch to fail is resent first, so
-    /// records can be reordered, as in Kafka without idempotence.
+    /// Puts a batch back at the front of its queue. If several batches were in flight, the last
+    /// batch to fail is resent first, so records can be reordered, as in Kafka without idempotence.
     pub(super) fn reenqueue(&mut self, key: BatchKey) {
         let batch = self.batches.get_mut(&key).expect("only unfinished batches are re-enqueued");
         batch.is_in_flight = false;
@@ -190,23 +215,31 @@ impl Accumulator {
     }
     // ANCHOR_END: reenqueue
 
-    /// Sorts an idempotent producer's queued batches by sequence number. `unfinished` lists the batch keys in sequence order. Batches
-    /// that have no sequence number yet stay at the end of the queue.
+    /// Sorts an idempotent producer's queued batches by sequence number. `unfinished` lists the
+    /// batch keys in sequence order. Batches that have no sequence number yet stay at the end of
+    /// the queue.
     pub(super) fn sort_queue(&mut self, queue: QueueId, unfinished: &[BatchKey]) {
-        let index_of = |key: &BatchKey| unfinished.iter().position(|unfinished| unfinished == key).unwrap_or(usize::MAX);
+        let index_of = |key: &BatchKey| {
+            unfinished.iter().position(|unfinished| unfinished == key).unwrap_or(usize::MAX)
+        };
         self.queue(queue).waiting.make_contiguous().stable_sort_by_key(index_of);
     }
 
-    /// Replaces an in-flight batch with the smaller batches that it was split into, preserving their order. Returns the keys of the
-    /// new batches.
-    pub(super) fn reenqueue_split(&mut self, original: BatchKey, reserved: u64, parts: Vec<ProducerBatch>) -> Vec<BatchKey> {
+    /// Replaces an in-flight batch with the smaller batches that it was split into, preserving
+    /// their order. Returns the keys of the new batches.
+    pub(super) fn reenqueue_split(
+        &mut self,
+        original: BatchKey,
+        reserved: u64,
+        parts: Vec<ProducerBatch>,
+    ) -> Vec<BatchKey> {
         // Split batches do not reserve memory, because Kafka allocates them outside the buffer pool
         // (`RecordAccumulator.deallocate`).
         self.available += reserved;
         let mut keys = Vec::new();
         for part in parts.into_iter().rev() {
-            // Split batches keep the original creation time, so that splitting does not extend `delivery.timeout.ms`
-            // (`ProducerBatch.split`).
+            // Split batches keep the original creation time, so that splitting does not extend
+            // `delivery.timeout.ms` (`ProducerBatch.split`).
             let key = self.next_key(original.created);
             self.batches.insert(key, part);
             self.reenqueue(key);
@@ -216,19 +249,24 @@ impl Accumulator {
         keys
     }
 
-    /// Returns the size limit for splitting a batch that was too large for the topic. The split limit is normally `batch.size`, so
-    /// a rejected batch that is smaller than `batch.size` is resent unchanged. Since KAFKA-8350, the limit for a batch that came
-    /// from an earlier split is half of that batch's size.
+    /// Returns the size limit for splitting a batch that was too large for the topic. The split
+    /// limit is normally `batch.size`, so a rejected batch that is smaller than `batch.size` is
+    /// resent unchanged. Since KAFKA-8350, the limit for a batch that came from an earlier split is
+    /// half of that batch's size.
     pub(super) fn split_limit(&self, batch: &ProducerBatch, rule: BatchSplit) -> u64 {
-        if batch.is_split && rule == BatchSplit::Halves { batch.size() / 2 } else { self.batch_size }
+        if batch.is_split && rule == BatchSplit::Halves {
+            batch.size() / 2
+        } else {
+            self.batch_size
+        }
     }
 
     /// Removes a batch and releases its memory. Returns `None` if the batch has already finished.
     pub(super) fn finish(&mut self, key: BatchKey) -> Option<ProducerBatch> {
         let batch = self.batches.remove(&key)?;
-        // A batch can expire while its request is still being written, and Kafka must not reuse the buffer in that case
-        // (KAFKA-19012). The simulator is not affected, because the bytes are shared and immutable. Releasing a batch only updates
-        // the free memory counter.
+        // A batch can expire while its request is still being written, and Kafka must not reuse the
+        // buffer in that case (KAFKA-19012). The simulator is not affected, because the bytes are
+        // shared and immutable. Releasing a batch only updates the free memory counter.
         self.available += batch.reserved;
         let waiting = &mut self.queue(batch.queue).waiting;
         if let Some(index) = waiting.iter().position(|other| *other == key) {
@@ -237,7 +275,8 @@ impl Accumulator {
         Some(batch)
     }
 
-    /// Removes an in-flight batch so that it can be split. `reenqueue_split` releases the batch's memory.
+    /// Removes an in-flight batch so that it can be split. `reenqueue_split` releases the batch's
+    /// memory.
     pub(super) fn remove_to_split(&mut self, key: BatchKey) -> Option<ProducerBatch> {
         self.batches.remove(&key)
     }
@@ -268,11 +307,15 @@ impl Accumulator {
 
     /// Returns the partitions that have at least one queued batch.
     pub(super) fn waiting_queues(&self) -> Vec<QueueId> {
-        self.queues.iter().filter(|(_, queue)| !queue.waiting.is_empty()).map(|(id, _)| *id).collect()
+        self.queues
+            .iter()
+            .filter(|(_, queue)| !queue.waiting.is_empty())
+            .map(|(id, _)| *id)
+            .collect()
     }
 
-    /// Sets whether a send is waiting for memory. While buffer memory is exhausted, the producer ignores `linger.ms`.
-    /// Returns whether the flag changed.
+    /// Sets whether a send is waiting for memory. While buffer memory is exhausted, the producer
+    /// ignores `linger.ms`. Returns whether the flag changed.
     pub(super) fn set_exhausted(&mut self, is_exhausted: bool) -> bool {
         std::mem::replace(&mut self.is_exhausted, is_exhausted) != is_exhausted
     }
@@ -284,7 +327,8 @@ impl Accumulator {
 
     fn next_key(&mut self, created: Instant) -> BatchKey {
         let number = self.next_number;
-        self.next_number = self.next_number.checked_add(1).expect("a run has fewer than 2^32 batches");
+        self.next_number =
+            self.next_number.checked_add(1).expect("a run has fewer than 2^32 batches");
         BatchKey { created, number }
     }
 
@@ -294,7 +338,9 @@ impl Accumulator {
 
     /// Returns the time at which a batch exceeds `delivery.timeout.ms`.
     pub(super) fn expiry(&self, key: BatchKey, timeout: Duration) -> Instant {
-        self.batches.get(&key).map_or(key.created.plus(timeout), |batch| batch.time_at_age(key, timeout))
+        self.batches
+            .get(&key)
+            .map_or(key.created.plus(timeout), |batch| batch.time_at_age(key, timeout))
     }
 
     pub(crate) fn apply_jump(&mut self, jump: ClockJump) {

@@ -1,6 +1,7 @@
 //! Exponential retry backoff with 20% jitter and an upper bound (KIP-580).
 //!
-//! Invariant: the backoff never exceeds `retry.backoff.max.ms`. The jitter is the only random component of the backoff.
+//! Invariant: the backoff never exceeds `retry.backoff.max.ms`. The jitter is the only random
+//! component of the backoff.
 //!
 //! Source: Kafka's `ExponentialBackoff`.
 
@@ -18,8 +19,8 @@ pub(super) struct Backoff {
     pub(super) max: Duration,
 }
 
-/// The kind of operation being retried. Each kind of operation uses a separate random number stream, so retrying one operation does
-/// not change the backoff jitter of the others.
+/// The kind of operation being retried. Each kind of operation uses a separate random number
+/// stream, so retrying one operation does not change the backoff jitter of the others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RetryKind {
     Metadata,
@@ -73,10 +74,17 @@ impl Backoff {
         self.initial.0.saturating_mul(1 << doublings).min(self.max.0)
     }
 
-    /// Returns the backoff after `failures` consecutive failures, where the first failure counts as 1.
-    pub(super) fn delay_after(self, failures: u32, reason: RetryKind, cx: &mut Context<'_>) -> Duration {
+    /// Returns the backoff after `failures` consecutive failures, where the first failure counts
+    /// as 1.
+    pub(super) fn delay_after(
+        self,
+        failures: u32,
+        reason: RetryKind,
+        cx: &mut Context<'_>,
+    ) -> Duration {
         if self.max <= self.initial {
-            // If the maximum does not exceed the initial backoff, Kafka always uses the maximum, without growth or jitter.
+            // If the maximum does not exceed the initial backoff, Kafka always uses the maximum,
+            // without growth or jitter.
             return self.max;
         }
         let base = self.without_jitter(failures);
@@ -84,6 +92,10 @@ impl Backoff {
         let jitter = base / 5;
         let high = base.saturating_add(jitter).min(self.max.0);
         let distribution = Distribution::Range { low: base - jitter, high, quiet: base };
-        Duration(cx.choose(ChoiceKind::Backoff, Subject::for_process(cx.process()).with_detail(reason.number()), distribution))
+        Duration(cx.choose(
+            ChoiceKind::Backoff,
+            Subject::for_process(cx.process()).with_detail(reason.number()),
+            distribution,
+        ))
     }
 }

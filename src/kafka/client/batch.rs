@@ -1,7 +1,8 @@
 //! A producer batch, which collects records for one partition and tracks their delivery attempts.
 //!
-//! Invariant: every attempt sends the same bytes for a closed batch. Once `may_be_appended` is true it stays true, because a later
-//! error does not prove that an earlier attempt failed to append the batch.
+//! Invariant: every attempt sends the same bytes for a closed batch. Once `may_be_appended` is true
+//! it stays true, because a later error does not prove that an earlier attempt failed to append the
+//! batch.
 //!
 //! Source: Kafka's `ProducerBatch`.
 
@@ -70,7 +71,8 @@ pub(super) struct ProducerBatch {
     /// Whether this batch was split from a batch that was too large for the topic.
     pub(super) is_split: bool,
     pub(super) is_in_flight: bool,
-    /// The batch's producer ID, epoch and base sequence, which an idempotent producer sets when it first sends the batch.
+    /// The batch's producer ID, epoch and base sequence, which an idempotent producer sets when it
+    /// first sends the batch.
     pub(super) producer: Option<ProducerFacts>,
     /// Whether the batch belongs to the producer's transaction.
     pub(super) is_transactional: bool,
@@ -78,8 +80,9 @@ pub(super) struct ProducerBatch {
     pub(super) is_renumbered: bool,
     /// Whether any attempt may have appended the batch to the log.
     pub(super) may_be_appended: bool,
-    /// The event that the trace records as the cause of the next delivery attempt. For the first attempt, the cause is the
-    /// SendInvoked event of the batch's first record. For a retry, the cause is the response that triggered the retry.
+    /// The event that the trace records as the cause of the next delivery attempt. For the first
+    /// attempt, the cause is the SendInvoked event of the batch's first record. For a retry, the
+    /// cause is the response that triggered the retry.
     pub(super) causal_context: CausalContext,
     content: BatchContent,
 }
@@ -90,8 +93,17 @@ impl ProducerBatch {
         Instant(key.created.plus(age).0.saturating_add_signed(self.jumped_us.saturating_neg()))
     }
 
-    pub(super) fn open(destination: (QueueId, TopicPartition), first_timestamp: Timestamp, reserved: u64) -> Self {
-        Self::with_content(destination, BatchContent::Open(BatchBuilder::new(first_timestamp)), reserved, CausalContext::NONE)
+    pub(super) fn open(
+        destination: (QueueId, TopicPartition),
+        first_timestamp: Timestamp,
+        reserved: u64,
+    ) -> Self {
+        Self::with_content(
+            destination,
+            BatchContent::Open(BatchBuilder::new(first_timestamp)),
+            reserved,
+            CausalContext::NONE,
+        )
     }
 
     fn with_content(
@@ -133,20 +145,24 @@ impl ProducerBatch {
         }
     }
 
-    /// Returns whether the record can be added without the batch exceeding `limit` bytes. The first record always fits. If the
-    /// topic has been deleted and recreated, a batch for the old topic accepts no records for the new topic.
+    /// Returns whether the record can be added without the batch exceeding `limit` bytes. The first
+    /// record always fits. If the topic has been deleted and recreated, a batch for the old topic
+    /// accepts no records for the new topic.
     pub(super) fn has_room(&self, partitioned: &PartitionedRecord<'_>, limit: u64) -> bool {
         if self.partition != partitioned.partition {
             return false;
         }
         match &self.content {
             BatchContent::Open(_) if self.sends.is_empty() => true,
-            BatchContent::Open(builder) => size_with(builder, partitioned.timestamp, partitioned.record) <= limit,
+            BatchContent::Open(builder) => {
+                size_with(builder, partitioned.timestamp, partitioned.record) <= limit
+            }
             BatchContent::Closed(_) => false,
         }
     }
 
-    /// Like [`ProducerBatch::has_room`], but for a record that has not been assigned a partition yet.
+    /// Like [`ProducerBatch::has_room`], but for a record that has not been assigned a partition
+    /// yet.
     pub(super) fn fits(&self, record: &NewRecord, timestamp: Timestamp, limit: u64) -> bool {
         match &self.content {
             BatchContent::Open(builder) => size_with(builder, timestamp, record) <= limit,
@@ -161,9 +177,16 @@ impl ProducerBatch {
     /// Panics if the batch is closed, so callers must check [`ProducerBatch::has_room`] first.
     pub(super) fn append(&mut self, partitioned: &PartitionedRecord<'_>) -> u64 {
         let before = self.size();
-        let BatchContent::Open(builder) = &mut self.content else { unreachable!("cannot append to a closed batch") };
+        let BatchContent::Open(builder) = &mut self.content else {
+            unreachable!("cannot append to a closed batch")
+        };
         let record = partitioned.record;
-        builder.append(partitioned.timestamp, record.key.as_deref(), record.value.as_deref(), &record.headers);
+        builder.append(
+            partitioned.timestamp,
+            record.key.as_deref(),
+            record.value.as_deref(),
+            &record.headers,
+        );
         self.sends.push(partitioned.sent);
         self.size() - before
     }
@@ -183,7 +206,8 @@ impl ProducerBatch {
     /// Closes the batch and sets its producer ID, epoch and base sequence.
     pub(super) fn set_producer(&mut self, producer: ProducerFacts) {
         let bytes = self.close();
-        self.content = BatchContent::Closed(stamp_producer(&bytes, producer, self.is_transactional));
+        self.content =
+            BatchContent::Closed(stamp_producer(&bytes, producer, self.is_transactional));
         self.producer = Some(producer);
     }
 
@@ -191,55 +215,85 @@ impl ProducerBatch {
         u32::try_from(self.sends.len()).expect("a batch has fewer than 2^32 records")
     }
 
-    /// Stores the error from an attempt, and notes whether the batch may have been appended despite the error.
+    /// Stores the error from an attempt, and notes whether the batch may have been appended despite
+    /// the error.
     pub(super) fn record_error(&mut self, code: ErrorCode, acks: Acks) {
         self.last_error = Some(code);
         self.may_be_appended |= !proves_not_appended(code, acks);
     }
 
-    /// Marks the batch as possibly appended, because the response to its Produce request will never arrive.
+    /// Marks the batch as possibly appended, because the response to its Produce request will never
+    /// arrive.
     pub(super) fn mark_response_lost(&mut self, code: ErrorCode) {
         self.last_error = Some(code);
         self.may_be_appended = true;
     }
 
-    /// Splits a batch that was too large for the topic, preserving the record order. Each new batch has at most `limit` bytes or
-    /// contains a single record. Returns an error only if the batch cannot be decoded.
+    /// Splits a batch that was too large for the topic, preserving the record order. Each new batch
+    /// has at most `limit` bytes or contains a single record. Returns an error only if the batch
+    /// cannot be decoded.
     pub(super) fn split(mut self, limit: u64) -> Result<Vec<Self>, StorageError> {
         let decoded = RecordBatch::decode(self.close())?;
-        assert_eq!(decoded.records.len(), self.sends.len(), "each record in a batch has a matching send");
+        assert_eq!(
+            decoded.records.len(),
+            self.sends.len(),
+            "each record in a batch has a matching send"
+        );
         let records = decoded.records.into_iter().map(|decoded_record| {
-            let headers =
-                decoded_record.headers.into_iter().map(|(key, value)| (String::from_utf8_lossy(&key).into_owned(), value));
+            let headers = decoded_record
+                .headers
+                .into_iter()
+                .map(|(key, value)| (String::from_utf8_lossy(&key).into_owned(), value));
             let headers = headers.collect();
             let timestamp = Some(decoded_record.timestamp);
             (
                 decoded_record.timestamp,
-                NewRecord { key: decoded_record.key, value: decoded_record.value, headers, partition: None, timestamp },
+                NewRecord {
+                    key: decoded_record.key,
+                    value: decoded_record.value,
+                    headers,
+                    partition: None,
+                    timestamp,
+                },
             )
         });
         let records: Vec<(Timestamp, NewRecord)> = records.collect();
-        // When a batch is split again, the size limit never drops below the size of the largest record. Smaller records can
-        // therefore still share a batch if their combined size is within that limit.
-        let single_record_size = |(at, record): &(Timestamp, NewRecord)| size_with(&BatchBuilder::new(*at), *at, record);
-        let largest = if self.is_split { records.iter().map(single_record_size).max().unwrap_or(0) } else { 0 };
+        // When a batch is split again, the size limit never drops below the size of the largest
+        // record. Smaller records can therefore still share a batch if their combined size is
+        // within that limit.
+        let single_record_size =
+            |(at, record): &(Timestamp, NewRecord)| size_with(&BatchBuilder::new(*at), *at, record);
+        let largest = if self.is_split {
+            records.iter().map(single_record_size).max().unwrap_or(0)
+        } else {
+            0
+        };
         let limit = limit.max(largest);
         let mut parts: Vec<Self> = Vec::new();
-        for ((timestamp, record), sent) in records.into_iter().zip(std::mem::take(&mut self.sends)) {
-            let partitioned = PartitionedRecord { queue: self.queue, partition: self.partition, sent, timestamp, record: &record };
+        for ((timestamp, record), sent) in records.into_iter().zip(std::mem::take(&mut self.sends))
+        {
+            let partitioned = PartitionedRecord {
+                queue: self.queue,
+                partition: self.partition,
+                sent,
+                timestamp,
+                record: &record,
+            };
             if let Some(part) = parts.last_mut().filter(|part| part.has_room(&partitioned, limit)) {
                 part.append(&partitioned);
                 continue;
             }
             let mut part = Self::open((self.queue, self.partition), timestamp, 0);
-            // If the broker may have appended the original batch, mark each split batch as possibly appended too.
+            // If the broker may have appended the original batch, mark each split batch as possibly
+            // appended too.
             (part.causal_context, part.may_be_appended, part.last_error) =
                 (self.causal_context, self.may_be_appended, self.last_error);
             part.is_split = true;
             part.append(&partitioned);
             parts.push(part);
         }
-        // The split batches reuse the sequence numbers of the original batch, so that the broker cannot store a record twice.
+        // The split batches reuse the sequence numbers of the original batch, so that the broker
+        // cannot store a record twice.
         let mut producer = self.producer;
         for part in &mut parts {
             part.close();
@@ -254,14 +308,15 @@ impl ProducerBatch {
 }
 
 fn size_with(builder: &BatchBuilder, timestamp: Timestamp, record: &NewRecord) -> u64 {
-    builder.size_with(timestamp, record.key.as_deref(), record.value.as_deref(), &record.headers) as u64
+    builder.size_with(timestamp, record.key.as_deref(), record.value.as_deref(), &record.headers)
+        as u64
 }
 
 /// Returns whether an error proves that the attempt did not append the batch.
 ///
-/// With `acks=all`, a "not leader" error does not prove that the append failed. A broker can append a batch and then lose
-/// leadership while it waits for the ISR. The producer then receives the same error as it would from a broker that was never the
-/// leader.
+/// With `acks=all`, a "not leader" error does not prove that the append failed. A broker can append
+/// a batch and then lose leadership while it waits for the ISR. The producer then receives the same
+/// error as it would from a broker that was never the leader.
 fn proves_not_appended(code: ErrorCode, acks: Acks) -> bool {
     let is_rejection = matches!(
         code,
@@ -276,17 +331,29 @@ fn proves_not_appended(code: ErrorCode, acks: Acks) -> bool {
             | ErrorCode::OutOfOrderSequenceNumber
             | ErrorCode::InvalidProducerEpoch
     );
-    let is_missing_partition =
-        matches!(code, ErrorCode::NotLeaderOrFollower | ErrorCode::UnknownTopicOrPartition | ErrorCode::LeaderNotAvailable);
-    // Any other error is inconclusive, including errors that a broker should never return for a Produce request.
+    let is_missing_partition = matches!(
+        code,
+        ErrorCode::NotLeaderOrFollower
+            | ErrorCode::UnknownTopicOrPartition
+            | ErrorCode::LeaderNotAvailable
+    );
+    // Any other error is inconclusive, including errors that a broker should never return for a
+    // Produce request.
     is_rejection || (is_missing_partition && acks != Acks::All)
 }
 
-/// Returns an upper bound on a record's size in a batch, which is the size of its fields plus 21 bytes for varints and attributes.
+/// Returns an upper bound on a record's size in a batch, which is the size of its fields plus 21
+/// bytes for varints and attributes.
 pub(super) fn record_size_bound(record: &NewRecord) -> u64 {
     const RECORD_OVERHEAD: u64 = 21;
     const LENGTH_PREFIX: u64 = 5;
-    let field = |bytes: &Option<Bytes>| LENGTH_PREFIX + bytes.as_ref().map_or(0, |bytes| bytes.len() as u64);
-    let headers: u64 = record.headers.iter().map(|(key, value)| LENGTH_PREFIX + key.len() as u64 + field(value)).sum();
+    let field = |bytes: &Option<Bytes>| {
+        LENGTH_PREFIX + bytes.as_ref().map_or(0, |bytes| bytes.len() as u64)
+    };
+    let headers: u64 = record
+        .headers
+        .iter()
+        .map(|(key, value)| LENGTH_PREFIX + key.len() as u64 + field(value))
+        .sum();
     RECORD_OVERHEAD + field(&record.key) + field(&record.value) + headers
 }

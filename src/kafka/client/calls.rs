@@ -1,9 +1,10 @@
-//! The application that drives a transactional producer. The application is single-threaded, so each call waits for the previous
-//! call to return.
+//! The application that drives a transactional producer. The application is single-threaded, so
+//! each call waits for the previous call to return.
 //!
-//! A scenario either lists the transactional calls explicitly or gives the application a [`TransactionPlan`]. With a
-//! `TransactionPlan`, the application groups consecutive records into transactions, aborts a transaction after an error, and
-//! replaces the producer after a fatal error.
+//! A scenario either lists the transactional calls explicitly or gives the application a
+//! [`TransactionPlan`]. With a `TransactionPlan`, the application groups consecutive records into
+//! transactions, aborts a transaction after an error, and replaces the producer after a fatal
+//! error.
 
 use std::collections::VecDeque;
 
@@ -25,8 +26,8 @@ pub struct TransactionPlan {
 }
 
 impl Default for TransactionPlan {
-    /// Returns a transaction plan whose commit interval matches the default `commit.interval.ms` of Kafka Streams with exactly-once
-    /// processing.
+    /// Returns a transaction plan whose commit interval matches the default `commit.interval.ms` of
+    /// Kafka Streams with exactly-once processing.
     fn default() -> Self {
         Self { every: Duration::from_millis(100), records: u32::MAX, abort_every: 0 }
     }
@@ -65,14 +66,22 @@ impl Producer {
         self.application.calls.push_back((ApplicationCall::Send(record), cx.causal_context()));
     }
 
-    pub(super) fn queue_call(&mut self, call: TransactionCall, offsets: Option<Box<ConsumedOffsets>>, cx: &Context<'_>) {
-        self.application.calls.push_back((ApplicationCall::Transaction(call, offsets), cx.causal_context()));
+    pub(super) fn queue_call(
+        &mut self,
+        call: TransactionCall,
+        offsets: Option<Box<ConsumedOffsets>>,
+        cx: &Context<'_>,
+    ) {
+        self.application
+            .calls
+            .push_back((ApplicationCall::Transaction(call, offsets), cx.causal_context()));
     }
 
     /// Executes the application's queued producer calls until one of them blocks.
     pub(super) fn make_calls(&mut self, cx: &mut Context<'_>) {
         let saved_context = cx.causal_context();
-        // A `send` call blocks until the record has been assigned a partition, and the application's later calls wait behind it.
+        // A `send` call blocks until the record has been assigned a partition, and the
+        // application's later calls wait behind it.
         while !self.sender.is_call_awaited() && self.has_sent_all() {
             let call = match self.application.plan {
                 Some(plan) => self.planned_call(plan, cx),
@@ -96,7 +105,11 @@ impl Producer {
     }
 
     /// Returns the next producer call according to the transaction plan.
-    fn planned_call(&mut self, plan: TransactionPlan, cx: &mut Context<'_>) -> Option<(ApplicationCall, CausalContext)> {
+    fn planned_call(
+        &mut self,
+        plan: TransactionPlan,
+        cx: &mut Context<'_>,
+    ) -> Option<(ApplicationCall, CausalContext)> {
         let causal_context = cx.causal_context();
         let call = match self.sender.transaction_state()? {
             ProducerState::Uninitialized => TransactionCall::Init,
@@ -106,17 +119,23 @@ impl Producer {
                 self.application.due = Some(cx.mono().plus(plan.every));
                 self.application.records = 0;
                 self.application.transactions += 1;
-                self.sender.timers().set(ClientTimer::TransactionPlan, cx.mono().plus(plan.every), *causal_context);
+                self.sender.timers().set(
+                    ClientTimer::TransactionPlan,
+                    cx.mono().plus(plan.every),
+                    *causal_context,
+                );
                 TransactionCall::Begin
             }
             ProducerState::InTransaction => {
-                let is_due = self.application.due.is_some_and(|due| due <= cx.mono()) || self.application.records >= plan.records;
+                let is_due = self.application.due.is_some_and(|due| due <= cx.mono())
+                    || self.application.records >= plan.records;
                 if !is_due {
                     let next = self.application.calls.pop_front();
                     self.application.records += u32::from(next.is_some());
                     return next;
                 }
-                let is_aborted = plan.abort_every > 0 && self.application.transactions.is_multiple_of(plan.abort_every);
+                let is_aborted = plan.abort_every > 0
+                    && self.application.transactions.is_multiple_of(plan.abort_every);
                 if is_aborted { TransactionCall::Abort } else { TransactionCall::Commit }
             }
             ProducerState::AbortableError => TransactionCall::Abort,

@@ -1,16 +1,17 @@
-//! Tracks a client's in-flight requests, request timeouts and reconnect backoff for each broker. The producer, the consumer and the
-//! admin client all use this module.
+//! Tracks a client's in-flight requests, request timeouts and reconnect backoff for each broker.
+//! The producer, the consumer and the admin client all use this module.
 //!
-//! When a request times out or a connection closes, all requests in flight on that connection are lost, and the client backs off
-//! before it uses the broker again.
+//! When a request times out or a connection closes, all requests in flight on that connection are
+//! lost, and the client backs off before it uses the broker again.
 //!
-//! Invariant: every request either receives a response or is reported as lost, exactly once. Each broker's requests are kept in
-//! send order, and a single timer tracks their earliest deadline.
+//! Invariant: every request either receives a response or is reported as lost, exactly once. Each
+//! broker's requests are kept in send order, and a single timer tracks their earliest deadline.
 //!
-//! Source: Kafka's `NetworkClient`, `InFlightRequests` and `ClusterConnectionStates`; KIP-144 (reconnect backoff).
+//! Source: Kafka's `NetworkClient`, `InFlightRequests` and `ClusterConnectionStates`; KIP-144
+//! (reconnect backoff).
 //!
-//! Kafka differs: Kafka's clients use `reconnect.backoff.ms` for the reconnect backoff, whereas the simulator uses
-//! `retry.backoff.ms`.
+//! Kafka differs: Kafka's clients use `reconnect.backoff.ms` for the reconnect backoff, whereas the
+//! simulator uses `retry.backoff.ms`.
 //!
 //! This module does not model API versions. The simulator's transport closes idle connections.
 
@@ -18,7 +19,9 @@ use std::collections::VecDeque;
 
 use super::backoff::{Backoff, RetryKind};
 use super::service::notify;
-use tribunal_model::context::{ClientNotice, ClockJump, Context, Disconnection, DisconnectionCause, IdleSkip};
+use tribunal_model::context::{
+    ClientNotice, ClockJump, Context, Disconnection, DisconnectionCause, IdleSkip,
+};
 use tribunal_model::event::Purpose;
 use tribunal_model::ids::{BrokerId, BrokerSet, CorrelationId, ProcessId, Step};
 use tribunal_model::protocol::Request;
@@ -33,11 +36,13 @@ pub(super) enum ClientTimer {
     Reconnect(BrokerId),
     /// Fires when a metadata refresh is due.
     Metadata,
-    /// Fires when the linger time or retry backoff expires for the partition with this client-local ID.
+    /// Fires when the linger time or retry backoff expires for the partition with this client-local
+    /// ID.
     Partition(u32),
     /// Fires when the producer's oldest batch exceeds `delivery.timeout.ms`.
     Delivery,
-    /// Fires when the oldest blocked send exceeds `max.block.ms`, or when an admin command times out.
+    /// Fires when the oldest blocked send exceeds `max.block.ms`, or when an admin command times
+    /// out.
     Blocked,
     /// Fires when the retry backoff for an admin command expires.
     Retry,
@@ -87,7 +92,8 @@ pub(super) enum ApplicationTimer {
     Processed,
     /// Fires when the worker thread finishes processing a record.
     WorkerDone,
-    /// Fires when an auto-commit becomes due, so that the next poll commits offsets (`enable.auto.commit`).
+    /// Fires when an auto-commit becomes due, so that the next poll commits offsets
+    /// (`enable.auto.commit`).
     AutoCommit,
     /// Fires when the application should replace its failed producer.
     Replace,
@@ -133,8 +139,8 @@ impl<W> BrokerConnection<W> {
     }
 }
 
-/// A set of broker connections that a client uses for one purpose, such as coordinator requests. `W` is the context that the client
-/// needs to handle a response.
+/// A set of broker connections that a client uses for one purpose, such as coordinator requests.
+/// `W` is the context that the client needs to handle a response.
 #[derive(Clone, Debug)]
 pub(super) struct Connections<W> {
     peers: Vec<BrokerConnection<W>>,
@@ -151,7 +157,15 @@ pub(super) struct Connections<W> {
 impl<W> Connections<W> {
     pub(super) fn new(request_timeout: Duration, backoff: Backoff) -> Self {
         let (up, down) = (BrokerSet::EMPTY, BrokerSet::EMPTY);
-        Self { peers: Vec::new(), next_correlation: 0, request_timeout, backoff, purpose: Purpose::Client, up, down }
+        Self {
+            peers: Vec::new(),
+            next_correlation: 0,
+            request_timeout,
+            backoff,
+            purpose: Purpose::Client,
+            up,
+            down,
+        }
     }
 
     /// Creates the set of connections that a consumer uses for group coordinators.
@@ -164,11 +178,18 @@ impl<W> Connections<W> {
         Self { purpose: Purpose::Producer, ..self }
     }
 
-    /// Marks these connections as belonging to one client of a service (a user program in the simulation). Each client of a service
-    /// has separate connections.
+    /// Marks these connections as belonging to one client of a service (a user program in the
+    /// simulation). Each client of a service has separate connections.
     pub(super) fn for_service(self, client: u8) -> Self {
         let is_for_coordinator = self.purpose.is_for_coordinator();
-        Self { purpose: if is_for_coordinator { Purpose::ServiceCoordinator(client) } else { Purpose::Service(client) }, ..self }
+        Self {
+            purpose: if is_for_coordinator {
+                Purpose::ServiceCoordinator(client)
+            } else {
+                Purpose::Service(client)
+            },
+            ..self
+        }
     }
 
     pub(super) fn purpose(&self) -> Purpose {
@@ -192,12 +213,23 @@ impl<W> Connections<W> {
     }
 
     fn reconnect_reason(&self, broker: BrokerId) -> RetryKind {
-        if self.purpose.is_for_coordinator() { RetryKind::Coordinator(broker) } else { RetryKind::Reconnect(broker) }
+        if self.purpose.is_for_coordinator() {
+            RetryKind::Coordinator(broker)
+        } else {
+            RetryKind::Reconnect(broker)
+        }
     }
 
     /// Sends a request that times out after `request.timeout.ms`.
     #[track_caller]
-    pub(super) fn send(&mut self, to: BrokerId, request: Request, tag: W, timers: &mut Timers<ClientTimer>, cx: &mut Context<'_>) {
+    pub(super) fn send(
+        &mut self,
+        to: BrokerId,
+        request: Request,
+        tag: W,
+        timers: &mut Timers<ClientTimer>,
+        cx: &mut Context<'_>,
+    ) {
         let call = QueuedRequest { to, timeout: self.request_timeout, tag };
         self.send_with_timeout(call, request, timers, cx);
     }
@@ -216,8 +248,8 @@ impl<W> Connections<W> {
         let deadline = cx.mono().plus(timeout);
         let timer = self.request_timer(to);
         let peer = self.peer(to);
-        // The newest request does not always have the latest deadline, because a JoinGroup request can wait for an entire
-        // rebalance.
+        // The newest request does not always have the latest deadline, because a JoinGroup request
+        // can wait for an entire rebalance.
         if peer.earliest_deadline().is_none_or(|earliest_deadline| deadline < earliest_deadline) {
             timers.set(timer, deadline, cx.causal_context());
         }
@@ -226,15 +258,20 @@ impl<W> Connections<W> {
 
     /// Sends a request that expects no response (`acks=0`).
     #[track_caller]
-    pub(super) fn send_without_response(&mut self, to: BrokerId, request: Request, cx: &mut Context<'_>) -> CorrelationId {
+    pub(super) fn send_without_response(
+        &mut self,
+        to: BrokerId,
+        request: Request,
+        cx: &mut Context<'_>,
+    ) -> CorrelationId {
         let correlation = CorrelationId(self.next_correlation);
         self.next_correlation = self.next_correlation.wrapping_add(1);
         cx.request(ProcessId::Broker(to), self.purpose, correlation, request);
         correlation
     }
 
-    /// Removes the in-flight request that matches a response and returns its tag. Returns `None` if the client has already
-    /// abandoned the request.
+    /// Removes the in-flight request that matches a response and returns its tag. Returns `None` if
+    /// the client has already abandoned the request.
     pub(super) fn complete_request(
         &mut self,
         from: BrokerId,
@@ -242,7 +279,8 @@ impl<W> Connections<W> {
         timers: &mut Timers<ClientTimer>,
         cx: &Context<'_>,
     ) -> Option<W> {
-        let (request_timer, reconnect_timer) = (self.request_timer(from), self.reconnect_timer(from));
+        let (request_timer, reconnect_timer) =
+            (self.request_timer(from), self.reconnect_timer(from));
         let peer = self.peer(from);
         let index = peer.in_flight.iter().position(|request| request.correlation == correlation)?;
         let request = peer.in_flight.remove(index)?;
@@ -250,13 +288,17 @@ impl<W> Connections<W> {
         peer.failures = 0;
         peer.retry_at = None;
         timers.cancel(reconnect_timer);
-        // A throttled client sends nothing to the broker until the throttle time has passed (KIP-219).
+        // A throttled client sends nothing to the broker until the throttle time has passed
+        // (KIP-219).
         if cx.throttle_time() > Duration::ZERO {
             let retry_at = cx.mono().plus(cx.throttle_time());
             peer.retry_at = Some(retry_at);
             timers.set(reconnect_timer, retry_at, cx.causal_context());
-            // The broker does not read the pipelined requests in the meantime, so that time does not count toward their timeouts.
-            peer.in_flight.iter_mut().for_each(|waiting| waiting.deadline = waiting.deadline.plus(cx.throttle_time()));
+            // The broker does not read the pipelined requests in the meantime, so that time does
+            // not count toward their timeouts.
+            peer.in_flight
+                .iter_mut()
+                .for_each(|waiting| waiting.deadline = waiting.deadline.plus(cx.throttle_time()));
         }
         match peer.earliest_deadline() {
             None => timers.cancel(request_timer),
@@ -271,18 +313,24 @@ impl<W> Connections<W> {
         Some(request.tag)
     }
 
-    /// Handles a connection that was closed by the broker or by a request timeout. Starts the reconnect backoff and returns the
-    /// tags of all in-flight requests, oldest first.
-    pub(super) fn disconnected(&mut self, broker: BrokerId, timers: &mut Timers<ClientTimer>, cx: &mut Context<'_>) -> Vec<W> {
+    /// Handles a connection that was closed by the broker or by a request timeout. Starts the
+    /// reconnect backoff and returns the tags of all in-flight requests, oldest first.
+    pub(super) fn disconnected(
+        &mut self,
+        broker: BrokerId,
+        timers: &mut Timers<ClientTimer>,
+        cx: &mut Context<'_>,
+    ) -> Vec<W> {
         self.report_disconnection(broker, cx);
         let (backoff, now, reason) = (self.backoff, cx.mono(), self.reconnect_reason(broker));
-        let (request_timer, reconnect_timer) = (self.request_timer(broker), self.reconnect_timer(broker));
+        let (request_timer, reconnect_timer) =
+            (self.request_timer(broker), self.reconnect_timer(broker));
         let peer = self.peer(broker);
         peer.failures = peer.failures.saturating_add(1);
         let retry_at = now.plus(backoff.delay_after(peer.failures, reason, cx));
         peer.retry_at = Some(retry_at);
-        // After a timeout, every request on the connection is lost. Responses arrive in request order, so Kafka closes the whole
-        // connection (`NetworkClient.handleTimedOutRequests`).
+        // After a timeout, every request on the connection is lost. Responses arrive in request
+        // order, so Kafka closes the whole connection (`NetworkClient.handleTimedOutRequests`).
         let lost = peer.in_flight.drain(..).map(|request| request.tag).collect();
         timers.cancel(request_timer);
         timers.set(reconnect_timer, retry_at, cx.causal_context());
@@ -298,7 +346,12 @@ impl<W> Connections<W> {
             _ => DisconnectionCause::Refused,
         };
         (self.up, self.down) = (self.up.without(broker), self.down.with(broker));
-        let disconnection = Disconnection { broker, is_coordinator: self.purpose.is_for_coordinator(), cause, down: self.down };
+        let disconnection = Disconnection {
+            broker,
+            is_coordinator: self.purpose.is_for_coordinator(),
+            cause,
+            down: self.down,
+        };
         notify(client, ClientNotice::Disconnected(disconnection), cx);
     }
 
@@ -307,7 +360,8 @@ impl<W> Connections<W> {
         self.peer(broker).retry_at = None;
     }
 
-    /// Returns `true` unless the client is in a reconnect backoff for the broker, or the broker has throttled it.
+    /// Returns `true` unless the client is in a reconnect backoff for the broker, or the broker has
+    /// throttled it.
     pub(super) fn is_available(&self, broker: BrokerId) -> bool {
         self.peers.get(usize::from(broker.0)).is_none_or(|peer| peer.retry_at.is_none())
     }
@@ -320,7 +374,10 @@ impl<W> Connections<W> {
 
     /// Returns the tags of the requests in flight to a broker, oldest first.
     pub(super) fn sent_to(&self, broker: BrokerId) -> impl Iterator<Item = &W> {
-        self.peers.get(usize::from(broker.0)).into_iter().flat_map(|peer| peer.in_flight.iter().map(|sent| &sent.tag))
+        self.peers
+            .get(usize::from(broker.0))
+            .into_iter()
+            .flat_map(|peer| peer.in_flight.iter().map(|sent| &sent.tag))
     }
 
     /// Returns the number of requests in flight to a broker.
@@ -328,17 +385,19 @@ impl<W> Connections<W> {
         self.peers.get(usize::from(broker.0)).map_or(0, |peer| peer.in_flight.len())
     }
 
-    /// Returns the available brokers with the fewest recent failures, breaking ties by the fewest in-flight requests.
+    /// Returns the available brokers with the fewest recent failures, breaking ties by the fewest
+    /// in-flight requests.
     pub(super) fn least_loaded(&self, candidates: BrokerSet) -> Vec<BrokerId> {
         let available = || candidates.iter().filter(|broker| self.is_available(*broker));
-        // Kafka differs: Kafka's clients prefer brokers with an established connection, whereas the simulator prefers brokers
-        // without recent failures.
+        // Kafka differs: Kafka's clients prefer brokers with an established connection, whereas the
+        // simulator prefers brokers without recent failures.
         let load = |broker: BrokerId| (self.failures(broker), self.in_flight(broker));
         let least = available().map(load).min();
         available().filter(|broker| Some(load(*broker)) == least).collect()
     }
 
-    /// Returns the number of connections to a broker that have been lost since the broker's last response.
+    /// Returns the number of connections to a broker that have been lost since the broker's last
+    /// response.
     pub(super) fn failures(&self, broker: BrokerId) -> u32 {
         self.peers.get(usize::from(broker.0)).map_or(0, |peer| peer.failures)
     }
@@ -353,11 +412,16 @@ impl<W> Connections<W> {
 
     pub(crate) fn apply_jump(&mut self, jump: ClockJump) {
         for peer in &mut self.peers {
-            peer.in_flight.iter_mut().map(|request| &mut request.deadline).chain(&mut peer.retry_at).for_each(|at| jump.apply(at));
+            peer.in_flight
+                .iter_mut()
+                .map(|request| &mut request.deadline)
+                .chain(&mut peer.retry_at)
+                .for_each(|at| jump.apply(at));
         }
     }
 
-    /// Postpones the requests in flight, all of which must be recent fetches or heartbeats according to `is_routine`.
+    /// Postpones the requests in flight, all of which must be recent fetches or heartbeats
+    /// according to `is_routine`.
     pub(crate) fn skip_idle(&mut self, is_routine: impl Fn(&W) -> bool, skip: &mut IdleSkip) {
         for request in self.peers.iter_mut().flat_map(|peer| &mut peer.in_flight) {
             skip.require(is_routine(&request.tag) && request.sent >= skip.last.settled_step);
@@ -374,6 +438,8 @@ impl<W> Connections<W> {
 pub(super) fn broker(process: ProcessId) -> BrokerId {
     match process {
         ProcessId::Broker(broker) => broker,
-        ProcessId::World | ProcessId::Controller(_) | ProcessId::Client(_) => unreachable!("clients connect only to brokers"),
+        ProcessId::World | ProcessId::Controller(_) | ProcessId::Client(_) => {
+            unreachable!("clients connect only to brokers")
+        }
     }
 }

@@ -1,9 +1,11 @@
 //! Routes an admin client's DeleteRecords command to the partition leaders.
 //!
-//! The admin client looks up the leaders with a Metadata request, then sends a DeleteRecords request to each leader in turn. If a
-//! partition fails with a retriable error, the client looks up its leader again and retries.
+//! The admin client looks up the leaders with a Metadata request, then sends a DeleteRecords
+//! request to each leader in turn. If a partition fails with a retriable error, the client looks up
+//! its leader again and retries.
 //!
-//! Invariant: every partition in the command has succeeded, has failed permanently, or is still pending.
+//! Invariant: every partition in the command has succeeded, has failed permanently, or is still
+//! pending.
 //!
 //! Source: Kafka's `DeleteRecordsHandler` and `PartitionLeaderStrategy`; KIP-107.
 
@@ -12,7 +14,8 @@ use tribunal_model::sorted::SortedMap;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::ids::{BrokerId, Offset};
 use tribunal_model::protocol::{
-    DeleteRecordsRequest, DeleteRecordsResponse, MetadataRequest, MetadataResponse, NamedPartition, Request,
+    DeleteRecordsRequest, DeleteRecordsResponse, MetadataRequest, MetadataResponse, NamedPartition,
+    Request,
 };
 use tribunal_model::time::Duration;
 
@@ -45,14 +48,20 @@ impl RecordDeletion {
         Self { remaining: request.partitions, leaders: SortedMap::new(), timeout: request.timeout }
     }
 
-    /// Returns the next request and the broker to send it to. The broker is `None` if any broker can handle the request.
+    /// Returns the next request and the broker to send it to. The broker is `None` if any broker
+    /// can handle the request.
     pub(super) fn next_request(&self) -> (Option<BrokerId>, Request) {
         match self.leaders.first_key_value() {
-            Some((leader, items)) => {
-                (Some(*leader), DeleteRecordsRequest { partitions: items.clone(), timeout: self.timeout }.into())
-            }
+            Some((leader, items)) => (
+                Some(*leader),
+                DeleteRecordsRequest { partitions: items.clone(), timeout: self.timeout }.into(),
+            ),
             None => {
-                let mut topics: Vec<_> = self.remaining.iter().map(|(named_partition, _)| named_partition.topic.clone()).collect();
+                let mut topics: Vec<_> = self
+                    .remaining
+                    .iter()
+                    .map(|(named_partition, _)| named_partition.topic.clone())
+                    .collect();
                 topics.dedup();
                 (None, MetadataRequest { topics, ..MetadataRequest::default() }.into())
             }
@@ -63,7 +72,8 @@ impl RecordDeletion {
         self.leaders.clear();
     }
 
-    /// Returns whether the admin client is still waiting for a DeleteRecords response from any partition leader.
+    /// Returns whether the admin client is still waiting for a DeleteRecords response from any
+    /// partition leader.
     pub(super) fn has_leaders(&self) -> bool {
         !self.leaders.is_empty()
     }
@@ -78,7 +88,10 @@ impl RecordDeletion {
         for item in &self.remaining {
             let topic = response.topics.iter().find(|topic| topic.name == item.0.topic);
             let partition_metadata = topic.and_then(|topic| {
-                topic.partitions.iter().find(|partition_metadata| partition_metadata.partition == item.0.partition)
+                topic
+                    .partitions
+                    .iter()
+                    .find(|partition_metadata| partition_metadata.partition == item.0.partition)
             });
             match partition_metadata.map(|partition_metadata| partition_metadata.leader) {
                 Some(Some(leader)) => self.leaders.entry(leader).or_default().push(item.clone()),
@@ -92,13 +105,15 @@ impl RecordDeletion {
     /// Handles a leader's DeleteRecords response.
     pub(super) fn apply_deleted(&mut self, response: &DeleteRecordsResponse) -> DeletionErrors {
         let mut errors = DeletionErrors::default();
-        // Leaders are contacted one at a time, so this response comes from the first leader in the map.
+        // Leaders are contacted one at a time, so this response comes from the first leader in the
+        // map.
         self.leaders.pop_first();
         for (named_partition, result) in &response.partitions {
             if let Err(code) = result {
                 errors.record(*code);
             }
-            // A partition with a non-retriable error is also finished, and the command continues with the other partitions.
+            // A partition with a non-retriable error is also finished, and the command continues
+            // with the other partitions.
             if result.is_ok() || result.is_err_and(|code| !code.is_retriable()) {
                 self.remaining.retain(|(remaining, _)| remaining != named_partition);
             }

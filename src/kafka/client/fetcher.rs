@@ -1,12 +1,15 @@
 //! Builds a consumer's Fetch requests and decodes the responses into buffered records.
 //!
-//! Decoding skips control batches. With `read_committed`, decoding also skips the records of aborted transactions.
+//! Decoding skips control batches. With `read_committed`, decoding also skips the records of
+//! aborted transactions.
 //!
-//! Invariant: the buffer contains each visible record at or after the position exactly once, in offset order.
+//! Invariant: the buffer contains each visible record at or after the position exactly once, in
+//! offset order.
 //!
 //! Source: Kafka's `FetchCollector` and `CompletedFetch`.
 //!
-//! Kafka differs: Kafka's consumer decodes batches during a poll, whereas the simulator decodes them when the response arrives.
+//! Kafka differs: Kafka's consumer decodes batches during a poll, whereas the simulator decodes
+//! them when the response arrives.
 
 use std::collections::VecDeque;
 use tribunal_model::sorted::{SortedMap, SortedSet};
@@ -33,13 +36,13 @@ pub(super) struct RequestedPartition {
     pub(super) fetch_offset: Offset,
 }
 
-/// Builds the Fetch request for all partitions that the consumer reads from `broker`, starting with the partition whose local ID is
-/// `first`.
+/// Builds the Fetch request for all partitions that the consumer reads from `broker`, starting with
+/// the partition whose local ID is `first`.
 ///
 /// # Panics
 ///
-/// Panics if the broker has no fetchable partition. The caller must first check that at least one partition can be fetched from the
-/// broker.
+/// Panics if the broker has no fetchable partition. The caller must first check that at least one
+/// partition can be fetched from the broker.
 pub(super) fn request(
     assigned: &SortedMap<u32, AssignedPartition>,
     first: u32,
@@ -52,21 +55,31 @@ pub(super) fn request(
     let config = &setup.config;
     let sends_epoch = setup.variants.position_validation == Switch::On;
     for (number, assigned) in assigned.range(first..).chain(assigned.range(..first)) {
-        let (FetchState::Fetching(position), Some(partition)) = (assigned.state, assigned.partition) else { continue };
+        let (FetchState::Fetching(position), Some(partition)) =
+            (assigned.state, assigned.partition)
+        else {
+            continue;
+        };
         if !assigned.is_fetchable() {
             continue;
         }
-        let is_on_broker = |source: &LeaderIdAndEpoch| source.leader == broker && assigned.retry_at.is_none();
+        let is_on_broker =
+            |source: &LeaderIdAndEpoch| source.leader == broker && assigned.retry_at.is_none();
         let Some(leader) = assigned.source(now).filter(is_on_broker) else { continue };
-        requested.push(RequestedPartition { number: *number, partition, fetch_offset: position.offset });
+        requested.push(RequestedPartition {
+            number: *number,
+            partition,
+            fetch_offset: position.offset,
+        });
         partitions.push(FetchPartition {
             partition,
-            // The broker rejects the request if its leader epoch differs, because either the broker or the consumer then has stale
-            // metadata (KIP-320).
+            // The broker rejects the request if its leader epoch differs, because either the broker
+            // or the consumer then has stale metadata (KIP-320).
             current_leader_epoch: Some(leader.epoch).filter(|_| sends_epoch),
             fetch_offset: position.offset,
-            // Only followers set `last_fetched_epoch`, which the leader uses to detect log divergence (KIP-595). A consumer
-            // validates its position with OffsetForLeaderEpoch instead.
+            // Only followers set `last_fetched_epoch`, which the leader uses to detect log
+            // divergence (KIP-595). A consumer validates its position with OffsetForLeaderEpoch
+            // instead.
             last_fetched_epoch: None,
             log_start_offset: Offset::ZERO,
             partition_max_bytes: config.max_partition_fetch_bytes,
@@ -94,8 +107,8 @@ pub(super) struct DecodingRules {
     pub(super) keeps_values: bool,
 }
 
-/// Decodes the fetched records of one partition, starting at offset `fetch_offset` and stopping at the first corrupt batch. Returns `None`
-/// if the response contains no batches.
+/// Decodes the fetched records of one partition, starting at offset `fetch_offset` and stopping at
+/// the first corrupt batch. Returns `None` if the response contains no batches.
 pub(super) fn read(
     fetch_offset: Offset,
     fetched: &FetchedPartition,
@@ -105,7 +118,10 @@ pub(super) fn read(
     let (mut records, mut bodies) = (Vec::new(), Vec::new());
     let mut end = None;
     let mut is_corrupt = false;
-    let mut aborted = AbortedTransactions { upcoming: fetched.aborted.iter().copied().collect(), open: SortedSet::new() };
+    let mut aborted = AbortedTransactions {
+        upcoming: fetched.aborted.iter().copied().collect(),
+        open: SortedSet::new(),
+    };
     for bytes in &fetched.batches {
         match read_batch(bytes, fetch_offset, rules, &mut aborted, &mut records, &mut bodies) {
             Ok(read) => end = Some(read),
@@ -120,7 +136,15 @@ pub(super) fn read(
     let (records, bodies) = (VecDeque::from(records), VecDeque::from(bodies));
     // If the first batch is corrupt, return an empty buffer so that the error is still reported.
     let end = end.or(is_corrupt.then_some((fetch_offset, LeaderEpoch::ZERO)))?;
-    Some(Buffer { partition: fetched.partition, records, bodies, end, high_watermark: fetched.high_watermark, is_corrupt, arrival })
+    Some(Buffer {
+        partition: fetched.partition,
+        records,
+        bodies,
+        end,
+        high_watermark: fetched.high_watermark,
+        is_corrupt,
+        arrival,
+    })
 }
 
 /// Tracks the aborted transactions in a Fetch response for a `read_committed` consumer.
@@ -134,20 +158,27 @@ struct AbortedTransactions {
 }
 
 impl AbortedTransactions {
-    /// Returns whether the batch must be hidden from the application. The caller must pass every batch to this method, in offset
-    /// order.
+    /// Returns whether the batch must be hidden from the application. The caller must pass every
+    /// batch to this method, in offset order.
     fn should_skip(&mut self, header: &BatchHeader) -> bool {
-        while let Some((producer, _)) = self.upcoming.pop_front_if(|(_, first)| *first <= header.last_offset()) {
+        while let Some((producer, _)) =
+            self.upcoming.pop_front_if(|(_, first)| *first <= header.last_offset())
+        {
             self.open.insert(producer);
         }
         let Some(producer) = header.producer_id else { return false };
-        // A control batch ends the producer's transaction. If the producer's next transaction was also aborted, that transaction
-        // has a separate entry in the list of aborted transactions.
-        if header.attributes.is_control() { self.open.remove(&producer) } else { self.open.contains(&producer) }
+        // A control batch ends the producer's transaction. If the producer's next transaction was
+        // also aborted, that transaction has a separate entry in the list of aborted transactions.
+        if header.attributes.is_control() {
+            self.open.remove(&producer)
+        } else {
+            self.open.contains(&producer)
+        }
     }
 }
 
-/// Decodes one batch and appends its records at or after offset `fetch_offset`. Returns the batch's last offset and leader epoch.
+/// Decodes one batch and appends its records at or after offset `fetch_offset`. Returns the batch's
+/// last offset and leader epoch.
 fn read_batch(
     bytes: &Bytes,
     fetch_offset: Offset,
@@ -173,7 +204,10 @@ fn read_batch(
                 });
                 if rules.keeps_values {
                     let to_bytes = |part: &[u8]| bytes.slice_ref(part);
-                    let headers = raw.headers().map(|(key, value)| (to_bytes(key), value.map(to_bytes))).collect();
+                    let headers = raw
+                        .headers()
+                        .map(|(key, value)| (to_bytes(key), value.map(to_bytes)))
+                        .collect();
                     bodies.push(RecordBody {
                         value: raw.value.map(to_bytes),
                         headers,

@@ -1,12 +1,13 @@
 //! Runs an admin operation on a consumer group as a sequence of requests.
 //!
-//! The admin client looks up the group coordinator with FindCoordinator. If that broker turns out not to be the coordinator, the
-//! client repeats the lookup. To reset offsets, the client finds the target offsets with Metadata and ListOffsets requests and
-//! clamps them to the log's range. The client then commits the offsets with generation -1 and no member ID, which the coordinator
+//! The admin client looks up the group coordinator with FindCoordinator. If that broker turns out
+//! not to be the coordinator, the client repeats the lookup. To reset offsets, the client finds the
+//! target offsets with Metadata and ListOffsets requests and clamps them to the log's range. The
+//! client then commits the offsets with generation -1 and no member ID, which the coordinator
 //! accepts only while the group is empty. To list groups, the client queries every broker.
 //!
-//! Source: Kafka's `CoordinatorStrategy`, `DescribeConsumerGroupsHandler` (which tries the KIP-848 API first),
-//! `AlterConsumerGroupOffsets` and `kafka-consumer-groups --reset-offsets`.
+//! Source: Kafka's `CoordinatorStrategy`, `DescribeConsumerGroupsHandler` (which tries the KIP-848
+//! API first), `AlterConsumerGroupOffsets` and `kafka-consumer-groups --reset-offsets`.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -17,9 +18,10 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ApiKey, GroupId};
 use tribunal_model::ids::{BrokerId, LeaderEpoch, Offset, TopicPartition};
 use tribunal_model::protocol::{
-    ConsumerGroupDescribeRequest, CoordinatorType, DeleteGroupsRequest, DescribeGroupsRequest, DescribedGroup,
-    FindCoordinatorRequest, ListGroupsRequest, ListGroupsResponse, ListOffsetsPartition, ListOffsetsRequest, ListOffsetsResponse,
-    MetadataRequest, MetadataResponse, NamedPartition, OffsetCommitRequest, OffsetDeleteRequest, OffsetFetchRequest,
+    ConsumerGroupDescribeRequest, CoordinatorType, DeleteGroupsRequest, DescribeGroupsRequest,
+    DescribedGroup, FindCoordinatorRequest, ListGroupsRequest, ListGroupsResponse,
+    ListOffsetsPartition, ListOffsetsRequest, ListOffsetsResponse, MetadataRequest,
+    MetadataResponse, NamedPartition, OffsetCommitRequest, OffsetDeleteRequest, OffsetFetchRequest,
     OffsetFetchResponse, OffsetSpec, OffsetToCommit, Request, Response,
 };
 
@@ -34,7 +36,8 @@ pub(super) struct GroupOperation {
     partitions: Option<Vec<PartitionOffsets>>,
     /// The ListOffsets requests that have not been sent yet.
     lookups: VecDeque<LeaderLookup>,
-    /// The brokers that have not listed their groups yet, or `None` until the brokers have been looked up.
+    /// The brokers that have not listed their groups yet, or `None` until the brokers have been
+    /// looked up.
     brokers: Option<VecDeque<BrokerId>>,
 }
 
@@ -71,7 +74,14 @@ struct LeaderLookup {
 impl GroupOperation {
     pub(super) fn new(command: GroupAdminCommand) -> Self {
         let partitions = None;
-        Self { command, coordinator: None, is_classic: false, partitions, lookups: VecDeque::new(), brokers: None }
+        Self {
+            command,
+            coordinator: None,
+            is_classic: false,
+            partitions,
+            lookups: VecDeque::new(),
+            brokers: None,
+        }
     }
 
     /// Returns the API key that identifies this operation in events.
@@ -87,7 +97,8 @@ impl GroupOperation {
         }
     }
 
-    /// Returns the next request and the broker to send it to. The broker is `None` if any broker can handle the request.
+    /// Returns the next request and the broker to send it to. The broker is `None` if any broker
+    /// can handle the request.
     pub(super) fn next_request(&self) -> (Option<BrokerId>, Request) {
         if self.command.topic().is_some() && self.partitions.is_none() {
             let topics = self.command.topic().map(str::to_owned).into_iter().collect();
@@ -104,23 +115,33 @@ impl GroupOperation {
         };
         let request = match self.coordinator {
             Some(_) => self.coordinator_request(group),
-            None => FindCoordinatorRequest { of: CoordinatorType::Group, groups: vec![group.clone()] }.into(),
+            None => {
+                FindCoordinatorRequest { of: CoordinatorType::Group, groups: vec![group.clone()] }
+                    .into()
+            }
         };
         (self.coordinator, request)
     }
 
-    /// Returns the output rows for a query response. Responses to preliminary requests, such as FindCoordinator, produce no output
-    /// rows.
+    /// Returns the output rows for a query response. Responses to preliminary requests, such as
+    /// FindCoordinator, produce no output rows.
     pub(super) fn rows(&self, response: &Response) -> Vec<String> {
         match (&self.command, response) {
             (GroupAdminCommand::ListOffsets(..), Response::ListOffsets(response)) => {
-                let name = |partition| self.partitions.iter().flatten().find(|entry| entry.partition == partition);
+                let name = |partition| {
+                    self.partitions.iter().flatten().find(|entry| entry.partition == partition)
+                };
                 let spec = self.lookups.front().map(|lookup| lookup.spec);
                 let listed = response.partitions.iter().filter(|listed| listed.error.is_none());
                 let rows = listed.filter_map(|listed| {
                     let named_partition = &name(listed.partition)?.named_partition;
-                    let offset = listed.offset.map_or_else(|| "none".to_owned(), |offset| offset.to_string());
-                    Some(format!("{}-{} {:?}: {offset}", named_partition.topic, named_partition.partition, spec?))
+                    let offset = listed
+                        .offset
+                        .map_or_else(|| "none".to_owned(), |offset| offset.to_string());
+                    Some(format!(
+                        "{}-{} {:?}: {offset}",
+                        named_partition.topic, named_partition.partition, spec?
+                    ))
                 });
                 rows.collect()
             }
@@ -133,18 +154,20 @@ impl GroupOperation {
         match response {
             Response::Metadata(response) => self.apply_metadata(response),
             Response::ListOffsets(response) => self.apply_list_offsets(response),
-            Response::FindCoordinator(response) => match response.coordinators.first().map(|(_, result)| *result) {
-                Some(Ok(broker)) => {
-                    self.coordinator = Some(broker);
-                    NextStep::Continue
+            Response::FindCoordinator(response) => {
+                match response.coordinators.first().map(|(_, result)| *result) {
+                    Some(Ok(broker)) => {
+                        self.coordinator = Some(broker);
+                        NextStep::Continue
+                    }
+                    Some(Err(code)) => Self::on_error(code),
+                    None => NextStep::Retry(ErrorCode::CoordinatorNotAvailable),
                 }
-                Some(Err(code)) => Self::on_error(code),
-                None => NextStep::Retry(ErrorCode::CoordinatorNotAvailable),
-            },
+            }
             Response::ConsumerGroupDescribe(response) => {
                 match response.groups.first().and_then(|(_, result)| result.as_ref().err()) {
-                    // The group does not use the consumer protocol, so fall back to DescribeGroups, which also shows whether the
-                    // group exists.
+                    // The group does not use the consumer protocol, so fall back to DescribeGroups,
+                    // which also shows whether the group exists.
                     Some(ErrorCode::GroupIdNotFound) => {
                         self.is_classic = true;
                         NextStep::Continue
@@ -155,7 +178,8 @@ impl GroupOperation {
             Response::ListGroups(response) => match response.error {
                 None => {
                     let rest = self.brokers.as_mut();
-                    let is_last = rest.is_none_or(|rest| rest.pop_front().is_none() || rest.is_empty());
+                    let is_last =
+                        rest.is_none_or(|rest| rest.pop_front().is_none() || rest.is_empty());
                     if is_last { NextStep::Done(None) } else { NextStep::Continue }
                 }
                 Some(code) => Self::on_error(code),
@@ -181,8 +205,8 @@ impl GroupOperation {
     }
 
     fn on_error(code: ErrorCode) -> NextStep {
-        // A producer or consumer would wait for an unknown topic to be created, but an operator wants to know immediately that the
-        // topic does not exist.
+        // A producer or consumer would wait for an unknown topic to be created, but an operator
+        // wants to know immediately that the topic does not exist.
         let is_final = !code.is_retriable() || code == ErrorCode::UnknownTopicOrPartition;
         if is_final { NextStep::Done(Some(code)) } else { NextStep::Retry(code) }
     }
@@ -196,19 +220,25 @@ impl GroupOperation {
                 NextStep::Continue
             };
         };
-        let Some(metadata) = response.topics.iter().find(|metadata| metadata.name == topic && metadata.error.is_none()) else {
+        let Some(metadata) = response
+            .topics
+            .iter()
+            .find(|metadata| metadata.name == topic && metadata.error.is_none())
+        else {
             return NextStep::Done(Some(ErrorCode::UnknownTopicOrPartition));
         };
         let requested_partition = self.command.partition();
         let mut all_partitions = Vec::new();
-        for entry in metadata
-            .partitions
-            .iter()
-            .filter(|entry| requested_partition.is_none_or(|requested_partition| requested_partition == entry.partition))
-        {
+        for entry in metadata.partitions.iter().filter(|entry| {
+            requested_partition
+                .is_none_or(|requested_partition| requested_partition == entry.partition)
+        }) {
             // Only the leader can list offsets, so retry until a leader has been elected.
-            let Some(leader) = entry.leader else { return NextStep::Retry(ErrorCode::LeaderNotAvailable) };
-            let named_partition = NamedPartition { topic: metadata.name.clone(), partition: entry.partition };
+            let Some(leader) = entry.leader else {
+                return NextStep::Retry(ErrorCode::LeaderNotAvailable);
+            };
+            let named_partition =
+                NamedPartition { topic: metadata.name.clone(), partition: entry.partition };
             let partition = TopicPartition::new(metadata.id, entry.partition);
             all_partitions.push(PartitionOffsets {
                 named_partition,
@@ -227,7 +257,11 @@ impl GroupOperation {
         }
         for spec in specs(&self.command) {
             for (leader, partitions) in &leaders {
-                self.lookups.push_back(LeaderLookup { leader: *leader, spec, partitions: partitions.clone() });
+                self.lookups.push_back(LeaderLookup {
+                    leader: *leader,
+                    spec,
+                    partitions: partitions.clone(),
+                });
             }
         }
         self.partitions = Some(all_partitions);
@@ -235,7 +269,11 @@ impl GroupOperation {
     }
 
     fn list_offsets(&self, lookup: &LeaderLookup) -> ListOffsetsRequest {
-        let entry = self.partitions.iter().flatten().filter(|entry| lookup.partitions.contains(&entry.partition));
+        let entry = self
+            .partitions
+            .iter()
+            .flatten()
+            .filter(|entry| lookup.partitions.contains(&entry.partition));
         let partitions = entry.map(|entry| ListOffsetsPartition {
             partition: entry.partition,
             current_leader_epoch: Some(entry.epoch),
@@ -255,11 +293,14 @@ impl GroupOperation {
         }
         let Some(lookup) = self.lookups.pop_front() else { return NextStep::Continue };
         for entry in self.partitions.iter_mut().flatten() {
-            if let Some(listed) = response.partitions.iter().find(|listed| listed.partition == entry.partition) {
+            if let Some(listed) =
+                response.partitions.iter().find(|listed| listed.partition == entry.partition)
+            {
                 entry.found.push((lookup.spec, listed.offset));
             }
         }
-        let is_complete = matches!(self.command, GroupAdminCommand::ListOffsets(..)) && self.lookups.is_empty();
+        let is_complete =
+            matches!(self.command, GroupAdminCommand::ListOffsets(..)) && self.lookups.is_empty();
         if is_complete { NextStep::Done(None) } else { NextStep::Continue }
     }
 
@@ -268,15 +309,18 @@ impl GroupOperation {
         let groups = vec![Arc::clone(group)];
         let entry = self.partitions.iter().flatten();
         match &self.command {
-            GroupAdminCommand::Describe(_) if self.is_classic => DescribeGroupsRequest { groups }.into(),
-            GroupAdminCommand::Describe(_) | GroupAdminCommand::List | GroupAdminCommand::ListOffsets(..) => {
-                ConsumerGroupDescribeRequest { groups }.into()
+            GroupAdminCommand::Describe(_) if self.is_classic => {
+                DescribeGroupsRequest { groups }.into()
             }
+            GroupAdminCommand::Describe(_)
+            | GroupAdminCommand::List
+            | GroupAdminCommand::ListOffsets(..) => ConsumerGroupDescribeRequest { groups }.into(),
             GroupAdminCommand::FetchOffsets(_) => {
                 let group = Arc::clone(group);
-                // An operator wants the currently committed offsets, even while a transaction is open
-                // (`ListConsumerGroupOffsetsOptions`).
-                OffsetFetchRequest { group, member: None, partitions: None, require_stable: false }.into()
+                // An operator wants the currently committed offsets, even while a transaction is
+                // open (`ListConsumerGroupOffsetsOptions`).
+                OffsetFetchRequest { group, member: None, partitions: None, require_stable: false }
+                    .into()
             }
             GroupAdminCommand::Delete(_) => DeleteGroupsRequest { groups }.into(),
             GroupAdminCommand::DeleteOffsets(..) => OffsetDeleteRequest {
@@ -288,14 +332,21 @@ impl GroupOperation {
                 let partitions = entry.map(|entry| OffsetToCommit {
                     partition: entry.named_partition.clone(),
                     offset: entry.target(*to),
-                    // The offset comes from an operator rather than from a consumed record, so it has no leader epoch for
-                    // validation.
+                    // The offset comes from an operator rather than from a consumed record, so it
+                    // has no leader epoch for validation.
                     leader_epoch: None,
                     metadata: String::new(),
                 });
                 let partitions = partitions.collect();
                 let (member, instance) = (Arc::default(), None);
-                OffsetCommitRequest { group: Arc::clone(group), epoch: -1, member, instance, partitions }.into()
+                OffsetCommitRequest {
+                    group: Arc::clone(group),
+                    epoch: -1,
+                    member,
+                    instance,
+                    partitions,
+                }
+                .into()
             }
         }
     }
@@ -306,15 +357,19 @@ impl PartitionOffsets {
         self.found.iter().find(|(spec, _)| *spec == requested_spec).and_then(|(_, offset)| *offset)
     }
 
-    /// Returns the offset to commit, clamped to the log's range. If no record is at or after the target timestamp, returns the log
-    /// end offset.
+    /// Returns the offset to commit, clamped to the log's range. If no record is at or after the
+    /// target timestamp, returns the log end offset.
     fn target(&self, to: SeekTo) -> Offset {
         let log_end = self.offset_for(OffsetSpec::Latest).unwrap_or(Offset::ZERO);
         match to {
             SeekTo::Beginning => self.offset_for(OffsetSpec::Earliest).unwrap_or(Offset::ZERO),
             SeekTo::End => log_end,
-            SeekTo::Timestamp(timestamp) => self.offset_for(OffsetSpec::Timestamp(timestamp)).unwrap_or(log_end),
-            SeekTo::Offset(offset) => offset.min(log_end).max(self.offset_for(OffsetSpec::Earliest).unwrap_or(Offset::ZERO)),
+            SeekTo::Timestamp(timestamp) => {
+                self.offset_for(OffsetSpec::Timestamp(timestamp)).unwrap_or(log_end)
+            }
+            SeekTo::Offset(offset) => offset
+                .min(log_end)
+                .max(self.offset_for(OffsetSpec::Earliest).unwrap_or(Offset::ZERO)),
         }
     }
 }
@@ -324,7 +379,8 @@ fn specs(command: &GroupAdminCommand) -> Vec<OffsetSpec> {
     match command {
         GroupAdminCommand::Reset { to: SeekTo::Beginning, .. } => vec![OffsetSpec::Earliest],
         GroupAdminCommand::Reset { to: SeekTo::End, .. } => vec![OffsetSpec::Latest],
-        GroupAdminCommand::ListOffsets(_, None) | GroupAdminCommand::Reset { to: SeekTo::Offset(_), .. } => {
+        GroupAdminCommand::ListOffsets(_, None)
+        | GroupAdminCommand::Reset { to: SeekTo::Offset(_), .. } => {
             vec![OffsetSpec::Earliest, OffsetSpec::Latest]
         }
         GroupAdminCommand::ListOffsets(_, Some(timestamp)) => {
@@ -341,17 +397,21 @@ fn specs(command: &GroupAdminCommand) -> Vec<OffsetSpec> {
     }
 }
 
-/// Formats a response like the output of `kafka-consumer-groups.sh`. Returns no rows for an internal lookup, for a request that
-/// modifies the group, or for an error.
+/// Formats a response like the output of `kafka-consumer-groups.sh`. Returns no rows for an
+/// internal lookup, for a request that modifies the group, or for an error.
 fn rows(response: &Response) -> Vec<String> {
     match response {
         Response::ListGroups(response) if response.error.is_none() => groups(response),
-        Response::DescribeGroups(response) => {
-            response.groups.iter().flat_map(|(name, group)| members(name, group.as_ref().ok())).collect()
-        }
-        Response::ConsumerGroupDescribe(response) => {
-            response.groups.iter().flat_map(|(name, group)| members(name, group.as_ref().ok())).collect()
-        }
+        Response::DescribeGroups(response) => response
+            .groups
+            .iter()
+            .flat_map(|(name, group)| members(name, group.as_ref().ok()))
+            .collect(),
+        Response::ConsumerGroupDescribe(response) => response
+            .groups
+            .iter()
+            .flat_map(|(name, group)| members(name, group.as_ref().ok()))
+            .collect(),
         Response::OffsetFetch(response) if response.error.is_none() => offsets(response),
         _ => Vec::new(),
     }
@@ -361,7 +421,11 @@ fn groups(response: &ListGroupsResponse) -> Vec<String> {
     if response.groups.is_empty() {
         return vec!["there are none".to_owned()];
     }
-    response.groups.iter().map(|(group, kind, state)| format!("{group} Protocol: {kind:?} State: {state:?}")).collect()
+    response
+        .groups
+        .iter()
+        .map(|(group, kind, state)| format!("{group} Protocol: {kind:?} State: {state:?}"))
+        .collect()
 }
 
 fn members(name: &str, group: Option<&DescribedGroup>) -> Vec<String> {
@@ -374,16 +438,25 @@ fn members(name: &str, group: Option<&DescribedGroup>) -> Vec<String> {
         group.members.len()
     );
     let rows = group.members.iter().map(|member| {
-        let assigned =
-            member.assignment.iter().map(|named_partition| format!("{}-{}", named_partition.topic, named_partition.partition));
+        let assigned = member.assignment.iter().map(|named_partition| {
+            format!("{}-{}", named_partition.topic, named_partition.partition)
+        });
         format!("{name} {} Assignment: {}", member.client, assigned.collect::<Vec<_>>().join(","))
     });
     std::iter::once(header).chain(rows).collect()
 }
 
 fn offsets(response: &OffsetFetchResponse) -> Vec<String> {
-    let committed = response.partitions.iter().filter_map(|fetched| Some((&fetched.partition, fetched.offset?)));
+    let committed = response
+        .partitions
+        .iter()
+        .filter_map(|fetched| Some((&fetched.partition, fetched.offset?)));
     committed
-        .map(|(named_partition, offset)| format!("{}-{} CurrentOffset: {offset}", named_partition.topic, named_partition.partition))
+        .map(|(named_partition, offset)| {
+            format!(
+                "{}-{} CurrentOffset: {offset}",
+                named_partition.topic, named_partition.partition
+            )
+        })
         .collect()
 }

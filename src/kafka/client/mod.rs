@@ -1,14 +1,15 @@
-//! The simulated Kafka clients: the producer, the consumer and the admin client. Each client that a scenario declares runs as a
-//! separate process.
+//! The simulated Kafka clients: the producer, the consumer and the admin client. Each client that a
+//! scenario declares runs as a separate process.
 //!
-//! A client starts by requesting metadata from a bootstrap broker to discover the partition leaders. A producer batches records by
-//! partition, sends the batches to the leaders, and retries until they are acknowledged or expire. A consumer fetches records from
-//! its position in each assigned partition. In a consumer group, the consumer also receives its assignment from the group
-//! coordinator and commits its offsets there. When a request fails because a leader or coordinator has moved, the client looks up
-//! the new broker and retries after a backoff.
+//! A client starts by requesting metadata from a bootstrap broker to discover the partition
+//! leaders. A producer batches records by partition, sends the batches to the leaders, and retries
+//! until they are acknowledged or expire. A consumer fetches records from its position in each
+//! assigned partition. In a consumer group, the consumer also receives its assignment from the
+//! group coordinator and commits its offsets there. When a request fails because a leader or
+//! coordinator has moved, the client looks up the new broker and retries after a backoff.
 //!
-//! Invariant: a client learns about the cluster only through broker responses. If a response is lost, the client cannot know
-//! whether its request took effect.
+//! Invariant: a client learns about the cluster only through broker responses. If a response is
+//! lost, the client cannot know whether its request took effect.
 //!
 //! | Topic | File |
 //! |---|---|
@@ -25,9 +26,9 @@
 //! | Clients used by a user program | [`service`] |
 //! | Admin commands | [`admin`], then `deletion`, `group_operation`, `admin_output` |
 //!
-//! Tests: golden scripts in `tests/machines/golden/client`; property tests in `tests/machines/properties/producer.rs` and
-//! `tests/machines/properties/consumer.rs`; comparisons with Apache Kafka in `tests/machines/partitioner.rs` and
-//! `tests/runs/kafka_parity.rs`.
+//! Tests: golden scripts in `tests/machines/golden/client`; property tests in
+//! `tests/machines/properties/producer.rs` and `tests/machines/properties/consumer.rs`; comparisons
+//! with Apache Kafka in `tests/machines/partitioner.rs` and `tests/runs/kafka_parity.rs`.
 
 mod accumulator;
 pub mod admin;

@@ -1,13 +1,17 @@
-//! The Kafka producer, which accepts records from the application, chooses their partitions and passes them to the sender.
+//! The Kafka producer, which accepts records from the application, chooses their partitions and
+//! passes them to the sender.
 //!
-//! A send first waits for topic metadata and buffer memory. If that wait exceeds `max.block.ms`, the send fails with a SendRefused
-//! event. Otherwise the producer chooses a partition, emits SendInvoked and appends the record to the accumulator. The sender later
-//! transmits the record in a Produce request and reports the outcome as SendAcknowledged, SendUnknown or SendFailed.
+//! A send first waits for topic metadata and buffer memory. If that wait exceeds `max.block.ms`,
+//! the send fails with a SendRefused event. Otherwise the producer chooses a partition, emits
+//! SendInvoked and appends the record to the accumulator. The sender later transmits the record in
+//! a Produce request and reports the outcome as SendAcknowledged, SendUnknown or SendFailed.
 //!
-//! Invariant: records enter the accumulator in the order in which the application sent them. Every send completes exactly once.
+//! Invariant: records enter the accumulator in the order in which the application sent them. Every
+//! send completes exactly once.
 //!
-//! Kafka differs: Kafka's `send()` blocks the calling thread until the topic is known. In the simulator, the application does not
-//! block. Each send keeps its original timestamp and has a separate `max.block.ms` deadline.
+//! Kafka differs: Kafka's `send()` blocks the calling thread until the topic is known. In the
+//! simulator, the application does not block. Each send keeps its original timestamp and has a
+//! separate `max.block.ms` deadline.
 //!
 //! This module does not model producer interceptors.
 
@@ -21,7 +25,9 @@ use super::partitioner::PartitionChooser;
 use super::queue_id::QueueId;
 use super::sender::{Completion, Sender};
 pub use super::setup::ProducerSetup;
-use tribunal_model::context::{Command, Context, IdleSkip, Input, JumpDetector, Machine, Message, NewRecord};
+use tribunal_model::context::{
+    Command, Context, IdleSkip, Input, JumpDetector, Machine, Message, NewRecord,
+};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, SentRecord};
 use tribunal_model::ids::{PartitionIndex, SendId, TopicPartition};
@@ -64,7 +70,8 @@ pub struct Producer {
     pub(super) is_flushing: bool,
     /// The value of `sticky.partitioning.linger.ms`, which only librdkafka's partitioners use.
     pub(super) sticky_linger: Duration,
-    /// The state of the application that makes transactional calls. Only a transactional producer uses this field.
+    /// The state of the application that makes transactional calls. Only a transactional producer
+    /// uses this field.
     pub(super) application: TransactionalApplication,
 }
 
@@ -119,7 +126,13 @@ impl Producer {
     }
 
     /// Sends a record to the topic at index `topic` in the metadata.
-    pub(super) fn send_to(&mut self, topic: usize, send: SendId, record: NewRecord, cx: &mut Context<'_>) {
+    pub(super) fn send_to(
+        &mut self,
+        topic: usize,
+        send: SendId,
+        record: NewRecord,
+        cx: &mut Context<'_>,
+    ) {
         let waiting = WaitingSend {
             send,
             topic,
@@ -135,30 +148,36 @@ impl Producer {
     fn chooser(&mut self, topic: usize) -> &mut PartitionChooser {
         let config = &self.setup.config;
         while self.choosers.len() <= topic {
-            let chooser = PartitionChooser::new(config.partitioner, self.setup.variants.sticky_partitioner, config.batch_size);
+            let chooser = PartitionChooser::new(
+                config.partitioner,
+                self.setup.variants.sticky_partitioner,
+                config.batch_size,
+            );
             self.choosers.push(chooser);
         }
         self.choosers.get_mut(topic).expect("the chooser was just added")
     }
 
-    /// Sends all records that are ready. The owner of the producer must call this method at the end of every `step` call.
+    /// Sends all records that are ready. The owner of the producer must call this method at the end
+    /// of every `step` call.
     pub(super) fn make_progress(&mut self, cx: &mut Context<'_>) {
         self.enqueue_waiting(cx);
         self.sender.send_ready(cx);
     }
 
-    /// Moves blocked sends to the accumulator in order, as long as metadata and memory are available.
+    /// Moves blocked sends to the accumulator in order, as long as metadata and memory are
+    /// available.
     fn enqueue_waiting(&mut self, cx: &mut Context<'_>) {
         if self.waiting.is_empty() {
             return;
         }
         let saved_context = cx.causal_context();
         let mut missing = None;
-        // Set aside the records for blocked topics, so that records for other topics can proceed. Most producers have only one
-        // topic.
+        // Set aside the records for blocked topics, so that records for other topics can proceed.
+        // Most producers have only one topic.
         let (mut skipped, mut stopped) = (VecDeque::new(), Vec::new());
-        // To preserve record order, a blocked send also blocks all later sends to the same topic. If memory is exhausted, all sends
-        // are blocked.
+        // To preserve record order, a blocked send also blocks all later sends to the same topic.
+        // If memory is exhausted, all sends are blocked.
         while let Some(mut first) = self.waiting.pop_front() {
             if stopped.contains(&first.topic) {
                 skipped.push_back(first);
@@ -185,48 +204,90 @@ impl Producer {
             Some(MissingResource::Metadata) => self.sender.request_metadata(),
             Some(MissingResource::Memory) | None => {}
         }
-        self.sender.set_exhausted(self.is_flushing || matches!(missing, Some(MissingResource::Memory)), cx);
+        self.sender.set_exhausted(
+            self.is_flushing || matches!(missing, Some(MissingResource::Memory)),
+            cx,
+        );
         match self.waiting.front() {
             None => self.sender.timers().cancel(ClientTimer::Blocked),
-            Some(first) => self.sender.timers().set(ClientTimer::Blocked, first.deadline, first.causal_context),
+            Some(first) => {
+                self.sender.timers().set(ClientTimer::Blocked, first.deadline, first.causal_context)
+            }
         }
     }
 
-    /// Chooses a record's partition and appends the record to the accumulator. If the send must wait, returns an error that
-    /// identifies the missing resource.
-    fn try_enqueue(&mut self, waiting: &mut WaitingSend, cx: &mut Context<'_>) -> Result<(), MissingResource> {
-        // Waiting cannot fix an invalid topic name or a missing permission, so fail the send without waiting for `max.block.ms`.
+    /// Chooses a record's partition and appends the record to the accumulator. If the send must
+    /// wait, returns an error that identifies the missing resource.
+    fn try_enqueue(
+        &mut self,
+        waiting: &mut WaitingSend,
+        cx: &mut Context<'_>,
+    ) -> Result<(), MissingResource> {
+        // Waiting cannot fix an invalid topic name or a missing permission, so fail the send
+        // without waiting for `max.block.ms`.
         if let Some(code) = self.sender.topic_error(waiting.topic) {
             self.fail_send(waiting.send, code, cx);
             return Ok(());
         }
-        let Some((topic, partitions)) = self.sender.topic(waiting.topic) else { return Err(MissingResource::Metadata) };
+        let Some((topic, partitions)) = self.sender.topic(waiting.topic) else {
+            return Err(MissingResource::Metadata);
+        };
         let explicit_partition = waiting.record.partition.or(self.setup.partition);
-        // The partition may have been added since the last metadata refresh (`KafkaProducer.waitOnMetadata`).
+        // The partition may have been added since the last metadata refresh
+        // (`KafkaProducer.waitOnMetadata`).
         if explicit_partition.is_some_and(|explicit_partition| explicit_partition.0 >= partitions) {
             return Err(MissingResource::Metadata);
         }
         let size = record_size_bound(&waiting.record);
-        // An oversized record could never be sent or would wait for memory forever (`KafkaProducer.ensureValidRecordSize`).
-        if size > u64::from(self.setup.config.max_request_size) || size > self.setup.config.buffer_memory {
+        // An oversized record could never be sent or would wait for memory forever
+        // (`KafkaProducer.ensureValidRecordSize`).
+        if size > u64::from(self.setup.config.max_request_size)
+            || size > self.setup.config.buffer_memory
+        {
             self.fail_send(waiting.send, ErrorCode::MessageTooLarge, cx);
             return Ok(());
         }
-        let chosen = explicit_partition.or(waiting.chosen).unwrap_or_else(|| self.choose_partition(waiting, partitions, cx));
-        // Keep the chosen partition while the record waits for buffer memory. If the producer chose again on every attempt, the
-        // sticky partition could change even though no record was appended.
+        let chosen = explicit_partition
+            .or(waiting.chosen)
+            .unwrap_or_else(|| self.choose_partition(waiting, partitions, cx));
+        // Keep the chosen partition while the record waits for buffer memory. If the producer chose
+        // again on every attempt, the sticky partition could change even though no record was
+        // appended.
         waiting.chosen = Some(chosen);
-        let (partition, queue) = (TopicPartition::new(topic, chosen), QueueId::new(waiting.topic, chosen));
+        let (partition, queue) =
+            (TopicPartition::new(topic, chosen), QueueId::new(waiting.topic, chosen));
         let WaitingSend { send, record, timestamp, .. } = &*waiting;
         let (send, timestamp) = (*send, *timestamp);
         let digest = digest(record.key.as_deref(), record.value.as_deref());
-        let partitioned = PartitionedRecord { queue, partition, sent: BatchedSend { send, digest }, timestamp, record };
-        let Ok(appended) = self.sender.append(&partitioned, cx) else { return Err(MissingResource::Memory) };
-        let record = Arc::new(SentRecord { key: record.key.clone(), value: record.value.clone(), timestamp, digest });
-        let invoked = cx.emit(ClientFact::SendInvoked { partition, send, acks: self.setup.config.acks, record });
+        let partitioned = PartitionedRecord {
+            queue,
+            partition,
+            sent: BatchedSend { send, digest },
+            timestamp,
+            record,
+        };
+        let Ok(appended) = self.sender.append(&partitioned, cx) else {
+            return Err(MissingResource::Memory);
+        };
+        let record = Arc::new(SentRecord {
+            key: record.key.clone(),
+            value: record.value.clone(),
+            timestamp,
+            digest,
+        });
+        let invoked = cx.emit(ClientFact::SendInvoked {
+            partition,
+            send,
+            acks: self.setup.config.acks,
+            record,
+        });
         self.sender.on_append(queue, appended, invoked, cx);
         if explicit_partition.is_none() {
-            self.chooser(waiting.topic).record_append(chosen, appended.bytes, appended.all_batches_full);
+            self.chooser(waiting.topic).record_append(
+                chosen,
+                appended.bytes,
+                appended.all_batches_full,
+            );
         }
         Ok(())
     }
@@ -238,11 +299,19 @@ impl Producer {
         cx: &mut Context<'_>,
     ) -> PartitionIndex {
         let (topic, key) = (*topic, record.key.as_deref());
-        // The sticky partition changes only at a batch boundary, so that the current batch fills up first.
+        // The sticky partition changes only at a batch boundary, so that the current batch fills up
+        // first.
         let is_free = !self.chooser(topic).uses_key(key);
-        let has_leader = self.chooser(topic).sticky().is_some_and(|sticky| self.sender.leader(topic, sticky).is_some());
+        let has_leader = self
+            .chooser(topic)
+            .sticky()
+            .is_some_and(|sticky| self.sender.leader(topic, sticky).is_some());
         // librdkafka's `random` partitioner picks a partition for each record that has a key.
-        let linger = if has_leader && key.is_none_or(<[u8]>::is_empty) { self.sticky_linger } else { Duration::ZERO };
+        let linger = if has_leader && key.is_none_or(<[u8]>::is_empty) {
+            self.sticky_linger
+        } else {
+            Duration::ZERO
+        };
         if is_free {
             self.chooser(topic).expire(linger, cx.mono());
         }
@@ -252,14 +321,24 @@ impl Producer {
             self.chooser(topic).on_new_batch();
         }
         let needs_candidates = self.chooser(topic).needs_candidates(key);
-        let candidates = if needs_candidates { self.sender.candidates(topic, partitions, cx) } else { Vec::new() };
+        let candidates = if needs_candidates {
+            self.sender.candidates(topic, partitions, cx)
+        } else {
+            Vec::new()
+        };
         self.chooser(topic).choose_partition(key, partitions, &candidates, cx)
     }
 
-    /// Fails a send before it has been assigned a partition. The current transaction, if any, can no longer be committed.
+    /// Fails a send before it has been assigned a partition. The current transaction, if any, can
+    /// no longer be committed.
     pub(super) fn fail_send(&mut self, send: SendId, code: ErrorCode, cx: &mut Context<'_>) {
         cx.emit(ClientFact::SendRefused { send, code });
-        self.sender.record_completion(Completion { send, partition: None, result: Err(code), log_append_time: None });
+        self.sender.record_completion(Completion {
+            send,
+            partition: None,
+            result: Err(code),
+            log_append_time: None,
+        });
         self.sender.fail_transaction(code, false, cx);
     }
 
@@ -292,8 +371,12 @@ impl Producer {
             Message::Response { from, correlation, response, .. } => {
                 self.sender.handle_response(broker(from), correlation, response, cx);
             }
-            Message::Disconnected { from, .. } => self.sender.handle_disconnect(broker(from), ErrorCode::NetworkException, cx),
-            Message::Unconnected { from, .. } => self.sender.handle_connect_failure(broker(from), cx),
+            Message::Disconnected { from, .. } => {
+                self.sender.handle_disconnect(broker(from), ErrorCode::NetworkException, cx)
+            }
+            Message::Unconnected { from, .. } => {
+                self.sender.handle_connect_failure(broker(from), cx)
+            }
             Message::Request { from, .. } => unreachable!("{from} sent a request to a producer"),
         }
     }
@@ -325,7 +408,9 @@ impl Machine for Producer {
             Input::Message(message) => self.handle_message(message, cx),
             Input::Deadline => self.handle_deadlines(cx),
             Input::Heartbeat(_) => unreachable!("a client has no disk"),
-            Input::Command(Command::Send(record)) if self.is_transactional() => self.queue_send(record, cx),
+            Input::Command(Command::Send(record)) if self.is_transactional() => {
+                self.queue_send(record, cx)
+            }
             Input::Command(Command::Send(record)) => {
                 self.send(record, cx);
             }
@@ -346,11 +431,12 @@ impl Machine for Producer {
             }
         }
         self.make_progress(cx);
-        // A consumer application calls its producer's transactional methods directly, so it needs no call queue.
+        // A consumer application calls its producer's transactional methods directly, so it needs
+        // no call queue.
         if self.is_transactional() && !self.sender.reports_completions() {
             self.make_calls(cx);
-            // A transactional call that does not contact a broker returns immediately, so continue with the application's next
-            // call.
+            // A transactional call that does not contact a broker returns immediately, so continue
+            // with the application's next call.
             while self.sender.take_completed_call().is_some() {
                 self.make_progress(cx);
                 self.make_calls(cx);

@@ -1,19 +1,22 @@
-//! The producer's sender, which transmits ready batches to the partition leaders, retries failed batches and reports the outcome of
-//! every send.
+//! The producer's sender, which transmits ready batches to the partition leaders, retries failed
+//! batches and reports the outcome of every send.
 //!
-//! A Produce request contains at most one batch per partition. The sender keeps at most `max.in.flight.requests.per.connection`
-//! requests in flight to each broker.
+//! A Produce request contains at most one batch per partition. The sender keeps at most
+//! `max.in.flight.requests.per.connection` requests in flight to each broker.
 //!
-//! Invariant: every send completes exactly once. A send is reported as failed only if the broker rejected every attempt before
-//! appending the batch. If a response was lost or does not rule out an append, the outcome is reported as unknown.
+//! Invariant: every send completes exactly once. A send is reported as failed only if the broker
+//! rejected every attempt before appending the batch. If a response was lost or does not rule out
+//! an append, the outcome is reported as unknown.
 //!
 //! Source: Kafka's `Sender`; KIP-91, KIP-951.
 //!
-//! The [`outcome`] module handles Produce responses, and the [`producer_id`] module manages an idempotent producer's ID and epoch. The
-//! [`load`] module reports the load of each partition to the partitioner.
+//! The [`outcome`] module handles Produce responses, and the [`producer_id`] module manages an
+//! idempotent producer's ID and epoch. The [`load`] module reports the load of each partition to
+//! the partitioner.
 //!
-//! Tests: golden scripts in `tests/machines/golden/client`; property tests in `tests/machines/properties/producer.rs`; transaction
-//! tests in `tests/runs/transaction_parity.rs` and `tests/runs/rejected_batch.rs`.
+//! Tests: golden scripts in `tests/machines/golden/client`; property tests in
+//! `tests/machines/properties/producer.rs`; transaction tests in `tests/runs/transaction_parity.rs`
+//! and `tests/runs/rejected_batch.rs`.
 
 mod load;
 mod outcome;
@@ -37,9 +40,12 @@ use tribunal_model::context::{ClockJump, Context, IdleSkip, NewRecord};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{Acks, ClientFact, ProducerFacts};
 use tribunal_model::ids::{
-    BrokerId, CorrelationId, Offset, PartitionIndex, ProcessId, SendId, Sequence, Step, TopicId, TopicPartition,
+    BrokerId, CorrelationId, Offset, PartitionIndex, ProcessId, SendId, Sequence, Step, TopicId,
+    TopicPartition,
 };
-use tribunal_model::protocol::{LeaderIdAndEpoch, MetadataResponse, ProducePartition, ProduceRequest, Response};
+use tribunal_model::protocol::{
+    LeaderIdAndEpoch, MetadataResponse, ProducePartition, ProduceRequest, Response,
+};
 use tribunal_model::time::{CausalContext, Instant, Timers, Timestamp};
 
 pub(super) use outcome::is_stale_metadata;
@@ -73,8 +79,8 @@ enum ProducerRequest {
 struct SentBatch {
     queue: QueueId,
     key: BatchKey,
-    /// The batch's producer fields and record count, which are copied here because the response can arrive after the batch has
-    /// expired.
+    /// The batch's producer fields and record count, which are copied here because the response can
+    /// arrive after the batch has expired.
     sequences: Option<(ProducerFacts, u32)>,
 }
 
@@ -109,7 +115,10 @@ impl Sender {
         let metadata = Metadata::new(MetadataSetup {
             bootstrap: setup.bootstrap.clone(),
             // A service's producer starts without a topic and adds topics as it sends records.
-            topics: Some(setup.topic.clone()).filter(|topic| !topic.is_empty()).into_iter().collect(),
+            topics: Some(setup.topic.clone())
+                .filter(|topic| !topic.is_empty())
+                .into_iter()
+                .collect(),
             max_age: config.metadata_max_age,
             backoff,
             allows_auto_create: true,
@@ -129,23 +138,36 @@ impl Sender {
             is_librdkafka: false,
             sequences: match &transactional_id {
                 Some(_) => Some(Sequences::transactional()),
-                None => config.enable_idempotence.then(|| Sequences::starting_at(Sequence(config.first_sequence))),
+                None => config
+                    .enable_idempotence
+                    .then(|| Sequences::starting_at(Sequence(config.first_sequence))),
             },
-            transactions: transactional_id
-                .map(|id| SenderTransactions::new(TransactionManager::new(id, setup.variants.transactions))),
+            transactions: transactional_id.map(|id| {
+                SenderTransactions::new(TransactionManager::new(id, setup.variants.transactions))
+            }),
             id_request: producer_id::ProducerIdRequest::default(),
             setup,
         }
     }
 
-    /// Configures the sender to write the output records of a consumer application and to report the result of each send.
+    /// Configures the sender to write the output records of a consumer application and to report
+    /// the result of each send.
     pub(super) fn for_application(self) -> Self {
-        Self { connections: self.connections.for_output_producer(), completions: Some(Vec::new()), ..self }
+        Self {
+            connections: self.connections.for_output_producer(),
+            completions: Some(Vec::new()),
+            ..self
+        }
     }
 
     /// Configures the sender for one of a service's clients.
     pub(super) fn for_service(self, client: u8) -> Self {
-        Self { connections: self.connections.for_service(client), completions: Some(Vec::new()), is_librdkafka: true, ..self }
+        Self {
+            connections: self.connections.for_service(client),
+            completions: Some(Vec::new()),
+            is_librdkafka: true,
+            ..self
+        }
     }
 
     /// Returns whether the application needs the result of each send.
@@ -187,7 +209,8 @@ impl Sender {
     }
 
     fn partition_count(&self, topic: usize) -> u32 {
-        u32::try_from(self.metadata.partition_count(topic)).expect("a partition count fits in 32 bits")
+        u32::try_from(self.metadata.partition_count(topic))
+            .expect("a partition count fits in 32 bits")
     }
 
     /// Returns the producer's metadata cache.
@@ -199,7 +222,8 @@ impl Sender {
         self.metadata.leader(topic, partition).map(|leader_and_epoch| leader_and_epoch.leader)
     }
 
-    /// Returns whether the producer uses the request versions from before KIP-890, as librdkafka does.
+    /// Returns whether the producer uses the request versions from before KIP-890, as librdkafka
+    /// does.
     fn uses_old_versions(&self) -> bool {
         self.connections.purpose().service_client().is_some()
     }
@@ -212,18 +236,34 @@ impl Sender {
         self.metadata.request_update();
     }
 
-    pub(super) fn needs_batch(&mut self, queue: QueueId, record: &NewRecord, timestamp: Timestamp) -> bool {
+    pub(super) fn needs_batch(
+        &mut self,
+        queue: QueueId,
+        record: &NewRecord,
+        timestamp: Timestamp,
+    ) -> bool {
         self.accumulator.needs_batch(queue, record, timestamp)
     }
 
-    /// Appends a record to the accumulator. Returns [`BufferExhausted`] if there is not enough memory.
-    pub(super) fn append(&mut self, partitioned: &PartitionedRecord<'_>, cx: &Context<'_>) -> Result<BatchAppend, BufferExhausted> {
+    /// Appends a record to the accumulator. Returns [`BufferExhausted`] if there is not enough
+    /// memory.
+    pub(super) fn append(
+        &mut self,
+        partitioned: &PartitionedRecord<'_>,
+        cx: &Context<'_>,
+    ) -> Result<BatchAppend, BufferExhausted> {
         self.accumulator.append(partitioned, cx.mono())
     }
 
-    /// Updates timers and readiness after a record was appended. If the record started a new batch, the event `invoked` is recorded
-    /// as the cause of sending that batch.
-    pub(super) fn on_append(&mut self, queue: QueueId, appended: BatchAppend, invoked: Step, cx: &Context<'_>) {
+    /// Updates timers and readiness after a record was appended. If the record started a new batch,
+    /// the event `invoked` is recorded as the cause of sending that batch.
+    pub(super) fn on_append(
+        &mut self,
+        queue: QueueId,
+        appended: BatchAppend,
+        invoked: Step,
+        cx: &Context<'_>,
+    ) {
         if let Some(batch) = appended.new_batch.and_then(|key| self.accumulator.batch(key)) {
             batch.causal_context = CausalContext { cause: invoked, ..cx.causal_context() };
             self.update_delivery_timer();
@@ -234,15 +274,16 @@ impl Sender {
         }
     }
 
-    /// Sets whether a send is waiting for memory. While buffer memory is exhausted, the sender ignores `linger.ms`.
+    /// Sets whether a send is waiting for memory. While buffer memory is exhausted, the sender
+    /// ignores `linger.ms`.
     pub(super) fn set_exhausted(&mut self, is_exhausted: bool, cx: &Context<'_>) {
         if self.accumulator.set_exhausted(is_exhausted) {
             self.update_all_readiness(cx);
         }
     }
 
-    /// Sends all ready batches and refreshes the metadata if necessary. The producer must call this method at the end of every
-    /// `step` call.
+    /// Sends all ready batches and refreshes the metadata if necessary. The producer must call this
+    /// method at the end of every `step` call.
     pub(super) fn send_ready(&mut self, cx: &mut Context<'_>) {
         let saved_context = cx.causal_context();
         self.ensure_producer_epoch(cx);
@@ -259,7 +300,12 @@ impl Sender {
         }
         self.record_blocked(cx);
         cx.resume(saved_context);
-        self.metadata.refresh_if_due(ProducerRequest::Metadata, &mut self.connections, &mut self.timers, cx);
+        self.metadata.refresh_if_due(
+            ProducerRequest::Metadata,
+            &mut self.connections,
+            &mut self.timers,
+            cx,
+        );
     }
 
     /// Handles an expired sender timer.
@@ -277,38 +323,60 @@ impl Sender {
                 }
             }
             ClientTimer::Reconnect(broker) => self.connections.reconnect(broker),
-            ClientTimer::Partition(number) => self.update_readiness(QueueId::from_number(number), cx),
+            ClientTimer::Partition(number) => {
+                self.update_readiness(QueueId::from_number(number), cx)
+            }
             ClientTimer::Delivery => self.expire(cx),
             ClientTimer::ProducerId => self.id_request = producer_id::ProducerIdRequest::Needed,
             ClientTimer::Call => self.time_out_call(cx),
-            // The sender ignores the other timers. `send_ready` handles the metadata timer, the producer handles the timer for
-            // blocked sends, and only admin clients use the command retry timer.
+            // The sender ignores the other timers. `send_ready` handles the metadata timer, the
+            // producer handles the timer for blocked sends, and only admin clients use the command
+            // retry timer.
             _ => {}
         }
     }
 
-    pub(super) fn handle_response(&mut self, from: BrokerId, correlation: CorrelationId, response: Response, cx: &mut Context<'_>) {
-        let Some(sent_request) = self.connections.complete_request(from, correlation, &mut self.timers, cx) else { return };
+    pub(super) fn handle_response(
+        &mut self,
+        from: BrokerId,
+        correlation: CorrelationId,
+        response: Response,
+        cx: &mut Context<'_>,
+    ) {
+        let Some(sent_request) =
+            self.connections.complete_request(from, correlation, &mut self.timers, cx)
+        else {
+            return;
+        };
         match (sent_request, response) {
-            (ProducerRequest::Metadata, Response::Metadata(response)) => self.apply_metadata(from, &response, cx),
+            (ProducerRequest::Metadata, Response::Metadata(response)) => {
+                self.apply_metadata(from, &response, cx)
+            }
             (ProducerRequest::ProducerId, Response::InitProducerId(response)) => {
                 self.handle_init_producer_id_response(response, cx);
             }
             (ProducerRequest::Produce(batches), Response::Produce(response)) => {
                 self.handle_produce_response(from, &batches, &response, cx);
             }
-            (ProducerRequest::FindCoordinator(txn_request), Response::FindCoordinator(response)) => {
+            (
+                ProducerRequest::FindCoordinator(txn_request),
+                Response::FindCoordinator(response),
+            ) => {
                 self.apply_transaction_coordinator(txn_request, &response, cx);
             }
             (ProducerRequest::Transaction(txn_request), response) => {
                 self.handle_transaction_response(from, txn_request, &response, cx);
             }
-            (sent_request, response) => unreachable!("{from} responded to {sent_request:?} with API {}", response.api() as u8),
+            (sent_request, response) => unreachable!(
+                "{from} responded to {sent_request:?} with API {}",
+                response.api() as u8
+            ),
         }
     }
 
-    /// Handles a failed connection attempt, which means that the requests queued for the broker were never transmitted. Kafka sends
-    /// batches only over an established connection, so the batches return to their queues without using up a retry.
+    /// Handles a failed connection attempt, which means that the requests queued for the broker
+    /// were never transmitted. Kafka sends batches only over an established connection, so the
+    /// batches return to their queues without using up a retry.
     pub(super) fn handle_connect_failure(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
         self.metadata.request_update();
         self.reenqueue_for_broker(broker, cx);
@@ -316,7 +384,9 @@ impl Sender {
 
     fn reenqueue_for_broker(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
         // Process the newest request first, because each batch returns to the front of its queue.
-        for sent_request in self.connections.disconnected(broker, &mut self.timers, cx).into_iter().rev() {
+        for sent_request in
+            self.connections.disconnected(broker, &mut self.timers, cx).into_iter().rev()
+        {
             let ProducerRequest::Produce(batches) = sent_request else {
                 self.handle_lost_request(broker, sent_request, ErrorCode::NetworkException, cx);
                 continue;
@@ -336,7 +406,12 @@ impl Sender {
     }
 
     /// Handles a connection that was closed by the broker or by a request timeout.
-    pub(super) fn handle_disconnect(&mut self, broker: BrokerId, code: ErrorCode, cx: &mut Context<'_>) {
+    pub(super) fn handle_disconnect(
+        &mut self,
+        broker: BrokerId,
+        code: ErrorCode,
+        cx: &mut Context<'_>,
+    ) {
         // The broker may be down, and its partitions may have new leaders.
         self.metadata.request_update();
         for sent_request in self.connections.disconnected(broker, &mut self.timers, cx) {
@@ -344,15 +419,23 @@ impl Sender {
         }
     }
 
-    fn handle_lost_request(&mut self, broker: BrokerId, sent_request: ProducerRequest, code: ErrorCode, cx: &mut Context<'_>) {
+    fn handle_lost_request(
+        &mut self,
+        broker: BrokerId,
+        sent_request: ProducerRequest,
+        code: ErrorCode,
+        cx: &mut Context<'_>,
+    ) {
         match sent_request {
             ProducerRequest::Metadata => self.metadata.handle_lost_request(cx),
             ProducerRequest::ProducerId => self.id_request = producer_id::ProducerIdRequest::Needed,
-            ProducerRequest::FindCoordinator(_) | ProducerRequest::Transaction(_) => self.handle_lost_transaction(broker, cx),
+            ProducerRequest::FindCoordinator(_) | ProducerRequest::Transaction(_) => {
+                self.handle_lost_transaction(broker, cx)
+            }
             ProducerRequest::Produce(batches) => {
                 for SentBatch { queue, key, .. } in batches {
-                    // Unmute the partition, because the lost request is no longer in flight and a retried batch returns to the
-                    // front of the queue.
+                    // Unmute the partition, because the lost request is no longer in flight and a
+                    // retried batch returns to the front of the queue.
                     self.accumulator.unmute(queue);
                     if let Some(batch) = self.accumulator.batch(key) {
                         batch.mark_response_lost(code);
@@ -364,31 +447,41 @@ impl Sender {
         }
     }
 
-    fn apply_metadata(&mut self, from: BrokerId, response: &MetadataResponse, cx: &mut Context<'_>) {
+    fn apply_metadata(
+        &mut self,
+        from: BrokerId,
+        response: &MetadataResponse,
+        cx: &mut Context<'_>,
+    ) {
         self.metadata.apply(from, response, cx);
         self.reenqueue_unsent(cx);
         self.update_all_readiness(cx);
     }
 
-    /// Re-enqueues batches that are still waiting for a connection to a former leader, so that they reach the new leader ahead of
-    /// later batches.
+    /// Re-enqueues batches that are still waiting for a connection to a former leader, so that they
+    /// reach the new leader ahead of later batches.
     fn reenqueue_unsent(&mut self, cx: &mut Context<'_>) {
         for broker in self.connections.in_use() {
-            let has_moved =
-                |sent: &SentBatch| self.known_leader(sent.queue).is_some_and(|leader_and_epoch| leader_and_epoch.leader != broker);
+            let has_moved = |sent: &SentBatch| {
+                self.known_leader(sent.queue)
+                    .is_some_and(|leader_and_epoch| leader_and_epoch.leader != broker)
+            };
             let targets_old_leader = |request: &ProducerRequest| match request {
                 ProducerRequest::Produce(batches) => batches.iter().any(has_moved),
                 _ => false,
             };
             let purpose = self.connections.purpose();
-            if cx.is_connecting(ProcessId::Broker(broker), purpose) && self.connections.sent_to(broker).any(targets_old_leader) {
+            if cx.is_connecting(ProcessId::Broker(broker), purpose)
+                && self.connections.sent_to(broker).any(targets_old_leader)
+            {
                 cx.close(ProcessId::Broker(broker), purpose);
                 self.reenqueue_for_broker(broker, cx);
             }
         }
     }
 
-    /// Returns an available broker that leads a ready partition and is below its limit of in-flight requests.
+    /// Returns an available broker that leads a ready partition and is below its limit of in-flight
+    /// requests.
     fn next_broker(&mut self) -> Option<BrokerId> {
         let max_in_flight = usize::try_from(self.setup.config.max_in_flight).unwrap_or(usize::MAX);
         for queue in &self.ready {
@@ -397,7 +490,9 @@ impl Sender {
                 None => self.metadata.request_update(),
                 Some(leader_and_epoch) => {
                     let broker = leader_and_epoch.leader;
-                    if self.connections.is_available(broker) && self.connections.in_flight(broker) < max_in_flight {
+                    if self.connections.is_available(broker)
+                        && self.connections.in_flight(broker) < max_in_flight
+                    {
                         return Some(broker);
                     }
                 }
@@ -406,30 +501,40 @@ impl Sender {
         None
     }
 
-    /// Sends one Produce request that contains the first batch of each partition led by the broker. The request also includes
-    /// batches whose `linger.ms` has not elapsed, because adding them costs no extra round trip. Each request starts with a
-    /// different partition, so that `max.request.size` cannot starve any partition.
+    /// Sends one Produce request that contains the first batch of each partition led by the broker.
+    /// The request also includes batches whose `linger.ms` has not elapsed, because adding them
+    /// costs no extra round trip. Each request starts with a different partition, so that
+    /// `max.request.size` cannot starve any partition.
     fn drain_to(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
-        let count = (0..self.metadata.topic_count()).map(|topic| self.partition_count(topic)).sum::<u32>();
+        let count =
+            (0..self.metadata.topic_count()).map(|topic| self.partition_count(topic)).sum::<u32>();
         let first = self.first_to_drain % count.max(1);
         self.first_to_drain = first + 1;
         let mut drained = Vec::new();
         let mut remaining_bytes = u64::from(self.setup.config.max_request_size);
         for nth in (first..count).chain(0..first) {
             let queue = self.nth_queue(nth);
-            let Some(leader_and_epoch) = self.known_leader(queue).filter(|leader_and_epoch| leader_and_epoch.leader == broker)
+            let Some(leader_and_epoch) = self
+                .known_leader(queue)
+                .filter(|leader_and_epoch| leader_and_epoch.leader == broker)
             else {
                 continue;
             };
             if !self.may_send(queue) {
                 continue;
             }
-            // If the first batch exceeds `max.request.size`, it is sent alone, because it could otherwise never be sent
-            // (`RecordAccumulator.drainBatchesForOneNode`).
+            // If the first batch exceeds `max.request.size`, it is sent alone, because it could
+            // otherwise never be sent (`RecordAccumulator.drainBatchesForOneNode`).
             let max_bytes = if drained.is_empty() { None } else { Some(remaining_bytes) };
-            // Kafka differs: Kafka's producer ends the request at the first batch that does not fit and starts the next request
-            // with that batch. The simulator may still add a smaller batch from a later partition.
-            let Some(key) = self.accumulator.drain_first(queue, Some(leader_and_epoch.epoch), cx.mono(), max_bytes) else {
+            // Kafka differs: Kafka's producer ends the request at the first batch that does not fit
+            // and starts the next request with that batch. The simulator may still add a smaller
+            // batch from a later partition.
+            let Some(key) = self.accumulator.drain_first(
+                queue,
+                Some(leader_and_epoch.epoch),
+                cx.mono(),
+                max_bytes,
+            ) else {
                 continue;
             };
             let batch = self.accumulator.batch(key).expect("a drained batch is unfinished");
@@ -460,31 +565,45 @@ impl Sender {
         self.metadata.leader(queue.topic(), queue.partition())
     }
 
-    fn send_produce(&mut self, broker: BrokerId, drained: Vec<(QueueId, BatchKey)>, cx: &mut Context<'_>) {
+    fn send_produce(
+        &mut self,
+        broker: BrokerId,
+        drained: Vec<(QueueId, BatchKey)>,
+        cx: &mut Context<'_>,
+    ) {
         let acks = self.setup.config.acks;
         let mut partitions = Vec::with_capacity(drained.len());
         for (queue, key) in &drained {
             let topic = self.metadata.topic(queue.topic());
             let batch = self.accumulator.batch(*key).expect("a drained batch is unfinished");
             cx.resume(batch.causal_context);
-            if let Some(to) = topic.map(|topic| TopicPartition::new(topic, batch.partition.partition)) {
+            if let Some(to) =
+                topic.map(|topic| TopicPartition::new(topic, batch.partition.partition))
+            {
                 move_to_topic(batch, to, cx);
             }
             batch.retry_at = None;
             batch.attempts += 1;
             batch.is_renumbered = false;
             partitions.push(ProducePartition { partition: batch.partition, batch: batch.close() });
-            if let (Some(code), Some(first)) =
-                (batch.last_error.filter(|_| batch.attempts > 1 || batch.is_split), batch.sends.first())
-            {
+            if let (Some(code), Some(first)) = (
+                batch.last_error.filter(|_| batch.attempts > 1 || batch.is_split),
+                batch.sends.first(),
+            ) {
                 let records = u32::try_from(batch.sends.len()).unwrap_or(u32::MAX);
-                cx.emit(ClientFact::SendRetried { partition: batch.partition, first: first.send, records, code });
+                cx.emit(ClientFact::SendRetried {
+                    partition: batch.partition,
+                    first: first.send,
+                    records,
+                    code,
+                });
             }
         }
         if let Some(first) = drained.first().and_then(|(_, key)| self.accumulator.batch(*key)) {
             cx.resume(first.causal_context);
         }
-        let transactional_id = self.transactions.as_ref().map(|transactions| transactions.manager.id.clone());
+        let transactional_id =
+            self.transactions.as_ref().map(|transactions| transactions.manager.id.clone());
         let request = ProduceRequest {
             transactional_id,
             adds_own_partitions: self.uses_old_versions() && self.transactions.is_some(),
@@ -492,11 +611,18 @@ impl Sender {
             timeout: self.setup.config.request_timeout,
             partitions,
         };
-        // With `acks=0` the broker sends no response, so a send succeeds as soon as the request is written to the connection, even
-        // if the broker never receives it.
+        // With `acks=0` the broker sends no response, so a send succeeds as soon as the request is
+        // written to the connection, even if the broker never receives it.
         if acks != Acks::None {
-            let sent = drained.into_iter().map(|(queue, key)| self.sent_batch(queue, key)).collect();
-            self.connections.send(broker, request.into(), ProducerRequest::Produce(sent), &mut self.timers, cx);
+            let sent =
+                drained.into_iter().map(|(queue, key)| self.sent_batch(queue, key)).collect();
+            self.connections.send(
+                broker,
+                request.into(),
+                ProducerRequest::Produce(sent),
+                &mut self.timers,
+                cx,
+            );
             return;
         }
         self.connections.send_without_response(broker, request.into(), cx);
@@ -507,7 +633,8 @@ impl Sender {
         }
     }
 
-    /// Recomputes whether a partition is ready to send, and sets a timer if it will become ready later.
+    /// Recomputes whether a partition is ready to send, and sets a timer if it will become ready
+    /// later.
     fn update_readiness(&mut self, queue: QueueId, cx: &Context<'_>) {
         let readiness = if self.may_send(queue) {
             let epoch = self.known_leader(queue).map(|leader_and_epoch| leader_and_epoch.epoch);
@@ -563,8 +690,9 @@ impl Sender {
     }
 }
 
-/// Updates a batch with the current ID of its topic. Batches are queued by topic name, and the topic
-/// ID is looked up when the request is built (KIP-516). Records queued for a deleted topic therefore go to the recreated topic.
+/// Updates a batch with the current ID of its topic. Batches are queued by topic name, and the
+/// topic ID is looked up when the request is built (KIP-516). Records queued for a deleted topic
+/// therefore go to the recreated topic.
 fn move_to_topic(batch: &mut ProducerBatch, to: TopicPartition, cx: &mut Context<'_>) {
     let from = std::mem::replace(&mut batch.partition, to);
     if from == to {

@@ -20,8 +20,8 @@ pub struct ProducerSetup {
     pub topic: String,
     /// The partition for all of the producer's records, if the scenario specifies one.
     pub partition: Option<PartitionIndex>,
-    /// The plan for grouping records into transactions automatically, or `None` if the scenario lists the transactional calls
-    /// explicitly.
+    /// The plan for grouping records into transactions automatically, or `None` if the scenario
+    /// lists the transactional calls explicitly.
     pub transactions: Option<TransactionPlan>,
     /// The flags that select between current and historical Kafka behavior.
     pub variants: Variants,
@@ -47,7 +47,8 @@ pub struct ConsumerSetup {
     pub application: ApplicationSetup,
     /// The key or value of the records that the application cannot process.
     pub fails_on: Option<bytes::Bytes>,
-    /// The settings of a consumer that subscribes as a member of a share group instead of a consumer group.
+    /// The settings of a consumer that subscribes as a member of a share group instead of a
+    /// consumer group.
     pub share: Option<ShareSetup>,
     /// The flags that select between current and historical Kafka behavior.
     pub variants: Variants,
@@ -56,7 +57,8 @@ pub struct ConsumerSetup {
 /// The point in the log at which a consumer starts reading.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StartFrom {
-    /// Start at the group's committed offset, or use `auto.offset.reset` if there is no committed offset.
+    /// Start at the group's committed offset, or use `auto.offset.reset` if there is no committed
+    /// offset.
     Configured,
     /// Start at the log start offset.
     Beginning,

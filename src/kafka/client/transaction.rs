@@ -1,8 +1,10 @@
-//! The producer's transaction state machine, which validates the application's calls and decides which request to send next.
+//! The producer's transaction state machine, which validates the application's calls and decides
+//! which request to send next.
 //!
-//! The producer first obtains a producer ID and epoch from the transaction coordinator. Before transaction version 2, the producer
-//! must add each partition to the transaction before it writes to that partition. To commit or abort, the producer waits for its
-//! outstanding records and then sends EndTxn. After an abortable error the application must abort the transaction, and after a
+//! The producer first obtains a producer ID and epoch from the transaction coordinator. Before
+//! transaction version 2, the producer must add each partition to the transaction before it writes
+//! to that partition. To commit or abort, the producer waits for its outstanding records and then
+//! sends EndTxn. After an abortable error the application must abort the transaction, and after a
 //! fatal error it must replace the producer.
 //!
 //! ```text
@@ -12,7 +14,8 @@
 //! in any state:  another instance takes over the transactional.id ──► FatalError
 //! ```
 //!
-//! Invariant: the producer requests a commit only after every record in the transaction has been acknowledged.
+//! Invariant: the producer requests a commit only after every record in the transaction has been
+//! acknowledged.
 //!
 //! Source: Kafka's `TransactionManager`; KIP-98, KIP-360, KIP-447, KIP-588, KIP-890.
 
@@ -39,7 +42,8 @@ pub(super) enum CallResult {
 /// A transactional request that the producer needs to send.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum TransactionRequest {
-    /// An InitProducerId request. To recover from an error, the producer includes its current ID and epoch (KIP-360).
+    /// An InitProducerId request. To recover from an error, the producer includes its current ID
+    /// and epoch (KIP-360).
     Init {
         is_new: bool,
     },
@@ -52,7 +56,8 @@ pub(super) enum TransactionRequest {
 }
 
 impl TransactionRequest {
-    /// Returns whether the request goes to the group coordinator rather than the transaction coordinator.
+    /// Returns whether the request goes to the group coordinator rather than the transaction
+    /// coordinator.
     pub(super) fn is_for_group(self) -> bool {
         self == Self::CommitOffsets
     }
@@ -64,16 +69,20 @@ pub(super) struct TransactionManager {
     rules: TransactionRules,
     state: ProducerState,
     error: Option<ErrorCode>,
-    /// The call that started the current operation. The operation continues even if the call times out.
+    /// The call that started the current operation. The operation continues even if the call times
+    /// out.
     operation: Option<TransactionCall>,
-    /// The partitions that the coordinator has added to the transaction. The field `new_partitions` holds the partitions that still need
-    /// to be added. Neither `added` nor `new_partitions` is used in transaction version 2, where partition leaders add the partitions.
+    /// The partitions that the coordinator has added to the transaction. The field `new_partitions`
+    /// holds the partitions that still need to be added. Neither `added` nor `new_partitions` is
+    /// used in transaction version 2, where partition leaders add the partitions.
     added: SortedSet<QueueId>,
     new_partitions: SortedSet<QueueId>,
-    /// The partitions in the last AddPartitionsToTxn request (`pendingPartitionsInTransaction`). The response does not cover
-    /// partitions that receive their first record while the request is in flight.
+    /// The partitions in the last AddPartitionsToTxn request (`pendingPartitionsInTransaction`).
+    /// The response does not cover partitions that receive their first record while the request is
+    /// in flight.
     pending_partitions: SortedSet<QueueId>,
-    /// Whether any partitions or offsets were added to the transaction, in which case the producer must send EndTxn.
+    /// Whether any partitions or offsets were added to the transaction, in which case the producer
+    /// must send EndTxn.
     is_started: bool,
     offsets: Option<ConsumedOffsets>,
     are_offsets_added: bool,
@@ -118,35 +127,54 @@ impl TransactionManager {
         self.rules == TransactionRules::Version2
     }
 
-    /// Updates the transaction state for a call from the application, such as `commitTransaction`. `offsets` is the argument of
-    /// `sendOffsetsToTransaction`.
-    pub(super) fn call(&mut self, call: TransactionCall, offsets: Option<ConsumedOffsets>) -> CallResult {
+    /// Updates the transaction state for a call from the application, such as `commitTransaction`.
+    /// `offsets` is the argument of `sendOffsetsToTransaction`.
+    pub(super) fn call(
+        &mut self,
+        call: TransactionCall,
+        offsets: Option<ConsumedOffsets>,
+    ) -> CallResult {
         let may_end = call == TransactionCall::Abort && self.state == ProducerState::AbortableError;
         if let Some(code) = self.error.filter(|_| !may_end) {
             return CallResult::Failed(code);
         }
-        // After a call exceeds `max.block.ms`, the application may only repeat the same call. However, a pending
-        // `sendOffsetsToTransaction` call does not prevent the transaction from ending.
-        if let Some(operation) = self.operation.filter(|operation| *operation != TransactionCall::SendOffsets) {
-            return if operation == call { CallResult::Waiting } else { CallResult::Illegal(self.state) };
+        // After a call exceeds `max.block.ms`, the application may only repeat the same call.
+        // However, a pending `sendOffsetsToTransaction` call does not prevent the transaction from
+        // ending.
+        if let Some(operation) =
+            self.operation.filter(|operation| *operation != TransactionCall::SendOffsets)
+        {
+            return if operation == call {
+                CallResult::Waiting
+            } else {
+                CallResult::Illegal(self.state)
+            };
         }
         let next = match (call, self.state) {
             (TransactionCall::Init, ProducerState::Uninitialized) => ProducerState::Initializing,
             (TransactionCall::Begin, ProducerState::Ready) => ProducerState::InTransaction,
-            (TransactionCall::Send | TransactionCall::SendOffsets, ProducerState::InTransaction) => ProducerState::InTransaction,
+            (
+                TransactionCall::Send | TransactionCall::SendOffsets,
+                ProducerState::InTransaction,
+            ) => ProducerState::InTransaction,
             (TransactionCall::Commit, ProducerState::InTransaction) => ProducerState::Committing,
-            (TransactionCall::Abort, ProducerState::InTransaction | ProducerState::AbortableError) => ProducerState::Aborting,
+            (
+                TransactionCall::Abort,
+                ProducerState::InTransaction | ProducerState::AbortableError,
+            ) => ProducerState::Aborting,
             (_, state) => return CallResult::Illegal(state),
         };
         self.state = next;
         match call {
             TransactionCall::Begin | TransactionCall::Send => return CallResult::Done,
-            TransactionCall::SendOffsets => (self.offsets, self.are_offsets_added) = (offsets, self.is_version_2()),
+            TransactionCall::SendOffsets => {
+                (self.offsets, self.are_offsets_added) = (offsets, self.is_version_2())
+            }
             TransactionCall::Abort => {
                 self.offsets = None;
                 self.new_partitions.clear();
-                // If the coordinator no longer knows the producer ID, there is no transaction to abort, and the producer must
-                // reinitialize.
+                // If the coordinator no longer knows the producer ID, there is no transaction to
+                // abort, and the producer must reinitialize.
                 if self.error.take() == Some(ErrorCode::InvalidProducerIdMapping) {
                     (self.is_started, self.needs_new_epoch) = (false, true);
                 }
@@ -168,14 +196,19 @@ impl TransactionManager {
 
     /// Returns whether batches for the given partition may be sent now.
     pub(super) fn may_send(&self, partition: QueueId) -> bool {
-        self.state != ProducerState::FatalError && (self.is_version_2() || self.added.contains(&partition))
+        self.state != ProducerState::FatalError
+            && (self.is_version_2() || self.added.contains(&partition))
     }
 
-    /// Returns the next request to send, if any. EndTxn is held back until all of the transaction's records have completed.
+    /// Returns the next request to send, if any. EndTxn is held back until all of the transaction's
+    /// records have completed.
     pub(super) fn next_request(&self, has_unfinished_records: bool) -> Option<TransactionRequest> {
         match self.state {
             ProducerState::Initializing => return Some(TransactionRequest::Init { is_new: true }),
-            ProducerState::Uninitialized | ProducerState::Ready | ProducerState::AbortableError | ProducerState::FatalError => {
+            ProducerState::Uninitialized
+            | ProducerState::Ready
+            | ProducerState::AbortableError
+            | ProducerState::FatalError => {
                 return None;
             }
             ProducerState::InTransaction | ProducerState::Committing | ProducerState::Aborting => {}
@@ -184,7 +217,11 @@ impl TransactionManager {
             return Some(TransactionRequest::AddPartitions);
         }
         if self.offsets.is_some() && self.state != ProducerState::Aborting {
-            return Some(if self.are_offsets_added { TransactionRequest::CommitOffsets } else { TransactionRequest::AddOffsets });
+            return Some(if self.are_offsets_added {
+                TransactionRequest::CommitOffsets
+            } else {
+                TransactionRequest::AddOffsets
+            });
         }
         let is_commit = match self.state {
             ProducerState::Committing => true,
@@ -217,15 +254,18 @@ impl TransactionManager {
         self.operation.take()
     }
 
-    /// Returns the error that currently prevents sending, and whether that error is fatal. A non-fatal error affects only the
-    /// current transaction.
+    /// Returns the error that currently prevents sending, and whether that error is fatal. A
+    /// non-fatal error affects only the current transaction.
     pub(super) fn current_error(&self) -> Option<(ErrorCode, bool)> {
         let is_fatal = self.state == ProducerState::FatalError;
-        self.error.filter(|_| is_fatal || self.state == ProducerState::AbortableError).map(|code| (code, is_fatal))
+        self.error
+            .filter(|_| is_fatal || self.state == ProducerState::AbortableError)
+            .map(|code| (code, is_fatal))
     }
 
-    /// Notes that the coordinator has ended the transaction, and returns whether the call is complete. Before transaction version
-    /// 2, a producer with a sequence gap must also obtain a new epoch.
+    /// Notes that the coordinator has ended the transaction, and returns whether the call is
+    /// complete. Before transaction version 2, a producer with a sequence gap must also obtain a
+    /// new epoch.
     pub(super) fn on_ended(&mut self) -> bool {
         self.is_started = false;
         !self.needs_new_epoch
@@ -246,8 +286,8 @@ impl TransactionManager {
         (self.are_offsets_added, self.is_started) = (true, true);
     }
 
-    /// Notes that the coordinator has opened the transaction, even though the producer no longer needs the result of the request
-    /// that opened it.
+    /// Notes that the coordinator has opened the transaction, even though the producer no longer
+    /// needs the result of the request that opened it.
     pub(super) fn on_started(&mut self) {
         self.is_started = true;
     }
@@ -256,8 +296,8 @@ impl TransactionManager {
         self.is_started = true;
     }
 
-    /// Moves the producer to an error state after a non-retriable request error or a failed send. Returns the pending transactional
-    /// call that fails because of the error, if any.
+    /// Moves the producer to an error state after a non-retriable request error or a failed send.
+    /// Returns the pending transactional call that fails because of the error, if any.
     pub(super) fn fail(&mut self, code: ErrorCode) -> Option<TransactionCall> {
         let is_fatal = matches!(
             code,
@@ -267,44 +307,60 @@ impl TransactionManager {
                 | ErrorCode::InvalidRequest
                 | ErrorCode::UnknownServerError
         ) || (code == ErrorCode::InvalidProducerIdMapping && self.is_version_2());
-        if self.state == ProducerState::FatalError || (self.state == ProducerState::Aborting && !is_fatal) {
+        if self.state == ProducerState::FatalError
+            || (self.state == ProducerState::Aborting && !is_fatal)
+        {
             return None;
         }
         let is_abortable = !is_fatal && self.state != ProducerState::Initializing;
-        self.state = if is_abortable { ProducerState::AbortableError } else { ProducerState::FatalError };
-        // Keep the first abortable error, because the application needs to see the original failure.
+        self.state =
+            if is_abortable { ProducerState::AbortableError } else { ProducerState::FatalError };
+        // Keep the first abortable error, because the application needs to see the original
+        // failure.
         self.error = self.error.filter(|_| is_abortable).or(Some(code));
         self.offsets = None;
         self.new_partitions.clear();
         self.operation.take()
     }
 
-    /// Handles a failed send, which can leave a sequence gap. Before transaction version 2, the producer must request a new epoch
-    /// to recover from the gap.
-    pub(super) fn on_send_failed(&mut self, code: ErrorCode, had_sequence: bool) -> Option<TransactionCall> {
-        // A leader returns INVALID_TXN_STATE for a late batch. Treat the error as abortable, because only the coordinator knows
-        // whether the producer is fenced. The producer learns whether it is fenced from its next request to the coordinator
-        // (KIP-588).
-        let code = if code == ErrorCode::InvalidTxnState { ErrorCode::TransactionAbortable } else { code };
-        // Kafka does not bump the epoch if the transaction is already ending (`TransactionManager.maybeTransitionToErrorState`). An
-        // expired batch can then still arrive with the same epoch as the next transaction (KAFKA-14053).
+    /// Handles a failed send, which can leave a sequence gap. Before transaction version 2, the
+    /// producer must request a new epoch to recover from the gap.
+    pub(super) fn on_send_failed(
+        &mut self,
+        code: ErrorCode,
+        had_sequence: bool,
+    ) -> Option<TransactionCall> {
+        // A leader returns INVALID_TXN_STATE for a late batch. Treat the error as abortable,
+        // because only the coordinator knows whether the producer is fenced. The producer learns
+        // whether it is fenced from its next request to the coordinator (KIP-588).
+        let code =
+            if code == ErrorCode::InvalidTxnState { ErrorCode::TransactionAbortable } else { code };
+        // Kafka does not bump the epoch if the transaction is already ending
+        // (`TransactionManager.maybeTransitionToErrorState`). An expired batch can then still
+        // arrive with the same epoch as the next transaction (KAFKA-14053).
         let is_ending = matches!(self.state, ProducerState::Committing | ProducerState::Aborting);
         self.needs_new_epoch |= !self.is_version_2() && had_sequence && !is_ending;
         self.fail(code)
     }
 
-    /// Handles a sequence gap that the producer has detected after a batch expired. Before transaction version 2, the producer
-    /// needs a new epoch even if the transaction is already ending (`TransactionManager.maybeResolveSequences`).
+    /// Handles a sequence gap that the producer has detected after a batch expired. Before
+    /// transaction version 2, the producer needs a new epoch even if the transaction is already
+    /// ending (`TransactionManager.maybeResolveSequences`).
     ///
-    /// Kafka differs: if the abort has already begun, Kafka's producer never requests that epoch. Its next `beginTransaction`
-    /// throws an IllegalStateException, and the application gets the new epoch by replacing the producer.
+    /// Kafka differs: if the abort has already begun, Kafka's producer never requests that epoch.
+    /// Its next `beginTransaction` throws an IllegalStateException, and the application gets the
+    /// new epoch by replacing the producer.
     pub(super) fn on_sequence_gap(&mut self) {
         self.needs_new_epoch |= !self.is_version_2();
     }
 
-    /// Returns the new producer ID and epoch from an EndTxn response under transaction version 2. A new epoch restarts the sequence
-    /// numbers.
-    pub(super) fn next_identity(&self, current: Option<ProducerIdentity>, received: ProducerIdentity) -> Option<ProducerIdentity> {
+    /// Returns the new producer ID and epoch from an EndTxn response under transaction version 2. A
+    /// new epoch restarts the sequence numbers.
+    pub(super) fn next_identity(
+        &self,
+        current: Option<ProducerIdentity>,
+        received: ProducerIdentity,
+    ) -> Option<ProducerIdentity> {
         (self.is_version_2() && current != Some(received)).then_some(received)
     }
 }
@@ -327,7 +383,10 @@ mod tests {
             let mut manager = ready_manager(rules);
             assert_eq!(manager.call(TransactionCall::Begin, None), CallResult::Done);
             manager.add_partition(QueueId::from_number(0));
-            assert_eq!(manager.may_send(QueueId::from_number(0)), rules == TransactionRules::Version2);
+            assert_eq!(
+                manager.may_send(QueueId::from_number(0)),
+                rules == TransactionRules::Version2
+            );
             if rules == TransactionRules::Kip98 {
                 assert_eq!(manager.next_request(true), Some(TransactionRequest::AddPartitions));
                 manager.on_partitions_requested();
@@ -335,7 +394,10 @@ mod tests {
             }
             assert_eq!(manager.call(TransactionCall::Commit, None), CallResult::Waiting);
             assert_eq!(manager.next_request(true), None);
-            assert_eq!(manager.next_request(false), Some(TransactionRequest::End { is_commit: true }));
+            assert_eq!(
+                manager.next_request(false),
+                Some(TransactionRequest::End { is_commit: true })
+            );
         }
     }
 
@@ -350,11 +412,17 @@ mod tests {
     #[test]
     fn abortable_error_allows_only_abort() {
         let mut manager = ready_manager(TransactionRules::Version2);
-        assert_eq!(manager.call(TransactionCall::Commit, None), CallResult::Illegal(ProducerState::Ready));
+        assert_eq!(
+            manager.call(TransactionCall::Commit, None),
+            CallResult::Illegal(ProducerState::Ready)
+        );
         manager.call(TransactionCall::Begin, None);
         manager.add_partition(QueueId::from_number(0));
         manager.on_send_failed(ErrorCode::RequestTimedOut, true);
-        assert_eq!(manager.call(TransactionCall::Commit, None), CallResult::Failed(ErrorCode::RequestTimedOut));
+        assert_eq!(
+            manager.call(TransactionCall::Commit, None),
+            CallResult::Failed(ErrorCode::RequestTimedOut)
+        );
         assert_eq!(manager.call(TransactionCall::Abort, None), CallResult::Waiting);
         assert_eq!(manager.next_request(false), Some(TransactionRequest::End { is_commit: false }));
         assert_eq!(manager.fail(ErrorCode::ProducerFenced), Some(TransactionCall::Abort));
@@ -363,8 +431,8 @@ mod tests {
         }
     }
 
-    /// This test covers only the original transaction protocol, because in transaction version 2 the coordinator gives every
-    /// transaction a new epoch.
+    /// This test covers only the original transaction protocol, because in transaction version 2
+    /// the coordinator gives every transaction a new epoch.
     #[test]
     fn failed_send_bumps_epoch_before_v2_unless_abort_has_started() {
         let after_abort = |is_aborting_already| {
@@ -378,7 +446,10 @@ mod tests {
             }
             manager.on_send_failed(ErrorCode::RequestTimedOut, true);
             manager.call(TransactionCall::Abort, None);
-            assert_eq!(manager.next_request(false), Some(TransactionRequest::End { is_commit: false }));
+            assert_eq!(
+                manager.next_request(false),
+                Some(TransactionRequest::End { is_commit: false })
+            );
             manager.on_ended();
             manager.next_request(false)
         };
@@ -393,6 +464,9 @@ mod tests {
         manager.add_partition(QueueId::from_number(0));
         manager.call(TransactionCall::Commit, None);
         assert_eq!(manager.call(TransactionCall::Commit, None), CallResult::Waiting);
-        assert_eq!(manager.call(TransactionCall::Abort, None), CallResult::Illegal(ProducerState::Committing));
+        assert_eq!(
+            manager.call(TransactionCall::Abort, None),
+            CallResult::Illegal(ProducerState::Committing)
+        );
     }
 }

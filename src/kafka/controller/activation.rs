@@ -1,7 +1,9 @@
-//! Handles controller failover, and defers each response until the corresponding metadata records are committed.
+//! Handles controller failover, and defers each response until the corresponding metadata records
+//! are committed.
 //!
-//! The controller that leads the metadata quorum becomes the active controller once it has applied every record written by earlier
-//! leaders. The controller returns to standby as soon as it loses the quorum leadership.
+//! The controller that leads the metadata quorum becomes the active controller once it has applied
+//! every record written by earlier leaders. The controller returns to standby as soon as it loses
+//! the quorum leadership.
 //!
 //! ```text
 //!   Following ──wins the election──► Claiming ──applies all earlier records──► Active
@@ -9,15 +11,18 @@
 //!       └───────────── loses leadership ┴────────────────────────────────────────┘
 //! ```
 //!
-//! A controller keeps two metadata images. Every controller has a *committed* image, which reflects only the committed records. The
-//! *written* image exists only on the active controller and also includes uncommitted decisions. The active controller bases each
-//! new decision on the written image. When a controller is deactivated, it discards the written image and the uncommitted changes
-//! in it. The discarded records may still be committed if the next leader has them.
+//! A controller keeps two metadata images. Every controller has a *committed* image, which reflects
+//! only the committed records. The *written* image exists only on the active controller and also
+//! includes uncommitted decisions. The active controller bases each new decision on the written
+//! image. When a controller is deactivated, it discards the written image and the uncommitted
+//! changes in it. The discarded records may still be committed if the next leader has them.
 //!
-//! Invariant: a response is sent, or an event is emitted, only after every record that it depends on is committed. The controller
-//! first emits the events, then sends the responses, and only then exposes the commit to observers. Each event is emitted once per
-//! cluster, by the active controller. The quorum leader emits the trace events for a commit before any standby controller learns of
-//! that commit. If a newly active controller cannot confirm that an event was emitted, the controller emits that event itself.
+//! Invariant: a response is sent, or an event is emitted, only after every record that it depends
+//! on is committed. The controller first emits the events, then sends the responses, and only then
+//! exposes the commit to observers. Each event is emitted once per cluster, by the active
+//! controller. The quorum leader emits the trace events for a commit before any standby controller
+//! learns of that commit. If a newly active controller cannot confirm that an event was emitted,
+//! the controller emits that event itself.
 //!
 //! See Kafka's `QuorumController` (`claim`, `renounce` and `ControllerWriteEvent`).
 
@@ -56,7 +61,8 @@ pub(super) enum Activation {
     Active { epoch: LeaderEpoch },
 }
 
-/// An uncommitted decision, with its metadata records and its deferred response (compare Kafka's `DeferredEventQueue`).
+/// An uncommitted decision, with its metadata records and its deferred response (compare Kafka's
+/// `DeferredEventQueue`).
 #[derive(Clone, Debug)]
 pub(super) struct PendingDecision {
     /// The decision is committed when the high watermark reaches this offset.
@@ -78,8 +84,16 @@ pub(super) struct DeferredReply {
 }
 
 impl DeferredReply {
-    pub(super) fn new(request: &impl Rejectable, reply_to: ReplyTo, response: impl Into<Response>) -> Self {
-        Self { reply_to, response: response.into(), error_response: request.refused(ErrorCode::NotController) }
+    pub(super) fn new(
+        request: &impl Rejectable,
+        reply_to: ReplyTo,
+        response: impl Into<Response>,
+    ) -> Self {
+        Self {
+            reply_to,
+            response: response.into(),
+            error_response: request.refused(ErrorCode::NotController),
+        }
     }
 }
 
@@ -89,8 +103,8 @@ impl Controller {
         matches!(self.role, Activation::Active { .. })
     }
 
-    /// Returns the latest metadata. The active controller includes uncommitted changes, whereas a standby controller returns only
-    /// the metadata that it knows to be committed.
+    /// Returns the latest metadata. The active controller includes uncommitted changes, whereas a
+    /// standby controller returns only the metadata that it knows to be committed.
     #[must_use]
     pub fn image(&self) -> &MetadataImage {
         if self.is_active() { &self.written } else { &self.committed }
@@ -101,15 +115,18 @@ impl Controller {
     }
 
     pub(super) fn start(&mut self, cx: &mut Context<'_>) {
-        let emitted_end = emitted_offset::read(cx).and_then(|end| emitted_offset::recreate(end, cx).map(|()| end));
+        let emitted_end = emitted_offset::read(cx)
+            .and_then(|end| emitted_offset::recreate(end, cx).map(|()| end));
         self.emitted_end = self.or_halt(emitted_end, cx).unwrap_or_default();
         self.raft.start(cx);
         self.handle_raft_notifications(cx);
     }
 
-    /// Processes the pending notifications from the Raft layer. This method must run after every call into the Raft layer.
+    /// Processes the pending notifications from the Raft layer. This method must run after every
+    /// call into the Raft layer.
     pub(super) fn handle_raft_notifications(&mut self, cx: &mut Context<'_>) {
-        // Write at most one snapshot. If the write fails, the process halts after this step, and retrying would loop forever.
+        // Write at most one snapshot. If the write fails, the process halts after this step, and
+        // retrying would loop forever.
         let mut has_written = false;
         loop {
             while let Some(notification) = self.raft.take_notification() {
@@ -132,8 +149,8 @@ impl Controller {
         }
     }
 
-    /// Activates this controller. Start a new session for every broker, because a new controller does not know when each broker
-    /// last sent a heartbeat.
+    /// Activates this controller. Start a new session for every broker, because a new controller
+    /// does not know when each broker last sent a heartbeat.
     fn become_active(&mut self, epoch: LeaderEpoch, cx: &mut Context<'_>) {
         assert!(self.pending.is_empty(), "a standby controller must not have pending decisions");
         self.role = Activation::Active { epoch };
@@ -142,14 +159,15 @@ impl Controller {
         let unemitted = mem::take(&mut self.unemitted);
         emit_facts(latest_facts(&unemitted, &self.committed), cx.causal_context(), cx);
         self.mark_emitted(self.applied, cx);
-        // All records from earlier epochs are now committed, so no new decision can depend on a record that is later lost.
+        // All records from earlier epochs are now committed, so no new decision can depend on a
+        // record that is later lost.
         self.written = Arc::new(MetadataImage::clone(&self.committed));
         for (broker, _) in self.committed.brokers() {
             self.sessions.begin(broker, cx);
         }
         self.schedule_tasks(cx);
-        // Bootstrap a new cluster. The log starts with the feature levels, so that servers do not need them in their configuration
-        // (KIP-778).
+        // Bootstrap a new cluster. The log starts with the feature levels, so that servers do not
+        // need them in their configuration (KIP-778).
         if self.committed.features().next().is_none() {
             let mut records = features::bootstrap(&self.setup.variants);
             records.extend(self.bootstrap_records.iter().cloned());
@@ -165,22 +183,29 @@ impl Controller {
             return;
         }
         let deactivated = cx.emit(ControllerFact::ControllerDeactivated { epoch });
-        // Uncommitted records may be lost. If the next leader commits those records, this controller applies them again from the
-        // log.
+        // Uncommitted records may be lost. If the next leader commits those records, this
+        // controller applies them again from the log.
         self.written = Arc::default();
         self.sessions = Sessions::new(self.setup.config.broker_session_timeout);
         self.tasks = Timers::default();
-        // The controller cannot know whether the pending requests will take effect. Each sender retries its request on the next
-        // active controller, whose log determines the outcome (`QuorumController.renounce`).
+        // The controller cannot know whether the pending requests will take effect. Each sender
+        // retries its request on the next active controller, whose log determines the outcome
+        // (`QuorumController.renounce`).
         for reply in mem::take(&mut self.pending).into_iter().filter_map(|pending| pending.reply) {
             cx.reply_released(reply.reply_to, reply.error_response, deactivated);
         }
     }
 
-    /// Appends a decision's records to the log and applies them to the `written` metadata image. The events and the response are
-    /// deferred until the records are committed. Even a decision that produces no records may depend on earlier records, so its
-    /// response waits until those records are committed.
-    pub(super) fn write(&mut self, records: Vec<MetadataRecord>, reply: Option<DeferredReply>, cx: &mut Context<'_>) {
+    /// Appends a decision's records to the log and applies them to the `written` metadata image.
+    /// The events and the response are deferred until the records are committed. Even a decision
+    /// that produces no records may depend on earlier records, so its response waits until those
+    /// records are committed.
+    pub(super) fn write(
+        &mut self,
+        records: Vec<MetadataRecord>,
+        reply: Option<DeferredReply>,
+        cx: &mut Context<'_>,
+    ) {
         // The offsets are known in advance, because only the active controller appends records.
         let first = self.raft.next_offset();
         if !records.is_empty() {
@@ -193,32 +218,43 @@ impl Controller {
         let end = self.raft.next_offset();
         match reply {
             // The decision depends only on committed records, so respond immediately.
-            Some(DeferredReply { reply_to, response, .. }) if end <= self.raft.committed() => cx.reply(reply_to, response),
+            Some(DeferredReply { reply_to, response, .. }) if end <= self.raft.committed() => {
+                cx.reply(reply_to, response)
+            }
             None if records.is_empty() => {}
-            reply => self.pending.push_back(PendingDecision { end, causal_context: cx.causal_context(), first, records, reply }),
+            reply => self.pending.push_back(PendingDecision {
+                end,
+                causal_context: cx.causal_context(),
+                first,
+                records,
+                reply,
+            }),
         }
     }
 
-    /// Handles an increase in the high watermark. The active controller first emits the trace events for its decisions and persists
-    /// the offset up to which events have been emitted. The controller then sends the deferred responses and notifies the
-    /// observers. A standby controller just applies the newly committed records to its image.
+    /// Handles an increase in the high watermark. The active controller first emits the trace
+    /// events for its decisions and persists the offset up to which events have been emitted. The
+    /// controller then sends the deferred responses and notifies the observers. A standby
+    /// controller just applies the newly committed records to its image.
     fn publish(&mut self, commit: Commit, cx: &mut Context<'_>) {
         match self.role {
             Activation::Standby => {
                 self.catch_up(commit.end, cx);
-                // The quorum leader emits the trace events for a commit before it reveals that commit to other servers.
+                // The quorum leader emits the trace events for a commit before it reveals that
+                // commit to other servers.
                 self.unemitted.clear();
                 self.mark_emitted(self.applied, cx);
             }
             Activation::Activating { epoch, epoch_start } => {
                 self.catch_up(commit.end, cx);
-                // Wait until the records from all earlier leaders are applied, because a new decision could otherwise contradict an
-                // earlier decision.
+                // Wait until the records from all earlier leaders are applied, because a new
+                // decision could otherwise contradict an earlier decision.
                 if self.applied > epoch_start {
                     self.become_active(epoch, cx);
                 }
-                // Respond to the waiting fetches only after emitting the events for this controller's activation, because the fetch
-                // responses expose the commit to brokers and other controllers.
+                // Respond to the waiting fetches only after emitting the events for this
+                // controller's activation, because the fetch responses expose the commit to brokers
+                // and other controllers.
                 self.raft.complete_delayed_fetches(commit.step, cx);
             }
             Activation::Active { .. } => self.publish_decisions(commit, cx),
@@ -240,8 +276,9 @@ impl Controller {
         if self.pending.is_empty() {
             self.applied = commit.end;
         }
-        // Before responding, persist the offset up to which events have been emitted. Once other processes act on a decision, the
-        // trace must contain that decision's events even if the controller crashes (see the `emitted_offset` module).
+        // Before responding, persist the offset up to which events have been emitted. Once other
+        // processes act on a decision, the trace must contain that decision's events even if the
+        // controller crashes (see the `emitted_offset` module).
         self.mark_emitted(self.applied, cx);
         for DeferredReply { reply_to, response, .. } in replies {
             cx.reply_released(reply_to, response, commit.step);
@@ -273,8 +310,9 @@ impl Controller {
         Ok(())
     }
 
-    /// Replaces the committed image with a snapshot, which was either written before a restart or fetched from the leader. In both
-    /// cases, the events for the snapshot's records have already been emitted.
+    /// Replaces the committed image with a snapshot, which was either written before a restart or
+    /// fetched from the leader. In both cases, the events for the snapshot's records have already
+    /// been emitted.
     fn load_snapshot(&mut self, end: Offset, cx: &mut Context<'_>) {
         let Some((_, records)) = self.raft.snapshot(cx) else { return };
         let image = MetadataImage::from_snapshot(end, &records);
@@ -300,12 +338,16 @@ impl Controller {
     }
 }
 
-/// Emits the events of one decision and links each event to its cause. In the trace, a broker or topic event is the cause of a
-/// partition change, and the partition change is the cause of a leader election.
+/// Emits the events of one decision and links each event to its cause. In the trace, a broker or
+/// topic event is the cause of a partition change, and the partition change is the cause of a
+/// leader election.
 fn emit_facts(facts: Vec<ControllerFact>, causal_context: CausalContext, cx: &mut Context<'_>) {
     let (mut root, mut change) = (causal_context.cause, causal_context.cause);
     for fact in facts {
-        let is_root = !matches!(fact, ControllerFact::PartitionChanged { .. } | ControllerFact::LeaderElected { .. });
+        let is_root = !matches!(
+            fact,
+            ControllerFact::PartitionChanged { .. } | ControllerFact::LeaderElected { .. }
+        );
         let is_election = matches!(fact, ControllerFact::LeaderElected { .. });
         let cause = match (is_root, is_election) {
             (true, _) => causal_context.cause,

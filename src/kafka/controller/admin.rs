@@ -1,7 +1,7 @@
 //! Shared handling for admin requests that contain multiple items.
 //!
-//! The controller evaluates each item independently and returns all results in one response after the accepted changes are
-//! committed. See Kafka's `ControllerApis`.
+//! The controller evaluates each item independently and returns all results in one response after
+//! the accepted changes are committed. See Kafka's `ControllerApis`.
 //!
 //! Invariant: a rejected item changes nothing and is reported as [`ControllerFact::AdminRefused`].
 
@@ -27,7 +27,8 @@ pub(super) struct ItemDecision {
 }
 
 impl Controller {
-    /// Writes the metadata records for all accepted items of an admin request, and responds once those records are committed.
+    /// Writes the metadata records for all accepted items of an admin request, and responds once
+    /// those records are committed.
     pub(super) fn write_items(
         &mut self,
         items: Vec<ItemDecision>,
@@ -39,7 +40,8 @@ impl Controller {
         let mut records = Vec::new();
         let mut results = ItemResults { error: None, items: Vec::with_capacity(items.len()) };
         for ItemDecision { name, result } in items {
-            // Each item has its own error code in the response, so a rejected item does not block the other items.
+            // Each item has its own error code in the response, so a rejected item does not block
+            // the other items.
             let error = result.map(|item_records| records.extend(item_records)).err();
             if let Some(code) = error {
                 cx.emit(ControllerFact::AdminRefused { code });
@@ -51,11 +53,17 @@ impl Controller {
 }
 
 impl<'a> DecisionContext<'a> {
-    /// Looks up a partition by topic name and index. Returns UNKNOWN_TOPIC_OR_PARTITION if the partition does not exist.
-    pub(super) fn named_partition(&self, name: &NamedPartition) -> Result<(TopicPartition, &'a PartitionFacts), ErrorCode> {
-        let topic = self.image.topic_by_name(&name.topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+    /// Looks up a partition by topic name and index. Returns UNKNOWN_TOPIC_OR_PARTITION if the
+    /// partition does not exist.
+    pub(super) fn named_partition(
+        &self,
+        name: &NamedPartition,
+    ) -> Result<(TopicPartition, &'a PartitionFacts), ErrorCode> {
+        let topic =
+            self.image.topic_by_name(&name.topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
         let partition = TopicPartition::new(topic.id, name.partition);
-        let partition_state = self.image.partition(partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+        let partition_state =
+            self.image.partition(partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
         Ok((partition, partition_state))
     }
 
@@ -65,12 +73,16 @@ impl<'a> DecisionContext<'a> {
         Some(NamedPartition { topic, partition: partition.partition })
     }
 
-    /// Validates a replica list supplied by an operator. Returns INVALID_REPLICA_ASSIGNMENT if the list is empty, contains a
-    /// duplicate or includes an unregistered broker.
+    /// Validates a replica list supplied by an operator. Returns INVALID_REPLICA_ASSIGNMENT if the
+    /// list is empty, contains a duplicate or includes an unregistered broker.
     pub(super) fn validate_replicas(&self, replicas: &[BrokerId]) -> Result<BrokerSet, ErrorCode> {
         let distinct: SortedSet<&BrokerId> = replicas.iter().collect();
         let are_registered = replicas.iter().all(|broker| self.image.broker(*broker).is_some());
         let is_valid = !replicas.is_empty() && distinct.len() == replicas.len() && are_registered;
-        if is_valid { Ok(replicas.iter().copied().collect()) } else { Err(ErrorCode::InvalidReplicaAssignment) }
+        if is_valid {
+            Ok(replicas.iter().copied().collect())
+        } else {
+            Err(ErrorCode::InvalidReplicaAssignment)
+        }
     }
 }

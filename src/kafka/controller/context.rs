@@ -13,8 +13,8 @@ pub(super) struct DecisionContext<'a> {
 }
 
 impl DecisionContext<'_> {
-    /// Returns the behavior variants in effect. Variants that are implemented as feature levels are read from the metadata, and all
-    /// other variants are read from the controller's configuration.
+    /// Returns the behavior variants in effect. Variants that are implemented as feature levels are
+    /// read from the metadata, and all other variants are read from the controller's configuration.
     pub(super) fn variants(&self) -> Variants {
         self.image.variants(self.setup.variants)
     }

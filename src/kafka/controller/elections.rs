@@ -1,14 +1,16 @@
 //! Partition leader election, and the rules that apply to every partition change.
 //!
-//! The controller keeps the current leader if that broker can still lead. Otherwise, the controller elects the first active ISR
-//! member in the replica assignment. The assignment lists the preferred leader first. If the ISR is empty, the controller elects an
-//! eligible leader replica (KIP-966), or the last known leader if there are no eligible replicas. As a last resort, the controller
-//! elects any active replica if the topic allows unclean elections. A leader elected from outside the ISR becomes the only member
-//! of the new ISR.
+//! The controller keeps the current leader if that broker can still lead. Otherwise, the controller
+//! elects the first active ISR member in the replica assignment. The assignment lists the preferred
+//! leader first. If the ISR is empty, the controller elects an eligible leader replica (KIP-966),
+//! or the last known leader if there are no eligible replicas. As a last resort, the controller
+//! elects any active replica if the topic allows unclean elections. A leader elected from outside
+//! the ISR becomes the only member of the new ISR.
 //!
-//! Every partition change increments the partition epoch, and a leader change also increments the leader epoch. If eligible leader
-//! replicas are disabled, the last member of an ISR is never removed. If a partition change allows a reassignment to finish, the
-//! metadata record for that change also completes the reassignment.
+//! Every partition change increments the partition epoch, and a leader change also increments the
+//! leader epoch. If eligible leader replicas are disabled, the last member of an ISR is never
+//! removed. If a partition change allows a reassignment to finish, the metadata record for that
+//! change also completes the reassignment.
 //!
 //! See KIP-497, KIP-966 and Kafka's `PartitionChangeBuilder`.
 //!
@@ -53,8 +55,8 @@ pub(super) struct LeaderElector<'a> {
     variants: Variants,
     acceptable: BrokerSet,
     unclean_shutdown: Option<BrokerId>,
-    /// The cached election settings of the most recently used topic. The cache needs only one entry, because partitions are
-    /// processed in topic order.
+    /// The cached election settings of the most recently used topic. The cache needs only one
+    /// entry, because partitions are processed in topic order.
     cached: Option<(TopicId, TopicSettings)>,
 }
 
@@ -76,9 +78,10 @@ impl TargetState {
         }
     }
 
-    /// Completes a reassignment by removing the old replicas once all new replicas are in sync. If the reassignment reduces the
-    /// replication factor, all remaining replicas must be in sync. Otherwise, a replicated partition could be left with only one
-    /// in-sync replica (KAFKA-15665, KAFKA-19975).
+    /// Completes a reassignment by removing the old replicas once all new replicas are in sync. If
+    /// the reassignment reduces the replication factor, all remaining replicas must be in sync.
+    /// Otherwise, a replicated partition could be left with only one in-sync replica (KAFKA-15665,
+    /// KAFKA-19975).
     fn complete_reassignment(&mut self, rule: ReassignmentEnd) {
         let is_reassigning = !self.adding.is_empty() || !self.removing.is_empty();
         let is_retained = |broker: &BrokerId| !self.removing.contains(*broker);
@@ -123,14 +126,16 @@ impl<'a> LeaderElector<'a> {
         Self { unclean_shutdown: Some(broker), ..self.without(broker) }
     }
 
-    /// Returns the election type to use after a broker state change. The election may be unclean if the topic allows it.
+    /// Returns the election type to use after a broker state change. The election may be unclean if
+    /// the topic allows it.
     pub(super) fn default_election(&mut self, topic: TopicId) -> ElectionKind {
-        let is_unclean = self.variants.unclean_election.is_on() && self.topic_settings(topic).unclean;
+        let is_unclean =
+            self.variants.unclean_election.is_on() && self.topic_settings(topic).unclean;
         if is_unclean { ElectionKind::Unclean } else { ElectionKind::Any }
     }
 
-    /// Builds the record that moves a partition to the target state, electing a leader if possible. Returns `None` if nothing would
-    /// change.
+    /// Builds the record that moves a partition to the target state, electing a leader if possible.
+    /// Returns `None` if nothing would change.
     pub(super) fn partition_change(
         &mut self,
         partition: TopicPartition,
@@ -142,13 +147,20 @@ impl<'a> LeaderElector<'a> {
         target.complete_reassignment(self.variants.reassignment_end);
         let replicas: BrokerSet = target.replicas.iter().copied().collect();
         let min_isr = self.topic_settings(partition.topic).min_isr;
-        let rule = ElrInputs { is_enabled: self.has_elr, min_isr, unclean_shutdown: self.unclean_shutdown };
+        let rule = ElrInputs {
+            is_enabled: self.has_elr,
+            min_isr,
+            unclean_shutdown: self.unclean_shutdown,
+        };
         let mut elr = elr::compute_elr(partition_state, target.isr, replicas, rule);
-        // Run the election even for an ISR-only change, because the leader itself may have left the ISR.
+        // Run the election even for an ISR-only change, because the leader itself may have left the
+        // ISR.
         let (leader, is_unclean) = self.elect(partition, partition_state, &target, elr, election);
-        // If eligible leader replicas are disabled, the last ISR member stays in the ISR even if its broker is down. No other
-        // replica is known to have all committed records.
-        let mut isr = Some(target.isr).filter(|isr| !isr.is_empty() || self.has_elr).unwrap_or(partition_state.isr);
+        // If eligible leader replicas are disabled, the last ISR member stays in the ISR even if
+        // its broker is down. No other replica is known to have all committed records.
+        let mut isr = Some(target.isr)
+            .filter(|isr| !isr.is_empty() || self.has_elr)
+            .unwrap_or(partition_state.isr);
         if let Some(elected) = leader.filter(|elected| Some(*elected) != partition_state.leader) {
             // The new leader was not in the ISR, so its log is now the only authoritative log.
             if is_unclean || elr.contains(elected) {
@@ -156,10 +168,11 @@ impl<'a> LeaderElector<'a> {
             }
             elr = if is_unclean { BrokerSet::EMPTY } else { elr.without(elected) };
         }
-        // Increment the leader epoch so that removed replicas cannot keep fetching with the old epoch. Before KAFKA-15021,
-        // shrinking the ISR also incremented the epoch.
+        // Increment the leader epoch so that removed replicas cannot keep fetching with the old
+        // epoch. Before KAFKA-15021, shrinking the ISR also incremented the epoch.
         let bumps_epoch = !replicas.is_superset(partition_state.replica_set())
-            || self.variants.isr_shrink_epoch == IsrShrinkEpoch::Raised && !isr.is_superset(partition_state.isr);
+            || self.variants.isr_shrink_epoch == IsrShrinkEpoch::Raised
+                && !isr.is_superset(partition_state.isr);
         let leader = match leader {
             unchanged if unchanged == partition_state.leader && !bumps_epoch => NewLeader::Same,
             Some(broker) => NewLeader::Broker(broker),
@@ -172,7 +185,8 @@ impl<'a> LeaderElector<'a> {
             isr: if_changed(isr, partition_state.isr),
             elr: if_changed(elr, partition_state.elr),
             last_known_elr: if_changed(last_known_elr, partition_state.last_known_elr),
-            replicas: Some(target.replicas).filter(|replicas| *replicas != partition_state.replicas),
+            replicas: Some(target.replicas)
+                .filter(|replicas| *replicas != partition_state.replicas),
             adding: if_changed(target.adding, partition_state.adding),
             removing: if_changed(target.removing, partition_state.removing),
         };
@@ -190,24 +204,35 @@ impl<'a> LeaderElector<'a> {
         elr: BrokerSet,
         election: ElectionKind,
     ) -> (Option<BrokerId>, bool) {
-        let is_acceptable = |broker: &BrokerId| self.acceptable.contains(*broker) && !self.image.is_offline(*broker, partition);
-        // An eligible leader replica has all committed records, but an ISR member may also have records above the high watermark.
-        // An eligible replica is therefore elected only if the ISR is empty (KIP-966).
-        let is_eligible = |broker: &BrokerId| target.isr.contains(*broker) || target.isr.is_empty() && elr.contains(*broker);
+        let is_acceptable = |broker: &BrokerId| {
+            self.acceptable.contains(*broker) && !self.image.is_offline(*broker, partition)
+        };
+        // An eligible leader replica has all committed records, but an ISR member may also have
+        // records above the high watermark. An eligible replica is therefore elected only if the
+        // ISR is empty (KIP-966).
+        let is_eligible = |broker: &BrokerId| {
+            target.isr.contains(*broker) || target.isr.is_empty() && elr.contains(*broker)
+        };
         let may_lead = |broker: &BrokerId| is_eligible(broker) && is_acceptable(broker);
         let replicas = || target.replicas.iter().copied();
 
-        let preferred = replicas().next().filter(may_lead).filter(|_| election == ElectionKind::Preferred);
+        let preferred =
+            replicas().next().filter(may_lead).filter(|_| election == ElectionKind::Preferred);
         // Keep the current leader when possible, because every leader change interrupts clients.
-        let clean = preferred.or_else(|| partition_state.leader.filter(may_lead)).or_else(|| replicas().find(may_lead));
+        let clean = preferred
+            .or_else(|| partition_state.leader.filter(may_lead))
+            .or_else(|| replicas().find(may_lead));
         if clean.is_some() {
             return (clean, false);
         }
-        // The last known leader is likely, but not certain, to have all committed records, so this election still counts as
-        // unclean (KIP-966).
-        let is_fallback_known = |broker: &BrokerId| self.has_elr && target.replicas.contains(broker) && is_acceptable(broker);
+        // The last known leader is likely, but not certain, to have all committed records, so this
+        // election still counts as unclean (KIP-966).
+        let is_fallback_known = |broker: &BrokerId| {
+            self.has_elr && target.replicas.contains(broker) && is_acceptable(broker)
+        };
         let last_known = elr::fallback(partition_state, target.isr, elr).filter(is_fallback_known);
-        let out_of_sync = || replicas().filter(|_| election == ElectionKind::Unclean).find(is_acceptable);
+        let out_of_sync =
+            || replicas().filter(|_| election == ElectionKind::Unclean).find(is_acceptable);
         let unclean = last_known.or_else(out_of_sync);
         (unclean, unclean.is_some())
     }
@@ -218,8 +243,14 @@ impl<'a> LeaderElector<'a> {
             return rule;
         }
         let topic = self.image.topic(id);
-        let config = topic.map_or_else(|| self.topic_defaults.clone(), |topic| topic.effective_config(&self.topic_defaults));
-        let rule = TopicSettings { unclean: config.unclean_leader_election, min_isr: config.min_insync_replicas };
+        let config = topic.map_or_else(
+            || self.topic_defaults.clone(),
+            |topic| topic.effective_config(&self.topic_defaults),
+        );
+        let rule = TopicSettings {
+            unclean: config.unclean_leader_election,
+            min_isr: config.min_insync_replicas,
+        };
         self.cached = Some((id, rule));
         rule
     }

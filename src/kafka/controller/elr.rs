@@ -1,18 +1,23 @@
-//! Eligible leader replicas (ELR), which are replicas outside the ISR that still have all committed records (KIP-966).
+//! Eligible leader replicas (ELR), which are replicas outside the ISR that still have all committed
+//! records (KIP-966).
 //!
-//! The high watermark does not advance while the ISR is smaller than `min.insync.replicas`. A replica that leaves the ISR during
-//! that period still has every committed record, so the controller can safely elect it later.
+//! The high watermark does not advance while the ISR is smaller than `min.insync.replicas`. A
+//! replica that leaves the ISR during that period still has every committed record, so the
+//! controller can safely elect it later.
 //!
-//! The ELR is empty while the ISR has at least `min.insync.replicas` members. When the ISR is smaller than `min.insync.replicas`, a
-//! replica that leaves the ISR joins the ELR. The replica stays eligible until it rejoins the ISR, the ISR reaches the minimum size
-//! again, or its broker restarts after an unclean shutdown. With ELR enabled, the ISR can become empty. The controller then records
-//! the last known leader, which it elects if no eligible replica remains.
+//! The ELR is empty while the ISR has at least `min.insync.replicas` members. When the ISR is
+//! smaller than `min.insync.replicas`, a replica that leaves the ISR joins the ELR. The replica
+//! stays eligible until it rejoins the ISR, the ISR reaches the minimum size again, or its broker
+//! restarts after an unclean shutdown. With ELR enabled, the ISR can become empty. The controller
+//! then records the last known leader, which it elects if no eligible replica remains.
 //!
-//! See Kafka's `PartitionChangeBuilder` (`maybePopulateTargetElr` and `maybeUpdateLastKnownLeader`).
+//! See Kafka's `PartitionChangeBuilder` (`maybePopulateTargetElr` and
+//! `maybeUpdateLastKnownLeader`).
 //!
-//! Kafka differs: in the simulator, a replica that is removed by a reassignment also leaves the ELR, so the ELR is always a subset
-//! of the replicas. The simulator does not model `unclean.recovery.strategy` (the second part of KIP-966) and falls back only to
-//! the last known leader.
+//! Kafka differs: in the simulator, a replica that is removed by a reassignment also leaves the
+//! ELR, so the ELR is always a subset of the replicas. The simulator does not model
+//! `unclean.recovery.strategy` (the second part of KIP-966) and falls back only to the last known
+//! leader.
 
 use super::image::MetadataImage;
 use super::records::{MetadataRecord, NewLeader, PartitionChange};
@@ -33,15 +38,24 @@ pub(super) struct ElrInputs {
 }
 
 /// Computes a partition's ELR for the new `isr` and `replicas`.
-pub(super) fn compute_elr(partition_state: &PartitionFacts, isr: BrokerSet, replicas: BrokerSet, rule: ElrInputs) -> BrokerSet {
-    // Cap `min.insync.replicas` at the replication factor, as the high watermark calculation does (KAFKA-15583).
+pub(super) fn compute_elr(
+    partition_state: &PartitionFacts,
+    isr: BrokerSet,
+    replicas: BrokerSet,
+    rule: ElrInputs,
+) -> BrokerSet {
+    // Cap `min.insync.replicas` at the replication factor, as the high watermark calculation does
+    // (KAFKA-15583).
     let min_isr = usize::try_from(rule.min_isr).unwrap_or(usize::MAX).min(replicas.len());
     if !rule.is_enabled || isr.len() >= min_isr {
         return BrokerSet::EMPTY;
     }
     // After an unclean shutdown, a replica may have lost committed records that it had not flushed.
-    let is_retained =
-        |broker: &BrokerId| !isr.contains(*broker) && replicas.contains(*broker) && rule.unclean_shutdown != Some(*broker);
+    let is_retained = |broker: &BrokerId| {
+        !isr.contains(*broker)
+            && replicas.contains(*broker)
+            && rule.unclean_shutdown != Some(*broker)
+    };
     partition_state.elr.union(partition_state.isr).iter().filter(is_retained).collect()
 }
 
@@ -61,34 +75,46 @@ pub(super) fn last_known(
     if !is_enabled || has_leader {
         return BrokerSet::EMPTY;
     }
-    // When the partition becomes leaderless, keep its former leader as the last known leader until a new leader is elected.
-    let previous_leader = partition_state.leader.filter(|_| isr.is_empty()).map(|leader| BrokerSet::EMPTY.with(leader));
+    // When the partition becomes leaderless, keep its former leader as the last known leader until
+    // a new leader is elected.
+    let previous_leader = partition_state
+        .leader
+        .filter(|_| isr.is_empty())
+        .map(|leader| BrokerSet::EMPTY.with(leader));
     let candidates = previous_leader.unwrap_or(partition_state.last_known_elr);
     candidates.iter().filter(|broker| replicas.contains(*broker)).collect()
 }
 
 /// Returns the last known leader if both the ISR and the ELR are empty.
-pub(super) fn fallback(partition_state: &PartitionFacts, isr: BrokerSet, elr: BrokerSet) -> Option<BrokerId> {
-    let is_last_resort = isr.is_empty() && elr.is_empty() && partition_state.last_known_elr.len() == 1;
+pub(super) fn fallback(
+    partition_state: &PartitionFacts,
+    isr: BrokerSet,
+    elr: BrokerSet,
+) -> Option<BrokerId> {
+    let is_last_resort =
+        isr.is_empty() && elr.is_empty() && partition_state.last_known_elr.len() == 1;
     partition_state.last_known_elr.iter().next().filter(|_| is_last_resort)
 }
 
-/// Builds the records that clear every ELR when the feature is disabled. Returns `None` if any ISR is empty, because an empty ISR
-/// is not allowed without the feature.
+/// Builds the records that clear every ELR when the feature is disabled. Returns `None` if any ISR
+/// is empty, because an empty ISR is not allowed without the feature.
 pub(super) fn decide_clearing(image: &MetadataImage) -> Option<Vec<MetadataRecord>> {
-    let is_any_empty =
-        image.leaderless().filter_map(|partition| image.partition(partition)).any(|partition_state| partition_state.isr.is_empty());
+    let is_any_empty = image
+        .leaderless()
+        .filter_map(|partition| image.partition(partition))
+        .any(|partition_state| partition_state.isr.is_empty());
     if is_any_empty {
         return None;
     }
     Some(image.partitions_with_elr().map(clear_elr_record).collect())
 }
 
-/// Clears the ELR and last known leader of every partition that is affected by a change to `min.insync.replicas`. A cluster-wide
-/// change affects all topics.
+/// Clears the ELR and last known leader of every partition that is affected by a change to
+/// `min.insync.replicas`. A cluster-wide change affects all topics.
 ///
-/// Once its ELR is cleared, a partition with an empty ISR has no replica that can be elected. Even after its replicas return, the
-/// partition has no leader until an operator requests an unclean election.
+/// Once its ELR is cleared, a partition with an empty ISR has no replica that can be elected. Even
+/// after its replicas return, the partition has no leader until an operator requests an unclean
+/// election.
 ///
 /// See Kafka's `ConfigurationControlManager.createClearElrRecordsAsNeeded`.
 pub(super) fn clear(image: &MetadataImage, changed: &[ConfigResource]) -> Vec<MetadataRecord> {
@@ -96,18 +122,30 @@ pub(super) fn clear(image: &MetadataImage, changed: &[ConfigResource]) -> Vec<Me
         let name = image.topic(partition.topic).map(|topic| &topic.name);
         changed.iter().any(|resource| match resource {
             ConfigResource::Topic(topic) => name == Some(topic),
-            ConfigResource::Broker(_) | ConfigResource::Cluster | ConfigResource::Group(_) | ConfigResource::Quota(_) => true,
+            ConfigResource::Broker(_)
+            | ConfigResource::Cluster
+            | ConfigResource::Group(_)
+            | ConfigResource::Quota(_) => true,
         })
     };
     let has_last_known = |partition: &TopicPartition| {
-        image.partition(*partition).is_some_and(|partition_state| !partition_state.last_known_elr.is_empty())
+        image
+            .partition(*partition)
+            .is_some_and(|partition_state| !partition_state.last_known_elr.is_empty())
     };
-    let partitions: SortedSet<TopicPartition> =
-        image.partitions_with_elr().chain(image.leaderless().filter(has_last_known)).filter(is_affected).collect();
+    let partitions: SortedSet<TopicPartition> = image
+        .partitions_with_elr()
+        .chain(image.leaderless().filter(has_last_known))
+        .filter(is_affected)
+        .collect();
     partitions.iter().copied().map(clear_elr_record).collect()
 }
 
 fn clear_elr_record(partition: TopicPartition) -> MetadataRecord {
     let elr = Some(BrokerSet::EMPTY);
-    MetadataRecord::PartitionChange(PartitionChange { elr, last_known_elr: elr, ..PartitionChange::empty(partition) })
+    MetadataRecord::PartitionChange(PartitionChange {
+        elr,
+        last_known_elr: elr,
+        ..PartitionChange::empty(partition)
+    })
 }

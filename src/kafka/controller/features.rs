@@ -1,19 +1,20 @@
 //! Feature levels, which select the replication behavior of the whole cluster.
 //!
-//! Feature levels are stored in the metadata log, so every broker switches behavior at the same record. Scenarios use features to
-//! reproduce the behavior of older Kafka versions.
+//! Feature levels are stored in the metadata log, so every broker switches behavior at the same
+//! record. Scenarios use features to reproduce the behavior of older Kafka versions.
 //!
-//! The log of a new cluster starts with the configured level of each feature. Level *n* selects the *n*-th value of the
-//! corresponding variant, and level 0 is the oldest behavior. An operator can raise or lower a feature level while the cluster is
-//! running.
+//! The log of a new cluster starts with the configured level of each feature. Level *n* selects the
+//! *n*-th value of the corresponding variant, and level 0 is the oldest behavior. An operator can
+//! raise or lower a feature level while the cluster is running.
 //!
-//! Invariant: the data plane reads feature levels from the metadata image, never from a server's configuration.
+//! Invariant: the data plane reads feature levels from the metadata image, never from a server's
+//! configuration.
 //!
 //! See KIP-584 and KIP-778, and Kafka's `FeatureControlManager` and `BootstrapMetadata`.
 //!
-//! Kafka differs: Kafka ties most of these behaviors to `metadata.version` and requires downgrades to be requested explicitly.
-//! Kafka brokers also report the feature levels that they support. Simulated brokers support every feature level, so they do not
-//! report them.
+//! Kafka differs: Kafka ties most of these behaviors to `metadata.version` and requires downgrades
+//! to be requested explicitly. Kafka brokers also report the feature levels that they support.
+//! Simulated brokers support every feature level, so they do not report them.
 
 use super::admin::ItemDecision;
 use super::context::DecisionContext;
@@ -26,14 +27,21 @@ use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::protocol::{UpdateFeaturesRequest, UpdateFeaturesResponse};
 
-/// The behavior variants that are implemented as cluster-wide feature levels. Variants that are not feature levels affect the
-/// metadata quorum or the disks and are configured per server.
-const FEATURES: [&str; 6] = ["truncation", "epoch-fencing", "isr-join-rule", "hw-isr", "isr-eligibility", "elr"];
+/// The behavior variants that are implemented as cluster-wide feature levels. Variants that are not
+/// feature levels affect the metadata quorum or the disks and are configured per server.
+const FEATURES: [&str; 6] =
+    ["truncation", "epoch-fencing", "isr-join-rule", "hw-isr", "isr-eligibility", "elr"];
 
 impl Handler<UpdateFeaturesRequest> for Controller {
     fn handle(&mut self, request: UpdateFeaturesRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
         let items = decide_updates(&self.decision_context(), &request);
-        self.write_items(items, &request, reply_to, |results| UpdateFeaturesResponse(results).into(), cx);
+        self.write_items(
+            items,
+            &request,
+            reply_to,
+            |results| UpdateFeaturesResponse(results).into(),
+            cx,
+        );
     }
 }
 
@@ -48,10 +56,17 @@ pub(super) fn bootstrap(variants: &Variants) -> Vec<MetadataRecord> {
 
 /// Accepts either all of the feature updates or none of them.
 ///
-/// An unknown feature or level causes INVALID_UPDATE_VERSION. Disabling `elr` while any ISR is empty causes FEATURE_UPDATE_FAILED.
-/// If one update fails, the valid updates in the request fail with FEATURE_UPDATE_FAILED.
-pub(super) fn decide_updates(context: &DecisionContext<'_>, request: &UpdateFeaturesRequest) -> Vec<ItemDecision> {
-    let decide = |(name, level): &(String, u16)| ItemDecision { name: name.clone(), result: decide_update(context, name, *level) };
+/// An unknown feature or level causes INVALID_UPDATE_VERSION. Disabling `elr` while any ISR is
+/// empty causes FEATURE_UPDATE_FAILED. If one update fails, the valid updates in the request fail
+/// with FEATURE_UPDATE_FAILED.
+pub(super) fn decide_updates(
+    context: &DecisionContext<'_>,
+    request: &UpdateFeaturesRequest,
+) -> Vec<ItemDecision> {
+    let decide = |(name, level): &(String, u16)| ItemDecision {
+        name: name.clone(),
+        result: decide_update(context, name, *level),
+    };
     let mut items: Vec<ItemDecision> = request.updates.iter().map(decide).collect();
     if items.iter().any(|item| item.result.is_err()) {
         for item in items.iter_mut().filter(|item| item.result.is_ok()) {
@@ -61,16 +76,22 @@ pub(super) fn decide_updates(context: &DecisionContext<'_>, request: &UpdateFeat
     items
 }
 
-fn decide_update(context: &DecisionContext<'_>, name: &str, level: u16) -> Result<Vec<MetadataRecord>, ErrorCode> {
-    let matches_name = |variant: &&Variant| FEATURES.contains(&variant.name) && variant.name == name;
+fn decide_update(
+    context: &DecisionContext<'_>,
+    name: &str,
+    level: u16,
+) -> Result<Vec<MetadataRecord>, ErrorCode> {
+    let matches_name =
+        |variant: &&Variant| FEATURES.contains(&variant.name) && variant.name == name;
     let feature = Variants::ALL.iter().find(matches_name).ok_or(ErrorCode::InvalidUpdateVersion)?;
     feature.words.get(usize::from(level)).ok_or(ErrorCode::InvalidUpdateVersion)?;
     if context.variants().level(name) == Some(level) {
         return Ok(Vec::new());
     }
-    let mut records = vec![MetadataRecord::FeatureLevel(FeatureLevelRecord { name: name.to_owned(), level })];
-    // The ELR is not maintained while the feature is disabled, so clear it now. Otherwise, stale entries would reappear when the
-    // feature is enabled again.
+    let mut records =
+        vec![MetadataRecord::FeatureLevel(FeatureLevelRecord { name: name.to_owned(), level })];
+    // The ELR is not maintained while the feature is disabled, so clear it now. Otherwise, stale
+    // entries would reappear when the feature is enabled again.
     if name == "elr" && level == 0 {
         records.extend(decide_clearing(context.image).ok_or(ErrorCode::FeatureUpdateFailed)?);
     }

@@ -1,10 +1,11 @@
 //! Handles the AlterPartition requests that partition leaders send to shrink or expand the ISR.
 //!
-//! The controller accepts a proposal only if it is based on the partition's current state and comes from the current leader with
-//! its current broker epoch. Every proposed ISR member must also be eligible. Depending on the `isr-eligibility` feature, the
-//! controller accepts any replica, only replicas on active brokers (KIP-841), or only replicas on active brokers that fetch with
-//! their current broker epoch (KIP-903). If a proposal completes a reassignment that removes the leader, the controller responds
-//! with NEW_LEADER_ELECTED.
+//! The controller accepts a proposal only if it is based on the partition's current state and comes
+//! from the current leader with its current broker epoch. Every proposed ISR member must also be
+//! eligible. Depending on the `isr-eligibility` feature, the controller accepts any replica, only
+//! replicas on active brokers (KIP-841), or only replicas on active brokers that fetch with their
+//! current broker epoch (KIP-903). If a proposal completes a reassignment that removes the leader,
+//! the controller responds with NEW_LEADER_ELECTED.
 //!
 //! See KIP-497 and Kafka's `ReplicationControlManager.alterPartition`.
 
@@ -21,7 +22,8 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ControllerFact, PartitionFacts};
 use tribunal_model::ids::{BrokerId, BrokerSet};
 use tribunal_model::protocol::{
-    AlterPartitionItem, AlterPartitionRequest, AlterPartitionResponse, AlteredPartition, AlteredState, IsrMember,
+    AlterPartitionItem, AlterPartitionRequest, AlterPartitionResponse, AlteredPartition,
+    AlteredState, IsrMember,
 };
 
 impl Handler<AlterPartitionRequest> for Controller {
@@ -30,12 +32,21 @@ impl Handler<AlterPartitionRequest> for Controller {
         match decide_alter_partition(&self.decision_context(), &request) {
             Err(code) => {
                 for item in &request.partitions {
-                    cx.emit(ControllerFact::AlterPartitionRefused { partition: item.partition, leader, code });
+                    cx.emit(ControllerFact::AlterPartitionRefused {
+                        partition: item.partition,
+                        leader,
+                        code,
+                    });
                 }
-                cx.reply(reply_to, AlterPartitionResponse { error: Some(code), partitions: Vec::new() }.into());
+                cx.reply(
+                    reply_to,
+                    AlterPartitionResponse { error: Some(code), partitions: Vec::new() }.into(),
+                );
             }
             Ok((records, partitions)) => {
-                for (partition, code) in partitions.iter().filter_map(|item| Some((item.partition, item.result.err()?))) {
+                for (partition, code) in
+                    partitions.iter().filter_map(|item| Some((item.partition, item.result.err()?)))
+                {
                     cx.emit(ControllerFact::AlterPartitionRefused { partition, leader, code });
                 }
                 let response = AlterPartitionResponse { error: None, partitions };
@@ -61,7 +72,8 @@ fn decide_alter_partition(
     let eligibility = context.variants().isr_eligibility;
     for item in &request.partitions {
         let partition = item.partition;
-        // A second proposal for the same partition is stale, because the first proposal has just incremented the partition epoch.
+        // A second proposal for the same partition is stale, because the first proposal has just
+        // incremented the partition epoch.
         let is_duplicate = changes.iter().any(|change| change.partition == partition);
         let decision = if is_duplicate {
             Err(ErrorCode::InvalidUpdateVersion)
@@ -77,9 +89,13 @@ fn decide_alter_partition(
                 TargetState { isr, ..TargetState::from_current(partition_state) },
                 election,
             );
-            let now = change.as_ref().map_or_else(|| state(partition_state), |change| state(&change.applied_to(partition_state)));
-            // If the ISR change removes the sender as leader, the controller still writes the change but responds with
-            // NEW_LEADER_ELECTED. The error makes the former leader read the new metadata before it sends another proposal
+            let now = change.as_ref().map_or_else(
+                || state(partition_state),
+                |change| state(&change.applied_to(partition_state)),
+            );
+            // If the ISR change removes the sender as leader, the controller still writes the
+            // change but responds with NEW_LEADER_ELECTED. The error makes the former leader read
+            // the new metadata before it sends another proposal
             // (`ReplicationControlManager.alterPartition`).
             let loses_leadership = change.is_some() && now.leader != Some(request.broker);
             changes.extend(change);
@@ -99,8 +115,8 @@ fn state(partition_state: &PartitionFacts) -> AlteredState {
     }
 }
 
-/// Validates an ISR proposal. The checks run in the same order as in Kafka, because the first failing check determines the error
-/// code.
+/// Validates an ISR proposal. The checks run in the same order as in Kafka, because the first
+/// failing check determines the error code.
 fn validate_proposal<'a>(
     image: &'a MetadataImage,
     sender: BrokerId,
@@ -108,9 +124,13 @@ fn validate_proposal<'a>(
     eligibility: IsrEligibility,
 ) -> Result<&'a PartitionFacts, ErrorCode> {
     image.topic(item.partition.topic).ok_or(ErrorCode::UnknownTopicId)?;
-    let partition_state = image.partition(item.partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-    if item.leader_epoch > partition_state.epoch || item.partition_epoch > partition_state.partition_epoch {
-        // The leader has seen changes that this controller did not make, so another controller must be active.
+    let partition_state =
+        image.partition(item.partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+    if item.leader_epoch > partition_state.epoch
+        || item.partition_epoch > partition_state.partition_epoch
+    {
+        // The leader has seen changes that this controller did not make, so another controller must
+        // be active.
         return Err(ErrorCode::NotController);
     }
     if item.leader_epoch < partition_state.epoch {
@@ -120,8 +140,8 @@ fn validate_proposal<'a>(
     if partition_state.leader != Some(sender) {
         return Err(ErrorCode::InvalidRequest);
     }
-    // Another change to the partition was applied before this proposal. The leader will see that change in the metadata log and can
-    // then send a new proposal.
+    // Another change to the partition was applied before this proposal. The leader will see that
+    // change in the metadata log and can then send a new proposal.
     if item.partition_epoch < partition_state.partition_epoch {
         return Err(ErrorCode::InvalidUpdateVersion);
     }
@@ -134,14 +154,22 @@ fn validate_proposal<'a>(
             && match eligibility {
                 IsrEligibility::Any => true,
                 IsrEligibility::NotFenced => image.active().contains(member.broker),
-                IsrEligibility::BrokerEpoch => image.active().contains(member.broker) && has_current_epoch(image, member),
+                IsrEligibility::BrokerEpoch => {
+                    image.active().contains(member.broker) && has_current_epoch(image, member)
+                }
             }
     };
-    // INELIGIBLE_REPLICA guarantees that nothing was changed, so the leader can safely revert its proposal.
-    if item.new_isr.iter().all(may_join) { Ok(partition_state) } else { Err(ErrorCode::IneligibleReplica) }
+    // INELIGIBLE_REPLICA guarantees that nothing was changed, so the leader can safely revert its
+    // proposal.
+    if item.new_isr.iter().all(may_join) {
+        Ok(partition_state)
+    } else {
+        Err(ErrorCode::IneligibleReplica)
+    }
 }
 
-/// Returns whether the proposed ISR contains only assigned replicas, has no duplicates and includes the leader.
+/// Returns whether the proposed ISR contains only assigned replicas, has no duplicates and includes
+/// the leader.
 fn is_valid_isr(partition_state: &PartitionFacts, leader: BrokerId, members: &[IsrMember]) -> bool {
     if members.iter().any(|member| !partition_state.replicas.contains(&member.broker)) {
         return false;

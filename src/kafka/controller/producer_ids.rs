@@ -1,8 +1,8 @@
 //! Allocates blocks of producer IDs to brokers.
 //!
-//! A broker requests a block from the controller and then assigns the IDs in that block to producers. The controller records each
-//! allocation in the metadata log, so no producer ID is ever used twice in a cluster. See KIP-730 and Kafka's
-//! `ProducerIdControlManager`.
+//! A broker requests a block from the controller and then assigns the IDs in that block to
+//! producers. The controller records each allocation in the metadata log, so no producer ID is ever
+//! used twice in a cluster. See KIP-730 and Kafka's `ProducerIdControlManager`.
 
 use super::activation::DeferredReply;
 use super::context::DecisionContext;
@@ -15,7 +15,12 @@ use tribunal_model::ids::ProducerId;
 use tribunal_model::protocol::{AllocateProducerIdsRequest, AllocateProducerIdsResponse};
 
 impl Handler<AllocateProducerIdsRequest> for Controller {
-    fn handle(&mut self, request: AllocateProducerIdsRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
+    fn handle(
+        &mut self,
+        request: AllocateProducerIdsRequest,
+        reply_to: ReplyTo,
+        cx: &mut Context<'_>,
+    ) {
         let (records, result) = match decide_block(&self.decision_context(), request) {
             Ok((record, first)) => (vec![record], Ok((first, ProducerIdsRecord::BLOCK))),
             Err(code) => (Vec::new(), Err(code)),
@@ -25,7 +30,8 @@ impl Handler<AllocateProducerIdsRequest> for Controller {
     }
 }
 
-/// Allocates the next block of producer IDs. Returns STALE_BROKER_EPOCH if the sender's broker epoch is not current.
+/// Allocates the next block of producer IDs. Returns STALE_BROKER_EPOCH if the sender's broker
+/// epoch is not current.
 fn decide_block(
     context: &DecisionContext<'_>,
     request: AllocateProducerIdsRequest,

@@ -1,10 +1,11 @@
 //! Delivers committed metadata to a broker that runs in the same process as the controller.
 //!
-//! In combined mode, the broker reads directly from the controller's log instead of fetching its own copy. Kafka's `SharedServer`
-//! likewise uses one `RaftManager` for both roles.
+//! In combined mode, the broker reads directly from the controller's log instead of fetching its
+//! own copy. Kafka's `SharedServer` likewise uses one `RaftManager` for both roles.
 //!
-//! Invariant: the broker receives only committed records, starting at the first offset that it has not yet received. If the log no
-//! longer contains the required records, the broker receives a snapshot instead.
+//! Invariant: the broker receives only committed records, starting at the first offset that it has
+//! not yet received. If the log no longer contains the required records, the broker receives a
+//! snapshot instead.
 
 use super::server::Controller;
 use crate::raft::CommittedMetadata;
@@ -24,8 +25,13 @@ impl Controller {
         self.raft.leader()
     }
 
-    /// Returns the committed metadata starting at `from`. If the disk fails, halts the process and returns `None`.
-    pub fn read_committed_metadata(&mut self, from: Offset, cx: &mut Context<'_>) -> Option<CommittedMetadata> {
+    /// Returns the committed metadata starting at `from`. If the disk fails, halts the process and
+    /// returns `None`.
+    pub fn read_committed_metadata(
+        &mut self,
+        from: Offset,
+        cx: &mut Context<'_>,
+    ) -> Option<CommittedMetadata> {
         let end = self.raft.committed();
         if from >= self.raft.start_offset()
             && let Some(records) = self.raft.read(from, end, cx)

@@ -1,9 +1,10 @@
 //! The controller's state machine, which dispatches requests and timers.
 //!
-//! Every controller passes quorum requests to its Raft layer. See Kafka's `QuorumController` and `ControllerApis`.
+//! Every controller passes quorum requests to its Raft layer. See Kafka's `QuorumController` and
+//! `ControllerApis`.
 //!
-//! Invariant: only the active controller makes decisions. Standby controllers replicate the log and reject controller requests with
-//! NOT_CONTROLLER.
+//! Invariant: only the active controller makes decisions. Standby controllers replicate the log and
+//! reject controller requests with NOT_CONTROLLER.
 //!
 //! The simulator does not model timeouts for requests that are waiting for a commit.
 
@@ -36,13 +37,17 @@ pub struct Controller {
     pub(super) role: Activation,
     /// The metadata that this controller knows to be committed.
     pub(super) committed: Arc<MetadataImage>,
-    /// The exclusive end offset of the records applied to the committed image, including control records.
+    /// The exclusive end offset of the records applied to the committed image, including control
+    /// records.
     pub(super) applied: Offset,
-    /// All events below this offset have been emitted, either by this controller or by another controller.
+    /// All events below this offset have been emitted, either by this controller or by another
+    /// controller.
     pub(super) emitted_end: Offset,
-    /// The committed changes at or after `emitted_end` that were applied while this controller was not active.
+    /// The committed changes at or after `emitted_end` that were applied while this controller was
+    /// not active.
     pub(super) unemitted: Vec<AppliedChange>,
-    /// The latest metadata, including uncommitted changes. The active controller bases its decisions on this image.
+    /// The latest metadata, including uncommitted changes. The active controller bases its
+    /// decisions on this image.
     pub(super) written: Arc<MetadataImage>,
     pub(super) sessions: Sessions,
     pub(super) tasks: Timers<ControllerTask>,
@@ -57,51 +62,72 @@ impl Machine for Controller {
     fn step(&mut self, input: Input, cx: &mut Context<'_>) {
         match input {
             Input::Started => self.start(cx),
-            Input::Message(Message::Request { from, reply_to, request }) => self.route(from, reply_to, request, cx),
-            Input::Message(Message::Response { from, purpose: Purpose::Quorum, correlation, response }) => {
+            Input::Message(Message::Request { from, reply_to, request }) => {
+                self.route(from, reply_to, request, cx)
+            }
+            Input::Message(Message::Response {
+                from,
+                purpose: Purpose::Quorum,
+                correlation,
+                response,
+            }) => {
                 self.raft.handle_response(from, correlation, response, cx);
                 self.handle_raft_notifications(cx);
             }
             Input::Message(
-                Message::Disconnected { from, purpose: Purpose::Quorum } | Message::Unconnected { from, purpose: Purpose::Quorum },
+                Message::Disconnected { from, purpose: Purpose::Quorum }
+                | Message::Unconnected { from, purpose: Purpose::Quorum },
             ) => {
                 self.raft.handle_disconnect(from, cx);
                 self.handle_raft_notifications(cx);
             }
             Input::Deadline => {
-                // Run the quorum timers first, because a controller that has lost leadership must not fence brokers or elect
-                // leaders.
+                // Run the quorum timers first, because a controller that has lost leadership must
+                // not fence brokers or elect leaders.
                 self.raft.handle_deadline(cx);
                 self.handle_raft_notifications(cx);
                 self.fence_expired_brokers(cx);
                 self.run_due_tasks(cx);
             }
             Input::Heartbeat(_) => unreachable!("only brokers send heartbeats"),
-            // The quorum leader resigns before stopping, so that the other voters do not have to wait for an election timeout.
+            // The quorum leader resigns before stopping, so that the other voters do not have to
+            // wait for an election timeout.
             Input::Command(Command::ShutDown) => {
                 self.raft.resign(cx);
                 self.handle_raft_notifications(cx);
                 cx.exit();
             }
-            // A controller sends no requests to brokers or clients, so it has no responses to handle here. The remaining commands
-            // apply only to brokers and clients.
-            Input::Message(Message::Response { .. } | Message::Disconnected { .. } | Message::Unconnected { .. }) => {}
+            // A controller sends no requests to brokers or clients, so it has no responses to
+            // handle here. The remaining commands apply only to brokers and clients.
+            Input::Message(
+                Message::Response { .. }
+                | Message::Disconnected { .. }
+                | Message::Unconnected { .. },
+            ) => {}
             Input::Command(_) => {}
         }
         self.authorizer.filter_responses(cx);
     }
 
     fn next_deadline(&self) -> Option<Instant> {
-        [self.raft.next_deadline(), self.sessions.next_deadline(), self.next_task()].into_iter().flatten().min()
+        [self.raft.next_deadline(), self.sessions.next_deadline(), self.next_task()]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     fn skip_idle(&mut self, skip: &mut IdleSkip) {
         self.raft.skip_idle(skip);
         self.sessions.skip_idle(skip);
-        self.tasks.update_all(|task, at, _| match task.interval(&self.setup.config, &self.setup.variants) {
-            // An election depends only on the metadata, so a round that elected no leader would be repeated.
-            Some(interval) if *task != ControllerTask::WriteNoOp => skip.repeating(at, interval, skip.last.settled),
-            _ => skip.postpone(at),
+        self.tasks.update_all(|task, at, _| {
+            match task.interval(&self.setup.config, &self.setup.variants) {
+                // An election depends only on the metadata, so a round that elected no leader would
+                // be repeated.
+                Some(interval) if *task != ControllerTask::WriteNoOp => {
+                    skip.repeating(at, interval, skip.last.settled)
+                }
+                _ => skip.postpone(at),
+            }
         });
     }
 }
@@ -110,7 +136,12 @@ impl Controller {
     /// Creates a controller, which reads its disk when it starts.
     #[must_use]
     pub fn new(setup: Arc<ControllerSetup>) -> Self {
-        let raft = RaftSetup { me: setup.me, voters: setup.voters.clone(), config: setup.config.clone(), variants: setup.variants };
+        let raft = RaftSetup {
+            me: setup.me,
+            voters: setup.voters.clone(),
+            config: setup.config.clone(),
+            variants: setup.variants,
+        };
         let sessions = Sessions::new(setup.config.broker_session_timeout);
         Self {
             setup,
@@ -129,15 +160,25 @@ impl Controller {
         }
     }
 
-    pub(super) fn route(&mut self, from: ProcessId, reply_to: ReplyTo, request: Request, cx: &mut Context<'_>) {
+    pub(super) fn route(
+        &mut self,
+        from: ProcessId,
+        reply_to: ReplyTo,
+        request: Request,
+        cx: &mut Context<'_>,
+    ) {
         match request.responder() {
-            // Even a standby controller must unwrap an Envelope request, because the forwarded request may be meant for the Raft
-            // layer.
+            // Even a standby controller must unwrap an Envelope request, because the forwarded
+            // request may be meant for the Raft layer.
             Responder::Controller if matches!(request, Request::Envelope(_)) => {
                 dispatch!(Controller: request => self.handle(request, reply_to, cx));
             }
-            Responder::Controller if !self.is_active() => cx.reply(reply_to, request.refused(ErrorCode::NotController)),
-            Responder::Controller => dispatch!(Controller: request => self.handle(request, reply_to, cx)),
+            Responder::Controller if !self.is_active() => {
+                cx.reply(reply_to, request.refused(ErrorCode::NotController))
+            }
+            Responder::Controller => {
+                dispatch!(Controller: request => self.handle(request, reply_to, cx))
+            }
             // Followers and brokers use Fetch requests to read the metadata log.
             responder if responder == Responder::Quorum || matches!(request, Request::Fetch(_)) => {
                 self.raft.handle_request(from, reply_to, request, cx);

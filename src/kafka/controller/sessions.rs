@@ -1,11 +1,12 @@
 //! Tracks broker sessions on the active controller.
 //!
-//! Each heartbeat extends the broker's session, and the controller fences a broker whose session expires. Sessions are not stored
-//! in the metadata log. A newly active controller starts a fresh session for every broker, so fencing never depends on which
-//! heartbeats the previous controller received.
+//! Each heartbeat extends the broker's session, and the controller fences a broker whose session
+//! expires. Sessions are not stored in the metadata log. A newly active controller starts a fresh
+//! session for every broker, so fencing never depends on which heartbeats the previous controller
+//! received.
 //!
-//! Invariant: a session expires `broker.session.timeout.ms` after the last heartbeat, as measured by the controller's monotonic
-//! clock.
+//! Invariant: a session expires `broker.session.timeout.ms` after the last heartbeat, as measured
+//! by the controller's monotonic clock.
 //!
 //! See KIP-631 and Kafka's `BrokerHeartbeatManager` and `BrokerHeartbeatTracker`.
 
@@ -28,8 +29,8 @@ pub(super) struct Sessions {
 struct BrokerProgress {
     /// The end offset of the metadata that the broker has applied.
     metadata_end: Option<Offset>,
-    /// The offset after the last metadata record written for the broker's controlled shutdown. The broker may stop only after the
-    /// other brokers have applied those records.
+    /// The offset after the last metadata record written for the broker's controlled shutdown. The
+    /// broker may stop only after the other brokers have applied those records.
     shutdown_end: Option<Offset>,
 }
 
@@ -45,16 +46,22 @@ impl Sessions {
     }
 
     /// Extends a broker's session and records its metadata offset.
-    pub(super) fn record_heartbeat(&mut self, broker: BrokerId, metadata_end: Offset, cx: &Context<'_>) {
+    pub(super) fn record_heartbeat(
+        &mut self,
+        broker: BrokerId,
+        metadata_end: Offset,
+        cx: &Context<'_>,
+    ) {
         self.progress.entry(broker).or_default().metadata_end = Some(metadata_end);
         self.expirations.set(broker, cx.mono().plus(self.timeout), cx.causal_context());
     }
 
-    /// Makes a broker in controlled shutdown wait until the other brokers have applied the metadata up to `end`. `has_new_changes`
-    /// is true if the current heartbeat produced new records.
+    /// Makes a broker in controlled shutdown wait until the other brokers have applied the metadata
+    /// up to `end`. `has_new_changes` is true if the current heartbeat produced new records.
     pub(super) fn await_metadata(&mut self, broker: BrokerId, end: Offset, has_new_changes: bool) {
         let progress = self.progress.entry(broker).or_default();
-        // Ignore metadata records that are unrelated to the shutdown. Otherwise, a broker in a busy cluster could wait forever.
+        // Ignore metadata records that are unrelated to the shutdown. Otherwise, a broker in a busy
+        // cluster could wait forever.
         if has_new_changes || progress.shutdown_end.is_none() {
             progress.shutdown_end = Some(end);
         }
@@ -65,17 +72,26 @@ impl Sessions {
         self.expirations.due(&broker).is_some_and(|end| end > now)
     }
 
-    /// Returns whether every broker in `others` has applied the controlled shutdown records of `broker`.
+    /// Returns whether every broker in `others` has applied the controlled shutdown records of
+    /// `broker`.
     pub(super) fn can_shut_down(&self, broker: BrokerId, others: BrokerSet) -> bool {
-        let Some(shutdown_end) = self.progress.get(&broker).and_then(|progress| progress.shutdown_end) else { return false };
-        // A broker that has not yet sent a heartbeat to this controller may still be directing clients to the old leaders.
+        let Some(shutdown_end) =
+            self.progress.get(&broker).and_then(|progress| progress.shutdown_end)
+        else {
+            return false;
+        };
+        // A broker that has not yet sent a heartbeat to this controller may still be directing
+        // clients to the old leaders.
         others.iter().all(|other| {
-            self.progress.get(&other).and_then(|progress| progress.metadata_end).is_some_and(|end| end >= shutdown_end)
+            self.progress
+                .get(&other)
+                .and_then(|progress| progress.metadata_end)
+                .is_some_and(|end| end >= shutdown_end)
         })
     }
 
-    /// Removes and returns a broker whose session has expired. The trace records the broker's last heartbeat as the cause of the
-    /// events that follow.
+    /// Removes and returns a broker whose session has expired. The trace records the broker's last
+    /// heartbeat as the cause of the events that follow.
     pub(super) fn pop_expired(&mut self, cx: &mut Context<'_>) -> Option<BrokerId> {
         let (broker, causal_context) = self.expirations.pop_due(cx.mono())?;
         cx.resume(causal_context);

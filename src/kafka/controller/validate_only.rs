@@ -1,11 +1,13 @@
 //! Computes the response to a validate-only admin request without applying the request.
 //!
-//! External clients can set `validateOnly` to check whether a request would succeed (see Kafka's `ControllerApis`).
+//! External clients can set `validateOnly` to check whether a request would succeed (see Kafka's
+//! `ControllerApis`).
 //!
-//! Invariant: a validate-only request runs the same decision logic as a real request, but the resulting records are discarded.
+//! Invariant: a validate-only request runs the same decision logic as a real request, but the
+//! resulting records are discarded.
 //!
-//! Kafka differs: in Kafka, the active controller handles validate-only requests. In the simulator, the broker that receives the
-//! request responds based on its own metadata image.
+//! Kafka differs: in Kafka, the active controller handles validate-only requests. In the simulator,
+//! the broker that receives the request responds based on its own metadata image.
 
 use super::admin::ItemDecision;
 use super::context::DecisionContext;
@@ -15,7 +17,8 @@ use super::{configs, features, topics};
 use tribunal_model::choice::Distribution;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::protocol::{
-    CreatePartitionsRequest, CreateTopicsRequest, CreatedTopic, IncrementalAlterConfigsRequest, ItemResults, UpdateFeaturesRequest,
+    CreatePartitionsRequest, CreateTopicsRequest, CreatedTopic, IncrementalAlterConfigsRequest,
+    ItemResults, UpdateFeaturesRequest,
 };
 
 /// The metadata and controller configuration needed to evaluate validate-only requests.
@@ -31,15 +34,27 @@ impl Preview<'_> {
 
     #[must_use]
     pub fn create_topics(&self, request: &CreateTopicsRequest) -> Vec<CreatedTopic> {
-        let reject =
-            |code| request.topics.iter().map(|topic| CreatedTopic { name: topic.name.clone(), result: Err(code) }).collect();
-        let decision = topics::decide_create_topics(&self.context(), request, &mut |_, distribution| fixed_choice(distribution));
+        let reject = |code| {
+            request
+                .topics
+                .iter()
+                .map(|topic| CreatedTopic { name: topic.name.clone(), result: Err(code) })
+                .collect()
+        };
+        let decision =
+            topics::decide_create_topics(&self.context(), request, &mut |_, distribution| {
+                fixed_choice(distribution)
+            });
         decision.map_or_else(reject, |(_, topics)| topics)
     }
 
     #[must_use]
     pub fn create_partitions(&self, request: &CreatePartitionsRequest) -> ItemResults {
-        to_results(topics::decide_create_partitions(&self.context(), request, &mut |_, distribution| fixed_choice(distribution)))
+        to_results(topics::decide_create_partitions(
+            &self.context(),
+            request,
+            &mut |_, distribution| fixed_choice(distribution),
+        ))
     }
 
     #[must_use]
@@ -53,7 +68,8 @@ impl Preview<'_> {
     }
 }
 
-/// Returns a fixed value instead of a random choice, because a validate-only response does not include the replica placement.
+/// Returns a fixed value instead of a random choice, because a validate-only response does not
+/// include the replica placement.
 fn fixed_choice(distribution: Distribution) -> u64 {
     match distribution {
         Distribution::Range { quiet, .. } => quiet,
@@ -62,6 +78,7 @@ fn fixed_choice(distribution: Distribution) -> u64 {
 }
 
 fn to_results(items: Vec<ItemDecision>) -> ItemResults {
-    let item = |item: ItemDecision| -> (String, Option<ErrorCode>) { (item.name, item.result.err()) };
+    let item =
+        |item: ItemDecision| -> (String, Option<ErrorCode>) { (item.name, item.result.err()) };
     ItemResults { error: None, items: items.into_iter().map(item).collect() }
 }

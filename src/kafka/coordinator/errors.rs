@@ -1,7 +1,8 @@
 //! Selects the errors that depend on the API rather than on the state of the group.
 //!
-//! Kafka validates a request before it looks for the group, so an invalid request gets the same error from every broker. For
-//! compatibility with old clients, the empty group ID can commit and fetch offsets and can be described and deleted.
+//! Kafka validates a request before it looks for the group, so an invalid request gets the same
+//! error from every broker. For compatibility with old clients, the empty group ID can commit and
+//! fetch offsets and can be described and deleted.
 //!
 //! These rules apply from edition 3, and in every run with external clients.
 //!
@@ -16,21 +17,30 @@ use tribunal_model::event::GroupId;
 use tribunal_model::protocol::{HeartbeatResponse, Request, Response};
 
 /// Performs the checks that precede the lookup of the group.
-pub(super) fn validate(request: &Request, ctx: &CoordinatorContext<'_, '_>) -> Result<(), ErrorCode> {
+pub(super) fn validate(
+    request: &Request,
+    ctx: &CoordinatorContext<'_, '_>,
+) -> Result<(), ErrorCode> {
     if !ctx.corrections().has_kafka_group_errors {
         return Ok(());
     }
     match request {
-        Request::JoinGroup(join) => require_id(&join.group).and(ClassicGroup::check_session_timeout(join, ctx.classic_rules())),
+        Request::JoinGroup(join) => require_id(&join.group)
+            .and(ClassicGroup::check_session_timeout(join, ctx.classic_rules())),
         Request::SyncGroup(request) => require_id(&request.group),
         Request::Heartbeat(request) => require_id(&request.group),
         Request::LeaveGroup(request) => require_id(&request.group),
         Request::OffsetDelete(request) => require_id(&request.group),
         Request::AlterShareGroupOffsets(request) => require_id(&request.group),
         Request::DeleteShareGroupOffsets(request) => require_id(&request.group),
-        Request::ConsumerGroupHeartbeat(request) if request.group.is_empty() => Err(ErrorCode::InvalidRequest),
-        // The request of a member that has no ID yet is validated after the coordinator has generated one.
-        Request::ConsumerGroupHeartbeat(request) if !request.member.is_empty() || request.epoch != JOIN_GROUP_MEMBER_EPOCH => {
+        Request::ConsumerGroupHeartbeat(request) if request.group.is_empty() => {
+            Err(ErrorCode::InvalidRequest)
+        }
+        // The request of a member that has no ID yet is validated after the coordinator has
+        // generated one.
+        Request::ConsumerGroupHeartbeat(request)
+            if !request.member.is_empty() || request.epoch != JOIN_GROUP_MEMBER_EPOCH =>
+        {
             validate_heartbeat(request, ctx.environment(&request.group))
         }
         _ => Ok(()),
@@ -42,11 +52,18 @@ pub(super) fn require_id(group: &GroupId) -> Result<(), ErrorCode> {
 }
 
 /// Checks that the coordinator can determine which offsets of a group are still in use.
-pub(super) fn validate_offset_deletion(group: Option<&Group>, ctx: &CoordinatorContext<'_, '_>) -> Result<(), ErrorCode> {
+pub(super) fn validate_offset_deletion(
+    group: Option<&Group>,
+    ctx: &CoordinatorContext<'_, '_>,
+) -> Result<(), ErrorCode> {
     match group.filter(|_| ctx.corrections().has_kafka_group_errors) {
         Some(Group::Share(_)) => Err(ErrorCode::GroupIdNotFound),
-        // The protocol of a group that does not consist of consumers, such as a Connect cluster, has its type as a prefix.
-        Some(Group::Classic(group)) if !group.members().is_empty() && group.protocol().is_some_and(|name| name.contains('\0')) => {
+        // The protocol of a group that does not consist of consumers, such as a Connect cluster,
+        // has its type as a prefix.
+        Some(Group::Classic(group))
+            if !group.members().is_empty()
+                && group.protocol().is_some_and(|name| name.contains('\0')) =>
+        {
             Err(ErrorCode::NonEmptyGroup)
         }
         _ => Ok(()),
@@ -54,10 +71,17 @@ pub(super) fn validate_offset_deletion(group: Option<&Group>, ctx: &CoordinatorC
 }
 
 /// Returns the response to a request that has failed with `code`.
-pub(super) fn response(request: &Request, code: ErrorCode, ctx: &CoordinatorContext<'_, '_>) -> Response {
+pub(super) fn response(
+    request: &Request,
+    code: ErrorCode,
+    ctx: &CoordinatorContext<'_, '_>,
+) -> Response {
     match (request, code) {
-        // Classic clients do not expect this error in a heartbeat. The member's session restarts when the group has been loaded.
-        (Request::Heartbeat(_), ErrorCode::CoordinatorLoadInProgress) if ctx.corrections().has_kafka_group_errors => {
+        // Classic clients do not expect this error in a heartbeat. The member's session restarts
+        // when the group has been loaded.
+        (Request::Heartbeat(_), ErrorCode::CoordinatorLoadInProgress)
+            if ctx.corrections().has_kafka_group_errors =>
+        {
             HeartbeatResponse { error: None }.into()
         }
         _ => request.refused(code),

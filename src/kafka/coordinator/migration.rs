@@ -1,11 +1,13 @@
-//! Converts a group between the classic protocol and the consumer protocol (KIP-848), using [`ClassicHandover`] as the intermediate
-//! form.
+//! Converts a group between the classic protocol and the consumer protocol (KIP-848), using
+//! [`ClassicHandover`] as the intermediate form.
 
 use std::sync::Arc;
 
 use super::GroupCoordinator;
 use super::context::CoordinatorContext;
-use super::group::classic::{ClassicGroup, ClassicMember, ClassicOutcome, GroupMetadataMember, GroupMetadataValue};
+use super::group::classic::{
+    ClassicGroup, ClassicMember, ClassicOutcome, GroupMetadataMember, GroupMetadataValue,
+};
 use super::group::consumer::{ClassicHandover, HandoverMember};
 use super::shard::Group;
 use tribunal_model::event::{GroupFact, GroupId, GroupKind, MemberId};
@@ -23,11 +25,18 @@ impl GroupCoordinator {
         ctx: &mut CoordinatorContext<'_, '_>,
     ) {
         let (state, epoch) = (group.state(), group.generation());
-        ctx.emit(GroupFact::GroupStateChanged { group: id.clone(), kind: GroupKind::Classic, state, epoch });
+        ctx.emit(GroupFact::GroupStateChanged {
+            group: id.clone(),
+            kind: GroupKind::Classic,
+            state,
+            epoch,
+        });
         let timers = group.timers_after_load();
         self.shard_mut(shard_id).groups.insert(id.clone(), Group::Classic(Box::new(group)));
         let mut out = ClassicOutcome { timers, ..ClassicOutcome::default() };
-        if let Some(Group::Classic(group)) = self.shard_mut(shard_id).groups.get_mut(id).filter(|_| needs_rebalance) {
+        if let Some(Group::Classic(group)) =
+            self.shard_mut(shard_id).groups.get_mut(id).filter(|_| needs_rebalance)
+        {
             group.rebalance(ctx.classic_rules(), &mut out);
         }
         self.apply_classic_outcome(shard_id, id, out, ctx);
@@ -35,7 +44,10 @@ impl GroupCoordinator {
 }
 
 /// Takes a snapshot of a classic group for an upgrade to the consumer protocol.
-pub(super) fn snapshot_classic_group(group: &ClassicGroup, ctx: &CoordinatorContext<'_, '_>) -> ClassicHandover {
+pub(super) fn snapshot_classic_group(
+    group: &ClassicGroup,
+    ctx: &CoordinatorContext<'_, '_>,
+) -> ClassicHandover {
     let partition = |named: &NamedPartition| ctx.topics.partition(&named.topic, named.partition);
     let member = |(id, member): (&MemberId, &ClassicMember)| HandoverMember {
         member: id.clone(),
@@ -55,7 +67,11 @@ pub(super) fn snapshot_classic_group(group: &ClassicGroup, ctx: &CoordinatorCont
 }
 
 /// Builds the classic group that results from downgrading a consumer-protocol group.
-pub(super) fn classic_group_from(id: &GroupId, handover: &ClassicHandover, ctx: &CoordinatorContext<'_, '_>) -> ClassicGroup {
+pub(super) fn classic_group_from(
+    id: &GroupId,
+    handover: &ClassicHandover,
+    ctx: &CoordinatorContext<'_, '_>,
+) -> ClassicGroup {
     let member = |from: &HandoverMember| GroupMetadataMember {
         member: from.member.clone(),
         instance: from.instance.clone(),
@@ -63,12 +79,17 @@ pub(super) fn classic_group_from(id: &GroupId, handover: &ClassicHandover, ctx: 
         session_timeout: from.session_timeout,
         rebalance_timeout: from.rebalance_timeout,
         protocols: from.protocols.clone(),
-        assignment: from.assignment.iter().filter_map(|partition| ctx.topics.named(*partition)).collect(),
+        assignment: from
+            .assignment
+            .iter()
+            .filter_map(|partition| ctx.topics.named(*partition))
+            .collect(),
     };
     let value = GroupMetadataValue {
         generation: handover.generation,
         protocol: Some(handover.protocol.clone()),
-        // Any member can be the group leader, because the leader has nothing to do until the next rebalance.
+        // Any member can be the group leader, because the leader has nothing to do until the next
+        // rebalance.
         leader: handover.members.first().map(|member| member.member.clone()),
         changed_at: ctx.wall(),
         members: handover.members.iter().map(member).collect(),

@@ -1,14 +1,17 @@
-//! The group coordinator, which manages consumer group membership, partition assignments and committed offsets.
+//! The group coordinator, which manages consumer group membership, partition assignments and
+//! committed offsets.
 //!
-//! Each group ID hashes to one partition of the internal topic `__consumer_offsets`, and the leader of that partition coordinates
-//! the group. The coordinator keeps its groups in memory and appends their durable changes to the partition. A response that
-//! depends on such a change is held back until the record is replicated. When leadership moves, the new leader rebuilds the groups
-//! by replaying the log, and clients locate the new coordinator with FindCoordinator.
+//! Each group ID hashes to one partition of the internal topic `__consumer_offsets`, and the leader
+//! of that partition coordinates the group. The coordinator keeps its groups in memory and appends
+//! their durable changes to the partition. A response that depends on such a change is held back
+//! until the record is replicated. When leadership moves, the new leader rebuilds the groups by
+//! replaying the log, and clients locate the new coordinator with FindCoordinator.
 //!
-//! The [`transaction`] module contains the transaction coordinator, which uses the same runtime with the topic
-//! `__transaction_state`.
+//! The [`transaction`] module contains the transaction coordinator, which uses the same runtime
+//! with the topic `__transaction_state`.
 //!
-//! Invariant: each group is stored in exactly one partition of `__consumer_offsets` and is coordinated by that partition's leader.
+//! Invariant: each group is stored in exactly one partition of `__consumer_offsets` and is
+//! coordinated by that partition's leader.
 //!
 //! Source: Kafka's `GroupCoordinatorService`; KIP-848.
 //!
@@ -29,8 +32,8 @@
 //! | Stored records and their replay after a failover | [`records`], `shard` |
 //! | Timeouts and offset expiry | `timers`, [`offsets`] |
 //!
-//! Tests: golden scripts in `tests/machines/golden/groups` and `tests/machines/golden/consumer_group`; property tests in
-//! `tests/machines/properties/groups.rs`.
+//! Tests: golden scripts in `tests/machines/golden/groups` and
+//! `tests/machines/golden/consumer_group`; property tests in `tests/machines/properties/groups.rs`.
 
 mod admin;
 pub mod assignor;

@@ -1,7 +1,8 @@
-//! A group's committed offsets and the rules for expiring them. A committed offset is the offset of the next record that the group
-//! will read from a partition.
+//! A group's committed offsets and the rules for expiring them. A committed offset is the offset of
+//! the next record that the group will read from a partition.
 //!
-//! Invariant: the in-memory offsets match the log, because only [`GroupOffsets::apply`] changes them.
+//! Invariant: the in-memory offsets match the log, because only [`GroupOffsets::apply`] changes
+//! them.
 //!
 //! Source: Kafka's `OffsetMetadataManager`; KIP-211 (offset expiry).
 
@@ -17,7 +18,8 @@ use tribunal_model::time::{Duration, Timestamp};
 pub struct StoredOffset {
     /// The offset of the next record to read.
     pub offset: Offset,
-    /// The leader epoch of the last consumed record, which lets a consumer detect log truncation (KIP-320).
+    /// The leader epoch of the last consumed record, which lets a consumer detect log truncation
+    /// (KIP-320).
     pub leader_epoch: Option<LeaderEpoch>,
     /// The metadata string that the application committed with the offset.
     pub metadata: String,
@@ -25,10 +27,12 @@ pub struct StoredOffset {
     pub committed_at: Timestamp,
 }
 
-/// The starting point of the retention period for a group's offsets (KIP-211), based on Kafka's `OffsetExpirationCondition`.
+/// The starting point of the retention period for a group's offsets (KIP-211), based on Kafka's
+/// `OffsetExpirationCondition`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExpirationBase {
-    /// The retention period of all offsets starts at the given time, which is when the group became empty.
+    /// The retention period of all offsets starts at the given time, which is when the group became
+    /// empty.
     Since(Timestamp),
     /// The retention period of each offset starts when that offset is committed.
     SinceCommit,
@@ -90,10 +94,11 @@ impl GroupOffsets {
 
     /// Returns the offsets whose retention period has elapsed.
     ///
-    /// Since KIP-211, offsets for subscribed topics never expire, and the retention period of other offsets starts at
-    /// `expiration_base`. If a group has been empty for a long time, a newly committed offset (from an offset reset, for example)
-    /// can therefore expire at the next check, as in Kafka. Before KIP-211, the retention period started at each commit, even if
-    /// the group was active.
+    /// Since KIP-211, offsets for subscribed topics never expire, and the retention period of other
+    /// offsets starts at `expiration_base`. If a group has been empty for a long time, a newly
+    /// committed offset (from an offset reset, for example) can therefore expire at the next check,
+    /// as in Kafka. Before KIP-211, the retention period started at each commit, even if the group
+    /// was active.
     pub fn expired(
         &self,
         rule: OffsetExpiry,
@@ -112,6 +117,10 @@ impl GroupOffsets {
             };
             since.plus(retention) <= now
         };
-        self.stored.iter().filter(is_expired).map(|(partition, stored)| (partition.clone(), stored.offset)).collect()
+        self.stored
+            .iter()
+            .filter(is_expired)
+            .map(|(partition, stored)| (partition.clone(), stored.offset))
+            .collect()
     }
 }

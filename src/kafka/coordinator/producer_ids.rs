@@ -1,6 +1,7 @@
 //! A broker's pool of unused producer IDs, which the controller allocates in blocks (KIP-730).
 //!
-//! Invariant: each producer ID is issued at most once. When a broker stops, the unused IDs in its block are discarded.
+//! Invariant: each producer ID is issued at most once. When a broker stops, the unused IDs in its
+//! block are discarded.
 
 use std::ops::Range;
 
@@ -13,8 +14,8 @@ pub struct ProducerIds {
 }
 
 impl ProducerIds {
-    /// Returns the next unused producer ID. If the block is exhausted, returns COORDINATOR_LOAD_IN_PROGRESS so that the producer
-    /// retries.
+    /// Returns the next unused producer ID. If the block is exhausted, returns
+    /// COORDINATOR_LOAD_IN_PROGRESS so that the producer retries.
     pub fn take(&mut self) -> Result<ProducerId, ErrorCode> {
         self.free.next().map(ProducerId).ok_or(ErrorCode::CoordinatorLoadInProgress)
     }

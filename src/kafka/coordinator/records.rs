@@ -1,12 +1,13 @@
-//! The records of `__consumer_offsets`, which have the same types as in Kafka. The topic is compacted, so the latest record for a
-//! key holds the current state. A record without a value (a tombstone) deletes that state.
+//! The records of `__consumer_offsets`, which have the same types as in Kafka. The topic is
+//! compacted, so the latest record for a key holds the current state. A record without a value (a
+//! tombstone) deletes that state.
 //!
-//! Invariant: [`GroupRecord::decode`] is the inverse of [`GroupRecord::encode`]. Decoding returns a [`StorageError`] for any other
-//! input and never panics.
+//! Invariant: [`GroupRecord::decode`] is the inverse of [`GroupRecord::encode`]. Decoding returns a
+//! [`StorageError`] for any other input and never panics.
 //!
-//! Kafka differs: Kafka's coordinator encodes records as generated protocol messages and embeds subscriptions as opaque bytes. The
-//! simulator uses a custom compact format for both records and subscriptions (see [`GroupKey`] for keys and `protocol/group` for
-//! subscriptions).
+//! Kafka differs: Kafka's coordinator encodes records as generated protocol messages and embeds
+//! subscriptions as opaque bytes. The simulator uses a custom compact format for both records and
+//! subscriptions (see [`GroupKey`] for keys and `protocol/group` for subscriptions).
 //!
 //! Source: Kafka's `GroupCoordinatorRecordHelpers`; KIP-848.
 
@@ -15,7 +16,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::group::classic::GroupMetadataValue;
-use super::group::consumer::{ClassicMemberMetadata, ConsumerRecord, CurrentAssignment, GroupEpoch, MemberMetadata, MemberState};
+use super::group::consumer::{
+    ClassicMemberMetadata, ConsumerRecord, CurrentAssignment, GroupEpoch, MemberMetadata,
+    MemberState,
+};
 use super::group::share::ShareGroupRecord;
 use super::offsets::StoredOffset;
 use tribunal_model::error::StorageError;
@@ -40,7 +44,10 @@ impl GroupRecord {
     #[must_use]
     pub fn group(&self) -> &GroupId {
         match self {
-            Self::Offset(group, ..) | Self::Classic(group, _) | Self::Consumer(group, _) | Self::Share(group, _) => group,
+            Self::Offset(group, ..)
+            | Self::Classic(group, _)
+            | Self::Consumer(group, _)
+            | Self::Share(group, _) => group,
         }
     }
 
@@ -50,8 +57,12 @@ impl GroupRecord {
             Self::Offset(group, partition, _) => GroupKey::Offset(group.clone(), partition.clone()),
             Self::Classic(group, _) => GroupKey::Classic(group.clone()),
             Self::Share(group, ShareGroupRecord::Group(_)) => GroupKey::ShareGroup(group.clone()),
-            Self::Share(group, ShareGroupRecord::Member(member, _)) => GroupKey::ShareMember(group.clone(), member.clone()),
-            Self::Share(group, ShareGroupRecord::Partitions(_)) => GroupKey::SharePartitions(group.clone()),
+            Self::Share(group, ShareGroupRecord::Member(member, _)) => {
+                GroupKey::ShareMember(group.clone(), member.clone())
+            }
+            Self::Share(group, ShareGroupRecord::Partitions(_)) => {
+                GroupKey::SharePartitions(group.clone())
+            }
             Self::Consumer(group, record) => {
                 let group = group.clone();
                 match record {
@@ -83,20 +94,38 @@ impl GroupRecord {
         (self.key().encode(), value)
     }
 
-    /// Decodes a record from its key and value. Returns [`StorageError::Truncated`] or [`StorageError::Corrupt`] if the bytes are
-    /// invalid.
+    /// Decodes a record from its key and value. Returns [`StorageError::Truncated`] or
+    /// [`StorageError::Corrupt`] if the bytes are invalid.
     pub fn decode(key: &[u8], value: Option<&Bytes>) -> Result<Self, StorageError> {
         Ok(match GroupKey::decode(key)? {
-            GroupKey::Offset(group, partition) => Self::Offset(group, partition, decode_value(value)?),
+            GroupKey::Offset(group, partition) => {
+                Self::Offset(group, partition, decode_value(value)?)
+            }
             GroupKey::Classic(group) => Self::Classic(group, decode_value(value)?),
-            GroupKey::Group(group) => Self::Consumer(group, ConsumerRecord::Group(decode_value(value)?)),
-            GroupKey::Member(group, member) => Self::Consumer(group, ConsumerRecord::Member(member, decode_value(value)?)),
-            GroupKey::TargetEpoch(group) => Self::Consumer(group, ConsumerRecord::TargetEpoch(decode_value(value)?)),
-            GroupKey::Target(group, member) => Self::Consumer(group, ConsumerRecord::Target(member, decode_value(value)?)),
-            GroupKey::Current(group, member) => Self::Consumer(group, ConsumerRecord::Current(member, decode_value(value)?)),
-            GroupKey::ShareGroup(group) => Self::Share(group, ShareGroupRecord::Group(decode_value(value)?)),
-            GroupKey::ShareMember(group, member) => Self::Share(group, ShareGroupRecord::Member(member, decode_value(value)?)),
-            GroupKey::SharePartitions(group) => Self::Share(group, ShareGroupRecord::Partitions(decode_value(value)?)),
+            GroupKey::Group(group) => {
+                Self::Consumer(group, ConsumerRecord::Group(decode_value(value)?))
+            }
+            GroupKey::Member(group, member) => {
+                Self::Consumer(group, ConsumerRecord::Member(member, decode_value(value)?))
+            }
+            GroupKey::TargetEpoch(group) => {
+                Self::Consumer(group, ConsumerRecord::TargetEpoch(decode_value(value)?))
+            }
+            GroupKey::Target(group, member) => {
+                Self::Consumer(group, ConsumerRecord::Target(member, decode_value(value)?))
+            }
+            GroupKey::Current(group, member) => {
+                Self::Consumer(group, ConsumerRecord::Current(member, decode_value(value)?))
+            }
+            GroupKey::ShareGroup(group) => {
+                Self::Share(group, ShareGroupRecord::Group(decode_value(value)?))
+            }
+            GroupKey::ShareMember(group, member) => {
+                Self::Share(group, ShareGroupRecord::Member(member, decode_value(value)?))
+            }
+            GroupKey::SharePartitions(group) => {
+                Self::Share(group, ShareGroupRecord::Partitions(decode_value(value)?))
+            }
         })
     }
 
@@ -106,14 +135,30 @@ impl GroupRecord {
         match self {
             Self::Offset(_, _, value) => value.as_ref().map(|value| format!("{value:?}")),
             Self::Classic(_, value) => value.as_ref().map(|value| format!("{value:?}")),
-            Self::Consumer(_, ConsumerRecord::Group(value)) => value.as_ref().map(|value| format!("{value:?}")),
-            Self::Consumer(_, ConsumerRecord::TargetEpoch(value)) => value.map(|epoch| format!("epoch: {epoch}")),
-            Self::Consumer(_, ConsumerRecord::Member(_, value)) => value.as_ref().map(|value| format!("{value:?}")),
-            Self::Consumer(_, ConsumerRecord::Target(_, value)) => value.as_ref().map(|value| format!("{value:?}")),
-            Self::Consumer(_, ConsumerRecord::Current(_, value)) => value.as_ref().map(|value| format!("{value:?}")),
-            Self::Share(_, ShareGroupRecord::Group(value)) => value.as_ref().map(|value| format!("{value:?}")),
-            Self::Share(_, ShareGroupRecord::Member(_, value)) => value.as_ref().map(|value| format!("{value:?}")),
-            Self::Share(_, ShareGroupRecord::Partitions(value)) => value.as_ref().map(|value| format!("{value:?}")),
+            Self::Consumer(_, ConsumerRecord::Group(value)) => {
+                value.as_ref().map(|value| format!("{value:?}"))
+            }
+            Self::Consumer(_, ConsumerRecord::TargetEpoch(value)) => {
+                value.map(|epoch| format!("epoch: {epoch}"))
+            }
+            Self::Consumer(_, ConsumerRecord::Member(_, value)) => {
+                value.as_ref().map(|value| format!("{value:?}"))
+            }
+            Self::Consumer(_, ConsumerRecord::Target(_, value)) => {
+                value.as_ref().map(|value| format!("{value:?}"))
+            }
+            Self::Consumer(_, ConsumerRecord::Current(_, value)) => {
+                value.as_ref().map(|value| format!("{value:?}"))
+            }
+            Self::Share(_, ShareGroupRecord::Group(value)) => {
+                value.as_ref().map(|value| format!("{value:?}"))
+            }
+            Self::Share(_, ShareGroupRecord::Member(_, value)) => {
+                value.as_ref().map(|value| format!("{value:?}"))
+            }
+            Self::Share(_, ShareGroupRecord::Partitions(value)) => {
+                value.as_ref().map(|value| format!("{value:?}"))
+            }
         }
     }
 }
@@ -132,13 +177,25 @@ pub(super) fn decode_value<T: Field>(value: Option<&Bytes>) -> Result<Option<T>,
     if bytes.is_empty() {
         Ok(Some(decode_value))
     } else {
-        Err(StorageError::Corrupt { what: "group record", why: "unexpected bytes follow the last field".to_owned() })
+        Err(StorageError::Corrupt {
+            what: "group record",
+            why: "unexpected bytes follow the last field".to_owned(),
+        })
     }
 }
 
 record_fields!(StoredOffset { offset, leader_epoch, metadata, committed_at });
 record_fields!(GroupEpoch { epoch, metadata_hash });
-record_fields!(MemberMetadata { instance, rack, client, rebalance_timeout, topics, pattern, assignor, classic });
+record_fields!(MemberMetadata {
+    instance,
+    rack,
+    client,
+    rebalance_timeout,
+    topics,
+    pattern,
+    assignor,
+    classic
+});
 record_fields!(ClassicMemberMetadata { session_timeout, protocols });
 record_fields!(CurrentAssignment { epoch, previous_epoch, state, assigned, revoking, since });
 tagged_enum!(MemberState { 0 Stable, 1 Unrevoked, 2 Unreleased });

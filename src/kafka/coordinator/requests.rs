@@ -1,8 +1,10 @@
-//! Routes JoinGroup, SyncGroup, Heartbeat, LeaveGroup and ConsumerGroupHeartbeat requests to their groups.
+//! Routes JoinGroup, SyncGroup, Heartbeat, LeaveGroup and ConsumerGroupHeartbeat requests to their
+//! groups.
 //!
-//! A group uses either the classic protocol or the consumer protocol at any given time, and the implementation of that protocol
-//! handles the group's requests. The coordinator then appends the resulting records, updates the timers and sends the responses.
-//! During a rolling upgrade, a consumer-protocol group can also contain classic members (KIP-848).
+//! A group uses either the classic protocol or the consumer protocol at any given time, and the
+//! implementation of that protocol handles the group's requests. The coordinator then appends the
+//! resulting records, updates the timers and sends the responses. During a rolling upgrade, a
+//! consumer-protocol group can also contain classic members (KIP-848).
 //!
 //! Source: Kafka's `GroupCoordinatorService` and `GroupMetadataManager`.
 
@@ -24,15 +26,21 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{GroupFact, GroupId, GroupState, LeaveReason, MemberId};
 use tribunal_model::ids::{Offset, TopicPartition};
 use tribunal_model::protocol::{
-    ConsumerGroupHeartbeatRequest, HeartbeatRequest, HeartbeatResponse, JoinGroupRequest, LeaveGroupRequest, LeaveGroupResponse,
-    Request, Response, SyncGroupRequest,
+    ConsumerGroupHeartbeatRequest, HeartbeatRequest, HeartbeatResponse, JoinGroupRequest,
+    LeaveGroupRequest, LeaveGroupResponse, Request, Response, SyncGroupRequest,
 };
 
-/// A handler for the requests of one API. Each implementation is located next to the logic for that API.
+/// A handler for the requests of one API. Each implementation is located next to the logic for that
+/// API.
 pub(super) trait TryHandler<R> {
-    /// Handles a request. If the handler returns an error, it has not responded, and the caller must reject the whole request with
-    /// that error.
-    fn try_handle(&mut self, request: &R, reply_to: ReplyTo, ctx: &mut CoordinatorContext<'_, '_>) -> Result<(), ErrorCode>;
+    /// Handles a request. If the handler returns an error, it has not responded, and the caller
+    /// must reject the whole request with that error.
+    fn try_handle(
+        &mut self,
+        request: &R,
+        reply_to: ReplyTo,
+        ctx: &mut CoordinatorContext<'_, '_>,
+    ) -> Result<(), ErrorCode>;
 }
 
 /// A classic protocol request that is valid only for an existing group.
@@ -62,20 +70,31 @@ impl MemberRequest<'_> {
 }
 
 impl GroupCoordinator {
-    /// Handles a request from a group member or an operator. Each request receives one response, either immediately or after the
-    /// records that it depends on are committed.
-    pub fn handle(&mut self, request: &Request, reply_to: ReplyTo, ctx: &mut CoordinatorContext<'_, '_>) {
-        let result = errors::validate(request, ctx)
-            .and_then(|()| dispatch!(GroupCoordinator: request => self.try_handle(request, reply_to, ctx)));
+    /// Handles a request from a group member or an operator. Each request receives one response,
+    /// either immediately or after the records that it depends on are committed.
+    pub fn handle(
+        &mut self,
+        request: &Request,
+        reply_to: ReplyTo,
+        ctx: &mut CoordinatorContext<'_, '_>,
+    ) {
+        let result = errors::validate(request, ctx).and_then(
+            |()| dispatch!(GroupCoordinator: request => self.try_handle(request, reply_to, ctx)),
+        );
         if let Err(code) = result {
             let response = errors::response(request, code, ctx);
             ctx.reply(reply_to, response);
         }
     }
 
-    /// Removes a member that a response fault has reported as unknown. Does nothing if this broker does not coordinate the group or
-    /// if the group has no such member.
-    pub fn remove_member(&mut self, id: &GroupId, member: &MemberId, ctx: &mut CoordinatorContext<'_, '_>) {
+    /// Removes a member that a response fault has reported as unknown. Does nothing if this broker
+    /// does not coordinate the group or if the group has no such member.
+    pub fn remove_member(
+        &mut self,
+        id: &GroupId,
+        member: &MemberId,
+        ctx: &mut CoordinatorContext<'_, '_>,
+    ) {
         let Ok(shard_id) = self.shard_of(id, ctx) else { return };
         match self.shard_mut(shard_id).groups.get_mut(id) {
             Some(Group::Classic(group)) => {
@@ -84,8 +103,13 @@ impl GroupCoordinator {
                 self.apply_classic_outcome(shard_id, id, out, ctx);
             }
             Some(Group::Consumer(group)) if group.members().contains_key(member) => {
-                let decision = group.remove_members(&[member.clone()].into(), LeaveReason::Injected, ctx.environment(id));
-                // If the records cannot be appended, the member stays in the group until it rejoins or its session expires.
+                let decision = group.remove_members(
+                    &[member.clone()].into(),
+                    LeaveReason::Injected,
+                    ctx.environment(id),
+                );
+                // If the records cannot be appended, the member stays in the group until it rejoins
+                // or its session expires.
                 let _ = self.apply_decision(shard_id, id, decision, ctx);
             }
             Some(Group::Consumer(_) | Group::Share(_)) | None => {}
@@ -136,10 +160,15 @@ impl TryHandler<Box<ConsumerGroupHeartbeatRequest>> for GroupCoordinator {
         reply_to: ReplyTo,
         ctx: &mut CoordinatorContext<'_, '_>,
     ) -> Result<(), ErrorCode> {
-        // Clients that use the first version of this API rely on the coordinator to generate their member ID (KIP-1082).
+        // Clients that use the first version of this API rely on the coordinator to generate their
+        // member ID (KIP-1082).
         if request.member.is_empty() && request.epoch == JOIN_GROUP_MEMBER_EPOCH {
             let member = self.generate_member_id(&request.client, ctx);
-            return self.consumer_group_heartbeat(&ConsumerGroupHeartbeatRequest { member, ..(**request).clone() }, reply_to, ctx);
+            return self.consumer_group_heartbeat(
+                &ConsumerGroupHeartbeatRequest { member, ..(**request).clone() },
+                reply_to,
+                ctx,
+            );
         }
         let result = self.consumer_group_heartbeat(request, reply_to, ctx);
         emit_if_fenced(&request.group, &request.member, result, ctx)
@@ -154,11 +183,18 @@ impl TryHandler<LeaveGroupRequest> for GroupCoordinator {
         ctx: &mut CoordinatorContext<'_, '_>,
     ) -> Result<(), ErrorCode> {
         match self.handle_member_request(MemberRequest::Leave(request), reply_to, ctx) {
-            // Since KIP-345, a LeaveGroup request can list several members and the response has an error code for each. An unknown
-            // group is therefore reported as UNKNOWN_MEMBER_ID per member rather than as a top-level error.
+            // Since KIP-345, a LeaveGroup request can list several members and the response has an
+            // error code for each. An unknown group is therefore reported as UNKNOWN_MEMBER_ID per
+            // member rather than as a top-level error.
             Err(ErrorCode::UnknownMemberId) => {
-                let members = request.members.iter().map(|(member, _)| (member.clone(), Some(ErrorCode::UnknownMemberId)));
-                ctx.reply(reply_to, LeaveGroupResponse { error: None, members: members.collect() }.into());
+                let members = request
+                    .members
+                    .iter()
+                    .map(|(member, _)| (member.clone(), Some(ErrorCode::UnknownMemberId)));
+                ctx.reply(
+                    reply_to,
+                    LeaveGroupResponse { error: None, members: members.collect() }.into(),
+                );
                 Ok(())
             }
             result => result,
@@ -174,15 +210,21 @@ impl GroupCoordinator {
         ctx: &mut CoordinatorContext<'_, '_>,
     ) -> Result<(), ErrorCode> {
         let shard_id = self.shard_of(&request.group, ctx)?;
-        // Validate the request before creating the group, so that a rejected request does not leave an empty group behind.
+        // Validate the request before creating the group, so that a rejected request does not leave
+        // an empty group behind.
         ClassicGroup::check_session_timeout(&request, ctx.classic_rules())?;
         let new_member_id = self.generate_member_id(&request.client, ctx);
         let id = request.group.clone();
         if let Some(Group::Consumer(group)) = self.shard_mut(shard_id).groups.get(&id)
             && group.members().is_empty()
         {
-            // An empty consumer-protocol group becomes a classic group as soon as a classic member joins it (KIP-848).
-            let records: Vec<_> = group.tombstones().into_iter().map(|record| GroupRecord::Consumer(id.clone(), record)).collect();
+            // An empty consumer-protocol group becomes a classic group as soon as a classic member
+            // joins it (KIP-848).
+            let records: Vec<_> = group
+                .tombstones()
+                .into_iter()
+                .map(|record| GroupRecord::Consumer(id.clone(), record))
+                .collect();
             self.append(shard_id, &records, ctx)?;
             self.shard_mut(shard_id).groups.remove(&id);
         }
@@ -192,22 +234,26 @@ impl GroupCoordinator {
         match self.shard_mut(shard_id).groups.get_mut(&id).ok_or(ErrorCode::UnknownMemberId)? {
             Group::Classic(group) => {
                 let mut out = ClassicOutcome::default();
-                let joined = group.join(&request, reply_to, &new_member_id, ctx.classic_rules(), &mut out);
-                // Apply the outcome even if the request is rejected, because a member that exceeds the group size limit is removed.
+                let joined =
+                    group.join(&request, reply_to, &new_member_id, ctx.classic_rules(), &mut out);
+                // Apply the outcome even if the request is rejected, because a member that exceeds
+                // the group size limit is removed.
                 self.apply_classic_outcome(shard_id, &id, out, ctx);
                 joined
             }
             Group::Share(_) => Err(ErrorCode::InconsistentGroupProtocol),
             Group::Consumer(group) => {
-                let (decision, response) = group.join(&request, &new_member_id, ctx.environment(&id))?.split();
+                let (decision, response) =
+                    group.join(&request, &new_member_id, ctx.environment(&id))?.split();
                 let reply = PendingReply { reply_to, response, request: request.into() };
                 self.apply_decision_and_reply(shard_id, &id, decision, reply, ctx)
             }
         }
     }
 
-    /// Creates a classic group when its first member joins. Returns UNKNOWN_MEMBER_ID if the member already has an ID. A member can
-    /// have an ID at this point only if it belonged to an earlier group with the same name.
+    /// Creates a classic group when its first member joins. Returns UNKNOWN_MEMBER_ID if the member
+    /// already has an ID. A member can have an ID at this point only if it belonged to an earlier
+    /// group with the same name.
     fn create_classic_group(
         &mut self,
         shard_id: TopicPartition,
@@ -218,14 +264,21 @@ impl GroupCoordinator {
             return Err(ErrorCode::UnknownMemberId);
         }
         let group = ClassicGroup::new(request.group.clone(), ctx.wall());
-        // As in Kafka, persist the empty group, so that the next coordinator loads it and can delete it if it stays empty.
-        self.append(shard_id, &[GroupRecord::Classic(request.group.clone(), Some(Arc::new(group.to_value())))], ctx)?;
-        self.shard_mut(shard_id).groups.insert(request.group.clone(), Group::Classic(Box::new(group)));
+        // As in Kafka, persist the empty group, so that the next coordinator loads it and can
+        // delete it if it stays empty.
+        self.append(
+            shard_id,
+            &[GroupRecord::Classic(request.group.clone(), Some(Arc::new(group.to_value())))],
+            ctx,
+        )?;
+        self.shard_mut(shard_id)
+            .groups
+            .insert(request.group.clone(), Group::Classic(Box::new(group)));
         Ok(())
     }
 
-    /// Forwards a classic member's request to its group. Returns UNKNOWN_MEMBER_ID if the group does not exist, and otherwise
-    /// propagates the group's error.
+    /// Forwards a classic member's request to its group. Returns UNKNOWN_MEMBER_ID if the group
+    /// does not exist, and otherwise propagates the group's error.
     fn handle_member_request(
         &mut self,
         request: MemberRequest<'_>,
@@ -251,7 +304,9 @@ impl GroupCoordinator {
                 let (decision, response) = match request {
                     MemberRequest::Sync(request) => group.sync(request, environment)?.split(),
                     MemberRequest::Heartbeat(request) => group.classic_heartbeat(request)?.split(),
-                    MemberRequest::Leave(request) => group.classic_leave(request, environment).split(),
+                    MemberRequest::Leave(request) => {
+                        group.classic_leave(request, environment).split()
+                    }
                 };
                 let reply = PendingReply { reply_to, response, request: request.to_request() };
                 self.apply_decision_and_reply(shard_id, id, decision, reply, ctx)
@@ -272,28 +327,36 @@ impl GroupCoordinator {
         let decision = match self.shard_mut(shard_id).groups.get(id) {
             Some(Group::Consumer(group)) => group.heartbeat(request, environment)?,
             None if is_joining => ConsumerGroup::new(id.clone()).heartbeat(request, environment)?,
-            // An empty classic group is replaced regardless of the migration policy, whereas a group with members is upgraded
-            // (KIP-848).
+            // An empty classic group is replaced regardless of the migration policy, whereas a
+            // group with members is upgraded (KIP-848).
             Some(Group::Classic(group)) if is_joining && group.state() == GroupState::Empty => {
                 ConsumerGroup::new(id.clone()).heartbeat(request, environment)?
             }
-            Some(Group::Classic(group)) if is_joining => {
-                ConsumerGroup::upgrade(id, &snapshot_classic_group(group, ctx), request, environment)?
+            Some(Group::Classic(group)) if is_joining => ConsumerGroup::upgrade(
+                id,
+                &snapshot_classic_group(group, ctx),
+                request,
+                environment,
+            )?,
+            None | Some(Group::Classic(_) | Group::Share(_)) => {
+                return Err(ErrorCode::GroupIdNotFound);
             }
-            None | Some(Group::Classic(_) | Group::Share(_)) => return Err(ErrorCode::GroupIdNotFound),
         };
         let (decision, response) = decision.split();
         let reply = PendingReply { reply_to, response, request: request.clone().into() };
         self.apply_decision_and_reply(shard_id, id, decision, reply, ctx)?;
-        // Store the member's list of owned partitions last, because a new member is not in the group until its records have been
-        // applied.
-        if let (Some(Group::Consumer(group)), Some(owned)) = (self.shard_mut(shard_id).groups.get_mut(id), &request.owned) {
+        // Store the member's list of owned partitions last, because a new member is not in the
+        // group until its records have been applied.
+        if let (Some(Group::Consumer(group)), Some(owned)) =
+            (self.shard_mut(shard_id).groups.get_mut(id), &request.owned)
+        {
             group.set_reported_partitions(&request.member, owned);
         }
         Ok(())
     }
 
-    /// Applies a `Decision` to a consumer-protocol group and responds once its records are committed.
+    /// Applies a `Decision` to a consumer-protocol group and responds once its records are
+    /// committed.
     fn apply_decision_and_reply(
         &mut self,
         shard_id: TopicPartition,
@@ -303,15 +366,20 @@ impl GroupCoordinator {
         ctx: &mut CoordinatorContext<'_, '_>,
     ) -> Result<(), ErrorCode> {
         match self.apply_decision(shard_id, id, decision, ctx)? {
-            Some(end) => self.delay_until_committed(shard_id, end, OnCommit::Reply { reply, other_writes: Vec::new() }, ctx),
+            Some(end) => self.delay_until_committed(
+                shard_id,
+                end,
+                OnCommit::Reply { reply, other_writes: Vec::new() },
+                ctx,
+            ),
             None => self.reply_when_committed(shard_id, reply, ctx),
         }
         Ok(())
     }
 
-    /// Appends and applies the records of a `Decision` for a consumer-protocol group. Returns the offset after the records, or
-    /// `None` if there are no records to append. If [`GroupCoordinator::append`] fails, its error is returned and the group is
-    /// unchanged.
+    /// Appends and applies the records of a `Decision` for a consumer-protocol group. Returns the
+    /// offset after the records, or `None` if there are no records to append. If
+    /// [`GroupCoordinator::append`] fails, its error is returned and the group is unchanged.
     pub(super) fn apply_decision(
         &mut self,
         shard_id: TopicPartition,
@@ -319,16 +387,23 @@ impl GroupCoordinator {
         decision: Decision<()>,
         ctx: &mut CoordinatorContext<'_, '_>,
     ) -> Result<Option<Offset>, ErrorCode> {
-        // A migration writes the old group's tombstone and the new group's records in one batch. A coordinator that replays the log
-        // therefore always sees either the old group or the new group, never both or neither.
-        let was_classic = matches!(self.shard_mut(shard_id).groups.get(id), Some(Group::Classic(_)));
-        let mut records: Vec<GroupRecord> = if was_classic { vec![GroupRecord::Classic(id.clone(), None)] } else { Vec::new() };
-        records.extend(decision.records.iter().map(|record| GroupRecord::Consumer(id.clone(), record.clone())));
-        let classic = decision.downgrade.as_ref().map(|handover| classic_group_from(id, handover, ctx));
+        // A migration writes the old group's tombstone and the new group's records in one batch. A
+        // coordinator that replays the log therefore always sees either the old group or the new
+        // group, never both or neither.
+        let was_classic =
+            matches!(self.shard_mut(shard_id).groups.get(id), Some(Group::Classic(_)));
+        let mut records: Vec<GroupRecord> =
+            if was_classic { vec![GroupRecord::Classic(id.clone(), None)] } else { Vec::new() };
+        records.extend(
+            decision.records.iter().map(|record| GroupRecord::Consumer(id.clone(), record.clone())),
+        );
+        let classic =
+            decision.downgrade.as_ref().map(|handover| classic_group_from(id, handover, ctx));
         if let Some(group) = &classic {
             records.push(GroupRecord::Classic(id.clone(), Some(Arc::new(group.to_value()))));
         }
-        let end = if records.is_empty() { None } else { Some(self.append(shard_id, &records, ctx)?) };
+        let end =
+            if records.is_empty() { None } else { Some(self.append(shard_id, &records, ctx)?) };
         // The records are now in the log, and the remaining in-memory updates cannot fail.
         let before = self.shard_mut(shard_id).groups.get(id).map(Group::status);
         if was_classic && let Some(group) = self.shard_mut(shard_id).groups.remove(id) {
@@ -363,8 +438,8 @@ impl GroupCoordinator {
         Ok(end)
     }
 
-    /// Applies the side effects that a classic group has collected in a `ClassicOutcome`. If the group must be persisted, the
-    /// responses are delayed until the write commits.
+    /// Applies the side effects that a classic group has collected in a `ClassicOutcome`. If the
+    /// group must be persisted, the responses are delayed until the write commits.
     pub(super) fn apply_classic_outcome(
         &mut self,
         shard_id: TopicPartition,
@@ -384,13 +459,19 @@ impl GroupCoordinator {
         }
         let Some(Group::Classic(group)) = self.shard_mut(shard_id).groups.get(id) else { return };
         let (generation, value) = (group.generation(), Arc::new(group.to_value()));
-        // Respond only after the commit, so that no member acts on state that the next coordinator would not have.
-        let on_commit = OnCommit::Assignment { group: id.clone(), generation, replies: out.replies };
+        // Respond only after the commit, so that no member acts on state that the next coordinator
+        // would not have.
+        let on_commit =
+            OnCommit::Assignment { group: id.clone(), generation, replies: out.replies };
         match self.append(shard_id, &[GroupRecord::Classic(id.clone(), Some(value))], ctx) {
             Ok(end) => self.delay_until_committed(shard_id, end, on_commit, ctx),
             Err(code) => {
-                let write =
-                    DelayedWrite { partition: shard_id, end: Offset::ZERO, causal_context: ctx.causal_context(), on_commit };
+                let write = DelayedWrite {
+                    partition: shard_id,
+                    end: Offset::ZERO,
+                    causal_context: ctx.causal_context(),
+                    on_commit,
+                };
                 self.fail_write(write, code, ctx);
             }
         }
@@ -410,8 +491,8 @@ impl GroupCoordinator {
         let before = group.state();
         let mut out = ClassicOutcome::default();
         group.assignment_written(generation, written, ctx.classic_rules(), &mut out);
-        // Emit an event only if the write completed a rebalance. The group is also written when a static member is replaced, but
-        // the assignment does not change in that case.
+        // Emit an event only if the write completed a rebalance. The group is also written when a
+        // static member is replaced, but the assignment does not change in that case.
         if before == GroupState::CompletingRebalance && group.state() == GroupState::Stable {
             let assignment = Arc::new(super::shard::classic_assignment(group, ctx.topics));
             out.facts.insert(0, GroupFact::AssignmentDecided { group: id.clone(), assignment });
@@ -420,8 +501,8 @@ impl GroupCoordinator {
     }
 }
 
-/// Passes a member's request to a classic group and returns the response. Returns `None` for SyncGroup, because the group responds
-/// once the assignment is committed.
+/// Passes a member's request to a classic group and returns the response. Returns `None` for
+/// SyncGroup, because the group responds once the assignment is committed.
 fn handle_by_classic_group(
     group: &mut ClassicGroup,
     request: MemberRequest<'_>,
@@ -435,15 +516,22 @@ fn handle_by_classic_group(
         MemberRequest::Heartbeat(request) => match group.heartbeat(request, rules, out) {
             Ok(()) => Ok(Some(HeartbeatResponse { error: None }.into())),
             // REBALANCE_IN_PROGRESS is a normal heartbeat response that asks the member to rejoin.
-            Err(code @ ErrorCode::RebalanceInProgress) => Ok(Some(HeartbeatResponse { error: Some(code) }.into())),
+            Err(code @ ErrorCode::RebalanceInProgress) => {
+                Ok(Some(HeartbeatResponse { error: Some(code) }.into()))
+            }
             Err(code) => Err(code),
         },
         MemberRequest::Leave(request) => Ok(Some(group.leave(request, rules, out).into())),
     }
 }
 
-/// Rejects the pending JoinGroup and SyncGroup requests of a classic group that is being unloaded or replaced.
-pub(super) fn reject_waiting_members(group: Group, code: ErrorCode, ctx: &mut CoordinatorContext<'_, '_>) {
+/// Rejects the pending JoinGroup and SyncGroup requests of a classic group that is being unloaded
+/// or replaced.
+pub(super) fn reject_waiting_members(
+    group: Group,
+    code: ErrorCode,
+    ctx: &mut CoordinatorContext<'_, '_>,
+) {
     if let Group::Classic(mut group) = group {
         let mut out = ClassicOutcome::default();
         group.reject_all(code, &mut out);

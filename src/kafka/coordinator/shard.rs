@@ -1,7 +1,7 @@
 //! The in-memory groups and offsets for one partition of `__consumer_offsets`.
 //!
-//! Invariant: replaying the partition's log rebuilds the groups and offsets as of the last record. Pending requests and unfinished
-//! rebalances are not persisted, so a failover loses them.
+//! Invariant: replaying the partition's log rebuilds the groups and offsets as of the last record.
+//! Pending requests and unfinished rebalances are not persisted, so a failover loses them.
 //!
 //! Source: Kafka's `GroupCoordinatorShard`.
 
@@ -26,8 +26,9 @@ use tribunal_model::record::control::ControlRecord;
 #[derive(Clone, Debug, Default)]
 pub(super) struct CoordinatorShard {
     pub groups: SortedMap<GroupId, Group>,
-    /// The committed offsets of each group, including memberless groups that have no entry in `groups` (Kafka's "simple" groups).
-    /// As in Kafka, when the last offset of a simple group is deleted, the group remains until the next expiry check.
+    /// The committed offsets of each group, including memberless groups that have no entry in
+    /// `groups` (Kafka's "simple" groups). As in Kafka, when the last offset of a simple group is
+    /// deleted, the group remains until the next expiry check.
     pub offsets: SortedMap<GroupId, GroupOffsets>,
     /// The offsets that will take effect when their transactions commit.
     pub pending_offsets: PendingOffsets,
@@ -54,8 +55,8 @@ impl Group {
         }
     }
 
-    /// Returns the partitions that each member is currently allowed to own. For a consumer-protocol group, the result includes
-    /// partitions that the member has not revoked yet.
+    /// Returns the partitions that each member is currently allowed to own. For a consumer-protocol
+    /// group, the result includes partitions that the member has not revoked yet.
     pub(super) fn assignment(&self, topics: &TopicsView) -> AssignmentFacts {
         match self {
             Self::Classic(group) => classic_assignment(group, topics),
@@ -66,8 +67,13 @@ impl Group {
                     held.stable_sort();
                     held
                 };
-                let members = group.members().iter().map(|(id, member)| (id.clone(), held(&member.current)));
-                AssignmentFacts { epoch: group.epoch(), assignor: String::new(), members: members.collect() }
+                let members =
+                    group.members().iter().map(|(id, member)| (id.clone(), held(&member.current)));
+                AssignmentFacts {
+                    epoch: group.epoch(),
+                    assignor: String::new(),
+                    members: members.collect(),
+                }
             }
         }
     }
@@ -81,21 +87,26 @@ impl Group {
         match self {
             Self::Classic(group) => self.is_empty() && group.pending_members().is_empty(),
             Self::Consumer(_) => self.is_empty(),
-            // A share group never expires, because it has no committed offsets that would show whether it is still in use.
+            // A share group never expires, because it has no committed offsets that would show
+            // whether it is still in use.
             Self::Share(_) => false,
         }
     }
 
-    /// Returns the tombstones that delete a group. A `group` of `None` denotes a group that only stores offsets, which is treated
-    /// as a classic group.
+    /// Returns the tombstones that delete a group. A `group` of `None` denotes a group that only
+    /// stores offsets, which is treated as a classic group.
     pub(super) fn tombstones(id: &GroupId, group: Option<&Self>) -> Vec<GroupRecord> {
         match group {
-            Some(Self::Consumer(group)) => {
-                group.tombstones().into_iter().map(|record| GroupRecord::Consumer(id.clone(), record)).collect()
+            Some(Self::Consumer(group)) => group
+                .tombstones()
+                .into_iter()
+                .map(|record| GroupRecord::Consumer(id.clone(), record))
+                .collect(),
+            Some(Self::Share(_)) => {
+                [ShareGroupRecord::Partitions(None), ShareGroupRecord::Group(None)]
+                    .map(|record| GroupRecord::Share(id.clone(), record))
+                    .into()
             }
-            Some(Self::Share(_)) => [ShareGroupRecord::Partitions(None), ShareGroupRecord::Group(None)]
-                .map(|record| GroupRecord::Share(id.clone(), record))
-                .into(),
             Some(Self::Classic(_)) | None => vec![GroupRecord::Classic(id.clone(), None)],
         }
     }
@@ -104,7 +115,9 @@ impl Group {
         match self {
             Self::Classic(group) => group.is_subscribed_to(topic),
             Self::Consumer(group) => group.is_subscribed_to(topic),
-            Self::Share(group) => group.members.values().any(|member| member.topics.iter().any(|name| name == topic)),
+            Self::Share(group) => {
+                group.members.values().any(|member| member.topics.iter().any(|name| name == topic))
+            }
         }
     }
 
@@ -126,16 +139,25 @@ impl ShardState for CoordinatorShard {
         let transaction = batch.header.producer_id.filter(|_| attributes.is_transactional());
         for record in &batch.records {
             if attributes.is_control() {
-                let is_commit = matches!(ControlRecord::decode(record)?, ControlRecord::Commit { .. });
-                let pending = transaction.and_then(|producer| self.pending_offsets.remove(&producer)).unwrap_or_default();
-                pending.iter().filter(|_| is_commit).for_each(|pending| self.apply_offset(&pending.record));
+                let is_commit =
+                    matches!(ControlRecord::decode(record)?, ControlRecord::Commit { .. });
+                let pending = transaction
+                    .and_then(|producer| self.pending_offsets.remove(&producer))
+                    .unwrap_or_default();
+                pending
+                    .iter()
+                    .filter(|_| is_commit)
+                    .for_each(|pending| self.apply_offset(&pending.record));
                 continue;
             }
             let key = record.key.as_ref().ok_or(StorageError::Truncated("group record"))?;
             let record = GroupRecord::decode(key, record.value.as_ref())?;
             match transaction {
                 Some(producer) => {
-                    self.pending_offsets.entry(producer).or_default().push(PendingOffset { record, committer: None });
+                    self.pending_offsets
+                        .entry(producer)
+                        .or_default()
+                        .push(PendingOffset { record, committer: None });
                 }
                 None => self.apply(&record),
             }
@@ -154,7 +176,8 @@ impl CoordinatorShard {
                 self.groups.insert(id.clone(), Group::Classic(Box::new(group)));
             }
             GroupRecord::Classic(id, None) => {
-                // A classic group tombstone does not delete a consumer-protocol group with the same ID.
+                // A classic group tombstone does not delete a consumer-protocol group with the same
+                // ID.
                 if matches!(self.groups.get(id), Some(Group::Classic(_))) {
                     self.groups.remove(id);
                 }
@@ -170,7 +193,12 @@ impl CoordinatorShard {
             (Some(Group::Share(_)), ShareGroupRecord::Group(None)) => drop(self.groups.remove(id)),
             (Some(Group::Share(group)), record) => group.apply(record),
             // Compaction may have removed the records that a tombstone deletes.
-            (_, ShareGroupRecord::Group(None) | ShareGroupRecord::Member(_, None) | ShareGroupRecord::Partitions(None)) => {}
+            (
+                _,
+                ShareGroupRecord::Group(None)
+                | ShareGroupRecord::Member(_, None)
+                | ShareGroupRecord::Partitions(None),
+            ) => {}
             (_, record) => {
                 let mut group = ShareGroup::default();
                 group.apply(record);
@@ -190,14 +218,16 @@ impl CoordinatorShard {
         self.groups.iter().map(status).chain(simple).collect()
     }
 
-    /// Applies a record to a consumer-protocol group. The first record creates the group, and the final tombstone removes it.
+    /// Applies a record to a consumer-protocol group. The first record creates the group, and the
+    /// final tombstone removes it.
     pub(super) fn apply_consumer(&mut self, record: &GroupRecord) {
         let GroupRecord::Consumer(id, consumer_record) = record else { return };
         let is_deletion = matches!(consumer_record, ConsumerRecord::Group(None));
         let group = self.groups.entry(id.clone());
-        let group = group.or_insert_with(|| Group::Consumer(Box::new(ConsumerGroup::new(id.clone()))));
-        // A consumer-protocol record for a classic group means that the group has been upgraded. A consumer-protocol tombstone
-        // never deletes a classic group.
+        let group =
+            group.or_insert_with(|| Group::Consumer(Box::new(ConsumerGroup::new(id.clone()))));
+        // A consumer-protocol record for a classic group means that the group has been upgraded. A
+        // consumer-protocol tombstone never deletes a classic group.
         if let Group::Classic(_) = group {
             if is_deletion {
                 return;
@@ -216,24 +246,28 @@ impl CoordinatorShard {
     /// Applies an offset commit record or its tombstone.
     pub(super) fn apply_offset(&mut self, record: &GroupRecord) {
         let GroupRecord::Offset(id, partition, value) = record else { return };
-        // A tombstone must not add a group to the `offsets` map, because the coordinator would then list a group that does not
-        // exist.
+        // A tombstone must not add a group to the `offsets` map, because the coordinator would then
+        // list a group that does not exist.
         if value.is_none() && !self.offsets.contains_key(id) {
             return;
         }
         let offsets = self.offsets.entry(id.clone()).or_default();
         offsets.apply(partition, value.as_ref());
-        // Only a simple (offsets-only) group keeps an empty entry in `offsets`, because that entry is the only evidence that the
-        // group exists.
+        // Only a simple (offsets-only) group keeps an empty entry in `offsets`, because that entry
+        // is the only evidence that the group exists.
         if offsets.is_empty() && self.groups.contains_key(id) {
             self.offsets.remove(id);
         }
     }
 
-    /// Removes a deleted group from the `offsets` map if the group has no committed offsets. If a deleted group still has offsets,
-    /// it becomes a simple (offsets-only) group.
+    /// Removes a deleted group from the `offsets` map if the group has no committed offsets. If a
+    /// deleted group still has offsets, it becomes a simple (offsets-only) group.
     pub(super) fn remove_if_without_offsets(&mut self, record: &GroupRecord) {
-        let (GroupRecord::Classic(id, None) | GroupRecord::Consumer(id, ConsumerRecord::Group(None))) = record else { return };
+        let (GroupRecord::Classic(id, None)
+        | GroupRecord::Consumer(id, ConsumerRecord::Group(None))) = record
+        else {
+            return;
+        };
         if self.offsets.get(id).is_some_and(GroupOffsets::is_empty) {
             self.offsets.remove(id);
         }
@@ -249,7 +283,8 @@ impl CoordinatorShard {
 pub(super) fn classic_assignment(group: &ClassicGroup, topics: &TopicsView) -> AssignmentFacts {
     let partition = |named: &NamedPartition| topics.partition(&named.topic, named.partition);
     let members = group.members().iter();
-    let members = members.map(|(id, member)| (id.clone(), member.assignment.iter().filter_map(partition).collect()));
+    let members = members
+        .map(|(id, member)| (id.clone(), member.assignment.iter().filter_map(partition).collect()));
     let assignor = group.protocol().unwrap_or_default().to_owned();
     AssignmentFacts { epoch: group.generation(), assignor, members: members.collect() }
 }

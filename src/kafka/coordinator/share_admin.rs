@@ -1,7 +1,8 @@
 //! Handles the admin requests for the offsets of a share group.
 //!
-//! The offsets can be changed only while the group has no members. To describe them, the group coordinator reads the stored state
-//! from the share coordinators, and then the high watermarks from the partition leaders (KIP-1226).
+//! The offsets can be changed only while the group has no members. To describe them, the group
+//! coordinator reads the stored state from the share coordinators, and then the high watermarks
+//! from the partition leaders (KIP-1226).
 //!
 //! Source: Kafka's `GroupCoordinatorService`.
 
@@ -16,14 +17,21 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::event::GroupId;
 use tribunal_model::ids::TopicPartition;
 use tribunal_model::protocol::{
-    AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse, DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse,
-    DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse, ListOffsetsPartition, ListOffsetsRequest, NamedPartition,
-    OffsetSpec, ReadShareGroupStateSummaryRequest, Request, Response, ShareOffset, SharePartitionKey,
+    AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse, DeleteShareGroupOffsetsRequest,
+    DeleteShareGroupOffsetsResponse, DescribeShareGroupOffsetsRequest,
+    DescribeShareGroupOffsetsResponse, ListOffsetsPartition, ListOffsetsRequest, NamedPartition,
+    OffsetSpec, ReadShareGroupStateSummaryRequest, Request, Response, ShareOffset,
+    SharePartitionKey,
 };
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
-fn resolve_partition(named: &NamedPartition, ctx: &CoordinatorContext<'_, '_>) -> Option<TopicPartition> {
-    ctx.topics.partition(&named.topic, named.partition).filter(|partition| ctx.image.partition(*partition).is_some())
+fn resolve_partition(
+    named: &NamedPartition,
+    ctx: &CoordinatorContext<'_, '_>,
+) -> Option<TopicPartition> {
+    ctx.topics
+        .partition(&named.topic, named.partition)
+        .filter(|partition| ctx.image.partition(*partition).is_some())
 }
 
 impl TryHandler<AlterShareGroupOffsetsRequest> for GroupCoordinator {
@@ -38,10 +46,16 @@ impl TryHandler<AlterShareGroupOffsetsRequest> for GroupCoordinator {
         if !group.members.is_empty() {
             return Err(ErrorCode::NonEmptyGroup);
         }
-        let starts =
-            request.partitions.iter().filter_map(|(named, start)| Some((resolve_partition(named, ctx)?, *start))).collect();
-        let error = |named: &NamedPartition| resolve_partition(named, ctx).is_none().then_some(ErrorCode::UnknownTopicOrPartition);
-        let partitions = request.partitions.iter().map(|(named, _)| (named.clone(), error(named))).collect();
+        let starts = request
+            .partitions
+            .iter()
+            .filter_map(|(named, start)| Some((resolve_partition(named, ctx)?, *start)))
+            .collect();
+        let error = |named: &NamedPartition| {
+            resolve_partition(named, ctx).is_none().then_some(ErrorCode::UnknownTopicOrPartition)
+        };
+        let partitions =
+            request.partitions.iter().map(|(named, _)| (named.clone(), error(named))).collect();
         let response = AlterShareGroupOffsetsResponse { error: None, partitions }.into();
         let reply = PendingReply { reply_to, response, request: request.clone().into() };
         self.initialize_share_state(shard_id, (&request.group, group), starts, Some(reply), ctx)
@@ -60,14 +74,25 @@ impl TryHandler<DeleteShareGroupOffsetsRequest> for GroupCoordinator {
         if !group.members.is_empty() {
             return Err(ErrorCode::NonEmptyGroup);
         }
-        let consumed: SortedSet<_> = group.partitions.keys().map(|partition| partition.topic).collect();
-        let id_of = |name: &String| ctx.topics.topic(name).map(|(topic, _)| topic).filter(|topic| consumed.contains(topic));
+        let consumed: SortedSet<_> =
+            group.partitions.keys().map(|partition| partition.topic).collect();
+        let id_of = |name: &String| {
+            ctx.topics.topic(name).map(|(topic, _)| topic).filter(|topic| consumed.contains(topic))
+        };
         let selected: SortedSet<_> = request.topics.iter().filter_map(id_of).collect();
-        let topics =
-            request.topics.iter().map(|name| (name.clone(), id_of(name).is_none().then_some(ErrorCode::UnknownTopicOrPartition)));
-        let response = DeleteShareGroupOffsetsResponse { error: None, topics: topics.collect() }.into();
+        let topics = request.topics.iter().map(|name| {
+            (name.clone(), id_of(name).is_none().then_some(ErrorCode::UnknownTopicOrPartition))
+        });
+        let response =
+            DeleteShareGroupOffsetsResponse { error: None, topics: topics.collect() }.into();
         let reply = PendingReply { reply_to, response, request: request.clone().into() };
-        self.delete_share_state(shard_id, (&request.group, group), |partition| selected.contains(&partition.topic), reply, ctx)
+        self.delete_share_state(
+            shard_id,
+            (&request.group, group),
+            |partition| selected.contains(&partition.topic),
+            reply,
+            ctx,
+        )
     }
 }
 
@@ -81,15 +106,25 @@ impl TryHandler<DescribeShareGroupOffsetsRequest> for GroupCoordinator {
         let shard_id = self.shard_of(&request.group, ctx)?;
         let named = request.partitions.clone().unwrap_or_else(|| {
             let group = self.share_group(shard_id, &request.group, false).unwrap_or_default();
-            let initialized = group.partitions.keys().filter(|partition| group.is_initialized(partition));
+            let initialized =
+                group.partitions.keys().filter(|partition| group.is_initialized(partition));
             initialized.filter_map(|partition| ctx.topics.named(*partition)).collect()
         });
-        let partitions: SortedSet<_> = named.iter().filter_map(|named| resolve_partition(named, ctx)).collect();
-        let keys = partitions.into_iter().map(|partition| SharePartitionKey { group: request.group.clone(), partition });
+        let partitions: SortedSet<_> =
+            named.iter().filter_map(|named| resolve_partition(named, ctx)).collect();
+        let keys = partitions
+            .into_iter()
+            .map(|partition| SharePartitionKey { group: request.group.clone(), partition });
         let requests = keys.map(|key| ReadShareGroupStateSummaryRequest { key }.into()).collect();
-        let partitions = named.into_iter().map(|named| (named, Ok(ShareOffset::default()))).collect();
+        let partitions =
+            named.into_iter().map(|named| (named, Ok(ShareOffset::default()))).collect();
         let response = DescribeShareGroupOffsetsResponse { error: None, partitions }.into();
-        self.send_or_respond(&request.group, requests, PendingReply { reply_to, response, request: request.clone().into() }, ctx);
+        self.send_or_respond(
+            &request.group,
+            requests,
+            PendingReply { reply_to, response, request: request.clone().into() },
+            ctx,
+        );
         Ok(())
     }
 }
@@ -109,8 +144,9 @@ impl GroupCoordinator {
         }
     }
 
-    /// Adds either the stored states or the high watermarks to a DescribeShareGroupOffsets response. Between the two steps, the
-    /// `lag` field holds the number of offsets above the start offset that are already acknowledged or archived.
+    /// Adds either the stored states or the high watermarks to a DescribeShareGroupOffsets
+    /// response. Between the two steps, the `lag` field holds the number of offsets above the start
+    /// offset that are already acknowledged or archived.
     pub(super) fn continue_describe_offsets(
         &mut self,
         group: &GroupId,
@@ -120,22 +156,37 @@ impl GroupCoordinator {
         ctx: &mut CoordinatorContext<'_, '_>,
     ) {
         let Response::DescribeShareGroupOffsets(described) = &mut reply.response else { return };
-        let partitions =
-            requests.iter().filter_map(|request| key_of(request).map(|key| key.partition).or(request.facts().partition));
+        let partitions = requests.iter().filter_map(|request| {
+            key_of(request).map(|key| key.partition).or(request.facts().partition)
+        });
         let responses: SortedMap<TopicPartition, &Response> = partitions.zip(responses).collect();
         let mut next = Vec::new();
         for (named, result) in &mut described.partitions {
             let Some(partition) = resolve_partition(named, ctx) else { continue };
             match (responses.get(&partition), *result) {
                 (Some(Response::ReadShareGroupStateSummary(summary)), _) => {
-                    // Kafka reports a partition whose state cannot be read as having no start offset.
+                    // Kafka reports a partition whose state cannot be read as having no start
+                    // offset.
                     let Ok(state) = &summary.result else { continue };
                     let lag = state.start.map(|_| state.delivery_complete);
-                    *result = Ok(ShareOffset { start: state.start, leader_epoch: state.leader_epoch, lag });
-                    let item = ListOffsetsPartition { partition, current_leader_epoch: None, spec: OffsetSpec::Latest };
-                    next.extend(state.start.map(|_| ListOffsetsRequest { partitions: vec![item] }.into()));
+                    *result = Ok(ShareOffset {
+                        start: state.start,
+                        leader_epoch: state.leader_epoch,
+                        lag,
+                    });
+                    let item = ListOffsetsPartition {
+                        partition,
+                        current_leader_epoch: None,
+                        spec: OffsetSpec::Latest,
+                    };
+                    next.extend(
+                        state.start.map(|_| ListOffsetsRequest { partitions: vec![item] }.into()),
+                    );
                 }
-                (Some(Response::ListOffsets(listed)), Ok(offset @ ShareOffset { start: Some(start), lag: Some(complete), .. })) => {
+                (
+                    Some(Response::ListOffsets(listed)),
+                    Ok(offset @ ShareOffset { start: Some(start), lag: Some(complete), .. }),
+                ) => {
                     let Some(listed) = listed.partitions.first() else { continue };
                     let lag = listed.offset.map(|end| end.since(start).saturating_sub(complete));
                     *result = listed.error.map_or(Ok(ShareOffset { lag, ..offset }), Err);

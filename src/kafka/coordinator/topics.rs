@@ -1,4 +1,5 @@
-//! The group coordinator's view of the cluster metadata, which contains the name, ID and partition count of every topic.
+//! The group coordinator's view of the cluster metadata, which contains the name, ID and partition
+//! count of every topic.
 //!
 //! Invariant: topic names and IDs map one-to-one, and every update increments `version`.
 
@@ -31,7 +32,8 @@ impl TopicsView {
         }
     }
 
-    /// Returns the metadata version, which counts the updates to this view. If the version is unchanged, no topic has changed.
+    /// Returns the metadata version, which counts the updates to this view. If the version is
+    /// unchanged, no topic has changed.
     #[must_use]
     pub fn version(&self) -> u64 {
         self.version
@@ -53,16 +55,16 @@ impl TopicsView {
         self.by_name.iter().map(|(name, (topic, partitions))| (name.as_str(), *topic, *partitions))
     }
 
-    /// Converts a partition identified by topic ID into a partition identified by topic name. Returns `None` if the topic does not
-    /// exist.
+    /// Converts a partition identified by topic ID into a partition identified by topic name.
+    /// Returns `None` if the topic does not exist.
     #[must_use]
     pub fn named(&self, partition: TopicPartition) -> Option<NamedPartition> {
         let topic = self.name(partition.topic)?.to_owned();
         Some(NamedPartition { topic, partition: partition.partition })
     }
 
-    /// Builds a `TopicPartition` by resolving a topic name to its ID, without checking the partition index. Returns `None` if the
-    /// topic does not exist.
+    /// Builds a `TopicPartition` by resolving a topic name to its ID, without checking the
+    /// partition index. Returns `None` if the topic does not exist.
     #[must_use]
     pub fn partition(&self, topic: &str, partition: PartitionIndex) -> Option<TopicPartition> {
         let (topic, _) = self.topic(topic)?;

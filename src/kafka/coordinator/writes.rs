@@ -1,9 +1,11 @@
-//! The group coordinator's write path. The coordinator appends the records for each change as one batch to the group's partition of
-//! `__consumer_offsets`, with `acks=all`. Once the batch is committed, the coordinator applies any offsets, emits the related
-//! events and sends the responses. The [`Runtime`](super::runtime::Runtime) loads the partitions and tracks the pending writes.
+//! The group coordinator's write path. The coordinator appends the records for each change as one
+//! batch to the group's partition of `__consumer_offsets`, with `acks=all`. Once the batch is
+//! committed, the coordinator applies any offsets, emits the related events and sends the
+//! responses. The [`Runtime`](super::runtime::Runtime) loads the partitions and tracks the pending
+//! writes.
 //!
-//! When the broker loses leadership of a partition, the coordinator unloads its groups and fails the pending requests with
-//! NOT_COORDINATOR. The new leader rebuilds the groups from the log.
+//! When the broker loses leadership of a partition, the coordinator unloads its groups and fails
+//! the pending requests with NOT_COORDINATOR. The new leader rebuilds the groups from the log.
 //!
 //! Invariant: a client never observes uncommitted state.
 
@@ -28,10 +30,11 @@ use tribunal_model::time::Instant;
 pub(super) enum OnCommit {
     /// Sends the reply once the writes to the other listed partitions are also committed.
     Reply { reply: PendingReply, other_writes: Vec<(TopicPartition, Offset)> },
-    /// Applies a classic group's new assignment or completes the replacement of a static member, and then sends the listed
-    /// responses.
+    /// Applies a classic group's new assignment or completes the replacement of a static member,
+    /// and then sends the listed responses.
     Assignment { group: GroupId, generation: i32, replies: Vec<(ReplyTo, Response)> },
-    /// Applies the offsets and tombstones, emits the events, and responds to the request if there is one.
+    /// Applies the offsets and tombstones, emits the events, and responds to the request if there
+    /// is one.
     Offsets { records: Vec<GroupRecord>, facts: Vec<GroupFact>, reply: Option<PendingReply> },
     /// Applies or discards a transaction's pending offsets.
     Transaction { producer: ProducerId, is_commit: bool },
@@ -86,14 +89,20 @@ impl GroupCoordinator {
         tribunal_model::event::offsets_partition(group, partitions)
     }
 
-    /// Starts loading the groups in a partition of `__consumer_offsets` after this broker has become its leader.
-    pub fn become_leader(&mut self, partition: TopicPartition, epoch: LeaderEpoch, ctx: &mut CoordinatorContext<'_, '_>) {
+    /// Starts loading the groups in a partition of `__consumer_offsets` after this broker has
+    /// become its leader.
+    pub fn become_leader(
+        &mut self,
+        partition: TopicPartition,
+        epoch: LeaderEpoch,
+        ctx: &mut CoordinatorContext<'_, '_>,
+    ) {
         // If the leader epoch is unchanged, the groups are already loaded or loading.
         if self.runtime.coordinates(partition, epoch) {
             return;
         }
-        // Reload even if this broker was the leader in an earlier epoch, because another leader may have written to the log in
-        // between.
+        // Reload even if this broker was the leader in an earlier epoch, because another leader may
+        // have written to the log in between.
         self.resign(partition, ctx);
         if !self.runtime.begin_load(partition, epoch, CoordinatorShard::default(), ctx) {
             return;
@@ -101,14 +110,20 @@ impl GroupCoordinator {
         ctx.emit(GroupFact::CoordinatorLoading { partition, epoch });
         let interval = ctx.config.offsets_retention_check_interval;
         if self.runtime.timers.due(&CoordinatorTimer::OffsetExpiry).is_none() {
-            self.runtime.timers.set(CoordinatorTimer::OffsetExpiry, ctx.mono().plus(interval), ctx.causal_context());
+            self.runtime.timers.set(
+                CoordinatorTimer::OffsetExpiry,
+                ctx.mono().plus(interval),
+                ctx.causal_context(),
+            );
         }
     }
 
-    /// Unloads the groups in a partition of `__consumer_offsets` after its leader or leader epoch has changed.
+    /// Unloads the groups in a partition of `__consumer_offsets` after its leader or leader epoch
+    /// has changed.
     pub fn resign(&mut self, partition: TopicPartition, ctx: &mut CoordinatorContext<'_, '_>) {
         let Some((shard, abandoned)) = self.runtime.unload(partition) else { return };
-        // Reject the requests that are waiting for these writes, so that the clients retry on the new coordinator.
+        // Reject the requests that are waiting for these writes, so that the clients retry on the
+        // new coordinator.
         for write in abandoned {
             self.fail_write(write, ErrorCode::NotCoordinator, ctx);
         }
@@ -121,11 +136,17 @@ impl GroupCoordinator {
         ctx.emit(GroupFact::CoordinatorUnloaded { partition });
     }
 
-    /// Returns the partition of `__consumer_offsets` that stores a group, provided that this broker serves it.
+    /// Returns the partition of `__consumer_offsets` that stores a group, provided that this broker
+    /// serves it.
     ///
-    /// Fails with NOT_COORDINATOR or COORDINATOR_LOAD_IN_PROGRESS if this broker cannot serve the partition. Unless the rules in
-    /// `errors` apply, an empty group ID and a missing `__consumer_offsets` topic have separate errors.
-    pub(super) fn shard_of(&self, group: &GroupId, ctx: &CoordinatorContext<'_, '_>) -> Result<TopicPartition, ErrorCode> {
+    /// Fails with NOT_COORDINATOR or COORDINATOR_LOAD_IN_PROGRESS if this broker cannot serve the
+    /// partition. Unless the rules in `errors` apply, an empty group ID and a missing
+    /// `__consumer_offsets` topic have separate errors.
+    pub(super) fn shard_of(
+        &self,
+        group: &GroupId,
+        ctx: &CoordinatorContext<'_, '_>,
+    ) -> Result<TopicPartition, ErrorCode> {
         if !ctx.corrections().has_kafka_group_errors {
             super::errors::require_id(group)?;
             ctx.offsets_topic.ok_or(ErrorCode::CoordinatorNotAvailable)?;
@@ -141,16 +162,19 @@ impl GroupCoordinator {
         self.runtime.ensure_active(shard_id.partition).is_ok()
     }
 
-    /// Returns the state of a `__consumer_offsets` partition that [`GroupCoordinator::shard_of`] found earlier in the same
-    /// simulation step.
+    /// Returns the state of a `__consumer_offsets` partition that [`GroupCoordinator::shard_of`]
+    /// found earlier in the same simulation step.
     pub(super) fn shard_mut(&mut self, shard_id: TopicPartition) -> &mut CoordinatorShard {
-        self.runtime.shards.get_mut(&shard_id.partition).expect("shard_of found this shard earlier in the same step")
+        self.runtime
+            .shards
+            .get_mut(&shard_id.partition)
+            .expect("shard_of found this shard earlier in the same step")
     }
 
     /// Appends records as one atomic batch and returns the offset after the batch.
     ///
-    /// If the append fails, nothing is written, and the error is NOT_COORDINATOR, COORDINATOR_NOT_AVAILABLE or
-    /// UNKNOWN_SERVER_ERROR.
+    /// If the append fails, nothing is written, and the error is NOT_COORDINATOR,
+    /// COORDINATOR_NOT_AVAILABLE or UNKNOWN_SERVER_ERROR.
     pub(super) fn append(
         &mut self,
         shard_id: TopicPartition,
@@ -160,15 +184,19 @@ impl GroupCoordinator {
         runtime::append(shard_id, records.iter().map(GroupRecord::encode), ctx)
     }
 
-    /// Returns how many of the records fit in one batch of at most `max.message.bytes`. The result is at least 1 so that the caller
-    /// makes progress. A single oversized record is rejected when it is appended.
+    /// Returns how many of the records fit in one batch of at most `max.message.bytes`. The result
+    /// is at least 1 so that the caller makes progress. A single oversized record is rejected when
+    /// it is appended.
     pub(super) fn count_that_fits<'r>(
         &self,
         shard_id: TopicPartition,
         records: impl Iterator<Item = &'r GroupRecord>,
         ctx: &CoordinatorContext<'_, '_>,
     ) -> usize {
-        let limit = ctx.partitions.get(shard_id).map_or(u32::MAX, |replica| replica.log().config().max_message_bytes);
+        let limit = ctx
+            .partitions
+            .get(shard_id)
+            .map_or(u32::MAX, |replica| replica.log().config().max_message_bytes);
         let now = ctx.wall();
         let mut batch = BatchBuilder::new(now);
         let fits = records.take_while(|record| {
@@ -179,8 +207,8 @@ impl GroupCoordinator {
         fits.count().max(1)
     }
 
-    /// Performs `on_commit` once all records below `end` are committed. If the partition has a single replica, the records are
-    /// committed immediately.
+    /// Performs `on_commit` once all records below `end` are committed. If the partition has a
+    /// single replica, the records are committed immediately.
     pub(super) fn delay_until_committed(
         &mut self,
         shard_id: TopicPartition,
@@ -188,14 +216,28 @@ impl GroupCoordinator {
         on_commit: OnCommit,
         ctx: &mut CoordinatorContext<'_, '_>,
     ) {
-        self.runtime.delay_until_committed(shard_id, end, on_commit, ctx.config.offsets_commit_timeout, ctx);
+        self.runtime.delay_until_committed(
+            shard_id,
+            end,
+            on_commit,
+            ctx.config.offsets_commit_timeout,
+            ctx,
+        );
         self.complete_committed_writes(shard_id, ctx);
     }
 
-    /// Completes the writes that have been committed. The broker must call this method whenever the high watermark of a
-    /// `__consumer_offsets` partition advances.
-    pub fn complete_committed_writes(&mut self, shard_id: TopicPartition, ctx: &mut CoordinatorContext<'_, '_>) {
-        let Some(high_watermark) = ctx.partitions.get(shard_id).map(crate::replica::Partition::high_watermark) else { return };
+    /// Completes the writes that have been committed. The broker must call this method whenever the
+    /// high watermark of a `__consumer_offsets` partition advances.
+    pub fn complete_committed_writes(
+        &mut self,
+        shard_id: TopicPartition,
+        ctx: &mut CoordinatorContext<'_, '_>,
+    ) {
+        let Some(high_watermark) =
+            ctx.partitions.get(shard_id).map(crate::replica::Partition::high_watermark)
+        else {
+            return;
+        };
         for write_id in self.runtime.committed_writes(shard_id, high_watermark) {
             // Completing one write may also complete later writes in this list.
             if let Some(write) = self.runtime.take_committed(write_id, ctx) {
@@ -207,33 +249,50 @@ impl GroupCoordinator {
         }
     }
 
-    /// Sends a response once the entire current log is committed, because the response may depend on writes from other requests. If
-    /// the log is already committed, the response is sent immediately.
+    /// Sends a response once the entire current log is committed, because the response may depend
+    /// on writes from other requests. If the log is already committed, the response is sent
+    /// immediately.
     pub(super) fn reply_when_committed(
         &mut self,
         shard_id: TopicPartition,
         reply: PendingReply,
         ctx: &mut CoordinatorContext<'_, '_>,
     ) {
-        let pending = ctx.partitions.get(shard_id).filter(|replica| replica.high_watermark() < replica.log().end_offset());
+        let pending = ctx
+            .partitions
+            .get(shard_id)
+            .filter(|replica| replica.high_watermark() < replica.log().end_offset());
         match pending.map(|replica| replica.log().end_offset()) {
-            Some(end) => self.delay_until_committed(shard_id, end, OnCommit::Reply { reply, other_writes: Vec::new() }, ctx),
+            Some(end) => self.delay_until_committed(
+                shard_id,
+                end,
+                OnCommit::Reply { reply, other_writes: Vec::new() },
+                ctx,
+            ),
             None => ctx.reply(reply.reply_to, reply.response),
         }
     }
 
-    /// Fails a request with COORDINATOR_NOT_AVAILABLE because its write was not committed within `offsets.commit.timeout.ms`.
-    pub(super) fn time_out_write(&mut self, write_id: u64, mut write: DelayedWrite, ctx: &mut CoordinatorContext<'_, '_>) {
+    /// Fails a request with COORDINATOR_NOT_AVAILABLE because its write was not committed within
+    /// `offsets.commit.timeout.ms`.
+    pub(super) fn time_out_write(
+        &mut self,
+        write_id: u64,
+        mut write: DelayedWrite,
+        ctx: &mut CoordinatorContext<'_, '_>,
+    ) {
         let code = ErrorCode::CoordinatorNotAvailable;
         if let OnCommit::Offsets { reply, .. } = &mut write.on_commit {
             if let Some(reply) = reply.take() {
                 ctx.resume(write.causal_context);
                 ctx.reply(reply.reply_to, reply.request.refused(code));
             }
-            // The records remain in the log, so the offsets still take effect if the records are committed later.
+            // The records remain in the log, so the offsets still take effect if the records are
+            // committed later.
             self.runtime.writes.insert(write_id, write);
         } else if matches!(write.on_commit, OnCommit::Transaction { .. }) {
-            // The marker remains in the log, and the transaction's offsets stay pending until the marker is committed.
+            // The marker remains in the log, and the transaction's offsets stay pending until the
+            // marker is committed.
             self.runtime.writes.insert(write_id, write);
         } else {
             self.fail_write(write, code, ctx);
@@ -242,9 +301,15 @@ impl GroupCoordinator {
 
     fn complete_write(&mut self, write: DelayedWrite, ctx: &mut CoordinatorContext<'_, '_>) {
         match write.on_commit {
-            // If the writes span several partitions, wait for each write to commit before responding.
+            // If the writes span several partitions, wait for each write to commit before
+            // responding.
             OnCommit::Reply { reply, mut other_writes } => match other_writes.pop() {
-                Some((shard_id, end)) => self.delay_until_committed(shard_id, end, OnCommit::Reply { reply, other_writes }, ctx),
+                Some((shard_id, end)) => self.delay_until_committed(
+                    shard_id,
+                    end,
+                    OnCommit::Reply { reply, other_writes },
+                    ctx,
+                ),
                 None => ctx.reply(reply.reply_to, reply.response),
             },
             OnCommit::Assignment { group, generation, replies } => {
@@ -254,7 +319,8 @@ impl GroupCoordinator {
                 self.assignment_written(write.partition, &group, generation, Ok(()), ctx);
             }
             OnCommit::Offsets { records, facts, reply } => {
-                // Apply the offsets before responding, so that a client's next OffsetFetch sees its own commit.
+                // Apply the offsets before responding, so that a client's next OffsetFetch sees its
+                // own commit.
                 for record in &records {
                     let shard = self.shard_mut(write.partition);
                     shard.apply_offset(record);
@@ -274,8 +340,14 @@ impl GroupCoordinator {
         }
     }
 
-    /// Rejects the requests that depend on a write, because the write has failed or the next leader may truncate it.
-    pub(super) fn fail_write(&mut self, write: DelayedWrite, code: ErrorCode, ctx: &mut CoordinatorContext<'_, '_>) {
+    /// Rejects the requests that depend on a write, because the write has failed or the next leader
+    /// may truncate it.
+    pub(super) fn fail_write(
+        &mut self,
+        write: DelayedWrite,
+        code: ErrorCode,
+        ctx: &mut CoordinatorContext<'_, '_>,
+    ) {
         ctx.resume(write.causal_context);
         match write.on_commit {
             OnCommit::Reply { reply, .. } => ctx.reply(reply.reply_to, reply.request.refused(code)),
@@ -292,7 +364,8 @@ impl GroupCoordinator {
             }
             // The next coordinator replays the marker if it is still in the log.
             OnCommit::Transaction { .. } => {}
-            // A later heartbeat repeats an initialization after `group.share.initialize.retry.interval.ms`.
+            // A later heartbeat repeats an initialization after
+            // `group.share.initialize.retry.interval.ms`.
             OnCommit::ShareTask(task) => {
                 if let Some(reply) = task.reply {
                     ctx.reply(reply.reply_to, reply.request.refused(code));
@@ -301,8 +374,9 @@ impl GroupCoordinator {
         }
     }
 
-    /// Loads the next chunk of a partition's log, and starts serving its groups once the whole log is replayed and committed. If
-    /// the log is unreadable, the broker returns NOT_COORDINATOR for those groups, like a Kafka coordinator in the FAILED state.
+    /// Loads the next chunk of a partition's log, and starts serving its groups once the whole log
+    /// is replayed and committed. If the log is unreadable, the broker returns NOT_COORDINATOR for
+    /// those groups, like a Kafka coordinator in the FAILED state.
     pub(super) fn load(&mut self, shard_id: TopicPartition, ctx: &mut CoordinatorContext<'_, '_>) {
         match self.runtime.load(shard_id, ctx) {
             LoadStatus::InProgress => return,
@@ -321,25 +395,38 @@ impl GroupCoordinator {
     fn emit_loaded_groups(&self, shard_id: TopicPartition, ctx: &mut CoordinatorContext<'_, '_>) {
         let Some(shard) = self.runtime.shards.get(&shard_id.partition) else { return };
         // The event describes exclusive ownership of partitions, which share groups do not have.
-        for (id, group) in shard.groups.iter().filter(|(_, group)| !matches!(group, Group::Share(_))) {
+        for (id, group) in
+            shard.groups.iter().filter(|(_, group)| !matches!(group, Group::Share(_)))
+        {
             let (kind, state, _) = group.status();
             let members = std::sync::Arc::new(group.assignment(ctx.topics));
             ctx.emit(GroupFact::GroupLoaded { group: id.clone(), kind, state, members });
         }
     }
 
-    /// Generates an ID for a new member. The ID includes the broker and its incarnation, so that it is unique across coordinators
-    /// and restarts.
+    /// Generates an ID for a new member. The ID includes the broker and its incarnation, so that it
+    /// is unique across coordinators and restarts.
     pub(super) fn generate_member_id(&mut self, client: &str, cx: &Context<'_>) -> MemberId {
         self.next_member += 1;
-        std::sync::Arc::new(format!("{client}-{}.{}.{}", cx.process(), cx.incarnation().0, self.next_member))
+        std::sync::Arc::new(format!(
+            "{client}-{}.{}.{}",
+            cx.process(),
+            cx.incarnation().0,
+            self.next_member
+        ))
     }
 }
 
 /// Converts a JoinGroup response into an error response, and returns any other response unchanged.
 fn to_join_error(response: Response, code: ErrorCode) -> Response {
     if let Response::JoinGroup(join) = response {
-        return JoinGroupResponse { error: Some(code), generation: -1, members: Vec::new(), ..join }.into();
+        return JoinGroupResponse {
+            error: Some(code),
+            generation: -1,
+            members: Vec::new(),
+            ..join
+        }
+        .into();
     }
     response
 }

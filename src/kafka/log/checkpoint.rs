@@ -1,14 +1,17 @@
 //! Checkpoint files, which store high watermarks, recovery points and leader epochs.
 //!
-//! A checkpoint is a small file that is replaced atomically. The broker writes the new content to a temporary file, flushes and
-//! renames that file, and then flushes the directory. The format is the same as in Kafka: one line with the version, one line with
-//! the number of entries, and one line per entry.
+//! A checkpoint is a small file that is replaced atomically. The broker writes the new content to a
+//! temporary file, flushes and renames that file, and then flushes the directory. The format is the
+//! same as in Kafka: one line with the version, one line with the number of entries, and one line
+//! per entry.
 //!
-//! Invariant: after a power failure, the file contains either the old content or the new content, never a mixture.
+//! Invariant: after a power failure, the file contains either the old content or the new content,
+//! never a mixture.
 //!
 //! Source: `CheckpointFile`, `OffsetCheckpointFile`, `LeaderEpochCheckpointFile`.
 //!
-//! Kafka differs: Kafka's checkpoints identify a topic by name, whereas these files use the numeric topic ID.
+//! Kafka differs: Kafka's checkpoints identify a topic by name, whereas these files use the numeric
+//! topic ID.
 
 use bytes::Bytes;
 
@@ -21,7 +24,8 @@ use tribunal_model::ids::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPar
 
 const VERSION: &str = "0";
 
-/// Replaces a checkpoint that stores one offset per partition. Returns an error if a [`Disk`] operation fails.
+/// Replaces a checkpoint that stores one offset per partition. Returns an error if a [`Disk`]
+/// operation fails.
 pub fn write(
     file: FilePath,
     entries: &[(TopicPartition, Offset)],
@@ -34,14 +38,20 @@ pub fn write(
     replace_lines(file, entries.iter().map(line), directory_sync, disk)
 }
 
-/// Reads a checkpoint that stores one offset per partition. Returns an empty list if the file does not exist.
+/// Reads a checkpoint that stores one offset per partition. Returns an empty list if the file does
+/// not exist.
 ///
-/// Returns [`StorageError::Corrupt`] if the file is malformed, or another error if [`Disk::read`] fails.
-pub fn read(file: FilePath, disk: &mut dyn Disk) -> Result<Vec<(TopicPartition, Offset)>, StorageError> {
+/// Returns [`StorageError::Corrupt`] if the file is malformed, or another error if [`Disk::read`]
+/// fails.
+pub fn read(
+    file: FilePath,
+    disk: &mut dyn Disk,
+) -> Result<Vec<(TopicPartition, Offset)>, StorageError> {
     content(file, disk)?.map_or_else(|| Ok(Vec::new()), |bytes| parse(&bytes))
 }
 
-/// Decodes a checkpoint that stores one offset per partition. Returns [`StorageError::Corrupt`] if the content is malformed.
+/// Decodes a checkpoint that stores one offset per partition. Returns [`StorageError::Corrupt`] if
+/// the content is malformed.
 pub fn parse(bytes: &[u8]) -> Result<Vec<(TopicPartition, Offset)>, StorageError> {
     let entry = |[topic, partition, offset]: [u64; 3]| {
         let (topic, partition) = (u32::try_from(topic).ok()?, u32::try_from(partition).ok()?);
@@ -57,20 +67,31 @@ pub(super) fn write_epochs(
     directory_sync: Switch,
     disk: &mut dyn Disk,
 ) -> Result<(), StorageError> {
-    replace_lines(file, epochs.iter().map(|entry| format!("{} {}", entry.epoch.0, entry.start.0)), directory_sync, disk)
+    replace_lines(
+        file,
+        epochs.iter().map(|entry| format!("{} {}", entry.epoch.0, entry.start.0)),
+        directory_sync,
+        disk,
+    )
 }
 
 /// Reads a log's leader epoch checkpoint. Returns an empty list if the file does not exist.
 ///
-/// Returns [`StorageError::Corrupt`] if the file is malformed, or another error if [`Disk::read`] fails.
-pub(super) fn read_epochs(file: FilePath, disk: &mut dyn Disk) -> Result<Vec<EpochEntry>, StorageError> {
+/// Returns [`StorageError::Corrupt`] if the file is malformed, or another error if [`Disk::read`]
+/// fails.
+pub(super) fn read_epochs(
+    file: FilePath,
+    disk: &mut dyn Disk,
+) -> Result<Vec<EpochEntry>, StorageError> {
     content(file, disk)?.map_or_else(|| Ok(Vec::new()), |bytes| parse_epochs(&bytes))
 }
 
-/// Decodes a leader epoch checkpoint. Returns [`StorageError::Corrupt`] if the content is malformed.
+/// Decodes a leader epoch checkpoint. Returns [`StorageError::Corrupt`] if the content is
+/// malformed.
 pub(super) fn parse_epochs(bytes: &[u8]) -> Result<Vec<EpochEntry>, StorageError> {
-    let entry =
-        |[epoch, start]: [u64; 2]| Some(EpochEntry { epoch: LeaderEpoch(u32::try_from(epoch).ok()?), start: Offset(start) });
+    let entry = |[epoch, start]: [u64; 2]| {
+        Some(EpochEntry { epoch: LeaderEpoch(u32::try_from(epoch).ok()?), start: Offset(start) })
+    };
     entries(bytes, entry)
 }
 
@@ -88,15 +109,21 @@ fn replace_lines(
     replace(file, Bytes::from(text), directory_sync, disk)
 }
 
-/// Replaces a small file atomically. Once this function returns, the new content survives a power failure, unless the `folder-sync`
-/// variant has disabled directory flushes.
+/// Replaces a small file atomically. Once this function returns, the new content survives a power
+/// failure, unless the `folder-sync` variant has disabled directory flushes.
 ///
 /// Returns an error if a [`Disk`] operation fails.
-pub fn replace(file: FilePath, content: Bytes, directory_sync: Switch, disk: &mut dyn Disk) -> Result<(), StorageError> {
+pub fn replace(
+    file: FilePath,
+    content: Bytes,
+    directory_sync: Switch,
+    disk: &mut dyn Disk,
+) -> Result<(), StorageError> {
     let temporary = file.temporary();
     disk.delete(temporary)?; // An interrupted attempt may have left this file behind.
     disk.append(temporary, content)?;
-    // Flush before renaming. Otherwise a power failure could leave a partially written file under the final name.
+    // Flush before renaming. Otherwise a power failure could leave a partially written file under
+    // the final name.
     disk.sync(temporary)?;
     disk.rename(temporary, file)?;
     if directory_sync.is_on() { disk.sync_folder(file.folder) } else { Ok(()) }
@@ -109,16 +136,24 @@ fn content(file: FilePath, disk: &mut dyn Disk) -> Result<Option<Bytes>, Storage
     }
 }
 
-fn entries<const N: usize, T>(bytes: &[u8], entry: impl Fn([u64; N]) -> Option<T>) -> Result<Vec<T>, StorageError> {
+fn entries<const N: usize, T>(
+    bytes: &[u8],
+    entry: impl Fn([u64; N]) -> Option<T>,
+) -> Result<Vec<T>, StorageError> {
     let text = std::str::from_utf8(bytes).map_err(|_| corrupt("the file is not valid UTF-8"))?;
     let mut lines = text.lines();
     if lines.next() != Some(VERSION) {
         return Err(corrupt("the version is not supported"));
     }
-    let count: usize = lines.next().and_then(|line| line.parse().ok()).ok_or_else(|| corrupt("the entry count is missing"))?;
+    let count: usize = lines
+        .next()
+        .and_then(|line| line.parse().ok())
+        .ok_or_else(|| corrupt("the entry count is missing"))?;
     let found: Option<Vec<T>> = lines.map(|line| numbers(line).and_then(&entry)).collect();
     // A truncated file has fewer entries than the count on its second line.
-    found.filter(|found| found.len() == count).ok_or_else(|| corrupt("an entry is malformed or missing"))
+    found
+        .filter(|found| found.len() == count)
+        .ok_or_else(|| corrupt("an entry is malformed or missing"))
 }
 
 fn numbers<const N: usize>(line: &str) -> Option<[u64; N]> {

@@ -1,7 +1,7 @@
 //! Decodes the files on a disk for `tribunal dump`.
 //!
-//! Invariant: this module never modifies the disk and does not assume that any file is valid. Bytes that cannot be decoded are
-//! reported together with their size.
+//! Invariant: this module never modifies the disk and does not assume that any file is valid. Bytes
+//! that cannot be decoded are reported together with their size.
 //!
 //! Source: Kafka's `DumpLogSegments`.
 
@@ -28,7 +28,8 @@ pub struct LogDump {
     pub segments: Vec<SegmentDump>,
     /// The leader epoch checkpoint, or `None` if the file does not exist.
     pub epochs: Option<Result<Vec<EpochEntry>, StorageError>>,
-    /// The recovery point that the checkpoint file stores for this log. All records below this offset have been flushed.
+    /// The recovery point that the checkpoint file stores for this log. All records below this
+    /// offset have been flushed.
     pub recovery_point: Option<Offset>,
     /// The high watermark that the checkpoint file stores for this log.
     pub high_watermark: Option<Offset>,
@@ -70,7 +71,8 @@ pub struct BatchDump {
     /// The byte position of the batch in the file.
     pub position: u64,
     pub header: BatchHeader,
-    /// The corruption that was detected, such as an invalid checksum, or `None` if the batch is valid.
+    /// The corruption that was detected, such as an invalid checksum, or `None` if the batch is
+    /// valid.
     pub damage: Option<StorageError>,
     /// Whether the entire batch has been flushed.
     pub is_durable: bool,
@@ -89,7 +91,8 @@ pub struct TrailingBytesDump {
     pub why: StorageError,
 }
 
-/// An offset index entry, which maps the last offset of a batch (`offset`) to the start of that batch in the file (`position`).
+/// An offset index entry, which maps the last offset of a batch (`offset`) to the start of that
+/// batch in the file (`position`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OffsetEntryDump {
     pub offset: Offset,
@@ -112,8 +115,8 @@ pub struct DirectoryDump {
     pub files: Vec<FileDump>,
     /// The recovery point checkpoint, or `None` if the file does not exist.
     pub recovery_points: Option<Checkpoint>,
-    /// The high watermark checkpoint. On a controller, this file instead stores the metadata offset up to which trace events have
-    /// been emitted.
+    /// The high watermark checkpoint. On a controller, this file instead stores the metadata offset
+    /// up to which trace events have been emitted.
     pub high_watermarks: Option<Checkpoint>,
     /// The log start offset checkpoint.
     pub log_starts: Option<Checkpoint>,
@@ -132,7 +135,8 @@ pub type Checkpoint = Result<Vec<(TopicPartition, Offset)>, StorageError>;
 /// Returns the non-empty log directories in sorted order.
 #[must_use]
 pub fn directories(disk: &dyn DiskView) -> Vec<LogDirectory> {
-    let mut found: Vec<LogDirectory> = disk.folders().into_iter().map(DirectoryPath::directory).collect();
+    let mut found: Vec<LogDirectory> =
+        disk.folders().into_iter().map(DirectoryPath::directory).collect();
     found.stable_sort();
     found.dedup();
     found
@@ -163,10 +167,16 @@ pub fn dump_directory(directory: LogDirectory, disk: &dyn DiskView) -> Directory
 /// Decodes the log of a partition, or returns `None` if no log directory contains that log.
 #[must_use]
 pub fn dump_log(partition: TopicPartition, disk: &dyn DiskView) -> Option<LogDump> {
-    let dir = disk.folders().into_iter().find(|dir| matches!(dir, DirectoryPath::Log(_, other) if *other == partition))?;
+    let dir = disk
+        .folders()
+        .into_iter()
+        .find(|dir| matches!(dir, DirectoryPath::Log(_, other) if *other == partition))?;
     let directory_dump = dump_directory(dir.directory(), disk);
     let entry = |checkpoint: Option<Checkpoint>| {
-        checkpoint?.ok()?.into_iter().find_map(|(other, offset)| (other == partition).then_some(offset))
+        checkpoint?
+            .ok()?
+            .into_iter()
+            .find_map(|(other, offset)| (other == partition).then_some(offset))
     };
     let names = disk.files(dir);
     let epochs = disk.content(dir.file(FileName::LeaderEpochCheckpoint));
@@ -188,7 +198,12 @@ fn dump_files(dir: DirectoryPath, disk: &dyn DiskView) -> Vec<FileDump> {
 
 fn dump_file(path: FilePath, disk: &dyn DiskView) -> FileDump {
     let bytes = disk.content(path).map_or(0, |content| content.len() as u64);
-    FileDump { path, bytes, not_durable: disk.not_durable(path), is_entry_durable: disk.is_entry_durable(path) }
+    FileDump {
+        path,
+        bytes,
+        not_durable: disk.not_durable(path),
+        is_entry_durable: disk.is_entry_durable(path),
+    }
 }
 
 /// Decodes the segment with the given file name, or returns `None` if the file is not a segment.
@@ -206,22 +221,34 @@ fn dump_segment(dir: DirectoryPath, name: FileName, disk: &dyn DiskView) -> Opti
                 position = end;
             }
             Err(error) => {
-                trailing =
-                    Some(TrailingBytesDump { position: position as u64, bytes: (content.len() - position) as u64, why: error });
+                trailing = Some(TrailingBytesDump {
+                    position: position as u64,
+                    bytes: (content.len() - position) as u64,
+                    why: error,
+                });
                 break;
             }
         }
     }
-    let offset_index = disk.content(dir.file(FileName::OffsetIndex(base))).map(|bytes| offset_entries(base, &bytes));
-    let time_index = disk.content(dir.file(FileName::TimeIndex(base))).map(|bytes| time_entries(base, &bytes));
+    let offset_index = disk
+        .content(dir.file(FileName::OffsetIndex(base)))
+        .map(|bytes| offset_entries(base, &bytes));
+    let time_index =
+        disk.content(dir.file(FileName::TimeIndex(base))).map(|bytes| time_entries(base, &bytes));
     Some(SegmentDump { base, file, batches, rest: trailing, offset_index, time_index })
 }
 
-/// Decodes the batch at `position` and returns it with its end position. Returns an error if no complete batch starts there.
-fn dump_batch(content: &Bytes, position: usize, not_durable: &[Range<u64>]) -> Result<(BatchDump, usize), StorageError> {
+/// Decodes the batch at `position` and returns it with its end position. Returns an error if no
+/// complete batch starts there.
+fn dump_batch(
+    content: &Bytes,
+    position: usize,
+    not_durable: &[Range<u64>],
+) -> Result<(BatchDump, usize), StorageError> {
     let header = BatchHeader::parse(content.get(position..).unwrap_or_default())?;
     let size = usize::try_from(header.size).map_err(|_| StorageError::Truncated("batch"))?;
-    let end = position.checked_add(size.max(HEADER_BYTES)).ok_or(StorageError::Truncated("batch"))?;
+    let end =
+        position.checked_add(size.max(HEADER_BYTES)).ok_or(StorageError::Truncated("batch"))?;
     if end > content.len() {
         return Err(StorageError::Truncated("batch"));
     }
@@ -229,8 +256,12 @@ fn dump_batch(content: &Bytes, position: usize, not_durable: &[Range<u64>]) -> R
         Ok(batch) => (batch.records, None),
         Err(corruption) => (Vec::new(), Some(corruption)),
     };
-    let is_durable = !not_durable.iter().any(|range| range.start < end as u64 && range.end > position as u64);
-    Ok((BatchDump { position: position as u64, header, damage: corruption, is_durable, records }, end))
+    let is_durable =
+        !not_durable.iter().any(|range| range.start < end as u64 && range.end > position as u64);
+    Ok((
+        BatchDump { position: position as u64, header, damage: corruption, is_durable, records },
+        end,
+    ))
 }
 
 fn offset_entries(base: Offset, bytes: &[u8]) -> Vec<OffsetEntryDump> {

@@ -1,8 +1,9 @@
 //! The leader epoch cache, which stores the start offset of each leader epoch in a log.
 //!
-//! Every leader of a partition has a new epoch number, which it writes into each batch that it appends. To find where two logs
-//! diverge, a follower sends its latest epoch to the leader. The leader responds with the end offset of that epoch in its own log
-//! (KIP-101, KIP-279). The log writes each cache update to disk before applying the update in memory.
+//! Every leader of a partition has a new epoch number, which it writes into each batch that it
+//! appends. To find where two logs diverge, a follower sends its latest epoch to the leader. The
+//! leader responds with the end offset of that epoch in its own log (KIP-101, KIP-279). The log
+//! writes each cache update to disk before applying the update in memory.
 //!
 //! Invariant: epochs and start offsets are strictly increasing.
 //!
@@ -14,23 +15,31 @@ use tribunal_model::ids::{LeaderEpoch, Offset};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EpochEntry {
     pub epoch: LeaderEpoch,
-    /// The offset of the epoch's first record, or the log end offset at the time that the epoch's leader was elected.
+    /// The offset of the epoch's first record, or the log end offset at the time that the epoch's
+    /// leader was elected.
     pub start: Offset,
 }
 
 /// The signature of [`end_offset_for`].
-pub type EndOffsetFor = fn(epochs: &[EpochEntry], epoch: LeaderEpoch, log_end: Offset) -> Option<(LeaderEpoch, Offset)>;
+pub type EndOffsetFor =
+    fn(epochs: &[EpochEntry], epoch: LeaderEpoch, log_end: Offset) -> Option<(LeaderEpoch, Offset)>;
 
-/// Returns the largest epoch in `epochs` that is less than or equal to `epoch`, together with the offset at which that epoch ends.
+/// Returns the largest epoch in `epochs` that is less than or equal to `epoch`, together with the
+/// offset at which that epoch ends.
 ///
-/// `epochs` lists the leader epochs of a log, oldest first, and `log_end` is the log end offset (exclusive).
+/// `epochs` lists the leader epochs of a log, oldest first, and `log_end` is the log end offset
+/// (exclusive).
 ///
-/// Returns `None` if `epoch` is newer than every epoch in the log. If `epoch` is older than every epoch in the log, returns `epoch`
-/// itself and the start offset of the oldest epoch.
+/// Returns `None` if `epoch` is newer than every epoch in the log. If `epoch` is older than every
+/// epoch in the log, returns `epoch` itself and the start offset of the oldest epoch.
 ///
 /// Source: KIP-279; `LeaderEpochFileCache.endOffsetFor`.
 #[must_use]
-pub fn end_offset_for(epochs: &[EpochEntry], epoch: LeaderEpoch, log_end: Offset) -> Option<(LeaderEpoch, Offset)> {
+pub fn end_offset_for(
+    epochs: &[EpochEntry],
+    epoch: LeaderEpoch,
+    log_end: Offset,
+) -> Option<(LeaderEpoch, Offset)> {
     let latest = epochs.last()?.epoch;
     if epoch > latest {
         return None;
@@ -79,15 +88,16 @@ impl EpochCache {
 
     /// Sets the start offset of `epoch`. Returns the epoch's entry if the cache changed.
     ///
-    /// Removes any conflicting entries that have a newer epoch or a later start offset, because the leaders of those epochs
-    /// appended nothing to this log.
+    /// Removes any conflicting entries that have a newer epoch or a later start offset, because the
+    /// leaders of those epochs appended nothing to this log.
     ///
-    /// Kafka differs: if the epoch already has an entry with an earlier start offset, this cache keeps that entry. Kafka replaces
-    /// the entry and loses the original start offset.
+    /// Kafka differs: if the epoch already has an entry with an earlier start offset, this cache
+    /// keeps that entry. Kafka replaces the entry and loses the original start offset.
     pub(super) fn assign(&mut self, epoch: LeaderEpoch, start: Offset) -> Option<EpochEntry> {
         let before = self.entries.len();
-        let contradicts =
-            |last: &EpochEntry| last.epoch > epoch || last.start > start || (last.start == start && last.epoch < epoch);
+        let contradicts = |last: &EpochEntry| {
+            last.epoch > epoch || last.start > start || (last.start == start && last.epoch < epoch)
+        };
         while self.entries.pop_if(|last| contradicts(last)).is_some() {}
         let is_new = self.latest() != Some(epoch);
         if is_new {
@@ -97,8 +107,8 @@ impl EpochCache {
         self.entries.last().filter(|_| has_changed).copied()
     }
 
-    /// Removes the epochs that end at or before the offset `start`. If `start` falls within an epoch, that epoch's start offset is
-    /// advanced to `start`. Returns whether the cache changed.
+    /// Removes the epochs that end at or before the offset `start`. If `start` falls within an
+    /// epoch, that epoch's start offset is advanced to `start`. Returns whether the cache changed.
     pub(super) fn truncate_from_start(&mut self, start: Offset) -> bool {
         let below = self.entries.partition_point(|entry| entry.start < start);
         let Some(last_below) = below.checked_sub(1) else { return false };
@@ -132,7 +142,8 @@ mod tests {
     }
 
     fn epoch(cache: &EpochCache, epoch: u32) -> Option<(u32, u64)> {
-        end_offset_for(cache.entries(), LeaderEpoch(epoch), Offset(20)).map(|(epoch, end)| (epoch.0, end.0))
+        end_offset_for(cache.entries(), LeaderEpoch(epoch), Offset(20))
+            .map(|(epoch, end)| (epoch.0, end.0))
     }
 
     #[test]
@@ -140,8 +151,16 @@ mod tests {
         let cache = cache(&[(2, 5), (4, 9), (7, 12)]);
         assert_eq!(epoch(&cache, 7), Some((7, 20)), "the latest ends with the log");
         assert_eq!(epoch(&cache, 4), Some((4, 12)));
-        assert_eq!(epoch(&cache, 3), Some((2, 9)), "an epoch this log never saw: the largest below it");
-        assert_eq!(epoch(&cache, 1), Some((1, 5)), "older than all: it ended before the oldest began");
+        assert_eq!(
+            epoch(&cache, 3),
+            Some((2, 9)),
+            "an epoch this log never saw: the largest below it"
+        );
+        assert_eq!(
+            epoch(&cache, 1),
+            Some((1, 5)),
+            "older than all: it ended before the oldest began"
+        );
         assert_eq!(epoch(&cache, 8), None, "newer than all");
         assert_eq!(epoch(&EpochCache::default(), 0), None);
     }
@@ -151,7 +170,10 @@ mod tests {
         let cache = cache(&[(1, 0), (2, 6), (3, 6)]);
         assert_eq!(
             cache.entries(),
-            [(1, 0), (3, 6)].map(|(epoch, start)| EpochEntry { epoch: LeaderEpoch(epoch), start: Offset(start) })
+            [(1, 0), (3, 6)].map(|(epoch, start)| EpochEntry {
+                epoch: LeaderEpoch(epoch),
+                start: Offset(start)
+            })
         );
     }
 
@@ -169,11 +191,19 @@ mod tests {
         assert!(!cache.truncate_from_start(Offset(0)));
         assert!(cache.truncate_from_start(Offset(7)));
         assert_eq!(epoch(&cache, 2), Some((2, 8)));
-        assert_eq!(epoch(&cache, 1), Some((1, 7)), "older than all: it ended before the oldest began");
+        assert_eq!(
+            epoch(&cache, 1),
+            Some((1, 7)),
+            "older than all: it ended before the oldest began"
+        );
         assert!(cache.truncate_from_start(Offset(8)));
         assert_eq!(cache.entries(), [EpochEntry { epoch: LeaderEpoch(3), start: Offset(8) }]);
         assert!(cache.truncate_from_start(Offset(20)));
-        assert_eq!(cache.latest(), Some(LeaderEpoch(3)), "the newest epoch stays, at the log's start");
+        assert_eq!(
+            cache.latest(),
+            Some(LeaderEpoch(3)),
+            "the newest epoch stays, at the log's start"
+        );
     }
 
     #[test]

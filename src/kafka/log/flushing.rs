@@ -1,11 +1,13 @@
 //! Flushes a log to disk.
 //!
-//! A flush makes the segment data durable, along with the directory entries of the segment files and of the partition directory.
-//! Soon after a segment is rolled, the server that owns the log flushes that segment with [`PartitionLog::flush_closed`]. Kafka
-//! uses a background thread for this flush.
+//! A flush makes the segment data durable, along with the directory entries of the segment files
+//! and of the partition directory. Soon after a segment is rolled, the server that owns the log
+//! flushes that segment with [`PartitionLog::flush_closed`]. Kafka uses a background thread for
+//! this flush.
 //!
-//! Invariant: every record below the flushed offset (Kafka's recovery point) survives a power failure, provided that the disk
-//! honors sync requests. The flushed offset advances only after the syncs have completed.
+//! Invariant: every record below the flushed offset (Kafka's recovery point) survives a power
+//! failure, provided that the disk honors sync requests. The flushed offset advances only after the
+//! syncs have completed.
 //!
 //! Source: `UnifiedLog.flush`, `LocalLog.flush`; KAFKA-3968 (directories).
 
@@ -17,7 +19,8 @@ use tribunal_model::ids::Offset;
 use tribunal_model::time::{Duration, Instant};
 
 impl PartitionLog {
-    /// Flushes the whole log. Returns an error if [`Disk::sync`](tribunal_model::context::Disk::sync) fails.
+    /// Flushes the whole log. Returns an error if
+    /// [`Disk::sync`](tribunal_model::context::Disk::sync) fails.
     pub fn flush(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         self.flush_to(self.end_offset(), cx)
     }
@@ -26,11 +29,13 @@ impl PartitionLog {
     #[must_use]
     pub fn is_flush_due(&self, now: Instant) -> bool {
         let interval = self.config.flush_interval;
-        interval != Duration::MAX && self.flushed < self.end_offset() && now.since(self.flushed_at) >= interval
+        interval != Duration::MAX
+            && self.flushed < self.end_offset()
+            && now.since(self.flushed_at) >= interval
     }
 
-    /// Flushes the closed segments, which Kafka does in the background after rolling a segment. Returns an error if
-    /// [`Disk::sync`](tribunal_model::context::Disk::sync) fails.
+    /// Flushes the closed segments, which Kafka does in the background after rolling a segment.
+    /// Returns an error if [`Disk::sync`](tribunal_model::context::Disk::sync) fails.
     pub fn flush_closed(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         self.flush_to(self.active.base(), cx)
     }
@@ -41,15 +46,16 @@ impl PartitionLog {
         self.flushed < self.active.base()
     }
 
-    /// Flushes the log up to `to`, which must be the log end offset or the base offset of a segment. All flushes go through this
-    /// method.
+    /// Flushes the log up to `to`, which must be the log end offset or the base offset of a
+    /// segment. All flushes go through this method.
     fn flush_to(&mut self, to: Offset, cx: &mut Context<'_>) -> Result<(), StorageError> {
         if to <= self.flushed && !self.is_directory_unsynced && !self.is_directory_new {
             return Ok(());
         }
         self.check_fence()?;
-        // After a failed flush, the operating system may have discarded the unwritten data. A retry could then succeed even though
-        // the data never reached the disk. Fence the log instead of retrying.
+        // After a failed flush, the operating system may have discarded the unwritten data. A retry
+        // could then succeed even though the data never reached the disk. Fence the log instead of
+        // retrying.
         let synced = self.sync_to(to, cx);
         self.fence_on_error(synced, cx)?;
         if to > self.flushed {
@@ -64,7 +70,8 @@ impl PartitionLog {
         for segment in self.segments_from(self.flushed).filter(|segment| segment.base() < to) {
             segment.sync(segment.base() < self.active.base(), cx)?;
         }
-        // A flushed file is still lost in a power failure if its directory entry has not been flushed (KAFKA-3968).
+        // A flushed file is still lost in a power failure if its directory entry has not been
+        // flushed (KAFKA-3968).
         if self.is_directory_unsynced {
             self.location.sync_partition_dir(cx)?;
             self.is_directory_unsynced = false;

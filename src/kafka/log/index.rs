@@ -1,22 +1,26 @@
-//! The two sparse indexes of a segment. The offset index maps offsets to file positions, and the time index maps timestamps to
-//! offsets.
+//! The two sparse indexes of a segment. The offset index maps offsets to file positions, and the
+//! time index maps timestamps to offsets.
 //!
-//! The indexes stay small because an entry is added only after another `index.interval.bytes` bytes have been written. A lookup
-//! finds the last entry at or before the target and scans the batches from there.
+//! The indexes stay small because an entry is added only after another `index.interval.bytes` bytes
+//! have been written. A lookup finds the last entry at or before the target and scans the batches
+//! from there.
 //!
-//! Invariant: the keys of an index are strictly increasing. The index file and the in-memory index contain the same entries, and
-//! both can be rebuilt from the segment's batches.
+//! Invariant: the keys of an index are strictly increasing. The index file and the in-memory index
+//! contain the same entries, and both can be rebuilt from the segment's batches.
 //!
 //! Source: `OffsetIndex`, `TimeIndex`.
 //!
-//! Kafka differs: Kafka reads its indexes from memory-mapped files, whereas this implementation also keeps the entries in memory.
+//! Kafka differs: Kafka reads its indexes from memory-mapped files, whereas this implementation
+//! also keeps the entries in memory.
 
 use tribunal_model::ids::Offset;
 use tribunal_model::time::Timestamp;
 
-/// The size of an offset index entry on disk: a 4-byte offset relative to the segment's base offset, and a 4-byte position.
+/// The size of an offset index entry on disk: a 4-byte offset relative to the segment's base
+/// offset, and a 4-byte position.
 pub(super) const OFFSET_ENTRY_BYTES: u64 = 8;
-/// The size of a time index entry on disk: an 8-byte timestamp, and a 4-byte offset relative to the segment's base offset.
+/// The size of a time index entry on disk: an 8-byte timestamp, and a 4-byte offset relative to the
+/// segment's base offset.
 pub(super) const TIME_ENTRY_BYTES: u64 = 12;
 
 /// An offset index entry, which maps a batch's last offset to its file position.
@@ -64,12 +68,16 @@ impl OffsetIndex {
 
     /// Adds an entry and returns the bytes to append to the index file.
     pub(super) fn push(&mut self, base: Offset, entry: OffsetEntry) -> [u8; 8] {
-        assert!(self.entries.last().is_none_or(|last| last.offset < entry.offset), "index offsets must be increasing");
+        assert!(
+            self.entries.last().is_none_or(|last| last.offset < entry.offset),
+            "index offsets must be increasing"
+        );
         self.entries.push(entry);
         offset_bytes(base, entry)
     }
 
-    /// Removes the entries at or after offset `to`. Returns the new length of the file if any entry was removed.
+    /// Removes the entries at or after offset `to`. Returns the new length of the file if any entry
+    /// was removed.
     pub(super) fn truncate_to(&mut self, to: Offset) -> Option<u64> {
         let keep = self.entries.partition_point(|entry| entry.offset < to);
         let is_truncated = keep < self.entries.len();
@@ -100,14 +108,17 @@ impl TimeIndex {
         self.entries.get(after.checked_sub(1)?).copied()
     }
 
-    /// Returns whether the index is full. One slot is reserved for the entry that is added when the segment is closed.
+    /// Returns whether the index is full. One slot is reserved for the entry that is added when the
+    /// segment is closed.
     pub(super) fn is_full(&self, limit_bytes: u64) -> bool {
         (count(&self.entries) + 2) * TIME_ENTRY_BYTES > limit_bytes
     }
 
-    /// Adds an entry if its timestamp is later than that of the last entry, and returns the bytes to append to the index file.
+    /// Adds an entry if its timestamp is later than that of the last entry, and returns the bytes
+    /// to append to the index file.
     pub(super) fn push_if_later(&mut self, base: Offset, entry: TimeEntry) -> Option<[u8; 12]> {
-        // Timestamps can decrease within a log, so a lookup needs the running maximum to decide which records to skip.
+        // Timestamps can decrease within a log, so a lookup needs the running maximum to decide
+        // which records to skip.
         if self.entries.last().is_some_and(|last| last.timestamp >= entry.timestamp) {
             return None;
         }
@@ -115,7 +126,8 @@ impl TimeIndex {
         Some(time_bytes(base, entry))
     }
 
-    /// Removes the entries at or after offset `to`. Returns the new length of the file if any entry was removed.
+    /// Removes the entries at or after offset `to`. Returns the new length of the file if any entry
+    /// was removed.
     pub(super) fn truncate_to(&mut self, to: Offset) -> Option<u64> {
         let keep = self.entries.partition_point(|entry| entry.offset < to);
         let is_truncated = keep < self.entries.len();
@@ -150,7 +162,8 @@ fn time_bytes(base: Offset, entry: TimeEntry) -> [u8; 12] {
 }
 
 fn relative(base: Offset, offset: Offset) -> u32 {
-    u32::try_from(offset.since(base)).expect("a segment is rolled before a relative offset exceeds 32 bits")
+    u32::try_from(offset.since(base))
+        .expect("a segment is rolled before a relative offset exceeds 32 bits")
 }
 
 fn count<T>(entries: &[T]) -> u64 {

@@ -1,8 +1,9 @@
 //! Locates a log's partition directory and controls whether directories are flushed.
 //!
-//! A file's data and its directory entry are flushed separately. After a power failure, a flushed segment can be missing if its
-//! partition directory was not flushed. Likewise, a partition directory can be missing if the log directory was not flushed. Kafka
-//! has flushed directories since KAFKA-3968, and the `folder-sync` variant can disable these flushes.
+//! A file's data and its directory entry are flushed separately. After a power failure, a flushed
+//! segment can be missing if its partition directory was not flushed. Likewise, a partition
+//! directory can be missing if the log directory was not flushed. Kafka has flushed directories
+//! since KAFKA-3968, and the `folder-sync` variant can disable these flushes.
 
 use tribunal_model::config::Switch;
 use tribunal_model::context::Disk;
@@ -36,14 +37,19 @@ impl LogLocation {
         self.partition_dir().file(name)
     }
 
-    /// Flushes the partition directory, which makes its file names durable. Returns an error if [`Disk::sync_folder`] fails.
+    /// Flushes the partition directory, which makes its file names durable. Returns an error if
+    /// [`Disk::sync_folder`] fails.
     pub(super) fn sync_partition_dir(&self, disk: &mut dyn Disk) -> Result<(), StorageError> {
         if self.folder_sync.is_on() { disk.sync_folder(self.partition_dir()) } else { Ok(()) }
     }
 
-    /// Flushes the log directory, which makes the name of the partition directory durable. Returns an error if
-    /// [`Disk::sync_folder`] fails.
+    /// Flushes the log directory, which makes the name of the partition directory durable. Returns
+    /// an error if [`Disk::sync_folder`] fails.
     pub(super) fn sync_log_dir(&self, disk: &mut dyn Disk) -> Result<(), StorageError> {
-        if self.folder_sync.is_on() { disk.sync_folder(DirectoryPath::Root(self.directory)) } else { Ok(()) }
+        if self.folder_sync.is_on() {
+            disk.sync_folder(DirectoryPath::Root(self.directory))
+        } else {
+            Ok(())
+        }
     }
 }

@@ -1,27 +1,33 @@
 //! The on-disk log of one partition replica.
 //!
-//! A log is a sequence of record batches, in which every record has a unique, increasing offset. The leader validates each batch
-//! from a producer, assigns offsets, writes its leader epoch into the batch and appends it. A follower appends the batches that it
-//! fetches without changing them. If a follower's log has diverged from the leader's log, the follower uses the leader epoch cache
+//! A log is a sequence of record batches, in which every record has a unique, increasing offset.
+//! The leader validates each batch from a producer, assigns offsets, writes its leader epoch into
+//! the batch and appends it. A follower appends the batches that it fetches without changing them.
+//! If a follower's log has diverged from the leader's log, the follower uses the leader epoch cache
 //! to find the divergence point and truncates its log there.
 //!
-//! The batches are stored in segment files, each named after its base offset. Only the last segment, called the active segment,
-//! accepts appends. When the active segment becomes too large or too old, the log rolls: it closes that segment and creates a new
-//! one. Each segment has two sparse indexes, for lookups by offset and by timestamp. Retention deletes whole segments from the
-//! start of the log, and compaction removes records that a later record with the same key has superseded.
+//! The batches are stored in segment files, each named after its base offset. Only the last
+//! segment, called the active segment, accepts appends. When the active segment becomes too large
+//! or too old, the log rolls: it closes that segment and creates a new one. Each segment has two
+//! sparse indexes, for lookups by offset and by timestamp. Retention deletes whole segments from
+//! the start of the log, and compaction removes records that a later record with the same key has
+//! superseded.
 //!
-//! An append does not flush data to disk, so a power failure can lose the end of a log. The recovery point is the offset below
-//! which all data has been flushed. After an unclean shutdown, the broker verifies the segments from the recovery point onward and
-//! truncates the log at the first invalid batch.
+//! An append does not flush data to disk, so a power failure can lose the end of a log. The
+//! recovery point is the offset below which all data has been flushed. After an unclean shutdown,
+//! the broker verifies the segments from the recovery point onward and truncates the log at the
+//! first invalid batch.
 //!
-//! The log also tracks the recent batches and the open transaction of each producer. The leader uses this producer state to detect
-//! duplicates and to compute the last stable offset. The metadata log in the `raft` module uses the same implementation.
+//! The log also tracks the recent batches and the open transaction of each producer. The leader
+//! uses this producer state to detect duplicates and to compute the last stable offset. The
+//! metadata log in the `raft` module uses the same implementation.
 //!
-//! Invariant: the disk contains exactly the bytes that were appended. The in-memory state consists only of batch positions and
-//! other metadata that can be rebuilt from the files. There are no gaps between segments, but offsets may be missing within a
-//! segment.
+//! Invariant: the disk contains exactly the bytes that were appended. The in-memory state consists
+//! only of batch positions and other metadata that can be rebuilt from the files. There are no gaps
+//! between segments, but offsets may be missing within a segment.
 //!
-//! Not modeled: the transaction index, because its content can be derived from the transaction markers.
+//! Not modeled: the transaction index, because its content can be derived from the transaction
+//! markers.
 //!
 //! | file | content |
 //! |---|---|
@@ -43,9 +49,9 @@
 //! | [`checkpoint`] | small files that are replaced atomically |
 //! | [`dump`] | decoding the files on a disk for display |
 //!
-//! Tests: golden scripts in `tests/machines/golden/log`, `tests/machines/golden/recovery`, `tests/machines/golden/retention`;
-//! property tests in `tests/machines/properties/log.rs`, `tests/machines/properties/recovery.rs`,
-//! `tests/machines/properties/checkpoint.rs`.
+//! Tests: golden scripts in `tests/machines/golden/log`, `tests/machines/golden/recovery`,
+//! `tests/machines/golden/retention`; property tests in `tests/machines/properties/log.rs`,
+//! `tests/machines/properties/recovery.rs`, `tests/machines/properties/checkpoint.rs`.
 
 mod aborted;
 pub mod checkpoint;

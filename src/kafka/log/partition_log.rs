@@ -1,13 +1,15 @@
 //! The log of one replica, and the code that appends to it.
 //!
-//! A leader validates each batch and assigns its offsets and leader epoch, whereas a follower appends fetched batches unchanged.
-//! Leaders and followers use the same write path, which persists a new leader epoch, rolls the active segment if necessary, writes
-//! the batch and updates the indexes. The `reading`, `flushing` and `fence` modules implement reads, flushes and the handling of
-//! disk failures.
+//! A leader validates each batch and assigns its offsets and leader epoch, whereas a follower
+//! appends fetched batches unchanged. Leaders and followers use the same write path, which persists
+//! a new leader epoch, rolls the active segment if necessary, writes the batch and updates the
+//! indexes. The `reading`, `flushing` and `fence` modules implement reads, flushes and the handling
+//! of disk failures.
 //!
-//! Invariant: there are no gaps between segments, only the last segment is appended to, and the log end offset is the offset after
-//! the last batch. Offsets may be missing within a segment if compaction removed them on this replica or on the leader. The trace
-//! event for an append is emitted before any other operation can affect the appended records.
+//! Invariant: there are no gaps between segments, only the last segment is appended to, and the log
+//! end offset is the offset after the last batch. Offsets may be missing within a segment if
+//! compaction removed them on this replica or on the leader. The trace event for an append is
+//! emitted before any other operation can affect the appended records.
 //!
 //! Source: `UnifiedLog`, `LocalLog`.
 
@@ -31,20 +33,22 @@ use tribunal_model::ids::{BrokerId, LeaderEpoch, LogDirectory, Offset, TopicPart
 use tribunal_model::record::{BatchHeader, Stamp, facts_of, stamp, verify};
 use tribunal_model::time::{Instant, Timestamp};
 
-/// The log of one partition replica. Clones of a log share its closed segments. Clones also share the active segment until one of
-/// them appends to that segment.
+/// The log of one partition replica. Clones of a log share its closed segments. Clones also share
+/// the active segment until one of them appends to that segment.
 #[derive(Clone, Debug)]
 pub struct PartitionLog {
     pub(super) location: LogLocation,
     pub(super) config: TopicConfig,
-    /// The log start offset, which lies within the first segment. Any record below this offset is considered deleted.
+    /// The log start offset, which lies within the first segment. Any record below this offset is
+    /// considered deleted.
     pub(super) start: Offset,
     /// The closed segments, oldest first.
     pub(super) closed: Arc<Vec<Arc<Segment>>>,
     pub(super) active: Arc<Segment>,
     pub(super) epochs: EpochCache,
     pub(super) producers: Arc<ProducerStates>,
-    /// The offset below which all records have been flushed. Kafka calls this offset the recovery point.
+    /// The offset below which all records have been flushed. Kafka calls this offset the recovery
+    /// point.
     pub(super) flushed: Offset,
     /// The monotonic time at which the log was last flushed or opened.
     pub(super) flushed_at: Instant,
@@ -54,11 +58,13 @@ pub struct PartitionLog {
     pub(super) is_directory_new: bool,
     /// The disk error that caused the log to reject further writes.
     pub(super) fenced_by: Option<Arc<StorageError>>,
-    /// The end offset (exclusive) of the last cleaning pass, or `None` if the log has never been cleaned.
+    /// The end offset (exclusive) of the last cleaning pass, or `None` if the log has never been
+    /// cleaned.
     pub(super) first_dirty: Option<Offset>,
     /// The deletion time and base offset of each removed segment whose files still exist.
     pub(super) removed: Vec<(Instant, Offset)>,
-    /// The number of truncations since the process started. A truncation invalidates any cleaning pass that is in progress.
+    /// The number of truncations since the process started. A truncation invalidates any cleaning
+    /// pass that is in progress.
     pub(super) truncations: u64,
     /// Whether the log is marked as sparse, which means that offsets may be missing.
     pub(super) is_sparse: bool,
@@ -79,7 +85,11 @@ pub struct Appended {
 
 impl PartitionLog {
     /// Creates a log that starts at offset 0. Returns an error if [`Disk::append`] fails.
-    pub fn create(location: impl Into<LogLocation>, config: TopicConfig, cx: &mut Context<'_>) -> Result<Self, StorageError> {
+    pub fn create(
+        location: impl Into<LogLocation>,
+        config: TopicConfig,
+        cx: &mut Context<'_>,
+    ) -> Result<Self, StorageError> {
         let log = Self::create_at(location.into(), config, Offset::ZERO, cx)?;
         cx.emit(LogFact::LogCreated { partition: log.partition() });
         Ok(log)
@@ -186,50 +196,81 @@ impl PartitionLog {
         self.config = config;
     }
 
-    /// Validates one batch and appends it as the leader of `epoch`. Assigns the offsets and the leader epoch, and sets the
-    /// timestamp if the topic uses `LogAppendTime`. A duplicate batch from an idempotent producer is not appended again.
+    /// Validates one batch and appends it as the leader of `epoch`. Assigns the offsets and the
+    /// leader epoch, and sets the timestamp if the topic uses `LogAppendTime`. A duplicate batch
+    /// from an idempotent producer is not appended again.
     ///
-    /// A batch that fails validation leaves the log unchanged and results in `MESSAGE_TOO_LARGE`, `CORRUPT_MESSAGE`,
-    /// `INVALID_RECORD` or `INVALID_TIMESTAMP`. A batch from an idempotent producer can also be rejected with
-    /// `OUT_OF_ORDER_SEQUENCE_NUMBER` or `INVALID_PRODUCER_EPOCH`. Returns `KAFKA_STORAGE_ERROR` if the disk fails.
-    pub fn append_as_leader(&mut self, batch: &Bytes, epoch: LeaderEpoch, cx: &mut Context<'_>) -> Result<Appended, ErrorCode> {
+    /// A batch that fails validation leaves the log unchanged and results in `MESSAGE_TOO_LARGE`,
+    /// `CORRUPT_MESSAGE`, `INVALID_RECORD` or `INVALID_TIMESTAMP`. A batch from an idempotent
+    /// producer can also be rejected with `OUT_OF_ORDER_SEQUENCE_NUMBER` or
+    /// `INVALID_PRODUCER_EPOCH`. Returns `KAFKA_STORAGE_ERROR` if the disk fails.
+    pub fn append_as_leader(
+        &mut self,
+        batch: &Bytes,
+        epoch: LeaderEpoch,
+        cx: &mut Context<'_>,
+    ) -> Result<Appended, ErrorCode> {
         assert!(
             self.latest_epoch().is_none_or(|latest| epoch >= latest),
             "a leader's epoch must not be older than the latest epoch in its log"
         );
         let partition = self.partition();
-        let origin = if partition == TopicPartition::METADATA { Origin::RaftLeader } else { Origin::Client };
+        let origin =
+            if partition == TopicPartition::METADATA { Origin::RaftLeader } else { Origin::Client };
         let validated = validate(batch, &self.config, origin, cx.wall())?;
         let producer_batch = BatchMetadata::from_batch(&validated.header, batch);
-        if let Some(duplicate) = producer_batch.map_or(Ok(None), |producer_batch| self.producers.check_sequence(&producer_batch))? {
+        if let Some(duplicate) = producer_batch
+            .map_or(Ok(None), |producer_batch| self.producers.check_sequence(&producer_batch))?
+        {
             return Ok(self.duplicate_result(&duplicate, cx));
         }
         let base = self.end_offset();
         let (timestamp_type, max_timestamp) = (validated.timestamp_type, validated.max_timestamp);
-        // The checksum does not cover the base offset or the leader epoch, so the checksum is recomputed only if the timestamp
-        // changes.
-        let (header, bytes) =
-            stamp(&validated.header, batch, Stamp { base_offset: base, leader_epoch: epoch, timestamp_type, max_timestamp });
+        // The checksum does not cover the base offset or the leader epoch, so the checksum is
+        // recomputed only if the timestamp changes.
+        let (header, bytes) = stamp(
+            &validated.header,
+            batch,
+            Stamp { base_offset: base, leader_epoch: epoch, timestamp_type, max_timestamp },
+        );
         let facts = Arc::new(facts_of(&header, &bytes).map_err(|_| ErrorCode::InvalidRecord)?);
 
-        // Ignore the producer epoch here. The producer may have an open transaction that its coordinator does not know about. Such
-        // a hanging transaction stays open and includes the new batch.
-        let is_open = |producer| self.producers.state(producer).is_some_and(|state| state.open_since.is_some());
+        // Ignore the producer epoch here. The producer may have an open transaction that its
+        // coordinator does not know about. Such a hanging transaction stays open and includes the
+        // new batch.
+        let is_open = |producer| {
+            self.producers.state(producer).is_some_and(|state| state.open_since.is_some())
+        };
         let was_open = producer_batch.is_none_or(|producer_batch| is_open(producer_batch.id));
-        self.write(&header, bytes, LogFact::RecordsAppended { partition, batch: facts }, cx).map_err(storage_error)?;
-        if let Some(producer_batch) = producer_batch.filter(|producer_batch| producer_batch.is_transactional && !was_open) {
-            cx.emit(LogFact::TransactionBegan { partition, producer: producer_batch.id, epoch: producer_batch.epoch, first: base });
+        self.write(&header, bytes, LogFact::RecordsAppended { partition, batch: facts }, cx)
+            .map_err(storage_error)?;
+        if let Some(producer_batch) =
+            producer_batch.filter(|producer_batch| producer_batch.is_transactional && !was_open)
+        {
+            cx.emit(LogFact::TransactionBegan {
+                partition,
+                producer: producer_batch.id,
+                epoch: producer_batch.epoch,
+                first: base,
+            });
         }
         self.flush_if_due(cx).map_err(storage_error)?;
-        let log_append_time = (timestamp_type == TimestampType::LogAppendTime).then_some(max_timestamp);
+        let log_append_time =
+            (timestamp_type == TimestampType::LogAppendTime).then_some(max_timestamp);
         Ok(Appended { base, last: header.last_offset(), log_append_time, is_repeated: false })
     }
 
     /// Builds the append result for a duplicate batch, using the offsets of the original batch.
     fn duplicate_result(&self, duplicate: &BatchMetadata, cx: &mut Context<'_>) -> Appended {
         let BatchMetadata { base, last, timestamp, .. } = *duplicate;
-        cx.emit(LogFact::BatchRecognised { partition: self.partition(), base, last, producer: duplicate.id });
-        let log_append_time = (self.config.message_timestamp_type == TimestampType::LogAppendTime).then_some(timestamp);
+        cx.emit(LogFact::BatchRecognised {
+            partition: self.partition(),
+            base,
+            last,
+            producer: duplicate.id,
+        });
+        let log_append_time = (self.config.message_timestamp_type == TimestampType::LogAppendTime)
+            .then_some(timestamp);
         Appended { base, last, log_append_time, is_repeated: true }
     }
 
@@ -243,33 +284,47 @@ impl PartitionLog {
         }
     }
 
-    /// Rebuilds the producer state from the batches in the log. If all of a producer's batches have been deleted, its state is
-    /// copied from the earlier state `before`.
+    /// Rebuilds the producer state from the batches in the log. If all of a producer's batches have
+    /// been deleted, its state is copied from the earlier state `before`.
     pub(super) fn rebuild_producers(&mut self, before: &ProducerStates) {
-        let mut producers = ProducerStates::from_batches(self.segments().flat_map(Segment::producer_batches));
+        let mut producers =
+            ProducerStates::from_batches(self.segments().flat_map(Segment::producer_batches));
         producers.merge_missing(before, self.end_offset());
         self.producers = Arc::new(producers);
     }
 
-    /// Asserts that the producer state agrees with the batches in the log. This method reads only the batch metadata in memory.
+    /// Asserts that the producer state agrees with the batches in the log. This method reads only
+    /// the batch metadata in memory.
     pub(crate) fn assert_producer_state(&self) {
-        let rebuilt = ProducerStates::from_batches(self.segments().flat_map(Segment::producer_batches));
+        let rebuilt =
+            ProducerStates::from_batches(self.segments().flat_map(Segment::producer_batches));
         let base = self.closed.first().unwrap_or(&self.active).base();
         let extent = LogExtent { base, end: self.end_offset(), is_sparse: self.is_sparse };
         if let Some((producer, mismatch)) = self.producers.find_mismatch(&rebuilt, extent) {
-            panic!("the state of producer {} differs from a rebuild from the log ({mismatch:?})", producer.0);
+            panic!(
+                "the state of producer {} differs from a rebuild from the log ({mismatch:?})",
+                producer.0
+            );
         }
     }
 
-    /// Appends fetched batches without modifying them. If a batch is rejected, the preceding batches are still appended.
+    /// Appends fetched batches without modifying them. If a batch is rejected, the preceding
+    /// batches are still appended.
     ///
-    /// Returns `CORRUPT_MESSAGE` if a batch is corrupt or has no leader epoch, and `KAFKA_STORAGE_ERROR` if the disk fails. Returns
-    /// `OFFSET_OUT_OF_RANGE` if a batch starts before the log end offset. A batch may start after the log end offset, because a
-    /// compacted log has gaps.
-    pub fn append_as_follower(&mut self, batches: &[Bytes], from: BrokerId, cx: &mut Context<'_>) -> Result<(), ErrorCode> {
+    /// Returns `CORRUPT_MESSAGE` if a batch is corrupt or has no leader epoch, and
+    /// `KAFKA_STORAGE_ERROR` if the disk fails. Returns `OFFSET_OUT_OF_RANGE` if a batch starts
+    /// before the log end offset. A batch may start after the log end offset, because a compacted
+    /// log has gaps.
+    pub fn append_as_follower(
+        &mut self,
+        batches: &[Bytes],
+        from: BrokerId,
+        cx: &mut Context<'_>,
+    ) -> Result<(), ErrorCode> {
         for bytes in batches {
             let header = verify(bytes).map_err(|_| ErrorCode::CorruptMessage)?;
-            // Without leader epochs, the follower could not compare the end of its log with the leader's log (KIP-101).
+            // Without leader epochs, the follower could not compare the end of its log with the
+            // leader's log (KIP-101).
             if header.leader_epoch.is_none() {
                 return Err(ErrorCode::CorruptMessage);
             }
@@ -300,13 +355,22 @@ impl PartitionLog {
         self.fence_on_error(written, cx)
     }
 
-    /// Persists a new epoch, rolls the segment if necessary, writes the batch, emits the event and updates the indexes, in that
-    /// order.
-    fn try_write(&mut self, header: &BatchHeader, bytes: Bytes, fact: LogFact, cx: &mut Context<'_>) -> Result<(), StorageError> {
-        let epoch = header.leader_epoch.expect("leaders set the leader epoch, and followers reject batches without one");
+    /// Persists a new epoch, rolls the segment if necessary, writes the batch, emits the event and
+    /// updates the indexes, in that order.
+    fn try_write(
+        &mut self,
+        header: &BatchHeader,
+        bytes: Bytes,
+        fact: LogFact,
+        cx: &mut Context<'_>,
+    ) -> Result<(), StorageError> {
+        let epoch = header
+            .leader_epoch
+            .expect("leaders set the leader epoch, and followers reject batches without one");
         assert!(header.base_offset >= self.end_offset(), "log offsets must be increasing");
-        // Persist the epoch before writing its first record. After a crash, the checkpoint may then contain an extra epoch, which
-        // recovery removes. The checkpoint therefore lists every epoch that appears in the log (`LeaderEpochFileCache.assign`).
+        // Persist the epoch before writing its first record. After a crash, the checkpoint may then
+        // contain an extra epoch, which recovery removes. The checkpoint therefore lists every
+        // epoch that appears in the log (`LeaderEpochFileCache.assign`).
         if self.latest_epoch() != Some(epoch) {
             self.advance_epoch(epoch, header.base_offset, cx)?;
         }
@@ -314,8 +378,14 @@ impl PartitionLog {
             self.roll(cx)?;
         }
         let producer_batch = BatchMetadata::from_batch(header, &bytes);
-        let entries = Arc::make_mut(&mut self.active).append(header, bytes, self.config.index_interval_bytes, cx)?;
-        cx.emit(fact); // Emit the event first, because the batch is in the log even if writing the indexes fails.
+        let entries = Arc::make_mut(&mut self.active).append(
+            header,
+            bytes,
+            self.config.index_interval_bytes,
+            cx,
+        )?;
+        // Emit the event first, because the batch is in the log even if writing the indexes fails.
+        cx.emit(fact);
         if let Some(producer_batch) = producer_batch {
             Arc::make_mut(&mut self.producers).update(producer_batch);
         }
@@ -330,8 +400,8 @@ impl PartitionLog {
         Arc::make_mut(&mut self.active).close(cx)?;
         next.create(cx)?;
         self.write_producer_snapshot(cx)?;
-        // Fetches and retention need the files of both the closed segment and the new segment. Until the directory is flushed, a
-        // power failure could lose those files.
+        // Fetches and retention need the files of both the closed segment and the new segment.
+        // Until the directory is flushed, a power failure could lose those files.
         self.is_directory_unsynced = true;
         let closed = std::mem::replace(&mut self.active, Arc::new(next));
         closed.probe_indexes(self.partition(), cx);
@@ -340,11 +410,15 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Persists the start offset of a new leader's epoch before that leader appends anything. Returns an error if a [`Disk`]
-    /// operation fails.
+    /// Persists the start offset of a new leader's epoch before that leader appends anything.
+    /// Returns an error if a [`Disk`] operation fails.
     ///
     /// Source: KAFKA-7415.
-    pub fn start_epoch(&mut self, epoch: LeaderEpoch, cx: &mut Context<'_>) -> Result<(), StorageError> {
+    pub fn start_epoch(
+        &mut self,
+        epoch: LeaderEpoch,
+        cx: &mut Context<'_>,
+    ) -> Result<(), StorageError> {
         self.check_fence()?;
         let started = self.advance_epoch(epoch, self.end_offset(), cx);
         self.fence_on_error(started, cx)
@@ -352,27 +426,41 @@ impl PartitionLog {
 
     /// Adds an epoch to the leader epoch cache. All new epochs go through this method.
     ///
-    /// An epoch starts at the base offset of its first batch, which may be greater than the current log end offset. A gap before
-    /// that batch means that compaction has removed batches, and the removed batches may have belonged to other epochs.
-    fn advance_epoch(&mut self, epoch: LeaderEpoch, start: Offset, cx: &mut Context<'_>) -> Result<(), StorageError> {
+    /// An epoch starts at the base offset of its first batch, which may be greater than the current
+    /// log end offset. A gap before that batch means that compaction has removed batches, and the
+    /// removed batches may have belonged to other epochs.
+    fn advance_epoch(
+        &mut self,
+        epoch: LeaderEpoch,
+        start: Offset,
+        cx: &mut Context<'_>,
+    ) -> Result<(), StorageError> {
         let mut epochs = self.epochs.clone();
         if let Some(newest) = epochs.assign(epoch, start) {
             self.write_epochs(epochs, cx)?;
-            cx.emit(LogFact::EpochStarted { partition: self.partition(), epoch: newest.epoch, start: newest.start });
+            cx.emit(LogFact::EpochStarted {
+                partition: self.partition(),
+                epoch: newest.epoch,
+                start: newest.start,
+            });
         }
         Ok(())
     }
 
     /// Writes the leader epoch checkpoint and then updates the in-memory cache.
-    pub(super) fn write_epochs(&mut self, epochs: EpochCache, cx: &mut Context<'_>) -> Result<(), StorageError> {
+    pub(super) fn write_epochs(
+        &mut self,
+        epochs: EpochCache,
+        cx: &mut Context<'_>,
+    ) -> Result<(), StorageError> {
         let file = self.location.file(FileName::LeaderEpochCheckpoint);
         checkpoint::write_epochs(file, epochs.entries(), self.location.folder_sync, cx)?;
         self.epochs = epochs;
         Ok(())
     }
 
-    /// Marks the log as sparse, which means that it may have offset gaps. The log must be marked before the first gap appears.
-    /// Fences the log if the write fails.
+    /// Marks the log as sparse, which means that it may have offset gaps. The log must be marked
+    /// before the first gap appears. Fences the log if the write fails.
     ///
     /// Kafka differs: Kafka allows missing offsets in every log.
     pub(super) fn mark_sparse(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
@@ -381,7 +469,10 @@ impl PartitionLog {
         }
         self.check_fence()?;
         let file = self.location.file(FileName::Sparse);
-        let written = cx.append(file, Bytes::new()).and_then(|_| cx.sync(file)).and_then(|()| self.location.sync_partition_dir(cx));
+        let written = cx
+            .append(file, Bytes::new())
+            .and_then(|_| cx.sync(file))
+            .and_then(|()| self.location.sync_partition_dir(cx));
         self.fence_on_error(written, cx)?;
         self.is_sparse = true;
         Ok(())

@@ -1,16 +1,17 @@
 //! Producer snapshots, which persist the producer state as of the start of a segment.
 //!
-//! The log writes a snapshot when it rolls a segment, and reads the latest snapshot at startup. The snapshot preserves the state of
-//! producers whose batches have since been deleted. The file uses Kafka's format (`ProducerSnapshot.json`, version 1): a version, a
-//! checksum of the remaining bytes, and one entry per producer that describes the producer's last batch.
+//! The log writes a snapshot when it rolls a segment, and reads the latest snapshot at startup. The
+//! snapshot preserves the state of producers whose batches have since been deleted. The file uses
+//! Kafka's format (`ProducerSnapshot.json`, version 1): a version, a checksum of the remaining
+//! bytes, and one entry per producer that describes the producer's last batch.
 //!
 //! Invariant: if a snapshot is corrupt, the log ignores it and reads the next older snapshot.
 //!
 //! Source: `ProducerStateManager.takeSnapshot`, `readSnapshot`.
 //!
-//! Kafka differs: Kafka writes a snapshot for every segment, even if there are no producers, and flushes the snapshot together with
-//! the segment. This implementation writes a snapshot only if there is a producer, flushes it immediately, and retains only the
-//! latest two snapshots.
+//! Kafka differs: Kafka writes a snapshot for every segment, even if there are no producers, and
+//! flushes the snapshot together with the segment. This implementation writes a snapshot only if
+//! there is a producer, flushes it immediately, and retains only the latest two snapshots.
 
 use std::collections::VecDeque;
 
@@ -30,14 +31,17 @@ use tribunal_model::time::Timestamp;
 const VERSION: i16 = 1;
 /// The size of an entry in bytes.
 const ENTRY_BYTES: usize = 46;
-/// The number of producer snapshots to retain. An older snapshot is kept because the latest snapshot becomes unusable if the end of
-/// the log is lost.
+/// The number of producer snapshots to retain. An older snapshot is kept because the latest
+/// snapshot becomes unusable if the end of the log is lost.
 const RETAINED_SNAPSHOTS: usize = 2;
 
 impl PartitionLog {
-    /// Writes a snapshot of the producer state at the log end offset and deletes old snapshots. Returns an error if a [`Disk`]
-    /// operation fails.
-    pub(super) fn write_producer_snapshot(&mut self, disk: &mut dyn Disk) -> Result<(), StorageError> {
+    /// Writes a snapshot of the producer state at the log end offset and deletes old snapshots.
+    /// Returns an error if a [`Disk`] operation fails.
+    pub(super) fn write_producer_snapshot(
+        &mut self,
+        disk: &mut dyn Disk,
+    ) -> Result<(), StorageError> {
         if self.producers.is_empty() {
             return Ok(());
         }
@@ -51,8 +55,8 @@ impl PartitionLog {
     }
 }
 
-/// Returns the producer state from the latest readable snapshot. Deletes any snapshots beyond `end`, because they describe batches
-/// that are not in the log.
+/// Returns the producer state from the latest readable snapshot. Deletes any snapshots beyond
+/// `end`, because they describe batches that are not in the log.
 ///
 /// Returns an error if a [`Disk`] operation fails.
 pub(super) fn read_newest(
@@ -77,8 +81,10 @@ pub(super) fn read_newest(
 
 /// Returns the offsets of the snapshot files in `names`, in ascending order.
 pub(super) fn snapshots(names: &[FileName]) -> Vec<Offset> {
-    let mut found: Vec<Offset> =
-        names.iter().filter_map(|name| if let FileName::ProducerSnapshot(at) = name { Some(*at) } else { None }).collect();
+    let mut found: Vec<Offset> = names
+        .iter()
+        .filter_map(|name| if let FileName::ProducerSnapshot(at) = name { Some(*at) } else { None })
+        .collect();
     found.stable_sort();
     found
 }
@@ -89,7 +95,9 @@ fn encode(producers: &ProducerStates) -> Bytes {
     entries.put_i32(i32::try_from(states.len()).expect("a log has fewer than 2^31 producers"));
     for (id, state) in states {
         let last = state.batches.back();
-        let sequence = last.and_then(BatchMetadata::next_sequence).map_or(-1, |next| next.previous().0.cast_signed());
+        let sequence = last
+            .and_then(BatchMetadata::next_sequence)
+            .map_or(-1, |next| next.previous().0.cast_signed());
         let delta = last.map_or(0, |batch| batch.last.since(batch.base));
         entries.put_u64(id.0);
         entries.put_u16(state.epoch.0);
@@ -130,10 +138,29 @@ fn decode(mut bytes: Bytes) -> Option<ProducerStates> {
             let first = Sequence(u32::try_from(sequence).ok()?).minus(delta);
             let base = Offset(last.checked_sub(u64::from(delta))?);
             let (is_transactional, marker) = (false, None);
-            Some(BatchMetadata { id, epoch, first: Some(first), is_transactional, marker, base, last: Offset(last), timestamp })
+            Some(BatchMetadata {
+                id,
+                epoch,
+                first: Some(first),
+                is_transactional,
+                marker,
+                base,
+                last: Offset(last),
+                timestamp,
+            })
         };
         let batches: VecDeque<BatchMetadata> = batch().into_iter().collect();
-        producers.insert(id, ProducerEntry { epoch, batches, timestamp, open_since, coordinator_epoch, last_marker: None });
+        producers.insert(
+            id,
+            ProducerEntry {
+                epoch,
+                batches,
+                timestamp,
+                open_since,
+                coordinator_epoch,
+                last_marker: None,
+            },
+        );
     }
     Some(producers)
 }
@@ -153,7 +180,9 @@ mod tests {
             last: Offset(last),
             timestamp: Timestamp(1_000),
         };
-        ProducerStates::from_batches([batch(7, 3, 10, 12), batch(9, Sequence::LAST.0, 13, 14)].iter())
+        ProducerStates::from_batches(
+            [batch(7, 3, 10, 12), batch(9, Sequence::LAST.0, 13, 14)].iter(),
+        )
     }
 
     #[test]

@@ -1,7 +1,9 @@
-//! The producer state of a log, which tracks the latest batches of each idempotent producer (KIP-98).
+//! The producer state of a log, which tracks the latest batches of each idempotent producer
+//! (KIP-98).
 //!
-//! An idempotent producer assigns consecutive sequence numbers to the records that it sends to a partition. The leader uses the
-//! producer state to detect a batch that has been resent, and to reject a batch that would leave a gap in the sequence:
+//! An idempotent producer assigns consecutive sequence numbers to the records that it sends to a
+//! partition. The leader uses the producer state to detect a batch that has been resent, and to
+//! reject a batch that would leave a gap in the sequence:
 //!
 //! ```text
 //!   state of producer 7, epoch 0:  sequences 0-2 at offset 10 · 3-3 at 13 · 4-8 at 14
@@ -10,17 +12,19 @@
 //!   sequences 12-12 arrive         a gap: OUT_OF_ORDER_SEQUENCE_NUMBER
 //! ```
 //!
-//! The log updates the state whenever it appends, truncates or loads batches. [`super::producer_snapshot`] writes the state to
-//! disk.
+//! The log updates the state whenever it appends, truncates or loads batches.
+//! [`super::producer_snapshot`] writes the state to disk.
 //!
-//! Invariant: the producer state is derived only from the batches in the log. Every replica therefore has the same state, and a new
-//! leader can detect duplicates of batches that the previous leader appended.
+//! Invariant: the producer state is derived only from the batches in the log. Every replica
+//! therefore has the same state, and a new leader can detect duplicates of batches that the
+//! previous leader appended.
 //!
 //! Source: Kafka's `ProducerStateManager`, `ProducerStateEntry`, `ProducerAppendInfo`.
 //!
-//! Kafka differs: Kafka rebuilds the state from a snapshot, which holds one batch per producer, and from the batches after the
-//! snapshot. This implementation keeps the producer metadata of every batch in memory, so it still knows each producer's last five
-//! batches after a restart or a truncation.
+//! Kafka differs: Kafka rebuilds the state from a snapshot, which holds one batch per producer, and
+//! from the batches after the snapshot. This implementation keeps the producer metadata of every
+//! batch in memory, so it still knows each producer's last five batches after a restart or a
+//! truncation.
 
 mod comparison;
 
@@ -36,8 +40,9 @@ use tribunal_model::record::control::ControlRecord;
 use tribunal_model::record::{BatchHeader, RecordBatch};
 use tribunal_model::time::Timestamp;
 
-/// The number of batches to retain per producer. An idempotent producer has at most this many requests in flight. The retained
-/// batches therefore include every batch that the producer might resend (`ProducerStateEntry.NUM_BATCHES_TO_RETAIN`).
+/// The number of batches to retain per producer. An idempotent producer has at most this many
+/// requests in flight. The retained batches therefore include every batch that the producer might
+/// resend (`ProducerStateEntry.NUM_BATCHES_TO_RETAIN`).
 const RETAINED_BATCHES: usize = 5;
 
 /// The metadata of a batch that has a producer ID.
@@ -47,8 +52,8 @@ pub(super) struct BatchMetadata {
     pub(super) epoch: ProducerEpoch,
     /// The sequence number of the first record, or `None` for a transaction marker.
     pub(super) first: Option<Sequence>,
-    /// Whether the batch is a data batch of a transaction. This flag is false for the batch of a transaction marker, even if the
-    /// cleaner has emptied that batch.
+    /// Whether the batch is a data batch of a transaction. This flag is false for the batch of a
+    /// transaction marker, even if the cleaner has emptied that batch.
     pub(super) is_transactional: bool,
     /// The outcome of the transaction, if the batch is a transaction marker.
     pub(super) marker: Option<EndMarker>,
@@ -73,11 +78,17 @@ impl EndMarker {
         if !header.attributes.is_control() {
             return None;
         }
-        // The cleaner removes a marker's control record only after removing the transaction's batches. An empty marker batch
-        // therefore does not end any transaction.
-        match ControlRecord::decode(RecordBatch::decode(batch.clone()).ok()?.records.first()?).ok()? {
-            ControlRecord::Commit { coordinator_epoch } => Some(Self { is_commit: true, coordinator_epoch }),
-            ControlRecord::Abort { coordinator_epoch } => Some(Self { is_commit: false, coordinator_epoch }),
+        // The cleaner removes a marker's control record only after removing the transaction's
+        // batches. An empty marker batch therefore does not end any transaction.
+        match ControlRecord::decode(RecordBatch::decode(batch.clone()).ok()?.records.first()?)
+            .ok()?
+        {
+            ControlRecord::Commit { coordinator_epoch } => {
+                Some(Self { is_commit: true, coordinator_epoch })
+            }
+            ControlRecord::Abort { coordinator_epoch } => {
+                Some(Self { is_commit: false, coordinator_epoch })
+            }
             _ => None,
         }
     }
@@ -89,7 +100,8 @@ impl BatchMetadata {
             id: header.producer_id?,
             epoch: header.producer_epoch.unwrap_or_default(),
             first: header.base_sequence,
-            is_transactional: header.attributes.is_transactional() && !header.attributes.is_control(),
+            is_transactional: header.attributes.is_transactional()
+                && !header.attributes.is_control(),
             marker: EndMarker::from_batch(header, batch),
             base: header.base_offset,
             last: header.last_offset(),
@@ -99,7 +111,8 @@ impl BatchMetadata {
 
     /// Returns the sequence number that follows the batch's last record.
     pub(super) fn next_sequence(&self) -> Option<Sequence> {
-        let records = u32::try_from(self.last.since(self.base)).unwrap_or(u32::MAX).saturating_add(1);
+        let records =
+            u32::try_from(self.last.since(self.base)).unwrap_or(u32::MAX).saturating_add(1);
         self.first.map(|first| first.plus(records))
     }
 }
@@ -110,13 +123,15 @@ pub(super) struct ProducerEntry {
     pub(super) epoch: ProducerEpoch,
     /// The producer's latest batches in its current epoch, oldest first.
     pub(super) batches: VecDeque<BatchMetadata>,
-    /// The largest timestamp in the producer's latest batch. `producer.id.expiration.ms` is measured from this time.
+    /// The largest timestamp in the producer's latest batch. `producer.id.expiration.ms` is
+    /// measured from this time.
     pub(super) timestamp: Timestamp,
     /// The first offset of the producer's open transaction.
     pub(super) open_since: Option<Offset>,
     /// The epoch of the coordinator that ended the producer's last transaction.
     pub(super) coordinator_epoch: i32,
-    /// The offset of the producer's latest marker, even if that marker did not end an open transaction.
+    /// The offset of the producer's latest marker, even if that marker did not end an open
+    /// transaction.
     pub(super) last_marker: Option<Offset>,
 }
 
@@ -165,13 +180,17 @@ impl ProducerStates {
     }
 
     // ANCHOR: judge-sequence
-    /// Validates the epoch and sequence number of a client's batch before it is appended. If the batch is a duplicate, returns the
-    /// original batch.
+    /// Validates the epoch and sequence number of a client's batch before it is appended. If the
+    /// batch is a duplicate, returns the original batch.
     ///
-    /// Returns `INVALID_PRODUCER_EPOCH` if the batch has an older epoch than the producer's current epoch, and
-    /// `OUT_OF_ORDER_SEQUENCE_NUMBER` if the batch would leave a gap in the sequence.
-    pub(super) fn check_sequence(&self, new: &BatchMetadata) -> Result<Option<BatchMetadata>, ErrorCode> {
-        // Accept any sequence number from an unknown producer, because retention may have deleted its earlier batches.
+    /// Returns `INVALID_PRODUCER_EPOCH` if the batch has an older epoch than the producer's current
+    /// epoch, and `OUT_OF_ORDER_SEQUENCE_NUMBER` if the batch would leave a gap in the sequence.
+    pub(super) fn check_sequence(
+        &self,
+        new: &BatchMetadata,
+    ) -> Result<Option<BatchMetadata>, ErrorCode> {
+        // Accept any sequence number from an unknown producer, because retention may have deleted
+        // its earlier batches.
         let Some(state) = self.states.get(&new.id) else { return Ok(None) };
         if new.epoch < state.epoch {
             return Err(ErrorCode::InvalidProducerEpoch);
@@ -179,23 +198,30 @@ impl ProducerStates {
         if state.open_since.is_some() && !new.is_transactional {
             return Err(ErrorCode::InvalidTxnState);
         }
-        // Transactional offset commits, which the group coordinator writes, have no sequence number.
+        // Transactional offset commits, which the group coordinator writes, have no sequence
+        // number.
         let Some(first) = new.first else { return Ok(None) };
         if new.epoch > state.epoch {
-            return if first == Sequence::FIRST { Ok(None) } else { Err(ErrorCode::OutOfOrderSequenceNumber) };
+            return if first == Sequence::FIRST {
+                Ok(None)
+            } else {
+                Err(ErrorCode::OutOfOrderSequenceNumber)
+            };
         }
-        let duplicate =
-            state.batches.iter().find(|retained| (retained.first, retained.next_sequence()) == (new.first, new.next_sequence()));
+        let duplicate = state.batches.iter().find(|retained| {
+            (retained.first, retained.next_sequence()) == (new.first, new.next_sequence())
+        });
         if duplicate.is_some() {
             return Ok(duplicate.copied());
         }
-        let expected = state.batches.back().and_then(BatchMetadata::next_sequence).unwrap_or(Sequence::FIRST);
+        let expected =
+            state.batches.back().and_then(BatchMetadata::next_sequence).unwrap_or(Sequence::FIRST);
         if first == expected { Ok(None) } else { Err(ErrorCode::OutOfOrderSequenceNumber) }
     }
     // ANCHOR_END: judge-sequence
 
-    /// Updates the state with a batch that has been appended. A follower does not validate batches, because the leader has already
-    /// accepted them.
+    /// Updates the state with a batch that has been appended. A follower does not validate batches,
+    /// because the leader has already accepted them.
     pub(super) fn update(&mut self, new: BatchMetadata) {
         let fresh = || ProducerEntry {
             epoch: new.epoch,
@@ -211,9 +237,15 @@ impl ProducerStates {
         }
         state.timestamp = new.timestamp;
         if let Some(marker) = new.marker {
-            (state.coordinator_epoch, state.last_marker) = (marker.coordinator_epoch, Some(new.base));
+            (state.coordinator_epoch, state.last_marker) =
+                (marker.coordinator_epoch, Some(new.base));
             if let Some(first) = state.open_since.take() {
-                self.completed.push(CompletedTransaction { id: new.id, first, marker: new.base, is_aborted: !marker.is_commit });
+                self.completed.push(CompletedTransaction {
+                    id: new.id,
+                    first,
+                    marker: new.base,
+                    is_aborted: !marker.is_commit,
+                });
             }
         }
         if new.marker.is_none() && new.is_transactional && state.open_since.is_none() {
@@ -228,8 +260,9 @@ impl ProducerStates {
         state.batches.push_back(new);
     }
 
-    /// Adds each producer that appears in `older` but is missing from this state. These producers must be remembered because they
-    /// may resend batches that have been deleted from the log. Batches at or above offset `end` are ignored.
+    /// Adds each producer that appears in `older` but is missing from this state. These producers
+    /// must be remembered because they may resend batches that have been deleted from the log.
+    /// Batches at or above offset `end` are ignored.
     pub(super) fn merge_missing(&mut self, older: &Self, end: Offset) {
         for (id, state) in &older.states {
             let mut state = ProducerEntry { open_since: None, ..state.clone() };
@@ -240,7 +273,8 @@ impl ProducerStates {
         }
     }
 
-    /// Removes the producers that have not written anything since `oldest` (KIP-360), unless they have an open transaction.
+    /// Removes the producers that have not written anything since `oldest` (KIP-360), unless they
+    /// have an open transaction.
     pub(super) fn expire(&mut self, oldest: Timestamp) {
         self.has_expired = true;
         self.states.retain(|_, state| !state.is_expired(oldest));
@@ -256,17 +290,23 @@ impl ProducerStates {
     }
 
     // ANCHOR: first-unstable
-    /// Returns the first offset of the earliest transaction that is open or whose marker is not yet below the high watermark. An
-    /// uncommitted marker can still be lost, and the transaction could then end with a different outcome.
+    /// Returns the first offset of the earliest transaction that is open or whose marker is not yet
+    /// below the high watermark. An uncommitted marker can still be lost, and the transaction could
+    /// then end with a different outcome.
     pub(super) fn first_unstable(&self, high_watermark: Offset) -> Option<Offset> {
         let open = self.states.values().filter_map(|state| state.open_since);
-        let unreplicated =
-            self.completed.iter().rev().take_while(|completed| completed.marker >= high_watermark).map(|completed| completed.first);
+        let unreplicated = self
+            .completed
+            .iter()
+            .rev()
+            .take_while(|completed| completed.marker >= high_watermark)
+            .map(|completed| completed.first);
         open.chain(unreplicated).min()
     }
     // ANCHOR_END: first-unstable
 
-    /// Returns the producer ID and first offset of each aborted transaction that overlaps the offset range `from..to`.
+    /// Returns the producer ID and first offset of each aborted transaction that overlaps the
+    /// offset range `from..to`.
     pub(super) fn aborted(&self, from: Offset, to: Offset) -> Vec<(ProducerId, Offset)> {
         let begin = self.completed.partition_point(|completed| completed.marker < from);
         let later = self.completed.get(begin..).unwrap_or_default();
@@ -275,13 +315,14 @@ impl ProducerStates {
             .filter(|completed| completed.is_aborted && completed.first < to)
             .map(|completed| (completed.id, completed.first))
             .collect();
-        // Sort the aborted transactions by first offset, because consumers process them in log order.
+        // Sort the aborted transactions by first offset, because consumers process them in log
+        // order.
         aborted.stable_sort_by_key(|(_, first)| *first);
         aborted
     }
 
-    /// Forgets the transactions whose markers the cleaner has removed. `removed` lists the offsets of the removed records in
-    /// ascending order.
+    /// Forgets the transactions whose markers the cleaner has removed. `removed` lists the offsets
+    /// of the removed records in ascending order.
     pub(super) fn remove_markers(&mut self, removed: &[Offset]) {
         self.completed.retain(|completed| removed.binary_search(&completed.marker).is_err());
     }
@@ -290,7 +331,10 @@ impl ProducerStates {
     pub(super) fn is_aborted(&self, id: ProducerId, offset: Offset) -> bool {
         let begin = self.completed.partition_point(|completed| completed.marker < offset);
         let later = self.completed.get(begin..).unwrap_or_default();
-        later.iter().find(|completed| completed.id == id).is_some_and(|completed| completed.is_aborted && completed.first <= offset)
+        later
+            .iter()
+            .find(|completed| completed.id == id)
+            .is_some_and(|completed| completed.is_aborted && completed.first <= offset)
     }
 
     pub(super) fn insert(&mut self, id: ProducerId, state: ProducerEntry) {
@@ -316,8 +360,15 @@ mod tests {
         }
     }
 
-    fn check_batch(producers: &ProducerStates, epoch: u16, first: u32, count: u64) -> Result<Option<u64>, ErrorCode> {
-        producers.check_sequence(&batch(epoch, first, count, 0)).map(|duplicate| duplicate.map(|batch| batch.base.0))
+    fn check_batch(
+        producers: &ProducerStates,
+        epoch: u16,
+        first: u32,
+        count: u64,
+    ) -> Result<Option<u64>, ErrorCode> {
+        producers
+            .check_sequence(&batch(epoch, first, count, 0))
+            .map(|duplicate| duplicate.map(|batch| batch.base.0))
     }
 
     #[test]
@@ -328,13 +379,15 @@ mod tests {
         assert_eq!(check_batch(&producers, 0, 0, 3), Ok(Some(10)));
         assert_eq!(check_batch(&producers, 0, 9, 1), Ok(None));
         assert_eq!(check_batch(&producers, 0, 10, 1), Err(ErrorCode::OutOfOrderSequenceNumber));
-        // A batch with the same first sequence number but a different record count is not a duplicate.
+        // A batch with the same first sequence number but a different record count is not a
+        // duplicate.
         assert_eq!(check_batch(&producers, 0, 3, 2), Err(ErrorCode::OutOfOrderSequenceNumber));
     }
 
     #[test]
     fn retains_last_five_batches() {
-        let log: Vec<BatchMetadata> = (0..6).map(|number| batch(0, number, 1, u64::from(number))).collect();
+        let log: Vec<BatchMetadata> =
+            (0..6).map(|number| batch(0, number, 1, u64::from(number))).collect();
         let producers = ProducerStates::from_batches(log.iter());
         assert_eq!(check_batch(&producers, 0, 1, 1), Ok(Some(1)));
         assert_eq!(check_batch(&producers, 0, 0, 1), Err(ErrorCode::OutOfOrderSequenceNumber));
@@ -357,23 +410,45 @@ mod tests {
 
     #[test]
     fn transaction_is_unstable_until_marker_commits() {
-        let write = |id, base| BatchMetadata { id: ProducerId(id), is_transactional: true, ..batch(0, 0, 1, base) };
+        let write = |id, base| BatchMetadata {
+            id: ProducerId(id),
+            is_transactional: true,
+            ..batch(0, 0, 1, base)
+        };
         let end = |id, is_commit, base| {
             let marker = Some(EndMarker { is_commit, coordinator_epoch: 0 });
             BatchMetadata { first: None, marker, ..write(id, base) }
         };
-        let log = [write(7, 0), write(8, 1), end(7, false, 2), write(9, 3), end(8, true, 4), end(9, false, 5)];
+        let log = [
+            write(7, 0),
+            write(8, 1),
+            end(7, false, 2),
+            write(9, 3),
+            end(8, true, 4),
+            end(9, false, 5),
+        ];
         let unstable = |records: usize, high_watermark| {
-            ProducerStates::from_batches(log.iter().take(records)).first_unstable(Offset(high_watermark)).map(|first| first.0)
+            ProducerStates::from_batches(log.iter().take(records))
+                .first_unstable(Offset(high_watermark))
+                .map(|first| first.0)
         };
         assert_eq!(unstable(2, 2), Some(0));
         assert_eq!(unstable(3, 2), Some(0), "the marker may be lost");
         assert_eq!(unstable(3, 3), Some(1));
         assert_eq!(unstable(6, 6), None);
         let producers = ProducerStates::from_batches(log.iter());
-        let aborted = |from, to| producers.aborted(Offset(from), Offset(to)).into_iter().map(|(id, _)| id.0).collect::<Vec<_>>();
+        let aborted = |from, to| {
+            producers
+                .aborted(Offset(from), Offset(to))
+                .into_iter()
+                .map(|(id, _)| id.0)
+                .collect::<Vec<_>>()
+        };
         assert_eq!((aborted(0, 6), aborted(3, 6), aborted(0, 3)), (vec![7, 9], vec![9], vec![7]));
-        assert!(producers.is_aborted(ProducerId(7), Offset(0)) && !producers.is_aborted(ProducerId(8), Offset(1)));
+        assert!(
+            producers.is_aborted(ProducerId(7), Offset(0))
+                && !producers.is_aborted(ProducerId(8), Offset(1))
+        );
     }
 
     #[test]
@@ -384,8 +459,15 @@ mod tests {
         assert!(producers.is_empty(), "the batch itself was truncated");
         producers.merge_missing(&old, Offset(4));
         assert_eq!(check_batch(&producers, 0, 0, 1), Ok(Some(3)));
-        assert_eq!((producers.expired_count(Timestamp(3)), producers.expired_count(Timestamp(2))), (1, 0));
+        assert_eq!(
+            (producers.expired_count(Timestamp(3)), producers.expired_count(Timestamp(2))),
+            (1, 0)
+        );
         producers.expire(Timestamp(3));
-        assert_eq!(check_batch(&producers, 0, 5, 1), Ok(None), "without a state any sequence is accepted");
+        assert_eq!(
+            check_batch(&producers, 0, 5, 1),
+            Ok(None),
+            "without a state any sequence is accepted"
+        );
     }
 }

@@ -1,12 +1,13 @@
 //! Loads a log from disk when the process starts.
 //!
-//! First, [`super::scan`] reads the segments. Recovery then updates the leader epoch cache by removing the epochs that lie outside
-//! the log and adding any epochs that appear only in the batches. If the leader epoch checkpoint contradicts the batches, recovery
-//! rebuilds the checkpoint from the batches. The flushed offset is taken from the recovery point checkpoint and clamped to the
-//! log's offset range.
+//! First, [`super::scan`] reads the segments. Recovery then updates the leader epoch cache by
+//! removing the epochs that lie outside the log and adding any epochs that appear only in the
+//! batches. If the leader epoch checkpoint contradicts the batches, recovery rebuilds the
+//! checkpoint from the batches. The flushed offset is taken from the recovery point checkpoint and
+//! clamped to the log's offset range.
 //!
-//! Invariant: after recovery, memory and disk agree, and loading the log again gives the same result. If recovery rejects a log as
-//! inconsistent, the log's files are left untouched.
+//! Invariant: after recovery, memory and disk agree, and loading the log again gives the same
+//! result. If recovery rejects a log as inconsistent, the log's files are left untouched.
 //!
 //! Source: `LogLoader`, `UnifiedLog.create`.
 
@@ -27,9 +28,11 @@ use tribunal_model::files::FileName;
 use tribunal_model::ids::Offset;
 
 impl PartitionLog {
-    /// Loads the log at `location`, or creates it if it does not exist. Verifies every batch unless `was_clean` is true.
+    /// Loads the log at `location`, or creates it if it does not exist. Verifies every batch unless
+    /// `was_clean` is true.
     ///
-    /// Returns [`StorageError::Corrupt`] if the log is rejected as inconsistent, or another error if a disk operation fails.
+    /// Returns [`StorageError::Corrupt`] if the log is rejected as inconsistent, or another error
+    /// if a disk operation fails.
     pub fn recover(
         location: impl Into<LogLocation>,
         config: TopicConfig,
@@ -39,13 +42,15 @@ impl PartitionLog {
     ) -> Result<Self, StorageError> {
         let load_state = LoadState { high_watermark, was_clean, ..LoadState::default() };
         Self::load(location, config, load_state, cx).map_err(|error| match error {
-            LoadError::Refused(reason) => StorageError::Corrupt { what: "log", why: reason.to_string() },
+            LoadError::Refused(reason) => {
+                StorageError::Corrupt { what: "log", why: reason.to_string() }
+            }
             LoadError::Failed(fault) => fault,
         })
     }
 
-    /// Loads the log at `location`, or creates it if it does not exist. Corruption beyond the recovery point is not an error: the
-    /// log is truncated at the first invalid batch.
+    /// Loads the log at `location`, or creates it if it does not exist. Corruption beyond the
+    /// recovery point is not an error: the log is truncated at the first invalid batch.
     ///
     /// Returns a [`LoadError`] if the log is inconsistent or the disk fails.
     pub fn load(
@@ -75,8 +80,9 @@ impl PartitionLog {
         }
         let is_intact = load_state.was_clean && scan.torn_bytes == 0;
         if !is_intact {
-            // Flush the directory so that deleted segments cannot reappear after new records have been appended. The flush also
-            // persists any segment deletions that happened just before the crash.
+            // Flush the directory so that deleted segments cannot reappear after new records have
+            // been appended. The flush also persists any segment deletions that happened just
+            // before the crash.
             location.sync_partition_dir(cx)?;
         }
         let (batches, torn_bytes) = (std::mem::take(&mut scan.batches), scan.torn_bytes);
@@ -92,9 +98,14 @@ impl PartitionLog {
                     active: Arc::new(active),
                     epochs: EpochCache::default(),
                     producers: Arc::default(),
-                    // Only a flush may advance the recovery point. If log recovery advanced the recovery point and the broker
-                    // crashed before the next flush, the unflushed segments would never be verified (`LogLoader.recoverLog`).
-                    flushed: if is_intact { end } else { load_state.recovery_point.max(base).min(end) },
+                    // Only a flush may advance the recovery point. If log recovery advanced the
+                    // recovery point and the broker crashed before the next flush, the unflushed
+                    // segments would never be verified (`LogLoader.recoverLog`).
+                    flushed: if is_intact {
+                        end
+                    } else {
+                        load_state.recovery_point.max(base).min(end)
+                    },
                     flushed_at: cx.mono(),
                     is_directory_unsynced: false,
                     is_directory_new: !is_intact,
@@ -107,7 +118,12 @@ impl PartitionLog {
             }
         };
         log.recover_epochs(&batches, cx)?;
-        let snapshot = producer_snapshot::read_newest(&scan.producer_snapshots, location, log.end_offset(), cx)?;
+        let snapshot = producer_snapshot::read_newest(
+            &scan.producer_snapshots,
+            location,
+            log.end_offset(),
+            cx,
+        )?;
         log.rebuild_producers(&snapshot);
         let recovery = RecoveryFacts {
             partition: location.partition,
@@ -124,10 +140,17 @@ impl PartitionLog {
         Ok(log)
     }
 
-    /// Loads the checkpointed epochs that lie within the log and adds any epochs that appear only in the batches. Ignores the
-    /// checkpoint if it is corrupt or contradicts the batches.
-    fn recover_epochs(&mut self, batches: &[Arc<BatchFacts>], cx: &mut Context<'_>) -> Result<(), StorageError> {
-        let stored = match checkpoint::read_epochs(self.location.file(FileName::LeaderEpochCheckpoint), cx) {
+    /// Loads the checkpointed epochs that lie within the log and adds any epochs that appear only
+    /// in the batches. Ignores the checkpoint if it is corrupt or contradicts the batches.
+    fn recover_epochs(
+        &mut self,
+        batches: &[Arc<BatchFacts>],
+        cx: &mut Context<'_>,
+    ) -> Result<(), StorageError> {
+        let stored = match checkpoint::read_epochs(
+            self.location.file(FileName::LeaderEpochCheckpoint),
+            cx,
+        ) {
             Ok(stored) => stored,
             Err(StorageError::Corrupt { .. }) => Vec::new(),
             Err(fault) => return Err(fault),
@@ -137,8 +160,10 @@ impl PartitionLog {
             epochs.assign(entry.epoch, entry.start);
         }
         self.reconcile_epochs(&mut epochs, batches);
-        // If a batch's epoch does not match the checkpoint, the checkpoint is wrong, for example because a rename was lost.
-        let is_in_cache = |batch: &Arc<BatchFacts>| epochs.epoch_at(batch.base) == Some(batch.leader_epoch);
+        // If a batch's epoch does not match the checkpoint, the checkpoint is wrong, for example
+        // because a rename was lost.
+        let is_in_cache =
+            |batch: &Arc<BatchFacts>| epochs.epoch_at(batch.base) == Some(batch.leader_epoch);
         if !batches.iter().filter(|batch| batch.base >= self.start).all(is_in_cache) {
             epochs = EpochCache::default();
             self.reconcile_epochs(&mut epochs, batches);
@@ -150,7 +175,8 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Updates `epochs` by removing the epochs that lie outside the log and adding the epochs that appear in `batches`.
+    /// Updates `epochs` by removing the epochs that lie outside the log and adding the epochs that
+    /// appear in `batches`.
     fn reconcile_epochs(&self, epochs: &mut EpochCache, batches: &[Arc<BatchFacts>]) {
         epochs.truncate_from_end(self.end_offset());
         for batch in batches {

@@ -2,13 +2,14 @@
 //!
 //! The files are renamed immediately and deleted after `file.delete.delay.ms`.
 //!
-//! Invariant: a removed segment is never read again. At startup, recovery deletes any removed segments that the previous
-//! incarnation left behind.
+//! Invariant: a removed segment is never read again. At startup, recovery deletes any removed
+//! segments that the previous incarnation left behind.
 //!
 //! Source: `LocalLog.deleteSegmentFiles`.
 //!
-//! Kafka differs: Kafka delays the deletion because a fetch response may still be reading from the file. In the simulator, each
-//! response has a copy of the bytes, so the only effect of the delay is that disk space is freed later.
+//! Kafka differs: Kafka delays the deletion because a fetch response may still be reading from the
+//! file. In the simulator, each response has a copy of the bytes, so the only effect of the delay
+//! is that disk space is freed later.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -28,11 +29,12 @@ impl PartitionLog {
         self.removed.iter().map(|(at, _)| *at).min()
     }
 
-    /// Deletes the files of removed segments whose delay has elapsed. If [`Disk::delete`] fails, fences the log and returns the
-    /// error.
+    /// Deletes the files of removed segments whose delay has elapsed. If [`Disk::delete`] fails,
+    /// fences the log and returns the error.
     pub fn delete_removed_segments(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let now = cx.mono();
-        let due: Vec<Offset> = self.removed.extract_if(.., |(at, _)| *at <= now).map(|(_, base)| base).collect();
+        let due: Vec<Offset> =
+            self.removed.extract_if(.., |(at, _)| *at <= now).map(|(_, base)| base).collect();
         if due.is_empty() || self.is_fenced() {
             return Ok(());
         }
@@ -41,7 +43,11 @@ impl PartitionLog {
     }
 
     /// Removes closed segments from the log and renames their files for later deletion.
-    pub(super) fn schedule_deletion(&mut self, positions: Range<usize>, cx: &mut Context<'_>) -> Result<(), StorageError> {
+    pub(super) fn schedule_deletion(
+        &mut self,
+        positions: Range<usize>,
+        cx: &mut Context<'_>,
+    ) -> Result<(), StorageError> {
         let removed_segments: Vec<_> = Arc::make_mut(&mut self.closed).drain(positions).collect();
         for segment in removed_segments {
             self.schedule_segment_deletion(&segment, cx)?;
@@ -57,12 +63,15 @@ impl PartitionLog {
     ) -> Result<(), StorageError> {
         segment.mark_deleted(cx)?;
         let at = cx.mono().plus(self.config.file_delete_delay);
-        self.removed.retain(|(_, base)| *base != segment.base()); // The rename replaced any older files of that name.
+        // The rename replaced any older files of that name.
+        self.removed.retain(|(_, base)| *base != segment.base());
         self.removed.push((at, segment.base()));
         Ok(())
     }
 }
 
 fn remove(location: LogLocation, base: Offset, disk: &mut dyn Disk) -> Result<(), StorageError> {
-    SegmentFile::ALL.into_iter().try_for_each(|part| disk.delete(location.file(FileName::Removed(part, base))))
+    SegmentFile::ALL
+        .into_iter()
+        .try_for_each(|part| disk.delete(location.file(FileName::Removed(part, base))))
 }

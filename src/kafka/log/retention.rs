@@ -1,25 +1,29 @@
 //! Log retention, which deletes old segments.
 //!
-//! Retention deletes whole segments, oldest first, and stops at the first segment that must be kept. A segment is deleted in three
-//! cases:
+//! Retention deletes whole segments, oldest first, and stops at the first segment that must be
+//! kept. A segment is deleted in three cases:
 //!
-//! * The segment is below the log start offset. This rule applies under every cleanup policy, including compaction.
-//! * The cleanup policy includes `delete`, and the log would still hold at least `retention.bytes` bytes without the segment.
-//! * The cleanup policy includes `delete`, and the segment's newest record is older than `retention.ms` according to this broker's
-//!   wall clock. If no record has a timestamp, the file's modification time is used instead. With `retention-by-record-time = off`,
-//!   the modification time is used for every segment.
+//! * The segment is below the log start offset. This rule applies under every cleanup policy,
+//!   including compaction.
+//! * The cleanup policy includes `delete`, and the log would still hold at least `retention.bytes`
+//!   bytes without the segment.
+//! * The cleanup policy includes `delete`, and the segment's newest record is older than
+//!   `retention.ms` according to this broker's wall clock. If no record has a timestamp, the file's
+//!   modification time is used instead. With `retention-by-record-time = off`, the modification
+//!   time is used for every segment.
 //!
-//! Only segments that lie entirely below the high watermark are deleted. If the active segment is due for deletion, the log rolls a
-//! new segment first.
+//! Only segments that lie entirely below the high watermark are deleted. If the active segment is
+//! due for deletion, the log rolls a new segment first.
 //!
-//! Invariant: the log start offset never exceeds the high watermark, and the log always has at least one segment.
+//! Invariant: the log start offset never exceeds the high watermark, and the log always has at
+//! least one segment.
 //!
-//! Source: `UnifiedLog.deleteOldSegments`, `deletableSegments`; KIP-33 (record timestamps instead of file times), KIP-107 (log
-//! start offset).
+//! Source: `UnifiedLog.deleteOldSegments`, `deletableSegments`; KIP-33 (record timestamps instead
+//! of file times), KIP-107 (log start offset).
 //!
-//! As in Kafka, time-based retention can have surprising effects. A record with a future timestamp prevents the deletion of its
-//! segment and all later segments. A record with an old timestamp can be deleted immediately, and a clock that jumps forward can
-//! empty the log.
+//! As in Kafka, time-based retention can have surprising effects. A record with a future timestamp
+//! prevents the deletion of its segment and all later segments. A record with an old timestamp can
+//! be deleted immediately, and a clock that jumps forward can empty the log.
 
 use std::sync::Arc;
 
@@ -53,17 +57,24 @@ struct SegmentAge {
 }
 
 impl PartitionLog {
-    /// Removes the segments that have exceeded a retention limit. Returns whether any segment was removed.
+    /// Removes the segments that have exceeded a retention limit. Returns whether any segment was
+    /// removed.
     ///
     /// If a disk operation fails, fences the log and returns the error.
     ///
     /// Tests: `tests/machines/golden/retention/the_youngest_record_counts.script`,
     /// `tests/machines/golden/retention/uncommitted_segments_are_not_deleted.script`.
-    pub fn delete_expired_segments(&mut self, view: RetentionView, cx: &mut Context<'_>) -> Result<bool, StorageError> {
+    pub fn delete_expired_segments(
+        &mut self,
+        view: RetentionView,
+        cx: &mut Context<'_>,
+    ) -> Result<bool, StorageError> {
         let start = self.start;
-        // Keep the active segment even if it is below the log start offset, because the next records are appended to it.
+        // Keep the active segment even if it is below the log start offset, because the next
+        // records are appended to it.
         let below_start = |segment: &SegmentAge| segment.has_next && segment.end <= start;
-        let mut any_deleted = self.delete_while(view, RetentionReason::BelowLogStart, below_start, cx)?;
+        let mut any_deleted =
+            self.delete_while(view, RetentionReason::BelowLogStart, below_start, cx)?;
         if !self.config.cleanup_policy.delete {
             return Ok(any_deleted);
         }
@@ -75,13 +86,17 @@ impl PartitionLog {
                 remaining_excess.is_some()
             };
             let is_too_large = self.size_bytes() >= limit;
-            any_deleted |= is_too_large && self.delete_while(view, RetentionReason::Size, is_excess, cx)?;
+            any_deleted |=
+                is_too_large && self.delete_while(view, RetentionReason::Size, is_excess, cx)?;
         }
         // ANCHOR: due-by-time
         let retention = self.config.retention_ms;
         if retention != Duration::MAX {
-            let (now, retention_ms) = (cx.wall(), i64::try_from(retention.as_millis()).unwrap_or(i64::MAX));
-            let is_old = |segment: &SegmentAge| now.0.saturating_sub(segment.retention_timestamp.0) > retention_ms;
+            let (now, retention_ms) =
+                (cx.wall(), i64::try_from(retention.as_millis()).unwrap_or(i64::MAX));
+            let is_old = |segment: &SegmentAge| {
+                now.0.saturating_sub(segment.retention_timestamp.0) > retention_ms
+            };
             any_deleted |= self.delete_while(view, RetentionReason::Time, is_old, cx)?;
         }
         // ANCHOR_END: due-by-time
@@ -102,9 +117,12 @@ impl PartitionLog {
             let segment_age = self.segment_age(index, segment, view.by_record_time, cx);
             // Rolling an empty active segment would only recreate the same segment.
             let is_empty_active = !segment_age.has_next && segment_age.size == 0;
-            // Uncommitted records may still need to be fetched, and the log start offset must not exceed the high watermark
-            // (`UnifiedLog.deletableSegments`).
-            if is_empty_active || segment_age.end > view.high_watermark || !is_deletable(&segment_age) {
+            // Uncommitted records may still need to be fetched, and the log start offset must not
+            // exceed the high watermark (`UnifiedLog.deletableSegments`).
+            if is_empty_active
+                || segment_age.end > view.high_watermark
+                || !is_deletable(&segment_age)
+            {
                 break;
             }
             deletable.push(segment_age);
@@ -119,15 +137,32 @@ impl PartitionLog {
         Ok(true)
     }
 
-    fn segment_age(&self, index: usize, segment: &Segment, by_record_time: Switch, cx: &mut Context<'_>) -> SegmentAge {
+    fn segment_age(
+        &self,
+        index: usize,
+        segment: &Segment,
+        by_record_time: Switch,
+        cx: &mut Context<'_>,
+    ) -> SegmentAge {
         let next = self.closed.get(index + 1).map(|next| next.base());
         let is_active = index == self.closed.len();
         let end = next.unwrap_or(if is_active { self.end_offset() } else { self.active.base() });
-        let retention_timestamp = if by_record_time.is_on() { segment.retention_timestamp(cx) } else { segment.modified(cx) };
-        SegmentAge { base: segment.base(), end, size: u64::from(segment.size()), retention_timestamp, has_next: !is_active }
+        let retention_timestamp = if by_record_time.is_on() {
+            segment.retention_timestamp(cx)
+        } else {
+            segment.modified(cx)
+        };
+        SegmentAge {
+            base: segment.base(),
+            end,
+            size: u64::from(segment.size()),
+            retention_timestamp,
+            has_next: !is_active,
+        }
     }
 
-    /// Emits events for the deletion and for the new log start offset, and then removes the segments.
+    /// Emits events for the deletion and for the new log start offset, and then removes the
+    /// segments.
     fn delete_segments(
         &mut self,
         deletable: &[SegmentAge],
@@ -157,8 +192,8 @@ impl PartitionLog {
         }
         let end = deletable.last().map_or(self.start, |last| last.end);
         assert!(end <= high_watermark, "retention must not delete uncommitted records");
-        // Advance the log start offset before removing the segments, so that a read below that offset fails with
-        // OFFSET_OUT_OF_RANGE rather than with a missing-file error.
+        // Advance the log start offset before removing the segments, so that a read below that
+        // offset fails with OFFSET_OUT_OF_RANGE rather than with a missing-file error.
         self.move_start(end, cx)?;
         self.schedule_deletion(0..deletable.len(), cx)?;
         self.flushed = self.flushed.max(end);

@@ -1,25 +1,29 @@
 //! Reads the segments of a log at startup and decides whether to trust, truncate or reject them.
 //!
-//! * A segment is trusted if it is known to have been flushed, either because it lies entirely below the recovery point or because
-//!   the last shutdown was clean. The scan follows the batch headers of a trusted segment without verifying checksums. If the
-//!   segment's indexes do not match its batches, the scan rebuilds the indexes and verifies the checksums as well.
-//! * Every other segment is fully verified. The scan truncates the log at the first incomplete or invalid batch and deletes all
-//!   later segments.
-//! * A log is rejected if it has damage that a power failure could not have caused. Specifically, the scan rejects a log if the
-//!   batches of a trusted segment do not extend exactly to the end of the file, if there is a gap at or before the recovery point,
-//!   or if a segment's first batch does not match the file name.
+//! * A segment is trusted if it is known to have been flushed, either because it lies entirely
+//!   below the recovery point or because the last shutdown was clean. The scan follows the batch
+//!   headers of a trusted segment without verifying checksums. If the segment's indexes do not
+//!   match its batches, the scan rebuilds the indexes and verifies the checksums as well.
+//! * Every other segment is fully verified. The scan truncates the log at the first incomplete or
+//!   invalid batch and deletes all later segments.
+//! * A log is rejected if it has damage that a power failure could not have caused. Specifically,
+//!   the scan rejects a log if the batches of a trusted segment do not extend exactly to the end of
+//!   the file, if there is a gap at or before the recovery point, or if a segment's first batch
+//!   does not match the file name.
 //!
-//! A valid log never has gaps between segments. Offsets can be missing within a segment only if compaction removed them, and in
-//! that case the partition directory contains a `sparse` marker file. If the marker file is absent, recovery knows that an offset
-//! gap was caused by a lost batch or a corrupt offset, not by compaction.
+//! A valid log never has gaps between segments. Offsets can be missing within a segment only if
+//! compaction removed them, and in that case the partition directory contains a `sparse` marker
+//! file. If the marker file is absent, recovery knows that an offset gap was caused by a lost batch
+//! or a corrupt offset, not by compaction.
 //!
 //! Source: `LogLoader.loadSegmentFiles`, `recoverLog`, `LogSegment.recover`, `sanityCheck`.
 //!
-//! Kafka differs: Kafka reads only the indexes of a trusted segment, so it does not notice a gap, a misplaced segment or a corrupt
-//! header until a client reads that part of the log. This implementation keeps the position of every batch in memory and therefore
-//! reads all batches at startup. If a segment loses unflushed data and then ends exactly at a batch boundary, Kafka keeps the
-//! following segments, whereas this implementation ends the log at the gap. Kafka also accepts offset gaps in any log, even a log
-//! that has never been compacted.
+//! Kafka differs: Kafka reads only the indexes of a trusted segment, so it does not notice a gap, a
+//! misplaced segment or a corrupt header until a client reads that part of the log. This
+//! implementation keeps the position of every batch in memory and therefore reads all batches at
+//! startup. If a segment loses unflushed data and then ends exactly at a batch boundary, Kafka
+//! keeps the following segments, whereas this implementation ends the log at the gap. Kafka also
+//! accepts offset gaps in any log, even a log that has never been compacted.
 
 use std::sync::Arc;
 
@@ -75,7 +79,8 @@ enum NextBatch {
 
 impl Scan {
     pub(super) fn new(location: LogLocation, interval_bytes: u64, load_state: &LoadState) -> Self {
-        let recovery_point = if load_state.was_clean { MAX_OFFSET } else { load_state.recovery_point };
+        let recovery_point =
+            if load_state.was_clean { MAX_OFFSET } else { load_state.recovery_point };
         Self {
             location,
             interval_bytes,
@@ -93,8 +98,8 @@ impl Scan {
         self.segments.last().map(Segment::end)
     }
 
-    /// Reads the segments in order. Unless the log is rejected as inconsistent, this method also truncates any unreadable data and
-    /// repairs the indexes.
+    /// Reads the segments in order. Unless the log is rejected as inconsistent, this method also
+    /// truncates any unreadable data and repairs the indexes.
     pub(super) fn read_directory(&mut self, cx: &mut Context<'_>) -> Result<(), LoadError> {
         // An unfinished swap would leave the same offsets in two segments.
         finish_swaps(self.location, cx)?;
@@ -115,14 +120,15 @@ impl Scan {
                 trailing.push(segment);
                 continue;
             }
-            let is_trusted =
-                self.recovery_point == MAX_OFFSET || bases.get(index + 1).is_some_and(|next| *next <= self.recovery_point);
+            let is_trusted = self.recovery_point == MAX_OFFSET
+                || bases.get(index + 1).is_some_and(|next| *next <= self.recovery_point);
             torn = self.read_segment(segment, length, is_trusted, cx)?;
         }
         self.torn_bytes += torn;
         let stale = self.find_stale_indexes(cx)?;
 
-        // Modify files only after the whole log has been read, so that a rejected log stays untouched.
+        // Modify files only after the whole log has been read, so that a rejected log stays
+        // untouched.
         if let Some(last) = self.segments.last().filter(|_| torn > 0) {
             cx.truncate(last.file(), u64::from(last.size()))?;
         }
@@ -131,7 +137,10 @@ impl Scan {
         }
         for segment in self.segments.iter().filter(|segment| stale.contains(&segment.base())) {
             segment.rebuild_indexes(cx)?;
-            cx.emit(LogFact::IndexesRebuilt { partition: self.location.partition, base: segment.base() });
+            cx.emit(LogFact::IndexesRebuilt {
+                partition: self.location.partition,
+                base: segment.base(),
+            });
         }
         self.remove_orphan_files(&names, cx)?;
         Ok(())
@@ -146,20 +155,21 @@ impl Scan {
         Ok(())
     }
 
-    /// Returns whether a segment with this base offset continues the log without a gap. Rejects the log if there is a gap in data
-    /// that should have been flushed.
+    /// Returns whether a segment with this base offset continues the log without a gap. Rejects the
+    /// log if there is a gap in data that should have been flushed.
     fn is_contiguous(&self, base: Offset) -> Result<bool, LoadError> {
         match self.end() {
-            Some(end) if end != base && base <= self.recovery_point => {
-                Err(load_error(format!("a flushed segment ends at offset {end}, but the next segment starts at offset {base}")))
-            }
+            Some(end) if end != base && base <= self.recovery_point => Err(load_error(format!(
+                "a flushed segment ends at offset {end}, but the next segment starts at offset \
+                 {base}"
+            ))),
             Some(end) => Ok(end == base),
             None => Ok(true),
         }
     }
 
-    /// Reads one segment up to its end or its first unreadable batch. Returns the number of unreadable bytes at the end of the
-    /// file.
+    /// Reads one segment up to its end or its first unreadable batch. Returns the number of
+    /// unreadable bytes at the end of the file.
     fn read_segment(
         &mut self,
         mut segment: Segment,
@@ -168,12 +178,18 @@ impl Scan {
         cx: &mut Context<'_>,
     ) -> Result<u64, LoadError> {
         while u64::from(segment.size()) < length {
-            match next_batch(&segment, ReadMode { length, is_trusted, is_sparse: self.is_sparse }, cx)? {
+            match next_batch(
+                &segment,
+                ReadMode { length, is_trusted, is_sparse: self.is_sparse },
+                cx,
+            )? {
                 NextBatch::Batch(header, facts, producer_batch) => {
                     segment.add(&header, producer_batch, self.interval_bytes);
                     self.batches.push(Arc::new(facts));
                 }
-                NextBatch::UnexpectedOffset(first) => return Err(misnamed_segment_error(&segment, first)),
+                NextBatch::UnexpectedOffset(first) => {
+                    return Err(misnamed_segment_error(&segment, first));
+                }
                 NextBatch::Invalid(reason) if is_trusted => {
                     let at = segment.size();
                     return Err(load_error(format!(
@@ -189,8 +205,8 @@ impl Scan {
         Ok(torn)
     }
 
-    /// Returns the base offsets of the segments whose indexes do not match their batches. If such a segment is trusted (known to
-    /// have been flushed), this method also verifies its checksums.
+    /// Returns the base offsets of the segments whose indexes do not match their batches. If such a
+    /// segment is trusted (known to have been flushed), this method also verifies its checksums.
     fn find_stale_indexes(&mut self, cx: &mut Context<'_>) -> Result<Vec<Offset>, LoadError> {
         let last = self.segments.len().saturating_sub(1);
         let mut stale = Vec::new();
@@ -202,7 +218,8 @@ impl Scan {
                 continue;
             }
             stale.push(segment.base());
-            // Invalid indexes suggest that the segment's flush did not complete, so the batches may be corrupt too.
+            // Invalid indexes suggest that the segment's flush did not complete, so the batches may
+            // be corrupt too.
             if segment.end() <= self.recovery_point {
                 verify_all(segment, cx)?;
             }
@@ -210,10 +227,16 @@ impl Scan {
         Ok(stale)
     }
 
-    /// Deletes index files that have no segment, and temporary checkpoint files that were never renamed.
-    fn remove_orphan_files(&self, names: &[FileName], cx: &mut Context<'_>) -> Result<(), StorageError> {
+    /// Deletes index files that have no segment, and temporary checkpoint files that were never
+    /// renamed.
+    fn remove_orphan_files(
+        &self,
+        names: &[FileName],
+        cx: &mut Context<'_>,
+    ) -> Result<(), StorageError> {
         for name in names {
-            let is_orphan = |base| self.segments.binary_search_by_key(&base, Segment::base).is_err();
+            let is_orphan =
+                |base| self.segments.binary_search_by_key(&base, Segment::base).is_err();
             if name.index_base().is_some_and(is_orphan) || matches!(name, FileName::Temporary(_)) {
                 cx.delete(self.location.file(*name))?;
             }
@@ -223,7 +246,11 @@ impl Scan {
 }
 
 /// Reads the next batch of `segment`. Returns an error if [`Disk::read`] fails.
-fn next_batch(segment: &Segment, mode: ReadMode, cx: &mut Context<'_>) -> Result<NextBatch, StorageError> {
+fn next_batch(
+    segment: &Segment,
+    mode: ReadMode,
+    cx: &mut Context<'_>,
+) -> Result<NextBatch, StorageError> {
     let ReadMode { length, is_trusted, is_sparse } = mode;
     let at = u64::from(segment.size());
     let header_bytes = u64::try_from(HEADER_BYTES).expect("the header size fits in 64 bits");
@@ -240,23 +267,39 @@ fn next_batch(segment: &Segment, mode: ReadMode, cx: &mut Context<'_>) -> Result
     }
     let bytes = cx.read(segment.file(), at, u64::from(header.size))?;
     let corruption = verify_body(&header, &bytes).err();
-    let is_next = header.base_offset == segment.end() || is_sparse && header.base_offset > segment.end();
+    let is_next =
+        header.base_offset == segment.end() || is_sparse && header.base_offset > segment.end();
     if !is_next || header.leader_epoch.is_none() {
         let is_first = at == 0 && corruption.is_none();
         let reason = StorageError::Corrupt {
             what: "batch",
-            why: format!("the base offset is {}, but {} was expected", header.base_offset, segment.end()),
+            why: format!(
+                "the base offset is {}, but {} was expected",
+                header.base_offset,
+                segment.end()
+            ),
         };
-        return Ok(if is_first { NextBatch::UnexpectedOffset(header.base_offset) } else { NextBatch::Invalid(reason) });
+        return Ok(if is_first {
+            NextBatch::UnexpectedOffset(header.base_offset)
+        } else {
+            NextBatch::Invalid(reason)
+        });
     }
     let producer_batch = BatchMetadata::from_batch(&header, &bytes);
-    // Do not truncate a trusted segment because of an invalid checksum. The records were acknowledged, and a consumer or follower
-    // will detect the corruption.
+    // Do not truncate a trusted segment because of an invalid checksum. The records were
+    // acknowledged, and a consumer or follower will detect the corruption.
     match corruption {
         Some(reason) if !is_trusted => Ok(NextBatch::Invalid(reason)),
-        // A batch's record count cannot exceed its size in bytes, so the header itself must be corrupt.
-        Some(reason) if u64::from(header.last_offset_delta) > bytes.len() as u64 => Ok(NextBatch::Invalid(reason)),
-        Some(_) => Ok(NextBatch::Batch(header, describe_corrupt_batch(&header, &bytes, is_sparse), producer_batch)),
+        // A batch's record count cannot exceed its size in bytes, so the header itself must be
+        // corrupt.
+        Some(reason) if u64::from(header.last_offset_delta) > bytes.len() as u64 => {
+            Ok(NextBatch::Invalid(reason))
+        }
+        Some(_) => Ok(NextBatch::Batch(
+            header,
+            describe_corrupt_batch(&header, &bytes, is_sparse),
+            producer_batch,
+        )),
         None => match facts_of(&header, &bytes) {
             Ok(facts) => Ok(NextBatch::Batch(header, facts, producer_batch)),
             Err(reason) => Ok(NextBatch::Invalid(reason)),
@@ -264,10 +307,12 @@ fn next_batch(segment: &Segment, mode: ReadMode, cx: &mut Context<'_>) -> Result
     }
 }
 
-/// Describes a batch that has an invalid checksum. The result lists the batch's records if they can be decoded. If the records
-/// cannot be decoded, the result lists a placeholder without a digest for each offset in the batch.
+/// Describes a batch that has an invalid checksum. The result lists the batch's records if they can
+/// be decoded. If the records cannot be decoded, the result lists a placeholder without a digest
+/// for each offset in the batch.
 fn describe_corrupt_batch(header: &BatchHeader, bytes: &Bytes, is_sparse: bool) -> BatchFacts {
-    let offsets = (0..=u64::from(header.last_offset_delta)).map(|delta| header.base_offset.plus(delta));
+    let offsets =
+        (0..=u64::from(header.last_offset_delta)).map(|delta| header.base_offset.plus(delta));
     if let Ok(facts) = facts_of(header, bytes)
         && (is_sparse || facts.records.iter().map(|record| record.offset).eq(offsets.clone()))
     {
@@ -283,9 +328,13 @@ fn describe_corrupt_batch(header: &BatchHeader, bytes: &Bytes, is_sparse: bool) 
     with_records(header, offsets.map(unreadable).collect())
 }
 
-/// Rejects the log if the segment starts with a valid batch that does not match the file name. Recovery performs no other check on
-/// a segment that it is about to delete.
-fn reject_misnamed_segment(segment: &Segment, length: u64, cx: &mut Context<'_>) -> Result<(), LoadError> {
+/// Rejects the log if the segment starts with a valid batch that does not match the file name.
+/// Recovery performs no other check on a segment that it is about to delete.
+fn reject_misnamed_segment(
+    segment: &Segment,
+    length: u64,
+    cx: &mut Context<'_>,
+) -> Result<(), LoadError> {
     match next_batch(segment, ReadMode { length, is_trusted: false, is_sparse: false }, cx)? {
         NextBatch::UnexpectedOffset(first) => Err(misnamed_segment_error(segment, first)),
         NextBatch::Batch(..) | NextBatch::Invalid(_) => Ok(()),
@@ -299,7 +348,9 @@ fn verify_all(segment: &Segment, cx: &mut Context<'_>) -> Result<(), LoadError> 
         let verified = BatchHeader::parse(&bytes).and_then(|header| verify_body(&header, &bytes));
         if let Err(reason) = verified {
             let (file, at) = (segment.file(), batch.position);
-            return Err(load_error(format!("the flushed file {file} is damaged at byte {at}: {reason}")));
+            return Err(load_error(format!(
+                "the flushed file {file} is damaged at byte {at}: {reason}"
+            )));
         }
     }
     Ok(())

@@ -1,8 +1,9 @@
 //! Transaction markers and the last stable offset.
 //!
-//! A transaction ends when the leader appends a commit or abort marker at the request of the transaction coordinator. A
-//! `read_committed` consumer may read only up to the last stable offset, which is the first offset of the earliest undecided
-//! transaction. Each fetch response also lists the aborted transactions, so that the consumer can skip their records.
+//! A transaction ends when the leader appends a commit or abort marker at the request of the
+//! transaction coordinator. A `read_committed` consumer may read only up to the last stable offset,
+//! which is the first offset of the earliest undecided transaction. Each fetch response also lists
+//! the aborted transactions, so that the consumer can skip their records.
 //!
 //! ```text
 //!   offset    10     11     12     13      14           15
@@ -10,12 +11,14 @@
 //!                    ▲ the last stable offset: the transaction of producer 8 is still open
 //! ```
 //!
-//! Invariant: every transaction below the last stable offset has ended, and its marker is below the high watermark.
+//! Invariant: every transaction below the last stable offset has ended, and its marker is below the
+//! high watermark.
 //!
-//! Source: Kafka's `ProducerAppendInfo.appendEndTxnMarker`, `UnifiedLog.lastStableOffset`, `collectAbortedTransactions`; KIP-98.
+//! Source: Kafka's `ProducerAppendInfo.appendEndTxnMarker`, `UnifiedLog.lastStableOffset`,
+//! `collectAbortedTransactions`; KIP-98.
 //!
-//! Kafka differs: Kafka stores aborted transactions in an index file for each segment, whereas this implementation derives them
-//! from the markers in the log.
+//! Kafka differs: Kafka stores aborted transactions in an index file for each segment, whereas this
+//! implementation derives them from the markers in the log.
 
 use std::sync::Arc;
 
@@ -26,7 +29,9 @@ use tribunal_model::config::TimestampType;
 use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::LogFact;
-use tribunal_model::ids::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, ProducerIdentity, Sequence};
+use tribunal_model::ids::{
+    LeaderEpoch, Offset, ProducerEpoch, ProducerId, ProducerIdentity, Sequence,
+};
 use tribunal_model::protocol::DescribedProducer;
 use tribunal_model::record::control::ControlRecord;
 use tribunal_model::record::{BatchHeader, Stamp, facts_of, stamp};
@@ -38,14 +43,15 @@ pub struct TransactionEnd {
     pub is_commit: bool,
     /// The leader epoch of the coordinator's partition, which is used to fence older coordinators.
     pub coordinator_epoch: i32,
-    /// Whether the marker must have a newer producer epoch than its transaction (`transaction.version` 2). If this flag is set, a
-    /// marker with the same epoch as the open transaction is a stale duplicate.
+    /// Whether the marker must have a newer producer epoch than its transaction
+    /// (`transaction.version` 2). If this flag is set, a marker with the same epoch as the open
+    /// transaction is a stale duplicate.
     pub is_epoch_newer: bool,
 }
 
 impl PartitionLog {
-    /// Returns the first offset of the producer's open transaction, or `None` if the producer has no open transaction in this
-    /// epoch.
+    /// Returns the first offset of the producer's open transaction, or `None` if the producer has
+    /// no open transaction in this epoch.
     #[must_use]
     pub fn open_transaction(&self, producer: ProducerIdentity) -> Option<Offset> {
         self.producers.state(producer.id).filter(|state| state.epoch == producer.epoch)?.open_since
@@ -57,8 +63,8 @@ impl PartitionLog {
         self.producers.state(producer).is_some_and(|state| !state.batches.is_empty())
     }
 
-    /// Returns the offset of the producer's latest marker. If this offset changes between two calls, one of the producer's
-    /// transactions has ended in the meantime.
+    /// Returns the offset of the producer's latest marker. If this offset changes between two
+    /// calls, one of the producer's transactions has ended in the meantime.
     #[must_use]
     pub fn last_marker(&self, producer: ProducerId) -> Option<Offset> {
         self.producers.state(producer)?.last_marker
@@ -75,7 +81,11 @@ impl PartitionLog {
     pub fn describe_producers(&self) -> Vec<DescribedProducer> {
         let describe = |(id, state): (&ProducerId, &ProducerEntry)| DescribedProducer {
             producer: ProducerIdentity { id: *id, epoch: state.epoch },
-            last_sequence: state.batches.back().and_then(BatchMetadata::next_sequence).map(Sequence::previous),
+            last_sequence: state
+                .batches
+                .back()
+                .and_then(BatchMetadata::next_sequence)
+                .map(Sequence::previous),
             last_timestamp: state.timestamp,
             coordinator_epoch: state.coordinator_epoch,
             open_since: state.open_since,
@@ -85,14 +95,25 @@ impl PartitionLog {
 
     /// Ends a producer's transaction by appending a marker as the leader of `epoch`.
     ///
-    /// Returns `INVALID_PRODUCER_EPOCH` if the producer epoch is stale, `TRANSACTION_COORDINATOR_FENCED` if the coordinator epoch
-    /// is stale, and `KAFKA_STORAGE_ERROR` if the disk fails.
-    pub fn append_marker(&mut self, end: TransactionEnd, epoch: LeaderEpoch, cx: &mut Context<'_>) -> Result<Appended, ErrorCode> {
-        let (partition, first) = (self.partition(), self.producers.state(end.producer.id).and_then(|state| state.open_since));
+    /// Returns `INVALID_PRODUCER_EPOCH` if the producer epoch is stale,
+    /// `TRANSACTION_COORDINATOR_FENCED` if the coordinator epoch is stale, and
+    /// `KAFKA_STORAGE_ERROR` if the disk fails.
+    pub fn append_marker(
+        &mut self,
+        end: TransactionEnd,
+        epoch: LeaderEpoch,
+        cx: &mut Context<'_>,
+    ) -> Result<Appended, ErrorCode> {
+        let (partition, first) = (
+            self.partition(),
+            self.producers.state(end.producer.id).and_then(|state| state.open_since),
+        );
         if let Some(state) = self.producers.state(end.producer.id) {
-            // Reject a late duplicate of a marker, which could otherwise end the producer's next transaction because both have the
-            // same epoch (KIP-1228).
-            if end.producer.epoch < state.epoch || (end.is_epoch_newer && end.producer.epoch == state.epoch && first.is_some()) {
+            // Reject a late duplicate of a marker, which could otherwise end the producer's next
+            // transaction because both have the same epoch (KIP-1228).
+            if end.producer.epoch < state.epoch
+                || (end.is_epoch_newer && end.producer.epoch == state.epoch && first.is_some())
+            {
                 return Err(ErrorCode::InvalidProducerEpoch);
             }
             if end.coordinator_epoch < state.coordinator_epoch {
@@ -102,13 +123,26 @@ impl PartitionLog {
         let (base, now) = (self.end_offset(), cx.wall());
         let batch = ControlRecord::marker(end.is_commit, end.coordinator_epoch, end.producer, now);
         let header = BatchHeader::parse(&batch).expect("a newly built marker is a valid batch");
-        let fields =
-            Stamp { base_offset: base, leader_epoch: epoch, timestamp_type: TimestampType::CreateTime, max_timestamp: now };
+        let fields = Stamp {
+            base_offset: base,
+            leader_epoch: epoch,
+            timestamp_type: TimestampType::CreateTime,
+            max_timestamp: now,
+        };
         let (header, bytes) = stamp(&header, &batch, fields);
-        let facts = Arc::new(facts_of(&header, &bytes).expect("a newly built marker is a valid batch"));
-        self.write(&header, bytes, LogFact::RecordsAppended { partition, batch: facts }, cx).map_err(storage_error)?;
+        let facts =
+            Arc::new(facts_of(&header, &bytes).expect("a newly built marker is a valid batch"));
+        self.write(&header, bytes, LogFact::RecordsAppended { partition, batch: facts }, cx)
+            .map_err(storage_error)?;
         let (ProducerIdentity { id, epoch }, is_committed) = (end.producer, end.is_commit);
-        cx.emit(LogFact::TransactionEnded { partition, producer: id, epoch, first, marker: base, is_committed });
+        cx.emit(LogFact::TransactionEnded {
+            partition,
+            producer: id,
+            epoch,
+            first,
+            marker: base,
+            is_committed,
+        });
         Ok(Appended { base, last: base, log_append_time: None, is_repeated: false })
     }
 
@@ -116,8 +150,9 @@ impl PartitionLog {
     #[must_use]
     pub fn last_stable_offset(&self, high_watermark: Offset) -> Offset {
         let first = self.producers.first_unstable(high_watermark).unwrap_or(high_watermark);
-        // Retention may have deleted the first records of an open transaction (`UnifiedLog.maybeIncrementFirstUnstableOffset`). If
-        // the last stable offset could be below the log start offset, a consumer might repeatedly reset its position to an
+        // Retention may have deleted the first records of an open transaction
+        // (`UnifiedLog.maybeIncrementFirstUnstableOffset`). If the last stable offset could be
+        // below the log start offset, a consumer might repeatedly reset its position to an
         // out-of-range offset.
         first.max(self.start_offset()).min(high_watermark)
     }
@@ -128,7 +163,8 @@ impl PartitionLog {
         producer.is_some_and(|producer| self.producers.is_aborted(producer, header.base_offset))
     }
 
-    /// Returns the producer ID and first offset of each aborted transaction that overlaps the offset range `from..to`.
+    /// Returns the producer ID and first offset of each aborted transaction that overlaps the
+    /// offset range `from..to`.
     #[must_use]
     pub fn aborted_transactions(&self, from: Offset, to: Offset) -> Vec<(ProducerId, Offset)> {
         self.producers.aborted(from, to)

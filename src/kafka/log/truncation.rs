@@ -1,17 +1,19 @@
 //! Truncates a follower's log.
 //!
-//! When a follower learns where its log diverges from the leader's log, it removes all records from that offset onward. If the
-//! leader's log starts beyond the end of the follower's log, the follower deletes its whole log and continues from the leader's log
-//! start offset.
+//! When a follower learns where its log diverges from the leader's log, it removes all records from
+//! that offset onward. If the leader's log starts beyond the end of the follower's log, the
+//! follower deletes its whole log and continues from the leader's log start offset.
 //!
-//! Invariant: segments are deleted from the end backward, so a crash leaves a prefix of the log. The truncation event is emitted
-//! before any data is removed. After a crash, the log may contain more records than the truncation event reports, but never fewer.
+//! Invariant: segments are deleted from the end backward, so a crash leaves a prefix of the log.
+//! The truncation event is emitted before any data is removed. After a crash, the log may contain
+//! more records than the truncation event reports, but never fewer.
 //!
 //! Source: `LocalLog.truncateTo`, `truncateFullyAndStartAt`; KIP-101, KIP-279.
 //!
-//! Kafka differs: Kafka persists the truncated leader epochs in the background, whereas this implementation persists them
-//! synchronously. Kafka also relies on the file system's journal to order segment deletions. This implementation flushes the
-//! directory instead, because a power failure could otherwise bring back a deleted segment after new records have been appended.
+//! Kafka differs: Kafka persists the truncated leader epochs in the background, whereas this
+//! implementation persists them synchronously. Kafka also relies on the file system's journal to
+//! order segment deletions. This implementation flushes the directory instead, because a power
+//! failure could otherwise bring back a deleted segment after new records have been appended.
 
 use std::sync::Arc;
 
@@ -24,26 +26,42 @@ use tribunal_model::event::{LogFact, TruncationReason};
 use tribunal_model::ids::Offset;
 
 impl PartitionLog {
-    /// Removes every batch that contains an offset at or above `to`, and every epoch that starts at or after `to`. Epochs are
-    /// removed even if no batch is removed, because an epoch without records may start at the log end offset.
+    /// Removes every batch that contains an offset at or above `to`, and every epoch that starts at
+    /// or after `to`. Epochs are removed even if no batch is removed, because an epoch without
+    /// records may start at the log end offset.
     ///
-    /// After the truncation, the log end offset normally equals `to`. If `to` falls within a batch, the log ends before that batch.
-    /// If `to` is below the log start offset, the log ends at its start offset.
+    /// After the truncation, the log end offset normally equals `to`. If `to` falls within a batch,
+    /// the log ends before that batch. If `to` is below the log start offset, the log ends at its
+    /// start offset.
     ///
     /// If a disk operation fails, fences the log and returns the error.
-    pub fn truncate_to(&mut self, to: Offset, reason: TruncationReason, cx: &mut Context<'_>) -> Result<(), StorageError> {
+    pub fn truncate_to(
+        &mut self,
+        to: Offset,
+        reason: TruncationReason,
+        cx: &mut Context<'_>,
+    ) -> Result<(), StorageError> {
         self.check_fence()?;
         let result = self.try_truncate(to, reason, cx);
         self.fence_on_error(result, cx)
     }
 
-    fn try_truncate(&mut self, to: Offset, reason: TruncationReason, cx: &mut Context<'_>) -> Result<(), StorageError> {
+    fn try_truncate(
+        &mut self,
+        to: Offset,
+        reason: TruncationReason,
+        cx: &mut Context<'_>,
+    ) -> Result<(), StorageError> {
         let from = self.end_offset();
         if to < from {
             self.truncate_segments(from, to.max(self.start_offset()), reason, cx)?;
         }
         let mut epochs = self.epochs.clone();
-        if epochs.truncate_from_end(to.min(self.end_offset())) { self.write_epochs(epochs, cx) } else { Ok(()) }
+        if epochs.truncate_from_end(to.min(self.end_offset())) {
+            self.write_epochs(epochs, cx)
+        } else {
+            Ok(())
+        }
     }
 
     /// Removes the end of the log. All partial truncations go through this method.
@@ -69,7 +87,8 @@ impl PartitionLog {
             self.is_directory_unsynced = false;
         }
         assert_eq!(self.end_offset(), end, "the log must end at the reported offset");
-        // Removing a marker reopens its transaction, even if the producer has expired in the meantime.
+        // Removing a marker reopens its transaction, even if the producer has expired in the
+        // meantime.
         if !self.producers.is_empty() || self.producers.first_unstable(end).is_some() {
             let before = Arc::clone(&self.producers);
             self.rebuild_producers(&before);
@@ -77,11 +96,13 @@ impl PartitionLog {
         // Any new records at the truncated offsets will need to be flushed.
         self.flushed = self.flushed.min(end);
         self.on_truncated(end);
-        self.start = self.start.min(end); // Truncation removes whole batches, even one that contains the log start offset.
+        // Truncation removes whole batches, even one that contains the log start offset.
+        self.start = self.start.min(end);
         Ok(())
     }
 
-    /// Updates the compaction state after a truncation, because new records that reuse the truncated offsets have not been cleaned.
+    /// Updates the compaction state after a truncation, because new records that reuse the
+    /// truncated offsets have not been cleaned.
     fn on_truncated(&mut self, end: Offset) {
         self.truncations += 1;
         self.first_dirty = self.first_dirty.map(|first| first.min(end));
@@ -98,22 +119,31 @@ impl PartitionLog {
         containing_segment.map_or(self.start_offset(), |segment| segment.end_after_truncation(to))
     }
 
-    /// Deletes the closed segments that lie entirely below `start`, because a snapshot has replaced them. Returns whether any
-    /// segment was deleted.
+    /// Deletes the closed segments that lie entirely below `start`, because a snapshot has replaced
+    /// them. Returns whether any segment was deleted.
     ///
     /// If a disk operation fails, fences the log and returns the error.
-    pub fn drop_segments_below(&mut self, start: Offset, cx: &mut Context<'_>) -> Result<bool, StorageError> {
+    pub fn drop_segments_below(
+        &mut self,
+        start: Offset,
+        cx: &mut Context<'_>,
+    ) -> Result<bool, StorageError> {
         self.check_fence()?;
         let result = self.try_drop_segments_below(start, cx);
         self.fence_on_error(result, cx)
     }
 
-    fn try_drop_segments_below(&mut self, start: Offset, cx: &mut Context<'_>) -> Result<bool, StorageError> {
+    fn try_drop_segments_below(
+        &mut self,
+        start: Offset,
+        cx: &mut Context<'_>,
+    ) -> Result<bool, StorageError> {
         let count = self.closed.iter().take_while(|segment| segment.end() <= start).count();
         if count == 0 {
             return Ok(false);
         }
-        // Delete the oldest segment first, so that a power failure partway through cannot leave a gap in the log.
+        // Delete the oldest segment first, so that a power failure partway through cannot leave a
+        // gap in the log.
         for segment in Arc::make_mut(&mut self.closed).drain(..count) {
             segment.delete(cx)?;
         }
@@ -123,11 +153,11 @@ impl PartitionLog {
         Ok(true)
     }
 
-    /// Deletes all records and resets the log to `offset`. A follower resets its log when the leader no longer has the records that
-    /// the follower needs next.
+    /// Deletes all records and resets the log to `offset`. A follower resets its log when the
+    /// leader no longer has the records that the follower needs next.
     ///
-    /// Afterward, the log is empty, and both its start offset and its end offset equal `offset`. If a disk operation fails, fences
-    /// the log and returns the error.
+    /// Afterward, the log is empty, and both its start offset and its end offset equal `offset`. If
+    /// a disk operation fails, fences the log and returns the error.
     pub fn restart_at(&mut self, offset: Offset, cx: &mut Context<'_>) -> Result<(), StorageError> {
         self.check_fence()?;
         let result = self.try_restart(offset, cx);
@@ -137,7 +167,12 @@ impl PartitionLog {
     fn try_restart(&mut self, offset: Offset, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let (partition, start, end) = (self.partition(), self.start_offset(), self.end_offset());
         if start < end {
-            cx.emit(LogFact::LogTruncated { partition, from: end, to: start, why: TruncationReason::BehindLogStart });
+            cx.emit(LogFact::LogTruncated {
+                partition,
+                from: end,
+                to: start,
+                why: TruncationReason::BehindLogStart,
+            });
         }
         for segment in self.segments().rev() {
             segment.delete(cx)?;
@@ -155,8 +190,8 @@ impl PartitionLog {
         if start != offset {
             cx.emit(LogFact::LogStartAdvanced { partition, old: start, new: offset });
         }
-        // Clear the epochs of the deleted records, because stale epochs would give a wrong result in the next divergence check
-        // (`UnifiedLog.truncateFullyAndStartAt`).
+        // Clear the epochs of the deleted records, because stale epochs would give a wrong result
+        // in the next divergence check (`UnifiedLog.truncateFullyAndStartAt`).
         let had_epochs = self.latest_epoch().is_some();
         if had_epochs { self.write_epochs(EpochCache::default(), cx) } else { Ok(()) }
     }

@@ -1,9 +1,10 @@
 //! Validates a batch and determines its timestamps before the leader appends it.
 //!
-//! The leader checks the batch's size, checksum, offsets, keys and timestamps. A compressed batch is decompressed for validation
-//! but stored as it was received (`compression.type = producer`).
+//! The leader checks the batch's size, checksum, offsets, keys and timestamps. A compressed batch
+//! is decompressed for validation but stored as it was received (`compression.type = producer`).
 //!
-//! Invariant: every consumer can decode a batch that passes validation, and an invalid batch leaves the log unchanged.
+//! Invariant: every consumer can decode a batch that passes validation, and an invalid batch leaves
+//! the log unchanged.
 //!
 //! Source: `LogValidator`, `UnifiedLog.analyzeAndValidateRecords`; KIP-32 and KIP-937 (timestamps).
 
@@ -19,8 +20,8 @@ use tribunal_model::time::{Duration, Timestamp};
 pub(super) enum Origin {
     /// The batch comes from a producer.
     Client,
-    /// The batch comes from the active controller and is for the metadata log. Control records are allowed, and sizes and
-    /// timestamps are not checked.
+    /// The batch comes from the active controller and is for the metadata log. Control records are
+    /// allowed, and sizes and timestamps are not checked.
     RaftLeader,
 }
 
@@ -35,35 +36,51 @@ pub(super) struct ValidatedBatch {
     pub max_timestamp: Timestamp,
 }
 
-/// Validates one batch against the topic configuration. `now` is the time on the leader's wall clock.
+/// Validates one batch against the topic configuration. `now` is the time on the leader's wall
+/// clock.
 ///
 /// Returns one of these errors if the batch is invalid:
 ///
 /// * `MESSAGE_TOO_LARGE` if the batch exceeds `max.message.bytes`.
 /// * `CORRUPT_MESSAGE` if the header or the checksum is invalid.
-/// * `INVALID_RECORD` if the records, offsets or attributes are not valid for a client, or if a record for a compacted topic has no
-///   key.
+/// * `INVALID_RECORD` if the records, offsets or attributes are not valid for a client, or if a
+///   record for a compacted topic has no key.
 /// * `INVALID_TIMESTAMP` if a `CreateTime` timestamp is further from `now` than the topic allows.
-pub(super) fn validate(batch: &Bytes, config: &TopicConfig, origin: Origin, now: Timestamp) -> Result<ValidatedBatch, ErrorCode> {
+pub(super) fn validate(
+    batch: &Bytes,
+    config: &TopicConfig,
+    origin: Origin,
+    now: Timestamp,
+) -> Result<ValidatedBatch, ErrorCode> {
     let header = BatchHeader::parse(batch).map_err(|_| ErrorCode::CorruptMessage)?;
     if origin == Origin::Client && header.size > config.max_message_bytes {
         return Err(ErrorCode::MessageTooLarge);
     }
     verify_body(&header, batch).map_err(|_| ErrorCode::CorruptMessage)?;
-    // A producer numbers the records in a batch consecutively from 0, and the leader computes each record's offset by adding that
-    // number to the log end offset (`LogValidator.validateBatch`).
-    if header.base_offset.0 != 0 || header.count == 0 || header.count - 1 != header.last_offset_delta {
+    // A producer numbers the records in a batch consecutively from 0, and the leader computes each
+    // record's offset by adding that number to the log end offset (`LogValidator.validateBatch`).
+    if header.base_offset.0 != 0
+        || header.count == 0
+        || header.count - 1 != header.last_offset_delta
+    {
         return Err(ErrorCode::InvalidRecord);
     }
-    // Only coordinators and leaders may write control records. Otherwise a client could end another client's transaction.
+    // Only coordinators and leaders may write control records. Otherwise a client could end another
+    // client's transaction.
     if origin == Origin::Client && header.attributes.is_control() {
         return Err(ErrorCode::InvalidRecord);
     }
     let max_timestamp = check_records(&header, batch, config, origin, now)?;
     Ok(match config.message_timestamp_type {
         // Every record gets the leader's current time, so that time is also the maximum timestamp.
-        TimestampType::LogAppendTime => ValidatedBatch { header, timestamp_type: TimestampType::LogAppendTime, max_timestamp: now },
-        TimestampType::CreateTime => ValidatedBatch { header, timestamp_type: TimestampType::CreateTime, max_timestamp },
+        TimestampType::LogAppendTime => ValidatedBatch {
+            header,
+            timestamp_type: TimestampType::LogAppendTime,
+            max_timestamp: now,
+        },
+        TimestampType::CreateTime => {
+            ValidatedBatch { header, timestamp_type: TimestampType::CreateTime, max_timestamp }
+        }
     })
 }
 
@@ -77,18 +94,21 @@ fn check_records(
 ) -> Result<Timestamp, ErrorCode> {
     let unpacked = decompress_batch(header, batch).map_err(|_| ErrorCode::CorruptMessage)?;
     let requires_keys = origin == Origin::Client && config.cleanup_policy.compact;
-    let checks_timestamps = origin == Origin::Client && config.message_timestamp_type == TimestampType::CreateTime;
+    let checks_timestamps =
+        origin == Origin::Client && config.message_timestamp_type == TimestampType::CreateTime;
     let (mut has_valid_timestamps, mut has_keys) = (true, true);
     let mut max_timestamp = Timestamp::NONE;
     let read = each_record(header, &unpacked, |record| {
-        has_valid_timestamps &= !checks_timestamps || is_timestamp_in_range(record.timestamp, now, config);
+        has_valid_timestamps &=
+            !checks_timestamps || is_timestamp_in_range(record.timestamp, now, config);
         // Compaction is based on keys, so the cleaner would remove a record that has no key.
         has_keys &= !requires_keys || record.key.is_some();
         max_timestamp = max_timestamp.max(record.timestamp);
         Ok(())
     });
     match read {
-        // If every record was read, the batch has no offset gaps: its offsets are increasing, and it has one record per offset.
+        // If every record was read, the batch has no offset gaps: its offsets are increasing, and
+        // it has one record per offset.
         Ok(()) if !has_keys => Err(ErrorCode::InvalidRecord),
         Ok(()) if has_valid_timestamps => Ok(max_timestamp),
         Ok(()) => Err(ErrorCode::InvalidTimestamp),
@@ -97,8 +117,8 @@ fn check_records(
 }
 
 // ANCHOR: timestamp-guard
-/// Returns whether a `CreateTime` timestamp differs from the leader's clock by no more than the topic allows. A record without a
-/// timestamp always passes.
+/// Returns whether a `CreateTime` timestamp differs from the leader's clock by no more than the
+/// topic allows. A record without a timestamp always passes.
 fn is_timestamp_in_range(timestamp: Timestamp, now: Timestamp, config: &TopicConfig) -> bool {
     let behind = now.0.saturating_sub(timestamp.0);
     timestamp == Timestamp::NONE

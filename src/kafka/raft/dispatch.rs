@@ -1,9 +1,11 @@
 //! Dispatches a quorum server's timers, requests and responses, and sends its outgoing requests.
 //!
-//! After each input, the server derives its outgoing requests from its current role. For example, a candidate sends Vote requests
-//! and a follower sends Fetch requests. This module corresponds to Kafka's `KafkaRaftClient.poll`.
+//! After each input, the server derives its outgoing requests from its current role. For example, a
+//! candidate sends Vote requests and a follower sends Fetch requests. This module corresponds to
+//! Kafka's `KafkaRaftClient.poll`.
 //!
-//! Invariant: outgoing requests depend only on the role, and each request is retried until a response arrives or the role changes.
+//! Invariant: outgoing requests depend only on the role, and each request is retried until a
+//! response arrives or the role changes.
 
 use super::member::{QuorumMember, RaftTimer, RoleState};
 use tribunal_model::context::{Context, ReplyTo};
@@ -25,8 +27,8 @@ impl QuorumMember {
                 RaftTimer::DelayedFetch(follower) => self.expire_delayed_fetch(follower, cx)?,
                 RaftTimer::VoterChange => self.time_out_voter_changes(cx),
                 RaftTimer::Snapshot => self.is_snapshot_due = true,
-                // Close the connection, as Kafka's `NetworkClient` does, because later requests would be stuck behind the lost
-                // request.
+                // Close the connection, as Kafka's `NetworkClient` does, because later requests
+                // would be stuck behind the lost request.
                 RaftTimer::RequestTimeout(peer) => {
                     cx.close(peer, Purpose::Quorum);
                     self.peers.disconnect(peer);
@@ -47,10 +49,16 @@ impl QuorumMember {
     ) -> Result<(), StorageError> {
         match request {
             Request::Fetch(request) => self.handle_fetch(from, reply_to, &request, cx),
-            Request::FetchSnapshot(request) => self.handle_fetch_snapshot(from, reply_to, request, cx),
+            Request::FetchSnapshot(request) => {
+                self.handle_fetch_snapshot(from, reply_to, request, cx)
+            }
             Request::Vote(request) => self.handle_vote(reply_to, request, cx),
-            Request::BeginQuorumEpoch(request) => self.handle_begin_quorum_epoch(reply_to, request, cx),
-            Request::EndQuorumEpoch(request) => self.handle_end_quorum_epoch(reply_to, &request, cx),
+            Request::BeginQuorumEpoch(request) => {
+                self.handle_begin_quorum_epoch(reply_to, request, cx)
+            }
+            Request::EndQuorumEpoch(request) => {
+                self.handle_end_quorum_epoch(reply_to, &request, cx)
+            }
             Request::DescribeQuorum(_) => {
                 self.handle_describe_quorum(reply_to, cx);
                 Ok(())
@@ -77,15 +85,23 @@ impl QuorumMember {
         self.timers.cancel(RaftTimer::RequestTimeout(from));
         match response {
             Response::Vote(response) => self.handle_vote_response(from, response, cx),
-            Response::BeginQuorumEpoch(response) => self.handle_epoch_response(from, response.0, cx),
+            Response::BeginQuorumEpoch(response) => {
+                self.handle_epoch_response(from, response.0, cx)
+            }
             Response::EndQuorumEpoch(response) => self.handle_epoch_response(from, response.0, cx),
             Response::Fetch(response) => self.handle_fetch_response(from, response, cx),
             Response::FetchSnapshot(response) => self.handle_snapshot_response(from, &response, cx),
-            other => panic!("unexpected response from {from} to a quorum request: {:?}", other.api()),
+            other => {
+                panic!("unexpected response from {from} to a quorum request: {:?}", other.api())
+            }
         }
     }
 
-    pub(super) fn handle_disconnect(&mut self, from: ProcessId, cx: &mut Context<'_>) -> Result<(), StorageError> {
+    pub(super) fn handle_disconnect(
+        &mut self,
+        from: ProcessId,
+        cx: &mut Context<'_>,
+    ) -> Result<(), StorageError> {
         self.peers.disconnect(from);
         if self.peers.is_awaiting(from) {
             self.timers.cancel(RaftTimer::RequestTimeout(from));
@@ -94,7 +110,8 @@ impl QuorumMember {
         Ok(())
     }
 
-    /// Backs off after a request to `peer` fails or returns an error. Any snapshot download in progress is discarded.
+    /// Backs off after a request to `peer` fails or returns an error. Any snapshot download in
+    /// progress is discarded.
     pub(super) fn back_off(&mut self, peer: ProcessId, cx: &mut Context<'_>) {
         if let RoleState::Follower(follower) = &mut self.role {
             follower.download = None;
@@ -103,20 +120,23 @@ impl QuorumMember {
         self.timers.set(RaftTimer::Retry(peer), cx.mono().plus(wait), cx.causal_context());
     }
 
-    /// Sends the requests required by the current role to every peer that has no request in flight and is not in backoff.
+    /// Sends the requests required by the current role to every peer that has no request in flight
+    /// and is not in backoff.
     pub(super) fn send_requests(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let requests: Vec<(ProcessId, Request)> = match &self.role {
             RoleState::Prospective(tally) => self.vote_requests(tally, true),
             RoleState::Candidate(tally) => self.vote_requests(tally, false),
             RoleState::Leader(leader) => self.begin_quorum_epoch_requests(leader),
             RoleState::Resigned(resigned) => self.end_quorum_epoch_requests(resigned),
-            RoleState::Unattached(_) | RoleState::Follower(_) => self.fetch_request(cx).into_iter().collect(),
+            RoleState::Unattached(_) | RoleState::Follower(_) => {
+                self.fetch_request(cx).into_iter().collect()
+            }
         };
         for (peer, request) in requests {
             if self.peers.is_ready(peer) {
                 let timeout = self.setup.config.quorum_request_timeout;
-                // A request that this server sent in an earlier role has timed out on this connection, so a new request would also
-                // be lost.
+                // A request that this server sent in an earlier role has timed out on this
+                // connection, so a new request would also be lost.
                 if self.peers.is_unresponsive(peer, cx.mono(), timeout) {
                     cx.close(peer, Purpose::Quorum);
                     self.peers.disconnect(peer);

@@ -1,17 +1,19 @@
 //! Replication of the metadata log on a follower.
 //!
-//! A follower sends Fetch requests that contain its log end offset and the epoch of its last record. The leader responds with new
-//! records, with a diverging epoch that makes the follower truncate its log, or with the ID of a snapshot to download. If the
-//! leader does not respond within the fetch timeout, a voter starts an election. If an observer does not know the leader, it finds
-//! the leader by fetching from each voter in turn.
+//! A follower sends Fetch requests that contain its log end offset and the epoch of its last
+//! record. The leader responds with new records, with a diverging epoch that makes the follower
+//! truncate its log, or with the ID of a snapshot to download. If the leader does not respond
+//! within the fetch timeout, a voter starts an election. If an observer does not know the leader,
+//! it finds the leader by fetching from each voter in turn.
 //!
-//! Invariant: fetched records are flushed before the next fetch acknowledges them. Observers flush too, because the leader may
-//! already have added an observer to the voter set without the observer's knowledge.
+//! Invariant: fetched records are flushed before the next fetch acknowledges them. Observers flush
+//! too, because the leader may already have added an observer to the voter set without the
+//! observer's knowledge.
 //!
 //! See KIP-595, KIP-630 and Kafka's `KafkaRaftClient.handleFetchResponse`.
 //!
-//! Kafka differs: in the `fast` profile and before edition 3, the leader holds a fetch for up to a quarter of
-//! `controller.quorum.fetch.timeout.ms` instead of 500 ms.
+//! Kafka differs: in the `fast` profile and before edition 3, the leader holds a fetch for up to a
+//! quarter of `controller.quorum.fetch.timeout.ms` instead of 500 ms.
 
 use super::download::{DownloadStep, SnapshotDownload};
 use super::interface::RaftNotification;
@@ -22,21 +24,27 @@ use tribunal_model::context::Context;
 use tribunal_model::error::StorageError;
 use tribunal_model::event::Purpose;
 use tribunal_model::ids::{ProcessId, TopicPartition};
-use tribunal_model::protocol::{FetchResponse, FetchSnapshotResponse, FetchedPartition, ReplicaState, Request};
+use tribunal_model::protocol::{
+    FetchResponse, FetchSnapshotResponse, FetchedPartition, ReplicaState, Request,
+};
 
 impl QuorumMember {
-    /// Builds the next fetch request, which normally goes to the leader. An observer that does not know or cannot reach the leader
-    /// fetches from a voter instead.
+    /// Builds the next fetch request, which normally goes to the leader. An observer that does not
+    /// know or cannot reach the leader fetches from a voter instead.
     pub(super) fn fetch_request(&self, cx: &Context<'_>) -> Option<(ProcessId, Request)> {
         let (server, download) = match &self.role {
-            // An observer can discover the new leader from any voter. A voter keeps retrying its current leader until the fetch
-            // timeout triggers an election.
-            RoleState::Follower(follower) if !self.is_voter() && self.peers.failures(follower.leader) > 0 => {
+            // An observer can discover the new leader from any voter. A voter keeps retrying its
+            // current leader until the fetch timeout triggers an election.
+            RoleState::Follower(follower)
+                if !self.is_voter() && self.peers.failures(follower.leader) > 0 =>
+            {
                 (self.next_ready_voter(follower.next_voter)?, None)
             }
             RoleState::Follower(follower) if !self.peers.is_ready(follower.leader) => return None,
             RoleState::Follower(follower) => (follower.leader, follower.download.as_ref()),
-            RoleState::Unattached(unattached) if !self.is_voter() => (self.next_ready_voter(unattached.next_voter)?, None),
+            RoleState::Unattached(unattached) if !self.is_voter() => {
+                (self.next_ready_voter(unattached.next_voter)?, None)
+            }
             RoleState::Unattached(_)
             | RoleState::Prospective(_)
             | RoleState::Candidate(_)
@@ -51,33 +59,42 @@ impl QuorumMember {
             let max_bytes = self.setup.config.quorum_fetch_snapshot_max_bytes;
             return Some((server, download.request(max_bytes, self.state.epoch).into()));
         }
-        let replica = ReplicaState { broker: node_id_of(self.local_key.voter), epoch: None, directory: self.local_key.directory };
+        let replica = ReplicaState {
+            broker: node_id_of(self.local_key.voter),
+            epoch: None,
+            directory: self.local_key.directory,
+        };
         Some((server, self.log.next_fetch(replica, self.state.epoch, &self.setup.config, cx)))
     }
 
-    /// Returns the next voter that is not in backoff. The leader is always considered, because the local log may not yet list the
-    /// leader as a voter.
+    /// Returns the next voter that is not in backoff. The leader is always considered, because the
+    /// local log may not yet list the leader as a voter.
     fn next_ready_voter(&self, start_index: usize) -> Option<ProcessId> {
         let mut candidates = self.other_voters();
         candidates.extend(self.state.leader.filter(|leader| *leader != self.local_key.voter));
-        let candidates: Vec<ProcessId> = candidates.into_iter().filter(|voter| self.peers.is_ready(*voter)).collect();
+        let candidates: Vec<ProcessId> =
+            candidates.into_iter().filter(|voter| self.peers.is_ready(*voter)).collect();
         candidates.get(start_index.checked_rem(candidates.len())?).copied()
     }
 
-    /// Handles the expiry of the fetch timeout. A voter starts an election. An observer does not start an election but begins to
-    /// grant votes. The observer's vote may be needed, because the observer may have been added to the voter set by a record that
-    /// it has not fetched yet.
+    /// Handles the expiry of the fetch timeout. A voter starts an election. An observer does not
+    /// start an election but begins to grant votes. The observer's vote may be needed, because the
+    /// observer may have been added to the voter set by a record that it has not fetched yet.
     ///
-    /// Kafka differs: Kafka's `FollowerState` never resets `hasFetchedFromLeader` after the leader has responded, and only a voter
-    /// leaves that state on a timeout.
-    pub(super) fn handle_fetch_timeout(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
+    /// Kafka differs: Kafka's `FollowerState` never resets `hasFetchedFromLeader` after the leader
+    /// has responded, and only a voter leaves that state on a timeout.
+    pub(super) fn handle_fetch_timeout(
+        &mut self,
+        cx: &mut Context<'_>,
+    ) -> Result<(), StorageError> {
         let is_voter = self.is_voter();
         let RoleState::Follower(follower) = &mut self.role else { return Ok(()) };
         if !is_voter {
             follower.has_fetched = false;
             return Ok(());
         }
-        // Close the connection. Otherwise, if the leader comes back, a new request would be stuck behind the lost request.
+        // Close the connection. Otherwise, if the leader comes back, a new request would be stuck
+        // behind the lost request.
         if self.peers.is_awaiting(follower.leader) {
             cx.close(follower.leader, Purpose::Quorum);
             self.peers.disconnect(follower.leader);
@@ -91,7 +108,8 @@ impl QuorumMember {
         response: FetchResponse,
         cx: &mut Context<'_>,
     ) -> Result<(), StorageError> {
-        let item = response.partitions.into_iter().find(|item| item.partition == TopicPartition::METADATA);
+        let item =
+            response.partitions.into_iter().find(|item| item.partition == TopicPartition::METADATA);
         let Some(item) = item.filter(|_| response.error.is_none()) else {
             self.back_off(from, cx);
             return Ok(());
@@ -100,13 +118,14 @@ impl QuorumMember {
             return self.handle_error(from, &item, cx);
         }
         if let RoleState::Unattached(_) = self.role {
-            self.become_follower(self.state.epoch, from, cx)?; // Only the leader of this epoch responds without an error.
+            // Only the leader of this epoch responds without an error.
+            self.become_follower(self.state.epoch, from, cx)?;
         }
         if !self.record_leader_response(from, cx) {
             return Ok(());
         }
-        // After the truncation, the next fetch checks whether the logs match. If the logs still diverge, the leader returns an
-        // earlier epoch (KIP-595).
+        // After the truncation, the next fetch checks whether the logs match. If the logs still
+        // diverge, the leader returns an earlier epoch (KIP-595).
         if let Some(diverging) = item.diverging_epoch {
             if self.log.truncate(diverging, self.high_watermark, cx)? {
                 self.on_voters_changed(cx);
@@ -122,7 +141,12 @@ impl QuorumMember {
     }
 
     /// Handles an error in a fetch response, which may identify the current leader and epoch.
-    fn handle_error(&mut self, from: ProcessId, item: &FetchedPartition, cx: &mut Context<'_>) -> Result<(), StorageError> {
+    fn handle_error(
+        &mut self,
+        from: ProcessId,
+        item: &FetchedPartition,
+        cx: &mut Context<'_>,
+    ) -> Result<(), StorageError> {
         if let Some(hint) = item.current_leader
             && self.maybe_transition(hint.epoch, Some(hint.leader.process()), cx)?
         {
@@ -130,11 +154,15 @@ impl QuorumMember {
             self.peers.record_success(hint.leader.process());
             return Ok(());
         }
-        // The responding server does not know of a newer leader, so an observer tries the next voter.
+        // The responding server does not know of a newer leader, so an observer tries the next
+        // voter.
         match &mut self.role {
             RoleState::Follower(FollowerState { next_voter, .. }) => *next_voter += 1,
             RoleState::Unattached(unattached) => unattached.next_voter += 1,
-            RoleState::Prospective(_) | RoleState::Candidate(_) | RoleState::Leader(_) | RoleState::Resigned(_) => {}
+            RoleState::Prospective(_)
+            | RoleState::Candidate(_)
+            | RoleState::Leader(_)
+            | RoleState::Resigned(_) => {}
         }
         self.back_off(from, cx);
         Ok(())
@@ -153,7 +181,12 @@ impl QuorumMember {
         true
     }
 
-    fn append_batches(&mut self, from: ProcessId, item: &FetchedPartition, cx: &mut Context<'_>) -> Result<(), StorageError> {
+    fn append_batches(
+        &mut self,
+        from: ProcessId,
+        item: &FetchedPartition,
+        cx: &mut Context<'_>,
+    ) -> Result<(), StorageError> {
         if !item.batches.is_empty() {
             let append_result = self.log.append_fetched(&item.batches, from, cx)?;
             // Flush now, because the next fetch acknowledges these records.
@@ -172,14 +205,17 @@ impl QuorumMember {
         Ok(())
     }
 
-    /// Adds a chunk to the snapshot download. When the download is complete, the snapshot replaces the log.
+    /// Adds a chunk to the snapshot download. When the download is complete, the snapshot replaces
+    /// the log.
     pub(super) fn handle_snapshot_response(
         &mut self,
         from: ProcessId,
         response: &FetchSnapshotResponse,
         cx: &mut Context<'_>,
     ) -> Result<(), StorageError> {
-        if self.maybe_transition(response.epoch, response.leader, cx)? || !self.record_leader_response(from, cx) {
+        if self.maybe_transition(response.epoch, response.leader, cx)?
+            || !self.record_leader_response(from, cx)
+        {
             return Ok(());
         }
         let RoleState::Follower(follower) = &mut self.role else { return Ok(()) };

@@ -1,11 +1,11 @@
 //! The state shared by all quorum roles, and the transitions between roles.
 //!
-//! A server is always in one of the roles listed in [`super::node`]. Each transition persists the epoch, leader and vote, discards
-//! the requests and timers of the old role, and starts the timers of the new role. This module corresponds to Kafka's `QuorumState`
-//! and `KafkaRaftClient`.
+//! A server is always in one of the roles listed in [`super::node`]. Each transition persists the
+//! epoch, leader and vote, discards the requests and timers of the old role, and starts the timers
+//! of the new role. This module corresponds to Kafka's `QuorumState` and `KafkaRaftClient`.
 //!
-//! Invariant: only `transition_to` changes the role and the quorum state. If the state has changed, `transition_to` writes it to disk before
-//! emitting an event. The epoch never decreases.
+//! Invariant: only `transition_to` changes the role and the quorum state. If the state has changed,
+//! `transition_to` writes it to disk before emitting an event. The epoch never decreases.
 
 use std::mem;
 use std::sync::Arc;
@@ -32,13 +32,15 @@ use tribunal_model::time::{Duration, Timers};
 #[derive(Clone, Debug)]
 pub(super) struct QuorumMember {
     pub setup: Arc<RaftSetup>,
-    /// This server's node ID, plus its directory ID if the quorum uses directory IDs to identify voters.
+    /// This server's node ID, plus its directory ID if the quorum uses directory IDs to identify
+    /// voters.
     pub local_key: VoterKey,
     /// The quorum state, which matches the copy on disk.
     pub state: QuorumState,
     pub role: RoleState,
     pub log: MetadataLog,
-    /// The exclusive end offset of the records that this server knows to be committed. The value survives role changes.
+    /// The exclusive end offset of the records that this server knows to be committed. The value
+    /// survives role changes.
     pub high_watermark: Offset,
     pub peers: QuorumPeers,
     pub timers: Timers<RaftTimer>,
@@ -61,7 +63,8 @@ pub(super) enum RoleState {
     Resigned(ResignedState),
 }
 
-/// The state of a server that does not know the current leader. An observer in this state queries each voter in turn.
+/// The state of a server that does not know the current leader. An observer in this state queries
+/// each voter in turn.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct UnattachedState {
     pub next_voter: usize,
@@ -78,8 +81,8 @@ pub(super) struct VoteTally {
 #[derive(Clone, Debug)]
 pub(super) struct FollowerState {
     pub leader: ProcessId,
-    /// Whether the leader has responded to a fetch in this epoch and has not since resigned. While this flag is set, the follower
-    /// rejects pre-votes.
+    /// Whether the leader has responded to a fetch in this epoch and has not since resigned. While
+    /// this flag is set, the follower rejects pre-votes.
     pub has_fetched: bool,
     pub download: Option<SnapshotDownload>,
     /// The index of the next voter that an observer tries when it cannot reach the leader.
@@ -143,14 +146,17 @@ impl QuorumMember {
     pub(super) fn open(setup: Arc<RaftSetup>, cx: &mut Context<'_>) -> Result<Self, StorageError> {
         let uses_directory_ids = setup.variants.voter_uuid.is_on();
         let directory = directory_id(setup.variants.folder_sync, cx)?;
-        let local = VoterKey { voter: setup.me, directory: uses_directory_ids.then_some(directory) };
+        let local =
+            VoterKey { voter: setup.me, directory: uses_directory_ids.then_some(directory) };
         let mut state = QuorumState::read(cx)?;
         let initial = VoterSet::initial(&setup.voters, uses_directory_ids);
         let mut log = MetadataLog::open(initial, &setup.config, setup.variants.folder_sync, cx)?;
-        log.flush(cx)?; // Persist unflushed records from the previous incarnation before other servers see them.
+        // Persist unflushed records from the previous incarnation before other servers see them.
+        log.flush(cx)?;
         let last_epoch = log.last_epoch_and_end().0.unwrap_or_default();
-        // The quorum state file was lost or is older than the log. A leader was already elected for the log's last epoch, so
-        // another vote in that epoch cannot change the outcome (`QuorumState.initialize`).
+        // The quorum state file was lost or is older than the log. A leader was already elected for
+        // the log's last epoch, so another vote in that epoch cannot change the outcome
+        // (`QuorumState.initialize`).
         if state.epoch < last_epoch {
             state = QuorumState { epoch: last_epoch, leader: None, voted_for: None };
         }
@@ -178,27 +184,39 @@ impl QuorumMember {
         }
         self.arm_snapshot_timer(cx);
         let QuorumState { epoch, leader, voted_for } = self.state;
-        // A sole voter need not wait, because no other server can be the leader or request its vote.
+        // A sole voter need not wait, because no other server can be the leader or request its
+        // vote.
         if self.is_voter() && self.log.voters().voters.len() == 1 {
             return self.start_election(cx);
         }
         match leader {
-            // This server was the leader of the current epoch when it stopped. The server starts in the Resigned role so that it
-            // cannot vote or append in that epoch. Otherwise, if unflushed records were lost, the same offset and epoch could
-            // identify two different records (`QuorumState.initialize`).
+            // This server was the leader of the current epoch when it stopped. The server starts in
+            // the Resigned role so that it cannot vote or append in that epoch. Otherwise, if
+            // unflushed records were lost, the same offset and epoch could identify two different
+            // records (`QuorumState.initialize`).
             Some(leader) if leader == self.local_key.voter && self.is_voter() => {
                 self.transition_to(
-                    RoleState::Resigned(ResignedState { successors: Vec::new(), unacknowledged: self.other_voters() }),
+                    RoleState::Resigned(ResignedState {
+                        successors: Vec::new(),
+                        unacknowledged: self.other_voters(),
+                    }),
                     self.state,
                     cx,
                 )?;
                 self.arm_election_timer(cx);
                 Ok(())
             }
-            Some(leader) if leader != self.local_key.voter => self.become_follower(epoch, leader, cx),
-            // Resume the interrupted election. Voters that already voted for this server will grant their votes again.
+            Some(leader) if leader != self.local_key.voter => {
+                self.become_follower(epoch, leader, cx)
+            }
+            // Resume the interrupted election. Voters that already voted for this server will grant
+            // their votes again.
             Some(_) | None if voted_for == Some(self.local_key) && self.is_voter() => {
-                self.transition_to(RoleState::Candidate(VoteTally::with_self_vote(self.local_key.voter)), self.state, cx)?;
+                self.transition_to(
+                    RoleState::Candidate(VoteTally::with_self_vote(self.local_key.voter)),
+                    self.state,
+                    cx,
+                )?;
                 self.arm_election_timer(cx);
                 Ok(())
             }
@@ -212,14 +230,20 @@ impl QuorumMember {
     }
 
     pub(super) fn other_voters(&self) -> SortedSet<ProcessId> {
-        self.log.voters().voters.iter().map(|key| key.voter).filter(|voter| *voter != self.local_key.voter).collect()
+        self.log
+            .voters()
+            .voters
+            .iter()
+            .map(|key| key.voter)
+            .filter(|voter| *voter != self.local_key.voter)
+            .collect()
     }
 
     /// Returns the leader of the current epoch, if known.
     pub(super) fn leader(&self) -> Option<ProcessId> {
         match self.role {
-            // The quorum state still lists this server as the leader, but clients must not be directed to a server that no longer
-            // accepts records.
+            // The quorum state still lists this server as the leader, but clients must not be
+            // directed to a server that no longer accepts records.
             RoleState::Resigned(_) => None,
             RoleState::Unattached(_)
             | RoleState::Prospective(_)
@@ -241,8 +265,14 @@ impl QuorumMember {
         }
     }
 
-    /// Persists the new state, applies it and emits an event, in that order. Every role change goes through this function.
-    fn transition_to(&mut self, role: RoleState, state: QuorumState, cx: &mut Context<'_>) -> Result<(), StorageError> {
+    /// Persists the new state, applies it and emits an event, in that order. Every role change goes
+    /// through this function.
+    fn transition_to(
+        &mut self,
+        role: RoleState,
+        state: QuorumState,
+        cx: &mut Context<'_>,
+    ) -> Result<(), StorageError> {
         assert!(state.epoch >= self.state.epoch, "the quorum epoch must not decrease");
         if state != self.state {
             state.write(self.setup.variants.folder_sync, cx)?;
@@ -250,7 +280,8 @@ impl QuorumMember {
         let before = (self.role.kind(), self.state.epoch, self.leader());
         let old_epoch = mem::replace(&mut self.state, state).epoch;
         let old_role = mem::replace(&mut self.role, role);
-        // Ignore responses to requests that were sent in the old role. For example, a granted pre-vote must not count as a vote.
+        // Ignore responses to requests that were sent in the old role. For example, a granted
+        // pre-vote must not count as a vote.
         self.peers.clear_requests();
         self.timers = Timers::default();
         self.arm_snapshot_timer(cx);
@@ -258,8 +289,8 @@ impl QuorumMember {
         if now != before {
             cx.emit(RaftFact::QuorumRoleChanged { role: now.0, epoch: now.1, leader: now.2 });
         }
-        // Respond to waiting fetches immediately, so that the followers can look for the next leader without waiting for a timeout
-        // (KAFKA-10677).
+        // Respond to waiting fetches immediately, so that the followers can look for the next
+        // leader without waiting for a timeout (KAFKA-10677).
         if let RoleState::Leader(leader) = old_role {
             self.notifications.push(RaftNotification::StoppedLeading { epoch: old_epoch });
             self.fail_waiting_requests(*leader, cx);
@@ -267,16 +298,28 @@ impl QuorumMember {
         Ok(())
     }
 
-    /// Transitions to Unattached. A running election timer keeps its deadline when the epoch increases.
-    pub(super) fn become_unattached(&mut self, epoch: LeaderEpoch, cx: &mut Context<'_>) -> Result<(), StorageError> {
-        // A higher epoch does not reset the election timeout. Otherwise, a candidate with a stale log could keep incrementing the
-        // epoch and prevent the other voters from ever starting an election (`QuorumState.transitionToUnattached`).
+    /// Transitions to Unattached. A running election timer keeps its deadline when the epoch
+    /// increases.
+    pub(super) fn become_unattached(
+        &mut self,
+        epoch: LeaderEpoch,
+        cx: &mut Context<'_>,
+    ) -> Result<(), StorageError> {
+        // A higher epoch does not reset the election timeout. Otherwise, a candidate with a stale
+        // log could keep incrementing the epoch and prevent the other voters from ever starting an
+        // election (`QuorumState.transitionToUnattached`).
         let left = self.timers.due(&RaftTimer::Election).filter(|_| epoch > self.state.epoch);
         let same_epoch_state = QuorumState { leader: None, ..self.state };
-        let state = if epoch > self.state.epoch { QuorumState { epoch, leader: None, voted_for: None } } else { same_epoch_state };
+        let state = if epoch > self.state.epoch {
+            QuorumState { epoch, leader: None, voted_for: None }
+        } else {
+            same_epoch_state
+        };
         self.transition_to(RoleState::Unattached(UnattachedState::default()), state, cx)?;
         match left {
-            Some(due) if self.is_voter() => self.timers.set(RaftTimer::Election, due, cx.causal_context()),
+            Some(due) if self.is_voter() => {
+                self.timers.set(RaftTimer::Election, due, cx.causal_context())
+            }
             Some(_) | None => self.arm_election_timer(cx),
         }
         Ok(())
@@ -289,67 +332,104 @@ impl QuorumMember {
         cx: &mut Context<'_>,
     ) -> Result<(), StorageError> {
         assert!(leader != self.local_key.voter, "a server cannot follow itself");
-        // Keep the vote if the epoch is unchanged, so that this server cannot vote twice after losing the leader.
+        // Keep the vote if the epoch is unchanged, so that this server cannot vote twice after
+        // losing the leader.
         let voted_for = self.state.voted_for.filter(|_| epoch == self.state.epoch);
         let role = FollowerState { leader, has_fetched: false, download: None, next_voter: 0 };
-        self.transition_to(RoleState::Follower(role), QuorumState { epoch, leader: Some(leader), voted_for }, cx)?;
+        self.transition_to(
+            RoleState::Follower(role),
+            QuorumState { epoch, leader: Some(leader), voted_for },
+            cx,
+        )?;
         self.arm_fetch_timer(self.setup.config.quorum_fetch_timeout, cx);
         Ok(())
     }
 
-    /// Starts an election by requesting pre-votes. With `prevote = off`, the server requests real votes immediately.
+    /// Starts an election by requesting pre-votes. With `prevote = off`, the server requests real
+    /// votes immediately.
     pub(super) fn start_election(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         assert!(self.is_voter(), "only a voter can start an election");
-        if self.setup.variants.prevote.is_on() { self.become_prospective(cx) } else { self.become_candidate(cx) }
+        if self.setup.variants.prevote.is_on() {
+            self.become_prospective(cx)
+        } else {
+            self.become_candidate(cx)
+        }
     }
 
     fn become_prospective(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
-        // Do not increment the epoch yet. Otherwise, a partitioned server would rejoin with a higher epoch and force a healthy
-        // leader to step down (KIP-996).
-        self.transition_to(RoleState::Prospective(VoteTally::with_self_vote(self.local_key.voter)), self.state, cx)?;
+        // Do not increment the epoch yet. Otherwise, a partitioned server would rejoin with a
+        // higher epoch and force a healthy leader to step down (KIP-996).
+        self.transition_to(
+            RoleState::Prospective(VoteTally::with_self_vote(self.local_key.voter)),
+            self.state,
+            cx,
+        )?;
         self.arm_election_timer(cx);
         // A sole voter already has a majority.
         self.count_votes(cx)
     }
 
-    /// Transitions to Candidate, which increments the epoch and casts this server's vote for itself.
+    /// Transitions to Candidate, which increments the epoch and casts this server's vote for
+    /// itself.
     pub(super) fn become_candidate(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let epoch = self.state.epoch.next();
         let state = QuorumState { epoch, leader: None, voted_for: Some(self.local_key) };
-        self.transition_to(RoleState::Candidate(VoteTally::with_self_vote(self.local_key.voter)), state, cx)?;
+        self.transition_to(
+            RoleState::Candidate(VoteTally::with_self_vote(self.local_key.voter)),
+            state,
+            cx,
+        )?;
         cx.emit(RaftFact::VoteCast { epoch, candidate: self.local_key });
         self.arm_election_timer(cx);
         self.count_votes(cx)
     }
 
     /// Transitions to Leader and starts the new epoch in the log.
-    pub(super) fn become_leader(&mut self, granted: &SortedSet<ProcessId>, cx: &mut Context<'_>) -> Result<(), StorageError> {
-        assert!(matches!(self.role, RoleState::Candidate(_)), "only a candidate can become the leader");
+    pub(super) fn become_leader(
+        &mut self,
+        granted: &SortedSet<ProcessId>,
+        cx: &mut Context<'_>,
+    ) -> Result<(), StorageError> {
+        assert!(
+            matches!(self.role, RoleState::Candidate(_)),
+            "only a candidate can become the leader"
+        );
         let epoch = self.state.epoch;
         let leader = LeaderState::new(self.log.end(), self.other_voters());
         let state = QuorumState { leader: Some(self.local_key.voter), ..self.state };
         self.transition_to(RoleState::Leader(Box::new(leader)), state, cx)?;
         cx.emit(RaftFact::QuorumLeaderElected { epoch });
-        // Queue this notification before appending the epoch's first record. A sole voter commits that record immediately, and the
-        // controller must see the election before the commit.
-        self.notifications.push(RaftNotification::BecameLeader { epoch, epoch_start: self.log.end() });
+        // Queue this notification before appending the epoch's first record. A sole voter commits
+        // that record immediately, and the controller must see the election before the commit.
+        self.notifications
+            .push(RaftNotification::BecameLeader { epoch, epoch_start: self.log.end() });
         self.arm_check_quorum(cx);
         self.begin_epoch(granted, cx)
     }
 
-    pub(super) fn become_resigned(&mut self, reason: ResignReason, cx: &mut Context<'_>) -> Result<(), StorageError> {
+    pub(super) fn become_resigned(
+        &mut self,
+        reason: ResignReason,
+        cx: &mut Context<'_>,
+    ) -> Result<(), StorageError> {
         let RoleState::Leader(leader) = &self.role else { return Ok(()) };
-        // The voter with the longest log starts the next election first, because every other voter can vote for it (KIP-595).
+        // The voter with the longest log starts the next election first, because every other voter
+        // can vote for it (KIP-595).
         let successors = leader.successors(&self.log.voters().voters, self.local_key.voter);
         cx.emit(RaftFact::QuorumLeaderResigned { epoch: self.state.epoch, why: reason });
         // The resignation is not persisted, because a former leader always restarts as Resigned
         // (`QuorumState.transitionToResigned`).
-        self.transition_to(RoleState::Resigned(ResignedState { successors, unacknowledged: self.other_voters() }), self.state, cx)?;
+        self.transition_to(
+            RoleState::Resigned(ResignedState { successors, unacknowledged: self.other_voters() }),
+            self.state,
+            cx,
+        )?;
         self.arm_election_timer(cx);
         Ok(())
     }
 
-    /// Applies an epoch and optional leader reported by another server. Returns whether the role changed.
+    /// Applies an epoch and optional leader reported by another server. Returns whether the role
+    /// changed.
     pub(super) fn maybe_transition(
         &mut self,
         epoch: LeaderEpoch,
@@ -361,17 +441,20 @@ impl QuorumMember {
         match leader {
             Some(leader) if epoch > self.state.epoch => self.become_follower(epoch, leader, cx)?,
             None if epoch > self.state.epoch => self.become_unattached(epoch, cx)?,
-            Some(leader) if epoch == self.state.epoch && self.state.leader.is_none() => self.become_follower(epoch, leader, cx)?,
+            Some(leader) if epoch == self.state.epoch && self.state.leader.is_none() => {
+                self.become_follower(epoch, leader, cx)?
+            }
             Some(_) | None => return Ok(false),
         }
         Ok(true)
     }
 
-    /// Starts the election timer with a random duration between one and two times the configured timeout. If the simulation runs
-    /// without randomness, the first voter gets the shortest timeout.
+    /// Starts the election timer with a random duration between one and two times the configured
+    /// timeout. If the simulation runs without randomness, the first voter gets the shortest
+    /// timeout.
     pub(super) fn arm_election_timer(&mut self, cx: &mut Context<'_>) {
-        // Observers never start elections. However, a leader that was removed from the voter set can leave the Resigned role only
-        // when this timeout expires.
+        // Observers never start elections. However, a leader that was removed from the voter set
+        // can leave the Resigned role only when this timeout expires.
         if !self.is_voter() && !matches!(self.role, RoleState::Resigned(_)) {
             return;
         }
@@ -379,9 +462,18 @@ impl QuorumMember {
         let voters = &self.log.voters().voters;
         let rank = voters.iter().take_while(|key| key.voter != self.local_key.voter).count() as u64;
         let default_timeout = low + low * rank / (voters.len() as u64 + 1);
-        // Randomize the timeout so that the voters do not start elections simultaneously and split the vote (Raft, section 5.2).
-        let distribution = Distribution::Range { low, high: (low * 2).saturating_sub(1).max(low), quiet: default_timeout };
-        let wait = cx.choose(ChoiceKind::QuorumJitter, Subject::for_process(self.local_key.voter), distribution);
+        // Randomize the timeout so that the voters do not start elections simultaneously and split
+        // the vote (Raft, section 5.2).
+        let distribution = Distribution::Range {
+            low,
+            high: (low * 2).saturating_sub(1).max(low),
+            quiet: default_timeout,
+        };
+        let wait = cx.choose(
+            ChoiceKind::QuorumJitter,
+            Subject::for_process(self.local_key.voter),
+            distribution,
+        );
         self.timers.set(RaftTimer::Election, cx.mono().plus(Duration(wait)), cx.causal_context());
     }
 
@@ -410,19 +502,25 @@ impl QuorumMember {
     pub(super) fn update_high_watermark(&mut self, end: Offset, cx: &mut Context<'_>) {
         if end > self.high_watermark {
             self.high_watermark = end;
-            self.notifications.push(RaftNotification::Committed(Commit { end, step: cx.causal_context().cause }));
+            self.notifications
+                .push(RaftNotification::Committed(Commit { end, step: cx.causal_context().cause }));
         }
     }
 
     pub(super) fn needs_snapshot(&self) -> bool {
         let covered = self.log.newest_snapshot().map_or(Offset::ZERO, |newest| newest.end);
         let is_large = self.log.new_bytes() >= self.setup.config.snapshot_record_bytes;
-        // The size threshold limits how much of the log a server must replay after a restart (KIP-630). The time threshold ensures
-        // that an idle cluster also gets snapshots (KIP-876).
+        // The size threshold limits how much of the log a server must replay after a restart
+        // (KIP-630). The time threshold ensures that an idle cluster also gets snapshots (KIP-876).
         self.high_watermark > covered && (is_large || self.is_snapshot_due)
     }
 
-    pub(super) fn write_snapshot(&mut self, end: Offset, records: Vec<Bytes>, cx: &mut Context<'_>) -> Result<(), StorageError> {
+    pub(super) fn write_snapshot(
+        &mut self,
+        end: Offset,
+        records: Vec<Bytes>,
+        cx: &mut Context<'_>,
+    ) -> Result<(), StorageError> {
         assert!(end <= self.high_watermark, "a snapshot must contain only committed records");
         self.is_snapshot_due = false;
         self.timers.cancel(RaftTimer::Snapshot);

@@ -1,32 +1,36 @@
 //! KRaft, the Raft-based consensus protocol that replicates Kafka's metadata log.
 //!
-//! The metadata log records every change to the cluster's brokers, topics and partitions. A small set of servers, the *voters*,
-//! elects one leader to append to the log, and that leader acts as the active controller. Brokers replicate the log as *observers*,
-//! which do not vote. The quorum stays available as long as a majority of the voters can communicate.
+//! The metadata log records every change to the cluster's brokers, topics and partitions. A small
+//! set of servers, the *voters*, elects one leader to append to the log, and that leader acts as
+//! the active controller. Brokers replicate the log as *observers*, which do not vote. The quorum
+//! stays available as long as a majority of the voters can communicate.
 //!
 //! # Leader election
 //!
-//! Time is divided into numbered *epochs*, which the Raft paper calls terms. A voter that stops receiving responses from the leader
-//! first requests *pre-votes* to find out whether it could win an election (KIP-996). If a majority agrees, the voter increments
-//! the epoch and requests real votes. Each voter votes at most once per epoch, and only for a candidate whose log is at least as up
-//! to date as its own. As a result, each epoch has at most one leader, and that leader has every committed record. A leader resigns
-//! if a majority of the voters stops fetching from it.
+//! Time is divided into numbered *epochs*, which the Raft paper calls terms. A voter that stops
+//! receiving responses from the leader first requests *pre-votes* to find out whether it could win
+//! an election (KIP-996). If a majority agrees, the voter increments the epoch and requests real
+//! votes. Each voter votes at most once per epoch, and only for a candidate whose log is at least
+//! as up to date as its own. As a result, each epoch has at most one leader, and that leader has
+//! every committed record. A leader resigns if a majority of the voters stops fetching from it.
 //!
 //! # Replication
 //!
-//! Unlike standard Raft, KRaft is pull-based (KIP-595). Followers and observers send Fetch requests to the leader, and a fetch at
-//! an offset acknowledges every record below that offset. Each fetch also includes the epoch of the sender's last record. If the
-//! logs have diverged, the leader returns the point of divergence, and the sender truncates its log and fetches again.
+//! Unlike standard Raft, KRaft is pull-based (KIP-595). Followers and observers send Fetch requests
+//! to the leader, and a fetch at an offset acknowledges every record below that offset. Each fetch
+//! also includes the epoch of the sender's last record. If the logs have diverged, the leader
+//! returns the point of divergence, and the sender truncates its log and fetches again.
 //!
-//! A record is committed only when a majority of the voters has flushed both that record and at least one record from the current
-//! leader's epoch. The *high watermark* is the offset after the last committed record. No server ever truncates its log below its
-//! last known high watermark.
+//! A record is committed only when a majority of the voters has flushed both that record and at
+//! least one record from the current leader's epoch. The *high watermark* is the offset after the
+//! last committed record. No server ever truncates its log below its last known high watermark.
 //!
 //! # Snapshots and voter changes
 //!
-//! A snapshot of the committed metadata replaces a prefix of the log, which keeps the log from growing without bound (KIP-630). A
-//! replica that needs deleted records downloads a snapshot from the leader instead. The voter set is also stored in the log, and an
-//! operator can add or remove one voter at a time (KIP-853).
+//! A snapshot of the committed metadata replaces a prefix of the log, which keeps the log from
+//! growing without bound (KIP-630). A replica that needs deleted records downloads a snapshot from
+//! the leader instead. The voter set is also stored in the log, and an operator can add or remove
+//! one voter at a time (KIP-853).
 //!
 //! # Code layout
 //!
@@ -51,8 +55,8 @@
 //! | [`observer`] | a broker's replica of the log |
 //! | `reading` | reading the metadata records between two offsets |
 //!
-//! Tests: golden scripts in `tests/machines/golden/raft`; property tests in `tests/machines/properties/raft.rs`,
-//! `tests/machines/properties/metadata_log.rs`.
+//! Tests: golden scripts in `tests/machines/golden/raft`; property tests in
+//! `tests/machines/properties/raft.rs`, `tests/machines/properties/metadata_log.rs`.
 
 mod dispatch;
 mod download;
@@ -86,8 +90,9 @@ use tribunal_model::error::{ErrorCode, StorageError};
 use tribunal_model::ids::{BrokerId, ProcessId};
 use tribunal_model::time::Duration;
 
-/// Returns the configuration of the metadata log, which ignores the topic defaults. Retention never deletes metadata records, the
-/// batch size is unlimited, and every timestamp is accepted (KIP-595).
+/// Returns the configuration of the metadata log, which ignores the topic defaults. Retention never
+/// deletes metadata records, the batch size is unlimited, and every timestamp is accepted
+/// (KIP-595).
 fn log_config(config: &BrokerConfig) -> TopicConfig {
     TopicConfig {
         segment_bytes: config.metadata_log_segment_bytes,
@@ -103,21 +108,28 @@ fn node_id_of(voter: ProcessId) -> BrokerId {
     BrokerId::from_process(voter).expect("a voter must be a broker or a controller")
 }
 
-/// Returns the server with the given node ID, or [`StorageError::Corrupt`] if the ID is out of range.
+/// Returns the server with the given node ID, or [`StorageError::Corrupt`] if the ID is out of
+/// range.
 fn server(id: i32) -> Result<ProcessId, StorageError> {
-    let number = u16::try_from(id).map_err(|_| StorageError::Corrupt { what: "voter", why: format!("node {id}") })?;
+    let number = u16::try_from(id)
+        .map_err(|_| StorageError::Corrupt { what: "voter", why: format!("node {id}") })?;
     Ok(BrokerId(number).process())
 }
 
-/// Halts the process if an operation on the metadata log failed, as Kafka's fatal fault handler does.
+/// Halts the process if an operation on the metadata log failed, as Kafka's fatal fault handler
+/// does.
 fn or_halt<T>(result: Result<T, StorageError>, cx: &mut Context<'_>) -> Option<T> {
     result.map_err(|fault| cx.halt(format!("the metadata log failed: {fault}"))).ok()
 }
 
-/// Converts an error code from the log into the underlying storage error. The metadata log is expected to accept every record.
+/// Converts an error code from the log into the underlying storage error. The metadata log is
+/// expected to accept every record.
 fn to_storage_error(log: &PartitionLog, code: ErrorCode) -> StorageError {
     match code {
-        ErrorCode::KafkaStorageError => log.fenced_by().cloned().unwrap_or_else(|| StorageError::Io(log.partition().to_string())),
+        ErrorCode::KafkaStorageError => log
+            .fenced_by()
+            .cloned()
+            .unwrap_or_else(|| StorageError::Io(log.partition().to_string())),
         code => StorageError::Corrupt { what: "metadata log", why: code.to_string() },
     }
 }

@@ -1,7 +1,8 @@
 //! A server in the metadata quorum, which is either a voter or an observer (a standby controller).
 //!
-//! A server is always in exactly one role, and changes role when a timeout expires or a message reveals a newer epoch or leader.
-//! The following table lists every transition. Each transition is implemented by a `become_…` function in [`super::member`].
+//! A server is always in exactly one role, and changes role when a timeout expires or a message
+//! reveals a newer epoch or leader. The following table lists every transition. Each transition is
+//! implemented by a `become_…` function in [`super::member`].
 //!
 //! | from | to | when |
 //! |---|---|---|
@@ -23,17 +24,19 @@
 //! | Resigned | Unattached | the server discovers a higher epoch, or the election timeout expires and increments the epoch |
 //! | Resigned | Follower | the server discovers the leader of a higher epoch |
 //!
-//! A server starts as Resigned if it was the leader when it stopped, as Follower if it knew another leader, as Candidate if it had
-//! voted for itself, and as Unattached otherwise. An observer is always Unattached or Follower. A sole voter moves from Unattached
-//! through Prospective and Candidate to Leader immediately at startup.
+//! A server starts as Resigned if it was the leader when it stopped, as Follower if it knew another
+//! leader, as Candidate if it had voted for itself, and as Unattached otherwise. An observer is
+//! always Unattached or Follower. A sole voter moves from Unattached through Prospective and
+//! Candidate to Leader immediately at startup.
 //!
-//! Invariant: a server persists its epoch and vote before revealing them to any other server. A voter therefore votes at most once
-//! per epoch and never leads the same epoch twice.
+//! Invariant: a server persists its epoch and vote before revealing them to any other server. A
+//! voter therefore votes at most once per epoch and never leads the same epoch twice.
 //!
 //! See KIP-595, KIP-853, KIP-996 and Kafka's `QuorumState`.
 //!
-//! Kafka differs: a Kafka voter that does not know the leader queries the bootstrap servers. A simulated voter discovers the leader
-//! from a BeginQuorumEpoch request or from the responses to its pre-vote.
+//! Kafka differs: a Kafka voter that does not know the leader queries the bootstrap servers. A
+//! simulated voter discovers the leader from a BeginQuorumEpoch request or from the responses to
+//! its pre-vote.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -73,12 +76,24 @@ impl RaftNode {
     }
 
     /// Handles a quorum request. Requests of other types are ignored.
-    pub fn handle_request(&mut self, from: ProcessId, reply_to: ReplyTo, request: Request, cx: &mut Context<'_>) {
+    pub fn handle_request(
+        &mut self,
+        from: ProcessId,
+        reply_to: ReplyTo,
+        request: Request,
+        cx: &mut Context<'_>,
+    ) {
         self.act(cx, |member, cx| member.handle_request(from, reply_to, request, cx));
     }
 
     /// Handles a response received on a [`tribunal_model::event::Purpose::Quorum`] connection.
-    pub fn handle_response(&mut self, from: ProcessId, correlation: CorrelationId, response: Response, cx: &mut Context<'_>) {
+    pub fn handle_response(
+        &mut self,
+        from: ProcessId,
+        correlation: CorrelationId,
+        response: Response,
+        cx: &mut Context<'_>,
+    ) {
         self.act(cx, |member, cx| member.handle_response(from, correlation, response, cx));
     }
 
@@ -98,8 +113,8 @@ impl RaftNode {
         self.member.as_ref().and_then(|member| member.timers.next_deadline())
     }
 
-    /// Returns the next notification for the controller. After calling any other method of [`RaftNode`], call this method
-    /// repeatedly until it returns `None`.
+    /// Returns the next notification for the controller. After calling any other method of
+    /// [`RaftNode`], call this method repeatedly until it returns `None`.
     pub fn take_notification(&mut self) -> Option<RaftNotification> {
         self.notifications.pop_front()
     }
@@ -149,33 +164,44 @@ impl RaftNode {
         self.member.as_ref().map_or(Offset::ZERO, |member| member.log.end())
     }
 
-    /// Returns the high watermark, which is the exclusive end offset of the records known to be committed.
+    /// Returns the high watermark, which is the exclusive end offset of the records known to be
+    /// committed.
     #[must_use]
     pub fn committed(&self) -> Offset {
         self.member.as_ref().map_or(Offset::ZERO, |member| member.high_watermark)
     }
 
-    /// Adds records to a buffer, which is written as one batch after `controller.quorum.append.linger.ms`. The records receive
-    /// consecutive offsets starting at [`RaftNode::next_offset`]. Only the leader may call this method.
+    /// Adds records to a buffer, which is written as one batch after
+    /// `controller.quorum.append.linger.ms`. The records receive consecutive offsets starting at
+    /// [`RaftNode::next_offset`]. Only the leader may call this method.
     pub fn append(&mut self, records: impl IntoIterator<Item = Bytes>, cx: &mut Context<'_>) {
         let records: Vec<Bytes> = records.into_iter().collect();
-        self.member.as_mut().expect("only the leader can append records").buffer_records(records, cx);
+        self.member
+            .as_mut()
+            .expect("only the leader can append records")
+            .buffer_records(records, cx);
     }
 
-    /// Responds to the waiting fetches that can now receive new records or a new high watermark. The `cause` argument is the
-    /// event to record as the cause.
+    /// Responds to the waiting fetches that can now receive new records or a new high watermark.
+    /// The `cause` argument is the event to record as the cause.
     pub fn complete_delayed_fetches(&mut self, cause: Step, cx: &mut Context<'_>) {
         self.act(cx, |member, cx| member.complete_delayed_fetches(cause, cx));
     }
 
-    /// Resigns as leader and sends the voters the list of preferred successors. Does nothing if this server is not the leader.
+    /// Resigns as leader and sends the voters the list of preferred successors. Does nothing if
+    /// this server is not the leader.
     pub fn resign(&mut self, cx: &mut Context<'_>) {
         self.act(cx, QuorumMember::resign);
     }
 
-    /// Reads the metadata records in `from..to`, skipping the quorum's control records. The range must be within the log. Returns
-    /// `None` if the disk fails.
-    pub fn read(&mut self, from: Offset, to: Offset, cx: &mut Context<'_>) -> Option<Vec<(Offset, Bytes)>> {
+    /// Reads the metadata records in `from..to`, skipping the quorum's control records. The range
+    /// must be within the log. Returns `None` if the disk fails.
+    pub fn read(
+        &mut self,
+        from: Offset,
+        to: Offset,
+        cx: &mut Context<'_>,
+    ) -> Option<Vec<(Offset, Bytes)>> {
         let read = self.member.as_ref()?.log.records(from, to, cx);
         or_halt(read, cx)
     }
@@ -186,19 +212,25 @@ impl RaftNode {
         or_halt(loaded, cx)?.map(|(id, snapshot)| (id, snapshot.records))
     }
 
-    /// Returns whether a new snapshot is due, based on the bytes appended or the time elapsed since the last snapshot.
+    /// Returns whether a new snapshot is due, based on the bytes appended or the time elapsed since
+    /// the last snapshot.
     #[must_use]
     pub fn needs_snapshot(&self) -> bool {
         self.member.as_ref().is_some_and(|member| member.needs_snapshot())
     }
 
-    /// Writes `records` as a snapshot of the committed log up to `end` (exclusive), and trims the log.
+    /// Writes `records` as a snapshot of the committed log up to `end` (exclusive), and trims the
+    /// log.
     pub fn write_snapshot(&mut self, end: Offset, records: Vec<Bytes>, cx: &mut Context<'_>) {
         self.act(cx, |member, cx| member.write_snapshot(end, records, cx));
     }
 
     /// Calls the `act` closure, then sends any resulting requests and collects any notifications.
-    fn act(&mut self, cx: &mut Context<'_>, act: impl FnOnce(&mut QuorumMember, &mut Context<'_>) -> Result<(), StorageError>) {
+    fn act(
+        &mut self,
+        cx: &mut Context<'_>,
+        act: impl FnOnce(&mut QuorumMember, &mut Context<'_>) -> Result<(), StorageError>,
+    ) {
         let Some(member) = &mut self.member else { return };
         member.follow_wall_clock(cx);
         let result = act(member, cx).and_then(|()| member.send_requests(cx));

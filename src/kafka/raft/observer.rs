@@ -1,21 +1,25 @@
 //! A broker's replica of the metadata log.
 //!
-//! Each broker fetches the metadata log from the quorum leader as a non-voting observer and stores the log on its own disk. The
-//! observer delivers records to the broker once they are committed.
+//! Each broker fetches the metadata log from the quorum leader as a non-voting observer and stores
+//! the log on its own disk. The observer delivers records to the broker once they are committed.
 //!
-//! The observer has at most one fetch in flight. A response contains record batches, the point where the logs diverge, or an error
-//! that identifies the leader. If a fetch times out, the observer closes the connection and sends the next fetch to a voter. If the
-//! fetch offset is below the leader's log start offset, the observer first downloads a snapshot (KIP-630). As in Kafka, the
-//! observer does not flush fetched records, so it fetches them again if they are lost in a power failure.
+//! The observer has at most one fetch in flight. A response contains record batches, the point
+//! where the logs diverge, or an error that identifies the leader. If a fetch times out, the
+//! observer closes the connection and sends the next fetch to a voter. If the fetch offset is below
+//! the leader's log start offset, the observer first downloads a snapshot (KIP-630). As in Kafka,
+//! the observer does not flush fetched records, so it fetches them again if they are lost in a
+//! power failure.
 //!
-//! Invariant: the high watermark never decreases and never exceeds the local log end offset, and no record below the high watermark
-//! is truncated. Each record is delivered to the broker in order, once per broker incarnation. A record
-//! is delivered only if it is below a high watermark received from a leader during the current incarnation.
+//! Invariant: the high watermark never decreases and never exceeds the local log end offset, and no
+//! record below the high watermark is truncated. Each record is delivered to the broker in order,
+//! once per broker incarnation. A record is delivered only if it is below a high watermark received
+//! from a leader during the current incarnation.
 //!
 //! See KIP-595 (observers) and Kafka's `KafkaRaftClient`.
 //!
-//! Kafka differs: if the local log is unreadable, the simulated broker deletes it and fetches it again. A Kafka
-//! broker with an unreadable metadata log cannot start until an operator deletes the log's files.
+//! Kafka differs: if the local log is unreadable, the simulated broker deletes it and fetches it
+//! again. A Kafka broker with an unreadable metadata log cannot start until an operator deletes the
+//! log's files.
 
 use std::sync::Arc;
 
@@ -32,14 +36,19 @@ use tribunal_model::context::{Context, Disk, IdleSkip};
 use tribunal_model::error::StorageError;
 use tribunal_model::event::{LogFact, Purpose};
 use tribunal_model::files::DirectoryPath;
-use tribunal_model::ids::{BrokerId, CorrelationId, LeaderEpoch, LogDirectory, Offset, ProcessId, TopicPartition};
-use tribunal_model::protocol::{FetchResponse, FetchSnapshotResponse, FetchedPartition, ReplicaState, Request, Response};
+use tribunal_model::ids::{
+    BrokerId, CorrelationId, LeaderEpoch, LogDirectory, Offset, ProcessId, TopicPartition,
+};
+use tribunal_model::protocol::{
+    FetchResponse, FetchSnapshotResponse, FetchedPartition, ReplicaState, Request, Response,
+};
 use tribunal_model::time::{Duration, Instant, Timers};
 
 /// The backoff stops doubling after this many consecutive failures.
 const MAX_BACKOFF_DOUBLINGS: u32 = 5;
 
-/// The delay before reconnecting after a request timeout closed the connection (`KafkaRaftManager.buildNetworkClient`).
+/// The delay before reconnecting after a request timeout closed the connection
+/// (`KafkaRaftManager.buildNetworkClient`).
 const RECONNECT_BACKOFF: Duration = Duration::from_millis(50);
 
 /// The configuration of an observer.
@@ -75,7 +84,8 @@ pub struct Observer {
 pub struct CommittedMetadata {
     /// The end offset and records of a snapshot that replaces all earlier metadata.
     pub snapshot: Option<(Offset, Vec<Bytes>)>,
-    /// The committed records, in offset order. If `snapshot` is set, these records must be applied after the snapshot.
+    /// The committed records, in offset order. If `snapshot` is set, these records must be applied
+    /// after the snapshot.
     pub records: Vec<(Offset, Bytes)>,
 }
 
@@ -124,23 +134,33 @@ impl Observer {
         let opened = Self::open(&self.setup, cx);
         let Some((quorum, log)) = or_halt(opened, cx) else { return };
         self.quorum = quorum;
-        // A snapshot contains only committed records. Only a leader can confirm which of the later records are committed.
+        // A snapshot contains only committed records. Only a leader can confirm which of the later
+        // records are committed.
         self.high_watermark = log.newest_snapshot().map_or(Offset::ZERO, |newest| newest.end);
         self.log = Some(log);
         self.fetch(cx);
     }
 
     /// Handles a response received on a [`Purpose::MetadataFetcher`] connection.
-    pub fn handle_response(&mut self, from: ProcessId, correlation: CorrelationId, response: Response, cx: &mut Context<'_>) {
-        let is_awaited = self.in_flight.is_some_and(|in_flight| in_flight.server == from && in_flight.correlation == correlation);
+    pub fn handle_response(
+        &mut self,
+        from: ProcessId,
+        correlation: CorrelationId,
+        response: Response,
+        cx: &mut Context<'_>,
+    ) {
+        let is_awaited = self.in_flight.is_some_and(|in_flight| {
+            in_flight.server == from && in_flight.correlation == correlation
+        });
         // Ignore a late response to a request that has already timed out.
         if !is_awaited {
             return;
         }
-        // A broker that resumes from a pause may have both a response and an expired timeout pending, and the timeout takes
-        // precedence. In Kafka, Java's NIO selector reports no ready sockets if its timeout elapsed during the pause, so
-        // `NetworkClient` times out the request and closes the connection. Until the broker reconnects, it keeps leading the
-        // partitions that it led before the pause.
+        // A broker that resumes from a pause may have both a response and an expired timeout
+        // pending, and the timeout takes precedence. In Kafka, Java's NIO selector reports no ready
+        // sockets if its timeout elapsed during the pause, so `NetworkClient` times out the request
+        // and closes the connection. Until the broker reconnects, it keeps leading the partitions
+        // that it led before the pause.
         if self.timers.due(&ObserverTimer::RequestTimeout).is_some_and(|at| at <= cx.mono()) {
             return self.handle_deadline(cx);
         }
@@ -176,7 +196,10 @@ impl Observer {
             cx.resume(causal_context);
             match timer {
                 ObserverTimer::RequestTimeout => {
-                    let timed_out = self.in_flight.take().expect("the request timer runs only while a fetch is in flight");
+                    let timed_out = self
+                        .in_flight
+                        .take()
+                        .expect("the request timer runs only while a fetch is in flight");
                     cx.close(timed_out.server, Purpose::MetadataFetcher);
                     self.back_off(cx);
                     let reconnect_at = cx.mono().plus(RECONNECT_BACKOFF);
@@ -195,9 +218,10 @@ impl Observer {
         self.timers.next_deadline()
     }
 
-    /// Returns the metadata committed since the previous call, in order (see `controller::records`). After a restart, this method
-    /// returns nothing until a leader has sent the high watermark. It then starts from the newest snapshot, or from the start of
-    /// the log if there is no snapshot.
+    /// Returns the metadata committed since the previous call, in order (see
+    /// `controller::records`). After a restart, this method returns nothing until a leader has sent
+    /// the high watermark. It then starts from the newest snapshot, or from the start of the log if
+    /// there is no snapshot.
     pub fn drain_committed(&mut self, cx: &mut Context<'_>) -> CommittedMetadata {
         let drained = self.try_drain(cx);
         or_halt(drained, cx).unwrap_or_default()
@@ -205,7 +229,11 @@ impl Observer {
 
     fn try_drain(&mut self, cx: &mut Context<'_>) -> Result<CommittedMetadata, StorageError> {
         let mut drained = CommittedMetadata::default();
-        let Some(log) = self.log.as_ref().filter(|_| self.knows_high_watermark && self.delivered_end < self.high_watermark) else {
+        let Some(log) = self
+            .log
+            .as_ref()
+            .filter(|_| self.knows_high_watermark && self.delivered_end < self.high_watermark)
+        else {
             return Ok(drained);
         };
         let is_behind = log.newest_snapshot().is_some_and(|newest| newest.end > self.delivered_end);
@@ -219,14 +247,15 @@ impl Observer {
         Ok(drained)
     }
 
-    /// Returns the exclusive offset up to which [`Observer::drain_committed`] has consumed the log, including control records.
+    /// Returns the exclusive offset up to which [`Observer::drain_committed`] has consumed the log,
+    /// including control records.
     #[must_use]
     pub fn delivered_end(&self) -> Offset {
         self.delivered_end
     }
 
-    /// Returns the last known leader of the metadata quorum. The broker sends heartbeats, AlterPartition requests and forwarded
-    /// requests to that leader.
+    /// Returns the last known leader of the metadata quorum. The broker sends heartbeats,
+    /// AlterPartition requests and forwarded requests to that leader.
     #[must_use]
     pub fn leader(&self) -> Option<ProcessId> {
         self.quorum.leader
@@ -244,7 +273,10 @@ impl Observer {
         self.high_watermark
     }
 
-    fn open(setup: &ObserverSetup, cx: &mut Context<'_>) -> Result<(QuorumState, MetadataLog), StorageError> {
+    fn open(
+        setup: &ObserverSetup,
+        cx: &mut Context<'_>,
+    ) -> Result<(QuorumState, MetadataLog), StorageError> {
         let quorum = QuorumState::read(cx)?;
         let voters = || VoterSet::initial(&setup.voters, true);
         let log = match MetadataLog::open(voters(), &setup.config, Switch::On, cx) {
@@ -257,7 +289,8 @@ impl Observer {
         Ok((quorum, log))
     }
 
-    /// Deletes an unreadable local log so that it can be fetched again. No other server depends on an observer's log.
+    /// Deletes an unreadable local log so that it can be fetched again. No other server depends on
+    /// an observer's log.
     fn discard(cx: &mut Context<'_>) -> Result<(), StorageError> {
         let directory = DirectoryPath::Log(LogDirectory::FIRST, TopicPartition::METADATA);
         for name in cx.list(directory) {
@@ -273,7 +306,9 @@ impl Observer {
         let Some(log) = &self.log else { return };
         let replica = ReplicaState { broker: self.setup.me, epoch: None, directory: None };
         let request: Request = match &self.download {
-            Some(download) => download.request(self.setup.config.quorum_fetch_snapshot_max_bytes, self.quorum.epoch).into(),
+            Some(download) => download
+                .request(self.setup.config.quorum_fetch_snapshot_max_bytes, self.quorum.epoch)
+                .into(),
             None => log.next_fetch(replica, self.quorum.epoch, &self.setup.config, cx),
         };
         let server = self.next_server();
@@ -288,8 +323,8 @@ impl Observer {
         cx.request(server, Purpose::MetadataFetcher, correlation, request);
     }
 
-    /// Chooses the server for the next fetch. The observer normally uses the leader, but rotates through the voters and the leader
-    /// after a failure.
+    /// Chooses the server for the next fetch. The observer normally uses the leader, but rotates
+    /// through the voters and the leader after a failure.
     fn next_server(&mut self) -> ProcessId {
         if let Some(leader) = self.quorum.leader.filter(|_| self.failures == 0) {
             return leader;
@@ -300,7 +335,8 @@ impl Observer {
         };
         // The local log may not yet list the leader as a voter.
         voters.extend(self.quorum.leader.filter(|leader| !voters.contains(leader)));
-        let server = voters.get(self.next_voter % voters.len()).expect("a quorum has at least one voter");
+        let server =
+            voters.get(self.next_voter % voters.len()).expect("a quorum has at least one voter");
         self.next_voter += 1;
         *server
     }
@@ -309,10 +345,15 @@ impl Observer {
     /// `controller.quorum.retry.backoff.ms`.
     fn back_off(&mut self, cx: &mut Context<'_>) {
         self.download = None;
-        let max_backoff = self.setup.config.quorum_retry_backoff.0 << self.failures.min(MAX_BACKOFF_DOUBLINGS);
+        let max_backoff =
+            self.setup.config.quorum_retry_backoff.0 << self.failures.min(MAX_BACKOFF_DOUBLINGS);
         self.failures += 1;
         // Add jitter so that the brokers do not all retry at the same time (KIP-580).
-        let distribution = Distribution::Range { low: max_backoff - max_backoff / 5, high: max_backoff, quiet: max_backoff };
+        let distribution = Distribution::Range {
+            low: max_backoff - max_backoff / 5,
+            high: max_backoff,
+            quiet: max_backoff,
+        };
         let wait = cx.choose(
             ChoiceKind::Backoff,
             Subject::for_process(cx.process()).with_detail(Purpose::MetadataFetcher.number()),
@@ -329,7 +370,9 @@ impl Observer {
     ) -> Result<NextFetch, StorageError> {
         let mut partitions = response.partitions.into_iter();
         let item = partitions.find(|item| item.partition == TopicPartition::METADATA);
-        let Some(item) = item.filter(|_| response.error.is_none()) else { return Ok(NextFetch::AfterBackoff) };
+        let Some(item) = item.filter(|_| response.error.is_none()) else {
+            return Ok(NextFetch::AfterBackoff);
+        };
         if item.error.is_some() {
             let Some(hint) = item.current_leader else { return Ok(NextFetch::AfterBackoff) };
             return self.apply_leader_hint(hint.epoch, Some(hint.leader.process()), cx);
@@ -347,7 +390,8 @@ impl Observer {
         self.append_batches(from, &item, cx)
     }
 
-    /// Switches to the leader reported in an error response, if that information is newer than the observer's quorum state.
+    /// Switches to the leader reported in an error response, if that information is newer than the
+    /// observer's quorum state.
     fn apply_leader_hint(
         &mut self,
         epoch: LeaderEpoch,
@@ -356,7 +400,8 @@ impl Observer {
     ) -> Result<NextFetch, StorageError> {
         let Some(leader) = leader else { return Ok(NextFetch::AfterBackoff) };
         // A lagging server may report a former leader.
-        let is_new = epoch > self.quorum.epoch || (epoch == self.quorum.epoch && self.quorum.leader.is_none());
+        let is_new = epoch > self.quorum.epoch
+            || (epoch == self.quorum.epoch && self.quorum.leader.is_none());
         if !is_new {
             return Ok(NextFetch::AfterBackoff);
         }
@@ -373,16 +418,20 @@ impl Observer {
         cx: &mut Context<'_>,
     ) -> Result<NextFetch, StorageError> {
         let log = self.log.as_mut().expect("the log is opened before the first fetch");
-        if !item.batches.is_empty() && log.append_fetched(&item.batches, from, cx)? == AppendResult::Rejected {
+        if !item.batches.is_empty()
+            && log.append_fetched(&item.batches, from, cx)? == AppendResult::Rejected
+        {
             return Ok(NextFetch::AfterBackoff);
         }
-        // A new leader reports a high watermark of 0 until it has committed a record in its own epoch.
+        // A new leader reports a high watermark of 0 until it has committed a record in its own
+        // epoch.
         self.knows_high_watermark |= item.high_watermark > Offset::ZERO;
         self.high_watermark = self.high_watermark.max(item.high_watermark.min(log.end()));
         Ok(NextFetch::Immediately)
     }
 
-    /// Adds a chunk to the snapshot download. When the download is complete, the snapshot replaces the log.
+    /// Adds a chunk to the snapshot download. When the download is complete, the snapshot replaces
+    /// the log.
     fn add_snapshot_chunk(
         &mut self,
         from: ProcessId,
@@ -392,7 +441,9 @@ impl Observer {
         let Some(mut download) = self.download.take() else { return Ok(NextFetch::AfterBackoff) };
         match download.add_chunk(response) {
             DownloadStep::InProgress => self.download = Some(download),
-            DownloadStep::Interrupted => return self.apply_leader_hint(response.epoch, response.leader, cx),
+            DownloadStep::Interrupted => {
+                return self.apply_leader_hint(response.epoch, response.leader, cx);
+            }
             DownloadStep::Complete(bytes) => {
                 let log = self.log.as_mut().expect("the log is opened before the first fetch");
                 if !log.install(download.id, bytes, from, cx)? {

@@ -1,6 +1,7 @@
 //! Reads the metadata records between two offsets of a log.
 //!
-//! Invariant: every record in the range is returned exactly once and in order, except for the quorum's control records.
+//! Invariant: every record in the range is returned exactly once and in order, except for the
+//! quorum's control records.
 
 use bytes::Bytes;
 
@@ -14,8 +15,8 @@ use tribunal_model::record::RecordBatch;
 /// The maximum number of bytes per read.
 const READ_BYTES: u32 = 1 << 20;
 
-/// Returns the metadata records in `from..end` with their offsets. The range must be within the log. Returns an error if the disk
-/// fails, or [`StorageError::Corrupt`] if a batch is corrupt.
+/// Returns the metadata records in `from..end` with their offsets. The range must be within the
+/// log. Returns an error if the disk fails, or [`StorageError::Corrupt`] if a batch is corrupt.
 pub(super) fn metadata_records(
     log: &PartitionLog,
     from: Offset,
@@ -26,7 +27,8 @@ pub(super) fn metadata_records(
     let mut read = Vec::new();
     let mut next = from;
     while next < end {
-        let batches = log.read(next, end, READ_BYTES, cx).map_err(|code| to_storage_error(log, code))?;
+        let batches =
+            log.read(next, end, READ_BYTES, cx).map_err(|code| to_storage_error(log, code))?;
         let before = next;
         for bytes in batches {
             let batch = RecordBatch::decode(bytes)?;
@@ -35,7 +37,10 @@ pub(super) fn metadata_records(
             if batch.header.attributes.is_control() {
                 continue;
             }
-            let in_range = batch.records.into_iter().filter(|record| record.offset >= from && record.offset < end);
+            let in_range = batch
+                .records
+                .into_iter()
+                .filter(|record| record.offset >= from && record.offset < end);
             read.extend(in_range.map(|record| (record.offset, record.value.unwrap_or_default())));
         }
         // The read made no progress, so records below the log end offset are missing.

@@ -1,11 +1,13 @@
 //! The file format of metadata snapshots.
 //!
-//! A snapshot is a single file that replaces all log records below the snapshot's end offset. The file uses the same record batch
-//! format as the log. A snapshot contains a header, the voter set, the metadata records and a footer, in that order. The header,
-//! voter set and footer are control records. A file without a footer is not a valid snapshot.
+//! A snapshot is a single file that replaces all log records below the snapshot's end offset. The
+//! file uses the same record batch format as the log. A snapshot contains a header, the voter set,
+//! the metadata records and a footer, in that order. The header, voter set and footer are control
+//! records. A file without a footer is not a valid snapshot.
 //!
-//! Invariant: once a snapshot file has its final name, the file is complete and contains only committed metadata. The file is
-//! written under a temporary name, flushed and renamed, and then its directory is flushed.
+//! Invariant: once a snapshot file has its final name, the file is complete and contains only
+//! committed metadata. The file is written under a temporary name, flushed and renamed, and then
+//! its directory is flushed.
 //!
 //! See KIP-630 and Kafka's `RecordsSnapshotWriter` and `FileRawSnapshotWriter`.
 
@@ -55,11 +57,19 @@ fn id_of(name: FileName) -> Option<SnapshotId> {
     }
 }
 
-/// Encodes a snapshot. The batch that contains the voter set keeps the offset and epoch that it had in the log.
+/// Encodes a snapshot. The batch that contains the voter set keeps the offset and epoch that it had
+/// in the log.
 pub(super) fn encode(voters: &VoterEntry, records: Vec<Bytes>, now: Timestamp) -> Bytes {
     let mut out = BytesMut::new();
-    out.extend_from_slice(&ControlRecord::SnapshotHeader { last_contained_log_timestamp: now.0 }.batch(now));
-    out.extend_from_slice(&restamp(&voters.voters.to_record().batch(now), voters.offset, voters.epoch, None));
+    out.extend_from_slice(
+        &ControlRecord::SnapshotHeader { last_contained_log_timestamp: now.0 }.batch(now),
+    );
+    out.extend_from_slice(&restamp(
+        &voters.voters.to_record().batch(now),
+        voters.offset,
+        voters.epoch,
+        None,
+    ));
     let mut batch = BatchBuilder::new(now);
     for record in records {
         if !batch.is_empty() && batch.size_with(now, None, Some(&record), &[]) > BATCH_BYTES {
@@ -74,22 +84,29 @@ pub(super) fn encode(voters: &VoterEntry, records: Vec<Bytes>, now: Timestamp) -
     out.freeze()
 }
 
-/// Decodes a snapshot. Returns [`StorageError::Corrupt`] if the bytes are corrupt or the footer is missing.
+/// Decodes a snapshot. Returns [`StorageError::Corrupt`] if the bytes are corrupt or the footer is
+/// missing.
 pub(super) fn decode(bytes: Bytes) -> Result<Snapshot, StorageError> {
     let (mut voters, mut records, mut is_complete) = (None, Vec::new(), false);
     for bytes in batches_of(bytes) {
         let batch = RecordBatch::decode(bytes?)?;
         if !batch.header.attributes.is_control() {
-            records.extend(batch.records.into_iter().map(|record| record.value.unwrap_or_default()));
+            records
+                .extend(batch.records.into_iter().map(|record| record.value.unwrap_or_default()));
             continue;
         }
         for record in &batch.records {
             match ControlRecord::decode(record)? {
                 ControlRecord::Voters { voters: listed } => {
                     let epoch = batch.header.leader_epoch.unwrap_or_default();
-                    voters = Some(VoterEntry { offset: batch.header.base_offset, epoch, voters: VoterSet::from_record(&listed)? });
+                    voters = Some(VoterEntry {
+                        offset: batch.header.base_offset,
+                        epoch,
+                        voters: VoterSet::from_record(&listed)?,
+                    });
                 }
-                // The footer is the last record, so a file without a footer has been truncated (KIP-630).
+                // The footer is the last record, so a file without a footer has been truncated
+                // (KIP-630).
                 ControlRecord::SnapshotFooter => is_complete = true,
                 ControlRecord::SnapshotHeader { .. }
                 | ControlRecord::LeaderChange { .. }
@@ -100,7 +117,10 @@ pub(super) fn decode(bytes: Bytes) -> Result<Snapshot, StorageError> {
     }
     match voters {
         Some(voters) if is_complete => Ok(Snapshot { voters, records }),
-        Some(_) | None => Err(StorageError::Corrupt { what: "snapshot", why: "the footer or the voter set is missing".to_owned() }),
+        Some(_) | None => Err(StorageError::Corrupt {
+            what: "snapshot",
+            why: "the footer or the voter set is missing".to_owned(),
+        }),
     }
 }
 
@@ -111,8 +131,14 @@ pub(super) fn read(id: SnapshotId, cx: &mut Context<'_>) -> Result<Bytes, Storag
     cx.read(file, 0, length)
 }
 
-/// Writes a snapshot durably, so that it survives a power failure. Returns an error if the disk fails.
-pub(super) fn write(id: SnapshotId, bytes: Bytes, directory_sync: Switch, cx: &mut Context<'_>) -> Result<(), StorageError> {
+/// Writes a snapshot durably, so that it survives a power failure. Returns an error if the disk
+/// fails.
+pub(super) fn write(
+    id: SnapshotId,
+    bytes: Bytes,
+    directory_sync: Switch,
+    cx: &mut Context<'_>,
+) -> Result<(), StorageError> {
     assert!(id.end > Offset::ZERO, "a snapshot must cover at least one record");
     replace(file(id), bytes, directory_sync, cx)
 }

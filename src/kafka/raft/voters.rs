@@ -1,10 +1,11 @@
 //! Voter sets and their history in the metadata log.
 //!
-//! Each change to the voter set is stored as a control record that lists the complete new set. See KIP-853 and Kafka's `VoterSet`
-//! and `VoterSetHistory`.
+//! Each change to the voter set is stored as a control record that lists the complete new set. See
+//! KIP-853 and Kafka's `VoterSet` and `VoterSetHistory`.
 //!
-//! Invariant: a voter set takes effect as soon as its record is appended, even before the record is committed. If the record is
-//! truncated, the previous set takes effect again. Voter sets are sorted and never empty.
+//! Invariant: a voter set takes effect as soon as its record is appended, even before the record is
+//! committed. If the record is truncated, the previous set takes effect again. Voter sets are
+//! sorted and never empty.
 
 use std::sync::Arc;
 
@@ -16,8 +17,8 @@ use tribunal_model::sorted::StableSort;
 
 use super::{node_id_of, server};
 
-/// The directory ID that all initial voters have. A directory ID is derived from the incarnation that formatted the disk, and every
-/// initial voter formats its disk in its first incarnation.
+/// The directory ID that all initial voters have. A directory ID is derived from the incarnation
+/// that formatted the disk, and every initial voter formats its disk in its first incarnation.
 const FIRST_DIRECTORY: DirectoryId = DirectoryId(1);
 
 /// A sorted set of voters.
@@ -25,11 +26,13 @@ const FIRST_DIRECTORY: DirectoryId = DirectoryId(1);
 pub struct VoterSet(Vec<VoterKey>);
 
 impl VoterSet {
-    /// Creates the initial voter set. The voters have directory IDs only if `uses_directory_ids` is true.
+    /// Creates the initial voter set. The voters have directory IDs only if `uses_directory_ids` is
+    /// true.
     #[must_use]
     pub fn initial(voters: &[ProcessId], uses_directory_ids: bool) -> Self {
         let directory = uses_directory_ids.then_some(FIRST_DIRECTORY);
-        let mut voters: Vec<VoterKey> = voters.iter().map(|voter| VoterKey { voter: *voter, directory }).collect();
+        let mut voters: Vec<VoterKey> =
+            voters.iter().map(|voter| VoterKey { voter: *voter, directory }).collect();
         voters.stable_sort();
         Self(voters)
     }
@@ -86,10 +89,14 @@ impl VoterSet {
         ControlRecord::Voters { voters: self.0.iter().map(convert).collect() }
     }
 
-    /// Decodes the voters in a control record. Returns [`StorageError::Corrupt`] if a node ID is out of range.
+    /// Decodes the voters in a control record. Returns [`StorageError::Corrupt`] if a node ID is
+    /// out of range.
     pub(super) fn from_record(voters: &[ControlVoter]) -> Result<Self, StorageError> {
-        let convert = |voter: &ControlVoter| Ok(VoterKey { voter: server(voter.id)?, directory: voter.directory.map(DirectoryId) });
-        let mut voters: Vec<VoterKey> = voters.iter().map(convert).collect::<Result<_, StorageError>>()?;
+        let convert = |voter: &ControlVoter| {
+            Ok(VoterKey { voter: server(voter.id)?, directory: voter.directory.map(DirectoryId) })
+        };
+        let mut voters: Vec<VoterKey> =
+            voters.iter().map(convert).collect::<Result<_, StorageError>>()?;
         voters.stable_sort();
         Ok(Self(voters))
     }

@@ -1,7 +1,7 @@
 //! Applies retention and compaction to a replica's log.
 //!
-//! The leader and the followers do not coordinate this work. Each replica cleans up its own log according to its own broker's
-//! clock.
+//! The leader and the followers do not coordinate this work. Each replica cleans up its own log
+//! according to its own broker's clock.
 //!
 //! Invariant: only records below the high watermark are deleted.
 //!
@@ -14,14 +14,18 @@ use tribunal_model::context::Context;
 use tribunal_model::time::{Duration, Timestamp};
 
 impl Partition {
-    /// Deletes the segments that have exceeded a retention limit, and returns whether any segment was deleted. If the disk fails,
-    /// the replica goes offline.
-    pub fn delete_expired_segments(&mut self, by_record_time: Switch, cx: &mut Context<'_>) -> bool {
+    /// Deletes the segments that have exceeded a retention limit, and returns whether any segment
+    /// was deleted. If the disk fails, the replica goes offline.
+    pub fn delete_expired_segments(
+        &mut self,
+        by_record_time: Switch,
+        cx: &mut Context<'_>,
+    ) -> bool {
         if self.is_offline() {
             return false;
         }
-        // Keep segments with uncommitted records regardless of their age, because a follower may not have fetched them yet
-        // (`UnifiedLog.deleteOldSegments`).
+        // Keep segments with uncommitted records regardless of their age, because a follower may
+        // not have fetched them yet (`UnifiedLog.deleteOldSegments`).
         let view = RetentionView { high_watermark: self.high_watermark, by_record_time };
         match self.log.delete_expired_segments(view, cx) {
             Ok(any_deleted) => any_deleted,
@@ -32,13 +36,15 @@ impl Partition {
         }
     }
 
-    /// Removes the state of idempotent producers that have not written anything within the `expiration` period.
+    /// Removes the state of idempotent producers that have not written anything within the
+    /// `expiration` period.
     pub fn expire_producers(&mut self, expiration: Duration, cx: &mut Context<'_>) {
         let expiration = i64::try_from(expiration.as_millis()).unwrap_or(i64::MAX);
         self.log.expire_producers(Timestamp(cx.wall().0.saturating_sub(expiration)), cx);
     }
 
-    /// Deletes the files of segments that were removed `file.delete.delay.ms` ago. If the disk fails, the replica goes offline.
+    /// Deletes the files of segments that were removed `file.delete.delay.ms` ago. If the disk
+    /// fails, the replica goes offline.
     pub fn delete_removed_segments(&mut self, cx: &mut Context<'_>) {
         if let Err(fault) = self.log.delete_removed_segments(cx) {
             self.become_offline(&fault, cx);

@@ -1,12 +1,14 @@
 //! Makes idle partitions cheap to replicate.
 //!
-//! A follower's Fetch request lists every partition that it follows, although most partitions of a large cluster have no new
-//! records. Kafka omits those partitions by using fetch sessions (KIP-227). The simulator instead caches a small summary of each
-//! replica. If the summary shows that a fetch would find no records and change no offsets, neither broker accesses its replica.
+//! A follower's Fetch request lists every partition that it follows, although most partitions of a
+//! large cluster have no new records. Kafka omits those partitions by using fetch sessions
+//! (KIP-227). The simulator instead caches a small summary of each replica. If the summary shows
+//! that a fetch would find no records and change no offsets, neither broker accesses its replica.
 //!
-//! Such a fetch still shows that the follower is caught up. The summary stores the time of the fetch, and the leader's follower
-//! progress is updated before the replica is next modified. Until then, the follower has all of the leader's records, so it counts
-//! as caught up regardless of that time.
+//! Such a fetch still shows that the follower is caught up. The summary stores the time of the
+//! fetch, and the leader's follower progress is updated before the replica is next modified. Until
+//! then, the follower has all of the leader's records, so it counts as caught up regardless of that
+//! time.
 //!
 //! Invariant: the summary has no effect on the events of a run.
 
@@ -43,8 +45,9 @@ impl ReplicaOffsets {
 #[derive(Clone, Debug, Default)]
 pub(super) struct ReplicaSummary {
     offsets: Option<ReplicaOffsets>,
-    /// A leader's in-sync followers that have the same log start offset and log end offset as the leader. Each follower is listed
-    /// with the time of its last fetch, if the replica does not have that time yet.
+    /// A leader's in-sync followers that have the same log start offset and log end offset as the
+    /// leader. Each follower is listed with the time of its last fetch, if the replica does not
+    /// have that time yet.
     idle: Vec<(ReplicaState, Option<Instant>)>,
 }
 
@@ -64,7 +67,12 @@ impl ReplicaSummary {
         fetched_at: Option<Instant>,
     ) -> Option<ReplicaOffsets> {
         let offsets = self.offsets(replica);
-        let sent = (item.current_leader_epoch, item.log_start_offset, item.fetch_offset, item.last_fetched_epoch);
+        let sent = (
+            item.current_leader_epoch,
+            item.log_start_offset,
+            item.fetch_offset,
+            item.last_fetched_epoch,
+        );
         if sent != (offsets.epoch, offsets.log_start, offsets.end, offsets.last_epoch) {
             return None;
         }
@@ -73,9 +81,14 @@ impl ReplicaSummary {
         Some(offsets)
     }
 
-    /// Passes the stored fetch times to the replica and clears the summary, because the replica is about to be modified.
+    /// Passes the stored fetch times to the replica and clears the summary, because the replica is
+    /// about to be modified.
     pub(super) fn discard(&mut self, replica: &mut Partition) {
-        let (Some(ReplicaOffsets { end, .. }), Role::Leader(leader)) = (self.offsets.take(), &mut replica.role) else { return };
+        let (Some(ReplicaOffsets { end, .. }), Role::Leader(leader)) =
+            (self.offsets.take(), &mut replica.role)
+        else {
+            return;
+        };
         for (from, fetched_at) in self.idle.drain(..) {
             if let Some((follower, at)) = leader.follower_mut(from.broker).zip(fetched_at) {
                 follower.record_fetch(end, end, from.epoch, at);
@@ -85,18 +98,42 @@ impl ReplicaSummary {
 
     fn compute(&mut self, replica: &Partition) -> ReplicaOffsets {
         let (log_start, (end, last_epoch)) = (replica.log.start_offset(), replica.fetch_position());
-        let matches_log =
-            |last| replica.end_offset_for_epoch(last).is_some_and(|(epoch, epoch_end)| epoch >= last && epoch_end >= end);
+        let matches_log = |last| {
+            replica
+                .end_offset_for_epoch(last)
+                .is_some_and(|(epoch, epoch_end)| epoch >= last && epoch_end >= end)
+        };
         if let Role::Leader(leader) = &replica.role
             && last_epoch.is_none_or(matches_log)
         {
-            let caught_up = leader.followers.iter().filter(|follower| follower.end == Some(end) && follower.log_start == log_start);
-            // A follower outside the ISR is never idle, because each of its fetches can cause an ISR expansion.
-            for follower in caught_up.filter(|follower| leader.isr.committed.contains(follower.broker)) {
-                self.idle.push((ReplicaState { broker: follower.broker, epoch: follower.broker_epoch, directory: None }, None));
+            let caught_up = leader
+                .followers
+                .iter()
+                .filter(|follower| follower.end == Some(end) && follower.log_start == log_start);
+            // A follower outside the ISR is never idle, because each of its fetches can cause an
+            // ISR expansion.
+            for follower in
+                caught_up.filter(|follower| leader.isr.committed.contains(follower.broker))
+            {
+                self.idle.push((
+                    ReplicaState {
+                        broker: follower.broker,
+                        epoch: follower.broker_epoch,
+                        directory: None,
+                    },
+                    None,
+                ));
             }
         }
-        let (high_watermark, epoch, is_following) = (replica.high_watermark, replica.epoch, replica.followed_leader().is_some());
-        *self.offsets.insert(ReplicaOffsets { log_start, high_watermark, end, last_epoch, epoch, is_following })
+        let (high_watermark, epoch, is_following) =
+            (replica.high_watermark, replica.epoch, replica.followed_leader().is_some());
+        *self.offsets.insert(ReplicaOffsets {
+            log_start,
+            high_watermark,
+            end,
+            last_epoch,
+            epoch,
+            is_following,
+        })
     }
 }

@@ -1,15 +1,17 @@
 //! The leader side of replication.
 //!
-//! The leader appends the batches that producers send. When a follower fetches from an offset, the leader treats the fetch as an
-//! acknowledgment of every record below that offset. The leader then advances the high watermark to the lowest log end offset among
-//! the in-sync replicas, which commits the records below that offset.
+//! The leader appends the batches that producers send. When a follower fetches from an offset, the
+//! leader treats the fetch as an acknowledgment of every record below that offset. The leader then
+//! advances the high watermark to the lowest log end offset among the in-sync replicas, which
+//! commits the records below that offset.
 //!
-//! Invariant: the high watermark never exceeds the log end offset of any member of the *maximal* ISR, which is the committed ISR
-//! plus any replicas that have been proposed for it (KIP-497). The high watermark never decreases while the replica remains the
-//! leader.
+//! Invariant: the high watermark never exceeds the log end offset of any member of the *maximal*
+//! ISR, which is the committed ISR plus any replicas that have been proposed for it (KIP-497). The
+//! high watermark never decreases while the replica remains the leader.
 //!
-//! Source: KIP-497, KIP-903, KIP-966 (no progress below the minimum ISR size); Kafka's `Partition.appendRecordsToLeader`,
-//! `updateFollowerFetchState`, `maybeIncrementLeaderHW` and `Replica`.
+//! Source: KIP-497, KIP-903, KIP-966 (no progress below the minimum ISR size); Kafka's
+//! `Partition.appendRecordsToLeader`, `updateFollowerFetchState`, `maybeIncrementLeaderHW` and
+//! `Replica`.
 
 use bytes::Bytes;
 
@@ -39,7 +41,8 @@ pub struct Leader {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FollowerProgress {
     pub broker: BrokerId,
-    /// The follower's log end offset as of its last fetch, or `None` if it has not fetched from this leader yet.
+    /// The follower's log end offset as of its last fetch, or `None` if it has not fetched from
+    /// this leader yet.
     pub end: Option<Offset>,
     /// The follower's log start offset as of its last fetch.
     pub(super) log_start: Offset,
@@ -47,7 +50,8 @@ pub struct FollowerProgress {
     pub(super) broker_epoch: Option<BrokerEpoch>,
     pub(super) fetched_at: Option<Instant>,
     pub(super) leader_end_at_fetch: Offset,
-    /// The last time at which the follower had all of the leader's records, or `None` if it has never caught up.
+    /// The last time at which the follower had all of the leader's records, or `None` if it has
+    /// never caught up.
     pub(super) caught_up_at: Option<Instant>,
 }
 
@@ -62,8 +66,8 @@ pub struct Appended {
     pub log_append_time: Option<Timestamp>,
     /// The event that reported the append.
     pub event: Step,
-    /// The event that reported the new high watermark, if the append was committed immediately. An append is committed immediately
-    /// if the leader is the only member of the maximal ISR.
+    /// The event that reported the new high watermark, if the append was committed immediately. An
+    /// append is committed immediately if the leader is the only member of the maximal ISR.
     pub high_watermark: Option<Step>,
 }
 
@@ -81,9 +85,10 @@ pub struct Progress {
 /// The replication functions that users can replace with their own implementations.
 #[derive(Clone, Copy, Debug)]
 pub struct Rules {
-    /// Computes the high watermark from the leader's log end offset, the followers' progress and the set of followers to wait for.
-    /// The default is [`lowest_end`].
-    pub high_watermark: fn(leader_end: Offset, followers: &[FollowerProgress], counting: BrokerSet) -> Offset,
+    /// Computes the high watermark from the leader's log end offset, the followers' progress and
+    /// the set of followers to wait for. The default is [`lowest_end`].
+    pub high_watermark:
+        fn(leader_end: Offset, followers: &[FollowerProgress], counting: BrokerSet) -> Offset,
     /// Looks up the end offset of a leader epoch in a log. The default is [`end_offset_for`].
     pub end_offset_for: EndOffsetFor,
     /// Decides which records the log cleaner removes. The default is [`why_dropped`].
@@ -96,10 +101,14 @@ impl Default for Rules {
     }
 }
 
-/// Returns the lowest log end offset among the leader and the followers in `counting`. A follower that has not fetched yet counts
-/// as being at offset 0.
+/// Returns the lowest log end offset among the leader and the followers in `counting`. A follower
+/// that has not fetched yet counts as being at offset 0.
 #[must_use]
-pub fn lowest_end(leader_end: Offset, followers: &[FollowerProgress], counting: BrokerSet) -> Offset {
+pub fn lowest_end(
+    leader_end: Offset,
+    followers: &[FollowerProgress],
+    counting: BrokerSet,
+) -> Offset {
     let counted = followers.iter().filter(|follower| counting.contains(follower.broker));
     counted.fold(leader_end, |lowest, follower| lowest.min(follower.end.unwrap_or(Offset::ZERO)))
 }
@@ -108,14 +117,18 @@ impl Partition {
     // Tests: `tests/machines/golden/replica/high_watermark_needs_the_next_fetch.script`,
     // `tests/machines/golden/replica/maximal_isr_holds_the_high_watermark_back.script`.
     // ANCHOR: advance-high-watermark
-    /// Advances the high watermark to the lowest log end offset in the maximal ISR. Returns the event if the high watermark
-    /// advanced.
+    /// Advances the high watermark to the lowest log end offset in the maximal ISR. Returns the
+    /// event if the high watermark advanced.
     ///
-    /// The high watermark also waits for any caught-up replica that is eligible to join the ISR, because such a replica might
-    /// otherwise never reach a moving target. The high watermark does not advance while the committed ISR is smaller than
-    /// `min.insync.replicas` (KAFKA-15583). This rule guarantees that eligible leader replicas (KIP-966) have every committed
-    /// record.
-    pub fn advance_high_watermark(&mut self, members: &Membership, cx: &mut Context<'_>) -> Option<Step> {
+    /// The high watermark also waits for any caught-up replica that is eligible to join the ISR,
+    /// because such a replica might otherwise never reach a moving target. The high watermark does
+    /// not advance while the committed ISR is smaller than `min.insync.replicas` (KAFKA-15583).
+    /// This rule guarantees that eligible leader replicas (KIP-966) have every committed record.
+    pub fn advance_high_watermark(
+        &mut self,
+        members: &Membership,
+        cx: &mut Context<'_>,
+    ) -> Option<Step> {
         let Role::Leader(leader) = &self.role else { return None };
         let variants = &self.setup.variants;
         let waits_for_min_isr = variants.min_isr_hw.is_on() || variants.elr.is_on();
@@ -129,14 +142,19 @@ impl Partition {
         let required = leader.high_watermark_replicas(end, cx.mono(), &self.setup, members);
         let new = (self.setup.rules.high_watermark)(end, &leader.followers, required);
         assert!(new <= end, "the high watermark must not exceed the leader's log end offset");
-        // The followers of a new leader may not have fetched yet. In that case, keep the current high watermark instead of lowering
-        // it.
+        // The followers of a new leader may not have fetched yet. In that case, keep the current
+        // high watermark instead of lowering it.
         if new <= old {
             return None;
         }
         self.high_watermark = new;
         let epoch = self.epoch.expect("a leader has an epoch");
-        let advanced = cx.emit(ReplicaFact::HighWatermarkAdvanced { partition: self.partition(), old, new, epoch });
+        let advanced = cx.emit(ReplicaFact::HighWatermarkAdvanced {
+            partition: self.partition(),
+            old,
+            new,
+            epoch,
+        });
         self.emit_stable_offset(cx);
         Some(advanced)
     }
@@ -146,12 +164,19 @@ impl Partition {
     // ANCHOR: append
     /// Appends a producer's batch.
     ///
-    /// Returns NOT_LEADER_OR_FOLLOWER if this replica is not the leader. With `acks=all`, returns NOT_ENOUGH_REPLICAS without
-    /// writing anything if the ISR is too small. Errors from the log are passed through.
-    pub fn append(&mut self, batch: &Bytes, acks: Acks, members: &Membership, cx: &mut Context<'_>) -> Result<Appended, ErrorCode> {
+    /// Returns NOT_LEADER_OR_FOLLOWER if this replica is not the leader. With `acks=all`, returns
+    /// NOT_ENOUGH_REPLICAS without writing anything if the ISR is too small. Errors from the log
+    /// are passed through.
+    pub fn append(
+        &mut self,
+        batch: &Bytes,
+        acks: Acks,
+        members: &Membership,
+        cx: &mut Context<'_>,
+    ) -> Result<Appended, ErrorCode> {
         let isr = self.leader_state(None)?.isr.committed;
-        // Check before appending. A batch that was rejected after the append would stay in the log, and the producer would still
-        // retry it.
+        // Check before appending. A batch that was rejected after the append would stay in the log,
+        // and the producer would still retry it.
         if acks == Acks::All && isr.len() < self.effective_min_isr() {
             return Err(ErrorCode::NotEnoughReplicas);
         }
@@ -159,17 +184,25 @@ impl Partition {
         let appended = self.log.append_as_leader(batch, epoch, cx);
         let appended = appended.map_err(|code| self.handle_log_error(code, cx))?;
         let event = cx.latest();
-        // If the leader is the only replica or the only ISR member, commit the records now. The leader cannot wait for a follower's
-        // fetch to trigger the commit, because that fetch may never arrive.
+        // If the leader is the only replica or the only ISR member, commit the records now. The
+        // leader cannot wait for a follower's fetch to trigger the commit, because that fetch may
+        // never arrive.
         let high_watermark = self.advance_high_watermark(members, cx);
-        Ok(Appended { event, base: appended.base, last: appended.last, log_append_time: appended.log_append_time, high_watermark })
+        Ok(Appended {
+            event,
+            base: appended.base,
+            last: appended.last,
+            log_append_time: appended.log_append_time,
+            high_watermark,
+        })
     }
     // ANCHOR_END: append
 
     /// Appends the marker that ends a producer's transaction.
     ///
-    /// Returns NOT_LEADER_OR_FOLLOWER if this replica is not the leader, and NOT_ENOUGH_REPLICAS if the ISR is too small. Errors
-    /// from [`PartitionLog::append_marker`](crate::log::PartitionLog) are passed through.
+    /// Returns NOT_LEADER_OR_FOLLOWER if this replica is not the leader, and NOT_ENOUGH_REPLICAS if
+    /// the ISR is too small. Errors from [`PartitionLog::append_marker`](crate::log::PartitionLog)
+    /// are passed through.
     pub fn append_marker(
         &mut self,
         end: TransactionEnd,
@@ -185,15 +218,23 @@ impl Partition {
         let appended = appended.map_err(|code| self.handle_log_error(code, cx))?;
         let event = cx.latest();
         let high_watermark = self.advance_high_watermark(members, cx);
-        Ok(Appended { event, base: appended.base, last: appended.last, log_append_time: None, high_watermark })
+        Ok(Appended {
+            event,
+            base: appended.base,
+            last: appended.last,
+            log_append_time: None,
+            high_watermark,
+        })
     }
 
     // ANCHOR: record-fetch
-    /// Handles a follower's fetch, which acknowledges every record below its fetch offset. As a result, the high watermark may
-    /// advance, and the leader may propose adding the follower to the ISR.
+    /// Handles a follower's fetch, which acknowledges every record below its fetch offset. As a
+    /// result, the high watermark may advance, and the leader may propose adding the follower to
+    /// the ISR.
     ///
-    /// With `isr-eligibility = broker-epoch`, returns NOT_LEADER_OR_FOLLOWER if the fetch has a stale broker epoch (KIP-903).
-    /// Returns UNKNOWN_LEADER_EPOCH if the leader does not yet know that the broker is a replica.
+    /// With `isr-eligibility = broker-epoch`, returns NOT_LEADER_OR_FOLLOWER if the fetch has a
+    /// stale broker epoch (KIP-903). Returns UNKNOWN_LEADER_EPOCH if the leader does not yet know
+    /// that the broker is a replica.
     pub fn record_fetch(
         &mut self,
         from: ReplicaState,
@@ -201,14 +242,22 @@ impl Partition {
         members: &Membership,
         cx: &mut Context<'_>,
     ) -> Result<Progress, ErrorCode> {
-        let (partition, leader_end, end) = (self.partition(), self.log.end_offset(), item.fetch_offset);
-        assert!(end <= leader_end, "a fetch beyond the leader's log end offset must be rejected before it is recorded");
-        let Role::Leader(leader) = &mut self.role else { return Err(ErrorCode::NotLeaderOrFollower) };
-        // The follower may have seen a newer assignment than this leader, and will retry until the leader's metadata catches up.
+        let (partition, leader_end, end) =
+            (self.partition(), self.log.end_offset(), item.fetch_offset);
+        assert!(
+            end <= leader_end,
+            "a fetch beyond the leader's log end offset must be rejected before it is recorded"
+        );
+        let Role::Leader(leader) = &mut self.role else {
+            return Err(ErrorCode::NotLeaderOrFollower);
+        };
+        // The follower may have seen a newer assignment than this leader, and will retry until the
+        // leader's metadata catches up.
         let follower = leader.follower_mut(from.broker).ok_or(ErrorCode::UnknownLeaderEpoch)?;
         let registered_epoch = members.unfenced_epoch(from.broker);
         let checks_epochs = self.setup.variants.isr_eligibility == IsrEligibility::BrokerEpoch;
-        // A delayed fetch from before the follower restarted says nothing about the follower's current log (KIP-903).
+        // A delayed fetch from before the follower restarted says nothing about the follower's
+        // current log (KIP-903).
         if checks_epochs && from.epoch.is_some() && registered_epoch > from.epoch {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
@@ -219,54 +268,71 @@ impl Partition {
         if moved {
             cx.emit(ReplicaFact::FollowerProgressed { partition, follower: from.broker, end });
         }
-        // Propose the ISR expansion first, as `Partition.updateFollowerFetchState` does, so that the high watermark also waits for
-        // this follower.
+        // Propose the ISR expansion first, as `Partition.updateFollowerFetchState` does, so that
+        // the high watermark also waits for this follower.
         let proposal = self.propose_expansion(from.broker, members, cx);
         let high_watermark = if moved { self.advance_high_watermark(members, cx) } else { None };
         Ok(Progress { high_watermark, proposal, log_start_moved })
     }
     // ANCHOR_END: record-fetch
 
-    /// Checks whether a delayed `acks=all` request can be completed. Returns the ISR once all records below the offset `required`
-    /// are committed, and `None` until then.
+    /// Checks whether a delayed `acks=all` request can be completed. Returns the ISR once all
+    /// records below the offset `required` are committed, and `None` until then.
     ///
-    /// Returns NOT_ENOUGH_REPLICAS_AFTER_APPEND if the records are committed but the ISR has shrunk below `min.insync.replicas`.
-    /// Returns NOT_LEADER_OR_FOLLOWER if this replica is no longer the leader.
+    /// Returns NOT_ENOUGH_REPLICAS_AFTER_APPEND if the records are committed but the ISR has shrunk
+    /// below `min.insync.replicas`. Returns NOT_LEADER_OR_FOLLOWER if this replica is no longer the
+    /// leader.
     ///
     /// Tests: `tests/machines/golden/replica/min_isr_is_checked_again_before_the_response.script`.
     #[must_use]
     pub fn check_enough_replicas(&self, required: Offset) -> Option<Result<BrokerSet, ErrorCode>> {
-        let Role::Leader(leader) = &self.role else { return Some(Err(ErrorCode::NotLeaderOrFollower)) };
+        let Role::Leader(leader) = &self.role else {
+            return Some(Err(ErrorCode::NotLeaderOrFollower));
+        };
         if self.high_watermark < required {
             return None;
         }
         let counted = leader.isr.required_replicas(self.setup.variants.hw_isr);
-        // Check the ISR size again, because the ISR may have shrunk while the request was waiting. In that case, the records are
-        // committed on fewer replicas than the topic requires, and the producer decides whether to retry.
+        // Check the ISR size again, because the ISR may have shrunk while the request was waiting.
+        // In that case, the records are committed on fewer replicas than the topic requires, and
+        // the producer decides whether to retry.
         let is_enough = counted.len() >= self.effective_min_isr();
         Some(if is_enough { Ok(counted) } else { Err(ErrorCode::NotEnoughReplicasAfterAppend) })
     }
 }
 
 impl Leader {
-    /// Creates the leader state for a new epoch. Followers in the ISR initially count as caught up. A leader that also led the
-    /// previous epoch keeps the progress of its followers.
+    /// Creates the leader state for a new epoch. Followers in the ISR initially count as caught up.
+    /// A leader that also led the previous epoch keeps the progress of its followers.
     ///
-    /// Kafka differs: a Kafka broker may learn of several leader epochs at once, and may be the leader in both the first and the
-    /// last of those epochs. The broker then keeps its followers' progress, even if another broker was the leader in between
-    /// (`Replica.resetReplicaState`). If a follower truncated its log to match the intermediate leader, Kafka then assumes that the
+    /// Kafka differs: a Kafka broker may learn of several leader epochs at once, and may be the
+    /// leader in both the first and the last of those epochs. The broker then keeps its followers'
+    /// progress, even if another broker was the leader in between (`Replica.resetReplicaState`). If
+    /// a follower truncated its log to match the intermediate leader, Kafka then assumes that the
     /// follower still has the truncated records.
-    pub(super) fn new(local_id: BrokerId, state: &PartitionFacts, end: Offset, before: Option<&Self>, at: Instant) -> Self {
+    pub(super) fn new(
+        local_id: BrokerId,
+        state: &PartitionFacts,
+        end: Offset,
+        before: Option<&Self>,
+        at: Instant,
+    ) -> Self {
         let followers = state.replicas.iter().filter(|replica| **replica != local_id);
         let followers = followers.map(|broker| {
-            // A follower outside the ISR must fetch before it counts as caught up. Otherwise the high watermark would wait for a
-            // replica that may be dead (`Replica.resetReplicaState`).
+            // A follower outside the ISR must fetch before it counts as caught up. Otherwise the
+            // high watermark would wait for a replica that may be dead
+            // (`Replica.resetReplicaState`).
             let in_sync = state.isr.contains(*broker).then_some(at);
             match before.and_then(|leader| leader.follower(*broker)) {
-                Some(existing) => {
-                    FollowerProgress { caught_up_at: in_sync, fetched_at: in_sync, leader_end_at_fetch: end, ..*existing }
+                Some(existing) => FollowerProgress {
+                    caught_up_at: in_sync,
+                    fetched_at: in_sync,
+                    leader_end_at_fetch: end,
+                    ..*existing
+                },
+                None => {
+                    FollowerProgress { caught_up_at: in_sync, ..FollowerProgress::unknown(*broker) }
                 }
-                None => FollowerProgress { caught_up_at: in_sync, ..FollowerProgress::unknown(*broker) },
             }
         });
         Self { epoch_start: end, followers: followers.collect(), isr: Isr::committed(state.isr) }
@@ -287,7 +353,8 @@ impl Leader {
         self.followers.iter_mut().find(|follower| follower.broker == broker)
     }
 
-    /// Updates the list of followers after a reassignment, and keeps the progress of the followers that remain.
+    /// Updates the list of followers after a reassignment, and keeps the progress of the followers
+    /// that remain.
     pub(super) fn update_followers(&mut self, local_id: BrokerId, replicas: &[BrokerId]) {
         self.followers.retain(|follower| replicas.contains(&follower.broker));
         for broker in replicas {
@@ -297,14 +364,22 @@ impl Leader {
         }
     }
 
-    /// Returns the replicas that determine the high watermark: the ISR members and any caught-up replicas that are eligible to join
-    /// the ISR.
-    fn high_watermark_replicas(&self, end: Offset, now: Instant, setup: &ReplicaSetup, members: &Membership) -> BrokerSet {
+    /// Returns the replicas that determine the high watermark: the ISR members and any caught-up
+    /// replicas that are eligible to join the ISR.
+    fn high_watermark_replicas(
+        &self,
+        end: Offset,
+        now: Instant,
+        setup: &ReplicaSetup,
+        members: &Membership,
+    ) -> BrokerSet {
         let (lag_max, eligibility) = (setup.lag_time_max, setup.variants.isr_eligibility);
         let counted = self.isr.required_replicas(setup.variants.hw_isr);
         let joining = self.followers.iter().filter(|follower| {
             let is_outside_isr = !counted.contains(follower.broker);
-            is_outside_isr && follower.is_caught_up(end, now, lag_max) && follower.may_join(members, eligibility)
+            is_outside_isr
+                && follower.is_caught_up(end, now, lag_max)
+                && follower.may_join(members, eligibility)
         });
         joining.map(|follower| follower.broker).fold(counted, BrokerSet::with)
     }
@@ -325,10 +400,17 @@ impl FollowerProgress {
 
     /// Records a fetch at offset `end`.
     ///
-    /// The follower counts as caught up at the current time if it has reached the leader's log end offset. If the follower has only
-    /// reached the leader's log end offset as of the previous fetch, the time of that fetch becomes its last caught-up time. This
-    /// rule prevents a steady stream of appends from making a healthy follower appear to lag.
-    pub(super) fn record_fetch(&mut self, end: Offset, leader_end: Offset, epoch: Option<BrokerEpoch>, now: Instant) {
+    /// The follower counts as caught up at the current time if it has reached the leader's log end
+    /// offset. If the follower has only reached the leader's log end offset as of the previous
+    /// fetch, the time of that fetch becomes its last caught-up time. This rule prevents a steady
+    /// stream of appends from making a healthy follower appear to lag.
+    pub(super) fn record_fetch(
+        &mut self,
+        end: Offset,
+        leader_end: Offset,
+        epoch: Option<BrokerEpoch>,
+        now: Instant,
+    ) {
         if end >= leader_end {
             self.caught_up_at = self.caught_up_at.max(Some(now));
         } else if self.fetched_at.is_some() && end >= self.leader_end_at_fetch {
@@ -340,24 +422,27 @@ impl FollowerProgress {
         self.leader_end_at_fetch = self.leader_end_at_fetch.max(leader_end);
     }
 
-    /// Returns whether the follower has all of the leader's records, or was caught up within the last `lag_max`
-    /// (`replica.lag.time.max.ms`).
+    /// Returns whether the follower has all of the leader's records, or was caught up within the
+    /// last `lag_max` (`replica.lag.time.max.ms`).
     pub(super) fn is_caught_up(&self, leader_end: Offset, now: Instant, lag_max: Duration) -> bool {
         self.end == Some(leader_end) || self.caught_up_at.is_some_and(|at| now.since(at) <= lag_max)
     }
 
-    /// Returns whether the follower is eligible to join the ISR. The broker must be registered and unfenced (KIP-841), and must
-    /// fetch with its current broker epoch (KIP-903). The `isr-eligibility` values that model older Kafka releases apply fewer
-    /// checks.
+    /// Returns whether the follower is eligible to join the ISR. The broker must be registered and
+    /// unfenced (KIP-841), and must fetch with its current broker epoch (KIP-903). The
+    /// `isr-eligibility` values that model older Kafka releases apply fewer checks.
     ///
-    /// Kafka differs: Kafka also accepts a fetch without a broker epoch, for compatibility with brokers that predate KIP-903. In
-    /// the simulator, every broker sends its epoch as soon as it has registered. A fetch sent before registration does not
-    /// make the follower eligible.
+    /// Kafka differs: Kafka also accepts a fetch without a broker epoch, for compatibility with
+    /// brokers that predate KIP-903. In the simulator, every broker sends its epoch as soon as it
+    /// has registered. A fetch sent before registration does not make the follower eligible.
     pub(super) fn may_join(&self, members: &Membership, eligibility: IsrEligibility) -> bool {
         match eligibility {
             IsrEligibility::Any => true,
             IsrEligibility::NotFenced => members.is_alive(self.broker),
-            IsrEligibility::BrokerEpoch => self.broker_epoch.is_some() && members.unfenced_epoch(self.broker) == self.broker_epoch,
+            IsrEligibility::BrokerEpoch => {
+                self.broker_epoch.is_some()
+                    && members.unfenced_epoch(self.broker) == self.broker_epoch
+            }
         }
     }
 }

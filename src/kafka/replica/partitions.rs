@@ -1,9 +1,11 @@
 //! The collection of all replicas on one broker, indexed by partition.
 //!
-//! Each replica is stored in an [`Arc`], so a clone of a broker shares the replicas until one of them is modified.
-//! Each replica also has a cached summary, which lets a Fetch request skip idle partitions (see the `idle` module).
+//! Each replica is stored in an [`Arc`], so a clone of a broker shares the replicas until one of
+//! them is modified. Each replica also has a cached summary, which lets a Fetch request skip idle
+//! partitions (see the `idle` module).
 //!
-//! Invariant: there is at most one replica per partition. Every mutable access to a replica discards that replica's summary.
+//! Invariant: there is at most one replica per partition. Every mutable access to a replica
+//! discards that replica's summary.
 
 use std::sync::Arc;
 
@@ -45,7 +47,8 @@ impl Partitions {
     /// Returns this broker's replica of `partition`, if there is one.
     #[must_use]
     pub fn get(&self, partition: TopicPartition) -> Option<&Partition> {
-        let stored = self.topics.get(&partition.topic)?.by_index.get(index_of(partition))?.as_ref()?;
+        let stored =
+            self.topics.get(&partition.topic)?.by_index.get(index_of(partition))?.as_ref()?;
         Some(&stored.replica)
     }
 
@@ -53,13 +56,15 @@ impl Partitions {
         self.stored(partition).map(StoredReplica::replica_mut)
     }
 
-    /// Returns the offsets that a follower needs to build a Fetch request and to recognize a response that changes nothing.
+    /// Returns the offsets that a follower needs to build a Fetch request and to recognize a
+    /// response that changes nothing.
     pub(crate) fn offsets(&mut self, partition: TopicPartition) -> Option<ReplicaOffsets> {
         self.stored(partition).map(|stored| stored.summary.offsets(&stored.replica))
     }
 
-    /// Returns the leader's offsets if a follower's fetch finds no records and changes nothing except the time of the follower's
-    /// last fetch. In that case, `fetched_at` is recorded as that time. Returns `None` if the fetch must be processed in full.
+    /// Returns the leader's offsets if a follower's fetch finds no records and changes nothing
+    /// except the time of the follower's last fetch. In that case, `fetched_at` is recorded as that
+    /// time. Returns `None` if the fetch must be processed in full.
     pub(crate) fn fetch_idle(
         &mut self,
         from: ReplicaState,
@@ -70,7 +75,8 @@ impl Partitions {
         stored.summary.fetch_idle(&stored.replica, from, item, fetched_at)
     }
 
-    /// Updates a leader's follower progress with the fetch times that [`Partitions::fetch_idle`] has recorded.
+    /// Updates a leader's follower progress with the fetch times that [`Partitions::fetch_idle`]
+    /// has recorded.
     pub(crate) fn apply_fetch_times(&mut self, partition: TopicPartition) {
         if let Some(stored) = self.stored(partition) {
             stored.replica_mut();
@@ -86,9 +92,13 @@ impl Partitions {
         let partition = replica.partition();
         let topic = self.topics.entry(partition.topic).or_default();
         topic.by_index.resize_with(topic.by_index.len().max(index_of(partition) + 1), || None);
-        let entry = topic.by_index.get_mut(index_of(partition)).expect("the table was just resized");
+        let entry =
+            topic.by_index.get_mut(index_of(partition)).expect("the table was just resized");
         assert!(entry.is_none(), "a broker can hold only one replica of a partition");
-        *entry = Some(Box::new(StoredReplica { replica: Arc::new(replica), summary: ReplicaSummary::default() }));
+        *entry = Some(Box::new(StoredReplica {
+            replica: Arc::new(replica),
+            summary: ReplicaSummary::default(),
+        }));
         topic.count += 1;
     }
 
@@ -104,12 +114,18 @@ impl Partitions {
     }
 
     pub fn iter_mut(&mut self) -> impl Iterator<Item = &mut Partition> {
-        self.topics.values_mut().flat_map(|topic| topic.by_index.iter_mut().flatten()).map(|stored| stored.replica_mut())
+        self.topics
+            .values_mut()
+            .flat_map(|topic| topic.by_index.iter_mut().flatten())
+            .map(|stored| stored.replica_mut())
     }
 
     /// Returns all replicas, sorted by partition.
     pub fn iter(&self) -> impl Iterator<Item = &Partition> {
-        self.topics.values().flat_map(|topic| topic.by_index.iter().flatten()).map(|stored| &*stored.replica)
+        self.topics
+            .values()
+            .flat_map(|topic| topic.by_index.iter().flatten())
+            .map(|stored| &*stored.replica)
     }
 
     #[must_use]

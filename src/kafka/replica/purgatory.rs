@@ -1,18 +1,20 @@
 //! The purgatory, which holds delayed requests until they can be completed or time out.
 //!
-//! A Produce request with `acks=all` waits for the high watermark, and a Fetch request waits for records. A DeleteRecords request
-//! waits for the followers to advance their log start offsets.
+//! A Produce request with `acks=all` waits for the high watermark, and a Fetch request waits for
+//! records. A DeleteRecords request waits for the followers to advance their log start offsets.
 //!
-//! An append completes the follower fetches for its partition. An advance of the high watermark completes Produce requests and
-//! consumer fetches. Follower fetches are not completed when the high watermark advances. A follower therefore learns the new high
-//! watermark only when records arrive or its fetch times out (KAFKA-9952). A role change completes all kinds of delayed requests.
+//! An append completes the follower fetches for its partition. An advance of the high watermark
+//! completes Produce requests and consumer fetches. Follower fetches are not completed when the
+//! high watermark advances. A follower therefore learns the new high watermark only when records
+//! arrive or its fetch times out (KAFKA-9952). A role change completes all kinds of delayed
+//! requests.
 //!
-//! The purgatory stores the requests, and each partition stores lists of their IDs ([`Watchers`]). The requests and the lists are
-//! always updated together. Follower fetches are not in those lists, because a broker has only a few of them and each can cover
-//! thousands of partitions.
+//! The purgatory stores the requests, and each partition stores lists of their IDs ([`Watchers`]).
+//! The requests and the lists are always updated together. Follower fetches are not in those lists,
+//! because a broker has only a few of them and each can cover thousands of partitions.
 //!
-//! Invariant: a delayed request gets exactly one response. Unless the request is a follower fetch, it appears in the `Watchers`
-//! lists of every partition that it depends on.
+//! Invariant: a delayed request gets exactly one response. Unless the request is a follower fetch,
+//! it appears in the `Watchers` lists of every partition that it depends on.
 //!
 //! Source: Kafka's `DelayedProduce`, `DelayedFetch`, `DelayedDeleteRecords`.
 
@@ -24,7 +26,8 @@ use tribunal_model::context::{Context, IdleSkip, ReplyTo};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::ids::{Offset, TopicPartition};
 use tribunal_model::protocol::{
-    FetchRequest, NamedPartition, ProduceResponse, ProducedPartition, Response, WriteTxnMarkersResponse,
+    FetchRequest, NamedPartition, ProduceResponse, ProducedPartition, Response,
+    WriteTxnMarkersResponse,
 };
 use tribunal_model::time::{CausalContext, Duration, Instant, Timers};
 
@@ -50,13 +53,15 @@ pub struct DelayedFetch {
     pub request: FetchRequest,
 }
 
-/// A Produce (`acks=all`) or WriteTxnMarkers request that is waiting for its appended records to be committed.
+/// A Produce (`acks=all`) or WriteTxnMarkers request that is waiting for its appended records to be
+/// committed.
 #[derive(Clone, Debug)]
 pub struct DelayedProduce {
     pub reply_to: ReplyTo,
     /// Whether the request is a WriteTxnMarkers request.
     pub is_markers: bool,
-    /// The partially built response. The entry for a pending partition holds the result to return if the records are committed.
+    /// The partially built response. The entry for a pending partition holds the result to return
+    /// if the records are committed.
     pub answer: Vec<ProducedPartition>,
     pub open: Vec<PendingProduce>,
 }
@@ -66,7 +71,8 @@ impl DelayedProduce {
     #[must_use]
     pub fn into_response(self) -> Response {
         if self.is_markers {
-            let partitions = self.answer.iter().map(|produced| (produced.partition, produced.result.err()));
+            let partitions =
+                self.answer.iter().map(|produced| (produced.partition, produced.result.err()));
             return WriteTxnMarkersResponse { partitions: partitions.collect() }.into();
         }
         ProduceResponse { partitions: self.answer }.into()
@@ -128,10 +134,15 @@ pub enum Expired {
 
 impl Purgatory {
     /// Delays a Fetch request for at most its `max_wait`.
-    pub fn delay_fetch(&mut self, fetch: DelayedFetch, partitions: &mut Partitions, cx: &Context<'_>) {
+    pub fn delay_fetch(
+        &mut self,
+        fetch: DelayedFetch,
+        partitions: &mut Partitions,
+        cx: &Context<'_>,
+    ) {
         let id = self.start_timer(fetch.request.max_wait, cx);
-        // List follower and consumer fetches separately, because only consumer fetches complete when the high watermark advances
-        // (KAFKA-9952).
+        // List follower and consumer fetches separately, because only consumer fetches complete
+        // when the high watermark advances (KAFKA-9952).
         if fetch.request.replica.is_some() {
             self.followers.push(id);
         } else {
@@ -145,17 +156,30 @@ impl Purgatory {
     }
 
     /// Delays a Produce request for at most `timeout`.
-    pub fn delay_produce(&mut self, produce: DelayedProduce, timeout: Duration, partitions: &mut Partitions, cx: &Context<'_>) {
+    pub fn delay_produce(
+        &mut self,
+        produce: DelayedProduce,
+        timeout: Duration,
+        partitions: &mut Partitions,
+        cx: &Context<'_>,
+    ) {
         let id = self.start_timer(timeout, cx);
         for pending in &produce.open {
-            let replica = partitions.get_mut(pending.partition).expect("the replica was just appended to");
+            let replica =
+                partitions.get_mut(pending.partition).expect("the replica was just appended to");
             replica.waiting.produces.push(id);
         }
         self.produces.insert(id, Arc::new(produce));
     }
 
     /// Delays a DeleteRecords request for at most `timeout`.
-    pub fn delay_delete(&mut self, delete: DelayedDelete, timeout: Duration, partitions: &mut Partitions, cx: &Context<'_>) {
+    pub fn delay_delete(
+        &mut self,
+        delete: DelayedDelete,
+        timeout: Duration,
+        partitions: &mut Partitions,
+        cx: &Context<'_>,
+    ) {
         let id = self.start_timer(timeout, cx);
         for partition in &delete.waited {
             if let Some(replica) = partitions.get_mut(*partition) {
@@ -170,7 +194,11 @@ impl Purgatory {
     }
 
     /// Removes and returns a delayed DeleteRecords request.
-    pub fn take_delete(&mut self, id: DelayedId, partitions: &mut Partitions) -> Option<DelayedDelete> {
+    pub fn take_delete(
+        &mut self,
+        id: DelayedId,
+        partitions: &mut Partitions,
+    ) -> Option<DelayedDelete> {
         let delete = Arc::unwrap_or_clone(self.deletes.remove(&id)?);
         self.timers.cancel(id);
         for pending in &delete.waited {
@@ -197,7 +225,11 @@ impl Purgatory {
     }
 
     /// Removes and returns a delayed Fetch request.
-    pub fn take_fetch(&mut self, id: DelayedId, partitions: &mut Partitions) -> Option<DelayedFetch> {
+    pub fn take_fetch(
+        &mut self,
+        id: DelayedId,
+        partitions: &mut Partitions,
+    ) -> Option<DelayedFetch> {
         let fetch = Arc::unwrap_or_clone(self.fetches.remove(&id)?);
         self.timers.cancel(id);
         if fetch.request.replica.is_some() {
@@ -213,7 +245,11 @@ impl Purgatory {
     }
 
     /// Removes and returns a delayed Produce request.
-    pub fn take_produce(&mut self, id: DelayedId, partitions: &mut Partitions) -> Option<DelayedProduce> {
+    pub fn take_produce(
+        &mut self,
+        id: DelayedId,
+        partitions: &mut Partitions,
+    ) -> Option<DelayedProduce> {
         let produce = Arc::unwrap_or_clone(self.produces.remove(&id)?);
         self.timers.cancel(id);
         for entry in &produce.answer {
@@ -224,8 +260,13 @@ impl Purgatory {
         Some(produce)
     }
 
-    /// Removes the next request that has timed out and returns it together with its cause (a `CausalContext`).
-    pub fn pop_expired(&mut self, now: Instant, partitions: &mut Partitions) -> Option<(Expired, CausalContext)> {
+    /// Removes the next request that has timed out and returns it together with its cause (a
+    /// `CausalContext`).
+    pub fn pop_expired(
+        &mut self,
+        now: Instant,
+        partitions: &mut Partitions,
+    ) -> Option<(Expired, CausalContext)> {
         let (id, causal_context) = self.timers.pop_due(now)?;
         let fetch = self.take_fetch(id, partitions).map(Expired::Fetch);
         let expired = fetch.or_else(|| self.take_produce(id, partitions).map(Expired::Produce));
@@ -258,23 +299,33 @@ impl Purgatory {
 
     pub(crate) fn skip_idle(&mut self, skip: &mut IdleSkip) {
         self.timers.update_all(|id, at, _| {
-            let Some(DelayedFetch { request, .. }) = self.fetches.get(id).map(Arc::as_ref) else { return skip.require(false) };
+            let Some(DelayedFetch { request, .. }) = self.fetches.get(id).map(Arc::as_ref) else {
+                return skip.require(false);
+            };
             // A follower learns the high watermark of a repeated commit from its next response.
-            skip.require(request.replica.is_none() || at.since(skip.last.commit) > request.max_wait.plus(request.max_wait));
+            skip.require(
+                request.replica.is_none()
+                    || at.since(skip.last.commit) > request.max_wait.plus(request.max_wait),
+            );
             skip.postpone_fetch(at, request.max_wait);
         });
     }
 }
 
-/// Removes a request from a list. Uses binary search, because thousands of consumers may be waiting on one partition.
+/// Removes a request from a list. Uses binary search, because thousands of consumers may be waiting
+/// on one partition.
 fn remove_watcher(list: &mut Vec<DelayedId>, id: DelayedId) {
-    let (first, end) = (list.partition_point(|delayed| *delayed < id), list.partition_point(|delayed| *delayed <= id));
+    let (first, end) = (
+        list.partition_point(|delayed| *delayed < id),
+        list.partition_point(|delayed| *delayed <= id),
+    );
     list.drain(first..end);
 }
 
 // These former names remain available for existing programs.
 #[doc(hidden)]
 pub use self::{
-    DelayedDelete as ParkedDelete, DelayedFetch as ParkedFetch, DelayedId as ParkedId, DelayedProduce as ParkedProduce,
-    PendingDelete as OpenDelete, PendingProduce as OpenProduce, Watchers as Waiting,
+    DelayedDelete as ParkedDelete, DelayedFetch as ParkedFetch, DelayedId as ParkedId,
+    DelayedProduce as ParkedProduce, PendingDelete as OpenDelete, PendingProduce as OpenProduce,
+    Watchers as Waiting,
 };

@@ -1,4 +1,5 @@
-//! A macro that generates a configuration struct from a list of keys, with defaults for each profile and access by key name.
+//! A macro that generates a configuration struct from a list of keys, with defaults for each
+//! profile and access by key name.
 
 use thiserror::Error;
 
@@ -47,7 +48,8 @@ pub(super) const fn bounds(declared: &[(i64, i64)]) -> Option<(i64, i64)> {
     }
 }
 
-/// Expands the upper bound of a range, which is either a number or the name of a constant in this module.
+/// Expands the upper bound of a range, which is either a number or the name of a constant in this
+/// module.
 macro_rules! upper_bound {
     ($name:ident) => {
         $crate::config::declare::$name
@@ -58,8 +60,8 @@ macro_rules! upper_bound {
 }
 
 /// Declares a configuration struct. Each entry has a doc comment and the form
-/// `"kafka.key" field: Type = "Kafka's default" | "default in fast" in 1..=INT`. Only numeric keys have a range. An
-/// optional `simulated` block declares a field that has no key in Kafka.
+/// `"kafka.key" field: Type = "Kafka's default" | "default in fast" in 1..=INT`. Only numeric keys
+/// have a range. An optional `simulated` block declares a field that has no key in Kafka.
 macro_rules! config {
     (
         $(#[doc = $struct_doc:literal])+
@@ -92,7 +94,8 @@ macro_rules! config {
                 Self { $($field: $crate::config::Value::parse(pick($kafka, $fast)).expect("the declared defaults are valid"),)* $($own: Default::default())? }
             }
 
-            /// Returns the value of a configuration key as text, or `None` if the simulator does not model the key.
+            /// Returns the value of a configuration key as text, or `None` if the simulator does
+            /// not model the key.
             #[must_use]
             pub fn get(&self, key: &str) -> Option<String> {
                 match key {
@@ -101,8 +104,9 @@ macro_rules! config {
                 }
             }
 
-            /// Sets a configuration key from its text value. Returns a [`ConfigError`](crate::config::ConfigError) if the key is
-            /// unknown or the value is invalid.
+            /// Sets a configuration key from its text value. Returns a
+            /// [`ConfigError`](crate::config::ConfigError) if the key is unknown or the value is
+            /// invalid.
             pub fn set(&mut self, key: &str, value: &str) -> Result<(), $crate::config::ConfigError> {
                 match key {
                     $($key => {

@@ -1,5 +1,6 @@
-//! The server configuration keys that take effect from scenario edition 3. They are separate from [`BrokerConfig`], because earlier
-//! editions must ignore them and programs can construct a `BrokerConfig` field by field.
+//! The server configuration keys that take effect from scenario edition 3. They are separate from
+//! [`BrokerConfig`], because earlier editions must ignore them and programs can construct a
+//! `BrokerConfig` field by field.
 
 use super::declare::config;
 use super::{BrokerConfig, ConfigError};
@@ -8,7 +9,8 @@ use crate::time::Duration;
 config! {
     /// The part of a server's configuration that editions 1 and 2 ignore.
     ExtraBrokerConfig {
-        /// The time without traffic after which a server closes a connection. A value of -1 keeps idle connections open.
+        /// The time without traffic after which a server closes a connection. A value of -1 keeps
+        /// idle connections open.
         "connections.max.idle.ms" connection_idle_max: Duration = "600000" | "60000" in -1..=LONG,
         /// Whether a broker transfers the leadership of its partitions before it shuts down.
         "controlled.shutdown.enable" controlled_shutdown: bool = "true" | "true",
@@ -40,27 +42,36 @@ impl ExtraBrokerConfig {
         Self::KEYS.iter().any(|other| other.name == key)
     }
 
-    /// Checks a group's own value, such as `consumer.session.timeout.ms`, against the server's bounds.
+    /// Checks a group's own value, such as `consumer.session.timeout.ms`, against the server's
+    /// bounds.
     #[must_use]
     pub fn allows_group_value(&self, key: &str, value: &str) -> bool {
-        let (Some(name), Ok(value)) = (key.strip_prefix("consumer."), value.parse::<i64>()) else { return true };
-        let bound = |side: &str| self.get(&format!("group.consumer.{side}.{name}"))?.parse::<i64>().ok();
+        let (Some(name), Ok(value)) = (key.strip_prefix("consumer."), value.parse::<i64>()) else {
+            return true;
+        };
+        let bound =
+            |side: &str| self.get(&format!("group.consumer.{side}.{name}"))?.parse::<i64>().ok();
         bound("min").is_none_or(|min| min <= value) && bound("max").is_none_or(|max| value <= max)
     }
 
-    /// Checks the constraints between keys that Kafka enforces at startup, apart from those in [`BrokerConfig::check`]. `has_groups`
-    /// is true if the release has the keys of the consumer protocol and of share groups.
+    /// Checks the constraints between keys that Kafka enforces at startup, apart from those in
+    /// [`BrokerConfig::check`]. `has_groups` is true if the release has the keys of the consumer
+    /// protocol and of share groups.
     ///
-    /// Source: Kafka's `GroupCoordinatorConfig`, `ShareGroupConfig` and `KafkaConfig.validateValues`.
+    /// Source: Kafka's `GroupCoordinatorConfig`, `ShareGroupConfig` and
+    /// `KafkaConfig.validateValues`.
     pub fn check(&self, broker: &BrokerConfig, has_groups: bool) -> Result<(), ConfigError> {
         let number = |key: &str| broker.get(key).or_else(|| self.get(key))?.parse::<i64>().ok();
-        let require = |key: &'static str, (relation, holds): Relation, other: &str| match number(key).zip(number(other)) {
-            Some((value, bound)) if !holds(&value, &bound) => {
-                let why = format!("the value must be {relation} {other}, which is {bound}");
-                Err(ConfigError::BadValue { key, value: value.to_string(), why })
-            }
-            _ => Ok(()),
-        };
+        let require =
+            |key: &'static str, (relation, holds): Relation, other: &str| match number(key)
+                .zip(number(other))
+            {
+                Some((value, bound)) if !holds(&value, &bound) => {
+                    let why = format!("the value must be {relation} {other}, which is {bound}");
+                    Err(ConfigError::BadValue { key, value: value.to_string(), why })
+                }
+                _ => Ok(()),
+            };
         require("connections.max.idle.ms", GREATER, "connection.failed.authentication.delay.ms")?;
         if !has_groups {
             return Ok(());
@@ -72,7 +83,11 @@ impl ExtraBrokerConfig {
                 require(key.name, AT_MOST, &format!("{prefix}max.{name}"))?;
             }
         }
-        require("group.consumer.session.timeout.ms", GREATER, "group.consumer.heartbeat.interval.ms")?;
+        require(
+            "group.consumer.session.timeout.ms",
+            GREATER,
+            "group.consumer.heartbeat.interval.ms",
+        )?;
         require("group.share.session.timeout.ms", GREATER, "group.share.heartbeat.interval.ms")?;
         require("group.share.max.share.sessions", AT_LEAST, "group.share.max.size")
     }

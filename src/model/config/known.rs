@@ -1,18 +1,22 @@
-//! All configuration keys that a scenario or client may use, read from `kafka-4.3.0.tsv` in this directory. The structs in the
-//! neighboring modules hold the configuration keys that the simulator models. All other keys in the table are accepted, and the
-//! run's report lists them as having no effect.
+//! All configuration keys that a scenario or client may use, read from `kafka-4.3.0.tsv` in this
+//! directory. The structs in the neighboring modules hold the configuration keys that the simulator
+//! models. All other keys in the table are accepted, and the run's report lists them as having no
+//! effect.
 //!
-//! Each row contains a configuration key's component, name, type, default and range, separated by tabs. A trailing `yes` marks a
-//! key that brokers omit from DescribeConfigs responses (`ConfigKey.internalConfig`). In the table, `null` is Kafka's null, `""` is
-//! an empty string, `required` marks a key without a default, and `-` marks a key without a range.
+//! Each row contains a configuration key's component, name, type, default and range, separated by
+//! tabs. A trailing `yes` marks a key that brokers omit from DescribeConfigs responses
+//! (`ConfigKey.internalConfig`). In the table, `null` is Kafka's null, `""` is an empty string,
+//! `required` marks a key without a default, and `-` marks a key without a range.
 //!
-//! A short Java program generated the rows from Apache Kafka 4.3.0. The program printed every `ConfigKey` in
-//! `KafkaConfig.configDef()`, `LogConfig.configDefCopy()`, `ProducerConfig.configDef()` and `ConsumerConfig.configDef()`. Defaults
-//! were formatted with `ConfigDef.convertToString` (with the word `class` removed from class names), and each range is the string
-//! form of the key's validator.
+//! A short Java program generated the rows from Apache Kafka 4.3.0. The program printed every
+//! `ConfigKey` in `KafkaConfig.configDef()`, `LogConfig.configDefCopy()`,
+//! `ProducerConfig.configDef()` and `ConsumerConfig.configDef()`. Defaults were formatted with
+//! `ConfigDef.convertToString` (with the word `class` removed from class names), and each range is
+//! the string form of the key's validator.
 //!
-//! The rows of type `undefined` at the end of the table list configuration keys that are missing from all four `ConfigDef`s. In an
-//! `undefined` row, the range column holds the reason for listing the key.
+//! The rows of type `undefined` at the end of the table list configuration keys that are missing
+//! from all four `ConfigDef`s. In an `undefined` row, the range column holds the reason for listing
+//! the key.
 
 use std::sync::LazyLock;
 
@@ -28,9 +32,10 @@ pub static TOPIC: LazyLock<Vec<&str>> = LazyLock::new(|| ignored_keys(Owner::Top
 pub static PRODUCER: LazyLock<Vec<&str>> = LazyLock::new(|| ignored_keys(Owner::Producer));
 /// The consumer configuration keys that have no effect in the simulator, sorted by name.
 pub static CONSUMER: LazyLock<Vec<&str>> = LazyLock::new(|| ignored_keys(Owner::Consumer));
-/// The group configuration keys other than [`GroupTimings::KEYS`](super::GroupTimings::KEYS). Only the keys of
-/// [`ShareGroupConfig`](super::ShareGroupConfig) have an effect in the simulator.
-pub static GROUP: LazyLock<Vec<&str>> = LazyLock::new(|| rows_for("group").map(|row| row.name).collect());
+/// The group configuration keys other than [`GroupTimings::KEYS`](super::GroupTimings::KEYS). Only
+/// the keys of [`ShareGroupConfig`](super::ShareGroupConfig) have an effect in the simulator.
+pub static GROUP: LazyLock<Vec<&str>> =
+    LazyLock::new(|| rows_for("group").map(|row| row.name).collect());
 
 /// One row of the table of configuration keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,22 +44,24 @@ pub struct Row {
     /// The type in lowercase, such as `long` or `list`.
     pub kind: &'static str,
     pub default: &'static str,
-    /// The valid values as Kafka's validator prints them, such as `[1,...]`, `[0,...,1]` or `[compact, delete]`. A key without a
-    /// validator has `-`.
+    /// The valid values as Kafka's validator prints them, such as `[1,...]`, `[0,...,1]` or
+    /// `[compact, delete]`. A key without a validator has `-`.
     pub range: &'static str,
     /// Whether brokers omit the key from DescribeConfigs responses.
     pub is_internal: bool,
 }
 
 impl Row {
-    /// Returns whether Apache Kafka 4.3.0 defines the key. A key has a type, a default and a range only if Kafka defines it.
+    /// Returns whether Apache Kafka 4.3.0 defines the key. A key has a type, a default and a range
+    /// only if Kafka defines it.
     #[must_use]
     pub fn is_defined(&self) -> bool {
         self.kind != "undefined"
     }
 }
 
-/// Returns all configuration keys of the component `owner`, including keys that the simulator does not model.
+/// Returns all configuration keys of the component `owner`, including keys that the simulator does
+/// not model.
 pub fn rows(owner: Owner) -> impl Iterator<Item = Row> {
     rows_for(owner.as_str())
 }
@@ -65,42 +72,55 @@ pub const HIDDEN: &str = "[hidden]";
 /// The configuration keys that have the type `password` in a broker or a client.
 pub static PASSWORDS: LazyLock<Vec<&str>> = LazyLock::new(|| {
     let all = [Owner::Broker, Owner::Producer, Owner::Consumer].into_iter().flat_map(rows);
-    let mut names: Vec<&str> = all.filter(|row| row.kind == "password").map(|row| row.name).collect();
+    let mut names: Vec<&str> =
+        all.filter(|row| row.kind == "password").map(|row| row.name).collect();
     names.sort_unstable();
     names.dedup();
     names
 });
 
-/// Returns whether a setting holds a password. The setting may have a prefix, such as `listener.name.internal.` or `producer.p1.`.
+/// Returns whether a setting holds a password. The setting may have a prefix, such as
+/// `listener.name.internal.` or `producer.p1.`.
 #[must_use]
 pub fn is_password(setting: &str) -> bool {
-    PASSWORDS.iter().any(|name| setting.strip_suffix(name).is_some_and(|prefix| prefix.is_empty() || prefix.ends_with('.')))
+    PASSWORDS.iter().any(|name| {
+        setting.strip_suffix(name).is_some_and(|prefix| prefix.is_empty() || prefix.ends_with('.'))
+    })
 }
 
-/// The keys that the authorizer reads at startup. The broker does not define them, so it accepts a dynamic value and ignores it.
+/// The keys that the authorizer reads at startup. The broker does not define them, so it accepts a
+/// dynamic value and ignores it.
 pub const AUTHORIZER: [&str; 2] = ["allow.everyone.if.no.acl.found", "super.users"];
 
-/// Returns whether the value of a broker configuration key must not be disclosed. This applies to passwords, also with a listener
-/// prefix, and to unknown keys, because a plugin may use such a key for a password. Source: `KafkaConfig.maybeSensitive`.
+/// Returns whether the value of a broker configuration key must not be disclosed. This applies to
+/// passwords, also with a listener prefix, and to unknown keys, because a plugin may use such a key
+/// for a password. Source: `KafkaConfig.maybeSensitive`.
 #[must_use]
 pub fn is_sensitive(key: &str) -> bool {
-    let is_for_listener =
-        |row: &Row| key.starts_with("listener.name.") && key.strip_suffix(row.name).is_some_and(|prefix| prefix.ends_with('.'));
-    match rows(Owner::Broker).filter(|row| row.name == key || is_for_listener(row)).max_by_key(|row| row.name.len()) {
+    let is_for_listener = |row: &Row| {
+        key.starts_with("listener.name.")
+            && key.strip_suffix(row.name).is_some_and(|prefix| prefix.ends_with('.'))
+    };
+    match rows(Owner::Broker)
+        .filter(|row| row.name == key || is_for_listener(row))
+        .max_by_key(|row| row.name.len())
+    {
         Some(row) => row.kind == "password" || AUTHORIZER.contains(&row.name),
         None => matches!(Owner::Broker.lookup(key), Lookup::Unknown(_)),
     }
 }
 
-/// Returns whether a key overrides a broker configuration key for one listener, as in `listener.name.internal.ssl.client.auth`.
+/// Returns whether a key overrides a broker configuration key for one listener, as in
+/// `listener.name.internal.ssl.client.auth`.
 #[must_use]
 pub fn is_listener_key(key: &str) -> bool {
     let Some(rest) = key.strip_prefix("listener.name.") else { return false };
-    rows(Owner::Broker).any(|row| rest.strip_suffix(row.name).is_some_and(|listener| listener.ends_with('.')))
+    rows(Owner::Broker)
+        .any(|row| rest.strip_suffix(row.name).is_some_and(|listener| listener.ends_with('.')))
 }
 
-/// Returns the value to store for a configuration key. No sensitive key affects the simulation, so its value is replaced before it
-/// can reach a trace or a session.
+/// Returns the value to store for a configuration key. No sensitive key affects the simulation, so
+/// its value is replaced before it can reach a trace or a session.
 #[must_use]
 pub fn storable<'v>(owner: Owner, key: &str, value: &'v str) -> &'v str {
     if owner == Owner::Broker && is_sensitive(key) { HIDDEN } else { value }
@@ -110,16 +130,19 @@ fn rows_for(owner: &'static str) -> impl Iterator<Item = Row> {
     TABLE.lines().filter_map(move |line| {
         let mut fields = line.split('\t');
         fields.next().filter(|field| *field == owner)?;
-        let (name, kind, default, range) = (fields.next()?, fields.next()?, fields.next()?, fields.next()?);
+        let (name, kind, default, range) =
+            (fields.next()?, fields.next()?, fields.next()?, fields.next()?);
         Some(Row { name, kind, default, range, is_internal: fields.next() == Some("yes") })
     })
 }
 
 fn ignored_keys(owner: Owner) -> Vec<&'static str> {
     let has_effect = |name: &str| {
-        owner.keys().iter().any(|key| key.name == name) || owner.synonyms().iter().any(|synonym| synonym.server == name)
+        owner.keys().iter().any(|key| key.name == name)
+            || owner.synonyms().iter().any(|synonym| synonym.server == name)
     };
-    let mut names: Vec<&str> = rows(owner).map(|row| row.name).filter(|name| !has_effect(name)).collect();
+    let mut names: Vec<&str> =
+        rows(owner).map(|row| row.name).filter(|name| !has_effect(name)).collect();
     names.sort_unstable();
     names
 }

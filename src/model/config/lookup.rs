@@ -1,4 +1,5 @@
-//! Classifies a configuration key as modeled, known or unknown. A known key is valid in Kafka but has no effect in the simulator.
+//! Classifies a configuration key as modeled, known or unknown. A known key is valid in Kafka but
+//! has no effect in the simulator.
 
 use super::declare::Key;
 use super::nearest::nearest;
@@ -32,9 +33,11 @@ pub enum Lookup {
 pub enum Hint {
     /// A configuration key with a similar name.
     Nearest(&'static str),
-    /// The user wrote the topic-level name of a setting. The hint contains the setting's server-level name.
+    /// The user wrote the topic-level name of a setting. The hint contains the setting's
+    /// server-level name.
     ServerName(&'static str),
-    /// The user wrote the server-level name of a setting. The hint contains the setting's topic-level name.
+    /// The user wrote the server-level name of a setting. The hint contains the setting's
+    /// topic-level name.
     TopicName(&'static str),
     /// The configuration key is valid, but belongs to a different kind of component.
     BelongsTo(Owner),
@@ -46,15 +49,16 @@ pub enum Hint {
 pub struct Synonym {
     pub server: &'static str,
     pub topic: &'static str,
-    /// The factor that converts a value from the unit of the server setting to the unit of the topic setting. For example, the
-    /// factor from hours to milliseconds is 3,600,000.
+    /// The factor that converts a value from the unit of the server setting to the unit of the
+    /// topic setting. For example, the factor from hours to milliseconds is 3,600,000.
     pub factor: u64,
 }
 
 macro_rules! synonyms {
     ($($server:literal => $topic:literal $(x $factor:literal)?),* $(,)?) => {
-        /// The server keys that set topic defaults. If several keys map to the same topic key, later entries take precedence
-        /// (`log.roll.ms` overrides `log.roll.hours`). Source: Kafka's `ServerTopicConfigSynonyms`.
+        /// The server keys that set topic defaults. If several keys map to the same topic key,
+        /// later entries take precedence (`log.roll.ms` overrides `log.roll.hours`). Source:
+        /// Kafka's `ServerTopicConfigSynonyms`.
         #[doc(hidden)]
         pub const SYNONYMS: &[Synonym] = &[$(Synonym { server: $server, topic: $topic, factor: 1 $(* $factor)? }),*];
     };
@@ -131,7 +135,9 @@ impl Owner {
     /// Returns the names of all configuration keys, starting with those that the simulator models.
     pub fn names(self) -> impl Iterator<Item = &'static str> {
         let modeled = self.keys().iter().map(|key| key.name);
-        modeled.chain(self.synonyms().iter().map(|synonym| synonym.server)).chain(self.ignored_keys().iter().copied())
+        modeled
+            .chain(self.synonyms().iter().map(|synonym| synonym.server))
+            .chain(self.ignored_keys().iter().copied())
     }
 
     #[must_use]
@@ -142,25 +148,35 @@ impl Owner {
         if let Some(synonym) = self.synonyms().iter().find(|synonym| synonym.server == name) {
             return Lookup::TopicDefault(synonym);
         }
-        if self.ignored_keys().contains(&name) { Lookup::Known } else { Lookup::Unknown(self.hint(name)) }
+        if self.ignored_keys().contains(&name) {
+            Lookup::Known
+        } else {
+            Lookup::Unknown(self.hint(name))
+        }
     }
 
     fn hint(self, name: &str) -> Hint {
         // Search backward, because the last synonym takes precedence over the others.
-        if let Some(synonym) = SYNONYMS.iter().rev().find(|synonym| self == Self::Broker && synonym.topic == name) {
+        if let Some(synonym) =
+            SYNONYMS.iter().rev().find(|synonym| self == Self::Broker && synonym.topic == name)
+        {
             return Hint::ServerName(synonym.server);
         }
-        // `log.roll.ms` is an exception to Kafka's naming scheme. All other server configuration keys for segments start with
-        // `log.segment.`.
+        // `log.roll.ms` is an exception to Kafka's naming scheme. All other server configuration
+        // keys for segments start with `log.segment.`.
         if self == Self::Broker && name == "log.segment.ms" {
             return Hint::ServerName("log.roll.ms");
         }
-        if let Some(synonym) = SYNONYMS.iter().find(|synonym| self == Self::Topic && synonym.server == name) {
+        if let Some(synonym) =
+            SYNONYMS.iter().find(|synonym| self == Self::Topic && synonym.server == name)
+        {
             return Hint::TopicName(synonym.topic);
         }
-        // Check the other components before looking for similar names, because the configuration key may be spelled correctly but
-        // placed in the wrong table of the scenario file.
-        if let Some(owner) = Self::ALL.into_iter().find(|owner| owner.names().any(|other| other == name)) {
+        // Check the other components before looking for similar names, because the configuration
+        // key may be spelled correctly but placed in the wrong table of the scenario file.
+        if let Some(owner) =
+            Self::ALL.into_iter().find(|owner| owner.names().any(|other| other == name))
+        {
             return Hint::BelongsTo(owner);
         }
         nearest(name, self.names()).map_or(Hint::Nothing, Hint::Nearest)
@@ -179,18 +195,30 @@ mod tests {
         for owner in Owner::ALL {
             let mut seen = BTreeSet::new();
             for name in owner.names() {
-                assert!(seen.insert(name), "{name} stands twice among the keys of a {}", owner.as_str());
+                assert!(
+                    seen.insert(name),
+                    "{name} stands twice among the keys of a {}",
+                    owner.as_str()
+                );
             }
-            assert!(owner.ignored_keys().is_sorted(), "the known keys of a {} are not sorted", owner.as_str());
+            assert!(
+                owner.ignored_keys().is_sorted(),
+                "the known keys of a {} are not sorted",
+                owner.as_str()
+            );
         }
     }
 
     #[test]
     fn defaults_are_valid_with_kafka_timing_and_fast_timing() {
         for profile in [Profile::Kafka, Profile::Fast] {
-            BrokerConfig::of(profile).check().expect("the defaults of brokers agree with each other");
+            BrokerConfig::of(profile)
+                .check()
+                .expect("the defaults of brokers agree with each other");
             let mut producer = ProducerConfig::of(profile);
-            producer.resolve_delivery_timeout(true).expect("the defaults of producers agree with each other");
+            producer
+                .resolve_delivery_timeout(true)
+                .expect("the defaults of producers agree with each other");
             assert_eq!(producer, ProducerConfig::of(profile));
             let _ = (TopicConfig::of(profile), ConsumerConfig::of(profile));
         }
@@ -203,11 +231,21 @@ mod tests {
         }
         let topics = TopicConfig::of(Profile::Fast);
         for key in TopicConfig::KEYS {
-            assert_eq!(topics.get(key.name).as_deref(), Some(key.fast), "{} is written as it is read", key.name);
+            assert_eq!(
+                topics.get(key.name).as_deref(),
+                Some(key.fast),
+                "{} is written as it is read",
+                key.name
+            );
         }
         let brokers = BrokerConfig::of(Profile::Kafka);
         for key in BrokerConfig::KEYS {
-            assert_eq!(brokers.get(key.name).as_deref(), Some(key.kafka), "{} is written as it is read", key.name);
+            assert_eq!(
+                brokers.get(key.name).as_deref(),
+                Some(key.kafka),
+                "{} is written as it is read",
+                key.name
+            );
         }
         assert_eq!(Profile::parse("fast"), Ok(Profile::Fast));
     }
@@ -215,11 +253,21 @@ mod tests {
     #[test]
     fn synonyms_map_to_topic_keys() {
         for synonym in SYNONYMS {
-            assert!(matches!(Owner::Topic.lookup(synonym.topic), Lookup::Modelled(_)), "{}", synonym.topic);
-            assert!(matches!(Owner::Broker.lookup(synonym.server), Lookup::TopicDefault(_)), "{}", synonym.server);
+            assert!(
+                matches!(Owner::Topic.lookup(synonym.topic), Lookup::Modelled(_)),
+                "{}",
+                synonym.topic
+            );
+            assert!(
+                matches!(Owner::Broker.lookup(synonym.server), Lookup::TopicDefault(_)),
+                "{}",
+                synonym.server
+            );
         }
         // Throttled replicas can be listed only per topic, so that key has no server default.
-        let with_default = TopicConfig::KEYS.iter().filter(|key| key.name != "follower.replication.throttled.replicas");
+        let with_default = TopicConfig::KEYS
+            .iter()
+            .filter(|key| key.name != "follower.replication.throttled.replicas");
         for key in with_default {
             assert!(SYNONYMS.iter().any(|synonym| synonym.topic == key.name), "{}", key.name);
         }
@@ -241,8 +289,8 @@ mod tests {
         assert_eq!(Owner::Topic.lookup("remote.storage.enable"), Lookup::Known);
     }
 
-    /// This test deliberately duplicates the defaults in section 5 of KAFKA.md. For any key that the test does not list, the `fast`
-    /// default must equal Kafka's default or one tenth of it.
+    /// This test deliberately duplicates the defaults in section 5 of KAFKA.md. For any key that
+    /// the test does not list, the `fast` default must equal Kafka's default or one tenth of it.
     #[test]
     fn fast_timing_profile_has_expected_config_values() {
         let fast: &[(Owner, &str, &str)] = &[
@@ -285,17 +333,28 @@ mod tests {
         ];
         for owner in Owner::ALL {
             for key in owner.keys() {
-                let listed =
-                    fast.iter().find(|(key_owner, name, _)| *key_owner == owner && *name == key.name).map(|(_, _, value)| *value);
+                let listed = fast
+                    .iter()
+                    .find(|(key_owner, name, _)| *key_owner == owner && *name == key.name)
+                    .map(|(_, _, value)| *value);
                 let tenth = key.kafka.parse::<i64>().map(|value| (value / 10).to_string());
                 let is_expected = match listed {
                     Some(value) => key.fast == value,
                     None => key.fast == key.kafka || tenth.as_deref() == Ok(key.fast),
                 };
-                assert!(is_expected, "{} of a {} is {} in fast", key.name, owner.as_str(), key.fast);
+                assert!(
+                    is_expected,
+                    "{} of a {} is {} in fast",
+                    key.name,
+                    owner.as_str(),
+                    key.fast
+                );
             }
         }
-        let names: Vec<_> = fast.iter().filter(|(owner, name, _)| !owner.keys().iter().any(|key| key.name == *name)).collect();
+        let names: Vec<_> = fast
+            .iter()
+            .filter(|(owner, name, _)| !owner.keys().iter().any(|key| key.name == *name))
+            .collect();
         assert!(names.is_empty(), "not modelled: {names:?}");
     }
 }

@@ -1,9 +1,11 @@
 //! Kafka's configuration keys, value types and defaults, and the two profiles of defaults.
 //!
-//! A key is *modeled* if it is a field of one of the structs in this module. A key is *known* if Kafka defines it but it has no
-//! effect in the simulator (see [`known`]). Any other key is unknown and produces an error that suggests the closest valid key.
+//! A key is *modeled* if it is a field of one of the structs in this module. A key is *known* if
+//! Kafka defines it but it has no effect in the simulator (see [`known`]). Any other key is unknown
+//! and produces an error that suggests the closest valid key.
 //!
-//! Invariant: each key's name, field, description and defaults for both profiles are declared together in a single list entry.
+//! Invariant: each key's name, field, description and defaults for both profiles are declared
+//! together in a single list entry.
 
 mod broker;
 mod consumer;
@@ -34,8 +36,8 @@ pub use group::GroupTimings;
 pub use lookup::{Hint, Lookup, Owner, SYNONYMS, Synonym};
 pub use nearest::nearest;
 pub use policy::{
-    AutoOffsetReset, CleanupPolicy, GroupProtocol, IsolationLevel, Limit, MigrationPolicy, Names, Ratio, Strategies, Strategy,
-    ThrottledReplicas, iso_duration,
+    AutoOffsetReset, CleanupPolicy, GroupProtocol, IsolationLevel, Limit, MigrationPolicy, Names,
+    Ratio, Strategies, Strategy, ThrottledReplicas, iso_duration,
 };
 pub use producer::ProducerConfig;
 pub use profile::Profile;
@@ -44,6 +46,7 @@ pub use share::{AcknowledgmentMode, AcquireMode, ShareGroupConfig};
 pub use topic::TopicConfig;
 pub use value::{LogDirs, Partitioner, Rack, ReplicaSelector, TimestampType, Value};
 pub use variants::{
-    BatchSplit, EpochFencing, HwIsr, IsrEligibility, IsrJoinRule, IsrShrinkEpoch, OffsetExpiry, ReassignmentEnd, StickyPartitioner,
-    Switch, TombstoneClock, TransactionRules, Truncation, Variant, Variants,
+    BatchSplit, EpochFencing, HwIsr, IsrEligibility, IsrJoinRule, IsrShrinkEpoch, OffsetExpiry,
+    ReassignmentEnd, StickyPartitioner, Switch, TombstoneClock, TransactionRules, Truncation,
+    Variant, Variants,
 };

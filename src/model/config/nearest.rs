@@ -1,17 +1,20 @@
 //! Suggestions for misspelled words.
 
-/// Returns the word with the smallest edit distance to `input`, or `None` if no word is close enough. An edit inserts, deletes or
-/// replaces a character, or swaps two adjacent characters.
+/// Returns the word with the smallest edit distance to `input`, or `None` if no word is close
+/// enough. An edit inserts, deletes or replaces a character, or swaps two adjacent characters.
 #[must_use]
 #[doc(hidden)]
 pub fn nearest<'a>(input: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let limit = input.chars().count() / 3 + 1;
-    let close_matches =
-        candidates.into_iter().map(|candidate| (distance(input, candidate), candidate)).min_by_key(|(edits, _)| *edits);
+    let close_matches = candidates
+        .into_iter()
+        .map(|candidate| (distance(input, candidate), candidate))
+        .min_by_key(|(edits, _)| *edits);
     close_matches.filter(|(edits, _)| *edits <= limit).map(|(_, candidate)| candidate)
 }
 
-/// Returns the case-insensitive optimal string alignment distance. Only the first 96 characters are compared.
+/// Returns the case-insensitive optimal string alignment distance. Only the first 96 characters are
+/// compared.
 fn distance(left: &str, right: &str) -> usize {
     const MAX_LEN: usize = 96;
     let left: Vec<char> = left.to_lowercase().chars().take(MAX_LEN).collect();
@@ -25,7 +28,8 @@ fn distance(left: &str, right: &str) -> usize {
         for (column, other) in right.iter().enumerate() {
             let at = |line: &[usize], index: usize| line.get(index).copied().unwrap_or(MAX_LEN);
             let replaced = at(&previous_row, column) + usize::from(character != other);
-            let mut best = replaced.min(at(&previous_row, column + 1) + 1).min(at(&line, column) + 1);
+            let mut best =
+                replaced.min(at(&previous_row, column + 1) + 1).min(at(&line, column) + 1);
             if previous == Some(other) && other_before == Some(character) && column > 0 {
                 best = best.min(at(&before, column - 1) + 1);
             }

@@ -23,7 +23,8 @@ impl Value for Limit {
     }
 }
 
-/// A ratio between 0 and 1, stored in millionths. Integer arithmetic keeps results identical on all platforms.
+/// A ratio between 0 and 1, stored in millionths. Integer arithmetic keeps results identical on all
+/// platforms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Ratio(pub u32);
 
@@ -48,14 +49,21 @@ impl Ratio {
 /// Parses Kafka's `double` type, with at most six decimal places.
 impl Value for Ratio {
     fn parse(text: &str) -> Result<Self, String> {
-        let invalid = || "expected a ratio between 0 and 1 with at most six decimal places".to_owned();
+        let invalid =
+            || "expected a ratio between 0 and 1 with at most six decimal places".to_owned();
         let (integer, fraction) = text.split_once('.').unwrap_or((text, "0"));
-        if fraction.is_empty() || fraction.len() > 6 || !fraction.bytes().all(|digit| digit.is_ascii_digit()) {
+        if fraction.is_empty()
+            || fraction.len() > 6
+            || !fraction.bytes().all(|digit| digit.is_ascii_digit())
+        {
             return Err(invalid());
         }
         let integer: u32 = integer.parse().map_err(|_| invalid())?;
         let fraction: u32 = format!("{fraction:0<6}").parse().map_err(|_| invalid())?;
-        let millionths = integer.checked_mul(Self::ONE.0).and_then(|integer| integer.checked_add(fraction)).ok_or_else(invalid)?;
+        let millionths = integer
+            .checked_mul(Self::ONE.0)
+            .and_then(|integer| integer.checked_add(fraction))
+            .ok_or_else(invalid)?;
         if millionths > Self::ONE.0 { Err(invalid()) } else { Ok(Self(millionths)) }
     }
     fn text(&self) -> String {
@@ -73,7 +81,8 @@ pub struct CleanupPolicy {
     pub compact: bool,
 }
 
-/// Parses a list of `delete` and `compact`. If the list is empty, all records are retained (Kafka 4.2).
+/// Parses a list of `delete` and `compact`. If the list is empty, all records are retained (Kafka
+/// 4.2).
 impl Value for CleanupPolicy {
     fn parse(text: &str) -> Result<Self, String> {
         let mut policy = Self { delete: false, compact: false };
@@ -104,7 +113,13 @@ pub struct Names(pub Vec<String>);
 
 impl Value for Names {
     fn parse(text: &str) -> Result<Self, String> {
-        Ok(Self(text.split(',').map(str::trim).filter(|name| !name.is_empty()).map(str::to_owned).collect()))
+        Ok(Self(
+            text.split(',')
+                .map(str::trim)
+                .filter(|name| !name.is_empty())
+                .map(str::to_owned)
+                .collect(),
+        ))
     }
     fn text(&self) -> String {
         self.0.join(",")
@@ -128,7 +143,8 @@ impl ThrottledReplicas {
     }
 }
 
-/// Parses a list of `partition:broker` pairs. For example, `0:2,1:3` selects partition 0 on broker 2 and partition 1 on broker 3.
+/// Parses a list of `partition:broker` pairs. For example, `0:2,1:3` selects partition 0 on broker
+/// 2 and partition 1 on broker 3.
 impl Value for ThrottledReplicas {
     fn parse(text: &str) -> Result<Self, String> {
         if text.trim() == "*" {
@@ -140,13 +156,17 @@ impl Value for ThrottledReplicas {
         };
         let items = text.split(',').map(str::trim).filter(|item| !item.is_empty());
         let replicas: Option<Vec<_>> = items.map(replica).collect();
-        replicas.map(Self::Of).ok_or_else(|| "expected `*` or a list of partition:broker pairs such as `0:2,1:3`".to_owned())
+        replicas.map(Self::Of).ok_or_else(|| {
+            "expected `*` or a list of partition:broker pairs such as `0:2,1:3`".to_owned()
+        })
     }
     fn text(&self) -> String {
         match self {
             Self::All => "*".to_owned(),
             Self::Of(replicas) => {
-                let items = replicas.iter().map(|(partition, broker)| format!("{}:{}", partition.0, broker.0));
+                let items = replicas
+                    .iter()
+                    .map(|(partition, broker)| format!("{}:{}", partition.0, broker.0));
                 items.collect::<Vec<_>>().join(",")
             }
         }
@@ -160,10 +180,11 @@ string_enum! {
         "range" Range,
         /// Assigns the partitions of all topics to members in round-robin order.
         "roundrobin" RoundRobin,
-        /// Balances partitions as evenly as possible while preserving as much of the existing assignment as possible (KIP-54).
+        /// Balances partitions as evenly as possible while preserving as much of the existing
+        /// assignment as possible (KIP-54).
         "sticky" Sticky,
-        /// Assigns partitions like the sticky assignor, but revokes only the partitions that move, at the cost of an extra
-        /// rebalance (KIP-429).
+        /// Assigns partitions like the sticky assignor, but revokes only the partitions that move,
+        /// at the cost of an extra rebalance (KIP-429).
         "cooperative-sticky" CooperativeSticky,
     }
 }
@@ -177,19 +198,24 @@ impl Value for Strategies {
     fn parse(text: &str) -> Result<Self, String> {
         let mut strategies = Vec::new();
         for item in text.split(',').map(str::trim).filter(|item| !item.is_empty()) {
-            let strategy = match item.strip_prefix("org.apache.kafka.clients.consumer.").unwrap_or(item) {
-                "RangeAssignor" => Strategy::Range,
-                "RoundRobinAssignor" => Strategy::RoundRobin,
-                "StickyAssignor" => Strategy::Sticky,
-                "CooperativeStickyAssignor" => Strategy::CooperativeSticky,
-                item => Strategy::parse(item)?,
-            };
+            let strategy =
+                match item.strip_prefix("org.apache.kafka.clients.consumer.").unwrap_or(item) {
+                    "RangeAssignor" => Strategy::Range,
+                    "RoundRobinAssignor" => Strategy::RoundRobin,
+                    "StickyAssignor" => Strategy::Sticky,
+                    "CooperativeStickyAssignor" => Strategy::CooperativeSticky,
+                    item => Strategy::parse(item)?,
+                };
             if strategies.contains(&strategy) {
                 return Err(format!("`{item}` is listed twice"));
             }
             strategies.push(strategy);
         }
-        if strategies.is_empty() { Err("expected at least one assignor".to_owned()) } else { Ok(Self(strategies)) }
+        if strategies.is_empty() {
+            Err("expected at least one assignor".to_owned())
+        } else {
+            Ok(Self(strategies))
+        }
     }
     fn text(&self) -> String {
         self.0.iter().map(|strategy| strategy.word()).collect::<Vec<_>>().join(",")
@@ -211,7 +237,8 @@ string_enum! {
     IsolationLevel {
         /// The consumer receives all records below the high watermark.
         "read_uncommitted" ReadUncommitted,
-        /// The consumer receives only records below the high watermark that are not part of an open or aborted transaction.
+        /// The consumer receives only records below the high watermark that are not part of an open
+        /// or aborted transaction.
         "read_committed" ReadCommitted,
     }
 }
@@ -243,7 +270,8 @@ pub enum AutoOffsetReset {
     ByDuration(Duration),
 }
 
-/// `by_duration:` takes an ISO 8601 duration in days, hours, minutes and seconds, such as `by_duration:P1DT2H`.
+/// `by_duration:` takes an ISO 8601 duration in days, hours, minutes and seconds, such as
+/// `by_duration:P1DT2H`.
 impl Value for AutoOffsetReset {
     fn parse(text: &str) -> Result<Self, String> {
         match text {
@@ -252,8 +280,14 @@ impl Value for AutoOffsetReset {
             "none" => return Ok(Self::None),
             _ => {}
         }
-        let invalid = || "expected `earliest`, `latest`, `none` or a duration such as `by_duration:PT1H`".to_owned();
-        text.strip_prefix("by_duration:").and_then(iso_duration).map(Self::ByDuration).ok_or_else(invalid)
+        let invalid = || {
+            "expected `earliest`, `latest`, `none` or a duration such as `by_duration:PT1H`"
+                .to_owned()
+        };
+        text.strip_prefix("by_duration:")
+            .and_then(iso_duration)
+            .map(Self::ByDuration)
+            .ok_or_else(invalid)
     }
     fn text(&self) -> String {
         match self {
@@ -269,7 +303,8 @@ impl Value for AutoOffsetReset {
     }
 }
 
-/// Parses an ISO 8601 duration in days, hours, minutes and seconds, such as `P1DT2H3M4.5S`, with millisecond precision.
+/// Parses an ISO 8601 duration in days, hours, minutes and seconds, such as `P1DT2H3M4.5S`, with
+/// millisecond precision.
 #[must_use]
 #[doc(hidden)]
 pub fn iso_duration(text: &str) -> Option<Duration> {
@@ -296,7 +331,9 @@ pub fn iso_duration(text: &str) -> Option<Duration> {
         }
         let ms: u64 = format!("{fraction:0<3}").parse().ok()?;
         let integer: u64 = integer.parse().ok()?;
-        total = total.checked_add(integer.checked_mul(seconds)?.checked_mul(1_000_000)?)?.checked_add(ms * 1_000)?;
+        total = total
+            .checked_add(integer.checked_mul(seconds)?.checked_mul(1_000_000)?)?
+            .checked_add(ms * 1_000)?;
     }
     Some(Duration(total))
 }
@@ -307,7 +344,9 @@ mod tests {
 
     #[test]
     fn ratio_round_trips_exactly() {
-        for (text, millionths, formatted) in [("0.5", 500_000, "0.5"), ("1", 1_000_000, "1.0"), ("0.000001", 1, "0.000001")] {
+        for (text, millionths, formatted) in
+            [("0.5", 500_000, "0.5"), ("1", 1_000_000, "1.0"), ("0.000001", 1, "0.000001")]
+        {
             let ratio = Ratio::parse(text).expect("a share");
             assert_eq!((ratio.0, ratio.text().as_str()), (millionths, formatted));
         }
@@ -320,9 +359,17 @@ mod tests {
     #[test]
     fn by_duration_reset_round_trips() {
         let parse = |text: &str| AutoOffsetReset::parse(text);
-        assert_eq!(parse("by_duration:P1DT2H"), Ok(AutoOffsetReset::ByDuration(Duration(93_600_000_000))));
-        assert_eq!(parse("by_duration:PT0.25S"), Ok(AutoOffsetReset::ByDuration(Duration(250_000))));
-        for invalid in ["by_duration:1H", "by_duration:P", "by_duration:PT", "by_duration:PT1D", "sometimes"] {
+        assert_eq!(
+            parse("by_duration:P1DT2H"),
+            Ok(AutoOffsetReset::ByDuration(Duration(93_600_000_000)))
+        );
+        assert_eq!(
+            parse("by_duration:PT0.25S"),
+            Ok(AutoOffsetReset::ByDuration(Duration(250_000)))
+        );
+        for invalid in
+            ["by_duration:1H", "by_duration:P", "by_duration:PT", "by_duration:PT1D", "sometimes"]
+        {
             assert!(parse(invalid).is_err(), "{invalid}");
         }
         let reset = AutoOffsetReset::ByDuration(Duration(3_600_500_000));
@@ -331,14 +378,26 @@ mod tests {
 
     #[test]
     fn parses_list_values() {
-        assert_eq!(CleanupPolicy::parse("delete, compact").map(|policy| policy.text()), Ok("compact,delete".to_owned()));
+        assert_eq!(
+            CleanupPolicy::parse("delete, compact").map(|policy| policy.text()),
+            Ok("compact,delete".to_owned())
+        );
         assert!(CleanupPolicy::parse("forget").is_err());
-        let class_names = "org.apache.kafka.clients.consumer.RangeAssignor,CooperativeStickyAssignor";
-        assert_eq!(Strategies::parse(class_names).map(|strategies| strategies.text()), Ok("range,cooperative-sticky".to_owned()));
+        let class_names =
+            "org.apache.kafka.clients.consumer.RangeAssignor,CooperativeStickyAssignor";
+        assert_eq!(
+            Strategies::parse(class_names).map(|strategies| strategies.text()),
+            Ok("range,cooperative-sticky".to_owned())
+        );
         let throttled = ThrottledReplicas::parse("0:2, 1:3").expect("two replicas");
-        assert!(throttled.contains(PartitionIndex(1), BrokerId(3)) && !throttled.contains(PartitionIndex(1), BrokerId(2)));
+        assert!(
+            throttled.contains(PartitionIndex(1), BrokerId(3))
+                && !throttled.contains(PartitionIndex(1), BrokerId(2))
+        );
         assert_eq!(throttled.text(), "0:2,1:3");
         assert!(ThrottledReplicas::parse("0").is_err());
-        assert!(Strategies::parse("range,RangeAssignor").is_err() && Strategies::parse("").is_err());
+        assert!(
+            Strategies::parse("range,RangeAssignor").is_err() && Strategies::parse("").is_err()
+        );
     }
 }

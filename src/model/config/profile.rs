@@ -1,4 +1,5 @@
-//! The two profiles of defaults: Kafka's real values, and scaled-down values that keep a run short enough to follow on screen.
+//! The two profiles of defaults: Kafka's real values, and scaled-down values that keep a run short
+//! enough to follow on screen.
 
 use super::value::string_enum;
 

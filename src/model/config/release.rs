@@ -1,13 +1,15 @@
-//! The behavior and defaults of each Kafka release. One table lists every change from 2.8 (the first release with KRaft) to 4.3,
-//! with the KIP or issue that introduced it. `[cluster] kafka = "3.6"` selects a release, and explicit settings in the scenario
-//! file override that release's defaults.
+//! The behavior and defaults of each Kafka release. One table lists every change from 2.8 (the
+//! first release with KRaft) to 4.3, with the KIP or issue that introduced it.
+//! `[cluster] kafka = "3.6"` selects a release, and explicit settings in the scenario file override
+//! that release's defaults.
 //!
-//! Invariant: every variant has at least one row. The rows for a setting are adjacent and sorted by release. Each setting takes its
-//! value from the last row that is not newer than the selected release. The final row for each setting matches the current default,
-//! so selecting the newest release is the same as omitting `kafka`.
+//! Invariant: every variant has at least one row. The rows for a setting are adjacent and sorted by
+//! release. Each setting takes its value from the last row that is not newer than the selected
+//! release. The final row for each setting matches the current default, so selecting the newest
+//! release is the same as omitting `kafka`.
 //!
-//! Not modeled: ZooKeeper (releases 2.8 to 3.9 behave as in KRaft mode), differences between patch releases, and the
-//! defaults of keys that have no effect in the simulator.
+//! Not modeled: ZooKeeper (releases 2.8 to 3.9 behave as in KRaft mode), differences between patch
+//! releases, and the defaults of keys that have no effect in the simulator.
 
 use super::lookup::Owner;
 use super::profile::Profile;
@@ -35,7 +37,8 @@ struct ReleaseRow {
     kafka: &'static str,
     /// The value in the `fast` profile.
     fast: &'static str,
-    /// The KIP or issue that changed the setting. In a setting's oldest row, this field describes the original behavior instead.
+    /// The KIP or issue that changed the setting. In a setting's oldest row, this field describes
+    /// the original behavior instead.
     source: &'static str,
 }
 
@@ -43,11 +46,22 @@ const fn release(major: u8, minor: u8) -> Release {
     Release { major, minor }
 }
 
-const fn variant_row(name: &'static str, since: Release, value: &'static str, source: &'static str) -> ReleaseRow {
+const fn variant_row(
+    name: &'static str,
+    since: Release,
+    value: &'static str,
+    source: &'static str,
+) -> ReleaseRow {
     ReleaseRow { setting: Setting::Variant(name), since, kafka: value, fast: value, source }
 }
 
-const fn key_row(owner: Owner, name: &'static str, since: Release, value: &'static str, source: &'static str) -> ReleaseRow {
+const fn key_row(
+    owner: Owner,
+    name: &'static str,
+    since: Release,
+    value: &'static str,
+    source: &'static str,
+) -> ReleaseRow {
     ReleaseRow { setting: Setting::Key(owner, name), since, kafka: value, fast: value, source }
 }
 
@@ -80,7 +94,8 @@ const TABLE: &[ReleaseRow] = &[
     variant_row("prevote", release(4, 0), "on", "KIP-996, KAFKA-16164"),
     variant_row("check-quorum", OLDEST, "off", "a quorum leader never resigns on its own (KIP-595)"),
     variant_row("check-quorum", release(3, 7), "on", "KAFKA-15489"),
-    // `reconfig-guard` is on in every release, because Kafka has had this guard since voter changes were introduced in 3.9.
+    // `reconfig-guard` is on in every release, because Kafka has had this guard since voter changes
+    // were introduced in 3.9.
     variant_row("reconfig-guard", OLDEST, "on", "part of KIP-853 since its first release (3.9)"),
     variant_row("voter-uuid", OLDEST, "off", "a voter is identified by its node id only, regardless of its disk (KIP-595)"),
     variant_row("voter-uuid", release(3, 9), "on", "KIP-853: kraft.version 1"),
@@ -116,7 +131,8 @@ const TABLE: &[ReleaseRow] = &[
     variant_row("min-isr-hw", release(3, 7), "on", "KAFKA-15583"),
     variant_row("unclean-election", OLDEST, "off", "KRaft ignores a topic's unclean.leader.election.enable"),
     variant_row("unclean-election", release(3, 9), "on", "KAFKA-12670"),
-    // In 2.8, the leader epoch is bumped when a broker is fenced, but not when the leader shrinks the ISR.
+    // In 2.8, the leader epoch is bumped when a broker is fenced, but not when the leader shrinks
+    // the ISR.
     variant_row("isr-shrink-epoch", OLDEST, "raised", "shrinking the ISR bumps the leader epoch"),
     variant_row("isr-shrink-epoch", release(3, 6), "kept", "KAFKA-15021, KAFKA-15109"),
     variant_row("leader-balancing", OLDEST, "off", "only an operator can move leadership back to the preferred replicas"),
@@ -165,14 +181,20 @@ impl Release {
     ];
 
     /// The names of all releases, oldest first.
-    pub const NAMES: &'static [&'static str] =
-        &["2.8", "3.0", "3.1", "3.2", "3.3", "3.4", "3.5", "3.6", "3.7", "3.8", "3.9", "4.0", "4.1", "4.2", "4.3"];
+    pub const NAMES: &'static [&'static str] = &[
+        "2.8", "3.0", "3.1", "3.2", "3.3", "3.4", "3.5", "3.6", "3.7", "3.8", "3.9", "4.0", "4.1",
+        "4.2", "4.3",
+    ];
 
-    /// Returns the release with a name such as `3.9` or `3.9.1`. A patch release behaves like the first release of its series.
+    /// Returns the release with a name such as `3.9` or `3.9.1`. A patch release behaves like the
+    /// first release of its series.
     #[must_use]
     pub fn from_name(name: &str) -> Option<Self> {
-        let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-        let series = name.rsplit_once('.').filter(|(series, patch)| series.contains('.') && is_number(patch));
+        let is_number =
+            |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
+        let series = name
+            .rsplit_once('.')
+            .filter(|(series, patch)| series.contains('.') && is_number(patch));
         let name = series.map_or(name, |(series, _)| series);
         let index = Self::NAMES.iter().position(|other| *other == name)?;
         Self::ALL.get(index).copied()
@@ -196,39 +218,61 @@ impl Release {
         variants
     }
 
-    /// Returns this release's defaults for the component `owner`. Only keys whose defaults vary between releases are included.
-    pub fn defaults(self, owner: Owner, profile: Profile) -> impl Iterator<Item = (&'static str, &'static str)> {
+    /// Returns this release's defaults for the component `owner`. Only keys whose defaults vary
+    /// between releases are included.
+    pub fn defaults(
+        self,
+        owner: Owner,
+        profile: Profile,
+    ) -> impl Iterator<Item = (&'static str, &'static str)> {
         self.rows().filter_map(move |row| match row.setting {
-            Setting::Key(key_owner, name) if key_owner == owner => Some((name, row.in_profile(profile))),
+            Setting::Key(key_owner, name) if key_owner == owner => {
+                Some((name, row.in_profile(profile)))
+            }
             Setting::Key(..) | Setting::Variant(_) => None,
         })
     }
 
-    /// Returns one line for each setting, with the setting's value and the KIP or issue that introduced that value. An example is
-    /// `acks = all (KIP-679)`.
+    /// Returns one line for each setting, with the setting's value and the KIP or issue that
+    /// introduced that value. An example is `acks = all (KIP-679)`.
     #[must_use]
     pub fn sources(self) -> Vec<String> {
         let name = |setting| match setting {
             Setting::Variant(name) => name.to_owned(),
             Setting::Key(owner, name) => format!("{} {name}", owner.as_str()),
         };
-        self.rows().map(|row| format!("{} = {} ({})", name(row.setting), row.kafka, row.source)).collect()
+        self.rows()
+            .map(|row| format!("{} = {} ({})", name(row.setting), row.kafka, row.source))
+            .collect()
     }
 
-    /// Returns the action that gives a real cluster the behavior of a variant's value, such as `use Kafka 3.7 or later
-    /// (KAFKA-15583)`. Returns `None` if `name` is not a variant or if the newest release does not behave as `value` specifies.
+    /// Returns the action that gives a real cluster the behavior of a variant's value, such as
+    /// `use Kafka 3.7 or later (KAFKA-15583)`. Returns `None` if `name` is not a variant or if the
+    /// newest release does not behave as `value` specifies.
     #[must_use]
     pub fn advice_for_variant(name: &str, value: &str) -> Option<String> {
-        let matches_variant = |row: &&ReleaseRow| matches!(row.setting, Setting::Variant(variant) if variant == name);
+        let matches_variant =
+            |row: &&ReleaseRow| matches!(row.setting, Setting::Variant(variant) if variant == name);
         let row = TABLE.iter().rfind(matches_variant).filter(|row| row.kafka == value)?;
         // This variant describes the operator's behavior rather than Kafka's.
         if name == "formats-disks" {
-            return Some("format a new disk with kafka-storage.sh before the server starts".to_owned());
+            return Some(
+                "format a new disk with kafka-storage.sh before the server starts".to_owned(),
+            );
         }
-        let release =
-            if row.since == OLDEST { "a current Kafka release".to_owned() } else { format!("Kafka {} or later", row.since) };
-        let reference = row.source.split([' ', ',', ':']).find(|value| value.starts_with("KIP-") || value.starts_with("KAFKA-"));
-        Some(format!("use {release}{}", reference.map(|reference| format!(" ({reference})")).unwrap_or_default()))
+        let release = if row.since == OLDEST {
+            "a current Kafka release".to_owned()
+        } else {
+            format!("Kafka {} or later", row.since)
+        };
+        let reference = row
+            .source
+            .split([' ', ',', ':'])
+            .find(|value| value.starts_with("KIP-") || value.starts_with("KAFKA-"));
+        Some(format!(
+            "use {release}{}",
+            reference.map(|reference| format!(" ({reference})")).unwrap_or_default()
+        ))
     }
 
     /// Returns the row that applies to each setting in this release.
@@ -237,7 +281,11 @@ impl Release {
             let next = TABLE.get(index + 1).filter(|next| next.setting == row.setting);
             row.since <= self && next.is_none_or(|next| next.since > self)
         };
-        TABLE.iter().enumerate().filter(move |(index, row)| is_effective(*index, row)).map(|(_, row)| row)
+        TABLE
+            .iter()
+            .enumerate()
+            .filter(move |(index, row)| is_effective(*index, row))
+            .map(|(_, row)| row)
     }
 }
 
@@ -268,12 +316,19 @@ mod tests {
         for (index, row) in TABLE.iter().enumerate() {
             match row.setting {
                 Setting::Variant(name) => {
-                    Variants::default().set(name, row.kafka).unwrap_or_else(|reason| panic!("{name}: {reason}"));
+                    Variants::default()
+                        .set(name, row.kafka)
+                        .unwrap_or_else(|reason| panic!("{name}: {reason}"));
                 }
                 Setting::Key(owner, name) => {
-                    assert!(owner.keys().iter().any(|key| key.name == name), "{name} is no modelled key");
+                    assert!(
+                        owner.keys().iter().any(|key| key.name == name),
+                        "{name} is no modelled key"
+                    );
                     for profile in PROFILES {
-                        owner.check_range(name, row.in_profile(profile)).unwrap_or_else(|reason| panic!("{name}: {reason}"));
+                        owner
+                            .check_range(name, row.in_profile(profile))
+                            .unwrap_or_else(|reason| panic!("{name}: {reason}"));
                     }
                 }
             }
@@ -282,9 +337,15 @@ mod tests {
             let earlier = TABLE.iter().take(index).rfind(|earlier| earlier.setting == row.setting);
             match earlier {
                 Some(earlier) => {
-                    assert!(earlier.since < row.since && earlier.kafka != row.kafka, "{:?} changes nothing", row.setting);
+                    assert!(
+                        earlier.since < row.since && earlier.kafka != row.kafka,
+                        "{:?} changes nothing",
+                        row.setting
+                    );
                 }
-                None => assert_eq!(row.since, OLDEST, "{:?} is not set from the beginning", row.setting),
+                None => {
+                    assert_eq!(row.since, OLDEST, "{:?} is not set from the beginning", row.setting)
+                }
             }
         }
     }
@@ -292,7 +353,11 @@ mod tests {
     #[test]
     fn latest_release_matches_current_defaults() {
         for variant in Variants::ALL {
-            assert!(TABLE.iter().any(|row| row.setting == Setting::Variant(variant.name)), "{} has no row", variant.name);
+            assert!(
+                TABLE.iter().any(|row| row.setting == Setting::Variant(variant.name)),
+                "{} has no row",
+                variant.name
+            );
         }
         let newest = *Release::ALL.last().expect("there are releases");
         assert_eq!(newest.variants(), Variants::default());
@@ -300,7 +365,8 @@ mod tests {
             for profile in PROFILES {
                 for (name, value) in newest.defaults(owner, profile) {
                     let key = owner.keys().iter().find(|key| key.name == name).expect("seen above");
-                    let current_default = if profile == Profile::Kafka { key.kafka } else { key.fast };
+                    let current_default =
+                        if profile == Profile::Kafka { key.kafka } else { key.fast };
                     assert_eq!(value, current_default, "{name}");
                 }
             }
@@ -312,22 +378,35 @@ mod tests {
         let release_named = |name| Release::from_name(name).expect("it is a release");
         let variants = release_named("3.6").variants();
         assert_eq!(variants.isr_eligibility, IsrEligibility::BrokerEpoch);
-        assert_eq!((variants.elr, variants.check_quorum, variants.voter_uuid), (Switch::Off, Switch::Off, Switch::Off));
+        assert_eq!(
+            (variants.elr, variants.check_quorum, variants.voter_uuid),
+            (Switch::Off, Switch::Off, Switch::Off)
+        );
         assert_eq!(variants.epoch_fencing, EpochFencing::Kip320);
         assert_eq!(release_named("3.2").variants().isr_eligibility, IsrEligibility::Any);
         assert_eq!(release_named("3.4").variants().isr_eligibility, IsrEligibility::NotFenced);
         assert_eq!(release_named("4.0").variants().elr, Switch::Off);
-        let producer = |name| release_named(name).defaults(Owner::Producer, Profile::Kafka).collect::<Vec<_>>();
-        let defaults_2_8 = [("enable.idempotence", "false"), ("acks", "1"), ("linger.ms", "0"), ("retry.backoff.max.ms", "100")];
+        let producer = |name| {
+            release_named(name).defaults(Owner::Producer, Profile::Kafka).collect::<Vec<_>>()
+        };
+        let defaults_2_8 = [
+            ("enable.idempotence", "false"),
+            ("acks", "1"),
+            ("linger.ms", "0"),
+            ("retry.backoff.max.ms", "100"),
+        ];
         assert_eq!(producer("2.8"), defaults_2_8);
-        let defaults_3_9 = [("enable.idempotence", "true"), ("acks", "all"), ("linger.ms", "0"), ("retry.backoff.max.ms", "1000")];
+        let defaults_3_9 = [
+            ("enable.idempotence", "true"),
+            ("acks", "all"),
+            ("linger.ms", "0"),
+            ("retry.backoff.max.ms", "1000"),
+        ];
         assert_eq!(producer("3.9"), defaults_3_9);
         assert_eq!(Release::from_name("4.4"), None);
-        assert!(
-            release_named("3.6")
-                .sources()
-                .contains(&"check-quorum = off (a quorum leader never resigns on its own (KIP-595))".to_owned())
-        );
+        assert!(release_named("3.6").sources().contains(
+            &"check-quorum = off (a quorum leader never resigns on its own (KIP-595))".to_owned()
+        ));
     }
 
     #[test]

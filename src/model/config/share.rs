@@ -1,12 +1,13 @@
-//! The configuration of share groups and share consumers (KIP-932). The controller validates a group's values, and the group
-//! coordinator and the partition leaders use them.
+//! The configuration of share groups and share consumers (KIP-932). The controller validates a
+//! group's values, and the group coordinator and the partition leaders use them.
 //!
 //! Source: Kafka's `GroupConfig`, including its error messages.
 
 use super::{AutoOffsetReset, BrokerConfig, IsolationLevel, Value};
 use crate::time::Duration;
 
-/// The numeric keys, without their `share.` prefix, and the lowest value of each key regardless of the broker's bounds.
+/// The numeric keys, without their `share.` prefix, and the lowest value of each key regardless of
+/// the broker's bounds.
 const NUMERIC_KEYS: [(&str, i32); 6] = [
     ("session.timeout.ms", 1),
     ("heartbeat.interval.ms", 1),
@@ -16,7 +17,8 @@ const NUMERIC_KEYS: [(&str, i32); 6] = [
     ("partition.max.record.locks", 100),
 ];
 
-/// The effective settings of a share group: the broker's defaults with the group's overrides applied.
+/// The effective settings of a share group: the broker's defaults with the group's overrides
+/// applied.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 #[doc(hidden)]
@@ -36,9 +38,13 @@ pub struct ShareGroupConfig {
 }
 
 impl ShareGroupConfig {
-    /// Applies a group's overrides to the broker's defaults. Other keys and invalid values are ignored.
+    /// Applies a group's overrides to the broker's defaults. Other keys and invalid values are
+    /// ignored.
     #[must_use]
-    pub fn new<'a>(broker: &BrokerConfig, overrides: impl Iterator<Item = (&'a str, &'a str)>) -> Self {
+    pub fn new<'a>(
+        broker: &BrokerConfig,
+        overrides: impl Iterator<Item = (&'a str, &'a str)>,
+    ) -> Self {
         let mut config = Self {
             session_timeout: broker.share_session_timeout,
             heartbeat_interval: broker.share_heartbeat_interval,
@@ -57,14 +63,23 @@ impl ShareGroupConfig {
         config
     }
 
-    /// Validates a group's complete set of overrides against the broker's bounds, and returns Kafka's message for the first error.
-    pub fn check<'a>(broker: &BrokerConfig, overrides: impl Iterator<Item = (&'a str, &'a str)>) -> Result<(), String> {
+    /// Validates a group's complete set of overrides against the broker's bounds, and returns
+    /// Kafka's message for the first error.
+    pub fn check<'a>(
+        broker: &BrokerConfig,
+        overrides: impl Iterator<Item = (&'a str, &'a str)>,
+    ) -> Result<(), String> {
         let mut config = Self::new(broker, std::iter::empty());
         let mut has_timings = false;
         for (key, value) in overrides {
             let value = value.trim();
-            config.set(key, value).map_err(|reason| format!("Invalid value {value} for configuration {key}: {reason}"))?;
-            let (Some(rest), Ok(number)) = (key.strip_prefix("share."), value.parse::<i64>()) else { continue };
+            config.set(key, value).map_err(|reason| {
+                format!("Invalid value {value} for configuration {key}: {reason}")
+            })?;
+            let (Some(rest), Ok(number)) = (key.strip_prefix("share."), value.parse::<i64>())
+            else {
+                continue;
+            };
             has_timings |= matches!(rest, "session.timeout.ms" | "heartbeat.interval.ms");
             for (bound, comparison, sign) in [("min", "greater", -1), ("max", "less", 1)] {
                 let name = format!("group.share.{bound}.{rest}");
@@ -75,7 +90,9 @@ impl ShareGroupConfig {
             }
         }
         if has_timings && config.session_timeout <= config.heartbeat_interval {
-            return Err("share.session.timeout.ms must be greater than share.heartbeat.interval.ms".to_owned());
+            return Err("share.session.timeout.ms must be greater than \
+                        share.heartbeat.interval.ms"
+                .to_owned());
         }
         Ok(())
     }
@@ -89,20 +106,26 @@ impl ShareGroupConfig {
         }
         match key {
             "auto.offset.reset" => {
-                let reset = AutoOffsetReset::parse(value).ok().filter(|reset| *reset != AutoOffsetReset::None);
+                let reset = AutoOffsetReset::parse(value)
+                    .ok()
+                    .filter(|reset| *reset != AutoOffsetReset::None);
                 self.auto_offset_reset = reset.ok_or_else(|| {
                     format!(
-                        "Invalid value `{value}` for configuration share.auto.offset.reset. The value must be either 'earliest', \
-                         'latest' or of the format 'by_duration:<PnDTnHnMn.nS.>'."
+                        "Invalid value `{value}` for configuration share.auto.offset.reset. The \
+                         value must be either 'earliest', 'latest' or of the format \
+                         'by_duration:<PnDTnHnMn.nS.>'."
                     )
                 })?;
             }
             "isolation.level" => {
-                self.isolation =
-                    IsolationLevel::parse(value).map_err(|_| "String must be one of: read_committed, read_uncommitted")?;
+                self.isolation = IsolationLevel::parse(value)
+                    .map_err(|_| "String must be one of: read_committed, read_uncommitted")?;
             }
             "renew.acknowledge.enable" => {
-                self.may_renew = value.to_ascii_lowercase().parse().map_err(|_| "Expected value to be either true or false")?;
+                self.may_renew = value
+                    .to_ascii_lowercase()
+                    .parse()
+                    .map_err(|_| "Expected value to be either true or false")?;
             }
             _ => {}
         }
@@ -115,7 +138,9 @@ impl ShareGroupConfig {
             "heartbeat.interval.ms" => self.heartbeat_interval = Duration::from_millis(number),
             "assignment.interval.ms" => self.assignment_interval = Duration::from_millis(number),
             "record.lock.duration.ms" => self.lock_duration = Duration::from_millis(number),
-            "delivery.count.limit" => self.delivery_limit = u16::try_from(number).unwrap_or(u16::MAX),
+            "delivery.count.limit" => {
+                self.delivery_limit = u16::try_from(number).unwrap_or(u16::MAX)
+            }
             _ => self.max_locks = number,
         }
     }
@@ -130,7 +155,9 @@ pub enum AcknowledgmentMode {
 
 impl Value for AcknowledgmentMode {
     fn parse(text: &str) -> Result<Self, String> {
-        let found = [Self::Implicit, Self::Explicit].into_iter().find(|mode| mode.text().eq_ignore_ascii_case(text));
+        let found = [Self::Implicit, Self::Explicit]
+            .into_iter()
+            .find(|mode| mode.text().eq_ignore_ascii_case(text));
         found.ok_or_else(|| "expected `implicit` or `explicit`".to_owned())
     }
     fn text(&self) -> String {
@@ -147,7 +174,9 @@ pub enum AcquireMode {
 
 impl Value for AcquireMode {
     fn parse(text: &str) -> Result<Self, String> {
-        let found = [Self::BatchOptimized, Self::RecordLimit].into_iter().find(|mode| mode.text().eq_ignore_ascii_case(text));
+        let found = [Self::BatchOptimized, Self::RecordLimit]
+            .into_iter()
+            .find(|mode| mode.text().eq_ignore_ascii_case(text));
         found.ok_or_else(|| "expected `batch_optimized` or `record_limit`".to_owned())
     }
     fn text(&self) -> String {

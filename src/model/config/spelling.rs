@@ -1,4 +1,5 @@
-//! Converts the alternative spellings that Kafka accepts for a value into the spelling that the simulator parses.
+//! Converts the alternative spellings that Kafka accepts for a value into the spelling that the
+//! simulator parses.
 //!
 //! Source: Kafka's `ConfigDef.parseType` and `KafkaConfig.logRetentionTimeMillis`.
 
@@ -15,8 +16,8 @@ const UNLIMITED_IF_NEGATIVE: [&str; 6] = [
 ];
 
 impl Owner {
-    /// Returns the standard spelling of a value. A value that the simulator can parse is returned unchanged, because a topic's
-    /// values are part of the trace.
+    /// Returns the standard spelling of a value. A value that the simulator can parse is returned
+    /// unchanged, because a topic's values are part of the trace.
     #[must_use]
     #[doc(hidden)]
     pub fn standard_spelling(self, key: &str, value: &str) -> String {
@@ -26,10 +27,18 @@ impl Owner {
         let trimmed = value.trim();
         let kind = known::rows(self).find(|row| row.name == key).map_or("", |row| row.kind);
         match (kind, key) {
-            _ if UNLIMITED_IF_NEGATIVE.contains(&key) && trimmed.parse::<i64>().is_ok_and(i64::is_negative) => "-1".to_owned(),
-            ("boolean", _) | (_, "group.protocol" | "group.consumer.migration.policy" | "allow.everyone.if.no.acl.found") => {
-                trimmed.to_ascii_lowercase()
+            _ if UNLIMITED_IF_NEGATIVE.contains(&key)
+                && trimmed.parse::<i64>().is_ok_and(i64::is_negative) =>
+            {
+                "-1".to_owned()
             }
+            ("boolean", _)
+            | (
+                _,
+                "group.protocol"
+                | "group.consumer.migration.policy"
+                | "allow.everyone.if.no.acl.found",
+            ) => trimmed.to_ascii_lowercase(),
             ("double", _) if Ratio::parse(value).is_err() => {
                 let ratio = trimmed.parse::<f64>().ok().filter(|ratio| (0.0..=1.0).contains(ratio));
                 ratio.map_or_else(|| value.to_owned(), |ratio| format!("{ratio:.6}"))
@@ -40,9 +49,14 @@ impl Owner {
             },
             (_, "log.dirs" | "partition.assignment.strategy") => without_duplicates(value),
             ("short" | "int" | "long", _)
-            | (_, "acks" | "isolation.level" | "replica.selector.class" | "share.acknowledgement.mode" | "share.acquire.mode") => {
-                trimmed.to_owned()
-            }
+            | (
+                _,
+                "acks"
+                | "isolation.level"
+                | "replica.selector.class"
+                | "share.acknowledgement.mode"
+                | "share.acquire.mode",
+            ) => trimmed.to_owned(),
             _ if key.ends_with("message.timestamp.type") => trimmed.to_owned(),
             _ => value.to_owned(),
         }

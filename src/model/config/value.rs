@@ -45,7 +45,11 @@ impl Value for Duration {
         }
     }
     fn text(&self) -> String {
-        if *self == Self::MAX { i64::MAX.to_string() } else { (self.0 / Self::from_millis(1).0).to_string() }
+        if *self == Self::MAX {
+            i64::MAX.to_string()
+        } else {
+            (self.0 / Self::from_millis(1).0).to_string()
+        }
     }
 }
 
@@ -98,7 +102,8 @@ pub enum ReplicaSelector {
 impl Value for ReplicaSelector {
     fn parse(text: &str) -> Result<Self, String> {
         match text.strip_prefix("org.apache.kafka.common.replica.").unwrap_or(text) {
-            // Kafka's default is `null`, which means that the leader serves every consumer (KIP-392).
+            // Kafka's default is `null`, which means that the leader serves every consumer
+            // (KIP-392).
             "LeaderSelector" | "" => Ok(Self::Leader),
             "RackAwareReplicaSelector" => Ok(Self::RackAware),
             _ => Err("expected `LeaderSelector` or `RackAwareReplicaSelector`".to_owned()),
@@ -203,14 +208,16 @@ string_enum! {
 }
 
 string_enum! {
-    /// The strategy that a producer uses to select a partition for a record that does not specify one.
+    /// The strategy that a producer uses to select a partition for a record that does not specify
+    /// one.
     Partitioner {
-        /// Uses the murmur2 hash of the key. Records without a key stick to one partition until a batch is full (KIP-480, KIP-794).
+        /// Uses the murmur2 hash of the key. Records without a key stick to one partition until a
+        /// batch is full (KIP-480, KIP-794).
         "default" Default,
         /// Cycles through all partitions and ignores the key.
         "round-robin" RoundRobin,
-        /// Uses the CRC32 of the key, and sends records with a null or empty key to a random partition. This is librdkafka's
-        /// default.
+        /// Uses the CRC32 of the key, and sends records with a null or empty key to a random
+        /// partition. This is librdkafka's default.
         "consistent_random" ConsistentRandom,
         /// Uses the CRC32 of the key, even if the key is null (librdkafka).
         "consistent" Consistent,
@@ -218,7 +225,8 @@ string_enum! {
         "murmur2_random" Murmur2Random,
         /// Uses the murmur2 hash of the key, even if the key is null (librdkafka).
         "murmur2" Murmur2,
-        /// Uses the FNV-1a hash of the key, and sends records without a key to a random partition (librdkafka, Sarama).
+        /// Uses the FNV-1a hash of the key, and sends records without a key to a random partition
+        /// (librdkafka, Sarama).
         "fnv1a_random" Fnv1aRandom,
         /// Uses the FNV-1a hash of the key, even if the key is null (librdkafka).
         "fnv1a" Fnv1a,

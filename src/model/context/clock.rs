@@ -1,8 +1,9 @@
 //! Wall clock jumps, as they affect the deadlines that Kafka measures with `Time.milliseconds()`.
 //!
-//! State machines store every deadline in monotonic time. A component whose deadlines use the wall clock in Kafka has a
-//! [`JumpDetector`], and moves those deadlines when it next runs after a jump. As in Kafka, a jump wakes no thread, and the message
-//! that wakes a thread is handled before the deadlines are checked.
+//! State machines store every deadline in monotonic time. A component whose deadlines use the wall
+//! clock in Kafka has a [`JumpDetector`], and moves those deadlines when it next runs after a jump.
+//! As in Kafka, a jump wakes no thread, and the message that wakes a thread is handled before the
+//! deadlines are checked.
 
 use super::Context;
 use crate::time::{Duration, Instant};
@@ -22,13 +23,15 @@ impl ClockJump {
         self.by_us
     }
 
-    /// Returns whether the jump expires a long-lived timer that has just been restarted with `timeout`.
+    /// Returns whether the jump expires a long-lived timer that has just been restarted with
+    /// `timeout`.
     #[must_use]
     pub fn expires(self, timeout: Duration) -> bool {
         self.timer_advance >= timeout
     }
 
-    /// Moves a monotonic time so that it keeps its wall clock time. A forward jump moves it earlier.
+    /// Moves a monotonic time so that it keeps its wall clock time. A forward jump moves it
+    /// earlier.
     pub fn apply(self, at: &mut Instant) {
         if at.0 != u64::MAX {
             at.0 = at.0.saturating_add_signed(self.by_us.saturating_neg());
@@ -49,11 +52,15 @@ impl ClockJumps {
     /// Adds a jump that happens at the monotonic time `now`.
     pub fn add(&mut self, by_us: i64, now: Instant) {
         self.total_us = self.total_us.saturating_add(by_us);
-        self.timer_advance = Duration(u64::try_from(by_us).unwrap_or(0).saturating_sub(self.caught_up_at.since(now).0));
-        self.caught_up_at = Instant(self.caught_up_at.max(now).0.saturating_add_signed(by_us.saturating_neg()));
+        self.timer_advance = Duration(
+            u64::try_from(by_us).unwrap_or(0).saturating_sub(self.caught_up_at.since(now).0),
+        );
+        self.caught_up_at =
+            Instant(self.caught_up_at.max(now).0.saturating_add_signed(by_us.saturating_neg()));
     }
 
-    /// Returns the monotonic time at which the wall clock reaches the highest time that it has shown before a jump.
+    /// Returns the monotonic time at which the wall clock reaches the highest time that it has
+    /// shown before a jump.
     #[must_use]
     pub fn caught_up_at(self) -> Instant {
         self.caught_up_at
@@ -83,8 +90,9 @@ impl Context<'_> {
         self.clock_jumps = jumps;
     }
 
-    /// Returns the monotonic time from which a long-lived timer counts if it is restarted now. Kafka's `Timer` class ignores a
-    /// reading that is lower than an earlier one, so a backward jump stops the timer until the wall clock has caught up.
+    /// Returns the monotonic time from which a long-lived timer counts if it is restarted now.
+    /// Kafka's `Timer` class ignores a reading that is lower than an earlier one, so a backward
+    /// jump stops the timer until the wall clock has caught up.
     #[doc(hidden)]
     #[must_use]
     pub fn timer_start(&self) -> Instant {

@@ -1,24 +1,31 @@
-//! The inputs of a state machine: messages from other processes, deadlines, and commands from the scenario.
+//! The inputs of a state machine: messages from other processes, deadlines, and commands from the
+//! scenario.
 
 use bytes::Bytes;
 
 use super::ServiceCall;
-use crate::event::{ConnectionNumber, GroupId, InstanceId, MemberId, Purpose, TransactionCall, TransactionalId};
-use crate::ids::{BrokerId, CorrelationId, Offset, PartitionIndex, ProcessId, ProducerIdentity, Step};
+use crate::event::{
+    ConnectionNumber, GroupId, InstanceId, MemberId, Purpose, TransactionCall, TransactionalId,
+};
+use crate::ids::{
+    BrokerId, CorrelationId, Offset, PartitionIndex, ProcessId, ProducerIdentity, Step,
+};
 use crate::protocol::{CreateTopicsRequest, NamedPartition, OffsetToCommit, Request, Response};
 use crate::time::{Duration, Timestamp};
 
 /// The input to one call of a state machine's `step` method.
 #[derive(Clone, Debug)]
 pub enum Input {
-    /// The first input after a process starts. The disk may contain data written by an earlier incarnation.
+    /// The first input after a process starts. The disk may contain data written by an earlier
+    /// incarnation.
     Started,
     /// A message arrived from another process.
     Message(Message),
     /// The time returned by `next_deadline` has been reached.
     Deadline,
-    /// An input for a broker's heartbeat thread while the rest of the broker is blocked on disk I/O. `None` means that the next
-    /// heartbeat is due, and `Some` carries the result of the previous heartbeat.
+    /// An input for a broker's heartbeat thread while the rest of the broker is blocked on disk
+    /// I/O. `None` means that the next heartbeat is due, and `Some` carries the result of the
+    /// previous heartbeat.
     Heartbeat(Option<Message>),
     /// A command from the scenario.
     Command(Command),
@@ -27,7 +34,8 @@ pub enum Input {
 /// A message or connection event from another process.
 #[derive(Clone, Debug)]
 pub enum Message {
-    /// A request. The receiver responds at most once, immediately or later, by calling [`Context::reply`](super::Context::reply).
+    /// A request. The receiver responds at most once, immediately or later, by calling
+    /// [`Context::reply`](super::Context::reply).
     Request {
         /// The sender of the request.
         from: ProcessId,
@@ -45,7 +53,8 @@ pub enum Message {
         correlation: CorrelationId,
         response: Response,
     },
-    /// A connection opened by this process was reset. Requests in flight on the connection will never receive a response.
+    /// A connection opened by this process was reset. Requests in flight on the connection will
+    /// never receive a response.
     Disconnected {
         /// The server at the other end of the connection.
         from: ProcessId,
@@ -82,15 +91,18 @@ pub enum Command {
     Consume(ConsumerCommand),
     /// Passes a call from a service to one of its Kafka clients.
     Service(Box<ServiceCall>),
-    /// Instructs a group's coordinator to remove a member, because a response fault has reported that member as unknown.
+    /// Instructs a group's coordinator to remove a member, because a response fault has reported
+    /// that member as unknown.
     RemoveMember(GroupId, MemberId),
-    /// Notifies a server that a connection which it watches has been closed (see [`Context::watch`](super::Context::watch)).
+    /// Notifies a server that a connection which it watches has been closed (see
+    /// [`Context::watch`](super::Context::watch)).
     ConnectionClosed(ConnectionNumber),
     /// Instructs a server to shut down gracefully (SIGTERM).
     ShutDown,
 }
 
-/// The consumed offsets to commit as part of a transaction, and the group member that consumed them.
+/// The consumed offsets to commit as part of a transaction, and the group member that consumed
+/// them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ConsumedOffsets {
     pub group: GroupId,
@@ -112,16 +124,18 @@ pub enum ConsumerCommand {
     Assign(Vec<NamedPartition>),
     /// Unsubscribes from all topics and leaves the group.
     Unsubscribe,
-    /// Moves the consumer's position in one partition, or in all assigned partitions if none is given.
+    /// Moves the consumer's position in one partition, or in all assigned partitions if none is
+    /// given.
     Seek(Option<NamedPartition>, SeekTo),
-    /// Pauses fetching from the given partitions, or from all assigned partitions if the list is empty.
+    /// Pauses fetching from the given partitions, or from all assigned partitions if the list is
+    /// empty.
     Pause(Vec<NamedPartition>),
     /// Resumes fetching from paused partitions.
     Resume(Vec<NamedPartition>),
     /// Commits the consumer's current positions.
     Commit,
-    /// Closes the consumer, which commits its offsets if auto-commit is enabled and then leaves the group. In the classic protocol,
-    /// static members do not leave the group.
+    /// Closes the consumer, which commits its offsets if auto-commit is enabled and then leaves the
+    /// group. In the classic protocol, static members do not leave the group.
     Close,
 }
 
@@ -134,8 +148,9 @@ pub enum GroupAdminCommand {
     Describe(GroupId),
     /// Fetches a group's committed offsets.
     FetchOffsets(GroupId),
-    /// Lists the start and end offsets of a topic's partitions. If a timestamp is given, the operation also finds the first record
-    /// at or after that time in each partition. No group is involved.
+    /// Lists the start and end offsets of a topic's partitions. If a timestamp is given, the
+    /// operation also finds the first record at or after that time in each partition. No group is
+    /// involved.
     ListOffsets(String, Option<Timestamp>),
     /// Deletes a group and all of its offsets.
     Delete(GroupId),
@@ -161,7 +176,8 @@ pub enum TransactionAdminCommand {
     List,
     /// Describes the state of a transactional id.
     Describe(TransactionalId),
-    /// Aborts the open transaction of a transactional id and fences its producer. `timeout` is the new `transaction.timeout.ms`.
+    /// Aborts the open transaction of a transactional id and fences its producer. `timeout` is the
+    /// new `transaction.timeout.ms`.
     Terminate { id: TransactionalId, timeout: Duration },
     /// Describes the producers of a partition, as seen by the leader or by a specific replica.
     DescribeProducers { partition: NamedPartition, broker: Option<BrokerId> },
@@ -187,7 +203,9 @@ impl GroupAdminCommand {
     #[must_use]
     pub fn topic(&self) -> Option<&str> {
         match self {
-            Self::DeleteOffsets(_, topic, _) | Self::ListOffsets(topic, _) | Self::Reset { topic, .. } => Some(topic),
+            Self::DeleteOffsets(_, topic, _)
+            | Self::ListOffsets(topic, _)
+            | Self::Reset { topic, .. } => Some(topic),
             Self::List | Self::FetchOffsets(_) | Self::Describe(_) | Self::Delete(_) => None,
         }
     }
@@ -197,7 +215,11 @@ impl GroupAdminCommand {
     pub fn partition(&self) -> Option<PartitionIndex> {
         match self {
             Self::DeleteOffsets(_, _, partition) | Self::Reset { partition, .. } => *partition,
-            Self::List | Self::FetchOffsets(_) | Self::ListOffsets(..) | Self::Describe(_) | Self::Delete(_) => None,
+            Self::List
+            | Self::FetchOffsets(_)
+            | Self::ListOffsets(..)
+            | Self::Describe(_)
+            | Self::Delete(_) => None,
         }
     }
 }
@@ -226,11 +248,13 @@ pub struct NewRecord {
     pub headers: Vec<(String, Option<Bytes>)>,
     /// The partition specified by the application, which overrides the partitioner.
     pub partition: Option<PartitionIndex>,
-    /// The CreateTime timestamp specified by the application. The default is the producer's wall-clock time.
+    /// The CreateTime timestamp specified by the application. The default is the producer's
+    /// wall-clock time.
     pub timestamp: Option<Timestamp>,
 }
 
-/// The return address of a request, which identifies the client, the connection and the request itself.
+/// The return address of a request, which identifies the client, the connection and the request
+/// itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReplyTo {
     /// The sender of the request.
@@ -241,7 +265,7 @@ pub struct ReplyTo {
     pub purpose: Purpose,
     /// The correlation id of the request.
     pub correlation: CorrelationId,
-    /// The step at which the request was sent. If the response is delayed, this step becomes the `origin` of the response's
-    /// `Trail`.
+    /// The step at which the request was sent. If the response is delayed, this step becomes the
+    /// `origin` of the response's `Trail`.
     pub origin: Step,
 }

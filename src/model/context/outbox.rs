@@ -1,5 +1,5 @@
-//! The events and messages produced by one call to `step`. This module also counts the call's side effects, so
-//! that a process can crash partway through the call.
+//! The events and messages produced by one call to `step`. This module also counts the call's side
+//! effects, so that a process can crash partway through the call.
 //!
 //! The `Context` fills the outbox, and the simulator drains it.
 
@@ -31,14 +31,16 @@ pub enum Effect {
         /// The request that arrived on the connection being closed.
         reply_to: ReplyTo,
     },
-    /// A server closes the connection on which a request arrived, because the client failed to authenticate.
+    /// A server closes the connection on which a request arrived, because the client failed to
+    /// authenticate.
     RefuseLogin {
         /// The request that arrived on the connection being closed.
         reply_to: ReplyTo,
         /// The event that reports the authentication failure.
         cause: Step,
     },
-    /// A broker reads no request from a connection for some time, because the client has exceeded a quota.
+    /// A broker reads no request from a connection for some time, because the client has exceeded a
+    /// quota.
     Mute {
         /// The client's connection.
         connection: ConnectionNumber,
@@ -47,7 +49,8 @@ pub enum Effect {
         /// Whether a response follows, which reports the throttle time to the client.
         has_response: bool,
     },
-    /// A server asks to receive [`Command::ConnectionClosed`](super::Command::ConnectionClosed) when a client's connection ends.
+    /// A server asks to receive [`Command::ConnectionClosed`](super::Command::ConnectionClosed)
+    /// when a client's connection ends.
     Watch(ReplyTo),
     /// A Kafka client returns a reply to the service that owns it.
     HandOver(Box<ServiceReply>),
@@ -63,10 +66,12 @@ pub enum Effect {
 /// An outgoing message.
 #[derive(Clone, Debug)]
 pub struct Outgoing {
-    /// The step of the message's [`NetworkFact::MessageSent`](crate::event::NetworkFact::MessageSent) event, which identifies the
-    /// message.
+    /// The step of the message's
+    /// [`NetworkFact::MessageSent`](crate::event::NetworkFact::MessageSent) event, which identifies
+    /// the message.
     pub sent: Step,
-    /// The step at which the originating request was sent. The receiver's events use this step as the `origin` of their `Trail`.
+    /// The step at which the originating request was sent. The receiver's events use this step as
+    /// the `origin` of their `Trail`.
     pub origin: Step,
     /// The recipient of the message.
     pub to: ProcessId,
@@ -77,7 +82,8 @@ pub struct Outgoing {
 /// A request or response with its routing information.
 #[derive(Clone, Debug)]
 pub enum Payload {
-    /// A request on the client's connection for the given purpose. The network opens the connection if necessary.
+    /// A request on the client's connection for the given purpose. The network opens the connection
+    /// if necessary.
     Request {
         /// The purpose of the connection.
         purpose: Purpose,
@@ -95,9 +101,10 @@ pub enum Payload {
 
 /// Collects the events and side effects of one call of `step`, in order.
 ///
-/// Each disk operation and each sent message counts as one side effect. A process that has completed `last_effect` side effects
-/// keeps running until it attempts one more. That attempt crashes the process, and the outbox drops the attempted operation and
-/// everything after it. Every completed side effect is therefore reported, as long as its event is emitted before the next
+/// Each disk operation and each sent message counts as one side effect. A process that has
+/// completed `last_effect` side effects keeps running until it attempts one more. That attempt
+/// crashes the process, and the outbox drops the attempted operation and everything after it. Every
+/// completed side effect is therefore reported, as long as its event is emitted before the next
 /// operation.
 #[derive(Debug, Default)]
 pub struct Outbox {
@@ -109,9 +116,11 @@ pub struct Outbox {
     pub next_step: Step,
     /// The number of side effects completed so far.
     pub effect_count: u32,
-    /// The one-based number of the last side effect that completes before a crash, or `None` if no crash is planned.
+    /// The one-based number of the last side effect that completes before a crash, or `None` if no
+    /// crash is planned.
     pub last_effect: Option<u32>,
-    /// Whether the process has crashed, which happens when it attempts a side effect after `last_effect`.
+    /// Whether the process has crashed, which happens when it attempts a side effect after
+    /// `last_effect`.
     pub is_dead: bool,
     /// The process's connections that are still being established.
     pub connecting: Vec<(ProcessId, Purpose)>,
@@ -126,7 +135,8 @@ impl Outbox {
         Self { next_step, ..Self::default() }
     }
 
-    /// Counts a side effect. Returns `false` if the process crashes before it can perform the side effect.
+    /// Counts a side effect. Returns `false` if the process crashes before it can perform the side
+    /// effect.
     pub(super) fn count_effect(&mut self) -> bool {
         self.is_dead |= self.last_effect.is_some_and(|last| self.effect_count >= last);
         self.effect_count += u32::from(!self.is_dead);

@@ -1,8 +1,9 @@
 //! The calls that a service makes on its Kafka clients, and the replies to those calls.
 //!
-//! A service is a user program that runs inside the simulation as one process with any number of clients. The service's code runs
-//! outside the state machines, in a separate host component. The host passes each call to the client's state machine as a `Command`
-//! and receives each reply as an `Effect`.
+//! A service is a user program that runs inside the simulation as one process with any number of
+//! clients. The service's code runs outside the state machines, in a separate host component. The
+//! host passes each call to the client's state machine as a `Command` and receives each reply as an
+//! `Effect`.
 
 use bytes::Bytes;
 
@@ -24,8 +25,8 @@ pub struct ServiceCall {
     pub call: ClientCall,
 }
 
-/// An operation that a service requests from a Kafka client. The reply is [`ClientReply::Done`] unless the variant states
-/// otherwise.
+/// An operation that a service requests from a Kafka client. The reply is [`ClientReply::Done`]
+/// unless the variant states otherwise.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ClientCall {
     /// Creates the client with the given `client.id`.
@@ -43,45 +44,56 @@ pub enum ClientCall {
     CountUnsent,
     /// Calls a transaction API on a transactional producer.
     Transact(TransactionCall, Option<Box<ConsumedOffsets>>),
-    /// Subscribes a consumer to topics as a member of its group. A name that starts with `^` is a regular expression.
+    /// Subscribes a consumer to topics as a member of its group. A name that starts with `^` is a
+    /// regular expression.
     Subscribe(Vec<String>),
     /// Unsubscribes a consumer from all topics and leaves the group.
     Unsubscribe,
-    /// Assigns partitions to a consumer. A partition without an explicit start position uses the configured default.
+    /// Assigns partitions to a consumer. A partition without an explicit start position uses the
+    /// configured default.
     Assign(Vec<(NamedPartition, Option<SeekTo>)>),
     Seek(NamedPartition, SeekTo),
     Pause(Vec<NamedPartition>),
     Resume(Vec<NamedPartition>),
-    /// Polls a consumer. The reply arrives when a record, an error or another notification is available.
+    /// Polls a consumer. The reply arrives when a record, an error or another notification is
+    /// available.
     Poll,
-    /// Signals that the rebalance listener has returned. The consumer can then finish revoking the partitions.
+    /// Signals that the rebalance listener has returned. The consumer can then finish revoking the
+    /// partitions.
     ListenerReturned,
     /// Stores offsets for a consumer's next commit.
     Store(Vec<OffsetToCommit>),
-    /// Commits the given offsets, or the stored offsets if none are given. The reply is [`ClientReply::Committed`].
+    /// Commits the given offsets, or the stored offsets if none are given. The reply is
+    /// [`ClientReply::Committed`].
     Commit(Option<Vec<OffsetToCommit>>),
     /// Commits offsets asynchronously. A later poll reports the result of the commit.
     CommitAsync(Option<Vec<OffsetToCommit>>),
-    /// Requests a consumer's group metadata for use in a transaction. The reply is [`ClientReply::Group`].
+    /// Requests a consumer's group metadata for use in a transaction. The reply is
+    /// [`ClientReply::Group`].
     GroupMetadata,
     /// Runs a command on an admin client. The reply is [`ClientReply::Answered`].
     Administer(Box<Command>),
-    /// Closes the client. A consumer commits its stored offsets if auto-commit is enabled, and then leaves its group. A producer
-    /// discards any unsent records.
+    /// Closes the client. A consumer commits its stored offsets if auto-commit is enabled, and then
+    /// leaves its group. A producer discards any unsent records.
     Close,
-    /// Applies the settings that only librdkafka has. A configured consumer also takes part in rebalances between polls, and
-    /// fetches the partitions that its group assigns only after [`ClientCall::StartConsuming`]. This call has no reply.
+    /// Applies the settings that only librdkafka has. A configured consumer also takes part in
+    /// rebalances between polls, and fetches the partitions that its group assigns only after
+    /// [`ClientCall::StartConsuming`]. This call has no reply.
     Configure(Box<LibrdkafkaSettings>),
-    /// Waits for a `shutdown` fault, which then no longer stops the process. This call does not belong to any client.
+    /// Waits for a `shutdown` fault, which then no longer stops the process. This call does not
+    /// belong to any client.
     AwaitShutdown,
-    /// Like [`ClientCall::Send`], but holds the record until [`ClientCall::SetPartition`] gives it a partition.
+    /// Like [`ClientCall::Send`], but holds the record until [`ClientCall::SetPartition`] gives it
+    /// a partition.
     SendUnpartitioned {
         topic: String,
         record: NewRecord,
     },
-    /// Gives a partition to the oldest record of the topic that is waiting for one. This call has no reply.
+    /// Gives a partition to the oldest record of the topic that is waiting for one. This call has
+    /// no reply.
     SetPartition(String, PartitionIndex),
-    /// Fails a producer's queued records, its in-flight records, or both. Their sends receive [`ClientReply::Purged`].
+    /// Fails a producer's queued records, its in-flight records, or both. Their sends receive
+    /// [`ClientReply::Purged`].
     Purge {
         queued: bool,
         in_flight: bool,
@@ -100,12 +112,13 @@ pub enum ClientCall {
     CancelPoll(ConsumerQueue),
     /// Requests a [`ClientNotice::QueueNonEmpty`] each time that the queue stops being empty.
     WatchQueue(ConsumerQueue),
-    /// Revokes a consumer's partitions through its rebalance listener, commits if auto-commit is enabled, and leaves the group. The
-    /// service must keep polling until the reply arrives.
+    /// Revokes a consumer's partitions through its rebalance listener, commits if auto-commit is
+    /// enabled, and leaves the group. The service must keep polling until the reply arrives.
     Leave,
 }
 
-/// The queue of a partition that was split off with [`ClientCall::SplitQueue`], or `None` for the consumer's main queue.
+/// The queue of a partition that was split off with [`ClientCall::SplitQueue`], or `None` for the
+/// consumer's main queue.
 pub type ConsumerQueue = Option<NamedPartition>;
 
 /// The position from which a consumer reads a partition.
@@ -129,7 +142,8 @@ pub struct LibrdkafkaSettings {
     pub statistics_interval: Option<Duration>,
     /// The value of `sticky.partitioning.linger.ms`.
     pub sticky_linger: Duration,
-    /// The value of `topic.metadata.propagation.max.ms`, or `None` if records wait for a missing topic until they time out.
+    /// The value of `topic.metadata.propagation.max.ms`, or `None` if records wait for a missing
+    /// topic until they time out.
     pub topic_propagation: Option<Duration>,
     /// The value of `enable.partition.eof`.
     pub reports_end: bool,
@@ -155,8 +169,8 @@ pub enum ClientReply {
     Sent(SentReply),
     Count(u32),
     Record(Box<ServiceRecord>),
-    /// The assignment of a group member changed. For [`PartitionChange::Revoking`], the listener can still commit offsets before
-    /// the partitions are revoked.
+    /// The assignment of a group member changed. For [`PartitionChange::Revoking`], the listener
+    /// can still commit offsets before the partitions are revoked.
     Partitions(PartitionChange, Vec<NamedPartition>),
     /// An error for the named partition or topic, or for the whole consumer if no name is given.
     Failed(ErrorCode, Option<String>),
@@ -166,8 +180,8 @@ pub enum ClientReply {
     Group(ConsumedOffsets),
     /// The result of an admin operation, and the underlying protocol responses.
     Answered(Option<ErrorCode>, Vec<Response>),
-    /// Wraps a [`ClientReply::Sent`] or a [`ClientReply::Record`] whose timestamp the leader assigned. Only a client that has
-    /// received [`ClientCall::Configure`] uses this wrapper.
+    /// Wraps a [`ClientReply::Sent`] or a [`ClientReply::Record`] whose timestamp the leader
+    /// assigned. Only a client that has received [`ClientCall::Configure`] uses this wrapper.
     LogAppendTime(Box<ClientReply>),
     /// A send was purged. A record that was in flight may still be stored.
     Purged {
@@ -183,14 +197,16 @@ pub enum ClientReply {
 #[non_exhaustive]
 pub enum ClientNotice {
     Disconnected(Disconnection),
-    /// A producer has new metadata for a topic. The result holds the leader of each partition, or the error with which sends fail.
+    /// A producer has new metadata for a topic. The result holds the leader of each partition, or
+    /// the error with which sends fail.
     Topic(String, Result<Vec<Option<BrokerId>>, ErrorCode>),
     /// A transactional producer has changed its state. An error state comes with its cause.
     Transaction(ProducerState, Option<ErrorCode>),
     QueueNonEmpty(ConsumerQueue),
     /// A consumer is no longer a member of its group. The next poll will revoke its partitions.
     AssignmentLost,
-    /// The statistics interval has elapsed. The list holds a consumer's assigned partitions, and is empty for other clients.
+    /// The statistics interval has elapsed. The list holds a consumer's assigned partitions, and is
+    /// empty for other clients.
     Statistics(Vec<PartitionStatistics>),
 }
 

@@ -1,8 +1,9 @@
-//! The canonical encoding of events, a fixed little-endian binary format. Trace files store events in this encoding, and the trace
-//! hash is computed over the encoded bytes.
+//! The canonical encoding of events, a fixed little-endian binary format. Trace files store events
+//! in this encoding, and the trace hash is computed over the encoded bytes.
 //!
-//! Invariant: the encoding depends only on values. Every variant has a fixed numeric tag that is independent of its position in the
-//! enum. Lengths are encoded as `u64`, and every value survives a round trip unchanged.
+//! Invariant: the encoding depends only on values. Every variant has a fixed numeric tag that is
+//! independent of its position in the enum. Lengths are encoded as `u64`, and every value survives
+//! a round trip unchanged.
 
 use std::sync::Arc;
 
@@ -11,9 +12,9 @@ use bytes::Bytes;
 use crate::error::{ErrorCode, StorageError};
 use crate::files::{DirectoryPath, FileName, FilePath, SegmentFile};
 use crate::ids::{
-    BrokerEpoch, BrokerId, BrokerSet, CorrelationId, Digest, DirectoryId, Incarnation, LeaderEpoch, LogDirectory, Offset,
-    PartitionEpoch, PartitionIndex, ProcessId, ProducerEpoch, ProducerId, ProducerIdentity, SendId, Sequence, Step, TopicId,
-    TopicPartition, VoterKey,
+    BrokerEpoch, BrokerId, BrokerSet, CorrelationId, Digest, DirectoryId, Incarnation, LeaderEpoch,
+    LogDirectory, Offset, PartitionEpoch, PartitionIndex, ProcessId, ProducerEpoch, ProducerId,
+    ProducerIdentity, SendId, Sequence, Step, TopicId, TopicPartition, VoterKey,
 };
 use crate::protocol::{ConfigResource, Subscription};
 use crate::time::{Duration, Instant, Timestamp};
@@ -23,8 +24,8 @@ pub trait Field: Sized {
     /// Appends the value's canonical encoding to `out`.
     fn put(&self, out: &mut Vec<u8>);
 
-    /// Decodes a value from the front of `input`. Returns [`StorageError::Truncated`] if the input ends early, and
-    /// [`StorageError::Corrupt`] for an unknown tag or an invalid value.
+    /// Decodes a value from the front of `input`. Returns [`StorageError::Truncated`] if the input
+    /// ends early, and [`StorageError::Corrupt`] for an unknown tag or an invalid value.
     fn take(input: &mut &[u8]) -> Result<Self, StorageError>;
 }
 
@@ -156,8 +157,9 @@ macro_rules! tagged_enum {
     };
 }
 
-/// Implements [`Field`] for an enum with data. A value is encoded as its variant's tag byte, followed by the variant's fields in the
-/// listed order. `$what` names the type in the error for an unknown tag.
+/// Implements [`Field`] for an enum with data. A value is encoded as its variant's tag byte,
+/// followed by the variant's fields in the listed order. `$what` names the type in the error for an
+/// unknown tag.
 #[macro_export]
 #[doc(hidden)]
 macro_rules! tagged_union {
@@ -220,8 +222,8 @@ impl<T: Field> Field for Option<T> {
     }
 }
 
-/// Encodes an optional value together with a flag. If the flag is false, the result is the same as encoding only the optional
-/// value.
+/// Encodes an optional value together with a flag. If the flag is false, the result is the same as
+/// encoding only the optional value.
 pub fn put_flagged<T: Field>(value: &Option<T>, flag: bool, out: &mut Vec<u8>) {
     match value {
         None => out.push(if flag { 2 } else { 0 }),
@@ -232,7 +234,8 @@ pub fn put_flagged<T: Field>(value: &Option<T>, flag: bool, out: &mut Vec<u8>) {
     }
 }
 
-/// Decodes a value and a flag written by [`put_flagged`]. Returns the same errors as [`Field::take`].
+/// Decodes a value and a flag written by [`put_flagged`]. Returns the same errors as
+/// [`Field::take`].
 pub fn take_flagged<T: Field>(input: &mut &[u8]) -> Result<(Option<T>, bool), StorageError> {
     match u8::take(input)? {
         tag @ (0 | 2) => Ok((None, tag == 2)),
@@ -278,7 +281,8 @@ impl Field for Bytes {
         out.extend_from_slice(self);
     }
     fn take(input: &mut &[u8]) -> Result<Self, StorageError> {
-        let count = usize::try_from(u64::take(input)?).map_err(|_| StorageError::Truncated("bytes"))?;
+        let count =
+            usize::try_from(u64::take(input)?).map_err(|_| StorageError::Truncated("bytes"))?;
         take_bytes(input, count).map(Self::copy_from_slice)
     }
 }
@@ -290,7 +294,8 @@ impl Field for String {
     }
     fn take(input: &mut &[u8]) -> Result<Self, StorageError> {
         let bytes = Bytes::take(input)?;
-        Self::from_utf8(bytes.to_vec()).map_err(|reason| StorageError::Corrupt { what: "text", why: reason.to_string() })
+        Self::from_utf8(bytes.to_vec())
+            .map_err(|reason| StorageError::Corrupt { what: "text", why: reason.to_string() })
     }
 }
 
@@ -361,7 +366,8 @@ impl Field for DirectoryPath {
     fn take(input: &mut &[u8]) -> Result<Self, StorageError> {
         match u8::take(input)? {
             0 => Ok(Self::Root(LogDirectory::FIRST)),
-            1 => TopicPartition::take(input).map(|partition| Self::Log(LogDirectory::FIRST, partition)),
+            1 => TopicPartition::take(input)
+                .map(|partition| Self::Log(LogDirectory::FIRST, partition)),
             2 => u8::take(input).map(LogDirectory).map(Self::Root),
             3 => Ok(Self::Log(LogDirectory(u8::take(input)?), TopicPartition::take(input)?)),
             4 => Ok(Self::Deleted(LogDirectory(u8::take(input)?), TopicPartition::take(input)?)),
@@ -412,7 +418,9 @@ impl Field for FileName {
             6 => Ok(Self::LogStartCheckpoint),
             7 => Ok(Self::QuorumState),
             8 => Ok(Self::CleanShutdown),
-            9 => u8::try_from(number).map(Self::Temporary).map_err(|_| unknown("file name", number)),
+            9 => {
+                u8::try_from(number).map(Self::Temporary).map_err(|_| unknown("file name", number))
+            }
             10 => LeaderEpoch::take(input).map(|epoch| Self::Snapshot(Offset(number), epoch)),
             11 => Ok(Self::MetaProperties),
             12 => Ok(Self::FactsEmitted),
@@ -427,8 +435,8 @@ impl Field for FileName {
     }
 }
 
-/// Returns the number that identifies the kind of segment file (log or index) in the encoding. A segment file's encoded tag is the
-/// sum of this number and the base tag of the file name.
+/// Returns the number that identifies the kind of segment file (log or index) in the encoding. A
+/// segment file's encoded tag is the sum of this number and the base tag of the file name.
 fn part_tag(part: SegmentFile) -> u8 {
     match part {
         SegmentFile::Batches => 0,

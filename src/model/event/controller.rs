@@ -1,5 +1,5 @@
-//! Controller events. The controller emits an event when the corresponding metadata record is committed, not when the record is
-//! written.
+//! Controller events. The controller emits an event when the corresponding metadata record is
+//! committed, not when the record is written.
 
 use std::sync::Arc;
 
@@ -10,14 +10,16 @@ use super::text::{counted, optional};
 use super::{EventText, Symbol};
 use crate::error::ErrorCode;
 use crate::ids::{
-    BrokerEpoch, BrokerId, BrokerSet, Incarnation, LeaderEpoch, Offset, PartitionEpoch, ProducerId, TopicId, TopicPartition,
+    BrokerEpoch, BrokerId, BrokerSet, Incarnation, LeaderEpoch, Offset, PartitionEpoch, ProducerId,
+    TopicId, TopicPartition,
 };
 use crate::security::{Acl, ScramMechanism};
 
 facts! {
     /// Decisions made by the controller.
     "controller" ControllerFact |event, ctx| {
-        /// A broker registered with the controller. The broker stays fenced until it has caught up with the metadata log.
+        /// A broker registered with the controller. The broker stays fenced until it has caught up
+        /// with the metadata log.
         [400] BrokerRegistered { broker: BrokerId, incarnation: Incarnation, epoch: BrokerEpoch, rack: Option<Arc<String>> }
             Change "registers {broker}{rack} as fenced (incarnation {incarnation}, broker epoch {epoch})"
             (rack = optional(rack.as_ref(), |rack| format!(" in rack {rack}")), incarnation = incarnation.0)
@@ -25,7 +27,8 @@ facts! {
         /// The controller rejected a broker's registration.
         [401] RegistrationRefused { broker: BrokerId, incarnation: Incarnation, code: ErrorCode }
             Refused "rejects the registration of {broker}: {code}"
-        /// The controller fenced a broker. A fenced broker leads no partitions and is removed from every ISR.
+        /// The controller fenced a broker. A fenced broker leads no partitions and is removed from
+        /// every ISR.
         [402] BrokerFenced { broker: BrokerId, epoch: BrokerEpoch }
             Fault "fences {broker}"
             protocol_step(true)
@@ -51,8 +54,8 @@ facts! {
             )
             key_event(false)
             protocol_step(*partition)
-        /// A partition's leader changed, or the partition became leaderless. `clean` is true if the new leader was in the ISR or
-        /// the ELR.
+        /// A partition's leader changed, or the partition became leaderless. `clean` is true if the
+        /// new leader was in the ISR or the ELR.
         [406] LeaderElected { partition: TopicPartition, from: Option<BrokerId>, leader: Option<BrokerId>, epoch: LeaderEpoch, clean: bool }
             = election_text(&ctx.names.partition(*partition), *from, *leader, *epoch, *clean)
         /// The controller rejected an ISR change that a partition leader proposed.
@@ -61,12 +64,12 @@ facts! {
         /// The controller rejected an admin request.
         [408] AdminRefused { code: ErrorCode }
             Refused "rejects an admin request: {code}"
-        /// A broker began a controlled shutdown. The controller moves leadership away from the broker and does not elect it for
-        /// other partitions.
+        /// A broker began a controlled shutdown. The controller moves leadership away from the
+        /// broker and does not elect it for other partitions.
         [409] BrokerShuttingDown { broker: BrokerId, epoch: BrokerEpoch }
             Change "starts the controlled shutdown of {broker}"
-        /// A broker registered after an unclean shutdown. The controller removes the broker from every ISR and ELR until it has
-        /// caught up (KIP-966).
+        /// A broker registered after an unclean shutdown. The controller removes the broker from
+        /// every ISR and ELR until it has caught up (KIP-966).
         [410] UncleanShutdownFound { broker: BrokerId, epoch: BrokerEpoch }
             Fault "removes {broker} from every ISR after an unclean shutdown"
         /// The controller deleted a topic. The brokers then delete the topic's replicas.
@@ -86,8 +89,8 @@ facts! {
         /// The finalized level of a feature changed.
         [414] FeatureChanged { feature: Arc<String>, level: u16 }
             Change "sets feature {feature} to level {level}"
-            // Every feature level is set when a cluster is created. When a feature level changes later, the response to the admin
-            // client is the key event.
+            // Every feature level is set when a cluster is created. When a feature level changes
+            // later, the response to the admin client is the key event.
             key_event(false)
         /// The controller allocated a block of producer IDs to a broker.
         [415] ProducerIdsAllocated { broker: BrokerId, first: ProducerId, count: u32 }
@@ -103,14 +106,15 @@ facts! {
         /// A reassignment was canceled, and the partition keeps its original replicas.
         [418] ReassignmentCancelled { partition: TopicPartition }
             Refused "cancels the reassignment of {partition}"
-        /// A controller became the active controller after applying every record that was committed before its epoch.
+        /// A controller became the active controller after applying every record that was committed
+        /// before its epoch.
         [419] ControllerActivated { epoch: LeaderEpoch }
             Elected "becomes the active controller in {epoch}"
         /// A controller stopped being the active controller and discarded its uncommitted changes.
         [420] ControllerDeactivated { epoch: LeaderEpoch }
             Fault "is no longer the active controller ({epoch})"
-        /// An ACL was created or deleted. The change takes effect on a broker once the broker has applied the metadata log up to
-        /// offset `end`.
+        /// An ACL was created or deleted. The change takes effect on a broker once the broker has
+        /// applied the metadata log up to offset `end`.
         [421] AclChanged { acl: Arc<Acl>, is_created: bool, end: Offset }
             Change "{verb} the ACL \"{acl}\"" (verb = if *is_created { "creates" } else { "deletes" })
         /// A user's password was set or deleted. Existing connections are not affected.
@@ -121,7 +125,13 @@ facts! {
     }
 }
 
-fn election_text(partition: &str, from: Option<BrokerId>, leader: Option<BrokerId>, epoch: LeaderEpoch, clean: bool) -> EventText {
+fn election_text(
+    partition: &str,
+    from: Option<BrokerId>,
+    leader: Option<BrokerId>,
+    epoch: LeaderEpoch,
+    clean: bool,
+) -> EventText {
     let epoch = epoch.0;
     let Some(leader) = leader else {
         return EventText::new(
@@ -131,7 +141,10 @@ fn election_text(partition: &str, from: Option<BrokerId>, leader: Option<BrokerI
     };
     let after = optional(from, |from| format!(", replacing {from}"));
     let unclean = if clean { "" } else { " (unclean election)" };
-    EventText::new(Symbol::Elected, format!("elects {leader} as leader of {partition} in epoch {epoch}{after}{unclean}"))
+    EventText::new(
+        Symbol::Elected,
+        format!("elects {leader} as leader of {partition} in epoch {epoch}{after}{unclean}"),
+    )
 }
 
 /// The properties of a topic at the time of its creation.
@@ -158,10 +171,11 @@ pub struct PartitionFacts {
     pub isr: BrokerSet,
     /// All replicas, starting with the preferred leader.
     pub replicas: Vec<BrokerId>,
-    /// The eligible leader replicas (ELR, KIP-966). These replicas are out of sync but have every committed record, so the
-    /// controller can safely elect them.
+    /// The eligible leader replicas (ELR, KIP-966). These replicas are out of sync but have every
+    /// committed record, so the controller can safely elect them.
     pub elr: BrokerSet,
-    /// The last known members of an ISR that is now empty. An election can fall back to these replicas (KIP-966).
+    /// The last known members of an ISR that is now empty. An election can fall back to these
+    /// replicas (KIP-966).
     pub last_known_elr: BrokerSet,
     /// The replicas that the current reassignment is adding.
     pub adding: BrokerSet,
@@ -189,11 +203,21 @@ impl PartitionFacts {
     }
 }
 
-record_fields!(PartitionFacts { leader, epoch, partition_epoch, isr, replicas, elr, last_known_elr, adding, removing });
+record_fields!(PartitionFacts {
+    leader,
+    epoch,
+    partition_epoch,
+    isr,
+    replicas,
+    elr,
+    last_known_elr,
+    adding,
+    removing
+});
 
 impl PartitionFacts {
-    /// Creates the metadata for a new partition. The first replica is the leader, all replicas are in sync, and no reassignment is
-    /// in progress.
+    /// Creates the metadata for a new partition. The first replica is the leader, all replicas are
+    /// in sync, and no reassignment is in progress.
     #[must_use]
     pub fn new(replicas: Vec<BrokerId>) -> Self {
         Self {

@@ -7,26 +7,32 @@
 //! ```
 //!
 //! * `[302]` is the event's fixed tag in traces. A tag is never reused for another event.
-//! * `Change "…"` specifies the event's [`Symbol`](super::Symbol) and text. The text is printed after the process name, so it starts
-//!   with a verb in the present tense. Fields are formatted with [`NamedDisplay`](super::text::NamedDisplay).
-//! * `(name = value, …)` after the text defines additional format arguments or overrides how a field is formatted.
-//! * An entry can specify `= function(…)` instead of a `Mark` and a format string. The function must return an
-//!   [`EventText`](super::EventText).
-//! * `key_event(condition)` at the end determines whether the event is a key event (see [`Event::is_key_event`](super::Event::is_key_event)). By
-//!   default, every event is a key event.
-//! * `protocol_step(value)` after that declares the event to be a protocol step (see [`StepScope`](super::StepScope)). The value is
-//!   either the event's partition or a condition. By default, no event is a protocol step.
+//! * `Change "…"` specifies the event's [`Symbol`](super::Symbol) and text. The text is printed
+//!   after the process name, so it starts with a verb in the present tense. Fields are formatted
+//!   with [`NamedDisplay`](super::text::NamedDisplay).
+//! * `(name = value, …)` after the text defines additional format arguments or overrides how a
+//!   field is formatted.
+//! * An entry can specify `= function(…)` instead of a `Mark` and a format string. The function
+//!   must return an [`EventText`](super::EventText).
+//! * `key_event(condition)` at the end determines whether the event is a key event (see
+//!   [`Event::is_key_event`](super::Event::is_key_event)). By default, every event is a key event.
+//! * `protocol_step(value)` after that declares the event to be a protocol step (see
+//!   [`StepScope`](super::StepScope)). The value is either the event's partition or a condition. By
+//!   default, no event is a protocol step.
 //!
-//! The expressions in an entry can access the event's fields by reference. The expressions can also use the two variables declared
-//! in `|…|` at the start of the macro invocation. The variables hold the event and its [`TextContext`](super::text::TextContext).
-//! The `TextContext` is not available in the `key_event` condition.
+//! The expressions in an entry can access the event's fields by reference. The expressions can also
+//! use the two variables declared in `|…|` at the start of the macro invocation. The variables hold
+//! the event and its [`TextContext`](super::text::TextContext). The `TextContext` is not available
+//! in the `key_event` condition.
 
-/// Declares an enum of events with fixed tags, a canonical encoding, display texts and glossary entries.
+/// Declares an enum of events with fixed tags, a canonical encoding, display texts and glossary
+/// entries.
 macro_rules! facts {
     (@text $ctx:ident [$($field:ident)*] = $function:ident ($($given:tt)*)) => { $function($($given)*) };
     (@text $ctx:ident [$($field:ident)*] $mark:ident $text:literal $(($($arg:ident = $value:expr),+ $(,)?))?) => {{
-        // The argument expressions receive the raw field values. In the format string, each field is wrapped so that it displays
-        // with the run's topic and process names. An argument shadows a field with the same name.
+        // The argument expressions receive the raw field values. In the format string, each field
+        // is wrapped so that it displays with the run's topic and process names. An argument
+        // shadows a field with the same name.
         $(let given = ($($value,)+);)?
         $(#[allow(unused_variables, reason = "an event's text does not have to use every field")] let $field = $ctx.with_names($field);)*
         $(let ($($arg,)+) = given;)?

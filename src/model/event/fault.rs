@@ -1,4 +1,5 @@
-//! Fault injection events. Each event identifies a fault by its index in the run's fault list ([`super::RunFacts::faults`]).
+//! Fault injection events. Each event identifies a fault by its index in the run's fault list
+//! ([`super::RunFacts::faults`]).
 
 use std::sync::Arc;
 
@@ -18,13 +19,15 @@ facts! {
         [601] FaultHealed { fault: FaultIndex, target: Option<ProcessId> }
             Back "end of fault: {fault}{target}"
             (fault = ctx.names.fault_summary(*fault), target = optional(*target, |target| format!(" [{}]", ctx.names.process(target))))
-        /// A random fault left its target's disk intact because the disk held the last in-sync replica of a partition.
+        /// A random fault left its target's disk intact because the disk held the last in-sync
+        /// replica of a partition.
         [602] FaultSpared { fault: FaultIndex, target: ProcessId }
             Back "the disk of {target} is kept because it holds the last in-sync replica ({fault})"
         /// The target of a random fault matched no process.
         [603] FaultMissed { fault: FaultIndex }
             Change "fault matches no process: {fault}"
-        /// A one-way network link failed. All messages from `from` to `to` are lost until the link is restored.
+        /// A one-way network link failed. All messages from `from` to `to` are lost until the link
+        /// is restored.
         [604] LinkCut { fault: FaultIndex, from: ProcessId, to: ProcessId }
             Fault "the link from {from} to {to} fails"
             key_event(false)
@@ -38,8 +41,9 @@ facts! {
     }
 }
 
-/// A fault's index in the run's fault list. The scenario's faults are numbered from 0 in file order. Random faults are numbered
-/// from [`FaultIndex::FIRST_RANDOM`], so that adding a fault to the file does not renumber them.
+/// A fault's index in the run's fault list. The scenario's faults are numbered from 0 in file
+/// order. Random faults are numbered from [`FaultIndex::FIRST_RANDOM`], so that adding a fault to
+/// the file does not renumber them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FaultIndex(pub u16);
 

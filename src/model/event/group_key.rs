@@ -1,9 +1,10 @@
 //! The keys of records in `__consumer_offsets`.
 //!
-//! Invariant: [`GroupKey::decode`] is the inverse of [`GroupKey::encode`]. Decoding returns a [`StorageError`] for any other input
-//! and never panics.
+//! Invariant: [`GroupKey::decode`] is the inverse of [`GroupKey::encode`]. Decoding returns a
+//! [`StorageError`] for any other input and never panics.
 //!
-//! Kafka differs: a key starts with Kafka's record type number, but the remaining bytes use our own compact encoding.
+//! Kafka differs: a key starts with Kafka's record type number, but the remaining bytes use our own
+//! compact encoding.
 //!
 //! Source: Kafka's `GroupCoordinatorRecordHelpers`, KIP-848.
 
@@ -15,11 +16,14 @@ use crate::protocol::NamedPartition;
 /// The internal topic in which group coordinators store their records.
 pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
 
-/// Returns whether a topic is internal to Kafka. Clients cannot delete records from an internal topic, and pattern subscriptions do
-/// not match internal topics. Source: Kafka's `Topic.isInternal`.
+/// Returns whether a topic is internal to Kafka. Clients cannot delete records from an internal
+/// topic, and pattern subscriptions do not match internal topics. Source: Kafka's
+/// `Topic.isInternal`.
 #[must_use]
 pub fn is_internal(topic: &str) -> bool {
-    topic == OFFSETS_TOPIC || topic == super::TRANSACTIONS_TOPIC || topic == super::SHARE_STATE_TOPIC
+    topic == OFFSETS_TOPIC
+        || topic == super::TRANSACTIONS_TOPIC
+        || topic == super::SHARE_STATE_TOPIC
 }
 
 /// The key of a record that a group coordinator writes to `__consumer_offsets`.
@@ -73,7 +77,8 @@ impl GroupKey {
         key
     }
 
-    /// Decodes a key. Returns [`StorageError::Truncated`] or [`StorageError::Corrupt`] if the bytes are not a valid key.
+    /// Decodes a key. Returns [`StorageError::Truncated`] or [`StorageError::Corrupt`] if the bytes
+    /// are not a valid key.
     pub fn decode(mut key: &[u8]) -> Result<Self, StorageError> {
         let kind = u16::take(&mut key)?;
         let group = GroupId::take(&mut key)?;
@@ -93,7 +98,10 @@ impl GroupKey {
         if key.is_empty() {
             Ok(decoded)
         } else {
-            Err(StorageError::Corrupt { what: "group record", why: "unexpected bytes follow the last field".to_owned() })
+            Err(StorageError::Corrupt {
+                what: "group record",
+                why: "unexpected bytes follow the last field".to_owned(),
+            })
         }
     }
 

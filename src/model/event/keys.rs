@@ -6,8 +6,8 @@
 //!  packers c1-1.1          the member c1-1.1; the suffixes `target` and `current` denote the member's assignments
 //! ```
 //!
-//! Invariant: every record key is formatted by this module, so that event lines, explanations, the terminal UI and `dump` all
-//! display a key in the same way.
+//! Invariant: every record key is formatted by this module, so that event lines, explanations, the
+//! terminal UI and `dump` all display a key in the same way.
 
 use std::borrow::Cow;
 
@@ -15,8 +15,8 @@ use super::canonical::{Field, unknown};
 use super::{GroupKey, OFFSETS_TOPIC, TRANSACTIONS_TOPIC, TransactionalId};
 use crate::error::StorageError;
 
-/// Encodes the key of a `__transaction_state` record, which consists of version 0 followed by the transactional ID (Kafka's
-/// `TransactionLogKey`).
+/// Encodes the key of a `__transaction_state` record, which consists of version 0 followed by the
+/// transactional ID (Kafka's `TransactionLogKey`).
 #[must_use]
 pub fn transaction_key(id: &TransactionalId) -> Vec<u8> {
     let mut key = Vec::new();
@@ -25,12 +25,16 @@ pub fn transaction_key(id: &TransactionalId) -> Vec<u8> {
     key
 }
 
-/// Decodes the transactional ID from a key. Returns [`StorageError::Truncated`] or [`StorageError::Corrupt`] if the bytes are not a
-/// valid key.
+/// Decodes the transactional ID from a key. Returns [`StorageError::Truncated`] or
+/// [`StorageError::Corrupt`] if the bytes are not a valid key.
 pub fn transactional_id_of(mut key: &[u8]) -> Result<TransactionalId, StorageError> {
     let version = u16::take(&mut key)?;
     let id = TransactionalId::take(&mut key)?;
-    if version == 0 && key.is_empty() { Ok(id) } else { Err(unknown("transaction record", version)) }
+    if version == 0 && key.is_empty() {
+        Ok(id)
+    } else {
+        Err(unknown("transaction record", version))
+    }
 }
 
 /// The encoding of a partition's record keys.
@@ -78,27 +82,40 @@ impl KeyEncoding {
         let group = decoded.group();
         let (format_key, suffix) = match &decoded {
             GroupKey::Offset(_, partition) => (format!("{group} {partition}"), ""),
-            GroupKey::Classic(_) | GroupKey::Group(_) | GroupKey::ShareGroup(_) => (group.to_string(), ""),
+            GroupKey::Classic(_) | GroupKey::Group(_) | GroupKey::ShareGroup(_) => {
+                (group.to_string(), "")
+            }
             GroupKey::TargetEpoch(_) => (format!("{group} target"), ""),
             GroupKey::SharePartitions(_) => (group.to_string(), " partitions"),
-            GroupKey::Member(_, member) | GroupKey::ShareMember(_, member) => (format!("{group} {member}"), ""),
+            GroupKey::Member(_, member) | GroupKey::ShareMember(_, member) => {
+                (format!("{group} {member}"), "")
+            }
             GroupKey::Target(_, member) => (format!("{group} {member}"), " target"),
             GroupKey::Current(_, member) => (format!("{group} {member}"), " current"),
         };
-        // For a group member's record, append the record type only if the text stays within `max_chars` characters.
+        // For a group member's record, append the record type only if the text stays within
+        // `max_chars` characters.
         let full = format!("{format_key}{suffix}");
-        readable(if full.chars().count() <= max_chars { full.as_bytes() } else { format_key.as_bytes() }, max_chars)
+        readable(
+            if full.chars().count() <= max_chars { full.as_bytes() } else { format_key.as_bytes() },
+            max_chars,
+        )
     }
 }
 
-/// Converts bytes to text that is safe to print. Control characters and bidirectional formatting characters are escaped as in Rust
-/// (`\u{1b}`), and invalid UTF-8 bytes are written in the form `\xff`.
+/// Converts bytes to text that is safe to print. Control characters and bidirectional formatting
+/// characters are escaped as in Rust (`\u{1b}`), and invalid UTF-8 bytes are written in the form
+/// `\xff`.
 #[must_use]
 pub fn escaped(bytes: &[u8]) -> String {
     let mut text = String::with_capacity(bytes.len());
     for part in bytes.utf8_chunks() {
         for character in part.valid().chars() {
-            if is_printable(character) { text.push(character) } else { text.extend(character.escape_default()) }
+            if is_printable(character) {
+                text.push(character)
+            } else {
+                text.extend(character.escape_default())
+            }
         }
         for byte in part.invalid() {
             text.push_str(&format!("\\x{byte:02x}"));
@@ -107,8 +124,9 @@ pub fn escaped(bytes: &[u8]) -> String {
     text
 }
 
-/// Escapes line breaks and the other characters that are not safe to print, so that user-supplied text stays on its line and cannot
-/// control a terminal. Text that needs no escaping is returned without being copied.
+/// Escapes line breaks and the other characters that are not safe to print, so that user-supplied
+/// text stays on its line and cannot control a terminal. Text that needs no escaping is returned
+/// without being copied.
 #[must_use]
 pub fn one_line<'t>(text: impl Into<Cow<'t, str>>) -> Cow<'t, str> {
     let text = text.into();
@@ -122,13 +140,17 @@ pub fn is_printable(character: char) -> bool {
     !character.is_control() && !is_bidi_control
 }
 
-/// Formats bytes as text if they are valid UTF-8 without a zero byte, and as hexadecimal digits otherwise. The `max_chars` parameter
-/// limits the number of characters in the result.
+/// Formats bytes as text if they are valid UTF-8 without a zero byte, and as hexadecimal digits
+/// otherwise. The `max_chars` parameter limits the number of characters in the result.
 #[must_use]
 pub fn readable(bytes: &[u8], max_chars: usize) -> String {
     // Binary-encoded numbers usually contain zero bytes, whereas text does not.
     let is_text = !bytes.is_empty() && !bytes.contains(&0) && std::str::from_utf8(bytes).is_ok();
-    let text = if is_text { escaped(bytes) } else { bytes.iter().map(|byte| format!("{byte:02x}")).collect() };
+    let text = if is_text {
+        escaped(bytes)
+    } else {
+        bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    };
     if text.chars().count() <= max_chars {
         return text;
     }

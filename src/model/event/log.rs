@@ -9,7 +9,9 @@ use super::Names;
 use super::canonical::{record_fields, tagged_enum};
 use super::facts::facts;
 use super::text::{NamedDisplay, TextContext, counted, records, records_below};
-use crate::ids::{BrokerId, Digest, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, TopicPartition};
+use crate::ids::{
+    BrokerId, Digest, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, TopicPartition,
+};
 use crate::time::Timestamp;
 
 facts! {
@@ -27,11 +29,13 @@ facts! {
             (offsets = records(batch.base, batch.last), details = batch_text(batch, *partition, ctx))
             key_event(is_data(partition))
             protocol_step(*partition)
-        /// A replica truncated its log, removing the offsets from `to` (inclusive) to `from` (exclusive).
+        /// A replica truncated its log, removing the offsets from `to` (inclusive) to `from`
+        /// (exclusive).
         [202] LogTruncated { partition: TopicPartition, from: Offset, to: Offset, why: TruncationReason }
             Cut "truncates {partition} to offset {to} (LEO was {from}) {why}"
             protocol_step(*partition)
-        /// A replica flushed its log. All offsets below `to` are on disk and will survive a power failure.
+        /// A replica flushed its log. All offsets below `to` are on disk and will survive a power
+        /// failure.
         [203] LogFlushed { partition: TopicPartition, to: Offset }
             Change "flushes {partition} to disk below offset {to}"
             key_event(false)
@@ -55,17 +59,19 @@ facts! {
         [208] HighWatermarksCheckpointed { partitions: u32 }
             Change "checkpoints {marks}" (marks = counted(*partitions, "high watermark"))
             key_event(false)
-        /// A broker blocked writes to a log because an update to the log's files failed partway through. The log accepts no appends
-        /// until the broker restarts (KAFKA-10778).
+        /// A broker blocked writes to a log because an update to the log's files failed partway
+        /// through. The log accepts no appends until the broker restarts (KAFKA-10778).
         [209] LogFenced { partition: TopicPartition, end: Offset, why: Arc<String> }
             Fault "fences its log of {partition} at offset {end}: {why}" (why = ctx.names.message(why))
-        /// A replica's log files are damaged beyond recovery. The broker leaves the files untouched and takes the replica offline.
+        /// A replica's log files are damaged beyond recovery. The broker leaves the files untouched
+        /// and takes the replica offline.
         [210] LogRefused { partition: TopicPartition, why: Arc<String> }
             Fault "cannot load its log of {partition}: {why}" (why = ctx.names.message(why))
         /// A log directory failed, and the replicas in that directory went offline.
         [211] LogDirectoryFailed { directory: u8, why: Arc<String> }
             Fault "takes log directory {directory} offline: {why}" (why = ctx.names.message(why))
-        /// A broker wrote its recovery point checkpoint, which records how far each log has been flushed to disk.
+        /// A broker wrote its recovery point checkpoint, which records how far each log has been
+        /// flushed to disk.
         [212] RecoveryPointsCheckpointed { partitions: u32 }
             Change "checkpoints {points}" (points = counted(*partitions, "recovery point"))
             key_event(false)
@@ -73,15 +79,17 @@ facts! {
         [213] LogStartsCheckpointed { partitions: u32 }
             Change "checkpoints {starts}" (starts = counted(*partitions, "log start offset"))
             key_event(false)
-        /// A replica rebuilt the indexes of the segment at offset `base` from the segment's batches.
+        /// A replica rebuilt the indexes of the segment at offset `base` from the segment's
+        /// batches.
         [214] IndexesRebuilt { partition: TopicPartition, base: Offset }
             Back "rebuilds the indexes of the {partition} segment at offset {base}"
             key_event(false)
-        /// A replica's log was deleted because the topic was deleted or the partition was reassigned.
+        /// A replica's log was deleted because the topic was deleted or the partition was
+        /// reassigned.
         [215] LogDeleted { partition: TopicPartition }
             Cut "deletes its log of {partition}"
-        /// A replica looked up an offset twice, once with a segment's index and once with a scan, so that a check can compare the
-        /// results.
+        /// A replica looked up an offset twice, once with a segment's index and once with a scan,
+        /// so that a check can compare the results.
         [216] IndexProbed { probe: Arc<IndexProbe> }
             Change "looks up offset {offset} of {partition} by index and by scan"
             (offset = probe.offset, partition = ctx.names.partition(probe.partition))
@@ -99,50 +107,56 @@ facts! {
                 why = segment.why.text(),
             )
             protocol_step(segment.partition)
-        /// The log cleaner started compacting a log. The offsets from `first_dirty` (inclusive) to `end` (exclusive) have not been
-        /// compacted yet.
+        /// The log cleaner started compacting a log. The offsets from `first_dirty` (inclusive) to
+        /// `end` (exclusive) have not been compacted yet.
         [219] CleaningStarted { partition: TopicPartition, first_dirty: Offset, end: Offset }
             Change "starts compacting {partition} (dirty range: {dirty})" (dirty = records_below(*first_dirty, *end))
             key_event(false)
-        /// The log cleaner replaced adjacent segments with a single segment that omits superseded records.
+        /// The log cleaner replaced adjacent segments with a single segment that omits superseded
+        /// records.
         [220] SegmentCleaned { cleaned: Arc<CleanedFacts> }
             Cut "compacts {cleaned}"
             protocol_step(cleaned.partition)
         /// The log cleaner finished compacting a log below offset `end`.
         [221] CleaningFinished { partition: TopicPartition, end: Offset, bytes_before: u64, bytes_after: u64 }
             Change "finishes compacting {partition} below offset {end}, from {bytes_before} to {bytes_after} bytes"
-        /// The log cleaner failed to compact a log and will skip that log until the broker restarts.
+        /// The log cleaner failed to compact a log and will skip that log until the broker
+        /// restarts.
         [222] CleaningFailed { partition: TopicPartition, why: Arc<String> }
             Refused "cannot compact {partition}: {why}" (why = ctx.names.message(why))
-        /// A broker wrote its cleaner offset checkpoint, which records how far each log has been compacted.
+        /// A broker wrote its cleaner offset checkpoint, which records how far each log has been
+        /// compacted.
         [223] CleanerCheckpointed { partitions: u32 }
             Change "checkpoints {offsets}" (offsets = counted(*partitions, "cleaner offset"))
             key_event(false)
-        /// A restarted broker found an interrupted swap of cleaned segments and either completed or reverted the swap.
+        /// A restarted broker found an interrupted swap of cleaned segments and either completed or
+        /// reverted the swap.
         [224] SwapRecovered { partition: TopicPartition, base: Offset, was_completed: bool }
             Change "{how} an interrupted segment swap at offset {base} of {partition}"
             (how = if *was_completed { "completes" } else { "reverts" })
-        /// A leader received a duplicate batch from an idempotent producer and responded with the offsets of the original batch.
+        /// A leader received a duplicate batch from an idempotent producer and responded with the
+        /// offsets of the original batch.
         [225] BatchRecognised { partition: TopicPartition, base: Offset, last: Offset, producer: ProducerId }
             Refused "detects a duplicate of the batch at {stored} of {partition}" (stored = records(*base, *last))
-        /// A replica expired the state of idempotent producers that had written nothing for `producer.id.expiration.ms`.
+        /// A replica expired the state of idempotent producers that had written nothing for
+        /// `producer.id.expiration.ms`.
         [226] ProducersForgotten { partition: TopicPartition, producers: u32 }
             Change "expires the state of {count} in {partition}" (count = counted(*producers, "idle producer"))
             key_event(false)
-        /// A leader appended the first record of a transaction. Consumers that use `read_committed` cannot read that record or any
-        /// later record until the transaction ends.
+        /// A leader appended the first record of a transaction. Consumers that use `read_committed`
+        /// cannot read that record or any later record until the transaction ends.
         [227] TransactionBegan { partition: TopicPartition, producer: ProducerId, epoch: ProducerEpoch, first: Offset }
             Change "opens a transaction for producer {producer} (epoch {epoch}) at offset {first} of {partition}"
-        /// A leader appended the marker that ends a transaction. `first` is the offset of the transaction's first record in the
-        /// partition.
+        /// A leader appended the marker that ends a transaction. `first` is the offset of the
+        /// transaction's first record in the partition.
         [228] TransactionEnded { partition: TopicPartition, producer: ProducerId, epoch: ProducerEpoch, first: Option<Offset>, marker: Offset, is_committed: bool }
             Change "appends {how} marker for producer {producer} at offset {marker} of {partition}"
             (how = if *is_committed { "a commit" } else { "an abort" })
     }
 }
 
-/// Returns whether the partition holds data rather than cluster metadata. Changes to the metadata log are not key events, because
-/// every cluster change has a separate event.
+/// Returns whether the partition holds data rather than cluster metadata. Changes to the metadata
+/// log are not key events, because every cluster change has a separate event.
 fn is_data(partition: &TopicPartition) -> bool {
     *partition != TopicPartition::METADATA
 }
@@ -191,7 +205,8 @@ pub struct RecordFacts {
     /// The timestamp stored in the log, which is either `CreateTime` or `LogAppendTime`.
     pub timestamp: Timestamp,
     pub key: Option<Bytes>,
-    /// Whether the record is a tombstone. A tombstone has no value and causes compaction to remove its key.
+    /// Whether the record is a tombstone. A tombstone has no value and causes compaction to remove
+    /// its key.
     pub is_tombstone: bool,
     /// A digest of the key and the value.
     pub digest: Digest,
@@ -219,14 +234,28 @@ pub struct RecoveryFacts {
     pub batches: Vec<Arc<BatchFacts>>,
 }
 
-record_fields!(RecoveryFacts { partition, start, end, high_watermark, was_clean, torn_bytes, epochs, batches });
+record_fields!(RecoveryFacts {
+    partition,
+    start,
+    end,
+    high_watermark,
+    was_clean,
+    torn_bytes,
+    epochs,
+    batches
+});
 
 impl NamedDisplay for RecoveryFacts {
     fn fmt(&self, names: &Names, f: &mut Formatter<'_>) -> fmt::Result {
         let Self { start, end, high_watermark, .. } = self;
         let (partition, offsets) = (names.partition(self.partition), records_below(*start, *end));
-        let shutdown_text = if self.was_clean { "after a clean shutdown" } else { "by scanning its log" };
-        let torn = if self.torn_bytes > 0 { format!(", {} removed", counted(self.torn_bytes, "torn byte")) } else { String::new() };
+        let shutdown_text =
+            if self.was_clean { "after a clean shutdown" } else { "by scanning its log" };
+        let torn = if self.torn_bytes > 0 {
+            format!(", {} removed", counted(self.torn_bytes, "torn byte"))
+        } else {
+            String::new()
+        };
         write!(f, "{partition} {shutdown_text} ({offsets}, checkpointed HW {high_watermark}{torn})")
     }
 }
@@ -293,7 +322,8 @@ pub struct RetentionFacts {
     pub end: Offset,
     /// The segment's size in bytes.
     pub size: u64,
-    /// The segment's largest timestamp, or the file's modification time if no record has a timestamp.
+    /// The segment's largest timestamp, or the file's modification time if no record has a
+    /// timestamp.
     pub largest_timestamp: Timestamp,
     /// The broker's wall-clock time.
     pub wall: Timestamp,
@@ -303,14 +333,25 @@ pub struct RetentionFacts {
     pub why: RetentionReason,
 }
 
-record_fields!(RetentionFacts { partition, base, end, size, largest_timestamp, wall, log_size, high_watermark, why });
+record_fields!(RetentionFacts {
+    partition,
+    base,
+    end,
+    size,
+    largest_timestamp,
+    wall,
+    log_size,
+    high_watermark,
+    why
+});
 
 /// The reason why the log cleaner removes a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CleaningReason {
     /// A newer record has the same key.
     Superseded,
-    /// The record is a tombstone past its delete horizon, or the marker of a transaction that has no remaining records.
+    /// The record is a tombstone past its delete horizon, or the marker of a transaction that has
+    /// no remaining records.
     Tombstone,
     /// A compacted log cannot keep a record without a key.
     Keyless,
@@ -334,13 +375,24 @@ pub struct CleanedFacts {
     pub kept: u32,
     /// The records that were removed, in offset order.
     pub dropped: Vec<(Offset, CleaningReason)>,
-    /// The delete horizons that were set in this pass, each with the base offset of its batch (KIP-534).
+    /// The delete horizons that were set in this pass, each with the base offset of its batch
+    /// (KIP-534).
     pub horizons: Vec<(Offset, Timestamp)>,
     pub bytes_before: u64,
     pub bytes_after: u64,
 }
 
-record_fields!(CleanedFacts { partition, base, end, wall, kept, dropped, horizons, bytes_before, bytes_after });
+record_fields!(CleanedFacts {
+    partition,
+    base,
+    end,
+    wall,
+    kept,
+    dropped,
+    horizons,
+    bytes_before,
+    bytes_after
+});
 
 impl NamedDisplay for CleanedFacts {
     fn fmt(&self, names: &Names, f: &mut Formatter<'_>) -> fmt::Result {
@@ -354,12 +406,13 @@ impl NamedDisplay for CleanedFacts {
 /// The reason why a log was truncated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TruncationReason {
-    /// The follower's log diverges from the leader's log at the truncation offset (KIP-101, KIP-279, KIP-595).
+    /// The follower's log diverges from the leader's log at the truncation offset (KIP-101,
+    /// KIP-279, KIP-595).
     DivergingEpoch,
     /// A new follower truncated its log to its own high watermark, as Kafka did before KIP-101.
     HighWatermark,
-    /// The leader's log starts after the end of the follower's log, so the follower restarts its log at the leader's log start
-    /// offset.
+    /// The leader's log starts after the end of the follower's log, so the follower restarts its
+    /// log at the leader's log start offset.
     BehindLogStart,
 }
 

@@ -1,7 +1,9 @@
-//! All events that can occur in a run, with one file per category. A single declaration defines each event's trace tag, fields,
-//! display text and doc comment. The doc comment appears in the book's glossary (see [`mod@facts`]).
+//! All events that can occur in a run, with one file per category. A single declaration defines
+//! each event's trace tag, fields, display text and doc comment. The doc comment appears in the
+//! book's glossary (see [`mod@facts`]).
 //!
-//! Checks, views, explanations, exports and the trace hash observe the state machines only through these events.
+//! Checks, views, explanations, exports and the trace hash observe the state machines only through
+//! these events.
 //!
 //! Invariant: an [`Event`] occupies at most 96 bytes. Larger fields are stored in an `Arc`.
 
@@ -36,18 +38,20 @@ use text::TextContext;
 
 pub use crate::protocol::{AcquiredRecords, ApiKey, NamedPartition, RecordState, StateBatch};
 pub use client::{
-    Acks, ClientFact, CommitFacts, PollFacts, PositionReason, ProducerState, ReadRecord, SentRecord, TransactionCall,
+    Acks, ClientFact, CommitFacts, PollFacts, PositionReason, ProducerState, ReadRecord,
+    SentRecord, TransactionCall,
 };
 pub use controller::{ConfigFacts, ControllerFact, PartitionFacts, TopicFacts};
 pub use fault::{FaultFact, FaultIndex};
 pub use group::{
-    AssignmentFacts, GroupFact, GroupId, GroupKind, GroupState, InstanceId, LeaveReason, MemberFacts, MemberId, offsets_partition,
+    AssignmentFacts, GroupFact, GroupId, GroupKind, GroupState, InstanceId, LeaveReason,
+    MemberFacts, MemberId, offsets_partition,
 };
 pub use group_key::{GroupKey, OFFSETS_TOPIC, is_internal};
 pub use keys::KeyEncoding;
 pub use log::{
-    BatchFacts, CleanedFacts, CleaningReason, IndexProbe, LogFact, ProducerFacts, RecordFacts, RecoveryFacts, RetentionFacts,
-    RetentionReason, TruncationReason,
+    BatchFacts, CleanedFacts, CleaningReason, IndexProbe, LogFact, ProducerFacts, RecordFacts,
+    RecoveryFacts, RetentionFacts, RetentionReason, TruncationReason,
 };
 pub use names::Names;
 pub use network::{CloseReason, ConnectionNumber, DropReason, MessageFacts, NetworkFact, Purpose};
@@ -57,7 +61,9 @@ pub use replica::ReplicaFact;
 pub use security::DenialFacts;
 pub use share::{FailureAction, SHARE_STATE_TOPIC, SettleReason, ShareFact, share_coordinator_key};
 pub use text::{EventText, Symbol, counted, plural};
-pub use transaction::{TRANSACTIONS_TOPIC, TransactionFact, TransactionFacts, TransactionState, TransactionalId};
+pub use transaction::{
+    TRANSACTIONS_TOPIC, TransactionFact, TransactionFacts, TransactionState, TransactionalId,
+};
 pub use world::{CrashKind, DiskFault, RunFacts, WorldFact};
 
 /// One event in a run.
@@ -74,7 +80,10 @@ pub struct Event {
     pub fact: Fact,
 }
 
-const _: () = assert!(size_of::<Event>() <= 96, "events must stay small because a run can keep a million of them in memory");
+const _: () = assert!(
+    size_of::<Event>() <= 96,
+    "events must stay small because a run can keep a million of them in memory"
+);
 
 impl Field for Fact {
     fn put(&self, out: &mut Vec<u8>) {
@@ -107,8 +116,9 @@ impl Event {
         })
     }
 
-    /// Returns a one-line description of the event. `events` holds the run's retained events, starting at step 0. The method
-    /// searches `events` to find when a message or a record was sent.
+    /// Returns a one-line description of the event. `events` holds the run's retained events,
+    /// starting at step 0. The method searches `events` to find when a message or a record was
+    /// sent.
     #[must_use]
     pub fn text(&self, names: &Names, events: &[Self]) -> EventText {
         let EventText { mark, words } = self.fact.text(self, TextContext { names, events });
@@ -116,16 +126,18 @@ impl Event {
         EventText { mark, words: keys::one_line(words).into_owned() }
     }
 
-    /// Returns whether this is a key event. The `run` command prints key events, and the terminal UI stops at them. Key events
-    /// include all failures and all changes to records, leadership, membership and guarantees. Heartbeats and metadata log activity
-    /// are not key events, and neither are messages whose effect is reported by a separate event.
+    /// Returns whether this is a key event. The `run` command prints key events, and the terminal
+    /// UI stops at them. Key events include all failures and all changes to records, leadership,
+    /// membership and guarantees. Heartbeats and metadata log activity are not key events, and
+    /// neither are messages whose effect is reported by a separate event.
     #[must_use]
     pub fn is_key_event(&self) -> bool {
         self.fact.is_key_event(self)
     }
 }
 
-/// Returns the event at `step`. `events` must be in order. The lookup takes constant time if their steps have no gaps.
+/// Returns the event at `step`. `events` must be in order. The lookup takes constant time if their
+/// steps have no gaps.
 #[must_use]
 pub fn event_at(events: &[Event], step: Step) -> Option<&Event> {
     let index = usize::try_from(step.0.checked_sub(events.first()?.step.0)?).ok()?;
@@ -184,7 +196,8 @@ macro_rules! categories {
                 match self { $(Self::$subject(fact) => fact.text(event, ctx)),* }
             }
 
-            /// Returns whether the event is a protocol step, and which partition the step belongs to.
+            /// Returns whether the event is a protocol step, and which partition the step belongs
+            /// to.
             #[must_use]
             pub fn step_scope(&self) -> StepScope {
                 match self { $(Self::$subject(fact) => fact.step_scope()),* }
@@ -200,7 +213,8 @@ macro_rules! categories {
                 match self { $(Self::$subject(fact) => fact.put_fields(out)),* }
             }
 
-            /// Decodes a payload from its canonical encoding. Returns the same errors as [`Field::take`].
+            /// Decodes a payload from its canonical encoding. Returns the same errors as
+            /// [`Field::take`].
             pub fn take(input: &mut &[u8]) -> Result<Self, StorageError> {
                 let tag = u16::take(input)?;
                 $(if let Some(fact) = $type::take_fields(tag, input)? {

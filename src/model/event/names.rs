@@ -1,7 +1,7 @@
 //! The display names of a run's processes, topics and faults.
 //!
-//! Invariant: every name comes from an event (`RunStarted`, `TopicCreated` or `FaultDrawn`). A process, topic or fault that has no
-//! name yet is displayed by its number.
+//! Invariant: every name comes from an event (`RunStarted`, `TopicCreated` or `FaultDrawn`). A
+//! process, topic or fault that has no name yet is displayed by its number.
 
 use crate::sorted::SortedMap;
 use std::borrow::Cow;
@@ -59,13 +59,17 @@ impl Names {
     /// Returns a process's name, such as `b1`, `k1` or the name configured for a client.
     #[must_use]
     pub fn process(&self, process: ProcessId) -> Cow<'_, str> {
-        self.processes.get(&process).map_or_else(|| Cow::Owned(process.to_string()), |name| Cow::Borrowed(name.as_str()))
+        self.processes
+            .get(&process)
+            .map_or_else(|| Cow::Owned(process.to_string()), |name| Cow::Borrowed(name.as_str()))
     }
 
     /// Returns a topic's name.
     #[must_use]
     pub fn topic(&self, topic: TopicId) -> Cow<'_, str> {
-        self.topics.get(&topic).map_or_else(|| Cow::Owned(topic.to_string()), |name| Cow::Borrowed(name.as_str()))
+        self.topics
+            .get(&topic)
+            .map_or_else(|| Cow::Owned(topic.to_string()), |name| Cow::Borrowed(name.as_str()))
     }
 
     /// Formats an offset in a partition, such as `offset 5 of orders-0`.
@@ -83,7 +87,8 @@ impl Names {
         }
     }
 
-    /// Formats an error message as a single line, replacing topic IDs in file paths (`t1-0/…`) with topic names (`orders-0/…`).
+    /// Formats an error message as a single line, replacing topic IDs in file paths (`t1-0/…`) with
+    /// topic names (`orders-0/…`).
     #[must_use]
     pub fn message(&self, text: &str) -> String {
         text.split_whitespace().map(|token| self.path(token)).collect::<Vec<_>>().join(" ")
@@ -99,7 +104,8 @@ impl Names {
             let name = self.topics.get(&TopicId(topic.parse().ok()?))?;
             Some(format!("{name}-{partition}"))
         };
-        let parts = token.split('/').map(|part| directory(part).map_or(Cow::Borrowed(part), Cow::Owned));
+        let parts =
+            token.split('/').map(|part| directory(part).map_or(Cow::Borrowed(part), Cow::Owned));
         Cow::Owned(parts.collect::<Vec<_>>().join("/"))
     }
 
@@ -109,7 +115,8 @@ impl Names {
         KeyEncoding::for_partition(&self.partition(partition))
     }
 
-    /// Returns the text of a scenario fault or a generated random fault, escaped so that it is one line.
+    /// Returns the text of a scenario fault or a generated random fault, escaped so that it is one
+    /// line.
     #[must_use]
     pub fn fault(&self, fault: FaultIndex) -> Cow<'_, str> {
         self.faults.get(&fault).map_or_else(|| Cow::Owned(format!("fault {}", fault.0)), one_line)
@@ -119,7 +126,8 @@ impl Names {
     #[must_use]
     pub fn fault_summary(&self, fault: FaultIndex) -> String {
         let text = self.fault(fault);
-        // The text looks like `1.180s cut b1 | b2, heal after 400ms` or `after p1 ack 2: crash b1, restart after 1s`.
+        // The text looks like `1.180s cut b1 | b2, heal after 400ms` or
+        // `after p1 ack 2: crash b1, restart after 1s`.
         let text = match text.strip_prefix("after ").and_then(|after| after.split_once(": ")) {
             Some((_, action)) => action,
             None => text
@@ -128,7 +136,11 @@ impl Names {
                 .map_or(&*text, |(_, action)| action),
         };
         let suffixes = [", heal after ", ", restart after ", ", resume after "];
-        suffixes.iter().find_map(|end| text.split_once(end)).map_or(text, |(action, _)| action).to_owned()
+        suffixes
+            .iter()
+            .find_map(|end| text.split_once(end))
+            .map_or(text, |(action, _)| action)
+            .to_owned()
     }
 
     /// Returns every named process, ordered by ID.
@@ -147,7 +159,11 @@ impl Names {
         if brokers.is_empty() {
             return "none".to_owned();
         }
-        brokers.iter().map(|broker| self.process(ProcessId::Broker(broker)).into_owned()).collect::<Vec<_>>().join(", ")
+        brokers
+            .iter()
+            .map(|broker| self.process(ProcessId::Broker(broker)).into_owned())
+            .collect::<Vec<_>>()
+            .join(", ")
     }
 }
 
@@ -157,10 +173,23 @@ mod tests {
 
     #[test]
     fn file_paths_use_topic_names() {
-        let names = Names { topics: SortedMap::from([(TopicId(1), "orders".to_owned())]), ..Names::default() };
+        let names = Names {
+            topics: SortedMap::from([(TopicId(1), "orders".to_owned())]),
+            ..Names::default()
+        };
         let format_message = |text: &str| names.message(text);
-        assert_eq!(format_message("I/O error on t1-0/00000000000000000000.log"), "I/O error on orders-0/00000000000000000000.log");
-        assert_eq!(format_message("d1/t1-3-delete/leader-epoch-checkpoint"), "d1/orders-3-delete/leader-epoch-checkpoint");
-        assert_eq!(format_message("t1-0 and\n  t2-0/x stay"), "t1-0 and t2-0/x stay", "no path, and no topic that is known");
+        assert_eq!(
+            format_message("I/O error on t1-0/00000000000000000000.log"),
+            "I/O error on orders-0/00000000000000000000.log"
+        );
+        assert_eq!(
+            format_message("d1/t1-3-delete/leader-epoch-checkpoint"),
+            "d1/orders-3-delete/leader-epoch-checkpoint"
+        );
+        assert_eq!(
+            format_message("t1-0 and\n  t2-0/x stay"),
+            "t1-0 and t2-0/x stay",
+            "no path, and no topic that is known"
+        );
     }
 }

@@ -13,7 +13,8 @@ use crate::ids::{CorrelationId, LeaderEpoch, Offset, ProcessId, Step, TopicParti
 use crate::security::{Access, Identity};
 use crate::time::Duration;
 
-// Few network events are key events, because the receiver of a message reports the outcome in a separate event.
+// Few network events are key events, because the receiver of a message reports the outcome in a
+// separate event.
 facts! {
     /// Connections and messages.
     "network" NetworkFact |event, ctx| {
@@ -25,7 +26,8 @@ facts! {
         [101] ConnectionClosed { server: ProcessId, purpose: Purpose, connection: ConnectionNumber, why: CloseReason }
             Change "{why} its connection to {server} {purpose}"
             key_event(false)
-        /// A process sent a request or a response. Later events refer to the message by the step of this event.
+        /// A process sent a request or a response. Later events refer to the message by the step of
+        /// this event.
         [102] MessageSent { to: ProcessId, message: MessageFacts }
             Sent "sends {name} to {to}{details}" (name = message.name(), details = message.details(ctx.names))
             key_event(false)
@@ -39,54 +41,60 @@ facts! {
             Lost "fails to deliver {name} to {to}{details}: {why}{fault}"
             (name = name_at(*sent, ctx), details = details_at(*sent, ctx), fault = optional(*fault, |fault| format!(" ({})", ctx.names.fault(fault))))
             key_event(*why == DropReason::Disconnected)
-        /// A request was duplicated and will be delivered a second time on another connection. `sent` is the step at which the
-        /// request was sent.
+        /// A request was duplicated and will be delivered a second time on another connection.
+        /// `sent` is the step at which the request was sent.
         [105] MessageDuplicated { sent: Step, to: ProcessId, connection: ConnectionNumber }
             Sent "has {name} delivered twice to {to}{details}" (name = name_at(*sent, ctx), details = details_at(*sent, ctx))
             key_event(false)
-        /// A message was delayed, along with all later messages on the same connection. `sent` is the step at which the message was
-        /// sent.
+        /// A message was delayed, along with all later messages on the same connection. `sent` is
+        /// the step at which the message was sent.
         [106] MessageDelayed { sent: Step, by_us: u64, fault: Option<FaultIndex> }
             Clock "has {name} delayed by {delay}{details}"
             (name = name_at(*sent, ctx), details = details_at(*sent, ctx), delay = Duration(*by_us))
             key_event(false)
-        /// A message was lost in transit or is queued behind a lost message. TCP retransmits the message until it arrives or the
-        /// connection is abandoned.
+        /// A message was lost in transit or is queued behind a lost message. TCP retransmits the
+        /// message until it arrives or the connection is abandoned.
         [107] MessageHeld { sent: Step, to: ProcessId, why: DropReason, fault: Option<FaultIndex> }
             Lost "cannot deliver {name} to {to}{details} yet: {why}{fault}"
             (name = name_at(*sent, ctx), details = details_at(*sent, ctx), fault = optional(*fault, |fault| format!(" ({})", ctx.names.fault(fault))))
             key_event(false)
-        /// An injected fault made a server reject a request with the error `code` instead of processing the request.
+        /// An injected fault made a server reject a request with the error `code` instead of
+        /// processing the request.
         [108] RequestRefused { sent: Step, from: ProcessId, code: ErrorCode, fault: FaultIndex }
             Refused "rejects {name} from {from}: {code} ({fault})" (name = name_at(*sent, ctx))
         /// A broker authenticated the client on a connection.
         [109] ClientAuthenticated { client: ProcessId, connection: ConnectionNumber, identity: Arc<Identity>, access: Access }
             Change "authenticates {client} as {identity}" key_event(false)
-        /// A broker rejected a client's password and closed the connection. The client cannot tell from the error whether the user
-        /// exists.
+        /// A broker rejected a client's password and closed the connection. The client cannot tell
+        /// from the error whether the user exists.
         [110] LoginRefused { client: ProcessId, identity: Arc<Identity>, is_known: bool, is_repeated: bool }
             Refused "fails to authenticate {client} as {identity}: {why}"
             (why = if *is_known { "wrong password" } else { "no password is stored for this user" })
             key_event(!*is_repeated)
-        /// A server denied all or part of a request because the client lacks the required permission.
+        /// A server denied all or part of a request because the client lacks the required
+        /// permission.
         [111] AccessDenied { client: ProcessId, denial: Arc<DenialFacts>, is_repeated: bool }
             Refused "denies a request from {client}: {denial}" key_event(!*is_repeated)
-        /// One end of a new connection rejected the other end's certificate. The certificate expired `off_ms` milliseconds ago,
-        /// according to the clock of the process that rejected it. A negative value means that the certificate is not yet valid.
+        /// One end of a new connection rejected the other end's certificate. The certificate
+        /// expired `off_ms` milliseconds ago, according to the clock of the process that rejected
+        /// it. A negative value means that the certificate is not yet valid.
         [112] CertificateRefused { peer: ProcessId, holder: Arc<String>, off_ms: i64, is_repeated: bool }
             Refused "rejects the certificate of {holder}, which {why} by the local clock"
             (holder = display_name(holder), why = invalid_reason(*off_ms))
             key_event(!*is_repeated)
-        /// A broker rejected a client's OAuth bearer token and closed the connection. The token expired `off_ms` milliseconds ago
-        /// by the broker's clock. A negative value means that the token is not yet valid, and no value means that it is malformed.
+        /// A broker rejected a client's OAuth bearer token and closed the connection. The token
+        /// expired `off_ms` milliseconds ago by the broker's clock. A negative value means that the
+        /// token is not yet valid, and no value means that it is malformed.
         [113] TokenRefused { client: ProcessId, identity: Arc<Identity>, off_ms: Option<i64>, is_repeated: bool }
             Refused "fails to authenticate {client} as {identity}: the token {why}"
             (why = off_ms.map_or_else(|| "is invalid".to_owned(), invalid_reason))
             key_event(!*is_repeated)
-        /// A device between a client and a server lost the state of their connection, and now drops the connection's packets.
+        /// A device between a client and a server lost the state of their connection, and now drops
+        /// the connection's packets.
         [114] ConnectionForgotten { client: ProcessId, server: ProcessId, connection: ConnectionNumber, fault: FaultIndex }
             Fault "the network forgets the connection from {client} to {server}"
-        /// A client exceeded its produce or fetch quota. The broker reads no request from the connection during the throttle time.
+        /// A client exceeded its produce or fetch quota. The broker reads no request from the
+        /// connection during the throttle time.
         [115] ClientThrottled { client: ProcessId, api: ApiKey, throttle_ms: u64, is_repeated: bool }
             Refused "throttles {client} for {time}, because it exceeds its {quota}"
             (time = Duration::from_millis(*throttle_ms), quota = if *api == ApiKey::Produce { "producer_byte_rate" } else { "consumer_byte_rate" })
@@ -102,7 +110,8 @@ fn message_sent_at(sent: Step, ctx: TextContext<'_>) -> Option<MessageFacts> {
     }
 }
 
-/// Returns the kind of message that was sent at a step, or the step number if that event was not retained.
+/// Returns the kind of message that was sent at a step, or the step number if that event was not
+/// retained.
 fn name_at(sent: Step, ctx: TextContext<'_>) -> String {
     message_sent_at(sent, ctx).map_or_else(|| format!("message {sent}"), MessageFacts::name)
 }
@@ -123,19 +132,30 @@ pub struct MessageFacts {
     pub correlation: CorrelationId,
     /// The first partition that the message refers to.
     pub partition: Option<TopicPartition>,
-    /// The offset that the message carries for `partition`. A Fetch request carries the fetch offset, and a Produce response
-    /// carries the base offset. A Fetch response carries the first batch's base offset, or the high watermark if the response has
-    /// no batches. If `diverging` is set, a Fetch response carries the end offset of the diverging epoch instead.
+    /// The offset that the message carries for `partition`. A Fetch request carries the fetch
+    /// offset, and a Produce response carries the base offset. A Fetch response carries the first
+    /// batch's base offset, or the high watermark if the response has no batches. If `diverging` is
+    /// set, a Fetch response carries the end offset of the diverging epoch instead.
     pub offset: Option<Offset>,
-    /// In a Fetch response, the last epoch that the leader's log and the fetcher's log have in common. The logs diverge at the end
-    /// of that epoch.
+    /// In a Fetch response, the last epoch that the leader's log and the fetcher's log have in
+    /// common. The logs diverge at the end of that epoch.
     pub diverging: Option<LeaderEpoch>,
     /// The number of record batches in the message.
     pub batches: u16,
     pub error: Option<ErrorCode>,
 }
 
-record_fields!(MessageFacts { api, is_response, purpose, correlation, partition, offset, diverging, batches, error });
+record_fields!(MessageFacts {
+    api,
+    is_response,
+    purpose,
+    correlation,
+    partition,
+    offset,
+    diverging,
+    batches,
+    error
+});
 
 impl MessageFacts {
     /// Returns the kind of message, such as `a Fetch request`.
@@ -143,7 +163,8 @@ impl MessageFacts {
         api_phrase(self.api, if self.is_response { "response" } else { "request" })
     }
 
-    /// Summarizes the message's contents, as in ` (orders-0, offset 7)`. Returns an empty string if there is nothing to show.
+    /// Summarizes the message's contents, as in ` (orders-0, offset 7)`. Returns an empty string if
+    /// there is nothing to show.
     fn details(self, names: &Names) -> String {
         let partition = self.partition.map(|partition| names.partition(partition));
         let parts: Vec<String> = partition.into_iter().chain(self.contents()).collect();
@@ -159,7 +180,9 @@ impl MessageFacts {
         }
         let batches = counted(self.batches, "batch");
         match (self.api, self.is_response, self.offset) {
-            (ApiKey::Fetch, true, Some(offset)) if self.batches > 0 => Some(format!("{batches} from offset {offset}")),
+            (ApiKey::Fetch, true, Some(offset)) if self.batches > 0 => {
+                Some(format!("{batches} from offset {offset}"))
+            }
             (ApiKey::Fetch, true, _) => Some("no records".to_owned()),
             (ApiKey::Produce, false, _) if self.batches > 0 => Some(batches),
             (_, _, offset) => offset.map(|offset| format!("offset {offset}")),
@@ -167,13 +190,15 @@ impl MessageFacts {
     }
 }
 
-/// A connection's number within a run. Connections are numbered from 1 in the order in which they were opened.
+/// A connection's number within a run. Connections are numbered from 1 in the order in which they
+/// were opened.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ConnectionNumber(pub u32);
 
 newtypes!(ConnectionNumber);
 
-/// The purpose of a connection. A client has one connection for each combination of server and purpose.
+/// The purpose of a connection. A client has one connection for each combination of server and
+/// purpose.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Purpose {
     /// Requests from a consumer or an admin client.
@@ -188,7 +213,8 @@ pub enum Purpose {
     ToController,
     /// Requests between members of the metadata quorum.
     Quorum,
-    /// A consumer's requests to its group coordinator, which must not be blocked by a long-polling fetch.
+    /// A consumer's requests to its group coordinator, which must not be blocked by a long-polling
+    /// fetch.
     Coordinator,
     /// Requests from the producer that a consumer application uses to write its output.
     Producer,
@@ -205,7 +231,8 @@ pub enum Purpose {
 }
 
 impl Purpose {
-    /// Returns the tag byte used in traces. For a service's connections, the tag is followed by the client's index.
+    /// Returns the tag byte used in traces. For a service's connections, the tag is followed by the
+    /// client's index.
     fn tag(self) -> u8 {
         match self {
             Self::Client => 0,
@@ -224,8 +251,8 @@ impl Purpose {
         }
     }
 
-    /// Returns a numeric code for the connection's purpose. Random choices include this code, so that connections with different
-    /// purposes get independent random values.
+    /// Returns a numeric code for the connection's purpose. Random choices include this code, so
+    /// that connections with different purposes get independent random values.
     #[must_use]
     pub fn number(self) -> u64 {
         u64::from(self.tag()) | u64::from(self.service_client().unwrap_or(0)) << u8::BITS

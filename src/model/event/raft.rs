@@ -14,7 +14,8 @@ facts! {
         [450] QuorumLeaderElected { epoch: LeaderEpoch }
             Elected "becomes leader of the metadata quorum in {epoch}"
             protocol_step(true)
-        /// All metadata records below offset `end` are committed, which means that a majority of the voters have them on disk.
+        /// All metadata records below offset `end` are committed, which means that a majority of
+        /// the voters have them on disk.
         [452] MetadataCommitted { end: Offset, epoch: LeaderEpoch }
             Change "commits the metadata log below offset {end}"
             key_event(false)
@@ -27,7 +28,8 @@ facts! {
             Change "{role} in quorum {epoch}" (role = role_text(*role, *leader))
             key_event(match role {
                 QuorumRole::Prospective | QuorumRole::Candidate => true,
-                // Brokers also follow the quorum leader, but becoming a follower is a key event only for controllers.
+                // Brokers also follow the quorum leader, but becoming a follower is a key event
+                // only for controllers.
                 QuorumRole::Follower => matches!(event.process, ProcessId::Controller(_)),
                 // A separate key event already reports the leader's election or resignation.
                 QuorumRole::Leader | QuorumRole::Resigned | QuorumRole::Unattached => false,
@@ -45,8 +47,8 @@ facts! {
         /// The leader of the metadata quorum resigned.
         [457] QuorumLeaderResigned { epoch: LeaderEpoch, why: ResignReason }
             Fault "resigns as quorum leader in {epoch}: {why}"
-        /// A server adopted the voter set from the latest voters record in its metadata log, whether or not that record is
-        /// committed.
+        /// A server adopted the voter set from the latest voters record in its metadata log,
+        /// whether or not that record is committed.
         [458] VotersChanged { voters: Arc<VoterSetFacts> }
             Change "adopts the voter set {names}{record}"
             (
@@ -58,7 +60,8 @@ facts! {
         [459] SnapshotTaken { end: Offset, epoch: LeaderEpoch, bytes: u64 }
             Change "writes a metadata snapshot at offset {end} ({bytes} bytes)"
             key_event(false)
-        /// A server replaced its metadata log with a snapshot fetched from another server. The log now starts at offset `end`.
+        /// A server replaced its metadata log with a snapshot fetched from another server. The log
+        /// now starts at offset `end`.
         [460] SnapshotInstalled { end: Offset, epoch: LeaderEpoch, from: ProcessId }
             Change "replaces its metadata log with {from}'s snapshot at offset {end}"
         /// An observer controller replicated enough of the metadata log to become a voter.
@@ -85,7 +88,8 @@ fn role_text(role: QuorumRole, leader: Option<ProcessId>) -> String {
 pub enum QuorumRole {
     /// The server knows of no leader and is waiting.
     Unattached,
-    /// The server is requesting pre-votes to find out whether it could win an election. A pre-vote does not increment the epoch.
+    /// The server is requesting pre-votes to find out whether it could win an election. A pre-vote
+    /// does not increment the epoch.
     Prospective,
     /// The server is requesting votes in a new epoch.
     Candidate,
@@ -100,7 +104,8 @@ tagged_enum!(QuorumRole { 0 Unattached, 1 Prospective, 2 Candidate, 3 Leader, 4 
 /// The reason why a quorum leader resigned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ResignReason {
-    /// A majority of the voters did not fetch from the leader within the check quorum timeout (KAFKA-15489).
+    /// A majority of the voters did not fetch from the leader within the check quorum timeout
+    /// (KAFKA-15489).
     CheckQuorum,
     /// The leader is performing a controlled shutdown.
     Shutdown,

@@ -1,5 +1,5 @@
-//! The fields and texts of events about authentication, ACLs and certificates. Names in these texts are escaped, because they come
-//! from clients.
+//! The fields and texts of events about authentication, ACLs and certificates. Names in these texts
+//! are escaped, because they come from clients.
 
 use std::fmt::{self, Formatter};
 use std::sync::Arc;
@@ -19,7 +19,8 @@ pub struct DenialFacts {
     pub operation: Operation,
     pub kind: ResourceKind,
     pub name: String,
-    /// The ACL that denies the operation, or `None` if the operation was denied because no ACL allows it.
+    /// The ACL that denies the operation, or `None` if the operation was denied because no ACL
+    /// allows it.
     pub denied_by: Option<Acl>,
 }
 
@@ -35,7 +36,8 @@ pub(super) fn display_name(text: &str) -> String {
 /// Formats the denial, as in `User:shop may not write topic orders (no ACL allows it)`.
 impl fmt::Display for DenialFacts {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        let (principal, resource) = (display_name(&self.identity.principal), display_name(&self.kind.describe(&self.name)));
+        let (principal, resource) =
+            (display_name(&self.identity.principal), display_name(&self.kind.describe(&self.name)));
         write!(f, "{principal} may not {} {resource} ", self.operation.word())?;
         match &self.denied_by {
             Some(acl) => write!(f, "(denied by the ACL \"{}\")", display_name(&acl.to_string())),
@@ -50,9 +52,13 @@ named_display! {
     Identity: |value, _| display_name(&value.principal),
 }
 
-/// Describes why a certificate or token is invalid. `skew_ms` is the time since it expired or, if negative, the time until it becomes
-/// valid.
+/// Describes why a certificate or token is invalid. `skew_ms` is the time since it expired or, if
+/// negative, the time until it becomes valid.
 pub(super) fn invalid_reason(skew_ms: i64) -> String {
     let span = Duration::from_millis(skew_ms.unsigned_abs());
-    if skew_ms < 0 { format!("will not be valid for another {span}") } else { format!("expired {span} ago") }
+    if skew_ms < 0 {
+        format!("will not be valid for another {span}")
+    } else {
+        format!("expired {span} ago")
+    }
 }

@@ -1,4 +1,5 @@
-//! Helpers for formatting event texts. Each text is defined in its event's declaration (see [`super::facts`]).
+//! Helpers for formatting event texts. Each text is defined in its event's declaration (see
+//! [`super::facts`]).
 
 use std::fmt::{self, Display, Formatter};
 use std::sync::Arc;
@@ -9,8 +10,8 @@ use super::{ApiKey, Event, Names};
 use crate::error::ErrorCode;
 use crate::files::FilePath;
 use crate::ids::{
-    BrokerEpoch, BrokerId, BrokerSet, Incarnation, LeaderEpoch, Offset, ProcessId, ProducerEpoch, ProducerId, ProducerIdentity,
-    SendId, Step, TopicId, TopicPartition,
+    BrokerEpoch, BrokerId, BrokerSet, Incarnation, LeaderEpoch, Offset, ProcessId, ProducerEpoch,
+    ProducerId, ProducerIdentity, SendId, Step, TopicId, TopicPartition,
 };
 
 /// The one-column symbol that precedes an event's text.
@@ -90,18 +91,26 @@ impl<'a> TextContext<'a> {
 
     /// Formats the key of a record in `partition`.
     pub(super) fn key(self, partition: TopicPartition, key: Option<&Bytes>) -> String {
-        key.map_or_else(|| "no key".to_owned(), |key| self.names.keys(partition).format_key(key, 24))
+        key.map_or_else(
+            || "no key".to_owned(),
+            |key| self.names.keys(partition).format_key(key, 24),
+        )
     }
 
     /// Formats the keys of the first four records of a batch or poll.
-    pub(super) fn keys<'k>(self, partition: TopicPartition, keys: impl ExactSizeIterator<Item = Option<&'k Bytes>>) -> String {
+    pub(super) fn keys<'k>(
+        self,
+        partition: TopicPartition,
+        keys: impl ExactSizeIterator<Item = Option<&'k Bytes>>,
+    ) -> String {
         let ellipsis = if keys.len() > 4 { ", …" } else { "" };
         let first: Vec<String> = keys.take(4).map(|key| self.key(partition, key)).collect();
         format!("{}{ellipsis}", first.join(", "))
     }
 }
 
-/// A value paired with the names of the run's topics and processes, so that the value can be displayed.
+/// A value paired with the names of the run's topics and processes, so that the value can be
+/// displayed.
 pub(super) struct WithNames<'a, T> {
     value: &'a T,
     names: &'a Names,
@@ -113,7 +122,8 @@ impl<T: NamedDisplay> Display for WithNames<'_, T> {
     }
 }
 
-/// Formats a field for an event's text. This trait is like [`Display`], but uses the run's names for topics, processes and faults.
+/// Formats a field for an event's text. This trait is like [`Display`], but uses the run's names
+/// for topics, processes and faults.
 pub(crate) trait NamedDisplay {
     fn fmt(&self, names: &Names, f: &mut Formatter<'_>) -> fmt::Result;
 }
@@ -182,9 +192,12 @@ impl NamedDisplay for Vec<TopicPartition> {
     fn fmt(&self, names: &Names, f: &mut Formatter<'_>) -> fmt::Result {
         match self.as_slice() {
             [] => f.write_str("no partitions"),
-            few if few.len() <= 6 => {
-                f.write_str(&few.iter().map(|partition| names.partition(*partition)).collect::<Vec<_>>().join(", "))
-            }
+            few if few.len() <= 6 => f.write_str(
+                &few.iter()
+                    .map(|partition| names.partition(*partition))
+                    .collect::<Vec<_>>()
+                    .join(", "),
+            ),
             many => write!(f, "{} partitions", many.len()),
         }
     }
@@ -195,7 +208,8 @@ pub(super) fn optional<T>(value: Option<T>, to_text: impl FnOnce(T) -> String) -
     value.map_or_else(String::new, to_text)
 }
 
-/// Formats a count with its noun: `1 partition`, `2 partitions`, `3 retries`. The last word of `noun` must have a regular plural.
+/// Formats a count with its noun: `1 partition`, `2 partitions`, `3 retries`. The last word of
+/// `noun` must have a regular plural.
 #[must_use]
 #[doc(hidden)]
 pub fn counted(count: impl Display, noun: &str) -> String {
@@ -209,7 +223,11 @@ pub fn counted(count: impl Display, noun: &str) -> String {
 pub fn plural(noun: &str) -> String {
     match noun.strip_suffix('y') {
         Some(stem) if !stem.ends_with(['a', 'e', 'o', 'u']) => format!("{stem}ies"),
-        _ if ["s", "x", "ch", "sh"].iter().any(|ending| noun.ends_with(ending)) && !noun.ends_with("epoch") => format!("{noun}es"),
+        _ if ["s", "x", "ch", "sh"].iter().any(|ending| noun.ends_with(ending))
+            && !noun.ends_with("epoch") =>
+        {
+            format!("{noun}es")
+        }
         _ => format!("{noun}s"),
     }
 }
@@ -221,10 +239,13 @@ pub(super) fn records(first: Offset, last: Offset) -> String {
 
 /// Like [`records`], but the range excludes `end` and may be empty.
 pub(super) fn records_below(first: Offset, end: Offset) -> String {
-    end.previous().filter(|last| *last >= first).map_or_else(|| "no records".to_owned(), |last| records(first, last))
+    end.previous()
+        .filter(|last| *last >= first)
+        .map_or_else(|| "no records".to_owned(), |last| records(first, last))
 }
 
-/// Formats Kafka's name for an API with an article and a noun: `a Fetch request`, `an OffsetCommit response`.
+/// Formats Kafka's name for an API with an article and a noun: `a Fetch request`,
+/// `an OffsetCommit response`.
 pub(super) fn api_phrase(api: ApiKey, noun: &str) -> String {
     let name = format!("{api:?}");
     let article = if name.starts_with(['A', 'E', 'I', 'O', 'U']) { "an" } else { "a" };

@@ -1,6 +1,7 @@
 //! Transaction coordinator events, which track the state of each transaction.
 //!
-//! A transaction's first record and its marker in each partition are reported as log events instead.
+//! A transaction's first record and its marker in each partition are reported as log events
+//! instead.
 
 use std::fmt::{self, Formatter};
 use std::sync::Arc;
@@ -23,30 +24,33 @@ pub const TRANSACTIONS_TOPIC: &str = "__transaction_state";
 facts! {
     /// The transaction coordinator's decisions about transactions.
     "transaction" TransactionFact |event, ctx| {
-        /// A broker loaded the transactions in a `__transaction_state` partition and became their coordinator.
+        /// A broker loaded the transactions in a `__transaction_state` partition and became their
+        /// coordinator.
         [900] TransactionsLoaded { partition: TopicPartition, epoch: LeaderEpoch, transactions: u32 }
             Change "becomes the transaction coordinator for {partition} ({transactions})"
             (transactions = counted(*transactions, "transactional ID"))
-        /// A broker lost the leadership of a `__transaction_state` partition and unloaded the transactions stored in that
-        /// partition.
+        /// A broker lost the leadership of a `__transaction_state` partition and unloaded the
+        /// transactions stored in that partition.
         [901] TransactionsUnloaded { partition: TopicPartition }
             Change "is no longer the transaction coordinator for {partition}"
         /// A change to a transaction's state was committed to the transaction log.
         [902] TransactionChanged { id: TransactionalId, now: Arc<TransactionFacts> }
             Change "moves transaction {id} to {now}"
             protocol_step(true)
-        /// A coordinator aborted a transaction that had been open for longer than `transaction.timeout.ms`.
+        /// A coordinator aborted a transaction that had been open for longer than
+        /// `transaction.timeout.ms`.
         [903] TransactionTimedOut { id: TransactionalId, producer: ProducerIdentity }
             Refused "aborts transaction {id}, which exceeded transaction.timeout.ms"
         /// A transaction coordinator rejected a producer's request.
         [904] TransactionRefused { id: TransactionalId, api: ApiKey, code: ErrorCode }
             Refused "rejects {request} for {id}: {code}" (request = api_phrase(*api, "request"))
             key_event(!code.is_retriable())
-        /// A coordinator removed a transactional ID that had been unused for `transactional.id.expiration.ms`.
+        /// A coordinator removed a transactional ID that had been unused for
+        /// `transactional.id.expiration.ms`.
         [905] TransactionalIdExpired { id: TransactionalId }
             Cut "expires transactional ID {id}"
-        /// A coordinator loaded a transaction's latest state from the transaction log. A previous coordinator may have written that
-        /// state without learning that the write was committed.
+        /// A coordinator loaded a transaction's latest state from the transaction log. A previous
+        /// coordinator may have written that state without learning that the write was committed.
         [906] TransactionLoaded { id: TransactionalId, now: Arc<TransactionFacts> }
             Change "loads transaction {id} in state {now}"
     }
@@ -79,7 +83,8 @@ tagged_enum!(TransactionState {
 });
 
 impl TransactionState {
-    /// Returns `Some(true)` for a commit, `Some(false)` for an abort, and `None` if the outcome is not yet decided.
+    /// Returns `Some(true)` for a commit, `Some(false)` for an abort, and `None` if the outcome is
+    /// not yet decided.
     #[must_use]
     pub fn is_commit(self) -> Option<bool> {
         match self {
@@ -103,7 +108,8 @@ pub struct TransactionFacts {
     pub state: TransactionState,
     /// The partitions in the transaction, in sorted order.
     pub partitions: Vec<TopicPartition>,
-    /// The transaction timeout. The coordinator aborts the transaction once this much time has passed since `started`.
+    /// The transaction timeout. The coordinator aborts the transaction once this much time has
+    /// passed since `started`.
     pub timeout: Duration,
     /// The time at which the first partition was added, according to the coordinator's clock.
     pub started: Option<Timestamp>,

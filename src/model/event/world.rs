@@ -29,7 +29,8 @@ facts! {
         /// A process crashed.
         [703] ProcessCrashed { incarnation: Incarnation, kind: CrashKind }
             Crash "{kind}"
-        /// A process was paused. While the process is paused, its inputs are queued and its deadlines can pass.
+        /// A process was paused. While the process is paused, its inputs are queued and its
+        /// deadlines can pass.
         [704] ProcessPaused {}
             Fault "is paused"
         /// A paused process resumed.
@@ -38,14 +39,16 @@ facts! {
         /// A process terminated itself because of an error.
         [706] ProcessHalted { incarnation: Incarnation, why: Arc<String> }
             Crash "halts: {why}" (why = ctx.names.message(why))
-        /// A process's clocks were configured with a drift rate, and its wall clock was offset from the true time.
+        /// A process's clocks were configured with a drift rate, and its wall clock was offset from
+        /// the true time.
         [707] ClockSet { offset_us: i64, drift_ppm: i32 }
             Clock "has a clock drift of {drift_ppm:+} ppm and a wall clock offset of {offset}" (offset = signed(*offset_us))
             key_event(*offset_us != 0 || *drift_ppm != 0)
         /// A process's wall clock jumped.
         [708] ClockJumped { by_us: i64 }
             Clock "sees its wall clock jump by {jump}" (jump = signed(*by_us))
-        /// A disk lost unsynced bytes of a file. The whole file is lost if its directory entry was not synced.
+        /// A disk lost unsynced bytes of a file. The whole file is lost if its directory entry was
+        /// not synced.
         [709] DiskLost { file: FilePath, bytes: u64 }
             Lost "loses {bytes} of {file}" (bytes = counted(*bytes, "unsynced byte"))
         /// A server's disk was replaced with an empty disk.
@@ -72,14 +75,16 @@ facts! {
         [717] CertificateRenewed { holder: Arc<String> } Back "the certificate of {holder} is renewed"
         /// A user's clients received a new OAuth bearer token.
         [718] TokenRefreshed { user: Arc<String> } Back "the token of {user} is refreshed" key_event(false)
-        /// A user's clients could not get a new token because of a `token-outage` fault. The old token stays valid until it expires.
+        /// A user's clients could not get a new token because of a `token-outage` fault. The old
+        /// token stays valid until it expires.
         [719] TokenRefreshFailed { user: Arc<String> } Refused "the token of {user} cannot be refreshed"
-        /// A user's token expired before it was refreshed. The sessions that were authenticated with the token end.
+        /// A user's token expired before it was refreshed. The sessions that were authenticated
+        /// with the token end.
         [720] TokenExpired { user: Arc<String> } Clock "the token of {user} expires"
         /// A server that is down received another Kafka release, which it runs from its next start.
         [721] ReleaseInstalled { release: Arc<String> } Change "gets Kafka {release} installed"
-        /// The simulator skipped a period that ends at this event, because the cluster would only have repeated its heartbeats and
-        /// empty fetches.
+        /// The simulator skipped a period that ends at this event, because the cluster would only
+        /// have repeated its heartbeats and empty fetches.
         [730] IdleTimeSkipped { length_us: u64 }
             Clock "{length} later (the cluster was idle)" (length = Duration(*length_us).approximate())
             key_event(*length_us >= NOTABLE_SKIP.0)
@@ -90,7 +95,10 @@ impl WorldFact {
     /// Returns whether the event ends a process, for any reason.
     #[must_use]
     pub fn is_end_of_process(&self) -> bool {
-        matches!(self, Self::ProcessCrashed { .. } | Self::ProcessHalted { .. } | Self::ProcessStopped { .. })
+        matches!(
+            self,
+            Self::ProcessCrashed { .. } | Self::ProcessHalted { .. } | Self::ProcessStopped { .. }
+        )
     }
 }
 
@@ -138,7 +146,8 @@ pub enum DiskFault {
     /// A write failed, although a prefix of the data may have reached the disk.
     WriteFailed,
     ReadFailed,
-    /// A sync failed and the unsynced pages were evicted from the page cache, as happens after a real fsync error.
+    /// A sync failed and the unsynced pages were evicted from the page cache, as happens after a
+    /// real fsync error.
     SyncFailed,
     /// A sync reported success without writing anything to disk.
     SyncLied,
@@ -188,4 +197,14 @@ pub struct RunFacts {
     pub faults: Vec<String>,
 }
 
-record_fields!(RunFacts { format, version, scenario, text, seed, settings, pins, processes, faults });
+record_fields!(RunFacts {
+    format,
+    version,
+    scenario,
+    text,
+    seed,
+    settings,
+    pins,
+    processes,
+    faults
+});

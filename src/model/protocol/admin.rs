@@ -1,4 +1,5 @@
-//! CreateTopics (API 19). A client sends the request to any broker, which forwards it to the controller (KIP-590).
+//! CreateTopics (API 19). A client sends the request to any broker, which forwards it to the
+//! controller (KIP-590).
 
 use super::describe::describes;
 use super::rejection::error_responses;
@@ -21,8 +22,8 @@ pub struct NewTopic {
     pub partitions: u32,
     /// The replication factor, which is ignored if an explicit assignment is given.
     pub replication_factor: u16,
-    /// The replicas of each partition, starting with the preferred leader. If the list is empty, the controller places the
-    /// replicas.
+    /// The replicas of each partition, starting with the preferred leader. If the list is empty,
+    /// the controller places the replicas.
     pub assignment: Vec<Vec<BrokerId>>,
     /// The topic's configuration overrides, as Kafka keys and values.
     pub config: Vec<(String, String)>,
@@ -43,12 +44,15 @@ pub struct CreatedTopic {
 
 describes! {
     CreateTopicsRequest: |_| {},
-    CreateTopicsResponse: |response| { error: response.topics.iter().find_map(|topic| topic.result.as_ref().err().copied()) },
+    CreateTopicsResponse: |response| {
+        error: response.topics.iter().find_map(|topic| topic.result.as_ref().err().copied())
+    },
 }
 
 error_responses! {
     CreateTopicsRequest(timeout): |request, code| {
-        let refused = request.topics.iter().map(|topic| CreatedTopic { name: topic.name.clone(), result: Err(code) });
+        let refused = request.topics.iter()
+            .map(|topic| CreatedTopic { name: topic.name.clone(), result: Err(code) });
         CreateTopicsResponse { topics: refused.collect() }
     },
 }

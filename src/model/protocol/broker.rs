@@ -13,7 +13,8 @@ pub struct BrokerRegistrationRequest {
     pub broker: BrokerId,
     /// Identifies the broker process. The incarnation changes each time the broker starts.
     pub incarnation: Incarnation,
-    /// The broker epoch at the last clean shutdown, or `None` if the last shutdown was unclean (KIP-966).
+    /// The broker epoch at the last clean shutdown, or `None` if the last shutdown was unclean
+    /// (KIP-966).
     pub previous_broker_epoch: Option<BrokerEpoch>,
     /// The value of `broker.rack`.
     pub rack: Option<Arc<String>>,
@@ -21,7 +22,8 @@ pub struct BrokerRegistrationRequest {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BrokerRegistrationResponse {
-    /// The new broker epoch, or DUPLICATE_BROKER_REGISTRATION if another incarnation still has an active session.
+    /// The new broker epoch, or DUPLICATE_BROKER_REGISTRATION if another incarnation still has an
+    /// active session.
     pub result: Result<BrokerEpoch, ErrorCode>,
 }
 
@@ -36,10 +38,11 @@ pub struct BrokerHeartbeatRequest {
     pub want_fence: bool,
     /// Whether the broker is requesting a controlled shutdown.
     pub want_shut_down: bool,
-    /// The replicas in failed log directories. An offline replica cannot be the leader or a member of the ISR.
+    /// The replicas in failed log directories. An offline replica cannot be the leader or a member
+    /// of the ISR.
     ///
-    /// Kafka differs: a Kafka broker reports its failed directories, and the controller tracks the directory of each replica
-    /// (KIP-858).
+    /// Kafka differs: a Kafka broker reports its failed directories, and the controller tracks the
+    /// directory of each replica (KIP-858).
     pub offline_replicas: Vec<TopicPartition>,
 }
 
@@ -73,4 +76,11 @@ error_responses! {
 }
 
 record_fields!(BrokerRegistrationRequest { broker, incarnation, previous_broker_epoch, rack });
-record_fields!(BrokerHeartbeatRequest { broker, epoch, current_metadata_offset, want_fence, want_shut_down, offline_replicas });
+record_fields!(BrokerHeartbeatRequest {
+    broker,
+    epoch,
+    current_metadata_offset,
+    want_fence,
+    want_shut_down,
+    offline_replicas
+});

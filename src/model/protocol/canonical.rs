@@ -1,4 +1,5 @@
-//! The canonical encoding of requests, which session files use to store the requests of external clients.
+//! The canonical encoding of requests, which session files use to store the requests of external
+//! clients.
 //!
 //! Responses have no canonical encoding, because replaying a session regenerates them.
 

@@ -1,6 +1,8 @@
-//! The Fetch API (1). Consumers use it to read records, followers to replicate partitions, and brokers to follow the metadata log.
+//! The Fetch API (1). Consumers use it to read records, followers to replicate partitions, and
+//! brokers to follow the metadata log.
 //!
-//! Kafka differs: the simulator has no fetch sessions (KIP-227), so every request lists all of its partitions.
+//! Kafka differs: the simulator has no fetch sessions (KIP-227), so every request lists all of its
+//! partitions.
 
 use super::rejection::error_responses;
 use crate::event::canonical::record_fields;
@@ -13,7 +15,9 @@ use super::describe::describes;
 use crate::config::IsolationLevel;
 use crate::error::ErrorCode;
 use crate::event::MessageFacts;
-use crate::ids::{BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, Offset, ProducerId, TopicPartition};
+use crate::ids::{
+    BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, Offset, ProducerId, TopicPartition,
+};
 use crate::record::base_offset_of;
 use crate::time::Duration;
 
@@ -25,7 +29,8 @@ pub struct FetchRequest {
     pub max_wait: Duration,
     /// The leader responds immediately if at least this many bytes are available.
     pub min_bytes: u32,
-    /// The maximum size of the response. The first batch is returned in full even if it exceeds the limit (KIP-74).
+    /// The maximum size of the response. The first batch is returned in full even if it exceeds the
+    /// limit (KIP-74).
     pub max_bytes: u32,
     /// The consumer's rack (KIP-392), or `None` for a replica.
     pub rack: Option<Arc<String>>,
@@ -46,12 +51,14 @@ pub struct ReplicaState {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FetchPartition {
     pub partition: TopicPartition,
-    /// The sender's current leader epoch. The leader rejects a request with a different epoch (KIP-320). A value of `None` skips
-    /// the check.
+    /// The sender's current leader epoch. The leader rejects a request with a different epoch
+    /// (KIP-320). A value of `None` skips the check.
     pub current_leader_epoch: Option<LeaderEpoch>,
-    /// The first offset to return. A fetch from a replica acknowledges all records below this offset.
+    /// The first offset to return. A fetch from a replica acknowledges all records below this
+    /// offset.
     pub fetch_offset: Offset,
-    /// The epoch of the sender's last record, which the leader uses to detect log divergence (KIP-595).
+    /// The epoch of the sender's last record, which the leader uses to detect log divergence
+    /// (KIP-595).
     pub last_fetched_epoch: Option<LeaderEpoch>,
     /// The log start offset of the fetching replica.
     pub log_start_offset: Offset,
@@ -75,21 +82,26 @@ pub struct FetchedPartition {
     pub high_watermark: Offset,
     /// The leader's log start offset.
     pub log_start_offset: Offset,
-    /// The point at which the sender's log diverges from the leader's log. The sender must truncate its log and fetch again.
+    /// The point at which the sender's log diverges from the leader's log. The sender must truncate
+    /// its log and fetch again.
     pub diverging_epoch: Option<DivergingEpoch>,
-    /// The current leader, if it is known and the error is FENCED_LEADER_EPOCH or NOT_LEADER_OR_FOLLOWER (KIP-951).
+    /// The current leader, if it is known and the error is FENCED_LEADER_EPOCH or
+    /// NOT_LEADER_OR_FOLLOWER (KIP-951).
     pub current_leader: Option<LeaderIdAndEpoch>,
-    /// A snapshot that the sender must fetch first, because the requested records are no longer in the log (KIP-630).
+    /// A snapshot that the sender must fetch first, because the requested records are no longer in
+    /// the log (KIP-630).
     pub snapshot: Option<SnapshotId>,
     /// The replica that the consumer should fetch from instead of the leader (KIP-392).
     pub preferred_read_replica: Option<BrokerId>,
     /// Complete batches in offset order. The first batch may start before the fetch offset.
     pub batches: Vec<Bytes>,
-    /// For `read_committed` fetches, the producer id and first offset of each aborted transaction in the returned batches.
+    /// For `read_committed` fetches, the producer id and first offset of each aborted transaction
+    /// in the returned batches.
     pub aborted: Vec<(ProducerId, Offset)>,
 }
 
-/// The largest epoch in the leader's log that is less than or equal to the request's last fetched epoch.
+/// The largest epoch in the leader's log that is less than or equal to the request's last fetched
+/// epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DivergingEpoch {
     pub epoch: LeaderEpoch,
@@ -104,8 +116,9 @@ pub struct LeaderIdAndEpoch {
 }
 
 impl FetchedPartition {
-    /// Returns the offset to show in the trace. The result is the divergence offset if there is one, and otherwise the first
-    /// batch's base offset. If the response has neither a divergence offset nor a batch, the result is the high watermark.
+    /// Returns the offset to show in the trace. The result is the divergence offset if there is
+    /// one, and otherwise the first batch's base offset. If the response has neither a divergence
+    /// offset nor a batch, the result is the high watermark.
     fn trace_offset(&self) -> Offset {
         let diverging = self.diverging_epoch.map(|diverging| diverging.end_offset);
         let first = self.batches.first().and_then(|batch| base_offset_of(batch));
@@ -114,7 +127,11 @@ impl FetchedPartition {
 
     /// Creates a partition response that has an error and no records.
     #[must_use]
-    pub fn from_error(partition: TopicPartition, error: ErrorCode, current_leader: Option<LeaderIdAndEpoch>) -> Self {
+    pub fn from_error(
+        partition: TopicPartition,
+        error: ErrorCode,
+        current_leader: Option<LeaderIdAndEpoch>,
+    ) -> Self {
         Self {
             partition,
             error: Some(error),
@@ -138,16 +155,21 @@ describes! {
 }
 
 impl FetchResponse {
-    /// Reports one partition in the trace: the first partition that has batches, an error or a diverging epoch.
+    /// Reports one partition in the trace: the first partition that has batches, an error or a
+    /// diverging epoch.
     pub(super) fn describe(&self, facts: &mut MessageFacts) {
-        let is_notable =
-            |item: &&FetchedPartition| !item.batches.is_empty() || item.error.is_some() || item.diverging_epoch.is_some();
+        let is_notable = |item: &&FetchedPartition| {
+            !item.batches.is_empty() || item.error.is_some() || item.diverging_epoch.is_some()
+        };
         let reported = self.partitions.iter().find(is_notable).or(self.partitions.first());
         facts.partition = reported.map(|item| item.partition);
-        facts.batches = u16::try_from(self.partitions.iter().map(|item| item.batches.len()).sum::<usize>()).unwrap_or(u16::MAX);
+        facts.batches =
+            u16::try_from(self.partitions.iter().map(|item| item.batches.len()).sum::<usize>())
+                .unwrap_or(u16::MAX);
         facts.error = self.error.or_else(|| self.partitions.iter().find_map(|item| item.error));
         facts.offset = reported.map(FetchedPartition::trace_offset);
-        facts.diverging = reported.and_then(|item| item.diverging_epoch).map(|diverging| diverging.epoch);
+        facts.diverging =
+            reported.and_then(|item| item.diverging_epoch).map(|diverging| diverging.epoch);
     }
 }
 
@@ -155,7 +177,15 @@ error_responses! {
     FetchRequest(max_wait): |_, code| FetchResponse { error: Some(code), partitions: Vec::new() },
 }
 
-record_fields!(FetchRequest { replica, max_wait, min_bytes, max_bytes, rack, isolation, partitions });
+record_fields!(FetchRequest {
+    replica,
+    max_wait,
+    min_bytes,
+    max_bytes,
+    rack,
+    isolation,
+    partitions
+});
 record_fields!(ReplicaState { broker, epoch, directory });
 record_fields!(FetchPartition {
     partition,

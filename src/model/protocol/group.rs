@@ -1,8 +1,9 @@
-//! Consumer group APIs: FindCoordinator (API 10), JoinGroup (11), Heartbeat (12), LeaveGroup (13), SyncGroup (14), DescribeGroups
-//! (15), ListGroups (16), DeleteGroups (42), ConsumerGroupHeartbeat (68) and ConsumerGroupDescribe (69).
+//! Consumer group APIs: FindCoordinator (API 10), JoinGroup (11), Heartbeat (12), LeaveGroup (13),
+//! SyncGroup (14), DescribeGroups (15), ListGroups (16), DeleteGroups (42), ConsumerGroupHeartbeat
+//! (68) and ConsumerGroupDescribe (69).
 //!
-//! Kafka differs: in Kafka's classic protocol, subscriptions and assignments are opaque bytes that the coordinator forwards. The
-//! simulator represents them as structs.
+//! Kafka differs: in Kafka's classic protocol, subscriptions and assignments are opaque bytes that
+//! the coordinator forwards. The simulator represents them as structs.
 
 use super::rejection::error_responses;
 use crate::error::ErrorCode;
@@ -31,7 +32,8 @@ pub struct FindCoordinatorRequest {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FindCoordinatorResponse {
-    /// The coordinator of each requested group, or an error: COORDINATOR_NOT_AVAILABLE or INVALID_GROUP_ID.
+    /// The coordinator of each requested group, or an error: COORDINATOR_NOT_AVAILABLE or
+    /// INVALID_GROUP_ID.
     pub coordinators: Vec<(GroupId, Result<BrokerId, ErrorCode>)>,
 }
 
@@ -40,7 +42,8 @@ pub struct FindCoordinatorResponse {
 pub struct Subscription {
     /// The subscribed topics.
     pub topics: Vec<String>,
-    /// The partitions that the member currently owns, for use by the cooperative and sticky assignors.
+    /// The partitions that the member currently owns, for use by the cooperative and sticky
+    /// assignors.
     pub owned: Vec<NamedPartition>,
     /// The generation in which the member received its owned partitions, or -1 if unknown.
     pub generation: i32,
@@ -60,7 +63,8 @@ pub struct JoinGroupRequest {
     pub client: std::sync::Arc<String>,
     /// The coordinator removes the member if no heartbeat arrives within this time.
     pub session_timeout: Duration,
-    /// During a rebalance, the coordinator removes the member if it does not rejoin within this time (`max.poll.interval.ms`).
+    /// During a rebalance, the coordinator removes the member if it does not rejoin within this
+    /// time (`max.poll.interval.ms`).
     pub rebalance_timeout: Duration,
     /// The supported assignors in order of preference, each with the member's subscription.
     pub protocols: Vec<(String, Subscription)>,
@@ -69,7 +73,8 @@ pub struct JoinGroupRequest {
 /// The response to JoinGroup, which the coordinator sends once all members have joined.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JoinGroupResponse {
-    /// The error, if any. With MEMBER_ID_REQUIRED, the response contains the member id to rejoin with (KIP-394).
+    /// The error, if any. With MEMBER_ID_REQUIRED, the response contains the member id to rejoin
+    /// with (KIP-394).
     pub error: Option<ErrorCode>,
     /// The new generation, or -1 on error.
     pub generation: i32,
@@ -81,12 +86,13 @@ pub struct JoinGroupResponse {
     pub member: MemberId,
     /// All members and their subscriptions. Only the group leader receives a non-empty list.
     pub members: Vec<(MemberId, Option<InstanceId>, Subscription)>,
-    /// Whether the group leader should skip computing an assignment. The flag is set when the leader is a restarted static member
-    /// (KIP-814).
+    /// Whether the group leader should skip computing an assignment. The flag is set when the
+    /// leader is a restarted static member (KIP-814).
     pub skip_assignment: bool,
 }
 
-/// A request for the member's assignment. The group leader's request also carries the assignments of all members.
+/// A request for the member's assignment. The group leader's request also carries the assignments
+/// of all members.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SyncGroupRequest {
     pub group: GroupId,
@@ -122,12 +128,13 @@ pub struct HeartbeatResponse {
     pub error: Option<ErrorCode>,
 }
 
-/// A request to remove members from a group. Since KIP-345, one request can list several members, which lets an operator remove
-/// static members.
+/// A request to remove members from a group. Since KIP-345, one request can list several members,
+/// which lets an operator remove static members.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LeaveGroupRequest {
     pub group: GroupId,
-    /// The members to remove. An entry without a member id is identified by its `group.instance.id`.
+    /// The members to remove. An entry without a member id is identified by its
+    /// `group.instance.id`.
     pub members: Vec<(MemberId, Option<InstanceId>)>,
 }
 
@@ -139,14 +146,16 @@ pub struct LeaveGroupResponse {
     pub members: Vec<(MemberId, Option<ErrorCode>)>,
 }
 
-/// A heartbeat that reports the member's subscription and owned partitions (KIP-848). The response carries the member's assignment.
-/// Fields that have not changed since the last heartbeat are `None`.
+/// A heartbeat that reports the member's subscription and owned partitions (KIP-848). The response
+/// carries the member's assignment. Fields that have not changed since the last heartbeat are
+/// `None`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConsumerGroupHeartbeatRequest {
     pub group: GroupId,
     /// The member id, which the member generates itself.
     pub member: MemberId,
-    /// The member epoch. A member sends 0 to join the group and -1 to leave it. A static member sends -2 to leave temporarily.
+    /// The member epoch. A member sends 0 to join the group and -1 to leave it. A static member
+    /// sends -2 to leave temporarily.
     pub epoch: i32,
     /// The `group.instance.id` of a static member.
     pub instance: Option<InstanceId>,
@@ -189,7 +198,8 @@ pub struct DescribeGroupsResponse {
     pub groups: Vec<(GroupId, Result<DescribedGroup, ErrorCode>)>,
 }
 
-/// A request to describe groups that use the consumer protocol (KIP-848). Any other group yields GROUP_ID_NOT_FOUND.
+/// A request to describe groups that use the consumer protocol (KIP-848). Any other group yields
+/// GROUP_ID_NOT_FOUND.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConsumerGroupDescribeRequest {
     pub groups: Vec<GroupId>,
@@ -225,8 +235,8 @@ pub struct DescribedMember {
     pub epoch: i32,
     /// The subscribed topics.
     pub topics: Vec<String>,
-    /// The subscription that a classic member sent to the group leader. The value is `None` during a rebalance and in the consumer
-    /// protocol.
+    /// The subscription that a classic member sent to the group leader. The value is `None` during
+    /// a rebalance and in the consumer protocol.
     pub subscription: Option<Subscription>,
     /// The member's current assignment, according to the coordinator.
     pub assignment: Vec<NamedPartition>,
@@ -240,7 +250,8 @@ pub struct ListGroupsRequest;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListGroupsResponse {
-    /// The error, which is COORDINATOR_LOAD_IN_PROGRESS while the broker is still loading any of its groups.
+    /// The error, which is COORDINATOR_LOAD_IN_PROGRESS while the broker is still loading any of
+    /// its groups.
     pub error: Option<ErrorCode>,
     /// The groups, sorted by group id.
     pub groups: Vec<(GroupId, GroupKind, GroupState)>,
@@ -260,7 +271,9 @@ pub struct DeleteGroupsResponse {
 
 describes! {
     FindCoordinatorRequest: |_| {},
-    FindCoordinatorResponse: |response| { error: response.coordinators.iter().find_map(|(_, result)| result.err()) },
+    FindCoordinatorResponse: |response| {
+        error: response.coordinators.iter().find_map(|(_, result)| result.err())
+    },
     JoinGroupRequest: |_| {},
     JoinGroupResponse: |response| { error: response.error },
     SyncGroupRequest: |_| {},
@@ -268,11 +281,15 @@ describes! {
     HeartbeatRequest: |_| {},
     HeartbeatResponse: |response| { error: response.error },
     LeaveGroupRequest: |_| {},
-    LeaveGroupResponse: |response| { error: response.error.or_else(|| response.members.iter().find_map(|(_, error)| *error)) },
+    LeaveGroupResponse: |response| {
+        error: response.error.or_else(|| response.members.iter().find_map(|(_, error)| *error))
+    },
     ConsumerGroupHeartbeatRequest: |_| {},
     ConsumerGroupHeartbeatResponse: |response| { error: response.error },
     DescribeGroupsRequest: |_| {},
-    DescribeGroupsResponse: |response| { error: response.groups.iter().find_map(|(_, result)| result.as_ref().err().copied()) },
+    DescribeGroupsResponse: |response| {
+        error: response.groups.iter().find_map(|(_, result)| result.as_ref().err().copied())
+    },
     ConsumerGroupDescribeRequest: |_| {},
     ConsumerGroupDescribeResponse: |response| {
         error: response.groups.iter().find_map(|(_, result)| result.as_ref().err().copied()),
@@ -280,7 +297,9 @@ describes! {
     ListGroupsRequest: |_| {},
     ListGroupsResponse: |response| { error: response.error },
     DeleteGroupsRequest: |_| {},
-    DeleteGroupsResponse: |response| { error: response.groups.iter().find_map(|(_, error)| *error) },
+    DeleteGroupsResponse: |response| {
+        error: response.groups.iter().find_map(|(_, error)| *error)
+    },
 }
 
 error_responses! {
@@ -289,8 +308,8 @@ error_responses! {
     },
     JoinGroupRequest: |request, code| JoinGroupResponse {
         error: Some(code),
-        // A value of -1 means that there is no generation (`JoinGroupResponse.json`). A member cannot mistake -1 for a valid
-        // generation.
+        // A value of -1 means that there is no generation (`JoinGroupResponse.json`). A member
+        // cannot mistake -1 for a valid generation.
         generation: -1,
         protocol: None,
         leader: MemberId::default(),
@@ -298,7 +317,9 @@ error_responses! {
         members: Vec::new(),
         skip_assignment: false,
     },
-    SyncGroupRequest: |_, code| SyncGroupResponse { error: Some(code), protocol: None, assignment: Vec::new() },
+    SyncGroupRequest: |_, code| SyncGroupResponse {
+        error: Some(code), protocol: None, assignment: Vec::new()
+    },
     HeartbeatRequest: |_, code| HeartbeatResponse { error: Some(code) },
     LeaveGroupRequest: |_, code| LeaveGroupResponse { error: Some(code), members: Vec::new() },
     DescribeGroupsRequest: |request, code| DescribeGroupsResponse {
@@ -322,7 +343,15 @@ error_responses! {
 
 record_fields!(FindCoordinatorRequest { of, groups });
 tagged_enum!(CoordinatorType { 0 Group, 1 Transaction });
-record_fields!(JoinGroupRequest { group, member, instance, client, session_timeout, rebalance_timeout, protocols });
+record_fields!(JoinGroupRequest {
+    group,
+    member,
+    instance,
+    client,
+    session_timeout,
+    rebalance_timeout,
+    protocols
+});
 record_fields!(SyncGroupRequest { group, generation, member, instance, protocol, assignments });
 record_fields!(HeartbeatRequest { group, generation, member, instance });
 record_fields!(LeaveGroupRequest { group, members });

@@ -1,5 +1,5 @@
-//! Committed offset APIs: OffsetCommit (API 8), OffsetFetch (9) and OffsetDelete (47). A committed offset is the offset of the
-//! *next* record to read.
+//! Committed offset APIs: OffsetCommit (API 8), OffsetFetch (9) and OffsetDelete (47). A committed
+//! offset is the offset of the *next* record to read.
 
 use super::NamedPartition;
 use super::describe::describes;
@@ -58,7 +58,8 @@ pub struct OffsetFetchRequest {
     pub member: Option<MemberEpoch>,
     /// The partitions to fetch offsets for, or `None` for all partitions.
     pub partitions: Option<Vec<NamedPartition>>,
-    /// Whether to return an error for an offset that an open transaction may still change (KIP-447).
+    /// Whether to return an error for an offset that an open transaction may still change
+    /// (KIP-447).
     pub require_stable: bool,
 }
 
@@ -66,7 +67,8 @@ pub struct OffsetFetchRequest {
 pub struct OffsetFetchResponse {
     /// The top-level error, if any.
     pub error: Option<ErrorCode>,
-    /// The requested partitions, or all partitions with a committed offset if the request listed none.
+    /// The requested partitions, or all partitions with a committed offset if the request listed
+    /// none.
     pub partitions: Vec<FetchedOffset>,
 }
 
@@ -93,27 +95,38 @@ pub struct OffsetDeleteRequest {
 pub struct OffsetDeleteResponse {
     /// The top-level error, if any.
     pub error: Option<ErrorCode>,
-    /// The error for each partition, such as GROUP_SUBSCRIBED_TO_TOPIC if a member is still subscribed to the topic.
+    /// The error for each partition, such as GROUP_SUBSCRIBED_TO_TOPIC if a member is still
+    /// subscribed to the topic.
     pub partitions: Vec<(NamedPartition, Option<ErrorCode>)>,
 }
 
 describes! {
     OffsetCommitRequest: |_| {},
-    OffsetCommitResponse: |response| { error: response.partitions.iter().find_map(|(_, error)| *error) },
+    OffsetCommitResponse: |response| {
+        error: response.partitions.iter().find_map(|(_, error)| *error)
+    },
     OffsetFetchRequest: |_| {},
     OffsetFetchResponse: |response| {
-        error: response.error.or_else(|| response.partitions.iter().find_map(|fetched| fetched.error)),
+        error: response.error.or_else(
+            || response.partitions.iter().find_map(|fetched| fetched.error)
+        ),
     },
     OffsetDeleteRequest: |_| {},
-    OffsetDeleteResponse: |response| { error: response.error.or_else(|| response.partitions.iter().find_map(|(_, error)| *error)) },
+    OffsetDeleteResponse: |response| {
+        error: response.error.or_else(|| response.partitions.iter().find_map(|(_, error)| *error))
+    },
 }
 
 error_responses! {
     OffsetCommitRequest: |request, code| OffsetCommitResponse {
-        partitions: request.partitions.iter().map(|item| (item.partition.clone(), Some(code))).collect(),
+        partitions: request.partitions.iter()
+            .map(|item| (item.partition.clone(), Some(code)))
+            .collect(),
     },
     OffsetFetchRequest: |_, code| OffsetFetchResponse { error: Some(code), partitions: Vec::new() },
-    OffsetDeleteRequest: |_, code| OffsetDeleteResponse { error: Some(code), partitions: Vec::new() },
+    OffsetDeleteRequest: |_, code| OffsetDeleteResponse {
+        error: Some(code), partitions: Vec::new()
+    },
 }
 
 record_fields!(OffsetCommitRequest { group, epoch, member, instance, partitions });

@@ -1,4 +1,5 @@
-//! Metadata (API 3), which returns topics, partitions and leaders from the responding broker's view of the metadata log.
+//! Metadata (API 3), which returns topics, partitions and leaders from the responding broker's view
+//! of the metadata log.
 
 use super::describe::describes;
 use super::rejection::error_responses;
@@ -9,7 +10,8 @@ use crate::ids::{BrokerId, BrokerSet, LeaderEpoch, PartitionIndex, TopicId, Topi
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MetadataRequest {
-    /// The names of the requested topics. If the list is empty, the response contains only the brokers.
+    /// The names of the requested topics. If the list is empty, the response contains only the
+    /// brokers.
     pub topics: Vec<String>,
     /// Whether to return all other topics too, as a pattern subscription requires.
     pub all: bool,
@@ -22,7 +24,8 @@ pub struct MetadataRequest {
 pub struct MetadataResponse {
     /// The brokers that are not fenced.
     pub brokers: BrokerSet,
-    /// The requested topics in request order, followed by all other topics if the request's `all` flag was set.
+    /// The requested topics in request order, followed by all other topics if the request's `all`
+    /// flag was set.
     pub topics: Vec<MetadataTopic>,
 }
 
@@ -47,8 +50,8 @@ pub struct MetadataPartition {
     pub isr: BrokerSet,
     /// The eligible leader replicas (KIP-966).
     ///
-    /// Kafka differs: Kafka returns `elr` and `last_known_elr` in the DescribeTopicPartitions response (API 75), which is not
-    /// modeled.
+    /// Kafka differs: Kafka returns `elr` and `last_known_elr` in the DescribeTopicPartitions
+    /// response (API 75), which is not modeled.
     pub elr: BrokerSet,
     /// The last known leader, which is set only while the ISR and the ELR are both empty.
     pub last_known_elr: BrokerSet,

@@ -1,7 +1,8 @@
-//! The requests and responses that processes exchange. Each API family has its own file, and fields use Kafka's names.
+//! The requests and responses that processes exchange. Each API family has its own file, and fields
+//! use Kafka's names.
 //!
-//! Kafka differs: messages are structs rather than bytes, and only record batches use Kafka's binary format. Each API has a single
-//! version that contains all modeled fields.
+//! Kafka differs: messages are structs rather than bytes, and only record batches use Kafka's
+//! binary format. Each API has a single version that contains all modeled fields.
 
 mod admin;
 mod broker;
@@ -33,68 +34,87 @@ use crate::ids::CorrelationId;
 use crate::time::Duration;
 
 pub use admin::{CreateTopicsRequest, CreateTopicsResponse, CreatedTopic, NewTopic};
-pub use broker::{BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerRegistrationRequest, BrokerRegistrationResponse};
-pub use fetch::{DivergingEpoch, FetchPartition, FetchRequest, FetchResponse, FetchedPartition, LeaderIdAndEpoch, ReplicaState};
+pub use broker::{
+    BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerRegistrationRequest,
+    BrokerRegistrationResponse,
+};
+pub use fetch::{
+    DivergingEpoch, FetchPartition, FetchRequest, FetchResponse, FetchedPartition,
+    LeaderIdAndEpoch, ReplicaState,
+};
 pub use group::{
-    ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse,
-    CoordinatorType, DeleteGroupsRequest, DeleteGroupsResponse, DescribeGroupsRequest, DescribeGroupsResponse, DescribedGroup,
-    DescribedMember, FindCoordinatorRequest, FindCoordinatorResponse, HeartbeatRequest, HeartbeatResponse, JoinGroupRequest,
-    JoinGroupResponse, LeaveGroupRequest, LeaveGroupResponse, ListGroupsRequest, ListGroupsResponse, Subscription,
-    SyncGroupRequest, SyncGroupResponse,
+    ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, ConsumerGroupHeartbeatRequest,
+    ConsumerGroupHeartbeatResponse, CoordinatorType, DeleteGroupsRequest, DeleteGroupsResponse,
+    DescribeGroupsRequest, DescribeGroupsResponse, DescribedGroup, DescribedMember,
+    FindCoordinatorRequest, FindCoordinatorResponse, HeartbeatRequest, HeartbeatResponse,
+    JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, LeaveGroupResponse, ListGroupsRequest,
+    ListGroupsResponse, Subscription, SyncGroupRequest, SyncGroupResponse,
 };
 pub use group_offsets::{
-    FetchedOffset, MemberEpoch, OffsetCommitRequest, OffsetCommitResponse, OffsetDeleteRequest, OffsetDeleteResponse,
-    OffsetFetchRequest, OffsetFetchResponse, OffsetToCommit,
+    FetchedOffset, MemberEpoch, OffsetCommitRequest, OffsetCommitResponse, OffsetDeleteRequest,
+    OffsetDeleteResponse, OffsetFetchRequest, OffsetFetchResponse, OffsetToCommit,
 };
 pub use metadata::{MetadataPartition, MetadataRequest, MetadataResponse, MetadataTopic};
 pub use offsets::{
-    EndOffset, ListOffsetsPartition, ListOffsetsRequest, ListOffsetsResponse, ListedOffset, OffsetForLeaderEpochRequest,
-    OffsetForLeaderEpochResponse, OffsetForLeaderPartition, OffsetSpec,
+    EndOffset, ListOffsetsPartition, ListOffsetsRequest, ListOffsetsResponse, ListedOffset,
+    OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse, OffsetForLeaderPartition,
+    OffsetSpec,
 };
 pub use operator::{
     AllocateProducerIdsRequest, AllocateProducerIdsResponse, AlterPartitionReassignmentsRequest,
-    AlterPartitionReassignmentsResponse, ConfigChange, ConfigResource, ConfigSource, CreatePartitionsRequest,
-    CreatePartitionsResponse, DeleteRecordsRequest, DeleteRecordsResponse, DeleteTopicsRequest, DeleteTopicsResponse,
-    DescribeConfigsRequest, DescribeConfigsResponse, DescribedConfig, ElectLeadersRequest, ElectLeadersResponse, ElectionType,
-    IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse, ItemResults, MorePartitions, NamedPartition, Reassignment,
-    UpdateFeaturesRequest, UpdateFeaturesResponse,
+    AlterPartitionReassignmentsResponse, ConfigChange, ConfigResource, ConfigSource,
+    CreatePartitionsRequest, CreatePartitionsResponse, DeleteRecordsRequest, DeleteRecordsResponse,
+    DeleteTopicsRequest, DeleteTopicsResponse, DescribeConfigsRequest, DescribeConfigsResponse,
+    DescribedConfig, ElectLeadersRequest, ElectLeadersResponse, ElectionType,
+    IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse, ItemResults, MorePartitions,
+    NamedPartition, Reassignment, UpdateFeaturesRequest, UpdateFeaturesResponse,
 };
-pub use partition::{AlterPartitionItem, AlterPartitionRequest, AlterPartitionResponse, AlteredPartition, AlteredState, IsrMember};
+pub use partition::{
+    AlterPartitionItem, AlterPartitionRequest, AlterPartitionResponse, AlteredPartition,
+    AlteredState, IsrMember,
+};
 pub use produce::{ProducePartition, ProduceRequest, ProduceResponse, ProducedPartition};
 pub use producer_id::{InitProducerIdRequest, InitProducerIdResponse};
 pub use quorum::{
-    AddRaftVoterRequest, AddRaftVoterResponse, BeginQuorumEpochRequest, BeginQuorumEpochResponse, DescribeQuorumRequest,
-    DescribeQuorumResponse, EndQuorumEpochRequest, EndQuorumEpochResponse, FetchSnapshotRequest, FetchSnapshotResponse,
-    QuorumEpochResponse, QuorumReplica, RemoveRaftVoterRequest, RemoveRaftVoterResponse, SnapshotId, UpdateRaftVoterRequest,
+    AddRaftVoterRequest, AddRaftVoterResponse, BeginQuorumEpochRequest, BeginQuorumEpochResponse,
+    DescribeQuorumRequest, DescribeQuorumResponse, EndQuorumEpochRequest, EndQuorumEpochResponse,
+    FetchSnapshotRequest, FetchSnapshotResponse, QuorumEpochResponse, QuorumReplica,
+    RemoveRaftVoterRequest, RemoveRaftVoterResponse, SnapshotId, UpdateRaftVoterRequest,
     UpdateRaftVoterResponse, VoteRequest, VoteResponse, VoterChangeResponse,
 };
 pub use quota::{QuotaEntity, QuotaName};
 pub use rejection::Rejectable;
 pub use security::{
-    AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse, CreateAclsRequest, CreateAclsResponse, CredentialChange,
-    DeleteAclsRequest, DeleteAclsResponse, DescribeAclsRequest, DescribeAclsResponse, EnvelopeRequest, EnvelopeResponse,
+    AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse, CreateAclsRequest,
+    CreateAclsResponse, CredentialChange, DeleteAclsRequest, DeleteAclsResponse,
+    DescribeAclsRequest, DescribeAclsResponse, EnvelopeRequest, EnvelopeResponse,
 };
 pub use share::{
-    AcknowledgeType, AcknowledgmentBatch, AcquiredRecords, PartitionAcknowledgments, SHARE_FINAL_EPOCH, SHARE_INITIAL_EPOCH,
-    ShareAcknowledgeRequest, ShareAcknowledgeResponse, ShareFetchRequest, ShareFetchResponse, ShareGroupHeartbeatRequest,
-    ShareGroupHeartbeatResponse, SharePartitionResult,
+    AcknowledgeType, AcknowledgmentBatch, AcquiredRecords, PartitionAcknowledgments,
+    SHARE_FINAL_EPOCH, SHARE_INITIAL_EPOCH, ShareAcknowledgeRequest, ShareAcknowledgeResponse,
+    ShareFetchRequest, ShareFetchResponse, ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse,
+    SharePartitionResult,
 };
 pub use share_admin::{
-    AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse, DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse,
-    DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse, ShareGroupDescribeRequest, ShareGroupDescribeResponse,
+    AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse, DeleteShareGroupOffsetsRequest,
+    DeleteShareGroupOffsetsResponse, DescribeShareGroupOffsetsRequest,
+    DescribeShareGroupOffsetsResponse, ShareGroupDescribeRequest, ShareGroupDescribeResponse,
     ShareOffset,
 };
 pub use share_state::{
     DeleteShareGroupStateRequest, DeleteShareGroupStateResponse, InitializeShareGroupStateRequest,
-    InitializeShareGroupStateResponse, ReadShareGroupStateRequest, ReadShareGroupStateResponse, ReadShareGroupStateSummaryRequest,
-    ReadShareGroupStateSummaryResponse, RecordState, SharePartitionKey, ShareState, StateBatch, WriteShareGroupStateRequest,
+    InitializeShareGroupStateResponse, ReadShareGroupStateRequest, ReadShareGroupStateResponse,
+    ReadShareGroupStateSummaryRequest, ReadShareGroupStateSummaryResponse, RecordState,
+    SharePartitionKey, ShareState, StateBatch, WriteShareGroupStateRequest,
     WriteShareGroupStateResponse,
 };
 pub use transaction::{
-    AddOffsetsToTxnRequest, AddOffsetsToTxnResponse, AddPartitionsToTxnRequest, AddPartitionsToTxnResponse,
-    DescribeProducersRequest, DescribeProducersResponse, DescribeTransactionsRequest, DescribeTransactionsResponse,
-    DescribedProducer, EndTxnRequest, EndTxnResponse, ListTransactionsRequest, ListTransactionsResponse, TransactionMarker,
-    TransactionalProducer, TxnOffsetCommitRequest, TxnOffsetCommitResponse, WriteTxnMarkersRequest, WriteTxnMarkersResponse,
+    AddOffsetsToTxnRequest, AddOffsetsToTxnResponse, AddPartitionsToTxnRequest,
+    AddPartitionsToTxnResponse, DescribeProducersRequest, DescribeProducersResponse,
+    DescribeTransactionsRequest, DescribeTransactionsResponse, DescribedProducer, EndTxnRequest,
+    EndTxnResponse, ListTransactionsRequest, ListTransactionsResponse, TransactionMarker,
+    TransactionalProducer, TxnOffsetCommitRequest, TxnOffsetCommitResponse, WriteTxnMarkersRequest,
+    WriteTxnMarkersResponse,
 };
 
 /// The response type of a specific API.
@@ -103,9 +123,11 @@ pub trait ResponseOf: Sized {
     fn of(response: Response) -> Option<Self>;
 }
 
-// Each API has one row, grouped by the server role that handles it. A row lists Kafka's API key, the API name, the name used in
-// scenario files, the name used in events, and the request and response types. The file for each API family defines the message
-// fields and the error response. Servers route requests to their handlers with `dispatch!`, so there is no second list to maintain.
+// Each API has one row, grouped by the server role that handles it. A row lists Kafka's API key,
+// the API name, the name used in scenario files, the name used in events, and the request and
+// response types. The file for each API family defines the message fields and the error response.
+// Servers route requests to their handlers with `dispatch!`, so there is no second list to
+// maintain.
 macro_rules! apis {
     ($dollar:tt $($responder:ident {
         $($(#[doc = $doc:literal])* $number:literal $api:ident $word:literal $text:literal: $request:ty => $response:ident),* $(,)?
@@ -175,7 +197,8 @@ macro_rules! apis {
                 match self { $($(Self::$api(_) => ApiKey::$api),*),* }
             }
 
-            /// Returns the server role that handles this request. Controllers also handle Fetch requests for the metadata log.
+            /// Returns the server role that handles this request. Controllers also handle Fetch
+            /// requests for the metadata log.
             #[must_use]
             pub fn responder(&self) -> Responder {
                 match self { $($(Self::$api(_) => Responder::$responder),*),* }
@@ -187,13 +210,15 @@ macro_rules! apis {
                 match self { $($(Self::$api(request) => request.refused(code)),*),* }
             }
 
-            /// Returns the maximum time that the server may take to respond, if the request specifies a timeout.
+            /// Returns the maximum time that the server may take to respond, if the request
+            /// specifies a timeout.
             #[must_use]
             pub fn timeout(&self) -> Option<Duration> {
                 match self { $($(Self::$api(request) => request.timeout()),*),* }
             }
 
-            /// Returns a summary of the request for the trace. The sender fills in the purpose and the correlation id.
+            /// Returns a summary of the request for the trace. The sender fills in the purpose and
+            /// the correlation id.
             #[must_use]
             pub fn facts(&self) -> MessageFacts {
                 let mut facts = empty_facts(self.api(), false);
@@ -217,7 +242,8 @@ macro_rules! apis {
                 match self { $($(Self::$api(_) => ApiKey::$api),*),* }
             }
 
-            /// Returns a summary of the response for the trace. The sender fills in the purpose and the correlation id.
+            /// Returns a summary of the response for the trace. The sender fills in the purpose and
+            /// the correlation id.
             #[must_use]
             pub fn facts(&self) -> MessageFacts {
                 let mut facts = empty_facts(self.api(), true);
@@ -235,8 +261,8 @@ pub enum Responder {
     Broker,
     /// The active controller, to which brokers forward the requests of clients (KIP-590).
     Controller,
-    /// The leader or another member of the metadata quorum. If a client sends such a request to a broker, the broker forwards it to
-    /// the quorum.
+    /// The leader or another member of the metadata quorum. If a client sends such a request to a
+    /// broker, the broker forwards it to the quorum.
     Quorum,
     /// The leader of the `__consumer_offsets` partition that the group maps to.
     GroupCoordinator,
@@ -308,7 +334,8 @@ apis! { $
         14 SyncGroup "sync-group" "sync group": SyncGroupRequest => SyncGroupResponse,
         12 Heartbeat "heartbeat" "group heartbeat": HeartbeatRequest => HeartbeatResponse,
         13 LeaveGroup "leave-group" "leave group": LeaveGroupRequest => LeaveGroupResponse,
-        /// Reports a member's subscription and owned partitions, and returns the member's assignment (KIP-848).
+        /// Reports a member's subscription and owned partitions, and returns the member's
+        /// assignment (KIP-848).
         68 ConsumerGroupHeartbeat "consumer-group-heartbeat" "consumer group heartbeat": Box<ConsumerGroupHeartbeatRequest> => ConsumerGroupHeartbeatResponse,
         8 OffsetCommit "offset-commit" "commit offsets": OffsetCommitRequest => OffsetCommitResponse,
         9 OffsetFetch "offset-fetch" "fetch offsets": OffsetFetchRequest => OffsetFetchResponse,
@@ -333,7 +360,8 @@ apis! { $
     TransactionCoordinator {
         /// Returns a producer id and epoch (KIP-98).
         22 InitProducerId "init-producer-id" "producer id": InitProducerIdRequest => InitProducerIdResponse,
-        /// Adds partitions to a transaction, or verifies that the transaction includes them (KIP-890).
+        /// Adds partitions to a transaction, or verifies that the transaction includes them
+        /// (KIP-890).
         24 AddPartitionsToTxn "add-partitions-to-txn" "partitions of transaction": AddPartitionsToTxnRequest => AddPartitionsToTxnResponse,
         /// Adds a group's offsets to a transaction.
         25 AddOffsetsToTxn "add-offsets-to-txn" "offsets of transaction": AddOffsetsToTxnRequest => AddOffsetsToTxnResponse,
@@ -344,8 +372,8 @@ apis! { $
     }
 }
 
-// ConsumerGroupHeartbeat requests are rare and twice as large as any other request. They are boxed to keep the `Request` enum
-// small.
+// ConsumerGroupHeartbeat requests are rare and twice as large as any other request. They are boxed
+// to keep the `Request` enum small.
 impl From<ConsumerGroupHeartbeatRequest> for Request {
     fn from(request: ConsumerGroupHeartbeatRequest) -> Self {
         Self::ConsumerGroupHeartbeat(Box::new(request))

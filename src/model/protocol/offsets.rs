@@ -1,4 +1,5 @@
-//! ListOffsets (API 2), which finds offsets by position or timestamp, and OffsetForLeaderEpoch (API 23).
+//! ListOffsets (API 2), which finds offsets by position or timestamp, and OffsetForLeaderEpoch (API
+//! 23).
 
 use super::describe::describes;
 use super::rejection::error_responses;
@@ -15,7 +16,8 @@ pub struct ListOffsetsRequest {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ListOffsetsPartition {
     pub partition: TopicPartition,
-    /// The sender's current leader epoch, which the leader validates as it does for Fetch (KIP-320).
+    /// The sender's current leader epoch, which the leader validates as it does for Fetch
+    /// (KIP-320).
     pub current_leader_epoch: Option<LeaderEpoch>,
     pub spec: OffsetSpec,
 }
@@ -29,16 +31,18 @@ pub enum OffsetSpec {
     Latest,
     /// The last stable offset, which is the end of the log for a `read_committed` consumer.
     ///
-    /// Kafka differs: a Kafka consumer requests the latest offset and includes its isolation level in the request.
+    /// Kafka differs: a Kafka consumer requests the latest offset and includes its isolation level
+    /// in the request.
     LastStable,
     /// The log end offset, which is the end of the log for a replica.
     ///
-    /// Kafka differs: in Kafka, both consumers and replicas request timestamp -1, and the leader tells them apart by the replica id
-    /// in the request.
+    /// Kafka differs: in Kafka, both consumers and replicas request timestamp -1, and the leader
+    /// tells them apart by the replica id in the request.
     LogEnd,
     /// The offset of the first record whose timestamp is at or after the given time.
     Timestamp(Timestamp),
-    /// A timestamp lookup for a `read_committed` consumer, which searches only below the last stable offset.
+    /// A timestamp lookup for a `read_committed` consumer, which searches only below the last
+    /// stable offset.
     StableTimestamp(Timestamp),
     /// The offset of the first record with the largest timestamp (KIP-734).
     MaxTimestamp,
@@ -95,13 +99,17 @@ pub struct EndOffset {
 }
 
 describes! {
-    ListOffsetsRequest: |request| { partition: request.partitions.first().map(|item| item.partition) },
+    ListOffsetsRequest: |request| {
+        partition: request.partitions.first().map(|item| item.partition)
+    },
     ListOffsetsResponse: |response| {
         partition: response.partitions.first().map(|item| item.partition),
         offset: response.partitions.first().and_then(|item| item.offset),
         error: response.partitions.iter().find_map(|item| item.error),
     },
-    OffsetForLeaderEpochRequest: |request| { partition: request.partitions.first().map(|item| item.partition) },
+    OffsetForLeaderEpochRequest: |request| {
+        partition: request.partitions.first().map(|item| item.partition)
+    },
     OffsetForLeaderEpochResponse: |response| {
         partition: response.partitions.first().map(|item| item.partition),
         offset: response.partitions.first().and_then(|item| item.end_offset),
@@ -123,7 +131,14 @@ error_responses! {
     OffsetForLeaderEpochRequest: |request, code| {
         let refused = request.partitions.iter();
         let refused =
-            refused.map(|item| EndOffset { partition: item.partition, error: Some(code), leader_epoch: None, end_offset: None });
+            refused.map(
+                |item| EndOffset {
+                    partition: item.partition,
+                    error: Some(code),
+                    leader_epoch: None,
+                    end_offset: None
+                }
+            );
         OffsetForLeaderEpochResponse { partitions: refused.collect() }
     },
 }

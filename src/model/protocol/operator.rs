@@ -1,7 +1,8 @@
-//! Admin APIs: DeleteTopics (API 20), DeleteRecords (21), DescribeConfigs (32), CreatePartitions (37), ElectLeaders (43),
-//! IncrementalAlterConfigs (44), AlterPartitionReassignments (45) and UpdateFeatures (57). This module also defines
-//! AllocateProducerIds (67), which brokers send. Brokers forward all admin requests except DeleteRecords and DescribeConfigs to the
-//! controller (KIP-590).
+//! Admin APIs: DeleteTopics (API 20), DeleteRecords (21), DescribeConfigs (32), CreatePartitions
+//! (37), ElectLeaders (43), IncrementalAlterConfigs (44), AlterPartitionReassignments (45) and
+//! UpdateFeatures (57). This module also defines AllocateProducerIds (67), which brokers send.
+//! Brokers forward all admin requests except DeleteRecords and DescribeConfigs to the controller
+//! (KIP-590).
 
 use super::describe::describes;
 use super::quota::QuotaEntity;
@@ -37,7 +38,8 @@ pub enum ConfigResource {
     Cluster,
     /// A consumer group, which does not have to exist yet (KIP-848).
     Group(GroupId),
-    /// The clients that a quota applies to. Kafka changes quotas with a separate API, AlterClientQuotas (KIP-546).
+    /// The clients that a quota applies to. Kafka changes quotas with a separate API,
+    /// AlterClientQuotas (KIP-546).
     Quota(Box<QuotaEntity>),
 }
 
@@ -69,8 +71,8 @@ pub struct MorePartitions {
     pub topic: String,
     /// The new partition count, which must be greater than the current count.
     pub count: u32,
-    /// The replicas of each new partition, starting with the preferred leader. If the list is empty, the controller places the
-    /// replicas.
+    /// The replicas of each new partition, starting with the preferred leader. If the list is
+    /// empty, the controller places the replicas.
     pub assignment: Vec<Vec<BrokerId>>,
 }
 
@@ -84,7 +86,8 @@ pub struct ConfigChange {
     pub resource: ConfigResource,
     /// The name of the configuration key.
     pub key: String,
-    /// The new value, or `None` to remove the override and fall back to the next configuration source.
+    /// The new value, or `None` to remove the override and fall back to the next configuration
+    /// source.
     pub value: Option<String>,
 }
 
@@ -136,7 +139,8 @@ pub struct AlterPartitionReassignmentsRequest {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reassignment {
     pub partition: NamedPartition,
-    /// The new replicas, starting with the preferred leader. `None` cancels the reassignment in progress.
+    /// The new replicas, starting with the preferred leader. `None` cancels the reassignment in
+    /// progress.
     pub replicas: Option<Vec<BrokerId>>,
 }
 
@@ -158,7 +162,8 @@ pub struct UpdateFeaturesRequest {
 /// A request to advance the log start offsets of partitions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeleteRecordsRequest {
-    /// The partitions, each with the first offset to keep. `None` deletes all records below the high watermark.
+    /// The partitions, each with the first offset to keep. `None` deletes all records below the
+    /// high watermark.
     pub partitions: Vec<(NamedPartition, Option<Offset>)>,
     /// The maximum time that each leader waits for its followers.
     pub timeout: Duration,
@@ -189,7 +194,8 @@ pub struct AllocateProducerIdsResponse {
 pub struct ItemResults {
     /// The top-level error, if any.
     pub error: Option<ErrorCode>,
-    /// The name and error of each item, in request order. Example names are `orders`, `orders-0` and `min.insync.replicas`.
+    /// The name and error of each item, in request order. Example names are `orders`, `orders-0`
+    /// and `min.insync.replicas`.
     pub items: Vec<(String, Option<ErrorCode>)>,
 }
 
@@ -237,7 +243,9 @@ per_item_responses! {
 
 describes! {
     DescribeConfigsResponse: |response| { error: response.result.as_ref().err().copied() },
-    DeleteRecordsResponse: |response| { error: response.partitions.iter().find_map(|(_, result)| result.err()) },
+    DeleteRecordsResponse: |response| {
+        error: response.partitions.iter().find_map(|(_, result)| result.err())
+    },
     AllocateProducerIdsResponse: |response| { error: response.result.err() },
     DeleteTopicsRequest: |_| {},
     CreatePartitionsRequest: |_| {},
@@ -257,10 +265,16 @@ error_responses! {
         DeleteRecordsResponse { partitions: from_error.collect() }
     },
     DescribeConfigsRequest: |_, code| DescribeConfigsResponse { result: Err(code) },
-    CreatePartitionsRequest(timeout): |_, code| CreatePartitionsResponse(ItemResults::from_error(code)),
+    CreatePartitionsRequest(timeout): |_, code| CreatePartitionsResponse(
+        ItemResults::from_error(code)
+    ),
     ElectLeadersRequest(timeout): |_, code| ElectLeadersResponse(ItemResults::from_error(code)),
-    IncrementalAlterConfigsRequest: |_, code| IncrementalAlterConfigsResponse(ItemResults::from_error(code)),
-    AlterPartitionReassignmentsRequest(timeout): |_, code| AlterPartitionReassignmentsResponse(ItemResults::from_error(code)),
+    IncrementalAlterConfigsRequest: |_, code| IncrementalAlterConfigsResponse(
+        ItemResults::from_error(code)
+    ),
+    AlterPartitionReassignmentsRequest(timeout): |_, code| AlterPartitionReassignmentsResponse(
+        ItemResults::from_error(code)
+    ),
     UpdateFeaturesRequest: |_, code| UpdateFeaturesResponse(ItemResults::from_error(code)),
     AllocateProducerIdsRequest: |_, code| AllocateProducerIdsResponse { result: Err(code) },
 }

@@ -1,4 +1,5 @@
-//! AlterPartition (API 56), which a leader uses to propose an ISR change to the controller (KIP-497, KIP-841, KIP-903).
+//! AlterPartition (API 56), which a leader uses to propose an ISR change to the controller
+//! (KIP-497, KIP-841, KIP-903).
 
 use super::describe::describes;
 use super::rejection::error_responses;
@@ -58,15 +59,21 @@ pub struct AlteredState {
 }
 
 describes! {
-    AlterPartitionRequest: |request| { partition: request.partitions.first().map(|item| item.partition) },
+    AlterPartitionRequest: |request| {
+        partition: request.partitions.first().map(|item| item.partition)
+    },
     AlterPartitionResponse: |response| {
         partition: response.partitions.first().map(|item| item.partition),
-        error: response.error.or_else(|| response.partitions.iter().find_map(|item| item.result.err())),
+        error: response.error.or_else(
+            || response.partitions.iter().find_map(|item| item.result.err())
+        ),
     },
 }
 
 error_responses! {
-    AlterPartitionRequest: |_, code| AlterPartitionResponse { error: Some(code), partitions: Vec::new() },
+    AlterPartitionRequest: |_, code| AlterPartitionResponse {
+        error: Some(code), partitions: Vec::new()
+    },
 }
 
 record_fields!(AlterPartitionRequest { broker, broker_epoch, partitions });

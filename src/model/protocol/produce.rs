@@ -1,4 +1,5 @@
-//! Produce (API 0). A Produce request carries no leader epoch, so leader epoch fencing does not apply to it.
+//! Produce (API 0). A Produce request carries no leader epoch, so leader epoch fencing does not
+//! apply to it.
 
 use super::rejection::error_responses;
 use crate::event::canonical::{Field, put_flagged, record_fields, take_flagged};
@@ -16,10 +17,11 @@ use super::describe::describes;
 pub struct ProduceRequest {
     /// The transactional id, if the producer is transactional.
     pub transactional_id: Option<TransactionalId>,
-    /// Whether the client adds partitions to its transaction itself, as all clients did before KIP-890. When this flag is set, the
-    /// leader never adds partitions on the client's behalf.
+    /// Whether the client adds partitions to its transaction itself, as all clients did before
+    /// KIP-890. When this flag is set, the leader never adds partitions on the client's behalf.
     pub adds_own_partitions: bool,
-    /// The acknowledgments that the leader waits for before responding. With [`Acks::None`], the leader sends no response.
+    /// The acknowledgments that the leader waits for before responding. With [`Acks::None`], the
+    /// leader sends no response.
     pub acks: Acks,
     /// The maximum time that the leader waits for the in-sync replicas (`request.timeout.ms`).
     pub timeout: Duration,
@@ -87,7 +89,8 @@ impl Field for ProduceRequest {
     }
     fn take(input: &mut &[u8]) -> Result<Self, StorageError> {
         let (transactional_id, adds_own_partitions) = take_flagged(input)?;
-        let (acks, timeout, partitions) = (Field::take(input)?, Field::take(input)?, Field::take(input)?);
+        let (acks, timeout, partitions) =
+            (Field::take(input)?, Field::take(input)?, Field::take(input)?);
         Ok(Self { transactional_id, adds_own_partitions, acks, timeout, partitions })
     }
 }

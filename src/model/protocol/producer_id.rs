@@ -11,13 +11,13 @@ use crate::time::Duration;
 /// A request for a producer id or a new producer epoch.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct InitProducerIdRequest {
-    /// The transactional id, if any. A request with a transactional id must go to the transaction coordinator. Any broker can
-    /// handle a request that has no transactional id.
+    /// The transactional id, if any. A request with a transactional id must go to the transaction
+    /// coordinator. Any broker can handle a request that has no transactional id.
     pub transactional_id: Option<TransactionalId>,
     /// The value of `transaction.timeout.ms`.
     pub timeout: Duration,
-    /// The current id and epoch of a producer that is recovering from an error (KIP-360). `None` means that the sender is a new
-    /// instance, which fences the previous instance.
+    /// The current id and epoch of a producer that is recovering from an error (KIP-360). `None`
+    /// means that the sender is a new instance, which fences the previous instance.
     pub present: Option<ProducerIdentity>,
 }
 

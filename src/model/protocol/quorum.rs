@@ -1,5 +1,6 @@
-//! Metadata quorum APIs: Vote (API 52), BeginQuorumEpoch (53), EndQuorumEpoch (54), DescribeQuorum (55), FetchSnapshot (59), and
-//! the voter change APIs (80 to 82). Source: KIP-595, KIP-630, KIP-642, KIP-853, KIP-996.
+//! Metadata quorum APIs: Vote (API 52), BeginQuorumEpoch (53), EndQuorumEpoch (54), DescribeQuorum
+//! (55), FetchSnapshot (59), and the voter change APIs (80 to 82). Source: KIP-595, KIP-630,
+//! KIP-642, KIP-853, KIP-996.
 
 use super::describe::describes;
 use super::rejection::error_responses;
@@ -22,8 +23,8 @@ pub struct VoteRequest {
     pub last_epoch: Option<LeaderEpoch>,
     /// The candidate's log end offset.
     pub last_offset: Offset,
-    /// Whether this request is a pre-vote (KIP-996). A pre-vote asks whether the voter would grant its vote, without changing the
-    /// state of either node.
+    /// Whether this request is a pre-vote (KIP-996). A pre-vote asks whether the voter would grant
+    /// its vote, without changing the state of either node.
     pub pre_vote: bool,
 }
 
@@ -100,8 +101,8 @@ pub struct FetchSnapshotRequest {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FetchSnapshotResponse {
-    /// The error, if any: SNAPSHOT_NOT_FOUND, POSITION_OUT_OF_RANGE, NOT_LEADER_OR_FOLLOWER, FENCED_LEADER_EPOCH or
-    /// UNKNOWN_LEADER_EPOCH.
+    /// The error, if any: SNAPSHOT_NOT_FOUND, POSITION_OUT_OF_RANGE, NOT_LEADER_OR_FOLLOWER,
+    /// FENCED_LEADER_EPOCH or UNKNOWN_LEADER_EPOCH.
     pub error: Option<ErrorCode>,
     /// The epoch of the responding server.
     pub epoch: LeaderEpoch,
@@ -143,13 +144,15 @@ pub struct DescribeQuorumResponse {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AddRaftVoterRequest {
-    /// The voter to add. If no directory id is given, the leader uses the directory id from the server's fetch requests.
+    /// The voter to add. If no directory id is given, the leader uses the directory id from the
+    /// server's fetch requests.
     pub voter: VoterKey,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RemoveRaftVoterRequest {
-    /// The voter to remove. If no directory id is given, the leader matches the voter by node id only.
+    /// The voter to remove. If no directory id is given, the leader matches the voter by node id
+    /// only.
     pub voter: VoterKey,
 }
 
@@ -163,7 +166,8 @@ pub struct UpdateRaftVoterRequest {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct VoterChangeResponse {
-    /// The error, if any: DUPLICATE_VOTER, VOTER_NOT_FOUND, REQUEST_TIMED_OUT, UNSUPPORTED_VERSION or NOT_LEADER_OR_FOLLOWER.
+    /// The error, if any: DUPLICATE_VOTER, VOTER_NOT_FOUND, REQUEST_TIMED_OUT, UNSUPPORTED_VERSION
+    /// or NOT_LEADER_OR_FOLLOWER.
     pub error: Option<ErrorCode>,
 }
 
@@ -180,8 +184,12 @@ describes! {
     VoteRequest: |request| { offset: Some(request.last_offset) },
     VoteResponse: |response| { error: response.error },
     FetchSnapshotRequest: |request| { offset: Some(request.snapshot.end) },
-    FetchSnapshotResponse: |response| { offset: Some(response.snapshot.end), error: response.error },
-    DescribeQuorumResponse: |response| { offset: Some(response.high_watermark), error: response.error },
+    FetchSnapshotResponse: |response| {
+        offset: Some(response.snapshot.end), error: response.error
+    },
+    DescribeQuorumResponse: |response| {
+        offset: Some(response.high_watermark), error: response.error
+    },
     BeginQuorumEpochRequest: |_| {},
     EndQuorumEpochRequest: |_| {},
     DescribeQuorumRequest: |_| {},
@@ -196,8 +204,12 @@ describes! {
 }
 
 error_responses! {
-    VoteRequest: |_, code| VoteResponse { error: Some(code), epoch: LeaderEpoch::ZERO, leader: None, granted: false },
-    BeginQuorumEpochRequest: |_, code| BeginQuorumEpochResponse(QuorumEpochResponse::from_error(code)),
+    VoteRequest: |_, code| VoteResponse {
+        error: Some(code), epoch: LeaderEpoch::ZERO, leader: None, granted: false
+    },
+    BeginQuorumEpochRequest: |_, code| BeginQuorumEpochResponse(
+        QuorumEpochResponse::from_error(code)
+    ),
     EndQuorumEpochRequest: |_, code| EndQuorumEpochResponse(QuorumEpochResponse::from_error(code)),
     DescribeQuorumRequest: |_, code| DescribeQuorumResponse {
         error: Some(code),
@@ -216,8 +228,12 @@ error_responses! {
         bytes: Bytes::new(),
     },
     AddRaftVoterRequest: |_, code| AddRaftVoterResponse(VoterChangeResponse { error: Some(code) }),
-    RemoveRaftVoterRequest: |_, code| RemoveRaftVoterResponse(VoterChangeResponse { error: Some(code) }),
-    UpdateRaftVoterRequest: |_, code| UpdateRaftVoterResponse(VoterChangeResponse { error: Some(code) }),
+    RemoveRaftVoterRequest: |_, code| RemoveRaftVoterResponse(
+        VoterChangeResponse { error: Some(code) }
+    ),
+    UpdateRaftVoterRequest: |_, code| UpdateRaftVoterResponse(
+        VoterChangeResponse { error: Some(code) }
+    ),
 }
 
 record_fields!(VoteRequest { epoch, candidate, voter, last_epoch, last_offset, pre_vote });

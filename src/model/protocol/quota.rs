@@ -1,4 +1,5 @@
-//! The entities that client quotas apply to (KIP-13, KIP-55 and KIP-612), and the validation of their values.
+//! The entities that client quotas apply to (KIP-13, KIP-55 and KIP-612), and the validation of
+//! their values.
 //!
 //! Source: Kafka's `ClientQuotaControlManager` and `QuotaConfig`.
 
@@ -39,17 +40,24 @@ impl QuotaEntity {
         Self { user, client, ip: QuotaName::Absent }
     }
 
-    /// Checks the key and the value of a quota. The error is the message that Kafka returns with INVALID_REQUEST.
+    /// Checks the key and the value of a quota. The error is the message that Kafka returns with
+    /// INVALID_REQUEST.
     pub fn check(&self, key: &str, value: f64) -> Result<(), String> {
         let integer_limit = match (self.ip != QuotaName::Absent, key) {
-            (false, Self::PRODUCER_BYTE_RATE | Self::CONSUMER_BYTE_RATE) => Some((9.223_372_036_854_776e18, "a LONG")),
+            (false, Self::PRODUCER_BYTE_RATE | Self::CONSUMER_BYTE_RATE) => {
+                Some((9.223_372_036_854_776e18, "a LONG"))
+            }
             (false, "request_percentage" | "controller_mutation_rate") => None,
             (true, "connection_creation_rate") => Some((f64::from(i32::MAX), "an INT")),
             _ => return Err(format!("Invalid configuration key {key}")),
         };
         match integer_limit {
-            _ if value <= 0.0 || value.is_nan() => Err(format!("Quota {key} must be greater than 0")),
-            Some((max, kind)) if value > max => Err(format!("Proposed value for {key} is too large for {kind}.")),
+            _ if value <= 0.0 || value.is_nan() => {
+                Err(format!("Quota {key} must be greater than 0"))
+            }
+            Some((max, kind)) if value > max => {
+                Err(format!("Proposed value for {key} is too large for {kind}."))
+            }
             Some(_) if value.fract() > 1e-6 => Err(format!("{key} cannot be a fractional value.")),
             _ => Ok(()),
         }
@@ -64,7 +72,9 @@ impl fmt::Display for QuotaEntity {
             QuotaName::Default => Some(format!("{kind} <default>")),
             QuotaName::Named(name) => Some(format!("{kind} {name}")),
         };
-        let parts = [("user", &self.user), ("client", &self.client), ("ip", &self.ip)].into_iter().filter_map(part);
+        let parts = [("user", &self.user), ("client", &self.client), ("ip", &self.ip)]
+            .into_iter()
+            .filter_map(part);
         f.write_str(&parts.collect::<Vec<_>>().join(" "))
     }
 }

@@ -1,5 +1,6 @@
-//! ACL and credential APIs: DescribeAcls (API 29), CreateAcls (30), DeleteAcls (31) and AlterUserScramCredentials (51). This module
-//! also defines Envelope (58), which a broker uses to forward a request together with the client's identity (KIP-590).
+//! ACL and credential APIs: DescribeAcls (API 29), CreateAcls (30), DeleteAcls (31) and
+//! AlterUserScramCredentials (51). This module also defines Envelope (58), which a broker uses to
+//! forward a request together with the client's identity (KIP-590).
 
 use std::sync::Arc;
 
@@ -10,7 +11,8 @@ use crate::error::{ErrorCode, StorageError};
 use crate::event::MessageFacts;
 use crate::event::canonical::{Field, newtypes, record_fields, tagged_enum, tagged_union, unknown};
 use crate::security::{
-    Access, Acl, AclFilter, Authentication, Credential, Identity, NameMatch, Operation, ResourceKind, ScramMechanism, Secret,
+    Access, Acl, AclFilter, Authentication, Credential, Identity, NameMatch, Operation,
+    ResourceKind, ScramMechanism, Secret,
 };
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -61,7 +63,11 @@ impl CredentialChange {
     /// Returns one change per SCRAM mechanism, all for the same user and password.
     #[must_use]
     pub fn all(user: &str, secret: Option<Secret>) -> Vec<Self> {
-        let change = |mechanism| Self { user: user.to_owned(), mechanism, credential: secret.map(Credential::new) };
+        let change = |mechanism| Self {
+            user: user.to_owned(),
+            mechanism,
+            credential: secret.map(Credential::new),
+        };
         ScramMechanism::ALL.map(change).to_vec()
     }
 }
@@ -70,9 +76,11 @@ impl CredentialChange {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AlterUserScramCredentialsResponse(pub ItemResults);
 
-/// A forwarded client request, which the controller authorizes against the client's principal rather than the broker's.
+/// A forwarded client request, which the controller authorizes against the client's principal
+/// rather than the broker's.
 ///
-/// Kafka differs: Kafka also wraps the response in an envelope. The simulator returns the response to the inner request directly.
+/// Kafka differs: Kafka also wraps the response in an envelope. The simulator returns the response
+/// to the inner request directly.
 #[derive(Clone, Debug, PartialEq)]
 pub struct EnvelopeRequest {
     pub client: Arc<Identity>,
@@ -106,7 +114,9 @@ error_responses! {
     DescribeAclsRequest: |_, code| DescribeAclsResponse { result: Err(code) },
     CreateAclsRequest: |_, code| CreateAclsResponse(ItemResults::from_error(code)),
     DeleteAclsRequest: |_, code| DeleteAclsResponse { result: Err(code) },
-    AlterUserScramCredentialsRequest: |_, code| AlterUserScramCredentialsResponse(ItemResults::from_error(code)),
+    AlterUserScramCredentialsRequest: |_, code| AlterUserScramCredentialsResponse(
+        ItemResults::from_error(code)
+    ),
 }
 
 impl Rejectable for EnvelopeRequest {
@@ -145,7 +155,11 @@ impl Field for EnvelopeRequest {
 
 newtypes!(Secret);
 
-tagged_union!(Authentication, "login", { 0 Anonymous, 1 Certificate, 2 Password(mechanism, secret), 3 Token, 4 BadToken { off_ms } });
+tagged_union!(
+    Authentication,
+    "login",
+    { 0 Anonymous, 1 Certificate, 2 Password(mechanism, secret), 3 Token, 4 BadToken { off_ms } }
+);
 
 macro_rules! by_number {
     ($($type:ident),*) => {

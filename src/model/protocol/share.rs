@@ -1,4 +1,5 @@
-//! The APIs that the members of a share group use to fetch and acknowledge records (KIP-932, KIP-1206, KIP-1222).
+//! The APIs that the members of a share group use to fetch and acknowledge records (KIP-932,
+//! KIP-1206, KIP-1222).
 
 use std::sync::Arc;
 
@@ -47,7 +48,8 @@ pub struct ShareGroupHeartbeatResponse {
 /// The outcome of one delivery of a record, as reported by the member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum AcknowledgeType {
-    /// The offset holds no record for the application, for example because it is a transaction marker.
+    /// The offset holds no record for the application, for example because it is a transaction
+    /// marker.
     Gap,
     /// The record was processed.
     Accept,
@@ -80,18 +82,21 @@ pub struct PartitionAcknowledgments {
 pub struct ShareFetchRequest {
     pub group: GroupId,
     pub member: MemberId,
-    /// The sequence number of the request in its share session, [`SHARE_INITIAL_EPOCH`] or [`SHARE_FINAL_EPOCH`].
+    /// The sequence number of the request in its share session, [`SHARE_INITIAL_EPOCH`] or
+    /// [`SHARE_FINAL_EPOCH`].
     pub session_epoch: i32,
     pub max_wait: Duration,
     pub min_bytes: u32,
     pub max_bytes: u32,
-    /// The number of records to acquire. Unless `is_record_limit` is set, the leader rounds the number up to a batch boundary.
+    /// The number of records to acquire. Unless `is_record_limit` is set, the leader rounds the
+    /// number up to a batch boundary.
     pub max_records: u32,
     /// The preferred number of records in each range of acquired records.
     pub batch_size: u32,
     /// Whether `max_records` is a strict limit (`share.acquire.mode=record_limit`).
     pub is_record_limit: bool,
-    /// Whether the request renews locks. Such a request acquires nothing, and its wait time and limits must be zero.
+    /// Whether the request renews locks. Such a request acquires nothing, and its wait time and
+    /// limits must be zero.
     pub is_renewal: bool,
     /// The partitions to add to the session, and the partitions that have acknowledgments.
     pub partitions: Vec<PartitionAcknowledgments>,
@@ -160,13 +165,21 @@ fn first_error(partitions: &[SharePartitionResult]) -> Option<ErrorCode> {
 describes! {
     ShareGroupHeartbeatRequest: |_| {},
     ShareGroupHeartbeatResponse: |response| { error: response.error },
-    ShareFetchRequest: |request| { partition: request.partitions.first().map(|item| item.partition) },
+    ShareFetchRequest: |request| {
+        partition: request.partitions.first().map(|item| item.partition)
+    },
     ShareFetchResponse: |response| {
         partition: response.partitions.first().map(|item| item.partition),
-        batches: response.partitions.iter().map(|item| item.batches.len()).sum::<usize>().try_into().unwrap_or_default(),
+        batches: response.partitions.iter()
+            .map(|item| item.batches.len())
+            .sum::<usize>()
+            .try_into()
+            .unwrap_or_default(),
         error: response.error.or_else(|| first_error(&response.partitions)),
     },
-    ShareAcknowledgeRequest: |request| { partition: request.partitions.first().map(|item| item.partition) },
+    ShareAcknowledgeRequest: |request| {
+        partition: request.partitions.first().map(|item| item.partition)
+    },
     ShareAcknowledgeResponse: |response| {
         partition: response.partitions.first().map(|item| item.partition),
         error: response.error.or_else(|| first_error(&response.partitions)),
@@ -174,9 +187,13 @@ describes! {
 }
 
 error_responses! {
-    ShareGroupHeartbeatRequest: |_, code| ShareGroupHeartbeatResponse { error: Some(code), ..Default::default() },
+    ShareGroupHeartbeatRequest: |_, code| ShareGroupHeartbeatResponse {
+        error: Some(code), ..Default::default()
+    },
     ShareFetchRequest: |_, code| ShareFetchResponse { error: Some(code), ..Default::default() },
-    ShareAcknowledgeRequest: |_, code| ShareAcknowledgeResponse { error: Some(code), ..Default::default() },
+    ShareAcknowledgeRequest: |_, code| ShareAcknowledgeResponse {
+        error: Some(code), ..Default::default()
+    },
 }
 
 tagged_enum!(AcknowledgeType { 0 Gap, 1 Accept, 2 Release, 3 Reject, 4 Renew });

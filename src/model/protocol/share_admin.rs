@@ -1,4 +1,5 @@
-//! The admin APIs for share groups, which describe a group and read, reset or delete its start offsets (KIP-932, KIP-1226).
+//! The admin APIs for share groups, which describe a group and read, reset or delete its start
+//! offsets (KIP-932, KIP-1226).
 
 use super::describe::describes;
 use super::rejection::error_responses;
@@ -31,7 +32,8 @@ pub struct ShareOffset {
     /// The stored start offset, or `None` if no start offset has been stored.
     pub start: Option<Offset>,
     pub leader_epoch: LeaderEpoch,
-    /// The number of offsets from `start` to the high watermark that are neither acknowledged nor archived.
+    /// The number of offsets from `start` to the high watermark that are neither acknowledged nor
+    /// archived.
     pub lag: Option<u64>,
 }
 
@@ -41,7 +43,8 @@ pub struct DescribeShareGroupOffsetsResponse {
     pub partitions: Vec<(NamedPartition, Result<ShareOffset, ErrorCode>)>,
 }
 
-/// Discards the delivery state of an empty share group in the given partitions, and sets new start offsets.
+/// Discards the delivery state of an empty share group in the given partitions, and sets new start
+/// offsets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AlterShareGroupOffsetsRequest {
     pub group: GroupId,
@@ -70,7 +73,9 @@ pub struct DeleteShareGroupOffsetsResponse {
 
 describes! {
     ShareGroupDescribeRequest: |_| {},
-    ShareGroupDescribeResponse: |response| { error: response.groups.iter().find_map(|(_, result)| result.as_ref().err().copied()) },
+    ShareGroupDescribeResponse: |response| {
+        error: response.groups.iter().find_map(|(_, result)| result.as_ref().err().copied())
+    },
     DescribeShareGroupOffsetsRequest: |_| {},
     DescribeShareGroupOffsetsResponse: |response| { error: response.error },
     AlterShareGroupOffsetsRequest: |_| {},
@@ -83,9 +88,15 @@ error_responses! {
     ShareGroupDescribeRequest: |request, code| ShareGroupDescribeResponse {
         groups: request.groups.iter().map(|group| (group.clone(), Err(code))).collect(),
     },
-    DescribeShareGroupOffsetsRequest: |_, code| DescribeShareGroupOffsetsResponse { error: Some(code), partitions: Vec::new() },
-    AlterShareGroupOffsetsRequest: |_, code| AlterShareGroupOffsetsResponse { error: Some(code), partitions: Vec::new() },
-    DeleteShareGroupOffsetsRequest: |_, code| DeleteShareGroupOffsetsResponse { error: Some(code), topics: Vec::new() },
+    DescribeShareGroupOffsetsRequest: |_, code| DescribeShareGroupOffsetsResponse {
+        error: Some(code), partitions: Vec::new()
+    },
+    AlterShareGroupOffsetsRequest: |_, code| AlterShareGroupOffsetsResponse {
+        error: Some(code), partitions: Vec::new()
+    },
+    DeleteShareGroupOffsetsRequest: |_, code| DeleteShareGroupOffsetsResponse {
+        error: Some(code), topics: Vec::new()
+    },
 }
 
 record_fields!(ShareGroupDescribeRequest { groups });

@@ -1,6 +1,7 @@
 //! The APIs of the share coordinator, which only brokers call (KIP-932).
 //!
-//! Kafka differs: each request covers one share partition, whereas Kafka combines the requests for one coordinator.
+//! Kafka differs: each request covers one share partition, whereas Kafka combines the requests for
+//! one coordinator.
 
 use super::describe::describes;
 use super::rejection::error_responses;
@@ -49,11 +50,14 @@ pub struct StateBatch {
 /// The durable state of a share partition, or an update to that state.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ShareState {
-    /// The group epoch in which the state was initialized. The epoch fences leaders that loaded the state before a reset.
+    /// The group epoch in which the state was initialized. The epoch fences leaders that loaded the
+    /// state before a reset.
     pub state_epoch: i32,
-    /// The latest leader epoch in which the state was read. The epoch fences former partition leaders.
+    /// The latest leader epoch in which the state was read. The epoch fences former partition
+    /// leaders.
     pub leader_epoch: LeaderEpoch,
-    /// The offset below which no record is delivered, or `None` if `share.auto.offset.reset` has not been applied yet.
+    /// The offset below which no record is delivered, or `None` if `share.auto.offset.reset` has
+    /// not been applied yet.
     pub start: Option<Offset>,
     /// The number of acknowledged and archived offsets at or above `start`.
     pub delivery_complete: u64,
@@ -69,7 +73,8 @@ pub struct InitializeShareGroupStateRequest {
     pub start: Option<Offset>,
 }
 
-/// Reads the state of a share partition on behalf of the partition leader, and fences the leaders of earlier epochs.
+/// Reads the state of a share partition on behalf of the partition leader, and fences the leaders
+/// of earlier epochs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReadShareGroupStateRequest {
     pub key: SharePartitionKey,
@@ -128,18 +133,31 @@ describes! {
     ReadShareGroupStateResponse: |response| { error: response.result.as_ref().err().copied() },
     WriteShareGroupStateResponse: |response| { error: response.error },
     DeleteShareGroupStateResponse: |response| { error: response.error },
-    ReadShareGroupStateSummaryResponse: |response| { error: response.result.as_ref().err().copied() },
+    ReadShareGroupStateSummaryResponse: |response| {
+        error: response.result.as_ref().err().copied()
+    },
 }
 
 error_responses! {
-    InitializeShareGroupStateRequest: |_, code| InitializeShareGroupStateResponse { error: Some(code) },
+    InitializeShareGroupStateRequest: |_, code| InitializeShareGroupStateResponse {
+        error: Some(code)
+    },
     ReadShareGroupStateRequest: |_, code| ReadShareGroupStateResponse { result: Err(code) },
     WriteShareGroupStateRequest: |_, code| WriteShareGroupStateResponse { error: Some(code) },
     DeleteShareGroupStateRequest: |_, code| DeleteShareGroupStateResponse { error: Some(code) },
-    ReadShareGroupStateSummaryRequest: |_, code| ReadShareGroupStateSummaryResponse { result: Err(code) },
+    ReadShareGroupStateSummaryRequest: |_, code| ReadShareGroupStateSummaryResponse {
+        result: Err(code)
+    },
 }
 
-tagged_enum!(RecordState { 0 Available "available", 1 Acquired "acquired", 2 Acknowledged "acknowledged", 4 Archived "archived" });
+tagged_enum!(
+    RecordState {
+        0 Available "available",
+        1 Acquired "acquired",
+        2 Acknowledged "acknowledged",
+        4 Archived "archived"
+    }
+);
 record_fields!(SharePartitionKey { group, partition });
 record_fields!(StateBatch { first, last, state, delivery_count });
 record_fields!(ShareState { state_epoch, leader_epoch, start, delivery_complete, batches });

@@ -1,12 +1,13 @@
-//! Finds the partitions, the group and the group members that a request refers to, so that faults can be applied to them.
+//! Finds the partitions, the group and the group members that a request refers to, so that faults
+//! can be applied to them.
 
 use super::{NamedPartition, Request};
 use crate::event::{GroupId, MemberId};
 use crate::ids::TopicPartition;
 
 impl Request {
-    /// Returns whether the request refers to a matching partition. Two predicates are needed because some APIs identify topics by
-    /// id and others by name.
+    /// Returns whether the request refers to a matching partition. Two predicates are needed
+    /// because some APIs identify topics by id and others by name.
     pub fn refers_to_partition(
         &self,
         mut by_id: impl FnMut(TopicPartition) -> bool,
@@ -15,13 +16,27 @@ impl Request {
         match self {
             Self::Produce(request) => request.partitions.iter().any(|item| by_id(item.partition)),
             Self::Fetch(request) => request.partitions.iter().any(|item| by_id(item.partition)),
-            Self::ListOffsets(request) => request.partitions.iter().any(|item| by_id(item.partition)),
-            Self::OffsetForLeaderEpoch(request) => request.partitions.iter().any(|item| by_id(item.partition)),
-            Self::AddPartitionsToTxn(request) => request.partitions.iter().any(|partition| by_id(*partition)),
-            Self::OffsetCommit(request) => request.partitions.iter().any(|item| by_name(&item.partition)),
-            Self::TxnOffsetCommit(request) => request.partitions.iter().any(|item| by_name(&item.partition)),
-            Self::ShareFetch(request) => request.partitions.iter().any(|item| by_id(item.partition)),
-            Self::ShareAcknowledge(request) => request.partitions.iter().any(|item| by_id(item.partition)),
+            Self::ListOffsets(request) => {
+                request.partitions.iter().any(|item| by_id(item.partition))
+            }
+            Self::OffsetForLeaderEpoch(request) => {
+                request.partitions.iter().any(|item| by_id(item.partition))
+            }
+            Self::AddPartitionsToTxn(request) => {
+                request.partitions.iter().any(|partition| by_id(*partition))
+            }
+            Self::OffsetCommit(request) => {
+                request.partitions.iter().any(|item| by_name(&item.partition))
+            }
+            Self::TxnOffsetCommit(request) => {
+                request.partitions.iter().any(|item| by_name(&item.partition))
+            }
+            Self::ShareFetch(request) => {
+                request.partitions.iter().any(|item| by_id(item.partition))
+            }
+            Self::ShareAcknowledge(request) => {
+                request.partitions.iter().any(|item| by_id(item.partition))
+            }
             Self::OffsetFetch(request) => request.partitions.iter().flatten().any(by_name),
             _ => false,
         }
@@ -55,13 +70,21 @@ impl Request {
             Self::JoinGroup(request) => (&request.group, vec![&request.member]),
             Self::SyncGroup(request) => (&request.group, vec![&request.member]),
             Self::Heartbeat(request) => (&request.group, vec![&request.member]),
-            Self::LeaveGroup(request) => (&request.group, request.members.iter().map(|(member, _)| member).collect()),
+            Self::LeaveGroup(request) => {
+                (&request.group, request.members.iter().map(|(member, _)| member).collect())
+            }
             Self::ConsumerGroupHeartbeat(request) => (&request.group, vec![&request.member]),
             Self::OffsetCommit(request) => (&request.group, vec![&request.member]),
-            Self::OffsetFetch(request) => (&request.group, request.member.iter().map(|sender| &sender.member).collect()),
+            Self::OffsetFetch(request) => {
+                (&request.group, request.member.iter().map(|sender| &sender.member).collect())
+            }
             Self::TxnOffsetCommit(request) => (&request.group, vec![&request.member]),
             _ => return Vec::new(),
         };
-        members.into_iter().filter(|member| !member.is_empty()).map(|member| (group.clone(), member.clone())).collect()
+        members
+            .into_iter()
+            .filter(|member| !member.is_empty())
+            .map(|member| (group.clone(), member.clone()))
+            .collect()
     }
 }

@@ -1,5 +1,6 @@
-//! Transaction APIs: AddPartitionsToTxn (API 24), AddOffsetsToTxn (25), EndTxn (26), WriteTxnMarkers (27), TxnOffsetCommit (28),
-//! DescribeProducers (61), DescribeTransactions (65) and ListTransactions (66).
+//! Transaction APIs: AddPartitionsToTxn (API 24), AddOffsetsToTxn (25), EndTxn (26),
+//! WriteTxnMarkers (27), TxnOffsetCommit (28), DescribeProducers (61), DescribeTransactions (65)
+//! and ListTransactions (66).
 //!
 //! Kafka differs: in Kafka, one AddPartitionsToTxn request can cover several transactions.
 
@@ -8,7 +9,9 @@ use super::rejection::error_responses;
 use super::{NamedPartition, OffsetToCommit};
 use crate::error::{ErrorCode, StorageError};
 use crate::event::canonical::{Field, put_flagged, record_fields, take_flagged, unknown};
-use crate::event::{GroupId, InstanceId, MemberId, TransactionFacts, TransactionState, TransactionalId};
+use crate::event::{
+    GroupId, InstanceId, MemberId, TransactionFacts, TransactionState, TransactionalId,
+};
 use crate::ids::{Offset, ProducerIdentity, Sequence, TopicPartition};
 use crate::time::Timestamp;
 
@@ -19,10 +22,11 @@ pub struct TransactionalProducer {
     pub producer: ProducerIdentity,
 }
 
-/// A request to add partitions to a producer's transaction, or to verify that the transaction includes them.
+/// A request to add partitions to a producer's transaction, or to verify that the transaction
+/// includes them.
 ///
-/// Before KIP-890, producers send this request. Since KIP-890, a partition leader sends the request when it receives the first
-/// batch of a transaction.
+/// Before KIP-890, producers send this request. Since KIP-890, a partition leader sends the request
+/// when it receives the first batch of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AddPartitionsToTxnRequest {
     pub transaction: TransactionalProducer,
@@ -31,15 +35,15 @@ pub struct AddPartitionsToTxnRequest {
     pub is_verification: bool,
 }
 
-/// The result for each partition. Possible errors are INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED, CONCURRENT_TRANSACTIONS,
-/// TRANSACTION_ABORTABLE and the general coordinator errors.
+/// The result for each partition. Possible errors are INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED,
+/// CONCURRENT_TRANSACTIONS, TRANSACTION_ABORTABLE and the general coordinator errors.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AddPartitionsToTxnResponse {
     pub partitions: Vec<(TopicPartition, Option<ErrorCode>)>,
 }
 
-/// A request to add a group's `__consumer_offsets` partition to a transaction. Producers do not send this request with
-/// `transactions = version-2`.
+/// A request to add a group's `__consumer_offsets` partition to a transaction. Producers do not
+/// send this request with `transactions = version-2`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AddOffsetsToTxnRequest {
     pub transaction: TransactionalProducer,
@@ -55,18 +59,21 @@ pub struct AddOffsetsToTxnResponse {
 pub struct EndTxnRequest {
     pub transaction: TransactionalProducer,
     pub is_commit: bool,
-    /// Whether the producer keeps its current epoch and ignores the epoch in the response, as all producers did before KIP-890.
+    /// Whether the producer keeps its current epoch and ignores the epoch in the response, as all
+    /// producers did before KIP-890.
     pub keeps_epoch: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EndTxnResponse {
-    /// The producer id and epoch for the next transaction. With `transactions = version-2`, every transaction uses a new epoch.
+    /// The producer id and epoch for the next transaction. With `transactions = version-2`, every
+    /// transaction uses a new epoch.
     pub result: Result<ProducerIdentity, ErrorCode>,
 }
 
-/// A request to write commit or abort markers to the partitions of one or more transactions. The transaction coordinator normally
-/// sends this request, but an operator can send it to abort a hanging transaction.
+/// A request to write commit or abort markers to the partitions of one or more transactions. The
+/// transaction coordinator normally sends this request, but an operator can send it to abort a
+/// hanging transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WriteTxnMarkersRequest {
     /// The markers to write. The list is never empty.
@@ -80,7 +87,8 @@ pub struct TransactionMarker {
     pub is_commit: bool,
     /// The leader epoch of the coordinator's partition, which is used to fence older coordinators.
     pub coordinator_epoch: i32,
-    /// Whether the marker's producer epoch is newer than the epoch of the transaction's records (`transactions = version-2`).
+    /// Whether the marker's producer epoch is newer than the epoch of the transaction's records
+    /// (`transactions = version-2`).
     pub is_epoch_newer: bool,
     pub partitions: Vec<TopicPartition>,
 }
@@ -101,8 +109,8 @@ pub struct TxnOffsetCommitRequest {
     /// The consumer's member id, which is empty if there is no consumer.
     pub member: MemberId,
     pub instance: Option<InstanceId>,
-    /// Like [`ProduceRequest::adds_own_partitions`](super::ProduceRequest::adds_own_partitions), but for the group's
-    /// `__consumer_offsets` partition.
+    /// Like [`ProduceRequest::adds_own_partitions`](super::ProduceRequest::adds_own_partitions),
+    /// but for the group's `__consumer_offsets` partition.
     pub adds_own_partitions: bool,
     pub partitions: Vec<OffsetToCommit>,
 }
@@ -129,7 +137,8 @@ pub struct DescribedProducer {
     /// The sequence number of the producer's last record, or `None` after a transaction marker.
     pub last_sequence: Option<Sequence>,
     pub last_timestamp: Timestamp,
-    /// The epoch of the coordinator that ended the producer's last transaction, or -1 if no transaction has ended.
+    /// The epoch of the coordinator that ended the producer's last transaction, or -1 if no
+    /// transaction has ended.
     pub coordinator_epoch: i32,
     /// The first offset of the producer's open transaction, if any.
     pub open_since: Option<Offset>,
@@ -142,7 +151,8 @@ pub struct DescribeTransactionsRequest {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DescribeTransactionsResponse {
-    /// The result for each transactional id. Possible errors are TRANSACTIONAL_ID_NOT_FOUND and the general coordinator errors.
+    /// The result for each transactional id. Possible errors are TRANSACTIONAL_ID_NOT_FOUND and the
+    /// general coordinator errors.
     pub transactions: Vec<(TransactionalId, Result<TransactionFacts, ErrorCode>)>,
 }
 
@@ -162,7 +172,9 @@ describes! {
     EndTxnRequest: |_| {},
     EndTxnResponse: |response| { error: response.result.err() },
     TxnOffsetCommitRequest: |_| {},
-    TxnOffsetCommitResponse: |response| { error: response.partitions.iter().find_map(|(_, error)| *error) },
+    TxnOffsetCommitResponse: |response| {
+        error: response.partitions.iter().find_map(|(_, error)| *error)
+    },
     DescribeTransactionsRequest: |_| {},
     DescribeTransactionsResponse: |response| {
         error: response.transactions.iter().find_map(|(_, result)| result.as_ref().err().copied()),
@@ -196,7 +208,9 @@ error_responses! {
         partitions: request.partitions().map(|partition| (partition, Some(code))).collect(),
     },
     TxnOffsetCommitRequest: |request, code| TxnOffsetCommitResponse {
-        partitions: request.partitions.iter().map(|item| (item.partition.clone(), Some(code))).collect(),
+        partitions: request.partitions.iter()
+            .map(|item| (item.partition.clone(), Some(code)))
+            .collect(),
     },
     DescribeProducersRequest: |request, code| DescribeProducersResponse {
         partitions: request.partitions.iter().map(|partition| (*partition, Err(code))).collect(),
@@ -204,7 +218,9 @@ error_responses! {
     DescribeTransactionsRequest: |request, code| DescribeTransactionsResponse {
         transactions: request.ids.iter().map(|id| (id.clone(), Err(code))).collect(),
     },
-    ListTransactionsRequest: |_, code| ListTransactionsResponse { error: Some(code), transactions: Vec::new() },
+    ListTransactionsRequest: |_, code| ListTransactionsResponse {
+        error: Some(code), transactions: Vec::new()
+    },
 }
 
 record_fields!(TransactionalProducer { id, producer });
@@ -234,8 +250,8 @@ impl WriteTxnMarkersResponse {
     }
 }
 
-/// Each encoded marker has a flag that indicates whether another marker follows. A request with a single marker therefore has the
-/// same encoding as in older session files.
+/// Each encoded marker has a flag that indicates whether another marker follows. A request with a
+/// single marker therefore has the same encoding as in older session files.
 impl Field for WriteTxnMarkersRequest {
     fn put(&self, out: &mut Vec<u8>) {
         for (index, marker) in self.markers.iter().enumerate() {
@@ -250,13 +266,20 @@ impl Field for WriteTxnMarkersRequest {
     fn take(input: &mut &[u8]) -> Result<Self, StorageError> {
         let mut markers = Vec::new();
         loop {
-            let (producer, is_commit, coordinator_epoch) = (Field::take(input)?, Field::take(input)?, Field::take(input)?);
+            let (producer, is_commit, coordinator_epoch) =
+                (Field::take(input)?, Field::take(input)?, Field::take(input)?);
             let flags = u8::take(input)?;
             if flags > ANOTHER_MARKER | 1 {
                 return Err(unknown("transaction marker", flags));
             }
             let partitions = Field::take(input)?;
-            markers.push(TransactionMarker { producer, is_commit, coordinator_epoch, is_epoch_newer: flags & 1 != 0, partitions });
+            markers.push(TransactionMarker {
+                producer,
+                is_commit,
+                coordinator_epoch,
+                is_epoch_newer: flags & 1 != 0,
+                partitions,
+            });
             if flags & ANOTHER_MARKER == 0 {
                 return Ok(Self { markers });
             }
@@ -280,7 +303,15 @@ impl Field for TxnOffsetCommitRequest {
         let (transaction, group) = (Field::take(input)?, Field::take(input)?);
         let (epoch, member) = (Field::take(input)?, Field::take(input)?);
         let (instance, adds_own_partitions) = take_flagged(input)?;
-        Ok(Self { transaction, group, epoch, member, instance, adds_own_partitions, partitions: Field::take(input)? })
+        Ok(Self {
+            transaction,
+            group,
+            epoch,
+            member,
+            instance,
+            adds_own_partitions,
+            partitions: Field::take(input)?,
+        })
     }
 }
 record_fields!(DescribeProducersRequest { partitions });
@@ -328,7 +359,10 @@ mod tests {
         let markers = vec![marker(7, true), marker(8, false), marker(9, true)];
         let bytes = encoded(markers.clone());
         let mut input = bytes.as_slice();
-        assert_eq!(WriteTxnMarkersRequest::take(&mut input), Ok(WriteTxnMarkersRequest { markers }));
+        assert_eq!(
+            WriteTxnMarkersRequest::take(&mut input),
+            Ok(WriteTxnMarkersRequest { markers })
+        );
         assert!(input.is_empty());
     }
 }

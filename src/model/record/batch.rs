@@ -1,4 +1,5 @@
-//! Decodes a complete batch into its header and records. The records are slices of the batch's bytes.
+//! Decodes a complete batch into its header and records. The records are slices of the batch's
+//! bytes.
 
 use bytes::Bytes;
 
@@ -37,24 +38,33 @@ pub struct RecordBatch {
 impl RecordBatch {
     /// Decodes one complete batch without copying it.
     ///
-    /// Returns [`StorageError::Truncated`] if the batch is incomplete. Returns [`StorageError::Corrupt`] if the checksum is wrong,
-    /// the size does not match `bytes`, or the records do not match the header.
+    /// Returns [`StorageError::Truncated`] if the batch is incomplete. Returns
+    /// [`StorageError::Corrupt`] if the checksum is wrong, the size does not match `bytes`, or the
+    /// records do not match the header.
     pub fn decode(bytes: Bytes) -> Result<Self, StorageError> {
         let header = verify(&bytes)?;
         let decompressed = decompress_batch(&header, &bytes)?;
         let mut records = Vec::with_capacity(capacity_hint(&header, &decompressed));
         each_record(&header, &decompressed, |raw| {
             let to_bytes = |part: &[u8]| decompressed.slice_ref(part);
-            let headers = raw.headers().map(|(key, value)| (to_bytes(key), value.map(to_bytes))).collect();
+            let headers =
+                raw.headers().map(|(key, value)| (to_bytes(key), value.map(to_bytes))).collect();
             let (key, value) = (raw.key.map(to_bytes), raw.value.map(to_bytes));
-            records.push(Record { offset: raw.offset, timestamp: raw.timestamp, key, value, headers });
+            records.push(Record {
+                offset: raw.offset,
+                timestamp: raw.timestamp,
+                key,
+                value,
+                headers,
+            });
             Ok(())
         })?;
         drop(decompressed);
         Ok(Self { header, records, bytes })
     }
 
-    /// Returns the producer's timestamp for each record. These timestamps remain in the encoded batch even with LogAppendTime.
+    /// Returns the producer's timestamp for each record. These timestamps remain in the encoded
+    /// batch even with LogAppendTime.
     #[must_use]
     pub fn create_times(&self) -> Vec<Timestamp> {
         let mut times = Vec::with_capacity(self.records.len());
@@ -71,7 +81,8 @@ impl RecordBatch {
         times
     }
 
-    /// Returns a summary of the batch for events. If the batch has not been appended yet, its leader epoch is reported as 0.
+    /// Returns a summary of the batch for events. If the batch has not been appended yet, its
+    /// leader epoch is reported as 0.
     #[must_use]
     pub fn facts(&self) -> BatchFacts {
         let record_facts = |record: &Record| RecordFacts {
@@ -104,16 +115,16 @@ pub fn facts_of(header: &BatchHeader, bytes: &Bytes) -> Result<BatchFacts, Stora
     Ok(with_records(header, records))
 }
 
-/// Decodes the header of a complete batch and verifies the size and checksum. Fails with [`StorageError::Truncated`] or
-/// [`StorageError::Corrupt`].
+/// Decodes the header of a complete batch and verifies the size and checksum. Fails with
+/// [`StorageError::Truncated`] or [`StorageError::Corrupt`].
 pub fn verify(bytes: &[u8]) -> Result<BatchHeader, StorageError> {
     let header = BatchHeader::parse(bytes)?;
     verify_body(&header, bytes)?;
     Ok(header)
 }
 
-/// Verifies the size and checksum of a complete batch against its header. Fails with [`StorageError::Truncated`] or
-/// [`StorageError::Corrupt`].
+/// Verifies the size and checksum of a complete batch against its header. Fails with
+/// [`StorageError::Truncated`] or [`StorageError::Corrupt`].
 pub fn verify_body(header: &BatchHeader, bytes: &[u8]) -> Result<(), StorageError> {
     let size = u64::from(header.size);
     match u64::try_from(bytes.len()) {
@@ -124,7 +135,8 @@ pub fn verify_body(header: &BatchHeader, bytes: &[u8]) -> Result<(), StorageErro
     }
 }
 
-/// Splits bytes into complete batches, decoding only the headers. The iterator ends after the first error.
+/// Splits bytes into complete batches, decoding only the headers. The iterator ends after the first
+/// error.
 pub fn batches_of(bytes: Bytes) -> impl Iterator<Item = Result<Bytes, StorageError>> {
     let mut rest = bytes;
     std::iter::from_fn(move || {
@@ -153,8 +165,8 @@ pub fn with_records(header: &BatchHeader, records: Vec<RecordFacts>) -> BatchFac
     }
 }
 
-/// Returns the number of records to preallocate. The count in the header is capped at the number of records that fit in `bytes`,
-/// given a minimum record size of 7 bytes.
+/// Returns the number of records to preallocate. The count in the header is capped at the number of
+/// records that fit in `bytes`, given a minimum record size of 7 bytes.
 fn capacity_hint(header: &BatchHeader, bytes: &[u8]) -> usize {
     usize::try_from(header.count).unwrap_or(usize::MAX).min(bytes.len() / 7)
 }

@@ -1,5 +1,5 @@
-//! Encodes record batches. Producers append records to a [`BatchBuilder`] one at a time, and [`encode`] writes a batch with
-//! explicit header fields.
+//! Encodes record batches. Producers append records to a [`BatchBuilder`] one at a time, and
+//! [`encode`] writes a batch with explicit header fields.
 //!
 //! Invariant: decoding a batch returns exactly the records that were appended.
 //!
@@ -9,7 +9,9 @@ use bytes::Bytes;
 
 use super::batch::Record;
 use super::codec::compress;
-use super::header::{Attributes, BatchHeader, Compression, HEADER_BYTES, HEADER_SIZE, overwrite, write_checksum};
+use super::header::{
+    Attributes, BatchHeader, Compression, HEADER_BYTES, HEADER_SIZE, overwrite, write_checksum,
+};
 use super::wire::{RecordBody, put_record, size_of_record};
 use crate::ids::Offset;
 use crate::time::Timestamp;
@@ -42,11 +44,23 @@ impl BatchBuilder {
 
     fn with_attributes(first_timestamp: Timestamp, attributes: Attributes) -> Self {
         let bytes = vec![0; HEADER_BYTES];
-        Self { bytes, attributes, base_timestamp: first_timestamp, max_timestamp: Timestamp::NONE, count: 0 }
+        Self {
+            bytes,
+            attributes,
+            base_timestamp: first_timestamp,
+            max_timestamp: Timestamp::NONE,
+            count: 0,
+        }
     }
 
     /// Appends a record. The record's offset equals the number of records already in the batch.
-    pub fn append(&mut self, timestamp: Timestamp, key: Option<&[u8]>, value: Option<&[u8]>, headers: &Headers) {
+    pub fn append(
+        &mut self,
+        timestamp: Timestamp,
+        key: Option<&[u8]>,
+        value: Option<&[u8]>,
+        headers: &Headers,
+    ) {
         put_record(self.body(timestamp, key, value), headers, &mut self.bytes);
         self.max_timestamp = self.max_timestamp.max(timestamp);
         self.count += 1;
@@ -60,7 +74,13 @@ impl BatchBuilder {
 
     /// Returns the size in bytes that the batch would have after appending the given record.
     #[must_use]
-    pub fn size_with(&self, timestamp: Timestamp, key: Option<&[u8]>, value: Option<&[u8]>, headers: &Headers) -> usize {
+    pub fn size_with(
+        &self,
+        timestamp: Timestamp,
+        key: Option<&[u8]>,
+        value: Option<&[u8]>,
+        headers: &Headers,
+    ) -> usize {
         self.bytes.len() + size_of_record(self.body(timestamp, key, value), headers)
     }
 
@@ -99,23 +119,29 @@ impl BatchBuilder {
         finish(&header, self.bytes)
     }
 
-    fn body<'a>(&self, timestamp: Timestamp, key: Option<&'a [u8]>, value: Option<&'a [u8]>) -> RecordBody<'a> {
+    fn body<'a>(
+        &self,
+        timestamp: Timestamp,
+        key: Option<&'a [u8]>,
+        value: Option<&'a [u8]>,
+    ) -> RecordBody<'a> {
         // An application can supply any timestamp, so the delta saturates instead of overflowing.
         let timestamp_delta = timestamp.0.saturating_sub(self.base_timestamp.0);
         RecordBody { timestamp_delta, offset_delta: self.count, key, value }
     }
 }
 
-/// Encodes a batch from a header and records, using the compression type in the header's attributes. The batch's size and checksum
-/// are computed from the encoded bytes.
+/// Encodes a batch from a header and records, using the compression type in the header's
+/// attributes. The batch's size and checksum are computed from the encoded bytes.
 ///
-/// The record offsets must be within the header's offset range. Each record is encoded with the producer's timestamp. With
-/// LogAppendTime, consumers use the header's timestamp instead.
+/// The record offsets must be within the header's offset range. Each record is encoded with the
+/// producer's timestamp. With LogAppendTime, consumers use the header's timestamp instead.
 #[must_use]
 pub fn encode(header: &BatchHeader, records: &[Record]) -> Bytes {
     let mut bytes = vec![0; HEADER_BYTES];
     for record in records {
-        let offset_delta = i32::try_from(record.offset.since(header.base_offset)).expect("a batch spans fewer than 2^31 offsets");
+        let offset_delta = i32::try_from(record.offset.since(header.base_offset))
+            .expect("a batch spans fewer than 2^31 offsets");
         let body = RecordBody {
             timestamp_delta: record.timestamp.0.saturating_sub(header.base_timestamp.0),
             offset_delta,
@@ -124,7 +150,8 @@ pub fn encode(header: &BatchHeader, records: &[Record]) -> Bytes {
         };
         put_record(body, &record.headers, &mut bytes);
     }
-    // Only the records are compressed, so that brokers can read the header without decompressing the batch.
+    // Only the records are compressed, so that brokers can read the header without decompressing
+    // the batch.
     let compression = header.attributes.compression();
     if compression != Compression::None {
         let compressed = compress(compression, bytes.get(HEADER_BYTES..).unwrap_or_default());

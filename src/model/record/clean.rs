@@ -1,16 +1,19 @@
-//! Compacts a single batch by removing some of its records. The log cleaner decides which records to keep.
+//! Compacts a single batch by removing some of its records. The log cleaner decides which records
+//! to keep.
 //!
-//! Compaction preserves the batch's base offset, last offset, leader epoch, producer and sequence number. The remaining records
-//! therefore keep their offsets, and the producer's next expected sequence number does not change. A batch with no remaining
-//! records is either removed or kept as an empty header.
+//! Compaction preserves the batch's base offset, last offset, leader epoch, producer and sequence
+//! number. The remaining records therefore keep their offsets, and the producer's next expected
+//! sequence number does not change. A batch with no remaining records is either removed or kept as
+//! an empty header.
 //!
-//! When a batch with a tombstone is first compacted, the batch gets a delete horizon (KIP-534). The batch's tombstones may be
-//! removed once the delete horizon has passed. The horizon is stored in the base timestamp field, and record timestamps become
-//! relative to the horizon. [`with_delete_horizon`] sets the delete horizon of a transaction marker once all of the transaction's records
-//! have been removed.
+//! When a batch with a tombstone is first compacted, the batch gets a delete horizon (KIP-534). The
+//! batch's tombstones may be removed once the delete horizon has passed. The horizon is stored in
+//! the base timestamp field, and record timestamps become relative to the horizon.
+//! [`with_delete_horizon`] sets the delete horizon of a transaction marker once all of the
+//! transaction's records have been removed.
 //!
-//! Invariant: a retained record keeps its offset, timestamp, key, value and headers. A batch that loses no records and gets no new
-//! horizon is unchanged byte for byte.
+//! Invariant: a retained record keeps its offset, timestamp, key, value and headers. A batch that
+//! loses no records and gets no new horizon is unchanged byte for byte.
 //!
 //! Source: `MemoryRecords.filterTo`, `DefaultRecordBatch.writeEmptyHeader`; KIP-98, KIP-534.
 
@@ -32,8 +35,8 @@ pub enum BatchRetention {
     Discard,
     /// The batch is removed if none of its records are retained.
     DropEmptied,
-    /// The batch's header is kept even if none of its records are retained. The header is kept for the last batch of each producer
-    /// and for the last batch of the compacted range.
+    /// The batch's header is kept even if none of its records are retained. The header is kept for
+    /// the last batch of each producer and for the last batch of the compacted range.
     KeepEmptied,
 }
 
@@ -48,10 +51,12 @@ pub struct CleanBatch {
     pub new_horizon: Option<Timestamp>,
 }
 
-/// Compacts a complete, verified batch, retaining the records for which `should_retain` returns true. If the batch retains a tombstone and
-/// has no delete horizon yet, its delete horizon is set to `horizon`. Pass `None` to set no horizon.
+/// Compacts a complete, verified batch, retaining the records for which `should_retain` returns
+/// true. If the batch retains a tombstone and has no delete horizon yet, its delete horizon is set
+/// to `horizon`. Pass `None` to set no horizon.
 ///
-/// Returns [`StorageError::Corrupt`] or [`StorageError::Truncated`] if the records cannot be decoded.
+/// Returns [`StorageError::Corrupt`] or [`StorageError::Truncated`] if the records cannot be
+/// decoded.
 pub fn clean(
     header: &BatchHeader,
     batch: &Bytes,
@@ -72,16 +77,18 @@ pub fn clean(
     })?;
     let count = u32::try_from(retained.len()).expect("compaction never adds records");
     if count == 0 {
-        // The empty header preserves the producer's last sequence number for duplicate detection. The header also preserves the
-        // last offset of the compacted range, so that consumers can advance past the removed offsets
-        // (`DefaultRecordBatch.writeEmptyHeader`).
+        // The empty header preserves the producer's last sequence number for duplicate detection.
+        // The header also preserves the last offset of the compacted range, so that consumers can
+        // advance past the removed offsets (`DefaultRecordBatch.writeEmptyHeader`).
         let bytes = (rule == BatchRetention::KeepEmptied).then(|| empty_batch(header));
         return Ok(CleanBatch { bytes, kept: 0, new_horizon: None });
     }
     let has_tombstone = retained.iter().any(|record| record.value.is_none());
-    // Never change an existing horizon. If every compaction advanced the horizon, tombstones would never be removed (KIP-534).
+    // Never change an existing horizon. If every compaction advanced the horizon, tombstones would
+    // never be removed (KIP-534).
     let new_horizon = horizon.filter(|_| has_tombstone && !header.attributes.has_delete_horizon());
-    // Reuse the bytes of an unchanged batch, because recompressing would take time and change the checksum.
+    // Reuse the bytes of an unchanged batch, because recompressing would take time and change the
+    // checksum.
     let is_unchanged = count == header.count && new_horizon.is_none();
     let bytes = if is_unchanged { batch.clone() } else { rebuild(header, &retained, new_horizon) };
     Ok(CleanBatch { bytes: Some(bytes), kept: count, new_horizon })
@@ -89,8 +96,13 @@ pub fn clean(
 
 /// Returns a copy of the complete batch with the given delete horizon.
 ///
-/// Returns [`StorageError::Corrupt`] or [`StorageError::Truncated`] if the records cannot be decoded.
-pub fn with_delete_horizon(header: &BatchHeader, batch: &Bytes, horizon: Timestamp) -> Result<Bytes, StorageError> {
+/// Returns [`StorageError::Corrupt`] or [`StorageError::Truncated`] if the records cannot be
+/// decoded.
+pub fn with_delete_horizon(
+    header: &BatchHeader,
+    batch: &Bytes,
+    horizon: Timestamp,
+) -> Result<Bytes, StorageError> {
     let decompressed = decompress_batch(header, batch)?;
     let mut retained = Vec::new();
     each_record(header, &decompressed, |record| {
@@ -111,7 +123,8 @@ fn rebuild(old: &BatchHeader, retained: &[RawRecord<'_>], new_horizon: Option<Ti
         let offset_delta = record.offset.since(old.base_offset);
         let body = RecordBody {
             timestamp_delta: record.timestamp.0.saturating_sub(base_timestamp.0),
-            offset_delta: i32::try_from(offset_delta).expect("a batch spans fewer than 2^31 offsets"),
+            offset_delta: i32::try_from(offset_delta)
+                .expect("a batch spans fewer than 2^31 offsets"),
             key: record.key,
             value: record.value,
         };
@@ -136,8 +149,15 @@ fn rebuild(old: &BatchHeader, retained: &[RawRecord<'_>], new_horizon: Option<Ti
 
 /// Returns an empty batch with the same offsets, leader epoch, producer and sequence number.
 fn empty_batch(old: &BatchHeader) -> Bytes {
-    let attributes: Attributes = old.attributes.with_compression(Compression::None).with_delete_horizon(false);
-    let header = BatchHeader { size: HEADER_SIZE, attributes, base_timestamp: Timestamp::NONE, count: 0, ..*old };
+    let attributes: Attributes =
+        old.attributes.with_compression(Compression::None).with_delete_horizon(false);
+    let header = BatchHeader {
+        size: HEADER_SIZE,
+        attributes,
+        base_timestamp: Timestamp::NONE,
+        count: 0,
+        ..*old
+    };
     finish(&header, vec![0; HEADER_BYTES])
 }
 

@@ -1,9 +1,11 @@
-//! Control records, which include transaction markers and the quorum's internal records in the metadata log.
+//! Control records, which include transaction markers and the quorum's internal records in the
+//! metadata log.
 //!
-//! Control records have offsets like other records, but consumers never return them to applications.
+//! Control records have offsets like other records, but consumers never return them to
+//! applications.
 //!
-//! Source: `ControlRecordType`, `EndTransactionMarker` (KIP-98), `LeaderChangeMessage` (KIP-595), `SnapshotHeaderRecord` and
-//! `SnapshotFooterRecord` (KIP-630), `VotersRecord` (KIP-853).
+//! Source: `ControlRecordType`, `EndTransactionMarker` (KIP-98), `LeaderChangeMessage` (KIP-595),
+//! `SnapshotHeaderRecord` and `SnapshotFooterRecord` (KIP-630), `VotersRecord` (KIP-853).
 //!
 //! The KRaft version record and voter endpoints are not modeled.
 
@@ -58,8 +60,8 @@ pub enum ControlRecord {
 pub struct ControlVoter {
     /// The voter's node id.
     pub id: i32,
-    /// The voter's directory id. Kafka's ids are 16 bytes long, but the simulator uses only the last four bytes. `None` is encoded
-    /// as zero.
+    /// The voter's directory id. Kafka's ids are 16 bytes long, but the simulator uses only the
+    /// last four bytes. `None` is encoded as zero.
     pub directory: Option<u32>,
 }
 
@@ -81,8 +83,17 @@ impl ControlRecord {
 
     /// Returns the marker batch that a coordinator writes to end a producer's transaction.
     #[must_use]
-    pub fn marker(is_commit: bool, coordinator_epoch: i32, producer: ProducerIdentity, timestamp: Timestamp) -> Bytes {
-        let end = if is_commit { Self::Commit { coordinator_epoch } } else { Self::Abort { coordinator_epoch } };
+    pub fn marker(
+        is_commit: bool,
+        coordinator_epoch: i32,
+        producer: ProducerIdentity,
+        timestamp: Timestamp,
+    ) -> Bytes {
+        let end = if is_commit {
+            Self::Commit { coordinator_epoch }
+        } else {
+            Self::Abort { coordinator_epoch }
+        };
         stamp_transactional(&end.batch(timestamp), producer)
     }
 
@@ -130,8 +141,8 @@ impl ControlRecord {
         out
     }
 
-    /// Decodes a control record. Returns [`StorageError::Corrupt`] if the type is not modeled, or [`StorageError::Truncated`] if
-    /// the record is incomplete.
+    /// Decodes a control record. Returns [`StorageError::Corrupt`] if the type is not modeled, or
+    /// [`StorageError::Truncated`] if the record is incomplete.
     pub fn decode(record: &Record) -> Result<Self, StorageError> {
         let mut key = record.key.as_deref().unwrap_or_default();
         let mut value = record.value.as_deref().unwrap_or_default();
@@ -148,12 +159,17 @@ impl ControlRecord {
                 granting_voters: take_voters(&mut value)?,
             }),
             SNAPSHOT_HEADER => Ok(Self::SnapshotHeader {
-                last_contained_log_timestamp: value.try_get_i64().map_err(|_| StorageError::Truncated("control record"))?,
+                last_contained_log_timestamp: value
+                    .try_get_i64()
+                    .map_err(|_| StorageError::Truncated("control record"))?,
             }),
             SNAPSHOT_FOOTER => Ok(Self::SnapshotFooter),
             VOTERS => {
                 let count = take_unsigned(&mut value)?.saturating_sub(1);
-                let voters = (0..count).map(|_| take_control_voter(&mut value)).collect::<Result<_, StorageError>>()?;
+                let voters =
+                    (0..count)
+                        .map(|_| take_control_voter(&mut value))
+                        .collect::<Result<_, StorageError>>()?;
                 Ok(Self::Voters { voters })
             }
             _ => Err(corrupt(&format!("control record of type {number}"))),
@@ -161,7 +177,8 @@ impl ControlRecord {
     }
 }
 
-/// Appends the voters as a compact array: the length plus one, followed by each voter with no tagged fields.
+/// Appends the voters as a compact array: the length plus one, followed by each voter with no
+/// tagged fields.
 fn put_voters(voters: &[i32], out: &mut Vec<u8>) {
     put_count(voters.len(), out);
     for voter in voters {
@@ -174,7 +191,8 @@ fn put_count(count: usize, out: &mut Vec<u8>) {
     put_unsigned(u64::try_from(count).expect("the number of voters fits in a u64") + 1, out);
 }
 
-/// Appends a voter's node id, 16-byte directory id, empty endpoint list, supported version range and empty tagged fields.
+/// Appends a voter's node id, 16-byte directory id, empty endpoint list, supported version range
+/// and empty tagged fields.
 fn put_control_voter(voter: ControlVoter, out: &mut Vec<u8>) {
     out.extend_from_slice(&voter.id.to_be_bytes());
     out.extend_from_slice(&u128::from(voter.directory.unwrap_or(0)).to_be_bytes());
@@ -185,7 +203,8 @@ fn put_control_voter(voter: ControlVoter, out: &mut Vec<u8>) {
 fn take_control_voter(input: &mut &[u8]) -> Result<ControlVoter, StorageError> {
     let id = take_i32(input)?;
     let directory = input.try_get_u128().map_err(|_| StorageError::Truncated("control record"))?;
-    let directory = u32::try_from(directory).map_err(|_| corrupt("the directory ID has an unsupported format"))?;
+    let directory = u32::try_from(directory)
+        .map_err(|_| corrupt("the directory ID has an unsupported format"))?;
     // A compact array stores its length plus one, so 1 means an empty array (KIP-482).
     if take_unsigned(input)? != 1 {
         return Err(corrupt("voter endpoints are not supported"));

@@ -4,13 +4,15 @@ use xxhash_rust::xxh64::xxh64;
 
 use crate::ids::Digest;
 
-/// Returns a hash of the key and value. The hash distinguishes null from empty, and `("ab", "c")` from `("a", "bc")`.
+/// Returns a hash of the key and value. The hash distinguishes null from empty, and `("ab", "c")`
+/// from `("a", "bc")`.
 #[must_use]
 pub fn digest(key: Option<&[u8]>, value: Option<&[u8]>) -> Digest {
     Digest(mix(mix(0, key), value))
 }
 
-/// Mixes one field into the running hash. The xxh64 algorithm includes the input length in the hash.
+/// Mixes one field into the running hash. The xxh64 algorithm includes the input length in the
+/// hash.
 fn mix(seed: u64, part: Option<&[u8]>) -> u64 {
     match part {
         Some(bytes) => xxh64(bytes, seed),

@@ -6,7 +6,8 @@
 //! 43 producer id (8) · 51 producer epoch (2) · 53 base sequence (4) · 57 number of records (4) · 61 records
 //! ```
 //!
-//! The base offset and leader epoch come before the checksum, so the leader can set them without recomputing the checksum.
+//! The base offset and leader epoch come before the checksum, so the leader can set them without
+//! recomputing the checksum.
 //!
 //! Source: `DefaultRecordBatch`; KIP-98.
 
@@ -39,15 +40,16 @@ pub struct BatchHeader {
     pub base_offset: Offset,
     /// The size of the batch in bytes, including the header.
     pub size: u32,
-    /// The epoch of the leader that appended the batch, or `None` if the batch has not been appended yet.
+    /// The epoch of the leader that appended the batch, or `None` if the batch has not been
+    /// appended yet.
     pub leader_epoch: Option<LeaderEpoch>,
     /// The CRC32C checksum of all bytes after this field.
     pub crc: u32,
     pub attributes: Attributes,
     /// The last offset minus the base offset. Compaction does not change this value.
     pub last_offset_delta: u32,
-    /// The base timestamp, from which each record's timestamp delta is measured. If the batch has a delete horizon, this field
-    /// holds the horizon.
+    /// The base timestamp, from which each record's timestamp delta is measured. If the batch has a
+    /// delete horizon, this field holds the horizon.
     pub base_timestamp: Timestamp,
     /// The largest timestamp in the batch. With LogAppendTime, every record has this timestamp.
     pub max_timestamp: Timestamp,
@@ -61,14 +63,17 @@ pub struct BatchHeader {
 }
 
 impl BatchHeader {
-    /// Decodes the header at the start of `bytes`, which does not need to contain the complete batch.
+    /// Decodes the header at the start of `bytes`, which does not need to contain the complete
+    /// batch.
     ///
-    /// Returns [`StorageError::Truncated`] if there are fewer than 61 bytes. Returns [`StorageError::Corrupt`] for an invalid
-    /// field, such as a wrong magic byte, a negative length or an offset that is too large.
+    /// Returns [`StorageError::Truncated`] if there are fewer than 61 bytes. Returns
+    /// [`StorageError::Corrupt`] for an invalid field, such as a wrong magic byte, a negative
+    /// length or an offset that is too large.
     #[inline]
     pub fn parse(bytes: &[u8]) -> Result<Self, StorageError> {
         let mut input = bytes.get(..HEADER_BYTES).ok_or(StorageError::Truncated("batch header"))?;
-        let base_offset = non_negative_64(input.get_i64()).ok_or_else(|| corrupt("negative base offset"))?;
+        let base_offset =
+            non_negative_64(input.get_i64()).ok_or_else(|| corrupt("negative base offset"))?;
         let length = non_negative_32(input.get_i32()).ok_or_else(|| corrupt("negative length"))?;
         let leader_epoch = non_negative_32(input.get_i32()).map(LeaderEpoch);
         let magic = input.get_i8();
@@ -77,20 +82,26 @@ impl BatchHeader {
         }
         let crc = input.get_u32();
         let attributes = Attributes::parse(input.get_u16())?;
-        let last_offset_delta = non_negative_32(input.get_i32()).ok_or_else(|| corrupt("negative last offset delta"))?;
+        let last_offset_delta = non_negative_32(input.get_i32())
+            .ok_or_else(|| corrupt("negative last offset delta"))?;
         let base_timestamp = Timestamp(input.get_i64());
         let max_timestamp = Timestamp(input.get_i64());
         let producer_id = non_negative_64(input.get_i64()).map(ProducerId);
         let producer_epoch = u16::try_from(input.get_i16()).ok().map(ProducerEpoch);
         let base_sequence = non_negative_32(input.get_i32()).map(Sequence);
-        let count = non_negative_32(input.get_i32()).ok_or_else(|| corrupt("negative number of records"))?;
+        let count = non_negative_32(input.get_i32())
+            .ok_or_else(|| corrupt("negative number of records"))?;
 
         let size = length + LOG_OVERHEAD; // cannot overflow, because the encoded length has 31 bits
         if size < HEADER_SIZE {
             return Err(corrupt("the batch length is smaller than the header"));
         }
-        // The offset that follows the batch's last record must also fit in Kafka's signed 64-bit offset type.
-        if base_offset.checked_add(u64::from(last_offset_delta)).is_none_or(|last| last >= i64::MAX.cast_unsigned()) {
+        // The offset that follows the batch's last record must also fit in Kafka's signed 64-bit
+        // offset type.
+        if base_offset
+            .checked_add(u64::from(last_offset_delta))
+            .is_none_or(|last| last >= i64::MAX.cast_unsigned())
+        {
             return Err(corrupt("the last offset overflows"));
         }
         Ok(Self {
@@ -115,26 +126,33 @@ impl BatchHeader {
         self.base_offset.plus(u64::from(self.last_offset_delta))
     }
 
-    /// Returns the time after which the batch's tombstones may be removed, if a horizon has been set (KIP-534).
+    /// Returns the time after which the batch's tombstones may be removed, if a horizon has been
+    /// set (KIP-534).
     #[must_use]
     pub fn delete_horizon(&self) -> Option<Timestamp> {
         self.attributes.has_delete_horizon().then_some(self.base_timestamp)
     }
 
-    /// Returns the header with the delete horizon cleared, so that the next compaction sets a new horizon.
+    /// Returns the header with the delete horizon cleared, so that the next compaction sets a new
+    /// horizon.
     #[must_use]
     pub fn without_delete_horizon(&self) -> Self {
         Self { attributes: self.attributes.with_delete_horizon(false), ..*self }
     }
 
-    /// Returns the producer id, epoch and base sequence if all three are set, as they are in batches from an idempotent producer.
+    /// Returns the producer id, epoch and base sequence if all three are set, as they are in
+    /// batches from an idempotent producer.
     #[must_use]
     pub fn producer(&self) -> Option<ProducerFacts> {
-        Some(ProducerFacts { id: self.producer_id?, epoch: self.producer_epoch?, base_sequence: self.base_sequence? })
+        Some(ProducerFacts {
+            id: self.producer_id?,
+            epoch: self.producer_epoch?,
+            base_sequence: self.base_sequence?,
+        })
     }
 
-    /// Appends the 61-byte header without updating the checksum. Call [`write_checksum`] to compute the checksum after the records have been
-    /// written.
+    /// Appends the 61-byte header without updating the checksum. Call [`write_checksum`] to compute
+    /// the checksum after the records have been written.
     pub(super) fn put(&self, out: &mut Vec<u8>) {
         let length = self.size.saturating_sub(LOG_OVERHEAD);
         let wire_64 = |number: Option<u64>| number.map_or(-1, u64::cast_signed);
@@ -149,8 +167,12 @@ impl BatchHeader {
         out.extend_from_slice(&self.base_timestamp.0.to_be_bytes());
         out.extend_from_slice(&self.max_timestamp.0.to_be_bytes());
         out.extend_from_slice(&wire_64(self.producer_id.map(|id| id.0)).to_be_bytes());
-        out.extend_from_slice(&self.producer_epoch.map_or(-1, |epoch| epoch.0.cast_signed()).to_be_bytes());
-        out.extend_from_slice(&wire_32(self.base_sequence.map(|sequence| sequence.0)).to_be_bytes());
+        out.extend_from_slice(
+            &self.producer_epoch.map_or(-1, |epoch| epoch.0.cast_signed()).to_be_bytes(),
+        );
+        out.extend_from_slice(
+            &wire_32(self.base_sequence.map(|sequence| sequence.0)).to_be_bytes(),
+        );
         out.extend_from_slice(&self.count.to_be_bytes());
     }
 }
@@ -175,8 +197,8 @@ pub(super) fn overwrite(batch: &mut [u8], position: usize, field: &[u8]) {
         .copy_from_slice(field);
 }
 
-/// The attribute bits of a batch. Bits 0-2 hold the compression type. The next four bits hold the timestamp type, the transactional
-/// flag, the control flag and the delete horizon flag.
+/// The attribute bits of a batch. Bits 0-2 hold the compression type. The next four bits hold the
+/// timestamp type, the transactional flag, the control flag and the delete horizon flag.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Attributes(u16);
 
@@ -225,7 +247,11 @@ impl Attributes {
 
     #[must_use]
     pub(super) fn with_delete_horizon(self, has_horizon: bool) -> Self {
-        Self(if has_horizon { self.0 | Self::DELETE_HORIZON } else { self.0 & !Self::DELETE_HORIZON })
+        Self(if has_horizon {
+            self.0 | Self::DELETE_HORIZON
+        } else {
+            self.0 & !Self::DELETE_HORIZON
+        })
     }
 
     /// Returns the encoded attribute bits.
@@ -247,7 +273,11 @@ impl Attributes {
 
     #[must_use]
     pub fn timestamp_type(self) -> TimestampType {
-        if self.0 & Self::LOG_APPEND_TIME == 0 { TimestampType::CreateTime } else { TimestampType::LogAppendTime }
+        if self.0 & Self::LOG_APPEND_TIME == 0 {
+            TimestampType::CreateTime
+        } else {
+            TimestampType::LogAppendTime
+        }
     }
 
     /// Returns whether the batch is part of a transaction (KIP-98).
@@ -256,7 +286,8 @@ impl Attributes {
         self.0 & Self::TRANSACTIONAL != 0
     }
 
-    /// Returns whether the batch contains a control record, which applications never receive (see [`super::control`]).
+    /// Returns whether the batch contains a control record, which applications never receive (see
+    /// [`super::control`]).
     #[must_use]
     pub fn is_control(self) -> bool {
         self.0 & Self::CONTROL != 0
@@ -290,7 +321,8 @@ fn non_negative_64(number: i64) -> Option<u64> {
 fn non_negative_32(number: i32) -> Option<u32> {
     u32::try_from(number).ok()
 }
-/// Returns the base offset of a batch without decoding the rest, or `None` if there are fewer than 8 bytes.
+/// Returns the base offset of a batch without decoding the rest, or `None` if there are fewer than
+/// 8 bytes.
 #[must_use]
 pub fn base_offset_of(batch: &[u8]) -> Option<Offset> {
     let (first, _) = batch.split_first_chunk()?;

@@ -1,16 +1,19 @@
 //! Version 2 of the record batch format, byte-for-byte compatible with Kafka.
 //!
-//! A batch consists of a 61-byte header ([`BatchHeader`]) followed by records ([`Record`]). Each record uses varint lengths and
-//! stores its timestamp and offset as deltas from the header. The leader sets the base offset and leader epoch when it appends the
-//! batch. The checksum does not cover those two fields, so the producer's checksum remains valid all the way to the consumer.
+//! A batch consists of a 61-byte header ([`BatchHeader`]) followed by records ([`Record`]). Each
+//! record uses varint lengths and stores its timestamp and offset as deltas from the header. The
+//! leader sets the base offset and leader epoch when it appends the batch. The checksum does not
+//! cover those two fields, so the producer's checksum remains valid all the way to the consumer.
 //!
-//! A compressed batch is stored and forwarded unchanged, and is decompressed only to read its records (see [`codec`]).
+//! A compressed batch is stored and forwarded unchanged, and is decompressed only to read its
+//! records (see [`codec`]).
 //!
 //! Invariant: decoding never panics. For any input, the decoder returns either a value or a
-//! [`StorageError`](crate::error::StorageError). The decoder allocates memory only for as many records as fit in the input,
-//! regardless of the count in the header.
+//! [`StorageError`](crate::error::StorageError). The decoder allocates memory only for as many
+//! records as fit in the input, regardless of the count in the header.
 //!
-//! Source: Kafka's `DefaultRecordBatch`, `DefaultRecord`, `MemoryRecordsBuilder`; KIP-98 (format v2), KIP-32 (timestamps).
+//! Source: Kafka's `DefaultRecordBatch`, `DefaultRecord`, `MemoryRecordsBuilder`; KIP-98 (format
+//! v2), KIP-32 (timestamps).
 //!
 //! Formats v0 and v1 are not modeled.
 

@@ -1,7 +1,8 @@
-//! Variable-length integers. Each byte holds seven bits, starting with the least significant, and the top bit is set if another
-//! byte follows.
+//! Variable-length integers. Each byte holds seven bits, starting with the least significant, and
+//! the top bit is set if another byte follows.
 //!
-//! Signed integers are zigzag-encoded first (0, -1, 1, -2 … become 0, 1, 2, 3 …), so that small negative values are also short.
+//! Signed integers are zigzag-encoded first (0, -1, 1, -2 … become 0, 1, 2, 3 …), so that small
+//! negative values are also short.
 //!
 //! Invariant: decoding reads at most 10 bytes and rejects values that overflow the target type.
 //!
@@ -14,7 +15,8 @@ pub(super) fn put_varint(value: i32, out: &mut Vec<u8>) {
     put_varlong(i64::from(value), out);
 }
 
-/// Appends a signed 64-bit integer. A value that fits in 32 bits has the same encoding as with [`put_varint`].
+/// Appends a signed 64-bit integer. A value that fits in 32 bits has the same encoding as with
+/// [`put_varint`].
 pub(super) fn put_varlong(value: i64, out: &mut Vec<u8>) {
     put_unsigned(zigzag(value), out);
 }
@@ -28,21 +30,21 @@ pub(super) fn put_unsigned(mut value: u64, out: &mut Vec<u8>) {
     out.push(low_seven_bits(value));
 }
 
-/// Decodes a signed 32-bit integer and advances `input`. Returns [`StorageError::Truncated`] if the input ends early, or
-/// [`StorageError::Corrupt`] if the value exceeds 32 bits.
+/// Decodes a signed 32-bit integer and advances `input`. Returns [`StorageError::Truncated`] if the
+/// input ends early, or [`StorageError::Corrupt`] if the value exceeds 32 bits.
 pub(super) fn take_varint(input: &mut &[u8]) -> Result<i32, StorageError> {
     i32::try_from(take_varlong(input)?).map_err(|_| too_long())
 }
 
-/// Decodes a signed 64-bit integer and advances `input`. Returns [`StorageError::Truncated`] if the input ends early, or
-/// [`StorageError::Corrupt`] if the value exceeds 64 bits.
+/// Decodes a signed 64-bit integer and advances `input`. Returns [`StorageError::Truncated`] if the
+/// input ends early, or [`StorageError::Corrupt`] if the value exceeds 64 bits.
 pub(super) fn take_varlong(input: &mut &[u8]) -> Result<i64, StorageError> {
     let encoded = take_unsigned(input)?;
     Ok((encoded >> 1).cast_signed() ^ -((encoded & 1).cast_signed()))
 }
 
-/// Decodes an unsigned integer and advances `input`. Returns [`StorageError::Truncated`] if the input ends early, or
-/// [`StorageError::Corrupt`] if the value exceeds 64 bits.
+/// Decodes an unsigned integer and advances `input`. Returns [`StorageError::Truncated`] if the
+/// input ends early, or [`StorageError::Corrupt`] if the value exceeds 64 bits.
 pub(super) fn take_unsigned(input: &mut &[u8]) -> Result<u64, StorageError> {
     let mut value = 0;
     for shift in (0..64).step_by(7) {
@@ -84,7 +86,14 @@ mod tests {
 
     #[test]
     fn small_values_have_short_encodings() {
-        for (value, bytes) in [(0, &[0u8][..]), (-1, &[1]), (1, &[2]), (63, &[0x7e]), (-64, &[0x7f]), (64, &[0x80, 1])] {
+        for (value, bytes) in [
+            (0, &[0u8][..]),
+            (-1, &[1]),
+            (1, &[2]),
+            (63, &[0x7e]),
+            (-64, &[0x7f]),
+            (64, &[0x80, 1]),
+        ] {
             let mut out = Vec::new();
             put_varint(value, &mut out);
             assert_eq!(out, bytes, "{value}");

@@ -4,7 +4,8 @@
 //! length · attributes (1, unused) · timestamp delta · offset delta · key · value · number of headers · headers
 //! ```
 //!
-//! Lengths and deltas are varints. The key, the value and each header value are prefixed with their length, which is -1 for null.
+//! Lengths and deltas are varints. The key, the value and each header value are prefixed with their
+//! length, which is -1 for null.
 //!
 //! Invariant: decoding neither copies nor allocates.
 //!
@@ -33,7 +34,8 @@ pub struct RawRecord<'a> {
 }
 
 impl<'a> RawRecord<'a> {
-    /// Returns the record's headers in order. The headers were validated when the record was decoded.
+    /// Returns the record's headers in order. The headers were validated when the record was
+    /// decoded.
     pub fn headers(self) -> impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)> {
         let mut rest = self.headers;
         (0..self.header_count).map_while(move |_| take_header(&mut rest).ok())
@@ -42,8 +44,9 @@ impl<'a> RawRecord<'a> {
 
 /// Decodes the records of an uncompressed batch and calls `visit` on each record in order.
 ///
-/// Returns the first error from `visit`, if any. Returns [`StorageError::Corrupt`] or [`StorageError::Truncated`] unless the batch
-/// contains exactly `header.count` records with increasing offsets within the header's offset range.
+/// Returns the first error from `visit`, if any. Returns [`StorageError::Corrupt`] or
+/// [`StorageError::Truncated`] unless the batch contains exactly `header.count` records with
+/// increasing offsets within the header's offset range.
 pub fn each_record<'a>(
     header: &BatchHeader,
     batch: &'a [u8],
@@ -67,16 +70,23 @@ pub fn each_record<'a>(
     Ok(())
 }
 
-fn take_record<'a>(header: &BatchHeader, input: &mut &'a [u8]) -> Result<RawRecord<'a>, StorageError> {
+fn take_record<'a>(
+    header: &BatchHeader,
+    input: &mut &'a [u8],
+) -> Result<RawRecord<'a>, StorageError> {
     let mut body = take_sized(input)?.ok_or_else(|| corrupt("a record has a negative length"))?;
     let (_unused_attributes, rest) = body.split_first().ok_or(StorageError::Truncated("record"))?;
     body = rest;
     let timestamp_delta = take_varlong(&mut body)?;
-    let offset_delta = u32::try_from(take_varint(&mut body)?).ok().filter(|delta| *delta <= header.last_offset_delta);
-    let offset_delta = offset_delta.ok_or_else(|| corrupt("a record offset is outside its batch"))?;
+    let offset_delta = u32::try_from(take_varint(&mut body)?)
+        .ok()
+        .filter(|delta| *delta <= header.last_offset_delta);
+    let offset_delta =
+        offset_delta.ok_or_else(|| corrupt("a record offset is outside its batch"))?;
     let key = take_sized(&mut body)?;
     let value = take_sized(&mut body)?;
-    let header_count = u32::try_from(take_varint(&mut body)?).map_err(|_| corrupt("a record has a negative header count"))?;
+    let header_count = u32::try_from(take_varint(&mut body)?)
+        .map_err(|_| corrupt("a record has a negative header count"))?;
     let headers = body;
     for _ in 0..header_count {
         take_header(&mut body)?;
@@ -86,7 +96,8 @@ fn take_record<'a>(header: &BatchHeader, input: &mut &'a [u8]) -> Result<RawReco
     }
     let create_time = header.base_timestamp.0.checked_add(timestamp_delta).map(Timestamp);
     let create_time = create_time.ok_or_else(|| corrupt("a record timestamp overflows"))?;
-    // With LogAppendTime, the leader sets one header field instead of re-encoding every record (KIP-32).
+    // With LogAppendTime, the leader sets one header field instead of re-encoding every record
+    // (KIP-32).
     let timestamp = match header.attributes.timestamp_type() {
         TimestampType::LogAppendTime => header.max_timestamp,
         TimestampType::CreateTime => create_time,
@@ -120,7 +131,11 @@ pub(super) struct RecordBody<'a> {
 }
 
 /// Encodes a record and appends it to `out`.
-pub(super) fn put_record<K: AsRef<[u8]>, V: AsRef<[u8]>>(body: RecordBody<'_>, headers: &[(K, Option<V>)], out: &mut Vec<u8>) {
+pub(super) fn put_record<K: AsRef<[u8]>, V: AsRef<[u8]>>(
+    body: RecordBody<'_>,
+    headers: &[(K, Option<V>)],
+    out: &mut Vec<u8>,
+) {
     put_varint(wire_length(size_of_body(body, headers)), out);
     out.push(0);
     put_varlong(body.timestamp_delta, out);
@@ -135,15 +150,22 @@ pub(super) fn put_record<K: AsRef<[u8]>, V: AsRef<[u8]>>(body: RecordBody<'_>, h
 }
 
 /// Returns the number of bytes that [`put_record`] would append.
-pub(super) fn size_of_record<K: AsRef<[u8]>, V: AsRef<[u8]>>(body: RecordBody<'_>, headers: &[(K, Option<V>)]) -> usize {
+pub(super) fn size_of_record<K: AsRef<[u8]>, V: AsRef<[u8]>>(
+    body: RecordBody<'_>,
+    headers: &[(K, Option<V>)],
+) -> usize {
     let size = size_of_body(body, headers);
     size_of_length(size) + size
 }
 
-fn size_of_body<K: AsRef<[u8]>, V: AsRef<[u8]>>(body: RecordBody<'_>, headers: &[(K, Option<V>)]) -> usize {
+fn size_of_body<K: AsRef<[u8]>, V: AsRef<[u8]>>(
+    body: RecordBody<'_>,
+    headers: &[(K, Option<V>)],
+) -> usize {
     let RecordBody { timestamp_delta, offset_delta, key, value } = body;
-    let header_size =
-        |(key, value): &(K, Option<V>)| size_of_sized(Some(key.as_ref())) + size_of_sized(value.as_ref().map(AsRef::as_ref));
+    let header_size = |(key, value): &(K, Option<V>)| {
+        size_of_sized(Some(key.as_ref())) + size_of_sized(value.as_ref().map(AsRef::as_ref))
+    };
     1 + size_of_varlong(timestamp_delta)
         + size_of_varlong(i64::from(offset_delta))
         + size_of_sized(key)

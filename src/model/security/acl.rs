@@ -1,13 +1,14 @@
 //! ACL bindings, and the filters that operators use to list and delete them.
 //!
-//! Source: Kafka's `AclBinding`, `AclBindingFilter`, `ResourcePatternFilter`, `AclEntry.supportedOperations`.
+//! Source: Kafka's `AclBinding`, `AclBindingFilter`, `ResourcePatternFilter`,
+//! `AclEntry.supportedOperations`.
 
 use std::fmt;
 
 use crate::error::ErrorCode;
 
-/// The ACL wildcard. As a literal resource name, the wildcard matches all resources of a type. In the host field, the wildcard
-/// matches all hosts.
+/// The ACL wildcard. As a literal resource name, the wildcard matches all resources of a type. In
+/// the host field, the wildcard matches all hosts.
 #[doc(hidden)]
 pub const WILDCARD: &str = "*";
 /// The name of the single resource of type [`ResourceKind::Cluster`].
@@ -15,7 +16,11 @@ pub const WILDCARD: &str = "*";
 pub const CLUSTER_NAME: &str = "kafka-cluster";
 
 macro_rules! numbered {
-    ($(#[doc = $doc:literal])+ $name:ident { $($number:literal $variant:ident $word:literal),* $(,)? }) => {
+    (
+        $(#[doc = $doc:literal])+ $name:ident {
+            $($number:literal $variant:ident $word:literal),* $(,)?
+        }
+    ) => {
         $(#[doc = $doc])+
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub enum $name { $($variant),* }
@@ -86,10 +91,19 @@ impl ResourceKind {
     pub fn operations(self) -> &'static [Operation] {
         use Operation as Op;
         match self {
-            Self::Topic => {
-                &[Op::Read, Op::Write, Op::Create, Op::Delete, Op::Alter, Op::Describe, Op::DescribeConfigs, Op::AlterConfigs]
+            Self::Topic => &[
+                Op::Read,
+                Op::Write,
+                Op::Create,
+                Op::Delete,
+                Op::Alter,
+                Op::Describe,
+                Op::DescribeConfigs,
+                Op::AlterConfigs,
+            ],
+            Self::Group => {
+                &[Op::Read, Op::Delete, Op::Describe, Op::DescribeConfigs, Op::AlterConfigs]
             }
-            Self::Group => &[Op::Read, Op::Delete, Op::Describe, Op::DescribeConfigs, Op::AlterConfigs],
             Self::Cluster => &[
                 Op::Create,
                 Op::Alter,
@@ -105,25 +119,33 @@ impl ResourceKind {
         }
     }
 
-    /// Returns the error that a client gets if it is not authorized to access a resource of this type.
+    /// Returns the error that a client gets if it is not authorized to access a resource of this
+    /// type.
     #[must_use]
     pub fn authorization_error(self) -> ErrorCode {
         match self {
             Self::Topic => ErrorCode::TopicAuthorizationFailed,
             Self::Group => ErrorCode::GroupAuthorizationFailed,
             Self::TransactionalId => ErrorCode::TransactionalIdAuthorizationFailed,
-            Self::Cluster | Self::DelegationToken | Self::User => ErrorCode::ClusterAuthorizationFailed,
+            Self::Cluster | Self::DelegationToken | Self::User => {
+                ErrorCode::ClusterAuthorizationFailed
+            }
         }
     }
 
     /// Formats a resource of this type for display, such as `topic orders` or `the cluster`.
     #[must_use]
     pub fn describe(self, name: &str) -> String {
-        if self == Self::Cluster { "the cluster".to_owned() } else { format!("{} {name}", self.word()) }
+        if self == Self::Cluster {
+            "the cluster".to_owned()
+        } else {
+            format!("{} {name}", self.word())
+        }
     }
 }
 
-/// An ACL, which allows or denies one operation on the matching resources. Each ACL applies to a principal and a host.
+/// An ACL, which allows or denies one operation on the matching resources. Each ACL applies to a
+/// principal and a host.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Acl {
     pub kind: ResourceKind,
@@ -143,35 +165,52 @@ impl Acl {
     #[must_use]
     pub fn matches_resource(&self, kind: ResourceKind, name: &str) -> bool {
         self.kind == kind
-            && if self.is_prefixed { name.starts_with(&self.name) } else { self.name == name || self.name == WILDCARD }
+            && if self.is_prefixed {
+                name.starts_with(&self.name)
+            } else {
+                self.name == name || self.name == WILDCARD
+            }
     }
 
     /// Returns whether the ACL applies to the given client.
     #[must_use]
     pub fn matches_client(&self, client: &super::Identity) -> bool {
-        (self.principal == client.principal || self.principal == "User:*") && (self.host == client.host || self.host == WILDCARD)
+        (self.principal == client.principal || self.principal == "User:*")
+            && (self.host == client.host || self.host == WILDCARD)
     }
 
-    /// Returns whether the ACL applies to the given operation. Allowing an operation can imply other operations, but denying one
-    /// never does. For example, denying Read does not deny Describe.
+    /// Returns whether the ACL applies to the given operation. Allowing an operation can imply
+    /// other operations, but denying one never does. For example, denying Read does not deny
+    /// Describe.
     #[must_use]
     pub fn matches_operation(&self, operation: Operation) -> bool {
         use Operation as Op;
         let is_implied = matches!(
             (self.operation, operation),
-            (Op::Read | Op::Write | Op::Delete | Op::Alter, Op::Describe) | (Op::AlterConfigs, Op::DescribeConfigs)
+            (Op::Read | Op::Write | Op::Delete | Op::Alter, Op::Describe)
+                | (Op::AlterConfigs, Op::DescribeConfigs)
         );
         self.operation == operation || self.operation == Op::All || (self.allows && is_implied)
     }
 }
 
-/// Formats the ACL as a phrase, such as `allow User:shop to write topic orders` or `deny User:* to read group pack* from 10.0.0.7`.
+/// Formats the ACL as a phrase, such as `allow User:shop to write topic orders` or
+/// `deny User:* to read group pack* from 10.0.0.7`.
 impl fmt::Display for Acl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let verb = if self.allows { "allow" } else { "deny" };
-        let operation = if self.operation == Operation::All { "do everything with" } else { self.operation.word() };
+        let operation = if self.operation == Operation::All {
+            "do everything with"
+        } else {
+            self.operation.word()
+        };
         let star = if self.is_prefixed { WILDCARD } else { "" };
-        write!(f, "{verb} {} to {operation} {}{star}", self.principal, self.kind.describe(&self.name))?;
+        write!(
+            f,
+            "{verb} {} to {operation} {}{star}",
+            self.principal,
+            self.kind.describe(&self.name)
+        )?;
         if self.host == WILDCARD { Ok(()) } else { write!(f, " from {}", self.host) }
     }
 }
@@ -223,10 +262,14 @@ impl AclFilter {
             expected.is_none_or(|expected| expected == found)
         }
         let has_name = match self.name_match {
-            NameMatch::Covering => self.name.as_ref().is_none_or(|name| acl.matches_resource(acl.kind, name)),
+            NameMatch::Covering => {
+                self.name.as_ref().is_none_or(|name| acl.matches_resource(acl.kind, name))
+            }
             NameMatch::Literal if acl.is_prefixed => false,
             NameMatch::Prefixed if !acl.is_prefixed => false,
-            NameMatch::Any | NameMatch::Literal | NameMatch::Prefixed => matches_field(self.name.as_ref(), &acl.name),
+            NameMatch::Any | NameMatch::Literal | NameMatch::Prefixed => {
+                matches_field(self.name.as_ref(), &acl.name)
+            }
         };
         has_name
             && matches_field(self.kind.as_ref(), &acl.kind)

@@ -3,10 +3,11 @@
 //! 1. A super user is always authorized.
 //! 2. A matching deny ACL takes precedence over all allow ACLs, even more specific ones.
 //! 3. Otherwise, any matching allow ACL authorizes the operation.
-//! 4. If no ACL matches, the operation is denied, unless `allow.everyone.if.no.acl.found` is set and the resource has no ACLs for
-//!    any principal.
+//! 4. If no ACL matches, the operation is denied, unless `allow.everyone.if.no.acl.found` is set
+//!    and the resource has no ACLs for any principal.
 //!
-//! Source: KIP-801; Kafka's `StandardAuthorizerData`. `tests/machines/authorizer` compares this module's decisions with Kafka's.
+//! Source: KIP-801; Kafka's `StandardAuthorizerData`. `tests/machines/authorizer` compares this
+//! module's decisions with Kafka's.
 
 use super::{Acl, CLUSTER_NAME, Identity, Operation, ResourceKind, WILDCARD};
 use crate::config::BrokerConfig;
@@ -19,10 +20,12 @@ pub type Acls = SortedSet<Acl>;
 /// The authorization mode that a server's configuration assigns to a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Access {
-    /// The client's requests are not checked against the ACLs, because the client is a super user or the server has no authorizer.
+    /// The client's requests are not checked against the ACLs, because the client is a super user
+    /// or the server has no authorizer.
     Unchecked,
     ByAcls,
-    /// The client's requests are checked against the ACLs, but the client may access any resource that has no ACLs.
+    /// The client's requests are checked against the ACLs, but the client may access any resource
+    /// that has no ACLs.
     ByAclsIfAny,
 }
 
@@ -86,8 +89,8 @@ impl<'a> Permissions<'a> {
         self.is_authorized(operation, ResourceKind::Cluster, CLUSTER_NAME)
     }
 
-    /// Returns whether the client may perform the operation on at least one resource of the given type. Source:
-    /// `Authorizer.authorizeByResourceType` (KIP-679).
+    /// Returns whether the client may perform the operation on at least one resource of the given
+    /// type. Source: `Authorizer.authorizeByResourceType` (KIP-679).
     #[must_use]
     pub fn is_authorized_on_any(&self, operation: Operation, kind: ResourceKind) -> bool {
         // Kafka probes this exact resource name to detect super users and resources without ACLs.
@@ -95,9 +98,12 @@ impl<'a> Permissions<'a> {
             return true;
         }
         let applies = |acl: &&Acl| {
-            acl.kind == kind && acl.matches_client(self.client) && [operation, Operation::All].contains(&acl.operation)
+            acl.kind == kind
+                && acl.matches_client(self.client)
+                && [operation, Operation::All].contains(&acl.operation)
         };
-        let (allow_acls, deny_acls): (Vec<&Acl>, Vec<&Acl>) = self.acls.iter().filter(applies).partition(|acl| acl.allows);
+        let (allow_acls, deny_acls): (Vec<&Acl>, Vec<&Acl>) =
+            self.acls.iter().filter(applies).partition(|acl| acl.allows);
         let is_wildcard = |acl: &Acl| !acl.is_prefixed && acl.name == WILDCARD;
         let overrides = |deny: &Acl, allow: &Acl| match deny.is_prefixed {
             true => !is_wildcard(allow) && allow.name.starts_with(&deny.name),
@@ -108,9 +114,17 @@ impl<'a> Permissions<'a> {
 
     /// Returns the ACL that explicitly denies the operation, if there is one.
     #[must_use]
-    pub fn denied_by(&self, operation: Operation, kind: ResourceKind, name: &str) -> Option<&'a Acl> {
+    pub fn denied_by(
+        &self,
+        operation: Operation,
+        kind: ResourceKind,
+        name: &str,
+    ) -> Option<&'a Acl> {
         self.acls.iter().find(|acl| {
-            !acl.allows && acl.matches_resource(kind, name) && acl.matches_client(self.client) && acl.matches_operation(operation)
+            !acl.allows
+                && acl.matches_resource(kind, name)
+                && acl.matches_client(self.client)
+                && acl.matches_operation(operation)
         })
     }
 }

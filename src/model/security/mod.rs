@@ -1,8 +1,9 @@
-//! Authentication and authorization: principals, ACLs, and the rules of Kafka's `StandardAuthorizer`.
+//! Authentication and authorization: principals, ACLs, and the rules of Kafka's
+//! `StandardAuthorizer`.
 //!
-//! Invariant: the model never contains a password or any value derived from a password. A [`Secret`] is just a numeric ID for a
-//! password. The server that accepts external clients maps these IDs to real passwords. Traces and session files therefore contain
-//! no passwords.
+//! Invariant: the model never contains a password or any value derived from a password. A
+//! [`Secret`] is just a numeric ID for a password. The server that accepts external clients maps
+//! these IDs to real passwords. Traces and session files therefore contain no passwords.
 
 mod acl;
 mod authorizer;
@@ -47,7 +48,8 @@ impl Identity {
     }
 }
 
-/// A number that identifies a password. Two secrets represent the same password if their numbers are equal.
+/// A number that identifies a password. Two secrets represent the same password if their numbers
+/// are equal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[doc(hidden)]
 pub struct Secret(pub u32);
@@ -98,20 +100,24 @@ pub enum Authentication {
     Password(ScramMechanism, Secret),
     /// The client presented an OAuth bearer token that is valid by the broker's clock.
     Token,
-    /// The client presented a token that expired `off_ms` milliseconds ago by the broker's clock. A negative value means that the
-    /// token was issued in the future, and `None` means that the token is invalid at any time.
+    /// The client presented a token that expired `off_ms` milliseconds ago by the broker's clock. A
+    /// negative value means that the token was issued in the future, and `None` means that the
+    /// token is invalid at any time.
     BadToken {
         off_ms: Option<i64>,
     },
 }
 
 impl Authentication {
-    /// Checks a token's `iat` and `exp` claims against the time `now` on a broker's clock. Like Kafka's default validator, this
-    /// function allows no clock skew.
+    /// Checks a token's `iat` and `exp` claims against the time `now` on a broker's clock. Like
+    /// Kafka's default validator, this function allows no clock skew.
     #[must_use]
     pub fn from_token(issued: Option<Timestamp>, expires: Timestamp, now: Timestamp) -> Self {
-        let violated = if now >= expires { Some(expires) } else { issued.filter(|issued| *issued > now) };
-        violated.map_or(Self::Token, |bound| Self::BadToken { off_ms: Some(now.0.saturating_sub(bound.0)) })
+        let violated =
+            if now >= expires { Some(expires) } else { issued.filter(|issued| *issued > now) };
+        violated.map_or(Self::Token, |bound| Self::BadToken {
+            off_ms: Some(now.0.saturating_sub(bound.0)),
+        })
     }
 }
 
@@ -120,8 +126,8 @@ impl Authentication {
 #[doc(hidden)]
 pub struct Peer {
     pub identity: Arc<Identity>,
-    /// The client's credentials, which accompany the first request on a connection and the first request after the session expires
-    /// (KIP-368).
+    /// The client's credentials, which accompany the first request on a connection and the first
+    /// request after the session expires (KIP-368).
     pub login: Option<Authentication>,
 }
 

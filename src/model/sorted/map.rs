@@ -1,6 +1,9 @@
 //! The implementation of [`SortedMap`]. See [`super`] for the design.
 
-#![allow(clippy::indexing_slicing, reason = "a `ChunkIndex` created by this map is always in bounds")]
+#![allow(
+    clippy::indexing_slicing,
+    reason = "a `ChunkIndex` created by this map is always in bounds"
+)]
 
 use std::borrow::Borrow;
 use std::cmp::Ordering;
@@ -9,17 +12,18 @@ use std::ops::{Bound, Index, RangeBounds};
 
 use super::iter::{IntoIter, Iter, IterMut};
 
-/// The maximum number of entries in a chunk. With chunks of this size, moving half of a chunk's entries is cheap, and a map with a
-/// million entries still has only about ten thousand chunks.
+/// The maximum number of entries in a chunk. With chunks of this size, moving half of a chunk's
+/// entries is cheap, and a map with a million entries still has only about ten thousand chunks.
 pub(super) const CHUNK_CAPACITY: usize = 128;
 
 /// A map that is sorted by key.
 #[derive(Clone)]
 pub struct SortedMap<K, V> {
-    /// The chunk with the smallest keys. Most maps are small enough to fit entirely in the first chunk.
+    /// The chunk with the smallest keys. Most maps are small enough to fit entirely in the first
+    /// chunk.
     first: Vec<(K, V)>,
-    /// The remaining chunks, in key order. These chunks are never empty. If `rest` contains any chunks, then `first` is not empty
-    /// either.
+    /// The remaining chunks, in key order. These chunks are never empty. If `rest` contains any
+    /// chunks, then `first` is not empty either.
     rest: Vec<Vec<(K, V)>>,
 }
 
@@ -145,8 +149,13 @@ impl<K, V> SortedMap<K, V> {
         let is_last = position.chunk == self.rest.len();
         let chunk = self.chunk_mut(position.chunk);
         if chunk.len() == CHUNK_CAPACITY {
-            // Most maps are filled in key order, so appending at the end starts a new chunk instead of splitting the full chunk.
-            let half = if is_last && position.index == CHUNK_CAPACITY { CHUNK_CAPACITY } else { CHUNK_CAPACITY / 2 };
+            // Most maps are filled in key order, so appending at the end starts a new chunk instead
+            // of splitting the full chunk.
+            let half = if is_last && position.index == CHUNK_CAPACITY {
+                CHUNK_CAPACITY
+            } else {
+                CHUNK_CAPACITY / 2
+            };
             let upper = chunk.split_off(half);
             self.rest.insert(position.chunk, upper);
             if position.index >= half {
@@ -165,10 +174,12 @@ impl<K: Ord, V> SortedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        self.rest.partition_point(|chunk| chunk.first().is_some_and(|(first, _)| first.borrow() <= key))
+        self.rest
+            .partition_point(|chunk| chunk.first().is_some_and(|(first, _)| first.borrow() <= key))
     }
 
-    /// Returns `Ok` with the position of the key, or `Err` with the position at which the key would be inserted.
+    /// Returns `Ok` with the position of the key, or `Err` with the position at which the key would
+    /// be inserted.
     fn find<Q: Ord + ?Sized>(&self, key: &Q) -> Result<ChunkIndex, ChunkIndex>
     where
         K: Borrow<Q>,
@@ -186,7 +197,11 @@ impl<K: Ord, V> SortedMap<K, V> {
         K: Borrow<Q>,
     {
         // Most lookups use this method, so it avoids the extra work that `find` does.
-        let chunk = if self.rest.is_empty() { self.first.as_slice() } else { self.chunk(self.chunk_of(key)) };
+        let chunk = if self.rest.is_empty() {
+            self.first.as_slice()
+        } else {
+            self.chunk(self.chunk_of(key))
+        };
         let index = chunk.binary_search_by(|(other, _)| other.borrow().cmp(key)).ok()?;
         chunk.get(index).map(|(_, value)| value)
     }
@@ -210,7 +225,10 @@ impl<K: Ord, V> SortedMap<K, V> {
     /// Inserts an entry and returns the key's previous value, if any.
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
         match self.find(&key) {
-            Ok(position) => Some(std::mem::replace(&mut self.chunk_mut(position.chunk)[position.index].1, value)),
+            Ok(position) => Some(std::mem::replace(
+                &mut self.chunk_mut(position.chunk)[position.index].1,
+                value,
+            )),
             Err(position) => {
                 self.insert_at(position, (key, value));
                 None
@@ -231,26 +249,35 @@ impl<K: Ord, V> SortedMap<K, V> {
         Entry { map: self, key, position }
     }
 
-    /// Returns the entries in a key range. The result is empty if the start of the range is greater than its end.
+    /// Returns the entries in a key range. The result is empty if the start of the range is greater
+    /// than its end.
     pub fn range<Q: Ord + ?Sized>(&self, range: impl RangeBounds<Q>) -> Iter<'_, K, V>
     where
         K: Borrow<Q>,
     {
-        let bound_index = |bound: Bound<&Q>, unbounded: ChunkIndex, included: usize, excluded: usize| match bound {
-            Bound::Unbounded => unbounded,
-            Bound::Included(key) => self
-                .find(key)
-                .map_or_else(|position| position, |position| ChunkIndex { index: position.index + included, ..position }),
-            Bound::Excluded(key) => self
-                .find(key)
-                .map_or_else(|position| position, |position| ChunkIndex { index: position.index + excluded, ..position }),
-        };
+        let bound_index =
+            |bound: Bound<&Q>, unbounded: ChunkIndex, included: usize, excluded: usize| match bound
+            {
+                Bound::Unbounded => unbounded,
+                Bound::Included(key) => self.find(key).map_or_else(
+                    |position| position,
+                    |position| ChunkIndex { index: position.index + included, ..position },
+                ),
+                Bound::Excluded(key) => self.find(key).map_or_else(
+                    |position| position,
+                    |position| ChunkIndex { index: position.index + excluded, ..position },
+                ),
+            };
         let last = ChunkIndex { chunk: self.rest.len(), index: self.chunk(self.rest.len()).len() };
         let from = bound_index(range.start_bound(), ChunkIndex { chunk: 0, index: 0 }, 0, 1);
         let to = bound_index(range.end_bound(), last, 1, 0);
         match from.chunk.cmp(&to.chunk) {
             Ordering::Greater => Iter::new(&[], &[], &[]),
-            Ordering::Equal => Iter::new(self.chunk(from.chunk).get(from.index..to.index).unwrap_or_default(), &[], &[]),
+            Ordering::Equal => Iter::new(
+                self.chunk(from.chunk).get(from.index..to.index).unwrap_or_default(),
+                &[],
+                &[],
+            ),
             Ordering::Less => Iter::new(
                 self.chunk(from.chunk).get(from.index..).unwrap_or_default(),
                 self.rest.get(from.chunk..to.chunk - 1).unwrap_or_default(),

@@ -78,8 +78,12 @@ impl<T: Ord> SortedSet<T> {
         self.map.remove(value).is_some()
     }
 
-    /// Returns the values in a range. The result is empty if the start of the range is greater than its end.
-    pub fn range<Q: Ord + ?Sized>(&self, range: impl RangeBounds<Q>) -> impl DoubleEndedIterator<Item = &T> + Clone
+    /// Returns the values in a range. The result is empty if the start of the range is greater than
+    /// its end.
+    pub fn range<Q: Ord + ?Sized>(
+        &self,
+        range: impl RangeBounds<Q>,
+    ) -> impl DoubleEndedIterator<Item = &T> + Clone
     where
         T: Borrow<Q>,
     {

@@ -1,7 +1,8 @@
 //! A stable sort that generates little code for each element type and comparison.
 //!
-//! Each call of the standard library's sort generates several kilobytes of machine code. Most slices in a simulation have only a few
-//! elements, so this module sorts short slices by insertion, and sorts the indexes of long slices with code that all callers share.
+//! Each call of the standard library's sort generates several kilobytes of machine code. Most
+//! slices in a simulation have only a few elements, so this module sorts short slices by insertion,
+//! and sorts the indexes of long slices with code that all callers share.
 
 #![allow(clippy::indexing_slicing, reason = "every index is less than the length of the slice")]
 
@@ -29,7 +30,8 @@ pub trait StableSort<T> {
 impl<T> StableSort<T> for [T] {
     fn stable_sort_by(&mut self, mut compare: impl FnMut(&T, &T) -> Ordering) {
         if self.len() > INSERTION_SORT_MAX {
-            let order = sorted_indexes(self.len(), &mut |left, right| compare(&self[left], &self[right]));
+            let order =
+                sorted_indexes(self.len(), &mut |left, right| compare(&self[left], &self[right]));
             return permute(order, &mut |left, right| self.swap(left, right));
         }
         for mut index in 1..self.len() {

@@ -57,9 +57,14 @@ impl ProducerBuilder {
         self.config("delivery.timeout.ms", time.into().as_millis())
     }
 
-    /// Sends the records in transactions with this `transactional.id`, and commits a transaction after each `interval`.
+    /// Sends the records in transactions with this `transactional.id`, and commits a transaction
+    /// after each `interval`.
     pub fn transactions(self, id: &str, interval: impl Into<Duration>) -> Self {
-        Self(self.0.config("transactional.id", id).set_nested("transactions", "every", interval.into()))
+        Self(self.0.config("transactional.id", id).set_nested(
+            "transactions",
+            "every",
+            interval.into(),
+        ))
     }
 
     /// Aborts every `nth` transaction instead of committing it.
@@ -73,8 +78,8 @@ impl ProducerBuilder {
         Self(self.0.set("send", vec![record]))
     }
 
-    /// Sends generated records throughout the run, at an average of `rate` per second. The records have 16 distinct keys and unique
-    /// values.
+    /// Sends generated records throughout the run, at an average of `rate` per second. The records
+    /// have 16 distinct keys and unique values.
     pub fn records_per_second(self, rate: u32) -> Self {
         Self(self.0.set_nested("load", "rate", i64::from(rate)))
     }
@@ -86,7 +91,11 @@ impl ProducerBuilder {
 
     /// Sends generated records only during this period, measured from the start of the run.
     pub fn during(self, period: std::ops::Range<impl Into<Duration>>) -> Self {
-        Self(self.0.set_nested("load", "from", period.start.into()).set_nested("load", "until", period.end.into()))
+        Self(self.0.set_nested("load", "from", period.start.into()).set_nested(
+            "load",
+            "until",
+            period.end.into(),
+        ))
     }
 
     /// Adds other `[[producers]]` keys in TOML, such as `load = { until = "2s", keys = 4 }`.
@@ -108,7 +117,8 @@ pub enum Commit {
     /// Like [`Commit::AfterProcessing`], but the consumer does not wait for the response.
     AfterProcessingAsync,
     AfterEachRecord,
-    /// The consumer commits in the transaction that contains its output (see [`ConsumerBuilder::writes_to`]).
+    /// The consumer commits in the transaction that contains its output (see
+    /// [`ConsumerBuilder::writes_to`]).
     InTransaction,
     Never,
 }
@@ -134,7 +144,8 @@ impl ConsumerBuilder {
         Self(self.0.list("assign", partitions))
     }
 
-    /// Sets `auto.offset.reset` to `earliest`, so that a group without a committed offset reads all records.
+    /// Sets `auto.offset.reset` to `earliest`, so that a group without a committed offset reads all
+    /// records.
     pub fn read_from_earliest(self) -> Self {
         self.config("auto.offset.reset", "earliest")
     }
@@ -193,8 +204,13 @@ impl ConsumerBuilder {
         Self(self.0.set_nested("processing", "commit", mode))
     }
 
-    /// Sends one record to `topic` for each processed record. `define` sets the configuration of the application's producer.
-    pub fn writes_to(self, topic: &str, define: impl FnOnce(ProducerBuilder) -> ProducerBuilder) -> Self {
+    /// Sends one record to `topic` for each processed record. `define` sets the configuration of
+    /// the application's producer.
+    pub fn writes_to(
+        self,
+        topic: &str,
+        define: impl FnOnce(ProducerBuilder) -> ProducerBuilder,
+    ) -> Self {
         let producer = define(ProducerBuilder(TableKeys::default().set("topic", topic)));
         Self(self.0.set_table("processing", "writes", producer.0))
     }

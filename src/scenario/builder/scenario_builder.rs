@@ -1,8 +1,8 @@
 //! Builds scenarios in code, starting from [`Scenario::builder`].
 //!
-//! Invariant: a builder only collects the keys of a scenario, which the scenario reader then validates. A scenario built in code
-//! therefore has the same defaults, limits and error messages as a scenario file, and its text can also be run from the command
-//! line.
+//! Invariant: a builder only collects the keys of a scenario, which the scenario reader then
+//! validates. A scenario built in code therefore has the same defaults, limits and error messages
+//! as a scenario file, and its text can also be run from the command line.
 
 use crate::builder::client_builders::{ConsumerBuilder, ProducerBuilder};
 use crate::builder::fault_builder::FaultBuilder;
@@ -14,20 +14,28 @@ use crate::parser::units::format_time;
 use crate::value::Document;
 use tribunal_model::time::Duration;
 
-/// Builds a [`Scenario`], which consists of a cluster, its clients and its faults. The defaults are those of edition 2.
-/// A scenario file must specify the number of brokers and the duration, but the builder defaults to three brokers and 10 s.
+/// Builds a [`Scenario`], which consists of a cluster, its clients and its faults. The defaults are
+/// those of edition 2. A scenario file must specify the number of brokers and the duration, but the
+/// builder defaults to three brokers and 10 s.
 ///
-/// Processes, roles and events use the same syntax as in a scenario file, such as `b1`, `leader(orders-0)` and `p1 ack 2`. All
-/// validation happens in [`build`](Self::build).
+/// Processes, roles and events use the same syntax as in a scenario file, such as `b1`,
+/// `leader(orders-0)` and `p1 ack 2`. All validation happens in [`build`](Self::build).
 ///
 /// ```
 /// use tribunal::{Duration, Scenario};
 ///
 /// let scenario = Scenario::builder("orders")
 ///     .topic("orders", |topic| topic.replication_factor(3).config("min.insync.replicas", 2))
-///     .producer("p1", "orders", |producer| producer.config("acks", "all").records_per_second(100))
+///     .producer("p1", "orders", |producer| {
+///         producer.config("acks", "all").records_per_second(100)
+///     })
 ///     .consumer("c1", |consumer| consumer.group("billing").subscribe(["orders"]))
-///     .fault(|fault| fault.at(Duration::from_secs(2)).crash("leader(orders-0)").restart_after(Duration::from_secs(1)))
+///     .fault(|fault| {
+///         fault
+///             .at(Duration::from_secs(2))
+///             .crash("leader(orders-0)")
+///             .restart_after(Duration::from_secs(1))
+///     })
 ///     .toml("[network]\nlatency = [\"1ms\", \"20ms\"]")
 ///     .build()?;
 /// assert_eq!(scenario.cluster.brokers, 3);
@@ -50,8 +58,8 @@ impl Scenario {
 }
 
 impl ScenarioBuilder {
-    /// Sets the edition of the scenario format. The default is 2, so that existing tests keep their runs. Edition 3 uses Kafka's
-    /// timeouts and clocks, and skips idle time.
+    /// Sets the edition of the scenario format. The default is 2, so that existing tests keep their
+    /// runs. Edition 3 uses Kafka's timeouts and clocks, and skips idle time.
     pub fn edition(self, edition: u32) -> Self {
         self.with(|keys| keys.set("edition", i64::from(edition)))
     }
@@ -66,20 +74,27 @@ impl ScenarioBuilder {
         self.with(|keys| keys.set_nested("cluster", "brokers", i64::from(count)))
     }
 
-    /// Sets the number of voters in the metadata quorum, which are named `k1`, `k2` and so on. The default is 1.
+    /// Sets the number of voters in the metadata quorum, which are named `k1`, `k2` and so on. The
+    /// default is 1.
     pub fn controllers(self, count: u16) -> Self {
         self.with(|keys| keys.set_nested("cluster", "controllers", i64::from(count)))
     }
 
-    /// Sets the Kafka release whose behavior and defaults the cluster follows, such as `3.6`. The default is the latest release.
+    /// Sets the Kafka release whose behavior and defaults the cluster follows, such as `3.6`. The
+    /// default is the latest release.
     pub fn kafka(self, release: &str) -> Self {
         self.with(|keys| keys.set_nested("cluster", "kafka", release))
     }
 
     /// Sets a Kafka configuration key on all servers, such as `replica.lag.time.max.ms`.
-    #[allow(clippy::needless_pass_by_value, reason = "callers should be able to write `2` instead of `&2`")]
+    #[allow(
+        clippy::needless_pass_by_value,
+        reason = "callers should be able to write `2` instead of `&2`"
+    )]
     pub fn server_config(self, key: &str, value: impl ToString) -> Self {
-        self.with(|keys| keys.set_nested("cluster", "config", Document::from_entry(key, value.to_string())))
+        self.with(|keys| {
+            keys.set_nested("cluster", "config", Document::from_entry(key, value.to_string()))
+        })
     }
 
     /// Adds a topic that is created at the start of the run.
@@ -89,18 +104,28 @@ impl ScenarioBuilder {
     }
 
     /// Adds a producer that writes to a topic or to a single partition, such as `orders-0`.
-    pub fn producer(self, id: &str, topic: &str, define: impl FnOnce(ProducerBuilder) -> ProducerBuilder) -> Self {
-        let producer = define(ProducerBuilder(TableKeys::default().set("id", id).set("topic", topic)));
+    pub fn producer(
+        self,
+        id: &str,
+        topic: &str,
+        define: impl FnOnce(ProducerBuilder) -> ProducerBuilder,
+    ) -> Self {
+        let producer =
+            define(ProducerBuilder(TableKeys::default().set("id", id).set("topic", topic)));
         self.with(|keys| keys.push("producers", producer.0))
     }
 
-    pub fn consumer(self, id: &str, define: impl FnOnce(ConsumerBuilder) -> ConsumerBuilder) -> Self {
+    pub fn consumer(
+        self,
+        id: &str,
+        define: impl FnOnce(ConsumerBuilder) -> ConsumerBuilder,
+    ) -> Self {
         let consumer = define(ConsumerBuilder(TableKeys::default().set("id", id)));
         self.with(|keys| keys.push("consumers", consumer.0))
     }
 
-    /// Adds a service, which is a Rust program that a test runs in the simulation. Faults refer to the service by `id`. See the
-    /// book's chapter on testing services.
+    /// Adds a service, which is a Rust program that a test runs in the simulation. Faults refer to
+    /// the service by `id`. See the book's chapter on testing services.
     pub fn service(self, id: &str) -> Self {
         self.with(|keys| keys.push("services", TableKeys::default().set("id", id)))
     }
@@ -110,7 +135,8 @@ impl ScenarioBuilder {
         self.with(|keys| keys.push("faults", fault.0))
     }
 
-    /// Requires a check such as `any-ack-durable` to pass, even if the settings do not provide that guarantee.
+    /// Requires a check such as `any-ack-durable` to pass, even if the settings do not provide that
+    /// guarantee.
     pub fn must_hold(self, check: &str) -> Self {
         self.with(|keys| keys.set_nested("expect", "holds", vec![check]))
     }
@@ -125,8 +151,8 @@ impl ScenarioBuilder {
         self.with(|keys| keys.set_nested("expect", "may-violate", vec![check]))
     }
 
-    /// Adds any other scenario keys, written in TOML. When a key is already set, the builder merges tables, extends lists and
-    /// replaces any other value.
+    /// Adds any other scenario keys, written in TOML. When a key is already set, the builder merges
+    /// tables, extends lists and replaces any other value.
     pub fn toml(self, text: &str) -> Self {
         self.with(|keys| keys.toml("ScenarioBuilder::toml", text))
     }
@@ -135,7 +161,9 @@ impl ScenarioBuilder {
     pub fn build(self) -> Result<Scenario, ScenarioError> {
         let document = self.keys.into_document()?;
         let file = format!("{}.toml", self.name);
-        Document::parse(&text(&document), &file).map_err(ScenarioError::in_generated_text)?.read_generated(&file)
+        Document::parse(&text(&document), &file)
+            .map_err(ScenarioError::in_generated_text)?
+            .read_generated(&file)
     }
 
     fn with(self, change: impl FnOnce(TableKeys) -> TableKeys) -> Self {
@@ -148,7 +176,8 @@ fn text(document: &Document) -> String {
     let index_of = |key: &str| SCENARIO.keys.iter().position(|candidate| candidate.is_named(key));
     let serialize = |(key, value)| (index_of(key), Document::from_entry(key, value).sorted_text());
     let mut parts: Vec<(Option<usize>, String)> = document.entries().map(serialize).collect();
-    // Plain values must precede tables, because a value that follows a table header belongs to that table.
+    // Plain values must precede tables, because a value that follows a table header belongs to that
+    // table.
     parts.sort_by_key(|(index, text)| (text.starts_with('['), *index));
     let mut text = String::new();
     for (_, part) in parts {
@@ -181,10 +210,14 @@ mod tests {
             .duration(Duration::from_secs(4))
             .kafka("3.6")
             .server_config("log.segment.bytes", 8192)
-            .producer("p1", "orders", |producer| producer.config("acks", 1).records_per_second(20).toml("load = { keys = 2 }"))
+            .producer("p1", "orders", |producer| {
+                producer.config("acks", 1).records_per_second(20).toml("load = { keys = 2 }")
+            })
             .consumer("c1", |consumer| consumer.group("g1").subscribe(["orders"]))
             .consumer("c2", |consumer| consumer.assign(["orders-0"]))
-            .fault(|fault| fault.at(second).cut("leader(orders-0)", "followers(orders-0)").heal_after(second))
+            .fault(|fault| {
+                fault.at(second).cut("leader(orders-0)", "followers(orders-0)").heal_after(second)
+            })
             .fault(|fault| fault.after("p1 ack 2").crash("b1"))
             .must_hold("any-ack-durable");
         let text = r#"
@@ -201,24 +234,43 @@ mod tests {
             ]
             expect = { holds = ["any-ack-durable"] }"#;
         let built = built.build().expect("it is well formed");
-        assert_eq!(without_source(built), without_source(Scenario::read(text, "small").expect("so is this")));
+        assert_eq!(
+            without_source(built),
+            without_source(Scenario::read(text, "small").expect("so is this"))
+        );
     }
 
     #[test]
     fn preserves_record_text() {
-        for text in ["", "a \"b\" \\ c", "tab\tnew\nline\u{7f}", "\r\n", "καί 漢 🦀", "'''\"\"\"", "# no comment"] {
-            let built = small_scenario().producer("p1", "orders", |producer| producer.send(Duration::ZERO, text, text)).build();
+        for text in [
+            "",
+            "a \"b\" \\ c",
+            "tab\tnew\nline\u{7f}",
+            "\r\n",
+            "καί 漢 🦀",
+            "'''\"\"\"",
+            "# no comment",
+        ] {
+            let built = small_scenario()
+                .producer("p1", "orders", |producer| producer.send(Duration::ZERO, text, text))
+                .build();
             let scenario = built.expect("any text may be sent");
-            let sends: Vec<_> = scenario.producers.iter().flat_map(|producer| &producer.sends).collect();
+            let sends: Vec<_> =
+                scenario.producers.iter().flat_map(|producer| &producer.sends).collect();
             let [(_, record)] = sends.as_slice() else { panic!("one record is sent: {sends:?}") };
-            assert_eq!((record.key.as_deref(), record.value.as_deref()), (Some(text.as_bytes()), Some(text.as_bytes())));
+            assert_eq!(
+                (record.key.as_deref(), record.value.as_deref()),
+                (Some(text.as_bytes()), Some(text.as_bytes()))
+            );
         }
     }
 
     #[test]
     fn added_toml_can_set_top_level_keys() {
-        let scenario =
-            small_scenario().toml("[[topics]]\nname = \"payments\"\n").toml("luck = \"none\"\nduration = \"3s\"").build();
+        let scenario = small_scenario()
+            .toml("[[topics]]\nname = \"payments\"\n")
+            .toml("luck = \"none\"\nduration = \"3s\"")
+            .build();
         let scenario = scenario.expect("it is well formed");
         assert_eq!((scenario.topics.len(), scenario.duration), (2, Duration::from_secs(3)));
         assert!(scenario.text.starts_with("name = "), "{}", scenario.text);
@@ -226,16 +278,24 @@ mod tests {
 
     #[test]
     fn returns_errors_with_locations() {
-        let build_error = |builder: ScenarioBuilder| builder.build().expect_err("it is wrong").to_string();
-        let typo = build_error(small_scenario().topic("payments", |topic| topic.config("min.insync.replica", 2)));
+        let build_error =
+            |builder: ScenarioBuilder| builder.build().expect_err("it is wrong").to_string();
+        let typo = build_error(
+            small_scenario().topic("payments", |topic| topic.config("min.insync.replica", 2)),
+        );
         assert!(
-            typo.starts_with("\"min.insync.replica\" = \"2\": ") && typo.contains("did you mean `min.insync.replicas`?"),
+            typo.starts_with("\"min.insync.replica\" = \"2\": ")
+                && typo.contains("did you mean `min.insync.replicas`?"),
             "{typo}"
         );
-        let invalid_toml = build_error(small_scenario().fault(|fault| fault.toml("crash = b1")).toml("also wrong"));
+        let invalid_toml = build_error(
+            small_scenario().fault(|fault| fault.toml("crash = b1")).toml("also wrong"),
+        );
         assert!(invalid_toml.starts_with("FaultBuilder::toml:1:9: invalid TOML"), "{invalid_toml}");
         let no_list = build_error(small_scenario().toml("topics = 3"));
         assert!(no_list.contains("`topics` must be a list of tables"), "{no_list}");
-        assert!(build_error(Scenario::builder("Not a name")).contains("is not a valid scenario name"));
+        assert!(
+            build_error(Scenario::builder("Not a name")).contains("is not a valid scenario name")
+        );
     }
 }

@@ -1,4 +1,5 @@
-//! The keys that every builder collects, and the builder for the topics of a [`ScenarioBuilder`](crate::ScenarioBuilder).
+//! The keys that every builder collects, and the builder for the topics of a
+//! [`ScenarioBuilder`](crate::ScenarioBuilder).
 
 use crate::error::{ScenarioError, SourceText};
 use crate::value::{Document, Literal};
@@ -7,7 +8,8 @@ use tribunal_model::time::Duration;
 /// The keys of one scenario table, and the first syntax error in any TOML that was added to it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct TableKeys {
-    /// The additions in order. They are merged once at the end, so that building a long list takes linear time.
+    /// The additions in order. They are merged once at the end, so that building a long list takes
+    /// linear time.
     parts: Vec<Document>,
     error: Option<ScenarioError>,
 }
@@ -44,12 +46,19 @@ impl TableKeys {
     }
 
     /// Sets a Kafka configuration key. Every value is stored as a string, regardless of its type.
-    #[allow(clippy::needless_pass_by_value, reason = "callers should be able to write `2` instead of `&2`")]
+    #[allow(
+        clippy::needless_pass_by_value,
+        reason = "callers should be able to write `2` instead of `&2`"
+    )]
     pub(crate) fn config(self, key: &str, value: impl ToString) -> Self {
         self.set_nested("config", key, value.to_string())
     }
 
-    pub(crate) fn list(self, key: &str, names: impl IntoIterator<Item = impl Into<String>>) -> Self {
+    pub(crate) fn list(
+        self,
+        key: &str,
+        names: impl IntoIterator<Item = impl Into<String>>,
+    ) -> Self {
         self.set(key, names.into_iter().map(Into::into).collect::<Vec<String>>())
     }
 
@@ -61,10 +70,12 @@ impl TableKeys {
         }
     }
 
-    /// Sets a fault's action. A second call is an error, because merging the two values would drop the first action.
+    /// Sets a fault's action. A second call is an error, because merging the two values would drop
+    /// the first action.
     pub(crate) fn set_once(mut self, key: &str, value: impl Into<Literal>) -> Self {
         if self.parts.iter().any(|part| part.has(key)) {
-            let error = SourceText::new("FaultBuilder", key).error(&(0..key.len()), format!("this fault already has `{key}`"));
+            let error = SourceText::new("FaultBuilder", key)
+                .error(&(0..key.len()), format!("this fault already has `{key}`"));
             self.error.get_or_insert(error.help("call `fault` once for each action"));
         }
         self.set(key, value)
@@ -102,7 +113,8 @@ impl TopicBuilder {
         self.config("unclean.leader.election.enable", is_enabled)
     }
 
-    /// Sets `flush.messages`. With 1, a replica syncs each record before it acknowledges the record.
+    /// Sets `flush.messages`. With 1, a replica syncs each record before it acknowledges the
+    /// record.
     pub fn flush_messages(self, count: u64) -> Self {
         self.config("flush.messages", count)
     }
@@ -122,7 +134,8 @@ impl TopicBuilder {
         self.config("cleanup.policy", "compact")
     }
 
-    /// Adds a partition with these broker IDs as its replicas. The first replica is the preferred leader.
+    /// Adds a partition with these broker IDs as its replicas. The first replica is the preferred
+    /// leader.
     pub fn partition_on(self, brokers: impl IntoIterator<Item = u32>) -> Self {
         Self(self.0.set("assignment", vec![brokers.into_iter().collect::<Vec<_>>()]))
     }

@@ -8,14 +8,20 @@
 //! let second = Duration::from_secs(1);
 //! Scenario::builder("orders")
 //!     .topic("orders", |topic| topic.replication_factor(3))
-//!     .fault(|fault| fault.at(second).cut(&leader("orders", 0), &followers("orders", 0)).heal_after(second))
+//!     .fault(|fault| {
+//!         fault
+//!             .at(second)
+//!             .cut(&leader("orders", 0), &followers("orders", 0))
+//!             .heal_after(second)
+//!     })
 //!     .build()?;
 //! # Ok::<(), tribunal::ScenarioError>(())
 //! ```
 
 use tribunal_model::ids::BrokerId;
 
-/// A process, or a role that is resolved when the fault fires. The value dereferences to the target's name in a scenario file.
+/// A process, or a role that is resolved when the fault fires. The value dereferences to the
+/// target's name in a scenario file.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FaultTarget(String);
 

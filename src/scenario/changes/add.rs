@@ -1,5 +1,5 @@
-//! Applies command-line additions to a scenario. Each addition is written into the scenario's text, so that the text alone
-//! reproduces the run.
+//! Applies command-line additions to a scenario. Each addition is written into the scenario's text,
+//! so that the text alone reproduces the run.
 
 use crate::model::faults::FaultSpec;
 use toml::de::DeValue;
@@ -16,20 +16,30 @@ use crate::value::{Document, Literal};
 use tribunal_model::choice::Randomness;
 
 impl Scenario {
-    /// Returns a copy of the scenario with one more fault. `text` contains the keys of a `[[faults]]` table on one line, such as
-    /// `at = "1.2s", crash = "leader(orders-0)"`.
+    /// Returns a copy of the scenario with one more fault. `text` contains the keys of a
+    /// `[[faults]]` table on one line, such as `at = "1.2s", crash = "leader(orders-0)"`.
     ///
     /// If the fault is invalid, returns an error with the location of the problem in `text`.
     pub fn with_fault(&self, text: &str) -> Result<Self, ScenarioError> {
         let inline = format!("{{{text}}}");
         let source = SourceText { file: "--fault", text, prefix_length: 1 };
         let value = DeValue::parse(&inline).map_err(|error| syntax_error(source, &error))?;
-        let item = KeyItem { source, key: "fault", value: value.get_ref(), span: value.span(), is_list_element: false };
+        let item = KeyItem {
+            source,
+            key: "fault",
+            value: value.get_ref(),
+            span: value.span(),
+            is_list_element: false,
+        };
         fault(&item.table(&FAULT)?, &NamesInScope::from_scenario(self))?;
-        // Copy the values verbatim. Reformatting a value could change the scenario text, and therefore the trace hash.
-        let to_literal = |item: &KeyItem<'_>| Literal::from_source(&inline, &Spanned::new(item.span.clone(), item.value.clone()));
-        let fault =
-            item.entries()?.iter().fold(Document::default(), |fault, entry| fault.with(entry.item.key, to_literal(&entry.item)));
+        // Copy the values verbatim. Reformatting a value could change the scenario text, and
+        // therefore the trace hash.
+        let to_literal = |item: &KeyItem<'_>| {
+            Literal::from_source(&inline, &Spanned::new(item.span.clone(), item.value.clone()))
+        };
+        let fault = item.entries()?.iter().fold(Document::default(), |fault, entry| {
+            fault.with(entry.item.key, to_literal(&entry.item))
+        });
         self.with_entries([("faults", fault)])
     }
 
@@ -37,10 +47,14 @@ impl Scenario {
     #[doc(hidden)]
     pub fn read_fault(&self, keys: &Document) -> ParseResult<FaultSpec> {
         let source = SourceText::new("fault", keys.text());
-        fault(&ValidatedTable::open(source, &keys.root, 0..keys.text().len(), &FAULT)?, &NamesInScope::from_scenario(self))
+        fault(
+            &ValidatedTable::open(source, &keys.root, 0..keys.text().len(), &FAULT)?,
+            &NamesInScope::from_scenario(self),
+        )
     }
 
-    /// Returns a copy of the scenario with one more pinned choice, written in the syntax of `--choose`.
+    /// Returns a copy of the scenario with one more pinned choice, written in the syntax of
+    /// `--choose`.
     ///
     /// If the choice is invalid, returns an error with the location of the problem in `text`.
     pub fn with_pin(&self, text: &str) -> Result<Self, ScenarioError> {
@@ -51,7 +65,10 @@ impl Scenario {
     /// Returns a copy of the scenario with a different value for `randomness`.
     pub fn with_randomness(&self, randomness: Randomness) -> Result<Self, ScenarioError> {
         let mode = if randomness == Randomness::Seeded { "seeded" } else { "none" };
-        Ok(Self { luck: randomness, ..self.with_top_level_key("randomness", Some("luck"), mode.into())? })
+        Ok(Self {
+            luck: randomness,
+            ..self.with_top_level_key("randomness", Some("luck"), mode.into())?
+        })
     }
 
     /// The former name of [`Scenario::with_randomness`].
@@ -62,31 +79,49 @@ impl Scenario {
 
     /// Returns a copy of the scenario with a different seed.
     pub fn with_seed(&self, seed: u64) -> Result<Self, ScenarioError> {
-        Ok(Self { seed, ..self.with_top_level_key("seed", None, Literal::number(format_args!("{seed:#x}")))? })
+        Ok(Self {
+            seed,
+            ..self.with_top_level_key("seed", None, Literal::number(format_args!("{seed:#x}")))?
+        })
     }
 
-    /// Returns a copy of the scenario with its `--set` overrides written into its text, so that the text alone reproduces the run.
+    /// Returns a copy of the scenario with its `--set` overrides written into its text, so that the
+    /// text alone reproduces the run.
     ///
-    /// Each override becomes a `[[vary]]` entry with a single value, because `[[vary]]` uses the same syntax as `--set`. Without
-    /// `[[vary]]`, a Kafka configuration key would have to be written to a `config` table, but that table may not exist or may be
-    /// shared.
+    /// Each override becomes a `[[vary]]` entry with a single value, because `[[vary]]` uses the
+    /// same syntax as `--set`. Without `[[vary]]`, a Kafka configuration key would have to be
+    /// written to a `config` table, but that table may not exist or may be shared.
     pub fn with_settings_in_text(&self) -> Result<Self, ScenarioError> {
-        let string = |text: &String| Literal { text: toml::Value::from(text.as_str()).to_string(), ..text.into() };
+        let string = |text: &String| Literal {
+            text: toml::Value::from(text.as_str()).to_string(),
+            ..text.into()
+        };
         let mut entries = Vec::new();
         for (index, (key, value)) in self.settings.iter().enumerate() {
             if self.settings.iter().skip(index + 1).all(|(later, _)| later != key) {
-                entries.push(("vary", Document::from_entry("setting", string(key)).with("values", vec![string(value)])));
+                entries.push((
+                    "vary",
+                    Document::from_entry("setting", string(key))
+                        .with("values", vec![string(value)]),
+                ));
             }
         }
         if entries.is_empty() { Ok(self.clone()) } else { self.extend(entries, &[]) }
     }
 
-    /// Returns a copy of the scenario with a top-level key set to `value`. The file may use the key's `former` name.
-    fn with_top_level_key(&self, key: &str, former: Option<&str>, value: Literal) -> ParseResult<Self> {
+    /// Returns a copy of the scenario with a top-level key set to `value`. The file may use the
+    /// key's `former` name.
+    fn with_top_level_key(
+        &self,
+        key: &str,
+        former: Option<&str>,
+        value: Literal,
+    ) -> ParseResult<Self> {
         let mut document = Document::parse(&self.text, &self.file)?;
         match document.root.get(key).or_else(|| document.root.get(former?)) {
             Some(old) => document.replace(old.span(), &value),
-            // Insert the key at the start of the file, because a key that follows a table header belongs to that table.
+            // Insert the key at the start of the file, because a key that follows a table header
+            // belongs to that table.
             None => document = Document::from_entry(key, value).concat(document),
         }
         Ok(self.copy_edits_to(read_document(&document, &self.file, &self.settings)?))
@@ -94,7 +129,10 @@ impl Scenario {
 
     /// Returns a copy of the scenario with more entries in lists such as `[[faults]]`.
     #[doc(hidden)]
-    pub fn with_entries<'l>(&self, entries: impl IntoIterator<Item = (&'l str, Document)>) -> ParseResult<Self> {
+    pub fn with_entries<'l>(
+        &self,
+        entries: impl IntoIterator<Item = (&'l str, Document)>,
+    ) -> ParseResult<Self> {
         self.extend(entries, &self.settings)
     }
 
@@ -107,15 +145,19 @@ impl Scenario {
         let original_length = document.text.len();
         for (list, entry) in entries {
             if let Some(inline) = document.inline_list(list) {
-                let error = SourceText::new(&self.file, &self.text).error(&inline.span(), format!("`{list}` is an inline list"));
-                return Err(error.help(format!("to add an entry, rewrite the inline list as [[{list}]] tables")));
+                let error = SourceText::new(&self.file, &self.text)
+                    .error(&inline.span(), format!("`{list}` is an inline list"));
+                return Err(error.help(format!(
+                    "to add an entry, rewrite the inline list as [[{list}]] tables"
+                )));
             }
             document.push(list, entry);
         }
         Ok(self.copy_edits_to(read_extended(&document, original_length, &self.file, settings)?))
     }
 
-    /// Returns the scenario's keys as a table. A seed that exceeds the range of `toml`'s integers is replaced.
+    /// Returns the scenario's keys as a table. A seed that exceeds the range of `toml`'s integers
+    /// is replaced.
     #[doc(hidden)]
     pub fn table(&self) -> Option<Table> {
         self.text.parse().ok().or_else(|| self.with_seed(1).ok()?.text.parse().ok())
@@ -130,5 +172,6 @@ pub(crate) fn read_extended(
     settings: &[(String, String)],
 ) -> ParseResult<Scenario> {
     let is_added = |error: &ScenarioError| error.file == file && error.span.0 >= original_length;
-    read_document(document, file, settings).map_err(|error| if is_added(&error) { error.in_generated_text() } else { error })
+    read_document(document, file, settings)
+        .map_err(|error| if is_added(&error) { error.in_generated_text() } else { error })
 }

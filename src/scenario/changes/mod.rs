@@ -1,4 +1,5 @@
-//! Changes that are applied on top of a scenario file: `--set`, `--fault`, `--choose` and the settings in `[[rules]]`.
+//! Changes that are applied on top of a scenario file: `--set`, `--fault`, `--choose` and the
+//! settings in `[[rules]]`.
 
 pub(super) mod add;
 mod edits;

@@ -1,7 +1,8 @@
 //! Settings that override keys of the scenario format, such as `--set consumer.c1.start=2s` or
 //! `--set consumer.c1.processing.writes.above=90`.
 //!
-//! Invariant: a value is valid in a setting if and only if it is valid in the file, because the same code parses both.
+//! Invariant: a value is valid in a setting if and only if it is valid in the file, because the
+//! same code parses both.
 
 use std::borrow::Cow;
 
@@ -24,7 +25,8 @@ pub(crate) struct TableOverlay<'t, 'a> {
 }
 
 impl<'t, 'a> TableOverlay<'t, 'a> {
-    /// Creates an overlay. Returns an error if a setting names an unknown key or a key whose value is a table.
+    /// Creates an overlay. Returns an error if a setting names an unknown key or a key whose value
+    /// is a table.
     pub(crate) fn new(
         spec: &'static TableSpec,
         table: Option<&'t ValidatedTable<'a>>,
@@ -41,7 +43,9 @@ impl<'t, 'a> TableOverlay<'t, 'a> {
         let Some(key) = self.spec.keys.iter().find(|key| key.is_named(name)) else {
             let error = setting.key_error(format!("{} has no key `{name}`", self.spec.title));
             return Err(match nearest(name, self.settable_keys()) {
-                Some(suggestion) => error.help(format!("did you mean `{}{suggestion}`?", self.prefix)),
+                Some(suggestion) => {
+                    error.help(format!("did you mean `{}{suggestion}`?", self.prefix))
+                }
                 None => error.help(self.settable_text()),
             });
         };
@@ -49,13 +53,25 @@ impl<'t, 'a> TableOverlay<'t, 'a> {
     }
 
     fn table_key_error(&self, setting: &KeyValue<'_>, shape: Shape) -> ScenarioError {
-        let error = setting.key_error(format!("`{}` is a table, so its keys must be set individually", setting.key));
+        let error = setting.key_error(format!(
+            "`{}` is a table, so its keys must be set individually",
+            setting.key
+        ));
         match shape {
             Shape::Table(spec) => {
                 let inner: Vec<_> = spec.keys.iter().filter(|key| is_settable(key.shape)).collect();
-                error.help(inner.iter().map(|key| format!("`{}.{}`", setting.key, key.name)).collect::<Vec<_>>().join(", "))
+                error.help(
+                    inner
+                        .iter()
+                        .map(|key| format!("`{}.{}`", setting.key, key.name))
+                        .collect::<Vec<_>>()
+                        .join(", "),
+                )
             }
-            _ => error.help(format!("omit the table name when setting a Kafka key, as in `{}KEY`", self.prefix)),
+            _ => error.help(format!(
+                "omit the table name when setting a Kafka key, as in `{}KEY`",
+                self.prefix
+            )),
         }
     }
 
@@ -64,30 +80,48 @@ impl<'t, 'a> TableOverlay<'t, 'a> {
     }
 
     fn settable_text(&self) -> String {
-        let names: Vec<_> = self.settable_keys().map(|name| format!("`{}{name}`", self.prefix)).collect();
+        let names: Vec<_> =
+            self.settable_keys().map(|name| format!("`{}{name}`", self.prefix)).collect();
         format!("the available settings are {}", names.join(", "))
     }
 
     /// Returns the last override for `key`, or the table's value if there is no override.
-    pub(crate) fn get<T>(&self, key: &str, read: impl FnOnce(&KeyItem<'_>) -> ParseResult<T>) -> ParseResult<Option<T>> {
-        // Read the key even if a setting overrides it, because `ValidatedTable::assert_all_read` asserts that every key was read.
+    pub(crate) fn get<T>(
+        &self,
+        key: &str,
+        read: impl FnOnce(&KeyItem<'_>) -> ParseResult<T>,
+    ) -> ParseResult<Option<T>> {
+        // Read the key even if a setting overrides it, because `ValidatedTable::assert_all_read`
+        // asserts that every key was read.
         let file_value = self.table.and_then(|table| table.get(key));
-        let spec = self.spec.keys.iter().find(|spec| spec.name == key).expect("the key is in the table's specification");
-        let is_set = |setting: &&KeyValue<'_>| setting.key.strip_prefix(self.prefix).is_some_and(|name| spec.is_named(name));
+        let spec = self
+            .spec
+            .keys
+            .iter()
+            .find(|spec| spec.name == key)
+            .expect("the key is in the table's specification");
+        let is_set = |setting: &&KeyValue<'_>| {
+            setting.key.strip_prefix(self.prefix).is_some_and(|name| spec.is_named(name))
+        };
         match self.settings.iter().rev().find(is_set) {
             Some(setting) => parse_override(setting, spec.shape, read).map(Some),
             None => file_value.map(|item| read(&item)).transpose(),
         }
     }
 
-    pub(crate) fn get_or<T>(&self, key: &str, default: T, read: impl FnOnce(&KeyItem<'_>) -> ParseResult<T>) -> ParseResult<T> {
+    pub(crate) fn get_or<T>(
+        &self,
+        key: &str,
+        default: T,
+        read: impl FnOnce(&KeyItem<'_>) -> ParseResult<T>,
+    ) -> ParseResult<T> {
         Ok(self.get(key, read)?.unwrap_or(default))
     }
 }
 
-/// Describes which keys of a client or a topic `--set` can override. `--set` accepts some of the table's own keys, the keys of one
-/// nested table, and Kafka's configuration keys. Names, topics and groups cannot be overridden, because changing them would produce
-/// a different scenario.
+/// Describes which keys of a client or a topic `--set` can override. `--set` accepts some of the
+/// table's own keys, the keys of one nested table, and Kafka's configuration keys. Names, topics
+/// and groups cannot be overridden, because changing them would produce a different scenario.
 pub(crate) struct OverrideSpec {
     /// The first component of a setting's key, such as `producer`.
     pub prefix: &'static str,
@@ -96,7 +130,8 @@ pub(crate) struct OverrideSpec {
     pub direct_keys: &'static [&'static str],
     /// The nested table whose keys can be overridden.
     pub nested: Option<&'static str>,
-    /// Maps keys of `spec` to the equivalent Kafka configuration keys, which `--set` requires instead.
+    /// Maps keys of `spec` to the equivalent Kafka configuration keys, which `--set` requires
+    /// instead.
     pub kafka_keys: &'static [(&'static str, &'static str)],
 }
 
@@ -108,22 +143,27 @@ pub(crate) struct GroupedSettings<'a> {
 }
 
 impl OverrideSpec {
-    /// Groups the settings by the kind of key. Returns an error if a setting names a key of `spec` that cannot be overridden.
-    pub(crate) fn group<'a>(&self, settings: Vec<KeyValue<'a>>) -> ParseResult<GroupedSettings<'a>> {
+    /// Groups the settings by the kind of key. Returns an error if a setting names a key of `spec`
+    /// that cannot be overridden.
+    pub(crate) fn group<'a>(
+        &self,
+        settings: Vec<KeyValue<'a>>,
+    ) -> ParseResult<GroupedSettings<'a>> {
         let is_nested = |setting: &KeyValue<'_>| {
             let table = setting.key.split_once('.').map(|(table, _)| table);
             table.is_some() && table == self.nested
         };
         let (nested, rest): (Vec<_>, Vec<_>) = settings.into_iter().partition(is_nested);
-        let (direct, kafka_keys): (Vec<_>, Vec<_>) = rest.into_iter().partition(|setting| self.is_scenario_key(setting));
+        let (direct, kafka_keys): (Vec<_>, Vec<_>) =
+            rest.into_iter().partition(|setting| self.is_scenario_key(setting));
         direct.iter().try_for_each(|setting| self.check(setting))?;
         Ok(GroupedSettings { direct, nested, kafka_keys })
     }
 
     /// Returns whether a setting refers to a key of `spec` rather than to a Kafka key.
     fn is_scenario_key(&self, setting: &KeyValue<'_>) -> bool {
-        // Kafka configuration keys are nested under `config` in the file, but not in `--set` options. The `check` method reports an
-        // unnecessary `config.` prefix as an error.
+        // Kafka configuration keys are nested under `config` in the file, but not in `--set`
+        // options. The `check` method reports an unnecessary `config.` prefix as an error.
         let key = setting.key.strip_prefix("config.").map_or(setting.key.as_str(), |_| "config");
         self.spec.keys.iter().any(|key_spec| key_spec.name == key)
     }
@@ -133,21 +173,28 @@ impl OverrideSpec {
         if self.direct_keys.contains(&key) {
             return Ok(());
         }
-        let kafka_key =
-            self.kafka_keys.iter().find(|(scenario_key, _)| *scenario_key == key).map(|(_, kafka_key)| (*kafka_key).to_owned());
-        let nested = self.nested.filter(|nested| *nested == key).map(|nested| format!("{nested}.KEY"));
-        let config = key.strip_prefix("config.").or((key == "config").then_some("KEY")).map(str::to_owned);
+        let kafka_key = self
+            .kafka_keys
+            .iter()
+            .find(|(scenario_key, _)| *scenario_key == key)
+            .map(|(_, kafka_key)| (*kafka_key).to_owned());
+        let nested =
+            self.nested.filter(|nested| *nested == key).map(|nested| format!("{nested}.KEY"));
+        let config =
+            key.strip_prefix("config.").or((key == "config").then_some("KEY")).map(str::to_owned);
         let Some(alternative) = kafka_key.or(nested).or(config) else {
             let error = setting.key_error(format!("`{key}` cannot be changed by a setting"));
             let scenario_key = self.direct_keys.iter().map(|key| format!("`{key}`"));
-            let scenario_key: Vec<_> = scenario_key.chain(self.nested.map(|nested| format!("`{nested}.KEY`"))).collect();
+            let scenario_key: Vec<_> =
+                scenario_key.chain(self.nested.map(|nested| format!("`{nested}.KEY`"))).collect();
             return Err(error.help(format!(
                 "the available settings for a {} are {} and Kafka's configuration keys",
                 self.prefix,
                 scenario_key.join(", ")
             )));
         };
-        let error = setting.key_error(format!("`{key}` has a different name when used as a setting"));
+        let error =
+            setting.key_error(format!("`{key}` has a different name when used as a setting"));
         Err(error.help(format!("use `{}.NAME.{alternative}`", self.prefix)))
     }
 }
@@ -155,16 +202,27 @@ impl OverrideSpec {
 fn is_settable(shape: Shape) -> bool {
     !matches!(
         shape,
-        Shape::Table(_) | Shape::Tables(_) | Shape::Config(_) | Shape::Settings | Shape::Counts | Shape::Times | Shape::Texts
+        Shape::Table(_)
+            | Shape::Tables(_)
+            | Shape::Config(_)
+            | Shape::Settings
+            | Shape::Counts
+            | Shape::Times
+            | Shape::Texts
     )
 }
 
-/// Parses the value of a `--set` option as if it appeared in the file. `--set` does not require quotes around strings, so the value
-/// is treated as a string unless `shape` requires another type.
-fn parse_override<T>(setting: &KeyValue<'_>, shape: Shape, read: impl FnOnce(&KeyItem<'_>) -> ParseResult<T>) -> ParseResult<T> {
+/// Parses the value of a `--set` option as if it appeared in the file. `--set` does not require
+/// quotes around strings, so the value is treated as a string unless `shape` requires another type.
+fn parse_override<T>(
+    setting: &KeyValue<'_>,
+    shape: Shape,
+    read: impl FnOnce(&KeyItem<'_>) -> ParseResult<T>,
+) -> ParseResult<T> {
     let text = DeValue::String(Cow::Borrowed(setting.value.as_str()));
     let parsed = DeValue::parse(&setting.value).ok().map(toml::Spanned::into_inner);
-    let has_expected_type = |value: &DeValue<'_>| !matches!(value, DeValue::String(_)) && shape.is_type_of(value);
+    let has_expected_type =
+        |value: &DeValue<'_>| !matches!(value, DeValue::String(_)) && shape.is_type_of(value);
     let value = parsed.filter(has_expected_type).unwrap_or(text);
     let item = KeyItem {
         source: setting.source,

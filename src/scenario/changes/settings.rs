@@ -1,5 +1,6 @@
-//! Parses `config` tables of Kafka configuration keys, and the settings that override a scenario's text (`--set`, and `set` in
-//! `[[rules]]`). The tables and the settings are validated in the same way.
+//! Parses `config` tables of Kafka configuration keys, and the settings that override a scenario's
+//! text (`--set`, and `set` in `[[rules]]`). The tables and the settings are validated in the same
+//! way.
 
 use std::ops::Range;
 
@@ -29,13 +30,25 @@ impl<'a> KeyValue<'a> {
     pub(crate) fn from_entry(entry: TableEntry<'a>) -> ParseResult<Self> {
         let TableEntry { key_span, item } = entry;
         let value = value(&item)?;
-        Ok(Self { source: item.source, key: item.key.to_owned(), value, key_span, value_span: item.span })
+        Ok(Self {
+            source: item.source,
+            key: item.key.to_owned(),
+            value,
+            key_span,
+            value_span: item.span,
+        })
     }
 
     /// Creates a key-value pair whose source location is inside the string `item`.
     pub(crate) fn from_item(item: &KeyItem<'a>, key: &str, value: &str) -> Self {
         let (key_span, value_span) = (item.span.clone(), item.span.clone());
-        Self { source: item.source, key: key.to_owned(), value: value.to_owned(), key_span, value_span }
+        Self {
+            source: item.source,
+            key: key.to_owned(),
+            value: value.to_owned(),
+            key_span,
+            value_span,
+        }
     }
 
     pub(crate) fn pair(&self) -> (String, String) {
@@ -65,7 +78,11 @@ pub(crate) fn value(item: &KeyItem<'_>) -> ParseResult<String> {
         // Normalize TOML integers such as 0x10 and 1_000, which Kafka cannot parse.
         DeValue::Integer(_) => item.integer(i64::MIN, i64::MAX)?.to_string(),
         DeValue::Datetime(_) | DeValue::Array(_) | DeValue::Table(_) => {
-            return Err(item.error(format!("`{}` must be a string, a number or a boolean, not {}", item.key, item.kind())));
+            return Err(item.error(format!(
+                "`{}` must be a string, a number or a boolean, not {}",
+                item.key,
+                item.kind()
+            )));
         }
     })
 }
@@ -82,19 +99,27 @@ enum SettingScope {
     /// The Kafka release of the cluster.
     Release,
     Config(Owner, String),
-    /// A security setting. The fields are the key's prefix (`user` or `certificate`) and the name of the user or certificate
-    /// holder.
+    /// A security setting. The fields are the key's prefix (`user` or `certificate`) and the name
+    /// of the user or certificate holder.
     Security(&'static str, String),
 }
 
 impl<'a> Settings<'a> {
-    /// Assigns each setting to a part of the scenario. Returns an error if a key does not belong to any part.
+    /// Assigns each setting to a part of the scenario. Returns an error if a key does not belong to
+    /// any part.
     pub(crate) fn new(settings: &[KeyValue<'a>], root: &ValidatedTable<'a>) -> ParseResult<Self> {
-        let owners = [(Owner::Topic, "topics", "name"), (Owner::Producer, "producers", "id"), (Owner::Consumer, "consumers", "id")];
+        let owners = [
+            (Owner::Topic, "topics", "name"),
+            (Owner::Producer, "producers", "id"),
+            (Owner::Consumer, "consumers", "id"),
+        ];
         let owner_names = owners.map(|(owner, list, key)| (owner, names(root, list, key)));
         let mut entries = Vec::new();
         for settings in settings {
-            entries.push(security_scope(settings, root).unwrap_or_else(|| resolve_scope(settings, &owner_names))?);
+            entries.push(
+                security_scope(settings, root)
+                    .unwrap_or_else(|| resolve_scope(settings, &owner_names))?,
+            );
         }
         Ok(Self { entries })
     }
@@ -108,21 +133,34 @@ impl<'a> Settings<'a> {
         self.entries.iter().any(|(_, setting)| predicate(&setting.key, &setting.value))
     }
 
-    /// Returns the settings that apply to one topic or client, or to the servers. `name` is empty for the server configuration.
+    /// Returns the settings that apply to one topic or client, or to the servers. `name` is empty
+    /// for the server configuration.
     pub(crate) fn for_owner(&self, owner: Owner, name: &str) -> Vec<KeyValue<'a>> {
         let scope = SettingScope::Config(owner, name.to_owned());
-        self.entries.iter().filter(|(setting_scope, _)| *setting_scope == scope).map(|(_, setting)| setting.clone()).collect()
+        self.entries
+            .iter()
+            .filter(|(setting_scope, _)| *setting_scope == scope)
+            .map(|(_, setting)| setting.clone())
+            .collect()
     }
 
     /// Returns the settings for one `user` or `certificate`.
     pub(crate) fn for_security(&self, prefix: &'static str, name: &str) -> Vec<KeyValue<'a>> {
         let scope = SettingScope::Security(prefix, name.to_owned());
-        self.entries.iter().filter(|(setting_scope, _)| *setting_scope == scope).map(|(_, setting)| setting.clone()).collect()
+        self.entries
+            .iter()
+            .filter(|(setting_scope, _)| *setting_scope == scope)
+            .map(|(_, setting)| setting.clone())
+            .collect()
     }
 
     /// Returns the settings that select the Kafka release of the cluster.
     pub(crate) fn release(&self) -> Vec<KeyValue<'a>> {
-        self.entries.iter().filter(|(scope, _)| *scope == SettingScope::Release).map(|(_, setting)| setting.clone()).collect()
+        self.entries
+            .iter()
+            .filter(|(scope, _)| *scope == SettingScope::Release)
+            .map(|(_, setting)| setting.clone())
+            .collect()
     }
 
     /// Returns the last setting for the behavior variant `name`.
@@ -135,49 +173,66 @@ impl<'a> Settings<'a> {
     }
 }
 
-/// Returns the value of `key` in each table of `list`. If a table defines several clients with `count`, the result also includes
-/// the name of each client.
+/// Returns the value of `key` in each table of `list`. If a table defines several clients with
+/// `count`, the result also includes the name of each client.
 pub(crate) fn names(root: &ValidatedTable<'_>, list: &str, key: &str) -> Vec<String> {
     // Errors in these tables are reported later, when the tables are parsed.
     let tables = root.get(list).and_then(|item| item.items().ok()).unwrap_or_default();
     let mut names = Vec::new();
     for table in tables {
         let entries = table.entries().unwrap_or_default();
-        let entry = |key: &str| entries.iter().find(|entry| entry.item.key == key).map(|entry| &entry.item);
+        let entry =
+            |key: &str| entries.iter().find(|entry| entry.item.key == key).map(|entry| &entry.item);
         let Some(name) = entry(key).and_then(|item| item.text().ok()) else { continue };
-        let count: i64 = entry("count").and_then(|item| item.integer(1, COUNT_MAX).ok()).unwrap_or(0);
+        let count: i64 =
+            entry("count").and_then(|item| item.integer(1, COUNT_MAX).ok()).unwrap_or(0);
         names.extend((1..=count).map(|number| format!("{name}-{number}")));
         names.push(name.to_owned());
     }
     names
 }
 
-/// Returns the current name of a setting. For example, `user.shop.may` is the former name of `user.shop.acls`.
+/// Returns the current name of a setting. For example, `user.shop.may` is the former name of
+/// `user.shop.acls`.
 #[must_use]
 #[doc(hidden)]
 pub fn current_setting_name(setting: &str) -> String {
     let user_key = setting.rsplit_once('.').filter(|_| setting.starts_with("user."));
-    let renamed = user_key.and_then(|(user, key)| Some((user, USER.keys.iter().find(|spec| spec.is_named(key))?.name)));
+    let renamed = user_key.and_then(|(user, key)| {
+        Some((user, USER.keys.iter().find(|spec| spec.is_named(key))?.name))
+    });
     renamed.map_or_else(|| setting.to_owned(), |(user, key)| format!("{user}.{key}"))
 }
 
-/// Resolves a setting of the form `user.NAME.KEY` or `certificate.OF.KEY`. Returns `None` for any other setting.
-fn security_scope<'a>(setting: &KeyValue<'a>, root: &ValidatedTable<'a>) -> Option<ParseResult<(SettingScope, KeyValue<'a>)>> {
+/// Resolves a setting of the form `user.NAME.KEY` or `certificate.OF.KEY`. Returns `None` for any
+/// other setting.
+fn security_scope<'a>(
+    setting: &KeyValue<'a>,
+    root: &ValidatedTable<'a>,
+) -> Option<ParseResult<(SettingScope, KeyValue<'a>)>> {
     let (prefix, rest) = setting.key.split_once('.')?;
-    let (prefix, list, key) =
-        [("user", "users", "name"), ("certificate", "certificates", "of")].into_iter().find(|scope| scope.0 == prefix)?;
+    let (prefix, list, key) = [("user", "users", "name"), ("certificate", "certificates", "of")]
+        .into_iter()
+        .find(|scope| scope.0 == prefix)?;
     let (name, inner) = rest.rsplit_once('.').unwrap_or((rest, ""));
     let declared = names(root, list, key);
     if declared.iter().any(|declared| declared == name) {
-        return Some(Ok((SettingScope::Security(prefix, name.to_owned()), setting.with_key(inner))));
+        return Some(Ok((
+            SettingScope::Security(prefix, name.to_owned()),
+            setting.with_key(inner),
+        )));
     }
-    let help = nearest(name, declared.iter().map(String::as_str)).map(|suggestion| format!("did you mean `{suggestion}`?"));
+    let help = nearest(name, declared.iter().map(String::as_str))
+        .map(|suggestion| format!("did you mean `{suggestion}`?"));
     Some(Err(setting
         .key_error(format!("[[{list}]] has no entry for `{name}`"))
         .help(help.unwrap_or_else(|| format!("expected {prefix}.NAME.KEY")))))
 }
 
-fn resolve_scope<'a>(setting: &KeyValue<'a>, owner_names: &[(Owner, Vec<String>); 3]) -> ParseResult<(SettingScope, KeyValue<'a>)> {
+fn resolve_scope<'a>(
+    setting: &KeyValue<'a>,
+    owner_names: &[(Owner, Vec<String>); 3],
+) -> ParseResult<(SettingScope, KeyValue<'a>)> {
     if VARIANTS.keys.iter().any(|variant| variant.name == setting.key) {
         return Ok((SettingScope::Variant, setting.clone()));
     }
@@ -185,9 +240,15 @@ fn resolve_scope<'a>(setting: &KeyValue<'a>, owner_names: &[(Owner, Vec<String>)
         return Ok((SettingScope::Release, setting.clone()));
     }
     for (owner, names) in owner_names {
-        let Some(rest) = setting.key.strip_prefix(owner.as_str()).and_then(|rest| rest.strip_prefix('.')) else { continue };
+        let Some(rest) =
+            setting.key.strip_prefix(owner.as_str()).and_then(|rest| rest.strip_prefix('.'))
+        else {
+            continue;
+        };
         // Topic names may contain dots, so the longest matching name wins.
-        let matching = names.iter().filter(|name| rest.strip_prefix(name.as_str()).is_some_and(|key| key.starts_with('.')));
+        let matching = names.iter().filter(|name| {
+            rest.strip_prefix(name.as_str()).is_some_and(|key| key.starts_with('.'))
+        });
         if let Some(name) = matching.max_by_key(|name| name.len()) {
             let key = rest.get(name.len() + 1..).unwrap_or_default();
             return Ok((SettingScope::Config(*owner, (*name).to_owned()), setting.with_key(key)));
@@ -214,14 +275,22 @@ fn resolve_scope<'a>(setting: &KeyValue<'a>, owner_names: &[(Owner, Vec<String>)
 
 fn no_such_setting(setting: &KeyValue<'_>, hint: Hint) -> ScenarioError {
     if let Some(variant) = nearest(&setting.key, VARIANTS.keys.iter().map(|key| key.name)) {
-        return setting.key_error(format!("unknown setting `{}`", setting.key)).help(format!("did you mean `{variant}`?"));
+        return setting
+            .key_error(format!("unknown setting `{}`", setting.key))
+            .help(format!("did you mean `{variant}`?"));
     }
     match hint {
         Hint::BelongsTo(owner) => {
-            let error = setting.key_error(format!("`{}` is a {} configuration key", setting.key, owner.as_str()));
+            let error = setting.key_error(format!(
+                "`{}` is a {} configuration key",
+                setting.key,
+                owner.as_str()
+            ));
             error.help(format!("use `{}.NAME.{}`", owner.as_str(), setting.key))
         }
-        Hint::Nearest(_) | Hint::ServerName(_) | Hint::TopicName(_) | Hint::Nothing => unknown_key(Owner::Broker, setting, hint),
+        Hint::Nearest(_) | Hint::ServerName(_) | Hint::TopicName(_) | Hint::Nothing => {
+            unknown_key(Owner::Broker, setting, hint)
+        }
     }
 }
 
@@ -236,10 +305,18 @@ pub(crate) struct AppliedConfig<'a> {
 }
 
 impl AppliedConfig<'_> {
-    /// Builds the error for an invalid combination of keys. The error points to the last value of the offending key, or to `table`
-    /// if that key was not set.
-    pub(crate) fn reject(&self, table: Option<&ValidatedTable<'_>>, error: &ConfigError) -> ScenarioError {
-        let is_named = |setting: &&KeyValue<'_>| matches!(error, ConfigError::BadValue { key, .. } if setting.key == *key);
+    /// Builds the error for an invalid combination of keys. The error points to the last value of
+    /// the offending key, or to `table` if that key was not set.
+    pub(crate) fn reject(
+        &self,
+        table: Option<&ValidatedTable<'_>>,
+        error: &ConfigError,
+    ) -> ScenarioError {
+        let is_named = |setting: &&KeyValue<'_>| {
+            matches!(
+                error, ConfigError::BadValue { key, .. } if setting.key == *key
+            )
+        };
         match (self.pairs.iter().rev().find(is_named), table) {
             (Some(setting), _) => setting.value_error(error.to_string()),
             (None, Some(table)) => table.error(error.to_string()),
@@ -252,8 +329,9 @@ impl AppliedConfig<'_> {
     }
 }
 
-/// Applies a `config` table and then the settings that override it. The `set` callback receives the keys that the simulator models.
-/// The `set_default` callback receives topic defaults that were set using broker-level names.
+/// Applies a `config` table and then the settings that override it. The `set` callback receives the
+/// keys that the simulator models. The `set_default` callback receives topic defaults that were set
+/// using broker-level names.
 pub(crate) fn configure<'a>(
     owner: Owner,
     config: Option<&KeyItem<'a>>,
@@ -266,7 +344,8 @@ pub(crate) fn configure<'a>(
         pairs.push(KeyValue::from_entry(entry)?);
     }
     let file_entry_count = pairs.len();
-    // Apply the `--set` overrides after the values from the file, because the last value of a configuration key wins.
+    // Apply the `--set` overrides after the values from the file, because the last value of a
+    // configuration key wins.
     pairs.extend(settings);
     for pair in &mut pairs {
         pair.value = owner.standard_spelling(&pair.key, &pair.value);
@@ -275,9 +354,15 @@ pub(crate) fn configure<'a>(
     let mut defaults = Vec::new();
     for pair in &pairs {
         let is_for_listener = owner == Owner::Broker && is_listener_key(&pair.key);
-        match if is_for_listener || is_timestamp_difference(owner, &pair.key) { Lookup::Known } else { owner.lookup(&pair.key) } {
+        match if is_for_listener || is_timestamp_difference(owner, &pair.key) {
+            Lookup::Known
+        } else {
+            owner.lookup(&pair.key)
+        } {
             Lookup::Modelled(_) => {
-                owner.check_range(&pair.key, &pair.value).map_err(|reason| invalid_value(pair, &reason))?;
+                owner
+                    .check_range(&pair.key, &pair.value)
+                    .map_err(|reason| invalid_value(pair, &reason))?;
                 set(&pair.key, &pair.value).map_err(|error| pair.value_error(error.to_string()))?;
             }
             Lookup::TopicDefault(synonym) => defaults.push((synonym, pair)),
@@ -286,12 +371,16 @@ pub(crate) fn configure<'a>(
             Lookup::Unknown(hint) => return Err(unknown_key(owner, pair, hint)),
         }
     }
-    // `log.retention.ms` overrides `log.retention.minutes` regardless of the order in which they are set. Among the synonyms of a
-    // topic key, the last one in the list has the highest precedence.
-    defaults.sort_by_key(|(synonym, _)| owner.synonyms().iter().position(|other| other == *synonym));
+    // `log.retention.ms` overrides `log.retention.minutes` regardless of the order in which they
+    // are set. Among the synonyms of a topic key, the last one in the list has the highest
+    // precedence.
+    defaults
+        .sort_by_key(|(synonym, _)| owner.synonyms().iter().position(|other| other == *synonym));
     for (synonym, pair) in defaults {
         let value = in_topic_units(synonym, pair)?;
-        Owner::Topic.check_range(synonym.topic, &value).map_err(|reason| invalid_value(pair, &reason))?;
+        Owner::Topic
+            .check_range(synonym.topic, &value)
+            .map_err(|reason| invalid_value(pair, &reason))?;
         set_default(synonym, &value).map_err(|error| match error {
             ConfigError::BadValue { why: reason, .. } => invalid_value(pair, &reason),
             ConfigError::UnknownKey(_) => pair.key_error(error.to_string()),
@@ -308,17 +397,25 @@ fn in_topic_units(synonym: &Synonym, pair: &KeyValue<'_>) -> ParseResult<String>
     if synonym.factor == 1 || pair.value == "-1" {
         return Ok(pair.value.clone());
     }
-    let number = pair.value.parse::<u64>().ok().and_then(|number| number.checked_mul(synonym.factor));
-    number.map(|number| number.to_string()).ok_or_else(|| invalid_value(pair, "expected an integer"))
+    let number =
+        pair.value.parse::<u64>().ok().and_then(|number| number.checked_mul(synonym.factor));
+    number
+        .map(|number| number.to_string())
+        .ok_or_else(|| invalid_value(pair, "expected an integer"))
 }
 
 fn unknown_key(owner: Owner, pair: &KeyValue<'_>, hint: Hint) -> ScenarioError {
-    let error = pair.key_error(format!("Kafka has no {} configuration key `{}`", owner.as_str(), pair.key));
+    let error =
+        pair.key_error(format!("Kafka has no {} configuration key `{}`", owner.as_str(), pair.key));
     match hint {
         Hint::Nearest(key) => error.help(format!("did you mean `{key}`?")),
-        Hint::ServerName(key) => error.help(format!("the broker-level name of this key is `{key}`")),
+        Hint::ServerName(key) => {
+            error.help(format!("the broker-level name of this key is `{key}`"))
+        }
         Hint::TopicName(key) => error.help(format!("the topic-level name of this key is `{key}`")),
-        Hint::BelongsTo(other) => error.help(format!("this key belongs in the {} configuration", other.as_str())),
+        Hint::BelongsTo(other) => {
+            error.help(format!("this key belongs in the {} configuration", other.as_str()))
+        }
         Hint::Nothing => error,
     }
 }

@@ -27,13 +27,19 @@ const LEADING_KEYS: [&str; 14] = [
 impl Scenario {
     /// Returns the scenario's keys, including its `--set` overrides but excluding its seed.
     pub fn to_values(&self) -> Result<Table, ScenarioError> {
-        let parse_error = || ScenarioError::without_text(&self.file, "the scenario's text is not valid TOML".to_owned());
+        let parse_error = || {
+            ScenarioError::without_text(
+                &self.file,
+                "the scenario's text is not valid TOML".to_owned(),
+            )
+        };
         let mut values = self.with_settings_in_text()?.table().ok_or_else(parse_error)?;
         values.remove("seed");
         Ok(values)
     }
 
-    /// Returns the keys in the scenario's text without their layout. A seed that does not fit in an `i64` is replaced.
+    /// Returns the keys in the scenario's text without their layout. A seed that does not fit in an
+    /// `i64` is replaced.
     #[doc(hidden)]
     pub fn document(&self) -> Option<Document> {
         Document::from_values(&self.table()?).ok()
@@ -45,10 +51,17 @@ impl Scenario {
         Document::from_values(&self.to_values()?)
     }
 
-    /// Like [`Scenario::from_values`], but takes a document. The scenario's text does not depend on the document's layout.
+    /// Like [`Scenario::from_values`], but takes a document. The scenario's text does not depend on
+    /// the document's layout.
     #[doc(hidden)]
-    pub fn from_document(document: &Document, seed: u64, name: &str) -> Result<Self, ScenarioError> {
-        let range_error = || ScenarioError::without_text(name, "an integer in the scenario is too large".to_owned());
+    pub fn from_document(
+        document: &Document,
+        seed: u64,
+        name: &str,
+    ) -> Result<Self, ScenarioError> {
+        let range_error = || {
+            ScenarioError::without_text(name, "an integer in the scenario is too large".to_owned())
+        };
         Self::from_values(&document.to_table().ok_or_else(range_error)?, seed, name)
     }
 
@@ -56,23 +69,39 @@ impl Scenario {
     #[doc(hidden)]
     pub fn fault_documents(&self) -> Vec<Document> {
         let root = self.table().unwrap_or_default();
-        let faults = root.get("faults").and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_table);
+        let faults = root
+            .get("faults")
+            .and_then(Value::as_array)
+            .into_iter()
+            .flatten()
+            .filter_map(Value::as_table);
         let add_key = |fault: Document, (key, value): (&String, &Value)| {
-            fault.with(key, Literal::parse(&value.to_string(), "fault").expect("a printed value is valid TOML"))
+            fault.with(
+                key,
+                Literal::parse(&value.to_string(), "fault").expect("a printed value is valid TOML"),
+            )
         };
         faults.map(|fault| fault.iter().fold(Document::default(), add_key)).collect()
     }
 
-    /// Reads a scenario from keys such as those of [`Scenario::to_values`]. `name` identifies the scenario in error messages.
+    /// Reads a scenario from keys such as those of [`Scenario::to_values`]. `name` identifies the
+    /// scenario in error messages.
     pub fn from_values(values: &Table, seed: u64, name: &str) -> Result<Self, ScenarioError> {
-        let is_section = |value: &Value| value.as_array().and_then(|items| items.first()).unwrap_or(value).is_table();
-        let (sections, top_level): (Vec<_>, Vec<_>) = ordered_entries(values).into_iter().partition(|(_, value)| is_section(value));
-        let mut document = document(top_level)?.with("seed", Literal::number(format_args!("{seed:#x}")));
+        let is_section = |value: &Value| {
+            value.as_array().and_then(|items| items.first()).unwrap_or(value).is_table()
+        };
+        let (sections, top_level): (Vec<_>, Vec<_>) =
+            ordered_entries(values).into_iter().partition(|(_, value)| is_section(value));
+        let mut document =
+            document(top_level)?.with("seed", Literal::number(format_args!("{seed:#x}")));
         for (key, section) in sections {
             match section {
-                Value::Table(table) => document = document.with_table(key, Document::from_values(table)?),
+                Value::Table(table) => {
+                    document = document.with_table(key, Document::from_values(table)?)
+                }
                 other => {
-                    for table in other.as_array().into_iter().flatten().filter_map(Value::as_table) {
+                    for table in other.as_array().into_iter().flatten().filter_map(Value::as_table)
+                    {
                         document.push(key, Document::from_values(table)?);
                     }
                 }
@@ -93,13 +122,21 @@ fn ordered_entries(table: &Table) -> Vec<(&String, &Value)> {
     let mut entries: Vec<_> = table.iter().collect();
     let is_duration = |key: &str| key.starts_with("heal") || key.ends_with("-after");
     entries.sort_by_key(|(key, _)| {
-        (is_duration(key), LEADING_KEYS.iter().position(|candidate| candidate == key).unwrap_or(LEADING_KEYS.len()))
+        (
+            is_duration(key),
+            LEADING_KEYS
+                .iter()
+                .position(|candidate| candidate == key)
+                .unwrap_or(LEADING_KEYS.len()),
+        )
     });
     entries
 }
 
 fn document(entries: Vec<(&String, &Value)>) -> Result<Document, ScenarioError> {
-    entries.into_iter().try_fold(Document::default(), |document, (key, value)| Ok(document.with(key, literal(value)?)))
+    entries.into_iter().try_fold(Document::default(), |document, (key, value)| {
+        Ok(document.with(key, literal(value)?))
+    })
 }
 
 fn literal(value: &Value) -> Result<Literal, ScenarioError> {
@@ -108,7 +145,11 @@ fn literal(value: &Value) -> Result<Literal, ScenarioError> {
         Value::Table(table) => Document::from_values(table)?.into(),
         Value::Array(items) => {
             let literals = items.iter().map(literal).collect::<Result<Vec<_>, _>>()?;
-            if items.len() > 1 && items.iter().all(Value::is_table) { Literal::lines(literals) } else { literals.into() }
+            if items.len() > 1 && items.iter().all(Value::is_table) {
+                Literal::lines(literals)
+            } else {
+                literals.into()
+            }
         }
         other => Literal::parse(&other.to_string(), "value")?,
     })

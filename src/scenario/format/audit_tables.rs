@@ -1,4 +1,5 @@
-//! The `[audit]` table, in which `tribunal import` keeps the facts that only an audit needs. The table has no effect on a run.
+//! The `[audit]` table, in which `tribunal import` keeps the facts that only an audit needs. The
+//! table has no effect on a run.
 
 use crate::format::shape::{Shape, TableSpec, optional, required};
 use crate::format::tables::NAME;
@@ -9,9 +10,21 @@ pub(crate) const AUDIT: TableSpec = TableSpec {
     title: "[audit]",
     doc: "The facts about the imported files that `tribunal audit` needs.",
     keys: &[
-        optional("ephemeral-storage", Shape::List(&NAME), "The servers that lose their data when they are replaced."),
-        optional("not-understood", Shape::Tables(&GAP), "The parts of the files that make an audit incomplete."),
-        optional("cannot-work", Shape::Tables(&DEFECT), "The reasons why the configuration cannot work."),
+        optional(
+            "ephemeral-storage",
+            Shape::List(&NAME),
+            "The servers that lose their data when they are replaced.",
+        ),
+        optional(
+            "not-understood",
+            Shape::Tables(&GAP),
+            "The parts of the files that make an audit incomplete.",
+        ),
+        optional(
+            "cannot-work",
+            Shape::Tables(&DEFECT),
+            "The reasons why the configuration cannot work.",
+        ),
     ],
 };
 
@@ -28,5 +41,8 @@ pub(crate) const GAP: TableSpec = TableSpec {
 pub(crate) const DEFECT: TableSpec = TableSpec {
     title: "[[audit.cannot-work]]",
     doc: "A reason why the cluster or a client cannot work.",
-    keys: &[required("location", Shape::Text, LOCATION), required("description", Shape::Text, "The problem and its fix.")],
+    keys: &[
+        required("location", Shape::Text, LOCATION),
+        required("description", Shape::Text, "The problem and its fix."),
+    ],
 };

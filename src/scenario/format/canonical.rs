@@ -1,5 +1,6 @@
-//! The canonical text of a scenario, as stored in a trace. Comments, blank lines, the byte order mark, Windows line endings, the
-//! guide and `[lesson]` are removed. As a result, files that differ only in these respects have the same trace hash.
+//! The canonical text of a scenario, as stored in a trace. Comments, blank lines, the byte order
+//! mark, Windows line endings, the guide and `[lesson]` are removed. As a result, files that differ
+//! only in these respects have the same trace hash.
 
 use std::borrow::Cow;
 
@@ -15,10 +16,12 @@ pub fn run_text(text: &str) -> String {
     without_guide(&without_comments(text))
 }
 
-/// Removes `[lesson]` and the `[[guide]]` tables from scenario text. The text must contain no comments.
+/// Removes `[lesson]` and the `[[guide]]` tables from scenario text. The text must contain no
+/// comments.
 fn without_guide(text: &str) -> String {
     let (mut output, mut rest) = (String::with_capacity(text.len()), text);
-    // Track which table the following keys belong to. Before the first header, keys belong to the root table.
+    // Track which table the following keys belong to. Before the first header, keys belong to the
+    // root table.
     let (mut is_root, mut is_in_guide) = (true, false);
     while !rest.is_empty() {
         let (statement, after) = rest.split_at(statement_end(rest));
@@ -37,7 +40,8 @@ fn without_guide(text: &str) -> String {
     output
 }
 
-/// Returns the end of the first table header or key-value pair in `text`, including its line ending.
+/// Returns the end of the first table header or key-value pair in `text`, including its line
+/// ending.
 fn statement_end(text: &str) -> usize {
     let (mut position, mut depth) = (0, 0_usize);
     while let Some(ch) = text.get(position..).and_then(|rest| rest.chars().next()) {
@@ -56,8 +60,8 @@ fn statement_end(text: &str) -> usize {
     text.len()
 }
 
-/// Returns the first component of a statement's key. For example, the result is `guide` for `[[guide]]`, `[guide.try]` and
-/// `"guide" = []`.
+/// Returns the first component of a statement's key. For example, the result is `guide` for
+/// `[[guide]]`, `[guide.try]` and `"guide" = []`.
 fn first_key(statement: &str) -> &str {
     let key = statement.trim_start().trim_start_matches('[').trim_start();
     match key.chars().next() {
@@ -66,7 +70,8 @@ fn first_key(statement: &str) -> &str {
     }
 }
 
-/// Normalizes the text and removes comments, blank lines and trailing whitespace outside of strings.
+/// Normalizes the text and removes comments, blank lines and trailing whitespace outside of
+/// strings.
 fn without_comments(text: &str) -> String {
     let text = normalized(text);
     let mut output = String::with_capacity(text.len());
@@ -74,7 +79,8 @@ fn without_comments(text: &str) -> String {
     while let Some(ch) = rest.chars().next() {
         let part = match ch {
             '"' | '\'' => string_literal(rest, ch),
-            // This `#` must start a comment, because the previous match arm consumes entire string literals.
+            // This `#` must start a comment, because the previous match arm consumes entire string
+            // literals.
             '#' => {
                 rest = rest.find('\n').and_then(|end| rest.get(end..)).unwrap_or_default();
                 continue;
@@ -95,8 +101,8 @@ fn without_comments(text: &str) -> String {
     output
 }
 
-/// Returns the string literal at the start of `text`, including its single, double or triple quotes. Returns all of `text` if the
-/// string is unterminated.
+/// Returns the string literal at the start of `text`, including its single, double or triple
+/// quotes. Returns all of `text` if the string is unterminated.
 fn string_literal(text: &str, quote: char) -> &str {
     let triple_quote = [quote; 3].iter().collect::<String>();
     let delimiter = if text.starts_with(&triple_quote) { triple_quote } else { quote.to_string() };
@@ -105,13 +111,18 @@ fn string_literal(text: &str, quote: char) -> &str {
         if rest.starts_with(&delimiter) {
             let end = position + delimiter.len();
             // The content of a triple-quoted string may end with one or two quote characters.
-            let extra_quotes =
-                text.get(end..).unwrap_or_default().chars().take_while(|ch| delimiter.len() == 3 && *ch == quote).count();
+            let extra_quotes = text
+                .get(end..)
+                .unwrap_or_default()
+                .chars()
+                .take_while(|ch| delimiter.len() == 3 && *ch == quote)
+                .count();
             return text.get(..end + extra_quotes.min(2)).unwrap_or(text);
         }
         // A backslash is not an escape character in a literal string ('…').
         let is_escape = quote == '"' && rest.starts_with('\\');
-        position += rest.chars().take(if is_escape { 2 } else { 1 }).map(char::len_utf8).sum::<usize>();
+        position +=
+            rest.chars().take(if is_escape { 2 } else { 1 }).map(char::len_utf8).sum::<usize>();
     }
     text
 }
@@ -123,19 +134,24 @@ mod tests {
     #[test]
     fn ignores_comments_line_endings_and_bom() {
         let plain = "name = \"a # b\" \nx = 'c # d'\n[cluster]\nbrokers = 1\n";
-        let commented =
-            "\u{feff}# head\r\n\r\nname = \"a # b\" # why\r\nx = 'c # d'\r\n  \r\n[cluster]# \"one\r\nbrokers = 1\r\n# end";
+        let commented = "\u{feff}# head\r\n\r\nname = \"a # b\" # why\r\nx = 'c # d'\r\n  \r\n\
+                         [cluster]# \"one\r\nbrokers = 1\r\n# end";
         assert_eq!(without_comments(plain), without_comments(commented));
-        assert_eq!(without_comments(plain), "name = \"a # b\"\nx = 'c # d'\n[cluster]\nbrokers = 1\n");
+        assert_eq!(
+            without_comments(plain),
+            "name = \"a # b\"\nx = 'c # d'\n[cluster]\nbrokers = 1\n"
+        );
     }
 
     #[test]
     fn canonical_scenario_text_excludes_guide_and_lesson_tables() {
-        let plain = "name = \"a\"\n[cluster]\nbrokers = 1\n[[faults]]\nat = \"1s\"\ncut = [\n  \"b1\",\n  [\"b2\"]]\n";
+        let plain = "name = \"a\"\n[cluster]\nbrokers = 1\n[[faults]]\nat = \"1s\"\n\
+                     cut = [\n  \"b1\",\n  [\"b2\"]]\n";
         let (head, tail) = plain.split_at(plain.find("[[faults]]").expect("it has a fault"));
         for guide in [
             "[[guide]]\nat = \"1s\"\ntext = \"[[faults]]\"\n",
-            "[[guide]] # one\nat = \"1s\"\ntext = \"\"\"\n[expect]\n\"\"\"\ntry = { a = [\n[1],\n] }\n\n[[ \"guide\" ]]\nat = \"2s\"\n",
+            "[[guide]] # one\nat = \"1s\"\ntext = \"\"\"\n[expect]\n\"\"\"\ntry = { a = [\n[1],\n\
+             ] }\n\n[[ \"guide\" ]]\nat = \"2s\"\n",
             "[[guide]]\nat = \"1s\"\n[guide.try]\nacks = \"all\"\n",
             "[lesson]\ntitle = \"One\"\nlayers = [\n\"keys\"]\n",
         ] {
@@ -150,7 +166,8 @@ mod tests {
 
     #[test]
     fn preserves_quoted_text() {
-        let text = "a = \"\"\"\n# no comment\n\n \"quoted\" \\\"\"\"\"\"\nb = \"\\\" # x\"\nc = '''\n#\n'''\nd = \"\"\n";
+        let text = "a = \"\"\"\n# no comment\n\n \"quoted\" \\\"\"\"\"\"\nb = \"\\\" # x\"\n\
+                    c = '''\n#\n'''\nd = \"\"\n";
         assert_eq!(without_comments(text), text);
         assert_eq!(without_comments("a = \"never # closed"), "a = \"never # closed\n");
     }

@@ -12,83 +12,115 @@ use tribunal_model::config::Owner;
 const KEYS_MAX: i64 = 1_000_000;
 
 const NUMBER: Shape = Shape::Integer(1, COUNT_MAX);
-const NUMBER_DOC: &str = "The client's numeric ID. Saved sessions set it explicitly. Default: the lowest unused number.";
+const NUMBER_DOC: &str =
+    "The client's numeric ID. Saved sessions set it explicitly. Default: the lowest unused number.";
 
 const DISABLED: KeySpec = optional(
     "disabled",
     Shape::Bool,
-    "Whether the client never starts. Unlike removing the client, this keeps the random choices of the other clients. Default: \
-     false.",
+    "Whether the client never starts. Unlike removing the client, this keeps the random choices \
+     of the other clients. Default: false.",
 );
 
 const TIMESTAMP: Shape = Shape::Either(&[Shape::Integer(0, i64::MAX), Shape::SignedTime]);
 
-const RELEASE: KeySpec = optional("kafka", Shape::Release, "The Kafka release of the client. Default: the release of the cluster.");
+const RELEASE: KeySpec = optional(
+    "kafka",
+    Shape::Release,
+    "The Kafka release of the client. Default: the release of the cluster.",
+);
 
 pub(crate) const PRODUCER: TableSpec = TableSpec {
     title: "[[producers]]",
     doc: "A producer and the records that it sends.",
     keys: &[
         required("id", NAME, "The producer's name."),
-        required("topic", Shape::Text, "The topic to write to, or a single partition such as orders-0."),
+        required(
+            "topic",
+            Shape::Text,
+            "The topic to write to, or a single partition such as orders-0.",
+        ),
         optional("start", Shape::Time, "The time at which the producer starts. Default: 0s."),
         optional(
             "count",
             Shape::Integer(1, COUNT_MAX),
-            "The number of producers to create, which are named p1-1, p1-2 and so on. Each producer sends all records of `send` \
-             and `load`. Default: one producer, named by `id`.",
+            "The number of producers to create, which are named p1-1, p1-2 and so on. Each \
+             producer sends all records of `send` and `load`. Default: one producer, named by \
+             `id`.",
         ),
         RELEASE,
         DISABLED,
         optional(
             "first-sequence",
             Shape::Integer(0, i32::MAX as i64),
-            "The sequence number of an idempotent producer's first record in each partition. Sequence numbers wrap around to 0 \
-             after 2147483647. Default: 0.",
+            "The sequence number of an idempotent producer's first record in each partition. \
+             Sequence numbers wrap around to 0 after 2147483647. Default: 0.",
         ),
         optional("number", NUMBER, NUMBER_DOC),
         CLIENT_USER,
-        optional("config", Shape::Config(Owner::Producer), "The Kafka configuration of this producer."),
+        optional(
+            "config",
+            Shape::Config(Owner::Producer),
+            "The Kafka configuration of this producer.",
+        ),
         optional("send", Shape::Tables(&SEND), "Individual records to send at specific times."),
         optional("load", Shape::Table(&LOAD), "A stream of generated records."),
         optional(
             "transactions",
             Shape::Table(&TRANSACTIONS),
-            "Controls how a producer with a `transactional.id` groups its records into transactions automatically. \
-             Default: commit every 100ms, unless `do` is given.",
+            "Controls how a producer with a `transactional.id` groups its records into \
+             transactions automatically. Default: commit every 100ms, unless `do` is given.",
         ),
-        optional("do", Shape::Tables(&TRANSACTION_COMMAND), "Explicit calls to the producer's transaction API."),
+        optional(
+            "do",
+            Shape::Tables(&TRANSACTION_COMMAND),
+            "Explicit calls to the producer's transaction API.",
+        ),
     ],
 };
 
 pub(crate) const TRANSACTIONS: TableSpec = TableSpec {
     title: "`transactions`",
-    doc: "The settings for automatic transactions. The application aborts a transaction after an error, and creates a \
-     new producer if the current producer is fenced.",
+    doc: "The settings for automatic transactions. The application aborts a transaction after an \
+          error, and creates a new producer if the current producer is fenced.",
     keys: &[
-        optional("every", Shape::Time, "How long a transaction stays open before it is committed. Default: 100ms."),
+        optional(
+            "every",
+            Shape::Time,
+            "How long a transaction stays open before it is committed. Default: 100ms.",
+        ),
         optional(
             "records",
             Shape::Integer(1, u32::MAX as i64),
-            "The number of records after which a transaction is committed early. Default: no limit.",
+            "The number of records after which a transaction is committed early. Default: no \
+             limit.",
         ),
-        optional("abort-every", Shape::Integer(1, u32::MAX as i64), "Abort every Nth transaction. Default: none are aborted."),
+        optional(
+            "abort-every",
+            Shape::Integer(1, u32::MAX as i64),
+            "Abort every Nth transaction. Default: none are aborted.",
+        ),
     ],
 };
 
 pub(crate) const TRANSACTION_COMMAND: TableSpec = TableSpec {
     title: "a producer's `do` entry",
-    doc: "One call to the transaction API. Calls and sends execute sequentially. If calls and sends are scheduled for \
-     the same time, `init` and `begin` run before the sends, and the other calls run after the sends.",
+    doc: "One call to the transaction API. Calls and sends execute sequentially. If calls and \
+          sends are scheduled for the same time, `init` and `begin` run before the sends, and the \
+          other calls run after the sends.",
     keys: &[
         required("at", Shape::Time, "The time of the call."),
         required(
             "call",
             Shape::Keywords(CALL_NAMES),
-            "The method to call: initTransactions, beginTransaction, commitTransaction, abortTransaction or \
-             sendOffsetsToTransaction.",
+            "The method to call: initTransactions, beginTransaction, commitTransaction, \
+             abortTransaction or sendOffsetsToTransaction.",
         ),
-        optional("offsets", Shape::Table(&CONSUMED_OFFSETS), "The offset that `send-offsets` commits as part of the transaction."),
+        optional(
+            "offsets",
+            Shape::Table(&CONSUMED_OFFSETS),
+            "The offset that `send-offsets` commits as part of the transaction.",
+        ),
     ],
 };
 
@@ -108,13 +140,21 @@ pub(crate) const SEND: TableSpec = TableSpec {
     keys: &[
         required("at", Shape::Time, "The time at which the record is sent."),
         optional("key", Shape::Text, "The record key. Default: none."),
-        optional("value", Shape::Text, "The record value. A record without a value is a tombstone."),
-        optional("partition", Shape::Integer(0, PARTITIONS_MAX), "The partition to write to. Default: chosen by the partitioner."),
+        optional(
+            "value",
+            Shape::Text,
+            "The record value. A record without a value is a tombstone.",
+        ),
+        optional(
+            "partition",
+            Shape::Integer(0, PARTITIONS_MAX),
+            "The partition to write to. Default: chosen by the partitioner.",
+        ),
         optional(
             "timestamp",
             TIMESTAMP,
-            "The record's CreateTime, in milliseconds since the Unix epoch or as a time relative to the start of the run. \
-             Default: the producer's clock.",
+            "The record's CreateTime, in milliseconds since the Unix epoch or as a time relative \
+             to the start of the run. Default: the producer's clock.",
         ),
         optional("headers", Shape::Tables(&HEADER), "The record headers, in order."),
     ],
@@ -123,7 +163,10 @@ pub(crate) const SEND: TableSpec = TableSpec {
 pub(crate) const HEADER: TableSpec = TableSpec {
     title: "a header",
     doc: "A record header.",
-    keys: &[required("key", Shape::Text, "The header key."), optional("value", Shape::Text, "The header value. Default: null.")],
+    keys: &[
+        required("key", Shape::Text, "The header key."),
+        optional("value", Shape::Text, "The header value. Default: null."),
+    ],
 };
 
 pub(crate) const LOAD: TableSpec = TableSpec {
@@ -131,20 +174,37 @@ pub(crate) const LOAD: TableSpec = TableSpec {
     doc: "A stream of generated records with unique values.",
     keys: &[
         optional("from", Shape::Time, "The time at which the load starts. Default: 0s."),
-        optional("until", Shape::Time, "The time at which the load ends. Default: the end of the run."),
-        required("rate", Shape::Rate, "The average number of records per second, which may be less than 1."),
+        optional(
+            "until",
+            Shape::Time,
+            "The time at which the load ends. Default: the end of the run.",
+        ),
+        required(
+            "rate",
+            Shape::Rate,
+            "The average number of records per second, which may be less than 1.",
+        ),
         optional(
             "keys",
             Shape::Integer(0, KEYS_MAX),
             "The number of distinct record keys, or 0 to send records without keys. Default: 16.",
         ),
-        optional("value-bytes", Shape::Integer(0, 1_048_576), "The minimum size of a value in bytes. Default: 0."),
-        optional("tombstones", Shape::Integer(0, 1_000), "The number of tombstones per thousand records. Default: 0."),
+        optional(
+            "value-bytes",
+            Shape::Integer(0, 1_048_576),
+            "The minimum size of a value in bytes. Default: 0.",
+        ),
+        optional(
+            "tombstones",
+            Shape::Integer(0, 1_000),
+            "The number of tombstones per thousand records. Default: 0.",
+        ),
         optional(
             "timestamps",
             Shape::Either(&[Shape::SignedTime, Shape::Pair(&Shape::SignedTime)]),
-            "The time difference between each record's CreateTime and its send time, given as one value such as \"-2h\" \
-             or as a range. Default: CreateTime comes from the producer's clock.",
+            "The time difference between each record's CreateTime and its send time, given as one \
+             value such as \"-2h\" or as a range. Default: CreateTime comes from the producer's \
+             clock.",
         ),
     ],
 };
@@ -157,59 +217,95 @@ pub(crate) const CONSUMER: TableSpec = TableSpec {
         optional(
             "count",
             Shape::Integer(1, COUNT_MAX),
-            "The number of consumers to create, which are named c1-1, c1-2 and so on. Default: one consumer, named by \
-             `id`.",
+            "The number of consumers to create, which are named c1-1, c1-2 and so on. Default: \
+             one consumer, named by `id`.",
         ),
         optional("number", NUMBER, NUMBER_DOC),
         CLIENT_USER,
         optional("group", Shape::Text, "The consumer group (`group.id`)."),
-        optional("share-group", Shape::Text, "The share group, which makes this consumer a share consumer. Requires `topics`."),
-        optional("group-config", Shape::Table(&SHARE_GROUP_CONFIG), "The configuration of the share group."),
+        optional(
+            "share-group",
+            Shape::Text,
+            "The share group, which makes this consumer a share consumer. Requires `topics`.",
+        ),
+        optional(
+            "group-config",
+            Shape::Table(&SHARE_GROUP_CONFIG),
+            "The configuration of the share group.",
+        ),
         optional(
             "instance",
             Shape::Text,
-            "The static member ID (`group.instance.id`). With `count`, each consumer appends its index to the ID.",
+            "The static member ID (`group.instance.id`). With `count`, each consumer appends its \
+             index to the ID.",
         ),
         optional(
             "topics",
             Shape::List(&Shape::Text),
             "The topics to subscribe to as a member of the consumer group or share group.",
         ),
-        optional("pattern", Shape::Text, "A regular expression for the topics to subscribe to, such as \"orders.*\"."),
+        optional(
+            "pattern",
+            Shape::Text,
+            "A regular expression for the topics to subscribe to, such as \"orders.*\".",
+        ),
         optional(
             "assign",
             Shape::List(&Shape::Text),
-            "The partitions to assign manually, such as [\"orders-0\"]. The consumer does not join a group.",
+            "The partitions to assign manually, such as [\"orders-0\"]. The consumer does not \
+             join a group.",
         ),
         optional(
             "from",
             BEGINNING,
-            "The initial position in the manually assigned partitions. Default: the group's committed offset if there is \
-             one, and otherwise the position given by auto.offset.reset.",
+            "The initial position in the manually assigned partitions. Default: the group's \
+             committed offset if there is one, and otherwise the position given by \
+             auto.offset.reset.",
         ),
         optional("start", Shape::Time, "The time at which the consumer starts. Default: 0s."),
         DISABLED,
-        optional("start-every", Shape::Time, "With `count`, the delay between starting one consumer and the next. Default: 0s."),
+        optional(
+            "start-every",
+            Shape::Time,
+            "With `count`, the delay between starting one consumer and the next. Default: 0s.",
+        ),
         optional("stop", Shape::Time, "The time at which the consumer is closed. Default: never."),
         RELEASE,
-        optional("config", Shape::Config(Owner::Consumer), "The Kafka configuration of this consumer."),
-        optional("processing", Shape::Table(&PROCESSING), "The application's record processing settings."),
-        optional("do", Shape::Tables(&APPLICATION_COMMAND), "Additional calls that the application makes to the consumer."),
+        optional(
+            "config",
+            Shape::Config(Owner::Consumer),
+            "The Kafka configuration of this consumer.",
+        ),
+        optional(
+            "processing",
+            Shape::Table(&PROCESSING),
+            "The application's record processing settings.",
+        ),
+        optional(
+            "do",
+            Shape::Tables(&APPLICATION_COMMAND),
+            "Additional calls that the application makes to the consumer.",
+        ),
     ],
 };
 
 pub(crate) const SERVICE: TableSpec = TableSpec {
     title: "[[services]]",
-    doc: "A custom program that a Rust test runs in this cluster (see `tribunal::service`). Outside such a test, the \
-     service does nothing.",
+    doc: "A custom program that a Rust test runs in this cluster (see `tribunal::service`). \
+          Outside such a test, the service does nothing.",
     keys: &[
-        required("id", NAME, "The service's name. Faults can target a service like any other process."),
+        required(
+            "id",
+            NAME,
+            "The service's name. Faults can target a service like any other process.",
+        ),
         CLIENT_USER,
         optional("start", Shape::Time, "The time at which the service starts. Default: 0s."),
     ],
 };
 
-const BEGINNING: Shape = Shape::Either(&[Shape::Keywords(&["beginning", "end"]), Shape::Table(&FROM)]);
+const BEGINNING: Shape =
+    Shape::Either(&[Shape::Keywords(&["beginning", "end"]), Shape::Table(&FROM)]);
 
 pub(crate) const PROCESSING: TableSpec = TableSpec {
     title: "`processing`",
@@ -220,42 +316,49 @@ pub(crate) const PROCESSING: TableSpec = TableSpec {
         optional(
             "commit",
             Shape::Keywords(COMMITS),
-            "The offset commit strategy. With `auto`, the consumer commits every auto.commit.interval.ms. With `before` \
-             or `after`, the application commits before or after processing the records of each poll. `after-async` is \
-             like `after` but does not wait for the response. `each` commits after every record, and `never` does not \
-             commit. `transaction` commits the offsets and output records of each poll in one transaction. Default: \
-             `auto`.",
+            "The offset commit strategy. With `auto`, the consumer commits every \
+             auto.commit.interval.ms. With `before` or `after`, the application commits before or \
+             after processing the records of each poll. `after-async` is like `after` but does \
+             not wait for the response. `each` commits after every record, and `never` does not \
+             commit. `transaction` commits the offsets and output records of each poll in one \
+             transaction. Default: `auto`.",
         ),
-        optional("writes", Shape::Table(&WRITES), "The output records that the application produces. Default: none."),
+        optional(
+            "writes",
+            Shape::Table(&WRITES),
+            "The output records that the application produces. Default: none.",
+        ),
         optional(
             "hands-over",
             Shape::Bool,
-            "Whether the application hands records to a worker and continues polling while they are processed. Default: \
-             false.",
+            "Whether the application hands records to a worker and continues polling while they \
+             are processed. Default: false.",
         ),
         optional(
             "promise",
             Shape::Keywords(GUARANTEES),
-            "The processing guarantee that the application is expected to provide. Default: derived from `commit`.",
+            "The processing guarantee that the application is expected to provide. Default: \
+             derived from `commit`.",
         ),
         optional(
             "fails-on",
             Shape::Text,
-            "The application cannot process a record that has this key or value. A member of a consumer group retries the record \
-             every second without polling. Default: none.",
+            "The application cannot process a record that has this key or value. A member of a \
+             consumer group retries the record every second without polling. Default: none.",
         ),
         optional(
             "on-failure",
             Shape::Keywords(FAILURE_ACTIONS),
-            "What a share consumer does with a record that it cannot process. `restart` discards the poll and closes the \
-             connections, as a crash does. `release` and `reject` require share.acknowledgement.mode=explicit. Default: `release` \
-             in that mode, and otherwise `restart`.",
+            "What a share consumer does with a record that it cannot process. `restart` discards \
+             the poll and closes the connections, as a crash does. `release` and `reject` require \
+             share.acknowledgement.mode=explicit. Default: `release` in that mode, and otherwise \
+             `restart`.",
         ),
         optional(
             "renew-every",
             Shape::Time,
-            "The interval at which a share consumer renews the locks on the rest of its poll. Requires \
-             share.acknowledgement.mode=explicit. Default: never.",
+            "The interval at which a share consumer renews the locks on the rest of its poll. \
+             Requires share.acknowledgement.mode=explicit. Default: never.",
         ),
     ],
 };
@@ -264,45 +367,79 @@ const MILLIS: Shape = Shape::Integer(0, i32::MAX as i64);
 
 pub(crate) const SHARE_GROUP_CONFIG: TableSpec = TableSpec {
     title: "`group-config`",
-    doc: "The configuration of a share group, which applies to all of its members. The broker keys that start with `group.share.` \
-     provide the defaults and the bounds of the numbers.",
+    doc: "The configuration of a share group, which applies to all of its members. The broker \
+          keys that start with `group.share.` provide the defaults and the bounds of the numbers.",
     keys: &[
         optional(
             "share.auto.offset.reset",
             Shape::Text,
-            "The initial start offset: earliest, latest or a duration such as by_duration:PT1H. Default: latest.",
+            "The initial start offset: earliest, latest or a duration such as by_duration:PT1H. \
+             Default: latest.",
         ),
         optional(
             "share.isolation.level",
             Shape::Keywords(&["read_uncommitted", "read_committed"]),
-            "Whether the group receives records from open and aborted transactions. Default: read_uncommitted.",
+            "Whether the group receives records from open and aborted transactions. Default: \
+             read_uncommitted.",
         ),
-        optional("share.record.lock.duration.ms", MILLIS, "The time for which a member holds the records that it acquires."),
-        optional("share.delivery.count.limit", Shape::Integer(0, 25), "The number of deliveries after which a record is archived."),
+        optional(
+            "share.record.lock.duration.ms",
+            MILLIS,
+            "The time for which a member holds the records that it acquires.",
+        ),
+        optional(
+            "share.delivery.count.limit",
+            Shape::Integer(0, 25),
+            "The number of deliveries after which a record is archived.",
+        ),
         optional(
             "share.partition.max.record.locks",
             Shape::Integer(0, 10_000),
             "The maximum number of offsets in flight in a partition.",
         ),
-        optional("share.renew.acknowledge.enable", Shape::Bool, "Whether members may renew their locks. Default: true."),
-        optional("share.session.timeout.ms", MILLIS, "The time without a heartbeat after which a member is removed."),
-        optional("share.heartbeat.interval.ms", MILLIS, "The interval between a member's heartbeats."),
-        optional("share.assignment.interval.ms", MILLIS, "The minimum interval between assignment updates."),
+        optional(
+            "share.renew.acknowledge.enable",
+            Shape::Bool,
+            "Whether members may renew their locks. Default: true.",
+        ),
+        optional(
+            "share.session.timeout.ms",
+            MILLIS,
+            "The time without a heartbeat after which a member is removed.",
+        ),
+        optional(
+            "share.heartbeat.interval.ms",
+            MILLIS,
+            "The interval between a member's heartbeats.",
+        ),
+        optional(
+            "share.assignment.interval.ms",
+            MILLIS,
+            "The minimum interval between assignment updates.",
+        ),
     ],
 };
 
 pub(crate) const WRITES: TableSpec = TableSpec {
     title: "`writes`",
-    doc: "The output records of an application. Each output record has the same key as its input record. The output \
-     value combines the input record's value, partition and offset.",
+    doc: "The output records of an application. Each output record has the same key as its input \
+          record. The output value combines the input record's value, partition and offset.",
     keys: &[
-        required("topic", Shape::Text, "The output topic, or a single partition such as too-hot-0."),
+        required(
+            "topic",
+            Shape::Text,
+            "The output topic, or a single partition such as too-hot-0.",
+        ),
         optional(
             "above",
             Shape::Integer(i64::MIN, i64::MAX),
             "Produce output only for records whose value is a number greater than this threshold.",
         ),
-        optional("config", Shape::Config(Owner::Producer), "The Kafka configuration of the application's producer."),
+        optional(
+            "config",
+            Shape::Config(Owner::Producer),
+            "The Kafka configuration of the application's producer.",
+        ),
     ],
 };
 
@@ -311,12 +448,28 @@ pub(crate) const APPLICATION_COMMAND: TableSpec = TableSpec {
     doc: "One call that the application makes to the consumer at a given time.",
     keys: &[
         required("at", Shape::Time, "The time of the call."),
-        optional("pause", SOME_OR_ALL, "Pauses these partitions, or all assigned partitions if the value is true."),
-        optional("resume", SOME_OR_ALL, "Resumes these partitions, or all assigned partitions if the value is true."),
+        optional(
+            "pause",
+            SOME_OR_ALL,
+            "Pauses these partitions, or all assigned partitions if the value is true.",
+        ),
+        optional(
+            "resume",
+            SOME_OR_ALL,
+            "Resumes these partitions, or all assigned partitions if the value is true.",
+        ),
         optional("seek", Shape::Table(&SEEK), "Changes the consumer's position."),
         optional("subscribe", Shape::List(&Shape::Text), "Subscribes to these topics."),
-        optional("subscribe-pattern", Shape::Text, "Subscribes to the topics that match this pattern."),
-        optional("assign", Shape::List(&Shape::Text), "Assigns these partitions manually, without joining a consumer group."),
+        optional(
+            "subscribe-pattern",
+            Shape::Text,
+            "Subscribes to the topics that match this pattern.",
+        ),
+        optional(
+            "assign",
+            Shape::List(&Shape::Text),
+            "Assigns these partitions manually, without joining a consumer group.",
+        ),
         optional("unsubscribe", Shape::Bool, "Unsubscribes and leaves the consumer group."),
         optional("commit", Shape::Bool, "Commits the consumer's current positions."),
         optional("close", Shape::Bool, "Closes the consumer."),
@@ -329,8 +482,16 @@ pub(crate) const SEEK: TableSpec = TableSpec {
     title: "`seek`",
     doc: "The position to seek to.",
     keys: &[
-        optional("partition", Shape::Text, "The partition that the seek applies to. Default: all assigned partitions."),
-        required("to", BEGINNING, "The new position: \"beginning\", \"end\", { offset = 5 } or { timestamp = \"1s\" }."),
+        optional(
+            "partition",
+            Shape::Text,
+            "The partition that the seek applies to. Default: all assigned partitions.",
+        ),
+        required(
+            "to",
+            BEGINNING,
+            "The new position: \"beginning\", \"end\", { offset = 5 } or { timestamp = \"1s\" }.",
+        ),
     ],
 };
 
@@ -342,8 +503,8 @@ pub(crate) const FROM: TableSpec = TableSpec {
         optional(
             "timestamp",
             TIMESTAMP,
-            "Selects the first record at or after this timestamp, given in milliseconds since the Unix epoch or as a time \
-             relative to the start of the run.",
+            "Selects the first record at or after this timestamp, given in milliseconds since the \
+             Unix epoch or as a time relative to the start of the run.",
         ),
     ],
 };

@@ -1,7 +1,9 @@
-//! A TOML document whose items and tables keep their source locations, so that errors can point to them.
+//! A TOML document whose items and tables keep their source locations, so that errors can point to
+//! them.
 //!
-//! Invariant: a table contains only the keys in its [`TableSpec`], and [`ValidatedTable::assert_all_read`] asserts that the parser read all of
-//! those keys. The list of keys, the parser and the JSON Schema therefore cannot diverge.
+//! Invariant: a table contains only the keys in its [`TableSpec`], and
+//! [`ValidatedTable::assert_all_read`] asserts that the parser read all of those keys. The list of
+//! keys, the parser and the JSON Schema therefore cannot diverge.
 
 use std::cell::Cell;
 use std::ops::Range;
@@ -43,7 +45,9 @@ impl<'a> KeyItem<'a> {
     pub(crate) fn kind(&self) -> String {
         match self.value {
             DeValue::String(text) => format!("the string \"{text}\""),
-            DeValue::Integer(_) | DeValue::Float(_) => format!("the number {}", self.source.slice(&self.span)),
+            DeValue::Integer(_) | DeValue::Float(_) => {
+                format!("the number {}", self.source.slice(&self.span))
+            }
             DeValue::Boolean(boolean) => boolean.to_string(),
             DeValue::Datetime(_) => "a date".to_owned(),
             DeValue::Array(_) => "a list".to_owned(),
@@ -56,8 +60,8 @@ impl<'a> KeyItem<'a> {
         self.error(format!("{member}`{}` must be {expected}, not {}", self.key, self.kind()))
     }
 
-    /// Returns whether the value is a string. Unlike [`Self::text`], this method never builds an error, which would copy the whole
-    /// scenario text.
+    /// Returns whether the value is a string. Unlike [`Self::text`], this method never builds an
+    /// error, which would copy the whole scenario text.
     pub(crate) fn is_text(&self) -> bool {
         matches!(self.value, DeValue::String(_))
     }
@@ -92,14 +96,18 @@ impl<'a> KeyItem<'a> {
     }
 
     pub(crate) fn seed(&self) -> ParseResult<u64> {
-        let DeValue::Integer(number) = self.value else { return Err(self.wrong_type(&Shape::Seed.expected())) };
-        u64::from_str_radix(number.as_str(), number.radix()).map_err(|_| self.wrong_type("an integer from 0 to 2^64 - 1"))
+        let DeValue::Integer(number) = self.value else {
+            return Err(self.wrong_type(&Shape::Seed.expected()));
+        };
+        u64::from_str_radix(number.as_str(), number.radix())
+            .map_err(|_| self.wrong_type("an integer from 0 to 2^64 - 1"))
     }
 
     /// Parses a percentage and returns it in parts per million.
     pub(crate) fn percent(&self) -> ParseResult<u32> {
         match self.value {
-            // Parse the source text, because most decimal fractions cannot be represented exactly as floats.
+            // Parse the source text, because most decimal fractions cannot be represented exactly
+            // as floats.
             DeValue::Integer(_) | DeValue::Float(_) => {
                 units::percent(self.source.slice(&self.span)).map_err(|reason| self.error(reason))
             }
@@ -109,9 +117,16 @@ impl<'a> KeyItem<'a> {
 
     /// Parses a rate and returns it in records per million seconds.
     pub(crate) fn rate(&self) -> ParseResult<u64> {
-        // Do not use the source text, because a setting such as `"producer.p1.load.rate" = "50"` has quotes around the number.
-        let digits = self.value.as_integer().map(ToString::to_string).or_else(|| self.value.as_float().map(ToString::to_string));
-        digits.and_then(|digits| units::rate(&digits).ok()).ok_or_else(|| self.wrong_type(&Shape::Rate.expected()))
+        // Do not use the source text, because a setting such as `"producer.p1.load.rate" = "50"`
+        // has quotes around the number.
+        let digits = self
+            .value
+            .as_integer()
+            .map(ToString::to_string)
+            .or_else(|| self.value.as_float().map(ToString::to_string));
+        digits
+            .and_then(|digits| units::rate(&digits).ok())
+            .ok_or_else(|| self.wrong_type(&Shape::Rate.expected()))
     }
 
     pub(crate) fn time(&self) -> ParseResult<Duration> {
@@ -145,7 +160,9 @@ impl<'a> KeyItem<'a> {
 
     pub(crate) fn table(&self, spec: &'static TableSpec) -> ParseResult<ValidatedTable<'a>> {
         match self.value {
-            DeValue::Table(table) => ValidatedTable::open(self.source, table, self.span.clone(), spec),
+            DeValue::Table(table) => {
+                ValidatedTable::open(self.source, table, self.span.clone(), spec)
+            }
             _ => Err(self.wrong_type("a table")),
         }
     }
@@ -164,7 +181,13 @@ pub(crate) struct TableEntry<'a> {
 fn entries<'a>(source: SourceText<'a>, table: &'a DeTable<'a>) -> Vec<TableEntry<'a>> {
     let entry = |(key, value): (&'a Spanned<_>, &'a Spanned<DeValue<'a>>)| -> TableEntry<'a> {
         let name: &'a std::borrow::Cow<'a, str> = key.get_ref();
-        let item = KeyItem { source, key: name, value: value.get_ref(), span: value.span(), is_list_element: false };
+        let item = KeyItem {
+            source,
+            key: name,
+            value: value.get_ref(),
+            span: value.span(),
+            is_list_element: false,
+        };
         TableEntry { key_span: key.span(), item }
     };
     let mut entries: Vec<_> = table.iter().map(entry).collect();
@@ -173,8 +196,11 @@ fn entries<'a>(source: SourceText<'a>, table: &'a DeTable<'a>) -> Vec<TableEntry
     entries
 }
 
-/// Returns every value in a table at any depth, together with the key that holds the value or its list.
-pub(crate) fn descendants<'t, 'a>(table: &'t DeTable<'a>) -> Vec<(&'t Spanned<DeString<'a>>, &'t Spanned<DeValue<'a>>)> {
+/// Returns every value in a table at any depth, together with the key that holds the value or its
+/// list.
+pub(crate) fn descendants<'t, 'a>(
+    table: &'t DeTable<'a>,
+) -> Vec<(&'t Spanned<DeString<'a>>, &'t Spanned<DeValue<'a>>)> {
     let (mut all, mut next): (Vec<_>, _) = (table.iter().collect(), 0);
     while let Some((key, value)) = all.get(next).copied() {
         all.extend(value.get_ref().as_array().into_iter().flatten().map(|item| (key, item)));
@@ -184,7 +210,8 @@ pub(crate) fn descendants<'t, 'a>(table: &'t DeTable<'a>) -> Vec<(&'t Spanned<De
     all
 }
 
-/// A table that has been validated against its specification, so every key is known and every value has the expected shape.
+/// A table that has been validated against its specification, so every key is known and every value
+/// has the expected shape.
 #[derive(Debug)]
 pub(crate) struct ValidatedTable<'a> {
     pub source: SourceText<'a>,
@@ -207,7 +234,8 @@ impl<'a> ValidatedTable<'a> {
         Self::open_reporting(source, table, span, spec, &mut Err)
     }
 
-    /// Like [`Self::open`], but passes each error to `report`. If `report` returns `Ok`, the invalid key is skipped.
+    /// Like [`Self::open`], but passes each error to `report`. If `report` returns `Ok`, the
+    /// invalid key is skipped.
     pub(crate) fn open_reporting(
         source: SourceText<'a>,
         table: &'a DeTable<'a>,
@@ -215,7 +243,8 @@ impl<'a> ValidatedTable<'a> {
         spec: &'static TableSpec,
         report: &mut dyn FnMut(ScenarioError) -> ParseResult<()>,
     ) -> ParseResult<Self> {
-        let mut opened = Self { source, span, spec, table, entries: Vec::new(), used: Cell::new(0) };
+        let mut opened =
+            Self { source, span, spec, table, entries: Vec::new(), used: Cell::new(0) };
         let mut has_unknown_key = false;
         for entry in entries(source, table) {
             match spec.keys.iter().find(|key| key.is_named(entry.item.key)) {
@@ -229,8 +258,13 @@ impl<'a> ValidatedTable<'a> {
         // An unknown key may be a misspelling of a required key.
         for key in spec.keys.iter().filter(|key| key.is_required && !has_unknown_key) {
             if !table.keys().any(|name| key.is_named(name.get_ref())) {
-                let missing = opened.error(format!("{} is missing the required key `{}`", spec.title, key.name));
-                report(missing.help(format!("{} The value must be {}.", key.doc, key.shape.expected())))?;
+                let missing = opened
+                    .error(format!("{} is missing the required key `{}`", spec.title, key.name));
+                report(missing.help(format!(
+                    "{} The value must be {}.",
+                    key.doc,
+                    key.shape.expected()
+                )))?;
             }
         }
         Ok(opened)
@@ -239,18 +273,24 @@ impl<'a> ValidatedTable<'a> {
     fn add(&mut self, key: &KeySpec, mut entry: TableEntry<'a>) -> ParseResult<()> {
         key.shape.check(&entry.item)?;
         if let Some(former) = key.former_name.filter(|_| self.has(key.name)) {
-            let duplicate_message = format!("`{former}` is the former name of `{}`, and both are set", key.name);
-            return Err(self.source.error(&entry.key_span, duplicate_message).help(format!("remove `{former}`")));
+            let duplicate_message =
+                format!("`{former}` is the former name of `{}`, and both are set", key.name);
+            return Err(self
+                .source
+                .error(&entry.key_span, duplicate_message)
+                .help(format!("remove `{former}`")));
         }
         entry.item.key = key.name;
         self.entries.push(entry);
         Ok(())
     }
 
-    /// Returns whether any key in the table or in a nested table satisfies `predicate`, which also receives the key's value if it
-    /// is a string.
+    /// Returns whether any key in the table or in a nested table satisfies `predicate`, which also
+    /// receives the key's value if it is a string.
     pub(crate) fn has_nested(&self, predicate: impl Fn(&str, &str) -> bool) -> bool {
-        descendants(self.table).iter().any(|(key, value)| predicate(key.get_ref(), value.get_ref().as_str().unwrap_or_default()))
+        descendants(self.table).iter().any(|(key, value)| {
+            predicate(key.get_ref(), value.get_ref().as_str().unwrap_or_default())
+        })
     }
 
     fn unknown_key_error(&self, entry: &TableEntry<'a>) -> ScenarioError {
@@ -260,7 +300,8 @@ impl<'a> ValidatedTable<'a> {
         match nearest(name, self.spec.keys.iter().map(|key| key.name)) {
             Some(key) => unknown.help(format!("did you mean `{key}`?")),
             None => {
-                let keys: Vec<_> = self.spec.keys.iter().map(|key| format!("`{}`", key.name)).collect();
+                let keys: Vec<_> =
+                    self.spec.keys.iter().map(|key| format!("`{}`", key.name)).collect();
                 unknown.help(format!("the valid keys are {}", keys.join(", ")))
             }
         }
@@ -278,7 +319,8 @@ impl<'a> ValidatedTable<'a> {
     pub(crate) fn get(&self, key: &str) -> Option<KeyItem<'a>> {
         let index = self.spec.keys.iter().position(|spec| spec.name == key);
         let index = index.expect("the key is in the table's specification");
-        // Mark the key as read even if it is absent, because `assert_all_read` checks that the parser handles every key.
+        // Mark the key as read even if it is absent, because `assert_all_read` checks that the
+        // parser handles every key.
         self.used.set(self.used.get() | 1 << index);
         self.entries.iter().find(|entry| entry.item.key == key).map(|entry| entry.item.clone())
     }
@@ -288,18 +330,32 @@ impl<'a> ValidatedTable<'a> {
         self.get(key).expect("`open` rejects a table that lacks a required key")
     }
 
-    pub(crate) fn get_or<T>(&self, key: &str, default: T, read: impl FnOnce(&KeyItem<'a>) -> ParseResult<T>) -> ParseResult<T> {
+    pub(crate) fn get_or<T>(
+        &self,
+        key: &str,
+        default: T,
+        read: impl FnOnce(&KeyItem<'a>) -> ParseResult<T>,
+    ) -> ParseResult<T> {
         self.get(key).map_or(Ok(default), |item| read(&item))
     }
 
-    pub(crate) fn tables(&self, key: &str, spec: &'static TableSpec) -> ParseResult<Vec<ValidatedTable<'a>>> {
+    pub(crate) fn tables(
+        &self,
+        key: &str,
+        spec: &'static TableSpec,
+    ) -> ParseResult<Vec<ValidatedTable<'a>>> {
         self.get_or(key, Vec::new(), |item| item.tables(spec))
     }
 
     /// Asserts that the parser has read every key in the table's specification.
     pub(crate) fn assert_all_read(&self) {
         for (index, key) in self.spec.keys.iter().enumerate() {
-            assert!(self.used.get() & 1 << index != 0, "the parser ignores the key `{}` of {}", key.name, self.spec.title);
+            assert!(
+                self.used.get() & 1 << index != 0,
+                "the parser ignores the key `{}` of {}",
+                key.name,
+                self.spec.title
+            );
         }
     }
 }
@@ -312,12 +368,20 @@ pub(crate) fn parse<'a>(source: SourceText<'a>) -> ParseResult<Spanned<DeTable<'
 pub(crate) fn syntax_error(source: SourceText<'_>, error: &toml::de::Error) -> ScenarioError {
     let span = error.span().unwrap_or(0..0);
     let diagnostic = source.error(&span, format!("invalid TOML: {}", error.message()));
-    // Word processors and web pages replace quotes and spaces with characters that look almost identical.
-    let line = source.text.lines().nth(usize::try_from(diagnostic.line.saturating_sub(1)).unwrap_or(0)).unwrap_or_default();
-    let unusual_char = line.chars().find(|ch| matches!(ch, '“' | '”' | '„' | '‟' | '‘' | '’' | '«' | '»') || is_unusual_space(*ch));
+    // Word processors and web pages replace quotes and spaces with characters that look almost
+    // identical.
+    let line = source
+        .text
+        .lines()
+        .nth(usize::try_from(diagnostic.line.saturating_sub(1)).unwrap_or(0))
+        .unwrap_or_default();
+    let unusual_char = line.chars().find(|ch| {
+        matches!(ch, '“' | '”' | '„' | '‟' | '‘' | '’' | '«' | '»') || is_unusual_space(*ch)
+    });
     match unusual_char {
         Some(space) if is_unusual_space(space) => diagnostic.help(format!(
-            "this line contains a non-breaking or other special space (U+{:04X}); replace it with a regular space",
+            "this line contains a non-breaking or other special space (U+{:04X}); replace it with \
+             a regular space",
             u32::from(space)
         )),
         Some(quote) => diagnostic.help(format!("`{quote}` is a typographic quote; use \" instead")),

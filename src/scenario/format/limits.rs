@@ -1,7 +1,8 @@
-//! The limits that apply to a scenario as a whole. The `tables` module defines the limits for individual keys.
+//! The limits that apply to a scenario as a whole. The `tables` module defines the limits for
+//! individual keys.
 //!
-//! The limits keep a scenario small enough to run on a developer's machine. The limits are documented in
-//! `book/src/scenario-format.md`.
+//! The limits keep a scenario small enough to run on a developer's machine. The limits are
+//! documented in `book/src/scenario-format.md`.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +15,8 @@ use tribunal_kafka::controller::CLUSTER_PARTITIONS_MAX;
 const RECORDS_MAX: u64 = 10_000_000;
 /// The maximum total size of the generated values across all replicas, in bytes.
 const BYTES_MAX: u64 = 4 << 30;
-/// The maximum number of `[[guide]]` entries. The limit exists because each entry's question is evaluated at every event of a run.
+/// The maximum number of `[[guide]]` entries. The limit exists because each entry's question is
+/// evaluated at every event of a run.
 const GUIDE_STEPS_MAX: usize = 1_000;
 /// The maximum number of faults. The trace identifies a random fault by a 15-bit index.
 #[doc(hidden)]
@@ -23,7 +25,8 @@ pub const FAULTS_MAX: usize = 0x8000;
 pub(crate) fn check(root: &ValidatedTable<'_>, scenario: &Scenario) -> ParseResult<()> {
     let reject = |key: &str, message: String, help: &str| {
         let item = root.get(key);
-        let error = item.map_or_else(|| root.error(message.clone()), |item| item.error(message.clone()));
+        let error =
+            item.map_or_else(|| root.error(message.clone()), |item| item.error(message.clone()));
         Err(error.help(help))
     };
     let partitions: u64 = scenario.topics.iter().map(|topic| u64::from(topic.partitions)).sum();
@@ -32,19 +35,22 @@ pub(crate) fn check(root: &ValidatedTable<'_>, scenario: &Scenario) -> ParseResu
         return reject("topics", message, "reduce `partitions`, or remove a topic");
     }
     if scenario.faults.len() > FAULTS_MAX {
-        let message = format!("the scenario has {} faults, but the limit is 32,768", scenario.faults.len());
+        let message =
+            format!("the scenario has {} faults, but the limit is 32,768", scenario.faults.len());
         return reject("faults", message, "remove some [[faults]] entries");
     }
     if scenario.guide.len() > GUIDE_STEPS_MAX {
-        let message = format!("the guide has {} stops, but the limit is 1,000", scenario.guide.len());
+        let message =
+            format!("the guide has {} stops, but the limit is 1,000", scenario.guide.len());
         return reject("guide", message, "remove some [[guide]] entries");
     }
     if let Some(chaos) = &scenario.chaos {
         let faults = chaos.until.since(chaos.from).0 / chaos.every.0.max(1);
-        // The number of faults computed above is only an estimate. If a run does reach the limit, `Faults::may_add_random` prevents
-        // further random faults.
+        // The number of faults computed above is only an estimate. If a run does reach the limit,
+        // `Faults::may_add_random` prevents further random faults.
         if faults > FAULTS_MAX as u64 {
-            let message = format!("[chaos] would generate about {faults} faults, but the limit is 32,768");
+            let message =
+                format!("[chaos] would generate about {faults} faults, but the limit is 32,768");
             return reject("chaos", message, "increase `every`, or choose an earlier `until`");
         }
     }
@@ -52,20 +58,27 @@ pub(crate) fn check(root: &ValidatedTable<'_>, scenario: &Scenario) -> ParseResu
     let topics: BTreeMap<_, _> = scenario.topics.iter().map(|topic| (&topic.name, topic)).collect();
     for producer in &scenario.producers {
         let Some(load) = producer.load else { continue };
-        let sent = u128::from(load.until.since(load.from).0) * u128::from(load.rate_ppm) / 1_000_000_000_000;
+        let sent = u128::from(load.until.since(load.from).0) * u128::from(load.rate_ppm)
+            / 1_000_000_000_000;
         let sent = u64::try_from(sent).unwrap_or(u64::MAX);
         let topic = topics.get(&producer.setup.topic);
         let replicas = topic.map_or(1, |topic| u64::from(topic.replication_factor));
         records = records.saturating_add(sent);
-        bytes = bytes.saturating_add(sent.saturating_mul(u64::from(load.value_bytes)).saturating_mul(replicas));
+        bytes = bytes.saturating_add(
+            sent.saturating_mul(u64::from(load.value_bytes)).saturating_mul(replicas),
+        );
     }
     if records > RECORDS_MAX {
-        let message = format!("the producers' `load` settings would send {records} records, but the limit is 10,000,000");
+        let message = format!(
+            "the producers' `load` settings would send {records} records, but the limit is \
+             10,000,000"
+        );
         return reject("producers", message, "reduce a `rate`, or choose an earlier `until`");
     }
     if bytes > BYTES_MAX {
         let message = format!(
-            "the producers' `load` settings would write {} MiB across all replicas, but the limit is 4,096 MiB",
+            "the producers' `load` settings would write {} MiB across all replicas, but the limit \
+             is 4,096 MiB",
             bytes >> 20
         );
         return reject("producers", message, "reduce `value-bytes`, or send fewer records");

@@ -1,5 +1,5 @@
-//! The scenario file format. This module defines every TOML key and the type of its value, generates the JSON Schema, and tracks
-//! source locations.
+//! The scenario file format. This module defines every TOML key and the type of its value,
+//! generates the JSON Schema, and tracks source locations.
 
 pub(super) mod admin_commands;
 pub(super) mod audit_tables;

@@ -1,7 +1,8 @@
 //! Replaces the values of password settings in a scenario's text with `[hidden]`.
 //!
-//! Traces, sessions, results files and shrunk scenarios all contain the text of their scenario. The parser therefore hides the
-//! passwords before it reads anything else. No password setting affects the simulation, so the run stays the same.
+//! Traces, sessions, results files and shrunk scenarios all contain the text of their scenario. The
+//! parser therefore hides the passwords before it reads anything else. No password setting affects
+//! the simulation, so the run stays the same.
 
 use std::ops::Range;
 
@@ -18,10 +19,12 @@ const COMMAND_KEYS: [&str; 2] = ["do", "admin"];
 /// The location of a TOML value, and the string that replaces the value.
 type Replacement = (Range<usize>, String);
 
-/// Returns a scenario's text with its passwords hidden. Text that is not valid TOML is returned unchanged.
+/// Returns a scenario's text with its passwords hidden. Text that is not valid TOML is returned
+/// unchanged.
 #[doc(hidden)]
 pub fn without_passwords(text: String) -> String {
-    let hidden = DeTable::parse(&text).ok().and_then(|document| hide_passwords(&text, document.get_ref()));
+    let hidden =
+        DeTable::parse(&text).ok().and_then(|document| hide_passwords(&text, document.get_ref()));
     hidden.unwrap_or(text)
 }
 
@@ -36,7 +39,8 @@ pub(crate) fn hide_passwords(text: &str, document: &DeTable<'_>) -> Option<Strin
     let (mut hidden, mut copied) = (String::with_capacity(text.len()), 0);
     for (span, value) in found {
         hidden += text.get(copied..span.start)?;
-        // Keep the line numbers of the following keys. A backslash at the end of a line removes the line breaks from the string.
+        // Keep the line numbers of the following keys. A backslash at the end of a line removes the
+        // line breaks from the string.
         let newlines = "\n".repeat(text.get(span.clone())?.matches('\n').count());
         hidden += &if value == HIDDEN && !newlines.is_empty() {
             format!("\"\"\"{HIDDEN}\\{newlines}\"\"\"")
@@ -51,10 +55,14 @@ pub(crate) fn hide_passwords(text: &str, document: &DeTable<'_>) -> Option<Strin
 /// Searches a table that is the value of `key`.
 fn search_table(key: &str, table: &DeTable<'_>, found: &mut Vec<Replacement>) {
     let varies_password = key == "vary"
-        && table.iter().any(|(name, value)| name.get_ref() == "setting" && value.get_ref().as_str().is_some_and(is_password));
+        && table.iter().any(|(name, value)| {
+            name.get_ref() == "setting" && value.get_ref().as_str().is_some_and(is_password)
+        });
     for (name, value) in table {
         let name: &str = name.get_ref();
-        if (SETTING_TABLES.contains(&key) && is_password(name)) || (varies_password && name == "values") {
+        if (SETTING_TABLES.contains(&key) && is_password(name))
+            || (varies_password && name == "values")
+        {
             hide(value, found);
         } else {
             search(name, value, found);
@@ -83,12 +91,18 @@ fn hide(value: &Spanned<DeValue<'_>>, found: &mut Vec<Replacement>) {
     }
 }
 
-/// Hides the passwords in the `KEY=VALUE` words of an admin command. Returns `None` if there is nothing to hide.
+/// Hides the passwords in the `KEY=VALUE` words of an admin command. Returns `None` if there is
+/// nothing to hide.
 fn hide_in_command(command: &str) -> Option<String> {
     fn password_key(token: &str) -> Option<&str> {
-        token.split_once('=').filter(|(key, value)| *value != HIDDEN && is_password(key)).map(|(key, _)| key)
+        token
+            .split_once('=')
+            .filter(|(key, value)| *value != HIDDEN && is_password(key))
+            .map(|(key, _)| key)
     }
     command.split_whitespace().find_map(password_key)?;
-    let hidden = |token: &str| password_key(token).map_or_else(|| token.to_owned(), |key| format!("{key}={HIDDEN}"));
+    let hidden = |token: &str| {
+        password_key(token).map_or_else(|| token.to_owned(), |key| format!("{key}={HIDDEN}"))
+    };
     Some(command.split_whitespace().map(hidden).collect::<Vec<_>>().join(" "))
 }

@@ -1,5 +1,5 @@
-//! Generates the JSON Schema (draft 2020-12) of scenario files, for use in editors. The schema is built from the parser's table
-//! specifications and from the lists of Kafka configuration keys.
+//! Generates the JSON Schema (draft 2020-12) of scenario files, for use in editors. The schema is
+//! built from the parser's table specifications and from the lists of Kafka configuration keys.
 
 use std::fmt::Write as _;
 
@@ -10,7 +10,9 @@ use tribunal_model::config::{Key, Owner};
 /// Returns the JSON Schema of scenario files.
 #[must_use]
 pub fn schema() -> String {
-    let Json::Object(mut members) = table(&SCENARIO) else { unreachable!("the schema of a table is an object") };
+    let Json::Object(mut members) = table(&SCENARIO) else {
+        unreachable!("the schema of a table is an object")
+    };
     members.insert(0, ("$schema".to_owned(), text("https://json-schema.org/draft/2020-12/schema")));
     members.insert(1, ("title".to_owned(), text("Tribunal scenario")));
     let mut out = String::new();
@@ -69,7 +71,9 @@ fn write_text(out: &mut String, value: &str) {
         match ch {
             '"' => out.push_str("\\\""),
             '\\' => out.push_str("\\\\"),
-            ch if ch.is_control() => write!(out, "\\u{:04x}", u32::from(ch)).expect(WRITE_CANNOT_FAIL),
+            ch if ch.is_control() => {
+                write!(out, "\\u{:04x}", u32::from(ch)).expect(WRITE_CANNOT_FAIL)
+            }
             ch => out.push(ch),
         }
     }
@@ -89,9 +93,10 @@ fn kind(name: &str) -> Json {
 }
 
 fn table(spec: &TableSpec) -> Json {
-    let property = |key: &KeySpec| (key.name.to_owned(), with_description(key.doc, value(key.shape)));
-    // Editors suggest every key that is listed in `properties`. A deprecated key name is still valid, but editors must not suggest
-    // it.
+    let property =
+        |key: &KeySpec| (key.name.to_owned(), with_description(key.doc, value(key.shape)));
+    // Editors suggest every key that is listed in `properties`. A deprecated key name is still
+    // valid, but editors must not suggest it.
     let former = |key: &KeySpec| {
         Some((
             format!("^{}$", key.former_name?),
@@ -120,27 +125,53 @@ fn with_description(doc: &str, schema: Json) -> Json {
 fn value(shape: Shape) -> Json {
     match shape {
         Shape::Text | Shape::Target => kind("string"),
-        Shape::Targets => object([("anyOf", Json::List(vec![kind("string"), value(Shape::List(&Shape::Target))]))]),
-        Shape::Keywords(keywords) => object([("enum", Json::List(keywords.iter().map(|keyword| text(keyword)).collect()))]),
+        Shape::Targets => object([(
+            "anyOf",
+            Json::List(vec![kind("string"), value(Shape::List(&Shape::Target))]),
+        )]),
+        Shape::Keywords(keywords) => {
+            object([("enum", Json::List(keywords.iter().map(|keyword| text(keyword)).collect()))])
+        }
         Shape::Release => {
             let series = tribunal_model::config::Release::NAMES.join("|").replace('.', r"\.");
-            object([("type", text("string")), ("pattern", text(&format!(r"^({series})(\.[0-9]+)?$")))])
+            object([
+                ("type", text("string")),
+                ("pattern", text(&format!(r"^({series})(\.[0-9]+)?$"))),
+            ])
         }
         Shape::Size => object([("type", Json::List(vec![text("string"), text("integer")]))]),
-        Shape::Integer(low, i64::MAX) => object([("type", text("integer")), ("minimum", Json::Integer(low))]),
-        Shape::Integer(low, high) => {
-            object([("type", text("integer")), ("minimum", Json::Integer(low)), ("maximum", Json::Integer(high))])
+        Shape::Integer(low, i64::MAX) => {
+            object([("type", text("integer")), ("minimum", Json::Integer(low))])
         }
-        Shape::Seed => object([("type", text("integer")), ("minimum", Json::Integer(0)), ("maximum", Json::Seed(u64::MAX))]),
-        Shape::Percent => object([("type", text("number")), ("minimum", Json::Integer(0)), ("maximum", Json::Integer(100))]),
-        Shape::Rate => {
-            object([("type", text("number")), ("exclusiveMinimum", Json::Integer(0)), ("maximum", Json::Integer(1_000_000))])
-        }
+        Shape::Integer(low, high) => object([
+            ("type", text("integer")),
+            ("minimum", Json::Integer(low)),
+            ("maximum", Json::Integer(high)),
+        ]),
+        Shape::Seed => object([
+            ("type", text("integer")),
+            ("minimum", Json::Integer(0)),
+            ("maximum", Json::Seed(u64::MAX)),
+        ]),
+        Shape::Percent => object([
+            ("type", text("number")),
+            ("minimum", Json::Integer(0)),
+            ("maximum", Json::Integer(100)),
+        ]),
+        Shape::Rate => object([
+            ("type", text("number")),
+            ("exclusiveMinimum", Json::Integer(0)),
+            ("maximum", Json::Integer(1_000_000)),
+        ]),
         Shape::Bool => kind("boolean"),
-        Shape::Time => object([("type", text("string")), ("pattern", text("^([0-9]+(\\.[0-9]+)? *(us|ms|s|min|m|h|d) *)+$"))]),
-        Shape::SignedTime => {
-            object([("type", text("string")), ("pattern", text("^[-+]?([0-9]+(\\.[0-9]+)? *(us|ms|s|min|m|h|d) *)+$"))])
-        }
+        Shape::Time => object([
+            ("type", text("string")),
+            ("pattern", text("^([0-9]+(\\.[0-9]+)? *(us|ms|s|min|m|h|d) *)+$")),
+        ]),
+        Shape::SignedTime => object([
+            ("type", text("string")),
+            ("pattern", text("^[-+]?([0-9]+(\\.[0-9]+)? *(us|ms|s|min|m|h|d) *)+$")),
+        ]),
         Shape::List(element) => object([("type", text("array")), ("items", value(*element))]),
         Shape::Pair(element) => object([
             ("type", text("array")),
@@ -150,36 +181,52 @@ fn value(shape: Shape) -> Json {
         ]),
         Shape::Table(spec) => table(spec),
         Shape::Tables(spec) => object([("type", text("array")), ("items", table(spec))]),
-        Shape::Either(shapes) => object([("anyOf", Json::List(shapes.iter().map(|shape| value(*shape)).collect()))]),
+        Shape::Either(shapes) => {
+            object([("anyOf", Json::List(shapes.iter().map(|shape| value(*shape)).collect()))])
+        }
         Shape::Config(owner) => config(owner),
         Shape::Counts => {
             let names = crate::parser::counts::names().iter().map(|name| text(name)).collect();
             object([
                 ("type", text("object")),
                 ("propertyNames", object([("enum", Json::List(names))])),
-                ("additionalProperties", object([("type", text("string")), ("pattern", text("^(<=|>=|!=|<|>|=) *[0-9]+$"))])),
+                (
+                    "additionalProperties",
+                    object([
+                        ("type", text("string")),
+                        ("pattern", text("^(<=|>=|!=|<|>|=) *[0-9]+$")),
+                    ]),
+                ),
             ])
         }
-        Shape::Texts => object([("type", text("object")), ("additionalProperties", value(Shape::Text))]),
-        Shape::Times => object([("type", text("object")), ("additionalProperties", value(Shape::Time))]),
-        Shape::Settings => {
-            object([("type", text("object")), ("additionalProperties", scalar()), ("minProperties", Json::Integer(1))])
+        Shape::Texts => {
+            object([("type", text("object")), ("additionalProperties", value(Shape::Text))])
         }
+        Shape::Times => {
+            object([("type", text("object")), ("additionalProperties", value(Shape::Time))])
+        }
+        Shape::Settings => object([
+            ("type", text("object")),
+            ("additionalProperties", scalar()),
+            ("minProperties", Json::Integer(1)),
+        ]),
     }
 }
 
-/// Returns the schema for the Kafka configuration keys of `owner`. Modeled keys are described with their defaults, and the other
-/// keys are marked as having no effect.
+/// Returns the schema for the Kafka configuration keys of `owner`. Modeled keys are described with
+/// their defaults, and the other keys are marked as having no effect.
 fn config(owner: Owner) -> Json {
-    let simulated = owner.keys().iter().map(|key| (key.name.to_owned(), with_description(&description(key), scalar())));
+    let simulated = owner
+        .keys()
+        .iter()
+        .map(|key| (key.name.to_owned(), with_description(&description(key), scalar())));
     let synonyms = owner.synonyms().iter().map(|synonym| {
         let doc = format!("The default value of {} for topics.", synonym.topic);
         (synonym.server.to_owned(), with_description(&doc, scalar()))
     });
-    let known_keys = owner
-        .ignored_keys()
-        .iter()
-        .map(|name| ((*name).to_owned(), with_description("This key has no effect in the simulator.", scalar())));
+    let known_keys = owner.ignored_keys().iter().map(|name| {
+        ((*name).to_owned(), with_description("This key has no effect in the simulator.", scalar()))
+    });
     object([
         ("type", text("object")),
         ("additionalProperties", Json::Bool(false)),
@@ -196,5 +243,8 @@ fn description(key: &Key) -> String {
 }
 
 fn scalar() -> Json {
-    object([("type", Json::List(vec![text("string"), text("integer"), text("number"), text("boolean")]))])
+    object([(
+        "type",
+        Json::List(vec![text("string"), text("integer"), text("number"), text("boolean")]),
+    )])
 }

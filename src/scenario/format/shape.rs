@@ -1,5 +1,5 @@
-//! The value types, called *shapes*, that a scenario file can contain. Both the parser's type checks and the JSON
-//! Schema are derived from these shapes.
+//! The value types, called *shapes*, that a scenario file can contain. Both the parser's type
+//! checks and the JSON Schema are derived from these shapes.
 
 use toml::de::DeValue;
 
@@ -39,7 +39,8 @@ pub(crate) enum Shape {
     Table(&'static TableSpec),
     Tables(&'static TableSpec),
     Either(&'static [Shape]),
-    /// A table of the Kafka configuration keys for the given `Owner`. The values are strings, numbers or booleans.
+    /// A table of the Kafka configuration keys for the given `Owner`. The values are strings,
+    /// numbers or booleans.
     Config(Owner),
     /// A table whose keys use the syntax of `--set`. The values are strings, numbers or booleans.
     Settings,
@@ -67,7 +68,8 @@ pub(crate) struct KeySpec {
     pub is_required: bool,
     /// The description used in the schema and in error messages.
     pub doc: &'static str,
-    /// The name of the key in earlier releases. The parser still accepts the old name, but messages and documentation omit it.
+    /// The name of the key in earlier releases. The parser still accepts the old name, but messages
+    /// and documentation omit it.
     pub former_name: Option<&'static str>,
 }
 
@@ -110,20 +112,36 @@ impl Shape {
             Self::SignedTime => "a time such as \"400ms\" or \"-2h\"".to_owned(),
             Self::Target => "a process or a role".to_owned(),
             Self::Targets => "a process, a role or a list of them".to_owned(),
-            Self::List(element) => format!("a list in which each element is {}", element.expected()),
-            Self::Pair(element) => format!("a list of two elements, each of which is {}", element.expected()),
-            Self::Table(_) | Self::Config(_) | Self::Settings | Self::Counts | Self::Times | Self::Texts => "a table".to_owned(),
+            Self::List(element) => {
+                format!("a list in which each element is {}", element.expected())
+            }
+            Self::Pair(element) => {
+                format!("a list of two elements, each of which is {}", element.expected())
+            }
+            Self::Table(_)
+            | Self::Config(_)
+            | Self::Settings
+            | Self::Counts
+            | Self::Times
+            | Self::Texts => "a table".to_owned(),
             Self::Tables(_) => "a list of tables".to_owned(),
-            Self::Either(shapes) => shapes.iter().map(|shape| shape.expected()).collect::<Vec<_>>().join(", or "),
+            Self::Either(shapes) => {
+                shapes.iter().map(|shape| shape.expected()).collect::<Vec<_>>().join(", or ")
+            }
         }
     }
 
-    /// Returns whether `value` has the TOML type that this `Shape` expects. This method also determines which alternative of
-    /// `Either` applies.
+    /// Returns whether `value` has the TOML type that this `Shape` expects. This method also
+    /// determines which alternative of `Either` applies.
     pub(crate) fn is_type_of(self, value: &DeValue<'_>) -> bool {
         match self {
             Self::Size => matches!(value, DeValue::String(_) | DeValue::Integer(_)),
-            Self::Text | Self::Keywords(_) | Self::Release | Self::Time | Self::SignedTime | Self::Target => {
+            Self::Text
+            | Self::Keywords(_)
+            | Self::Release
+            | Self::Time
+            | Self::SignedTime
+            | Self::Target => {
                 matches!(value, DeValue::String(_))
             }
             Self::Targets => matches!(value, DeValue::String(_) | DeValue::Array(_)),
@@ -131,20 +149,32 @@ impl Shape {
             Self::Percent | Self::Rate => matches!(value, DeValue::Integer(_) | DeValue::Float(_)),
             Self::Bool => matches!(value, DeValue::Boolean(_)),
             Self::List(_) | Self::Pair(_) | Self::Tables(_) => matches!(value, DeValue::Array(_)),
-            Self::Table(_) | Self::Config(_) | Self::Settings | Self::Counts | Self::Times | Self::Texts => {
+            Self::Table(_)
+            | Self::Config(_)
+            | Self::Settings
+            | Self::Counts
+            | Self::Times
+            | Self::Texts => {
                 matches!(value, DeValue::Table(_))
             }
             Self::Either(shapes) => shapes.iter().any(|shape| shape.is_type_of(value)),
         }
     }
 
-    /// Returns an error if `item` does not match this `Shape`. The keys of a table are checked later, when the table is opened.
+    /// Returns an error if `item` does not match this `Shape`. The keys of a table are checked
+    /// later, when the table is opened.
     pub(crate) fn check(self, item: &KeyItem<'_>) -> ParseResult<()> {
         if !self.is_type_of(item.value) {
             return Err(item.wrong_type(&self.expected()));
         }
         match self {
-            Self::Text | Self::Target | Self::Bool | Self::Table(_) | Self::Config(_) | Self::Settings | Self::Counts => Ok(()),
+            Self::Text
+            | Self::Target
+            | Self::Bool
+            | Self::Table(_)
+            | Self::Config(_)
+            | Self::Settings
+            | Self::Counts => Ok(()),
             Self::Keywords(keywords) => check_keyword(item, keywords),
             Self::Release if Release::from_name(item.raw_text()).is_some() => Ok(()),
             Self::Release => check_keyword(item, Release::NAMES),
@@ -155,9 +185,15 @@ impl Shape {
             Self::Rate => item.rate().map(|_| ()),
             Self::Time => item.time().map(|_| ()),
             Self::SignedTime => item.signed_duration().map(|_| ()),
-            Self::Tables(spec) => item.items()?.iter().try_for_each(|child| Self::Table(spec).check(child)),
-            Self::Texts => item.entries()?.iter().try_for_each(|entry| Self::Text.check(&entry.item)),
-            Self::Times => item.entries()?.iter().try_for_each(|entry| Self::Time.check(&entry.item)),
+            Self::Tables(spec) => {
+                item.items()?.iter().try_for_each(|child| Self::Table(spec).check(child))
+            }
+            Self::Texts => {
+                item.entries()?.iter().try_for_each(|entry| Self::Text.check(&entry.item))
+            }
+            Self::Times => {
+                item.entries()?.iter().try_for_each(|entry| Self::Time.check(&entry.item))
+            }
             Self::Targets if item.is_text() => Ok(()),
             Self::Targets => item.items()?.iter().try_for_each(|child| Self::Target.check(child)),
             Self::List(element) => item.items()?.iter().try_for_each(|child| element.check(child)),
@@ -188,9 +224,15 @@ fn check_keyword(item: &KeyItem<'_>, keywords: &[&str]) -> ParseResult<()> {
     }
     let error = item.error(format!("`{}` cannot be \"{text}\"", item.key));
     // For `4.3.0` the best suggestion is `4.3`, although `3.0` has a smaller edit distance.
-    let prefix_match = keywords.iter().copied().filter(|keyword| text.starts_with(keyword)).max_by_key(|keyword| keyword.len());
-    // Do not suggest a number as a correction, because a number with similar digits is unlikely to be what the user meant.
-    let closest = || nearest(text, keywords.iter().copied()).filter(|_| text.contains(char::is_alphabetic));
+    let prefix_match = keywords
+        .iter()
+        .copied()
+        .filter(|keyword| text.starts_with(keyword))
+        .max_by_key(|keyword| keyword.len());
+    // Do not suggest a number as a correction, because a number with similar digits is unlikely to
+    // be what the user meant.
+    let closest =
+        || nearest(text, keywords.iter().copied()).filter(|_| text.contains(char::is_alphabetic));
     let help = match prefix_match.or_else(closest) {
         Some(keyword) => format!("did you mean \"{keyword}\"?"),
         None => format!("expected {}", format_choices(keywords)),

@@ -2,7 +2,8 @@
 
 /// A kind of problem that does not fail a run if the run allows it.
 ///
-/// The `allow` key in a scenario's `[expect]` table, `tribunal test --allow` and `ServiceTrial::allow` all use these names.
+/// The `allow` key in a scenario's `[expect]` table, `tribunal test --allow` and
+/// `ServiceTrial::allow` all use these names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Allowance {
@@ -78,15 +79,25 @@ impl Allowance {
         match self {
             Self::Lost => "An acknowledged record of an application was lost",
             Self::Duplicates => "A record of an application was resent and stored twice",
-            Self::Reprocessed => "An input record produced several output records (at-least-once processing)",
+            Self::Reprocessed => {
+                "An input record produced several output records (at-least-once processing)"
+            }
             Self::Reordered => "A record was stored after a later record from the same producer",
             Self::Scattered => "Records with the same key were stored in several partitions",
             Self::Unread => "A consumer group had not committed all records by the end of the test",
-            Self::Skipped => "A consumer group never received records, because of retention, an offset reset or a recreated topic",
+            Self::Skipped => {
+                "A consumer group never received records, because of retention, an offset reset or \
+                 a recreated topic"
+            }
             Self::Open => "A transaction was neither committed nor aborted",
-            Self::Unused => "A fault never fired or had no target, or an admin command was rejected or named no client",
+            Self::Unused => {
+                "A fault never fired or had no target, or an admin command was rejected or named \
+                 no client"
+            }
             Self::Idle => "An application or a service neither produced nor consumed a record",
-            Self::Leaderless => "A partition had no leader at the end although its replicas were up",
+            Self::Leaderless => {
+                "A partition had no leader at the end although its replicas were up"
+            }
         }
     }
 }

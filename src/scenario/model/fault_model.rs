@@ -8,9 +8,10 @@ use tribunal_model::time::Duration;
 
 /// The kinds of fault that occur in a test, and how many of them overlap.
 ///
-/// The test states the model, and the configuration under test does not weaken it. For example, a topic with one replica gets the
-/// same power failures as a topic with three. Only the durations depend on the configuration, because a fault matters most if it
-/// ends just before or after a timeout.
+/// The test states the model, and the configuration under test does not weaken it. For example, a
+/// topic with one replica gets the same power failures as a topic with three. Only the durations
+/// depend on the configuration, because a fault matters most if it ends just before or after a
+/// timeout.
 ///
 /// ```
 /// use tribunal::{ChaosKind, FaultModel};
@@ -39,7 +40,8 @@ impl std::fmt::Display for FaultModelError {
 impl std::error::Error for FaultModelError {}
 
 impl FaultModel {
-    /// The kinds in the default model. A kind is left out if the scenario has no process that it can affect.
+    /// The kinds in the default model. A kind is left out if the scenario has no process that it
+    /// can affect.
     pub const DEFAULT_KINDS: &[ChaosKind] = &[
         ChaosKind::Crash,
         ChaosKind::Power,
@@ -65,20 +67,23 @@ impl FaultModel {
     pub const DEFAULT_OVERLAP: u32 = 2;
     pub const OVERLAP_MAX: u32 = 8;
 
-    /// Creates a model with exactly these kinds of fault. A test fails if it cannot generate one of them.
+    /// Creates a model with exactly these kinds of fault. A test fails if it cannot generate one of
+    /// them.
     pub fn new(kinds: impl IntoIterator<Item = ChaosKind>) -> Self {
         let kinds: std::collections::BTreeSet<_> = kinds.into_iter().collect();
         Self { kinds: Some(kinds.into_iter().collect()), ..Self::default() }
     }
 
-    /// Sets the maximum number of faults that overlap, from 1 to 8. A fault counts until the cluster has recovered from it, so
-    /// with 1, every ISR is complete again before the next fault starts.
+    /// Sets the maximum number of faults that overlap, from 1 to 8. A fault counts until the
+    /// cluster has recovered from it, so with 1, every ISR is complete again before the next fault
+    /// starts.
     pub fn overlap(self, faults: u32) -> Self {
         Self { overlap: Some(faults), ..self }
     }
 
-    /// Sets the duration of the longest fault. The default is twice the longest timeout that detects a failure, which is one of
-    /// `broker.session.timeout.ms`, `replica.lag.time.max.ms`, and the clients' `request.timeout.ms` and `session.timeout.ms`.
+    /// Sets the duration of the longest fault. The default is twice the longest timeout that
+    /// detects a failure, which is one of `broker.session.timeout.ms`, `replica.lag.time.max.ms`,
+    /// and the clients' `request.timeout.ms` and `session.timeout.ms`.
     pub fn lasting_up_to(self, duration: impl Into<Duration>) -> Self {
         Self { longest: Some(duration.into()), ..self }
     }
@@ -87,30 +92,51 @@ impl FaultModel {
     ///
     /// # Errors
     ///
-    /// Returns an error if the model has no kind, has an invalid limit, or lists a kind that cannot be generated for the scenario.
+    /// Returns an error if the model has no kind, has an invalid limit, or lists a kind that cannot
+    /// be generated for the scenario.
     pub fn kinds_for(&self, scenario: &Scenario) -> Result<Vec<ChaosKind>, FaultModelError> {
         let error = |message: String| Err(FaultModelError(message));
-        if let Some(overlap) = self.overlap.filter(|overlap| !(1..=Self::OVERLAP_MAX).contains(overlap)) {
-            return error(format!("the overlap of a fault model must be from 1 to {}, but it is {overlap}", Self::OVERLAP_MAX));
+        if let Some(overlap) =
+            self.overlap.filter(|overlap| !(1..=Self::OVERLAP_MAX).contains(overlap))
+        {
+            return error(format!(
+                "the overlap of a fault model must be from 1 to {}, but it is {overlap}",
+                Self::OVERLAP_MAX
+            ));
         }
-        if self.longest.is_some_and(|longest| longest < Duration::from_millis(1) || longest > Duration::from_secs(86_400)) {
+        if self.longest.is_some_and(|longest| {
+            longest < Duration::from_millis(1) || longest > Duration::from_secs(86_400)
+        }) {
             return error("the longest fault of a model must last from 1ms to one day".to_owned());
         }
         let Some(kinds) = &self.kinds else {
-            return Ok(Self::DEFAULT_KINDS.iter().copied().filter(|kind| kind.missing_target(scenario).is_none()).collect());
+            return Ok(Self::DEFAULT_KINDS
+                .iter()
+                .copied()
+                .filter(|kind| kind.missing_target(scenario).is_none())
+                .collect());
         };
         let supported = [Self::DEFAULT_KINDS, Self::OPTIONAL_KINDS].concat();
         for kind in kinds {
             let name = kind.word();
             if !supported.contains(kind) {
                 let names: Vec<_> = supported.iter().map(|kind| kind.word()).collect();
-                return error(format!("a fault model cannot generate `{name}`: expected one of {}", names.join(", ")));
+                return error(format!(
+                    "a fault model cannot generate `{name}`: expected one of {}",
+                    names.join(", ")
+                ));
             }
             if let Some(needed) = kind.missing_target(scenario) {
-                return error(format!("`{name}` cannot be generated, because it requires {needed}"));
+                return error(format!(
+                    "`{name}` cannot be generated, because it requires {needed}"
+                ));
             }
         }
-        if kinds.is_empty() { error("a fault model needs at least one kind of fault".to_owned()) } else { Ok(kinds.clone()) }
+        if kinds.is_empty() {
+            error("a fault model needs at least one kind of fault".to_owned())
+        } else {
+            Ok(kinds.clone())
+        }
     }
 
     #[doc(hidden)]
@@ -125,20 +151,29 @@ impl FaultModel {
 }
 
 impl ChaosKind {
-    /// Returns the processes that a fault model can hit with this kind of fault. A link fault can also affect their peers.
+    /// Returns the processes that a fault model can hit with this kind of fault. A link fault can
+    /// also affect their peers.
     #[doc(hidden)]
     pub fn victims(self, scenario: &Scenario) -> Vec<ProcessId> {
         let cluster = &scenario.cluster;
         let services = scenario.services.iter().map(|service| service.setup.process);
-        let consumers = scenario.consumers.iter().map(|consumer| consumer.setup.process).chain(services);
+        let consumers =
+            scenario.consumers.iter().map(|consumer| consumer.setup.process).chain(services);
         let brokers = cluster.broker_ids().map(ProcessId::Broker);
         match self {
             Self::ClientCrash | Self::ClientPause | Self::ClientClose => consumers.collect(),
-            Self::ProducerCrash => scenario.producers.iter().map(|producer| producer.setup.process).collect(),
+            Self::ProducerCrash => {
+                scenario.producers.iter().map(|producer| producer.setup.process).collect()
+            }
             Self::BrokerCut => brokers.filter(|_| cluster.brokers > 1).collect(),
-            // A voter with a new disk stays outside the quorum until an operator replaces it (KIP-853).
-            Self::DiskReplaced => brokers.filter(|broker| !cluster.controllers().contains(broker)).collect(),
-            Self::Cut | Self::CutOneWay | Self::Loss | Self::Delay => cluster.servers().chain(consumers).collect(),
+            // A voter with a new disk stays outside the quorum until an operator replaces it
+            // (KIP-853).
+            Self::DiskReplaced => {
+                brokers.filter(|broker| !cluster.controllers().contains(broker)).collect()
+            }
+            Self::Cut | Self::CutOneWay | Self::Loss | Self::Delay => {
+                cluster.servers().chain(consumers).collect()
+            }
             _ => cluster.servers().collect(),
         }
     }
@@ -175,7 +210,8 @@ impl FailureTimeouts {
 
     /// Returns the duration of a fault that every timeout detects.
     pub fn longest(self) -> Duration {
-        let longest = self.broker_session.max(self.replica_lag).max(self.request).max(self.member_session);
+        let longest =
+            self.broker_session.max(self.replica_lag).max(self.request).max(self.member_session);
         longest.plus(longest)
     }
 }
@@ -183,17 +219,22 @@ impl FailureTimeouts {
 impl Scenario {
     /// Returns the fault model of the scenario's `[chaos]` table, if that table sets `overlap`.
     pub fn fault_model(&self) -> Option<FaultModel> {
-        Some(FaultModel::new(self.chaos.as_ref()?.kinds.iter().copied()).overlap(self.strategy.overlap?))
+        Some(
+            FaultModel::new(self.chaos.as_ref()?.kinds.iter().copied())
+                .overlap(self.strategy.overlap?),
+        )
     }
 
-    /// Returns the timeouts in force. A timeout of more than ten minutes disables detection in practice, so it counts as ten minutes.
+    /// Returns the timeouts in force. A timeout of more than ten minutes disables detection in
+    /// practice, so it counts as ten minutes.
     #[doc(hidden)]
     pub fn failure_timeouts(&self) -> FailureTimeouts {
         let config = &self.cluster.config;
         let servers = || self.cluster.servers.iter().map(|server| &server.config).chain([config]);
         let consumers = || self.consumers.iter().map(|consumer| &consumer.setup);
-        let longest =
-            |timeouts: &mut dyn Iterator<Item = Duration>| timeouts.max().unwrap_or_default().min(Duration::from_secs(600));
+        let longest = |timeouts: &mut dyn Iterator<Item = Duration>| {
+            timeouts.max().unwrap_or_default().min(Duration::from_secs(600))
+        };
         let producers = self.all_producers().map(|(_, config)| config.request_timeout);
         let mut sessions = consumers().map(|setup| match setup.config.group_protocol {
             _ if setup.share.is_some() => config.share_session_timeout,
@@ -203,7 +244,9 @@ impl Scenario {
         FailureTimeouts {
             broker_session: longest(&mut servers().map(|config| config.broker_session_timeout)),
             replica_lag: longest(&mut servers().map(|config| config.replica_lag_time_max)),
-            request: longest(&mut producers.chain(consumers().map(|setup| setup.config.request_timeout))),
+            request: longest(
+                &mut producers.chain(consumers().map(|setup| setup.config.request_timeout)),
+            ),
             member_session: longest(&mut sessions),
         }
     }

@@ -18,15 +18,16 @@ pub struct FaultSpec {
     pub action: FaultAction,
     /// The duration of the fault, or `None` if the fault never ends or is instantaneous.
     pub lasts: Option<Duration>,
-    /// A one-line description, such as `1.284s crash leader(orders-0), restart after 1200ms`. The description is stored in the
-    /// trace.
+    /// A one-line description, such as `1.284s crash leader(orders-0), restart after 1200ms`. The
+    /// description is stored in the trace.
     pub text: String,
     /// The line number of the fault in the scenario file.
     pub line: u32,
 }
 
 impl Scenario {
-    /// Describes a scripted or random fault in a sentence, such as "At 1.284s, b3 crashes and restarts 1.2 s later."
+    /// Describes a scripted or random fault in a sentence, such as "At 1.284s, b3 crashes and
+    /// restarts 1.2 s later."
     #[doc(hidden)]
     #[must_use]
     pub fn describe_fault(&self, fault: &FaultSpec) -> String {
@@ -39,8 +40,9 @@ pub enum When {
     At(Instant),
     /// Fires when the given delay has elapsed after an event. The delay is at least 1 µs.
     After(Trigger, Duration),
-    /// Fires at the given time and is treated like a random fault (`bounded = true`). The fault is skipped if it would exceed what
-    /// Kafka tolerates, and a server that lost data restarts only when that is safe.
+    /// Fires at the given time and is treated like a random fault (`bounded = true`). The fault is
+    /// skipped if it would exceed what Kafka tolerates, and a server that lost data restarts only
+    /// when that is safe.
     Bounded(Instant),
 }
 
@@ -110,7 +112,8 @@ pub enum FaultAction {
         targets: Vec<Target>,
         kind: CrashKind,
     },
-    /// Starts a controlled shutdown of each target. The fault's duration is the time for which each process stays down.
+    /// Starts a controlled shutdown of each target. The fault's duration is the time for which each
+    /// process stays down.
     ShutDown {
         targets: Vec<Target>,
     },
@@ -134,7 +137,8 @@ pub enum FaultAction {
         fault: DiskFault,
         /// The affected files, or `None` for all files.
         file: Option<FileSpec>,
-        /// The number of operations that fail, or `None` if every operation fails until the fault ends.
+        /// The number of operations that fail, or `None` if every operation fails until the fault
+        /// ends.
         times: Option<u32>,
         /// The extra latency of a stalled operation.
         stall: Duration,
@@ -211,7 +215,8 @@ pub enum FaultAction {
     Answer(ResponseFault),
     /// Revokes a permission, changes a password or renews certificates.
     Security(SecurityFault),
-    /// Changes the `group.protocol` of consumers to the other protocol. The change takes effect when a consumer restarts.
+    /// Changes the `group.protocol` of consumers to the other protocol. The change takes effect
+    /// when a consumer restarts.
     SwitchProtocol {
         targets: Vec<Target>,
     },
@@ -221,20 +226,23 @@ pub enum FaultAction {
         between: Duration,
         release: Release,
     },
-    /// Silently drops all traffic of existing connections, as a NAT or a load balancer does after it has lost their state. New
-    /// connections work.
+    /// Silently drops all traffic of existing connections, as a NAT or a load balancer does after
+    /// it has lost their state. New connections work.
     ForgetConnections {
         from: Vec<Target>,
         to: Vec<Target>,
-        /// The time without traffic after which a connection is forgotten, or `None` to forget every open connection once.
+        /// The time without traffic after which a connection is forgotten, or `None` to forget
+        /// every open connection once.
         idle: Option<Duration>,
     },
-    /// Limits the total size of the files on each target's disk. A write that exceeds the limit fails.
+    /// Limits the total size of the files on each target's disk. A write that exceeds the limit
+    /// fails.
     DiskCapacity {
         targets: Vec<Target>,
         bytes: u64,
     },
-    /// Resets every open connection between two sets of processes. Requests that the server has not read yet are lost.
+    /// Resets every open connection between two sets of processes. Requests that the server has not
+    /// read yet are lost.
     ResetConnections {
         from: Vec<Target>,
         to: Vec<Target>,
@@ -259,7 +267,8 @@ pub struct MessageSpec {
 /// Selects files on a server's disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FileSpec {
-    /// The segments of a partition, written as `orders-0`. For `lose-file`, the partition's entire directory is selected.
+    /// The segments of a partition, written as `orders-0`. For `lose-file`, the partition's entire
+    /// directory is selected.
     Partition(String, PartitionIndex),
     /// The files of one kind in a partition's directory, written as `orders-0/index`.
     InPartition(String, PartitionIndex, FileKind),
@@ -289,7 +298,8 @@ pub enum Target {
     Role(Role),
 }
 
-/// A role, such as partition leader, which is resolved to processes using the latest committed metadata.
+/// A role, such as partition leader, which is resolved to processes using the latest committed
+/// metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Role {
     /// `leader(orders-0)` selects the partition's leader.
@@ -298,7 +308,8 @@ pub enum Role {
     Follower(String, PartitionIndex),
     /// `followers(orders-0)` selects all replicas except the leader.
     Followers(String, PartitionIndex),
-    /// `controller` selects the active controller, which is the most recent leader of the metadata quorum.
+    /// `controller` selects the active controller, which is the most recent leader of the metadata
+    /// quorum.
     Controller,
     /// `controllers` selects all servers with the controller role, including standbys.
     Controllers,
@@ -308,16 +319,19 @@ pub enum Role {
     Rack(String),
     /// `coordinator(g1)` selects the broker that leads the group's partition of the offsets topic.
     Coordinator(String),
-    /// `transaction-coordinator(job-0)` selects the broker that leads the transactional ID's partition of the transaction state
-    /// topic. The role selects no process until a producer has used the ID.
+    /// `transaction-coordinator(job-0)` selects the broker that leads the transactional ID's
+    /// partition of the transaction state topic. The role selects no process until a producer has
+    /// used the ID.
     TransactionCoordinator(String),
-    /// `owner(g1 orders-0)` selects the group member that was most recently assigned the partition. With an empty topic name, the
-    /// role selects every external application that has joined the group.
+    /// `owner(g1 orders-0)` selects the group member that was most recently assigned the partition.
+    /// With an empty topic name, the role selects every external application that has joined the
+    /// group.
     Owner(String, String, PartitionIndex),
-    /// `members(g1)` selects the consumers of a group. If a table defines several consumers with `count`, the table's ID selects
-    /// all of those consumers.
+    /// `members(g1)` selects the consumers of a group. If a table defines several consumers with
+    /// `count`, the table's ID selects all of those consumers.
     Clients(Vec<ProcessId>),
-    /// `west` or `region(west)` selects the processes in a region or cluster, excluding processes that the fault cannot affect.
+    /// `west` or `region(west)` selects the processes in a region or cluster, excluding processes
+    /// that the fault cannot affect.
     Region(Vec<ProcessId>),
 }
 
@@ -353,15 +367,18 @@ impl Role {
             | Self::Rack(_)
             | Self::Clients(_)
             | Self::Region(_) => true,
-            Self::Leader(..) | Self::Follower(..) | Self::Controller | Self::Coordinator(_) | Self::TransactionCoordinator(_) => {
-                false
-            }
+            Self::Leader(..)
+            | Self::Follower(..)
+            | Self::Controller
+            | Self::Coordinator(_)
+            | Self::TransactionCoordinator(_) => false,
             Self::Owner(..) => self.external_group().is_some(),
         }
     }
 }
 
-/// The configuration of random faults. Unless `[chaos]` sets `overlap`, only faults that Kafka tolerates are generated.
+/// The configuration of random faults. Unless `[chaos]` sets `overlap`, only faults that Kafka
+/// tolerates are generated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Chaos {
     /// The earliest time at which a fault can fire.
@@ -429,11 +446,13 @@ pub enum ChaosKind {
     /// A permission is revoked and then restored.
     ChangeAcl,
     DeleteRecords,
-    /// The members of a group are closed, and the group's offsets are reset before the members restart.
+    /// The members of a group are closed, and the group's offsets are reset before the members
+    /// restart.
     ResetOffsets,
     /// A group member is closed and restarts with the other `group.protocol`.
     ChangeProtocol,
-    /// A broker is partitioned from the other brokers, but still reaches the controllers and the clients.
+    /// A broker is partitioned from the other brokers, but still reaches the controllers and the
+    /// clients.
     BrokerCut,
     /// The open connections between two processes are reset.
     ConnectionReset,
@@ -460,7 +479,8 @@ impl FaultAction {
         }
     }
 
-    /// Returns the targets whose processes this action affects directly. The list is empty for a link fault.
+    /// Returns the targets whose processes this action affects directly. The list is empty for a
+    /// link fault.
     #[doc(hidden)]
     pub fn victims(&self) -> &[Target] {
         match self {
@@ -473,9 +493,9 @@ impl FaultAction {
             | Self::Upgrade { targets, .. }
             | Self::DiskCapacity { targets, .. }
             | Self::Disk { targets, .. } => targets,
-            Self::LoseFile { target, .. } | Self::ClockJump { target, .. } | Self::ClockDrift { target, .. } => {
-                std::slice::from_ref(target)
-            }
+            Self::LoseFile { target, .. }
+            | Self::ClockJump { target, .. }
+            | Self::ClockDrift { target, .. } => std::slice::from_ref(target),
             Self::Cut { .. }
             | Self::Flap { .. }
             | Self::Loss { .. }

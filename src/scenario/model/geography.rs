@@ -1,7 +1,8 @@
-//! The locations in a scenario and the latencies between them. A scenario can have regions and a link to another cluster.
+//! The locations in a scenario and the latencies between them. A scenario can have regions and a
+//! link to another cluster.
 //!
-//! Invariant: if a scenario has regions, every server and client belongs to exactly one region. The exception is the admin client,
-//! which has no location unless a region lists it.
+//! Invariant: if a scenario has regions, every server and client belongs to exactly one region. The
+//! exception is the admin client, which has no location unless a region lists it.
 
 use std::collections::BTreeMap;
 
@@ -28,8 +29,8 @@ pub struct Region {
     pub distances: BTreeMap<String, Duration>,
 }
 
-/// The network link to another cluster. The two clusters do not communicate directly. The link carries requests from applications
-/// such as MirrorMaker that run at the other cluster's site.
+/// The network link to another cluster. The two clusters do not communicate directly. The link
+/// carries requests from applications such as MirrorMaker that run at the other cluster's site.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ClusterLink {
@@ -39,8 +40,8 @@ pub struct ClusterLink {
     pub to: String,
     /// The round-trip time, or `None` if the file does not specify it.
     pub distance: Option<Duration>,
-    /// The client that represents all applications at the other end of the link. This client exists only if the cluster is served
-    /// to external clients.
+    /// The client that represents all applications at the other end of the link. This client exists
+    /// only if the cluster is served to external clients.
     pub far_client: Option<ProcessId>,
 }
 
@@ -67,10 +68,15 @@ impl Geography {
         self.regions.iter().map(|region| region.name.as_str()).chain(clusters)
     }
 
-    /// Returns the region of a process. If the process has no region, returns the name of the cluster where the process is located.
+    /// Returns the region of a process. If the process has no region, returns the name of the
+    /// cluster where the process is located.
     #[must_use]
     pub fn location_of(&self, process: ProcessId) -> Option<&str> {
-        let end = || self.line.as_ref().map(|link| if link.far_client == Some(process) { &link.to } else { &link.from });
+        let end = || {
+            self.line
+                .as_ref()
+                .map(|link| if link.far_client == Some(process) { &link.to } else { &link.from })
+        };
         self.region_of(process).map(|region| &region.name).or_else(end).map(String::as_str)
     }
 
@@ -79,6 +85,9 @@ impl Geography {
     pub fn distance(&self, a: &str, b: &str) -> Duration {
         let configured = |from: &str, to: &str| self.region(from)?.distances.get(to).copied();
         let crossed_link = self.line.as_ref().filter(|link| (link.to == a) != (link.to == b));
-        configured(a, b).or_else(|| configured(b, a)).or_else(|| crossed_link?.distance).unwrap_or(Duration::ZERO)
+        configured(a, b)
+            .or_else(|| configured(b, a))
+            .or_else(|| crossed_link?.distance)
+            .unwrap_or(Duration::ZERO)
     }
 }

@@ -1,5 +1,5 @@
-//! Derives the guarantees that Kafka provides under a scenario's settings and faults. The checks evaluate a run against these
-//! guarantees.
+//! Derives the guarantees that Kafka provides under a scenario's settings and faults. The checks
+//! evaluate a run against these guarantees.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,8 +23,14 @@ impl Scenario {
         let idempotent = producers().filter(|(_, config)| config.enable_idempotence);
         Guarantees {
             // A service's `acks` setting is not known until the service sends a record.
-            acks: producers().map(|(_, config)| config.acks).chain(self.services.first().map(|_| Acks::All)).collect(),
-            unclean_leader_election: self.topics.iter().any(|topic| self.topic_config(&topic.config).unclean_leader_election),
+            acks: producers()
+                .map(|(_, config)| config.acks)
+                .chain(self.services.first().map(|_| Acks::All))
+                .collect(),
+            unclean_leader_election: self
+                .topics
+                .iter()
+                .any(|topic| self.topic_config(&topic.config).unclean_leader_election),
             in_order: ordered_producers.map(|(process, _)| process).collect(),
             idempotent: idempotent.map(|(process, _)| process).collect(),
             first_sequences: producers()
@@ -34,16 +40,22 @@ impl Scenario {
             heal_time: self.heal_time,
             duration: self.duration,
             skips_tail: self.strategy.tail == Tail::Skipped,
-            never_healed: self.faults.iter().any(|fault| fault.lasts.is_none() && prevents_convergence(&fault.action)),
+            never_healed: self
+                .faults
+                .iter()
+                .any(|fault| fault.lasts.is_none() && prevents_convergence(&fault.action)),
             variants: self.weakest_variants(),
-            // With acks=all, a record is stored on at least min.insync.replicas disks. The record therefore survives unless at
-            // least that many disks are lost.
+            // With acks=all, a record is stored on at least min.insync.replicas disks. The record
+            // therefore survives unless at least that many disks are lost.
             copies_unbounded: self.topics.iter().any(|topic| {
-                let min_isr = usize::try_from(self.topic_config(&topic.config).min_insync_replicas).unwrap_or(usize::MAX);
-                at_risk.iter().filter(|server| matches!(server, ProcessId::Broker(_))).count() >= min_isr
+                let min_isr = usize::try_from(self.topic_config(&topic.config).min_insync_replicas)
+                    .unwrap_or(usize::MAX);
+                at_risk.iter().filter(|server| matches!(server, ProcessId::Broker(_))).count()
+                    >= min_isr
             }),
             // Kafka's guarantees apply only while a majority of the voters have intact disks.
-            voters_unbounded: at_risk.iter().filter(|server| voters.contains(server)).count() * 2 >= voters.len(),
+            voters_unbounded: at_risk.iter().filter(|server| voters.contains(server)).count() * 2
+                >= voters.len(),
             processing: self.processing_guarantees(),
             read_committed: self
                 .consumers
@@ -64,54 +76,74 @@ impl Scenario {
     fn steady_consumers(&self) -> BTreeSet<ProcessId> {
         let is_steady = |consumer: &&ConsumerSpec| {
             let (config, application) = (&consumer.setup.config, &consumer.setup.application);
-            // These durations limit how long the consumer can go without making progress, even if one of its requests gets no
-            // response.
-            let waits = [application.per_record, application.per_poll, config.fetch_max_wait, config.request_timeout];
-            let is_quick = waits.iter().all(|wait| wait.0 <= self.heal_time.0 / 4) && application.writes.is_none();
+            // These durations limit how long the consumer can go without making progress, even if
+            // one of its requests gets no response.
+            let waits = [
+                application.per_record,
+                application.per_poll,
+                config.fetch_max_wait,
+                config.request_timeout,
+            ];
+            let is_quick = waits.iter().all(|wait| wait.0 <= self.heal_time.0 / 4)
+                && application.writes.is_none();
             !consumer.setup.assign.is_empty() && consumer.commands.is_empty() && is_quick
         };
         self.consumers.iter().filter(is_steady).map(|consumer| consumer.setup.process).collect()
     }
 
-    /// Returns the time at which each client becomes active. A producer becomes active when it sends its first record. A consumer
-    /// with manually assigned partitions becomes active when it starts reading.
+    /// Returns the time at which each client becomes active. A producer becomes active when it
+    /// sends its first record. A consumer with manually assigned partitions becomes active when it
+    /// starts reading.
     fn client_start_times(&self) -> BTreeMap<ProcessId, ClientStart> {
         let first = |producer: &ProducerSpec| {
             let loads = producer.load.iter().map(|load| load.from);
             let first = producer.sends.iter().map(|(at, _)| *at).chain(loads).min()?;
-            Some((producer.setup.process, ClientStart { at: first.max(producer.start), reads: BTreeSet::new() }))
+            Some((
+                producer.setup.process,
+                ClientStart { at: first.max(producer.start), reads: BTreeSet::new() },
+            ))
         };
         let consumers = self.consumers.iter().filter(|consumer| !consumer.setup.assign.is_empty());
         let consumer_start = |consumer: &ConsumerSpec| {
-            let input_topics = consumer.setup.assign.iter().map(|(topic, _)| topic.clone()).collect();
+            let input_topics =
+                consumer.setup.assign.iter().map(|(topic, _)| topic.clone()).collect();
             (consumer.setup.process, ClientStart { at: consumer.start, reads: input_topics })
         };
         self.producers.iter().filter_map(first).chain(consumers.map(consumer_start)).collect()
     }
 
-    /// Returns all producers, including the producers of consumer applications that write output records.
+    /// Returns all producers, including the producers of consumer applications that write output
+    /// records.
     pub(super) fn all_producers(&self) -> impl Iterator<Item = (ProcessId, &ProducerConfig)> {
-        let producers = self.producers.iter().map(|producer| (producer.setup.process, &producer.setup.config));
+        let producers =
+            self.producers.iter().map(|producer| (producer.setup.process, &producer.setup.config));
         let setups = self.consumers.iter().map(|consumer| &consumer.setup);
-        producers.chain(setups.filter_map(|setup| Some((setup.process, &setup.application.writes.as_ref()?.config))))
+        producers.chain(
+            setups.filter_map(|setup| {
+                Some((setup.process, &setup.application.writes.as_ref()?.config))
+            }),
+        )
     }
 
-    /// Returns the expected result for the current settings, or `None` if the scenario does not define one.
+    /// Returns the expected result for the current settings, or `None` if the scenario does not
+    /// define one.
     #[must_use]
     pub fn expectation(&self) -> Option<&Expectation> {
         self.expectation_for(&self.settings)
     }
 
-    /// Returns the checks for which no excuse applies. Other settings may prevent an expected violation, but a check that must hold is
-    /// a requirement with any settings.
+    /// Returns the checks for which no excuse applies. Other settings may prevent an expected
+    /// violation, but a check that must hold is a requirement with any settings.
     #[doc(hidden)]
     pub fn listed_checks(&self) -> BTreeSet<String> {
-        self.expectation().map_or_else(|| self.expect.holds.iter().cloned().collect(), Expectation::listed_checks)
+        self.expectation()
+            .map_or_else(|| self.expect.holds.iter().cloned().collect(), Expectation::listed_checks)
     }
 
     /// Returns the longest time that any broker needs to run three retention checks.
     fn retention_grace_period(&self) -> Duration {
-        let servers = self.cluster.servers.iter().map(|server| &server.config).chain([&self.cluster.config]);
+        let servers =
+            self.cluster.servers.iter().map(|server| &server.config).chain([&self.cluster.config]);
         let times = servers.map(|config| {
             let three_intervals = config.retention_check_interval.0.saturating_mul(3);
             Duration(three_intervals.saturating_add(config.initial_task_delay.0))
@@ -129,8 +161,8 @@ impl Scenario {
 }
 
 impl Expectation {
-    /// Returns every check listed in the expected result. These checks affect the verdict even if they are only advisory or the
-    /// configuration does not guarantee the checked property.
+    /// Returns every check listed in the expected result. These checks affect the verdict even if
+    /// they are only advisory or the configuration does not guarantee the checked property.
     #[must_use]
     pub fn listed_checks(&self) -> BTreeSet<String> {
         self.violated.iter().chain(&self.may_violate).chain(&self.holds).cloned().collect()
@@ -147,8 +179,8 @@ fn reads_committed(setup: &&ConsumerSetup) -> bool {
     setup.config.isolation_level == IsolationLevel::ReadCommitted
 }
 
-/// Returns whether a permanent fault with this action would prevent the cluster from converging. The convergence check
-/// ignores processes that are down and does not depend on clocks.
+/// Returns whether a permanent fault with this action would prevent the cluster from converging.
+/// The convergence check ignores processes that are down and does not depend on clocks.
 fn prevents_convergence(action: &FaultAction) -> bool {
     matches!(
         action,

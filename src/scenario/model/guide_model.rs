@@ -1,5 +1,6 @@
-//! The data types for a lesson's guide, which pauses a run at points called *stops* to give explanations and ask questions.
-//! `tribunal::guide` locates the stops in a run and computes the answers.
+//! The data types for a lesson's guide, which pauses a run at points called *stops* to give
+//! explanations and ask questions. `tribunal::guide` locates the stops in a run and computes the
+//! answers.
 
 use crate::model::faults::When;
 use tribunal_model::ids::{BrokerId, Offset, ProcessId};
@@ -35,7 +36,8 @@ pub enum Measure {
     Leader(NamedPartition),
     /// `isr of orders-0` is the partition's ISR according to the committed metadata.
     Isr(NamedPartition),
-    /// `log start of orders-0` is the log start offset. `log start of orders-0 on b2` selects a specific replica.
+    /// `log start of orders-0` is the log start offset. `log start of orders-0 on b2` selects a
+    /// specific replica.
     LogStart(NamedPartition, Option<BrokerId>),
     /// `log end of orders-0` is the offset of the next record to be appended.
     LogEnd(NamedPartition, Option<BrokerId>),
@@ -45,9 +47,11 @@ pub enum Measure {
     Record(NamedPartition, Offset),
     /// `key E in orders-0` asks whether the leader's log contains a record with the key.
     Key(NamedPartition, String),
-    /// `offset of key E in orders-0` is the offset of the first record with the key in the leader's log.
+    /// `offset of key E in orders-0` is the offset of the first record with the key in the leader's
+    /// log.
     KeyOffset(NamedPartition, String),
-    /// `lost records of orders-0` counts the acknowledged records that are missing and were not deliberately deleted.
+    /// `lost records of orders-0` counts the acknowledged records that are missing and were not
+    /// deliberately deleted.
     Lost(NamedPartition),
     /// `records acknowledged to p1` counts the acknowledgments that a producer has received.
     Acknowledged(ProcessId),
@@ -55,7 +59,8 @@ pub enum Measure {
     Read(ConsumerSelector),
     /// `records processed by g1` counts the records that the application has processed.
     Processed(ConsumerSelector),
-    /// `times g1 processes record 3 of orders-0` counts how often the record at offset 3 was processed.
+    /// `times g1 processes record 3 of orders-0` counts how often the record at offset 3 was
+    /// processed.
     TimesProcessed(ConsumerSelector, NamedPartition, Offset),
     /// `owner of orders-0 in g1` is the member that considers itself the owner of the partition.
     Owner(NamedPartition, ConsumerSelector),
@@ -65,9 +70,11 @@ pub enum Measure {
     Position(ProcessId, NamedPartition),
     /// `generation of g1` is the group's generation.
     Generation(String),
-    /// `consumers of g1 that stop` lists the members that revoke all of their partitions after the question is asked.
+    /// `consumers of g1 that stop` lists the members that revoke all of their partitions after the
+    /// question is asked.
     Stopped(ConsumerSelector),
-    /// `partitions revoked in g1` counts the partitions that the members revoke after the question is asked.
+    /// `partitions revoked in g1` counts the partitions that the members revoke after the question
+    /// is asked.
     Revoked(ConsumerSelector),
     /// `topic late` asks whether the topic `late` exists.
     Topic(String),

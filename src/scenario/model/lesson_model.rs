@@ -1,4 +1,5 @@
-//! The data types for `[lesson]`, which gives a scenario a title and selects what the Flow view shows.
+//! The data types for `[lesson]`, which gives a scenario a title and selects what the Flow view
+//! shows.
 
 use std::collections::BTreeMap;
 
@@ -17,8 +18,8 @@ pub struct LessonSpec {
     pub follows_record: bool,
     /// What the Flow view shows unless a guide stop selects something else.
     pub flow: FlowSpec,
-    /// The selection of each guide stop, in the order of [`Scenario::guide`](crate::Scenario::guide). A selection applies until the
-    /// next stop.
+    /// The selection of each guide stop, in the order of
+    /// [`Scenario::guide`](crate::Scenario::guide). A selection applies until the next stop.
     pub stops: Vec<FlowSpec>,
     /// The options of each guide stop's question, by the line number of the stop.
     #[doc(hidden)]
@@ -36,7 +37,8 @@ pub struct QuestionOptions {
     pub feedback: BTreeMap<String, String>,
 }
 
-/// The layers and partitions that the Flow view shows. A field that is `None` leaves the choice to the lesson or to the view.
+/// The layers and partitions that the Flow view shows. A field that is `None` leaves the choice to
+/// the lesson or to the view.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct FlowSpec {
@@ -68,14 +70,27 @@ pub enum Layer {
 }
 
 impl Layer {
-    pub const ALL: [Self; 8] =
-        [Self::Base, Self::Replicas, Self::Group, Self::Time, Self::Keys, Self::Transactions, Self::Backlog, Self::Share];
+    pub const ALL: [Self; 8] = [
+        Self::Base,
+        Self::Replicas,
+        Self::Group,
+        Self::Time,
+        Self::Keys,
+        Self::Transactions,
+        Self::Backlog,
+        Self::Share,
+    ];
     /// The names that a scenario file uses, in the order of [`Layer::ALL`].
-    pub const NAMES: [&str; 8] = ["base", "replicas", "group", "time", "keys", "transactions", "backlog", "share"];
+    pub const NAMES: [&str; 8] =
+        ["base", "replicas", "group", "time", "keys", "transactions", "backlog", "share"];
 
     #[must_use]
     pub fn from_name(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().zip(Self::NAMES).find(|(_, candidate)| *candidate == name).map(|(layer, _)| layer)
+        Self::ALL
+            .into_iter()
+            .zip(Self::NAMES)
+            .find(|(_, candidate)| *candidate == name)
+            .map(|(layer, _)| layer)
     }
 
     #[must_use]

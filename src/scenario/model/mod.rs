@@ -1,4 +1,5 @@
-//! The data types of a parsed scenario, and the logic that determines when its faults fire and which guarantees the checks enforce.
+//! The data types of a parsed scenario, and the logic that determines when its faults fire and
+//! which guarantees the checks enforce.
 
 pub(super) mod allowance;
 pub(super) mod data_loss;

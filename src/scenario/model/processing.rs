@@ -1,7 +1,8 @@
 //! Derives the processing guarantees of a scenario's applications.
 //!
-//! The members of a group that read a common topic divide its partitions among themselves, so they provide only the guarantees that
-//! all of them provide. A member that reads other topics, or that never starts, has no effect on those guarantees.
+//! The members of a group that read a common topic divide its partitions among themselves, so they
+//! provide only the guarantees that all of them provide. A member that reads other topics, or that
+//! never starts, has no effect on those guarantees.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,9 +16,11 @@ use tribunal_model::ids::ProcessId;
 fn shares_work(left: &ConsumerSpec, right: &ConsumerSpec) -> bool {
     let (a, b) = (&left.setup, &right.setup);
     let has_unknown_topics = |consumer: &ConsumerSpec| {
-        let changes_topics =
-            |command: &Command| matches!(command, Command::Consume(Subscribe(_) | SubscribePattern(_) | Assign(_)));
-        consumer.setup.pattern.is_some() || consumer.commands.iter().any(|(_, command)| changes_topics(command))
+        let changes_topics = |command: &Command| {
+            matches!(command, Command::Consume(Subscribe(_) | SubscribePattern(_) | Assign(_)))
+        };
+        consumer.setup.pattern.is_some()
+            || consumer.commands.iter().any(|(_, command)| changes_topics(command))
     };
     a.config.group_id.is_some()
         && a.config.group_id == b.config.group_id
@@ -28,13 +31,24 @@ fn shares_work(left: &ConsumerSpec, right: &ConsumerSpec) -> bool {
 }
 
 impl Scenario {
-    /// Divides the consumers into sets that share their work. Each set is keyed by the index of its first consumer.
+    /// Divides the consumers into sets that share their work. Each set is keyed by the index of its
+    /// first consumer.
     fn cooperating_consumers(&self) -> BTreeMap<usize, Vec<&ConsumerSpec>> {
         let mut sets: BTreeMap<usize, Vec<&ConsumerSpec>> = BTreeMap::new();
-        for (index, consumer) in self.consumers.iter().enumerate().filter(|(_, consumer)| consumer.start.0 <= self.duration.0) {
-            let connected: Vec<_> = sets.extract_if(.., |_, set| set.iter().any(|other| shares_work(consumer, other))).collect();
+        for (index, consumer) in self
+            .consumers
+            .iter()
+            .enumerate()
+            .filter(|(_, consumer)| consumer.start.0 <= self.duration.0)
+        {
+            let connected: Vec<_> = sets
+                .extract_if(.., |_, set| set.iter().any(|other| shares_work(consumer, other)))
+                .collect();
             let first = connected.first().map_or(index, |(first, _)| *first);
-            sets.insert(first, connected.into_iter().flat_map(|(_, set)| set).chain([consumer]).collect());
+            sets.insert(
+                first,
+                connected.into_iter().flat_map(|(_, set)| set).chain([consumer]).collect(),
+            );
         }
         sets
     }
@@ -42,14 +56,23 @@ impl Scenario {
     pub(super) fn processing_guarantees(&self) -> BTreeMap<ProcessId, ProcessingGuarantees> {
         let mut guarantees = BTreeMap::new();
         for (group, set) in self.cooperating_consumers().into_values().enumerate() {
-            // A consumer without a group commits no offsets, so it may skip or reprocess records after a restart.
-            let provides =
-                |guarantee| set.iter().all(|consumer| consumer.promise == guarantee && consumer.setup.config.group_id.is_some());
-            let (at_least_once, at_most_once) =
-                (provides(ProcessingGuarantee::AtLeastOnce), provides(ProcessingGuarantee::AtMostOnce));
-            guarantees.extend(
-                set.iter().map(|consumer| (consumer.setup.process, ProcessingGuarantees { group, at_least_once, at_most_once })),
+            // A consumer without a group commits no offsets, so it may skip or reprocess records
+            // after a restart.
+            let provides = |guarantee| {
+                set.iter().all(|consumer| {
+                    consumer.promise == guarantee && consumer.setup.config.group_id.is_some()
+                })
+            };
+            let (at_least_once, at_most_once) = (
+                provides(ProcessingGuarantee::AtLeastOnce),
+                provides(ProcessingGuarantee::AtMostOnce),
             );
+            guarantees.extend(set.iter().map(|consumer| {
+                (
+                    consumer.setup.process,
+                    ProcessingGuarantees { group, at_least_once, at_most_once },
+                )
+            }));
         }
         guarantees
     }
@@ -57,7 +80,12 @@ impl Scenario {
     /// Returns the groups that must write exactly one output record for each input record.
     pub(super) fn exactly_once_groups(&self) -> BTreeSet<String> {
         let is_complete = |consumer: &&ConsumerSpec| {
-            let writes_all = consumer.setup.application.writes.as_ref().is_some_and(|writes| writes.above.is_none());
+            let writes_all = consumer
+                .setup
+                .application
+                .writes
+                .as_ref()
+                .is_some_and(|writes| writes.above.is_none());
             consumer.promise == ProcessingGuarantee::ExactlyOnce && writes_all
         };
         let (mut complete, mut partial) = (BTreeSet::new(), BTreeSet::new());

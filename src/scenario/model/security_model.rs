@@ -1,18 +1,20 @@
-//! The data types for users, permissions and certificates. These types never contain passwords (see [`tribunal_model::security`]).
+//! The data types for users, permissions and certificates. These types never contain passwords (see
+//! [`tribunal_model::security`]).
 
 use tribunal_model::ids::ProcessId;
 use tribunal_model::security::{ANONYMOUS, Acl, WILDCARD};
 use tribunal_model::time::Duration;
 
-/// The users of a scenario, the identities of its clients and the validity periods of its certificates.
+/// The users of a scenario, the identities of its clients and the validity periods of its
+/// certificates.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Security {
     /// The users, in file order.
     pub users: Vec<UserSpec>,
     /// The user that each client authenticates as. Clients that do not set `user` are `ANONYMOUS`.
     pub clients: Vec<(ProcessId, String)>,
-    /// The validity period of each server's or user's certificate. If a server is not listed, its certificate is valid for the
-    /// entire run, regardless of clock skew.
+    /// The validity period of each server's or user's certificate. If a server is not listed, its
+    /// certificate is valid for the entire run, regardless of clock skew.
     pub certificates: Vec<(Holder, Validity)>,
 }
 
@@ -26,7 +28,8 @@ pub struct UserSpec {
 }
 
 impl UserSpec {
-    /// Returns whether a client can authenticate as this user. The wildcard and `ANONYMOUS` exist only in ACLs.
+    /// Returns whether a client can authenticate as this user. The wildcard and `ANONYMOUS` exist
+    /// only in ACLs.
     #[must_use]
     pub fn can_authenticate(&self) -> bool {
         self.name != WILDCARD && self.name != ANONYMOUS
@@ -61,7 +64,8 @@ impl std::fmt::Display for Holder {
     }
 }
 
-/// The validity period of a certificate, in microseconds since the start of the run. Both bounds are inclusive.
+/// The validity period of a certificate, in microseconds since the start of the run. Both bounds
+/// are inclusive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Validity {
     pub from_us: i64,
@@ -69,8 +73,8 @@ pub struct Validity {
 }
 
 impl Validity {
-    /// One year, in microseconds. By default, a certificate becomes valid one year before the run starts and expires one year after
-    /// the run starts.
+    /// One year, in microseconds. By default, a certificate becomes valid one year before the run
+    /// starts and expires one year after the run starts.
     pub const DEFAULT_US: i64 = 365 * 86_400 * 1_000_000;
 }
 
@@ -79,9 +83,11 @@ impl Validity {
 pub enum SecurityFault {
     /// The operator deletes these ACLs and recreates them when the fault ends.
     Revoke(Vec<Acl>),
-    /// The operator changes this user's password. The user's clients receive the new password when the fault ends.
+    /// The operator changes this user's password. The user's clients receive the new password when
+    /// the fault ends.
     ChangePassword(String),
-    /// The listed servers and users receive new certificates, which are valid for one year from the time of the fault.
+    /// The listed servers and users receive new certificates, which are valid for one year from the
+    /// time of the fault.
     RenewCertificates(Vec<Holder>),
     /// The identity provider issues no tokens to this user until the fault ends.
     TokenOutage(String),

@@ -1,4 +1,5 @@
-//! The options of `[chaos]` that help a search to find bugs sooner, and the part of them that each seed decides.
+//! The options of `[chaos]` that help a search to find bugs sooner, and the part of them that each
+//! seed decides.
 
 use crate::model::types::Scenario;
 use crate::parser::vary::splitmix64;
@@ -8,7 +9,8 @@ use tribunal_model::time::{Duration, Instant};
 const TAIL_EVERY: u64 = 5;
 /// The time between the last fault and the end of a run that skips the quiet period.
 const SHORT_TAIL: Duration = Duration::from_secs(1);
-/// A constant that is mixed into the seed, so that the speedup is independent of `[[vary]]` and swarm testing.
+/// A constant that is mixed into the seed, so that the speedup is independent of `[[vary]]` and
+/// swarm testing.
 const SEED_SALT: u64 = 0x5350_4545_4400_0000;
 
 /// The search options of `[chaos]`. By default, none of them is enabled.
@@ -17,16 +19,21 @@ const SEED_SALT: u64 = 0x5350_4545_4400_0000;
 pub struct SearchStrategy {
     /// Whether one kind of message at a time is delayed on all links (`slow-messages`).
     pub slows_messages: bool,
-    /// Whether some requests of brokers arrive after their senders have timed out (`late-requests`).
+    /// Whether some requests of brokers arrive after their senders have timed out
+    /// (`late-requests`).
     pub has_late_requests: bool,
-    /// Whether group members miss rebalances and then rejoin with outdated ownership (`stale-members`).
+    /// Whether group members miss rebalances and then rejoin with outdated ownership
+    /// (`stale-members`).
     pub has_stale_members: bool,
-    /// The events that two thirds of the random faults follow (`aim`). If the list is empty, no fault is aimed.
+    /// The events that two thirds of the random faults follow (`aim`). If the list is empty, no
+    /// fault is aimed.
     pub aim: Vec<CriticalEvent>,
     pub tail: Tail,
-    /// The number of times that a seed can halve the duration of the faults and the interval between them (`speedup`).
+    /// The number of times that a seed can halve the duration of the faults and the interval
+    /// between them (`speedup`).
     pub halvings: u32,
-    /// The number of faults that can overlap (`overlap`). This limit replaces the limits that keep faults within Kafka's tolerance.
+    /// The number of faults that can overlap (`overlap`). This limit replaces the limits that keep
+    /// faults within Kafka's tolerance.
     pub overlap: Option<u32>,
     /// Whether idle time is simulated although the edition would skip it (`skip-idle = false`).
     pub(crate) simulates_idle_time: bool,
@@ -35,7 +42,8 @@ pub struct SearchStrategy {
     pub is_drawn: bool,
 }
 
-/// Whether a run continues until its `duration` after the random faults have ended. That quiet period is the run's *tail*.
+/// Whether a run continues until its `duration` after the random faults have ended. That quiet
+/// period is the run's *tail*.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Tail {
@@ -43,7 +51,8 @@ pub enum Tail {
     Full,
     /// One seed in five runs the tail, and the other runs end one second after the faults.
     Short,
-    /// This run ends one second after the faults. Only the result of [`Scenario::for_seed`] has this value.
+    /// This run ends one second after the faults. Only the result of [`Scenario::for_seed`] has
+    /// this value.
     Skipped,
 }
 
@@ -103,16 +112,24 @@ impl Scenario {
     pub fn skips_tail(&self, seed: u64) -> bool {
         match self.strategy.tail {
             Tail::Full => false,
-            Tail::Short => !seed.is_multiple_of(TAIL_EVERY) && self.short_duration() < self.duration,
+            Tail::Short => {
+                !seed.is_multiple_of(TAIL_EVERY) && self.short_duration() < self.duration
+            }
             Tail::Skipped => true,
         }
     }
 
-    /// Returns the duration of a run that ends one second after the last fault or admin command that has a fixed time.
+    /// Returns the duration of a run that ends one second after the last fault or admin command
+    /// that has a fixed time.
     fn short_duration(&self) -> Duration {
         let Some(chaos) = &self.chaos else { return self.duration };
-        let faults = self.faults.iter().filter_map(|fault| Some(fault.when.time()?.plus(fault.lasts.unwrap_or_default())));
-        let last = faults.chain(self.admin_commands.iter().map(|(at, _)| *at)).fold(chaos.until, Instant::max);
+        let faults = self
+            .faults
+            .iter()
+            .filter_map(|fault| Some(fault.when.time()?.plus(fault.lasts.unwrap_or_default())));
+        let last = faults
+            .chain(self.admin_commands.iter().map(|(at, _)| *at))
+            .fold(chaos.until, Instant::max);
         last.plus(SHORT_TAIL).since(Instant::ZERO)
     }
 
@@ -127,7 +144,8 @@ impl Scenario {
         if self.strategy.tail == Tail::Skipped {
             self.duration = self.duration.min(self.short_duration());
         }
-        let halvings = splitmix64(&mut (seed ^ SEED_SALT)) % (u64::from(std::mem::take(&mut self.strategy.halvings)) + 1);
+        let halvings = splitmix64(&mut (seed ^ SEED_SALT))
+            % (u64::from(std::mem::take(&mut self.strategy.halvings)) + 1);
         if let Some(chaos) = &mut self.chaos {
             for time in [&mut chaos.every, &mut chaos.lasts_min, &mut chaos.lasts_max] {
                 time.0 >>= halvings.min(63);
@@ -138,7 +156,8 @@ impl Scenario {
 }
 
 impl Scenario {
-    /// Returns whether a run skips the periods in which the cluster is idle. The timers of a service are not visible to the simulator.
+    /// Returns whether a run skips the periods in which the cluster is idle. The timers of a
+    /// service are not visible to the simulator.
     #[must_use]
     pub fn skips_idle_time(&self) -> bool {
         self.edition >= 3 && !self.strategy.simulates_idle_time && self.services.is_empty()

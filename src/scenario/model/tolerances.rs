@@ -1,7 +1,7 @@
 //! Derives the deadlines of the liveness checks from the timeouts that a scenario uses.
 //!
-//! Each deadline is the sum of the timeouts that can expire one after another while a process recovers. With the default timeouts,
-//! no sum exceeds the default `heal-time`.
+//! Each deadline is the sum of the timeouts that can expire one after another while a process
+//! recovers. With the default timeouts, no sum exceeds the default `heal-time`.
 
 use crate::Scenario;
 use crate::model::data_loss;
@@ -12,7 +12,8 @@ use tribunal_model::ids::ProcessId;
 use tribunal_model::time::Duration;
 
 /// The checks that have a deadline.
-const LIVENESS_CHECKS: [&str; 4] = ["converges", "transactions-complete", "stable-offset-advances", "share-completes"];
+const LIVENESS_CHECKS: [&str; 4] =
+    ["converges", "transactions-complete", "stable-offset-advances", "share-completes"];
 
 pub(crate) fn default_heal_time(profile: Profile) -> Duration {
     match profile {
@@ -35,27 +36,44 @@ impl Scenario {
     pub fn tolerances(&self) -> Tolerances {
         let mut tolerances = Tolerances::default();
         tolerances.has_wall_clock_timers = self.edition >= 3;
-        tolerances.has_scripted_disk_loss =
-            data_loss::servers_at_risk(self).iter().any(|server| matches!(server, ProcessId::Broker(_)));
+        tolerances.has_scripted_disk_loss = data_loss::servers_at_risk(self)
+            .iter()
+            .any(|server| matches!(server, ProcessId::Broker(_)));
         // A fault model does not protect any disk.
         tolerances.has_scripted_disk_loss |= self.strategy.overlap.is_some();
-        // A scenario that chooses its own `heal-time`, or that expects to miss it, has stated the deadline.
-        let mut expected = self.expectation().into_iter().flat_map(|expectation| &expectation.violated);
-        if self.heal_time != default_heal_time(self.profile) || expected.any(|check| LIVENESS_CHECKS.contains(&check.as_str())) {
+        // A scenario that chooses its own `heal-time`, or that expects to miss it, has stated the
+        // deadline.
+        let mut expected =
+            self.expectation().into_iter().flat_map(|expectation| &expectation.violated);
+        if self.heal_time != default_heal_time(self.profile)
+            || expected.any(|check| LIVENESS_CHECKS.contains(&check.as_str()))
+        {
             return tolerances;
         }
         let cluster = &self.cluster;
-        tolerances.recovery.extend(cluster.servers().map(|server| (server, server_recovery(&cluster.config))));
-        tolerances.recovery.extend(cluster.servers.iter().map(|server| (server.process, server_recovery(&server.config))));
-        tolerances.election = cluster.servers.iter().map(|server| &server.config).chain([&cluster.config]).map(election).max();
+        tolerances
+            .recovery
+            .extend(cluster.servers().map(|server| (server, server_recovery(&cluster.config))));
+        tolerances.recovery.extend(
+            cluster.servers.iter().map(|server| (server.process, server_recovery(&server.config))),
+        );
+        tolerances.election = cluster
+            .servers
+            .iter()
+            .map(|server| &server.config)
+            .chain([&cluster.config])
+            .map(election)
+            .max();
         for setup in self.consumers.iter().map(|consumer| &consumer.setup) {
             tolerances.recovery.insert(setup.process, consumer_recovery(setup, &cluster.config));
             tolerances.rebalance.insert(setup.process, setup.config.max_poll_interval);
             tolerances.metadata_age.insert(setup.process, setup.config.metadata_max_age);
         }
         for (process, config) in self.all_producers() {
-            let delivery =
-                Deadline::sum(&[("delivery.timeout.ms", config.delivery_timeout), ("request.timeout.ms", config.request_timeout)]);
+            let delivery = Deadline::sum(&[
+                ("delivery.timeout.ms", config.delivery_timeout),
+                ("request.timeout.ms", config.request_timeout),
+            ]);
             let recovery = tolerances.recovery.entry(process).or_insert(delivery);
             *recovery = delivery.max(*recovery);
         }
@@ -82,7 +100,8 @@ fn server_recovery(config: &BrokerConfig) -> Deadline {
     Deadline::sum(&[
         ("broker.session.timeout.ms", config.broker_session_timeout),
         ("broker.heartbeat.interval.ms", times(2, config.broker_heartbeat_interval)),
-        // A leader looks for lagging followers twice per period, so it removes one after at most one and a half periods.
+        // A leader looks for lagging followers twice per period, so it removes one after at most
+        // one and a half periods.
         ("replica.lag.time.max.ms", times(3, Duration(config.replica_lag_time_max.0 / 2))),
         ("replica.socket.timeout.ms", config.replica_socket_timeout),
         ("replica.fetch.backoff.ms", config.replica_fetch_backoff),
@@ -99,12 +118,20 @@ fn consumer_recovery(setup: &ConsumerSetup, broker: &BrokerConfig) -> Deadline {
         ("group.share.session.timeout.ms", broker.share_session_timeout),
     ];
     let session = session.into_iter().rev().max_by_key(|(_, timeout)| *timeout).unwrap_or_default();
-    let poll = times(config.max_poll_records.into(), application.per_record).plus(application.per_poll);
-    // A cooperative assignment takes two rebalances, and each of them waits until the application polls again.
-    let processing = Deadline::sum(&[("max.poll.interval.ms", times(2, poll.min(config.max_poll_interval))), session]);
+    let poll =
+        times(config.max_poll_records.into(), application.per_record).plus(application.per_poll);
+    // A cooperative assignment takes two rebalances, and each of them waits until the application
+    // polls again.
+    let processing = Deadline::sum(&[
+        ("max.poll.interval.ms", times(2, poll.min(config.max_poll_interval))),
+        session,
+    ]);
     processing.max(Deadline::sum(&[
         session,
-        ("heartbeat.interval.ms", times(2, config.heartbeat_interval.max(broker.group_consumer_heartbeat_interval))),
+        (
+            "heartbeat.interval.ms",
+            times(2, config.heartbeat_interval.max(broker.group_consumer_heartbeat_interval)),
+        ),
         ("group.initial.rebalance.delay.ms", broker.group_initial_rebalance_delay),
         ("request.timeout.ms", times(2, config.request_timeout)),
         ("retry.backoff.max.ms", config.retry_backoff_max),

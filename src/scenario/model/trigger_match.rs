@@ -1,8 +1,10 @@
-//! Matches the events of a run against triggers such as `p1 ack 2`. Triggers determine when faults fire and when a lesson's guide
-//! pauses the run.
+//! Matches the events of a run against triggers such as `p1 ack 2`. Triggers determine when faults
+//! fire and when a lesson's guide pauses the run.
 
 use crate::model::faults::{ClientAction, Trigger};
-use tribunal_model::event::{ClientFact, ControllerFact, Fact, GroupFact, GroupState, LogFact, RaftFact, ReplicaFact};
+use tribunal_model::event::{
+    ClientFact, ControllerFact, Fact, GroupFact, GroupState, LogFact, RaftFact, ReplicaFact,
+};
 use tribunal_model::ids::{Offset, PartitionIndex, ProcessId, TopicId, TopicPartition};
 use tribunal_model::sorted::{SortedMap, SortedSet};
 use tribunal_model::time::Instant;
@@ -28,8 +30,8 @@ pub struct ActionCounter {
 }
 
 impl ActionCounter {
-    /// Returns the action that a client event reports, and increments the counter for that action. Returns `None` if triggers do
-    /// not count this type of event.
+    /// Returns the action that a client event reports, and increments the counter for that action.
+    /// Returns `None` if triggers do not count this type of event.
     #[doc(hidden)]
     #[inline] // The simulator calls this method for many events, and this crate is not optimized.
     pub fn count(&mut self, at: Instant, fact: &ClientFact) -> Option<CountedAction> {
@@ -41,7 +43,8 @@ impl ActionCounter {
             ClientFact::CommitAnswered { code: None, .. } => ClientAction::Commit,
             _ => return None,
         };
-        // A poll that returns records from several partitions emits one event per partition, all at the same instant.
+        // A poll that returns records from several partitions emits one event per partition, all at
+        // the same instant.
         if action == ClientAction::Poll && self.last_poll.replace(at) == Some(at) {
             return None;
         }
@@ -60,10 +63,11 @@ impl ActionCounter {
 #[derive(Clone, Debug, Default)]
 #[doc(hidden)]
 pub struct RecordCounter {
-    /// The maximum high watermark reported so far for each partition. A newly elected leader may start with a lower
-    /// high watermark.
+    /// The maximum high watermark reported so far for each partition. A newly elected leader may
+    /// start with a lower high watermark.
     high_watermarks: SortedMap<TopicPartition, Offset>,
-    /// The offsets of transaction markers. A marker occupies an offset but is not an application record.
+    /// The offsets of transaction markers. A marker occupies an offset but is not an application
+    /// record.
     markers: SortedSet<(TopicPartition, Offset)>,
 }
 
@@ -84,10 +88,13 @@ impl RecordCounter {
     }
 
     fn records(&self, topic: TopicId) -> u64 {
-        let high_watermarks = self.high_watermarks.iter().filter(|(partition, _)| partition.topic == topic);
+        let high_watermarks =
+            self.high_watermarks.iter().filter(|(partition, _)| partition.topic == topic);
         high_watermarks
             .map(|(partition, end)| {
-                let markers = self.markers.range((*partition, Offset::ZERO)..(*partition, *end)).count() as u64;
+                let markers =
+                    self.markers.range((*partition, Offset::ZERO)..(*partition, *end)).count()
+                        as u64;
                 end.0.saturating_sub(markers)
             })
             .sum()
@@ -97,8 +104,9 @@ impl RecordCounter {
 impl Trigger {
     /// Returns whether an event emitted by `process` matches the trigger.
     ///
-    /// If the event reports a client action, the `counted` argument contains that action. The `records` counter must have observed all
-    /// events up to and including this event. The `find_partition` callback looks up a partition by its topic name.
+    /// If the event reports a client action, the `counted` argument contains that action. The
+    /// `records` counter must have observed all events up to and including this event. The
+    /// `find_partition` callback looks up a partition by its topic name.
     #[doc(hidden)]
     pub fn matches(
         &self,
@@ -114,21 +122,29 @@ impl Trigger {
             }
             (Self::Given { consumer, topic, partition, is_revoked }, Fact::Client(fact)) => {
                 *consumer == process
-                    && find_partition(topic, *partition)
-                        .is_some_and(|find_partition| reassigned_partitions(fact, *is_revoked).contains(&find_partition))
+                    && find_partition(topic, *partition).is_some_and(|find_partition| {
+                        reassigned_partitions(fact, *is_revoked).contains(&find_partition)
+                    })
             }
-            (Self::GroupStable(group), Fact::Group(GroupFact::GroupStateChanged { group: changed, state, .. })) => {
-                *changed.as_ref() == *group && *state == GroupState::Stable
+            (
+                Self::GroupStable(group),
+                Fact::Group(GroupFact::GroupStateChanged { group: changed, state, .. }),
+            ) => *changed.as_ref() == *group && *state == GroupState::Stable,
+            (
+                Self::GroupIs(group, expected),
+                Fact::Group(GroupFact::GroupStateChanged { group: changed, state, .. }),
+            ) => *changed.as_ref() == *group && state == expected,
+            (
+                Self::Records { topic, count },
+                Fact::Replica(ReplicaFact::HighWatermarkAdvanced { partition, .. }),
+            ) => {
+                find_partition(topic, partition.partition) == Some(*partition)
+                    && records.records(partition.topic) >= *count
             }
-            (Self::GroupIs(group, expected), Fact::Group(GroupFact::GroupStateChanged { group: changed, state, .. })) => {
-                *changed.as_ref() == *group && state == expected
-            }
-            (Self::Records { topic, count }, Fact::Replica(ReplicaFact::HighWatermarkAdvanced { partition, .. })) => {
-                find_partition(topic, partition.partition) == Some(*partition) && records.records(partition.topic) >= *count
-            }
-            (Self::GroupEpoch { group, epoch }, Fact::Group(GroupFact::GroupStateChanged { group: changed, epoch: now, .. })) => {
-                *changed.as_ref() == *group && now >= epoch
-            }
+            (
+                Self::GroupEpoch { group, epoch },
+                Fact::Group(GroupFact::GroupStateChanged { group: changed, epoch: now, .. }),
+            ) => *changed.as_ref() == *group && now >= epoch,
             (
                 Self::Leads { broker, topic, partition },
                 Fact::Controller(ControllerFact::PartitionChanged { partition: changed, now }),
@@ -137,10 +153,13 @@ impl Trigger {
                 Self::IsrIs { topic, partition, isr },
                 Fact::Controller(ControllerFact::PartitionChanged { partition: changed, now }),
             ) => find_partition(topic, *partition) == Some(*changed) && now.isr == *isr,
-            (Self::LeadsQuorum(server), Fact::Raft(RaftFact::QuorumLeaderElected { .. })) => *server == process,
-            (Self::Fenced { broker, is_fenced: true }, Fact::Controller(ControllerFact::BrokerFenced { broker: fenced, .. })) => {
-                broker == fenced
+            (Self::LeadsQuorum(server), Fact::Raft(RaftFact::QuorumLeaderElected { .. })) => {
+                *server == process
             }
+            (
+                Self::Fenced { broker, is_fenced: true },
+                Fact::Controller(ControllerFact::BrokerFenced { broker: fenced, .. }),
+            ) => broker == fenced,
             (
                 Self::Fenced { broker, is_fenced: false },
                 Fact::Controller(ControllerFact::BrokerUnfenced { broker: unfenced, .. }),
@@ -150,12 +169,15 @@ impl Trigger {
     }
 }
 
-/// Returns the partitions that the event assigns to a consumer. If `is_revoked` is set, returns the revoked or lost partitions
-/// instead.
+/// Returns the partitions that the event assigns to a consumer. If `is_revoked` is set, returns the
+/// revoked or lost partitions instead.
 fn reassigned_partitions(fact: &ClientFact, is_revoked: bool) -> &[TopicPartition] {
     match fact {
         ClientFact::PartitionsAssigned { partitions, .. } if !is_revoked => partitions,
-        ClientFact::PartitionsRevoked { partitions, .. } | ClientFact::PartitionsLost { partitions, .. } if is_revoked => {
+        ClientFact::PartitionsRevoked { partitions, .. }
+        | ClientFact::PartitionsLost { partitions, .. }
+            if is_revoked =>
+        {
             partitions
         }
         _ => &[],

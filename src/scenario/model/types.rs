@@ -23,9 +23,10 @@ use tribunal_model::time::{Duration, Instant};
 
 /// The complete description of a run, except for its seed.
 ///
-/// A run uses the fields, and a trace stores `text` and `settings`. Methods such as [`Scenario::with_settings`] and
-/// [`Scenario::with_fault`] keep the two consistent, so prefer them to editing a field. An edited field affects the run and
-/// survives those methods unless they change the same field, but a trace does not record it. See [`Scenario::matches_text`].
+/// A run uses the fields, and a trace stores `text` and `settings`. Methods such as
+/// [`Scenario::with_settings`] and [`Scenario::with_fault`] keep the two consistent, so prefer them
+/// to editing a field. An edited field affects the run and survives those methods unless they
+/// change the same field, but a trace does not record it. See [`Scenario::matches_text`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct Scenario {
     /// The name that identifies the scenario on the command line.
@@ -41,11 +42,13 @@ pub struct Scenario {
     pub seed: u64,
     /// The simulated duration of a run.
     pub duration: Duration,
-    /// The edition of the file format. From edition 2 onward, producers are idempotent by default, as in Kafka.
+    /// The edition of the file format. From edition 2 onward, producers are idempotent by default,
+    /// as in Kafka.
     pub edition: u32,
     /// The set of default configuration values.
     pub profile: Profile,
-    /// Whether the simulator makes random choices or always uses harmless default values. Pinned choices are unaffected.
+    /// Whether the simulator makes random choices or always uses harmless default values. Pinned
+    /// choices are unaffected.
     pub luck: Randomness,
     /// The time within which the cluster must converge after the last fault.
     pub heal_time: Duration,
@@ -54,7 +57,8 @@ pub struct Scenario {
     pub variants: Variants,
     /// The servers that run a different Kafka release than the cluster.
     pub releases: MixedReleases,
-    /// The Kafka functions that have been replaced with custom implementations. A scenario file cannot set this field.
+    /// The Kafka functions that have been replaced with custom implementations. A scenario file
+    /// cannot set this field.
     pub functions: Functions,
     pub network: NetworkSpec,
     /// The regions and the link to another cluster.
@@ -80,7 +84,8 @@ pub struct Scenario {
     pub faults: Vec<FaultSpec>,
     /// The random faults.
     pub chaos: Option<Chaos>,
-    /// Whether a disk that holds a topic's only replica is protected from random faults (`protect` in `[chaos]`).
+    /// Whether a disk that holds a topic's only replica is protected from random faults (`protect`
+    /// in `[chaos]`).
     pub spares_single_copies: bool,
     /// Whether each seed omits some kinds of random faults and some clients (`swarm` in `[chaos]`).
     pub is_swarm: bool,
@@ -92,11 +97,13 @@ pub struct Scenario {
     pub vary: Vec<Vary>,
     /// The expected result when no settings are overridden.
     pub expect: Expectation,
-    /// The scenario's `[[rules]]` entries, each of which defines alternative settings and their expected result.
+    /// The scenario's `[[rules]]` entries, each of which defines alternative settings and their
+    /// expected result.
     pub rules: Vec<RuleBlock>,
     /// The `[[guide]]` entries, in file order.
     pub guide: Vec<GuideStepSpec>,
-    /// The Kafka configuration keys that the scenario sets but that have no effect in the simulator.
+    /// The Kafka configuration keys that the scenario sets but that have no effect in the
+    /// simulator.
     pub no_effect: Vec<String>,
     /// The warnings from the parser.
     pub notes: Vec<String>,
@@ -116,7 +123,8 @@ pub struct Vary {
     pub values: Vec<String>,
 }
 
-/// The Kafka functions that an experiment, such as a `tribunal learn` exercise, can replace with custom implementations.
+/// The Kafka functions that an experiment, such as a `tribunal learn` exercise, can replace with
+/// custom implementations.
 #[derive(Clone, Copy, Debug)]
 pub struct Functions {
     #[doc(hidden)]
@@ -131,7 +139,8 @@ impl Default for Functions {
     }
 }
 
-/// Function pointers are ignored when scenarios are compared, because the same function can have two different addresses.
+/// Function pointers are ignored when scenarios are compared, because the same function can have
+/// two different addresses.
 impl PartialEq for Functions {
     fn eq(&self, _: &Self) -> bool {
         true
@@ -161,8 +170,8 @@ pub enum ScenarioKind {
 pub struct Cluster {
     /// The number of brokers, including spare brokers. [`Cluster::broker_ids`] returns their IDs.
     pub brokers: u16,
-    /// The initial number of voters in the metadata quorum. The voters are k1, k2 and so on, or the first brokers if `is_combined`
-    /// is set.
+    /// The initial number of voters in the metadata quorum. The voters are k1, k2 and so on, or the
+    /// first brokers if `is_combined` is set.
     pub voters: u16,
     /// The number of additional controllers that are not voters initially.
     pub standbys: u16,
@@ -174,8 +183,8 @@ pub struct Cluster {
     pub controller_racks: Vec<String>,
     /// The Kafka release whose behavior and defaults apply, or `None` for the latest release.
     pub release: Option<Release>,
-    /// The servers that have individual settings, and the spare brokers. Unless the broker IDs are 1, 2 and so on, every
-    /// broker has an entry.
+    /// The servers that have individual settings, and the spare brokers. Unless the broker IDs are
+    /// 1, 2 and so on, every broker has an entry.
     pub servers: Vec<ServerSpec>,
     /// The configuration of every server that has no individual settings.
     pub config: BrokerConfig,
@@ -197,11 +206,13 @@ pub struct ServerSpec {
 pub struct NetworkSpec {
     /// The latency of a message in microseconds.
     pub latency: Distribution,
-    /// The latency overrides between two racks or within one rack. Each override applies in both directions.
+    /// The latency overrides between two racks or within one rack. Each override applies in both
+    /// directions.
     pub between: Vec<(String, String, Distribution)>,
 }
 
-/// The latency of disk operations in microseconds. Reads and appends use the page cache, and a sync writes to the device.
+/// The latency of disk operations in microseconds. Reads and appends use the page cache, and a sync
+/// writes to the device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DiskSpec {
     /// The latency of an append, truncate, rename or delete operation.
@@ -229,10 +240,15 @@ impl ProducerSpec {
     #[must_use]
     #[doc(hidden)]
     pub fn commands(&self) -> Vec<(Instant, Command)> {
-        // Commands with the same time are ordered so that a transaction begins, sends its records and then ends.
-        let rank = |call| if matches!(call, TransactionCall::Init | TransactionCall::Begin) { 0 } else { 2 };
+        // Commands with the same time are ordered so that a transaction begins, sends its records
+        // and then ends.
+        let rank = |call| {
+            if matches!(call, TransactionCall::Init | TransactionCall::Begin) { 0 } else { 2 }
+        };
         let sends = self.sends.iter().map(|(at, record)| (*at, 1, Command::Send(record.clone())));
-        let calls = self.calls.iter().map(|(at, call, offsets)| (*at, rank(*call), Command::Transact(*call, offsets.clone())));
+        let calls = self.calls.iter().map(|(at, call, offsets)| {
+            (*at, rank(*call), Command::Transact(*call, offsets.clone()))
+        });
         let mut commands: Vec<_> = sends.chain(calls).collect();
         if !self.calls.is_empty() {
             commands.sort_by_key(|(at, rank, _)| (*at, *rank));
@@ -248,7 +264,8 @@ pub struct Load {
     pub from: Instant,
     /// The time at which the workload ends (exclusive).
     pub until: Instant,
-    /// The average number of records per second, rounded down. Rates below one record per second are stored as 0.
+    /// The average number of records per second, rounded down. Rates below one record per second
+    /// are stored as 0.
     pub rate: u32,
     /// The average number of records per million seconds.
     pub rate_ppm: u64,
@@ -258,8 +275,8 @@ pub struct Load {
     pub value_bytes: u32,
     /// The number of tombstones per thousand records.
     pub tombstones: u32,
-    /// The minimum and maximum difference between a record's CreateTime and its send time, in microseconds. If `None`, the
-    /// producer's clock supplies the timestamp.
+    /// The minimum and maximum difference between a record's CreateTime and its send time, in
+    /// microseconds. If `None`, the producer's clock supplies the timestamp.
     pub timestamps: Option<(i64, i64)>,
 }
 
@@ -284,7 +301,8 @@ pub struct ServiceSpec {
     pub start: Instant,
 }
 
-/// The processing guarantee of a consumer's application. A guarantee applies to a group only if every member provides it.
+/// The processing guarantee of a consumer's application. A guarantee applies to a group only if
+/// every member provides it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProcessingGuarantee {
     /// Each record is processed at least once.
@@ -313,12 +331,14 @@ pub struct Expectation {
     pub violated: Vec<String>,
     /// The checks that are allowed to be violated.
     pub may_violate: Vec<String>,
-    /// The checks that must pass, even if a check is only advisory or the configuration does not guarantee the checked property.
+    /// The checks that must pass, even if a check is only advisory or the configuration does not
+    /// guarantee the checked property.
     pub holds: Vec<String>,
     pub counts: Vec<CountSpec>,
     /// The kinds of problems that do not fail the run.
     pub allow: Vec<Allowance>,
-    /// Whether the file states this expectation. The value is false only if the file has no `[expect]` table.
+    /// Whether the file states this expectation. The value is false only if the file has no
+    /// `[expect]` table.
     pub is_stated: bool,
 }
 
@@ -347,7 +367,8 @@ pub enum Comparison {
     More,
 }
 
-/// An alternative version of a scenario (an entry of `[[rules]]`), with different settings and its own expected result.
+/// An alternative version of a scenario (an entry of `[[rules]]`), with different settings and its
+/// own expected result.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RuleBlock {
     pub name: String,
@@ -357,13 +378,14 @@ pub struct RuleBlock {
 }
 
 impl Scenario {
-    /// Returns whether two scenarios produce the same runs and have the same expected results. The descriptions, guides and
-    /// formatting of the scenarios may differ.
+    /// Returns whether two scenarios produce the same runs and have the same expected results. The
+    /// descriptions, guides and formatting of the scenarios may differ.
     #[must_use]
     pub fn behaves_like(&self, other: &Self) -> bool {
         let without_text = |scenario: &Self| {
             let mut scenario = scenario.clone();
-            (scenario.story, scenario.fixed_by, scenario.sources, scenario.guide) = Default::default();
+            (scenario.story, scenario.fixed_by, scenario.sources, scenario.guide) =
+                Default::default();
             (scenario.text, scenario.file, scenario.notes) = Default::default();
             scenario.faults.iter_mut().for_each(|fault| fault.line = 0);
             scenario.rules.iter_mut().for_each(|rule| rule.name.clear());

@@ -1,7 +1,7 @@
 //! Parses `[[admin]]`, which contains an operator's commands.
 //!
-//! Only the syntax and the names of configuration keys are validated. If a command names a topic or a broker that does not exist,
-//! the simulated cluster rejects the command with Kafka's error code.
+//! Only the syntax and the names of configuration keys are validated. If a command names a topic or
+//! a broker that does not exist, the simulated cluster rejects the command with Kafka's error code.
 
 use std::sync::Arc;
 
@@ -16,28 +16,33 @@ use crate::parser::units;
 use tribunal_model::config::{Lookup, Owner, Variants, nearest};
 use tribunal_model::context::{Command, GroupAdminCommand, SeekTo, TransactionAdminCommand};
 use tribunal_model::ids::{
-    BrokerId, BrokerSet, DirectoryId, Offset, PartitionIndex, ProcessId, ProducerEpoch, ProducerId, ProducerIdentity, VoterKey,
+    BrokerId, BrokerSet, DirectoryId, Offset, PartitionIndex, ProcessId, ProducerEpoch, ProducerId,
+    ProducerIdentity, VoterKey,
 };
 use tribunal_model::protocol::{
-    AddRaftVoterRequest, AlterPartitionReassignmentsRequest, ConfigChange, ConfigResource, CreatePartitionsRequest,
-    CreateTopicsRequest, DeleteRecordsRequest, DeleteTopicsRequest, DescribeQuorumRequest, ElectLeadersRequest, ElectionType,
-    IncrementalAlterConfigsRequest, MetadataRequest, MorePartitions, NamedPartition, NewTopic, Reassignment,
+    AddRaftVoterRequest, AlterPartitionReassignmentsRequest, ConfigChange, ConfigResource,
+    CreatePartitionsRequest, CreateTopicsRequest, DeleteRecordsRequest, DeleteTopicsRequest,
+    DescribeQuorumRequest, ElectLeadersRequest, ElectionType, IncrementalAlterConfigsRequest,
+    MetadataRequest, MorePartitions, NamedPartition, NewTopic, Reassignment,
     RemoveRaftVoterRequest, Request, UpdateFeaturesRequest,
 };
 use tribunal_model::protocol::{QuotaEntity, QuotaName};
 use tribunal_model::time::{Duration, Instant, Timestamp};
 
 /// The syntax of every command, for the schema.
-pub(crate) const FORMS: &str = "The command to run, in one of these forms: \
-    `create-topic NAME partitions=2 replication-factor=3 KEY=VALUE`, `describe-topic NAME`, \
-    `delete-topic NAME`, `create-partitions NAME COUNT`, `reassign NAME-0 to 2,3,4`, `cancel-reassignment NAME-0`, \
-    `elect-preferred NAME-0` or `all`, `elect-unclean NAME-0`, `set topic NAME KEY=VALUE`, `set broker b1 KEY=VALUE`, \
-    `set cluster KEY=VALUE`, `unset …`, `update-feature NAME=WORD`, `add-voter k4`, `remove-voter k1`, \
-    `delete-records NAME-0 to 50`, `describe-quorum`, `list-topics`, `list-offsets NAME` or `NAME 1s`, `list-groups`, `group-offsets g1`, `describe-group g1`, `delete-group g1`, \
-    `delete-offsets g1 NAME` or `NAME-0`, `reset-offsets g1 NAME to-earliest`, `to-latest`, `to-offset 5` or `to-timestamp 1s`, \
-    `list-transactions`, `describe-transaction t1`, `terminate-transaction t1`, `describe-producers NAME-0` or `NAME-0 b2`, \
-    `abort-transaction NAME-0 producer=7 epoch=3 coordinator-epoch=0`, \
-    `allow USER write topic NAME`, `deny …`, `remove-allow …`, `remove-deny …`, `list-acls`, `delete-password USER`.";
+pub(crate) const FORMS: &str = "The command to run, in one of these forms: `create-topic NAME partitions=2 \
+     replication-factor=3 KEY=VALUE`, `describe-topic NAME`, `delete-topic NAME`, \
+     `create-partitions NAME COUNT`, `reassign NAME-0 to 2,3,4`, `cancel-reassignment NAME-0`, \
+     `elect-preferred NAME-0` or `all`, `elect-unclean NAME-0`, `set topic NAME KEY=VALUE`, `set \
+     broker b1 KEY=VALUE`, `set cluster KEY=VALUE`, `unset …`, `update-feature NAME=WORD`, \
+     `add-voter k4`, `remove-voter k1`, `delete-records NAME-0 to 50`, `describe-quorum`, \
+     `list-topics`, `list-offsets NAME` or `NAME 1s`, `list-groups`, `group-offsets g1`, \
+     `describe-group g1`, `delete-group g1`, `delete-offsets g1 NAME` or `NAME-0`, `reset-offsets \
+     g1 NAME to-earliest`, `to-latest`, `to-offset 5` or `to-timestamp 1s`, `list-transactions`, \
+     `describe-transaction t1`, `terminate-transaction t1`, `describe-producers NAME-0` or \
+     `NAME-0 b2`, `abort-transaction NAME-0 producer=7 epoch=3 coordinator-epoch=0`, `allow USER \
+     write topic NAME`, `deny …`, `remove-allow …`, `remove-deny …`, `list-acls`, \
+     `delete-password USER`.";
 
 /// The name of each command, with an example.
 const COMMANDS: [(&str, &str); 35] = [
@@ -103,12 +108,17 @@ pub(crate) fn admin(
 }
 
 /// Parses one admin command. `timeout` is the timeout in the command's request.
-pub(crate) fn command(item: &KeyItem<'_>, cluster: &Cluster, timeout: Duration) -> ParseResult<Command> {
+pub(crate) fn command(
+    item: &KeyItem<'_>,
+    cluster: &Cluster,
+    timeout: Duration,
+) -> ParseResult<Command> {
     CommandParser { item, cluster, timeout }.parse()
 }
 
-/// Returns every topic that can exist during a run, along with the topic's maximum number of partitions. The result includes the
-/// topics in `[[topics]]`, the topics that `[[admin]]` creates and any remaining `auto_created` topics.
+/// Returns every topic that can exist during a run, along with the topic's maximum number of
+/// partitions. The result includes the topics in `[[topics]]`, the topics that `[[admin]]` creates
+/// and any remaining `auto_created` topics.
 pub(crate) fn max_partition_counts(
     topics: &[NewTopic],
     auto_created: Vec<(String, u32)>,
@@ -118,8 +128,10 @@ pub(crate) fn max_partition_counts(
         Command::CreateTopics(request) => Some(&request.topics),
         _ => None,
     });
-    let explicit = topics.iter().chain(created.flatten()).map(|topic| (topic.name.clone(), topic.partitions));
-    // A topic that the scenario creates explicitly keeps its own partition count instead of the default.
+    let explicit =
+        topics.iter().chain(created.flatten()).map(|topic| (topic.name.clone(), topic.partitions));
+    // A topic that the scenario creates explicitly keeps its own partition count instead of the
+    // default.
     let mut sizes: NamedList<u32> = explicit.chain(auto_created).collect();
     let increases = commands.iter().filter_map(|(_, command)| match command {
         Command::Ask(Request::CreatePartitions(request)) => Some(&request.topics),
@@ -127,7 +139,8 @@ pub(crate) fn max_partition_counts(
     });
     for increase in increases.flatten() {
         let topic = sizes.get_mut(&increase.topic);
-        // A topic's partition count never decreases, so the maximum covers every partition that ever exists.
+        // A topic's partition count never decreases, so the maximum covers every partition that
+        // ever exists.
         topic.into_iter().for_each(|size| *size = (*size).max(increase.count));
     }
     sizes
@@ -139,15 +152,23 @@ struct CommandParser<'r, 'a> {
     timeout: Duration,
 }
 
-/// Returns the Kafka configuration keys that are set by admin commands but have no effect in the simulator.
+/// Returns the Kafka configuration keys that are set by admin commands but have no effect in the
+/// simulator.
 pub(crate) fn ignored_keys(commands: &[(Instant, Command)]) -> Vec<String> {
     let mut keys = Vec::new();
     for (_, command) in commands {
         let Command::Ask(Request::IncrementalAlterConfigs(request)) = command else { continue };
         for change in &request.changes {
-            let owner = if matches!(change.resource, ConfigResource::Topic(_)) { Owner::Topic } else { Owner::Broker };
-            let is_unenforced = matches!(change.resource, ConfigResource::Quota(_)) && !change.key.ends_with("_byte_rate");
-            if (is_unenforced || matches!(owner.lookup(&change.key), Lookup::Known)) && !keys.contains(&change.key) {
+            let owner = if matches!(change.resource, ConfigResource::Topic(_)) {
+                Owner::Topic
+            } else {
+                Owner::Broker
+            };
+            let is_unenforced = matches!(change.resource, ConfigResource::Quota(_))
+                && !change.key.ends_with("_byte_rate");
+            if (is_unenforced || matches!(owner.lookup(&change.key), Lookup::Known))
+                && !keys.contains(&change.key)
+            {
                 keys.push(change.key.clone());
             }
         }
@@ -164,13 +185,21 @@ impl<'a> CommandParser<'_, 'a> {
         let request: Request = match tokens[..] {
             ["create-topic", name, ref rest @ ..] => {
                 let name = topic_name(self.item, name)?;
-                let topic = parse_create_topic(self.item, name, rest.iter().copied(), self.cluster)?;
-                return Ok(Command::CreateTopics(CreateTopicsRequest { topics: vec![topic], timeout: self.timeout }));
+                let topic =
+                    parse_create_topic(self.item, name, rest.iter().copied(), self.cluster)?;
+                return Ok(Command::CreateTopics(CreateTopicsRequest {
+                    topics: vec![topic],
+                    timeout: self.timeout,
+                }));
             }
-            ["describe-topic", name] => return Ok(Command::DescribeTopic(topic_name(self.item, name)?)),
-            ["delete-topic", name] => {
-                DeleteTopicsRequest { topics: vec![topic_name(self.item, name)?], timeout: self.timeout }.into()
+            ["describe-topic", name] => {
+                return Ok(Command::DescribeTopic(topic_name(self.item, name)?));
             }
+            ["delete-topic", name] => DeleteTopicsRequest {
+                topics: vec![topic_name(self.item, name)?],
+                timeout: self.timeout,
+            }
+            .into(),
             ["create-partitions", name, count] => self.create_partitions(name, count)?,
             ["reassign", partition, "to", replicas] => self.reassign(partition, Some(replicas))?,
             ["cancel-reassignment", partition] => self.reassign(partition, None)?,
@@ -180,12 +209,20 @@ impl<'a> CommandParser<'_, 'a> {
             ["unset", ref rest @ ..] => self.unset(rest)?,
             ["describe-configs", ref rest @ ..] => self.describe_configs(rest)?,
             ["update-feature", feature] => self.update_feature(feature)?,
-            ["add-voter", name, ref rest @ ..] => AddRaftVoterRequest { voter: self.voter(name, rest)? }.into(),
-            ["remove-voter", name, ref rest @ ..] => RemoveRaftVoterRequest { voter: self.voter(name, rest)? }.into(),
-            ["delete-records", partition, "to", offset] => self.delete_records(partition, offset)?,
+            ["add-voter", name, ref rest @ ..] => {
+                AddRaftVoterRequest { voter: self.voter(name, rest)? }.into()
+            }
+            ["remove-voter", name, ref rest @ ..] => {
+                RemoveRaftVoterRequest { voter: self.voter(name, rest)? }.into()
+            }
+            ["delete-records", partition, "to", offset] => {
+                self.delete_records(partition, offset)?
+            }
             ["describe-quorum"] => DescribeQuorumRequest {}.into(),
             ["list-topics"] => MetadataRequest { all: true, ..MetadataRequest::default() }.into(),
-            [token, ref rest @ ..] if token.contains("-transaction") || token == "describe-producers" => {
+            [token, ref rest @ ..]
+                if token.contains("-transaction") || token == "describe-producers" =>
+            {
                 return self.transaction_command(token, rest).map(Command::Transactions);
             }
             _ => return self.group_command(&tokens),
@@ -193,29 +230,44 @@ impl<'a> CommandParser<'_, 'a> {
         Ok(Command::Ask(request))
     }
 
-    fn transaction_command(&self, command: &str, tokens: &[&str]) -> ParseResult<TransactionAdminCommand> {
+    fn transaction_command(
+        &self,
+        command: &str,
+        tokens: &[&str],
+    ) -> ParseResult<TransactionAdminCommand> {
         let value = |token: &str, key: &str| {
             let value = token.strip_prefix(key).and_then(|rest| rest.strip_prefix('='));
             value.map(str::to_owned).ok_or_else(|| self.usage_error(command))
         };
         Ok(match (command, tokens) {
             ("list-transactions", []) => TransactionAdminCommand::List,
-            ("describe-transaction", [id]) => TransactionAdminCommand::Describe(Arc::new((*id).to_owned())),
-            ("terminate-transaction", [id]) => {
-                TransactionAdminCommand::Terminate { id: Arc::new((*id).to_owned()), timeout: self.timeout }
+            ("describe-transaction", [id]) => {
+                TransactionAdminCommand::Describe(Arc::new((*id).to_owned()))
             }
+            ("terminate-transaction", [id]) => TransactionAdminCommand::Terminate {
+                id: Arc::new((*id).to_owned()),
+                timeout: self.timeout,
+            },
             ("describe-producers", [partition, broker @ ..]) if broker.len() <= 1 => {
                 let broker = broker.first().map(|broker| self.broker(broker)).transpose()?;
-                TransactionAdminCommand::DescribeProducers { partition: self.partition(partition)?, broker }
+                TransactionAdminCommand::DescribeProducers {
+                    partition: self.partition(partition)?,
+                    broker,
+                }
             }
-            ("abort-transaction", [partition, producer, epoch, coordinator_epoch]) => TransactionAdminCommand::Abort {
-                partition: self.partition(partition)?,
-                producer: ProducerIdentity {
-                    id: ProducerId(self.number(&value(producer, "producer")?, "a producer ID")?),
-                    epoch: ProducerEpoch(self.number(&value(epoch, "epoch")?, "an epoch")?),
-                },
-                coordinator_epoch: self.number(&value(coordinator_epoch, "coordinator-epoch")?, "an epoch")?,
-            },
+            ("abort-transaction", [partition, producer, epoch, coordinator_epoch]) => {
+                TransactionAdminCommand::Abort {
+                    partition: self.partition(partition)?,
+                    producer: ProducerIdentity {
+                        id: ProducerId(
+                            self.number(&value(producer, "producer")?, "a producer ID")?,
+                        ),
+                        epoch: ProducerEpoch(self.number(&value(epoch, "epoch")?, "an epoch")?),
+                    },
+                    coordinator_epoch: self
+                        .number(&value(coordinator_epoch, "coordinator-epoch")?, "an epoch")?,
+                }
+            }
             _ => return Err(self.usage_error(command)),
         })
     }
@@ -224,8 +276,13 @@ impl<'a> CommandParser<'_, 'a> {
         let name = |group: &str| Arc::new(group.to_owned());
         let group_command = match *tokens {
             ["list-groups"] => GroupAdminCommand::List,
-            ["list-offsets", topic] => GroupAdminCommand::ListOffsets(topic_name(self.item, topic)?, None),
-            ["list-offsets", topic, at] => GroupAdminCommand::ListOffsets(topic_name(self.item, topic)?, Some(self.timestamp(at)?)),
+            ["list-offsets", topic] => {
+                GroupAdminCommand::ListOffsets(topic_name(self.item, topic)?, None)
+            }
+            ["list-offsets", topic, at] => GroupAdminCommand::ListOffsets(
+                topic_name(self.item, topic)?,
+                Some(self.timestamp(at)?),
+            ),
             ["group-offsets", group] => GroupAdminCommand::FetchOffsets(name(group)),
             ["describe-group", group] => GroupAdminCommand::Describe(name(group)),
             ["delete-group", group] => GroupAdminCommand::Delete(name(group)),
@@ -237,7 +294,9 @@ impl<'a> CommandParser<'_, 'a> {
                 let to = match *to {
                     ["to-earliest"] => SeekTo::Beginning,
                     ["to-latest"] => SeekTo::End,
-                    ["to-offset", offset] => SeekTo::Offset(Offset(self.number(offset, "an offset")?)),
+                    ["to-offset", offset] => {
+                        SeekTo::Offset(Offset(self.number(offset, "an offset")?))
+                    }
                     ["to-timestamp", at] => SeekTo::Timestamp(self.timestamp(at)?),
                     _ => return Err(self.usage_error("reset-offsets")),
                 };
@@ -249,18 +308,23 @@ impl<'a> CommandParser<'_, 'a> {
         Ok(Command::Group(group_command))
     }
 
-    /// Parses a timestamp, given in milliseconds since the Unix epoch or as a time relative to the start of the run.
+    /// Parses a timestamp, given in milliseconds since the Unix epoch or as a time relative to the
+    /// start of the run.
     fn timestamp(&self, text: &str) -> ParseResult<Timestamp> {
         match text.parse::<i64>() {
             Ok(ms) => Ok(Timestamp(ms)),
-            Err(_) => units::signed_time(text).map(units::since_start).map_err(|reason| self.item.error(reason)),
+            Err(_) => units::signed_time(text)
+                .map(units::since_start)
+                .map_err(|reason| self.item.error(reason)),
         }
     }
 
-    /// Parses `text` as a partition if it ends with a number, and otherwise as a topic. An admin command therefore cannot refer to
-    /// a topic whose name looks like a partition, such as `orders-0`.
+    /// Parses `text` as a partition if it ends with a number, and otherwise as a topic. An admin
+    /// command therefore cannot refer to a topic whose name looks like a partition, such as
+    /// `orders-0`.
     fn topic_or_partition(&self, text: &str) -> ParseResult<(String, Option<PartitionIndex>)> {
-        let is_partition = text.rsplit_once('-').is_some_and(|(_, number)| number.parse::<u32>().is_ok());
+        let is_partition =
+            text.rsplit_once('-').is_some_and(|(_, number)| number.parse::<u32>().is_ok());
         if !is_partition {
             return Ok((topic_name(self.item, text)?, None));
         }
@@ -277,21 +341,31 @@ impl<'a> CommandParser<'_, 'a> {
         let error = self.item.error(format!("unknown admin command `{command}`"));
         match nearest(command, COMMANDS.iter().map(|(candidate, _)| *candidate)) {
             Some(suggestion) => error.help(format!("did you mean `{suggestion}`?")),
-            None => error.help(format!("the valid commands are {}", COMMANDS.map(|(candidate, _)| candidate).join(", "))),
+            None => error.help(format!(
+                "the valid commands are {}",
+                COMMANDS.map(|(candidate, _)| candidate).join(", ")
+            )),
         }
     }
 
     fn create_partitions(&self, name: &str, count: &str) -> ParseResult<Request> {
         let topic = topic_name(self.item, name)?;
-        // The count is the new total, not the number of partitions to add (`NewPartitions.increaseTo`).
+        // The count is the new total, not the number of partitions to add
+        // (`NewPartitions.increaseTo`).
         let count = self.number(count, "a number of partitions")?;
-        Ok(CreatePartitionsRequest { topics: vec![MorePartitions { topic, count, assignment: Vec::new() }], timeout: self.timeout }
-            .into())
+        Ok(CreatePartitionsRequest {
+            topics: vec![MorePartitions { topic, count, assignment: Vec::new() }],
+            timeout: self.timeout,
+        }
+        .into())
     }
 
     fn reassign(&self, partition: &str, replicas: Option<&str>) -> ParseResult<Request> {
-        let replicas =
-            replicas.map(|list| list.split(',').map(|token| self.broker(token)).collect::<ParseResult<Vec<_>>>()).transpose()?;
+        let replicas = replicas
+            .map(|list| {
+                list.split(',').map(|token| self.broker(token)).collect::<ParseResult<Vec<_>>>()
+            })
+            .transpose()?;
         // A request without replicas cancels the reassignment (KIP-455).
         let partitions = vec![Reassignment { partition: self.partition(partition)?, replicas }];
         Ok(AlterPartitionReassignmentsRequest { partitions, timeout: self.timeout }.into())
@@ -305,14 +379,21 @@ impl<'a> CommandParser<'_, 'a> {
 
     fn delete_records(&self, partition: &str, offset: &str) -> ParseResult<Request> {
         let partition = self.partition(partition)?;
-        // A request without an offset deletes records up to the high watermark. Kafka's protocol uses offset -1 to mean the high
-        // watermark.
-        let offset = if offset == "end" { None } else { Some(Offset(self.number(offset, "an offset or `end`")?)) };
-        Ok(DeleteRecordsRequest { partitions: vec![(partition, offset)], timeout: self.timeout }.into())
+        // A request without an offset deletes records up to the high watermark. Kafka's protocol
+        // uses offset -1 to mean the high watermark.
+        let offset = if offset == "end" {
+            None
+        } else {
+            Some(Offset(self.number(offset, "an offset or `end`")?))
+        };
+        Ok(DeleteRecordsRequest { partitions: vec![(partition, offset)], timeout: self.timeout }
+            .into())
     }
 
     fn update_feature(&self, feature: &str) -> ParseResult<Request> {
-        let Some((name, token)) = feature.split_once('=') else { return Err(self.usage_error("update-feature")) };
+        let Some((name, token)) = feature.split_once('=') else {
+            return Err(self.usage_error("update-feature"));
+        };
         let Some(variant) = Variants::ALL.iter().find(|variant| variant.name == name) else {
             let error = self.item.error(format!("unknown feature `{name}`"));
             let suggestion = nearest(name, Variants::ALL.iter().map(|variant| variant.name));
@@ -321,9 +402,15 @@ impl<'a> CommandParser<'_, 'a> {
                 |suggestion| format!("did you mean `{suggestion}`?"),
             )));
         };
-        let level = variant.words.iter().position(|other| *other == token).and_then(|index| u16::try_from(index).ok());
+        let level = variant
+            .words
+            .iter()
+            .position(|other| *other == token)
+            .and_then(|index| u16::try_from(index).ok());
         let level = level.ok_or_else(|| {
-            self.item.error(format!("`{name}` cannot be `{token}`")).help(format!("expected one of {}", variant.words.join(", ")))
+            self.item
+                .error(format!("`{name}` cannot be `{token}`"))
+                .help(format!("expected one of {}", variant.words.join(", ")))
         })?;
         Ok(UpdateFeaturesRequest { updates: vec![(name.to_owned(), level)] }.into())
     }
@@ -334,17 +421,24 @@ impl<'a> CommandParser<'_, 'a> {
         let voter = controllers.iter().find(|process| process.to_string() == name).copied();
         let voter = voter.ok_or_else(|| {
             let names: Vec<_> = controllers.iter().map(ProcessId::to_string).collect();
-            let intro = if names.len() == 1 { "the only controller is" } else { "the controllers are" };
-            self.item.error(format!("unknown controller `{name}`")).help(format!("{intro} {}", names.join(", ")))
+            let intro =
+                if names.len() == 1 { "the only controller is" } else { "the controllers are" };
+            self.item
+                .error(format!("unknown controller `{name}`"))
+                .help(format!("{intro} {}", names.join(", ")))
         })?;
         let directory = match rest {
             [] => None,
             [token] => {
                 let number = token.strip_prefix("directory=");
-                let number = number.ok_or_else(|| self.item.error(format!("expected directory=NUMBER, but found `{token}`")))?;
+                let number = number.ok_or_else(|| {
+                    self.item.error(format!("expected directory=NUMBER, but found `{token}`"))
+                })?;
                 Some(DirectoryId(self.number(number, "a directory ID")?))
             }
-            [_, extra, ..] => return Err(self.item.error(format!("unexpected argument `{extra}`"))),
+            [_, extra, ..] => {
+                return Err(self.item.error(format!("unexpected argument `{extra}`")));
+            }
         };
         Ok(VoterKey { voter, directory })
     }
@@ -366,8 +460,16 @@ impl<'a> CommandParser<'_, 'a> {
             };
             self.check_key(&resource, owner, key)?;
             let is_server = matches!(resource, ConfigResource::Broker(_) | ConfigResource::Cluster);
-            let value = if is_server { tribunal_model::config::known::storable(owner, key, value) } else { value };
-            changes.push(ConfigChange { resource: resource.clone(), key: key.to_owned(), value: Some(value.to_owned()) });
+            let value = if is_server {
+                tribunal_model::config::known::storable(owner, key, value)
+            } else {
+                value
+            };
+            changes.push(ConfigChange {
+                resource: resource.clone(),
+                key: key.to_owned(),
+                value: Some(value.to_owned()),
+            });
         }
         self.alter("set", changes)
     }
@@ -377,7 +479,11 @@ impl<'a> CommandParser<'_, 'a> {
         let mut changes = Vec::new();
         for key in rest {
             self.check_key(&resource, owner, key)?;
-            changes.push(ConfigChange { resource: resource.clone(), key: (*key).to_owned(), value: None });
+            changes.push(ConfigChange {
+                resource: resource.clone(),
+                key: (*key).to_owned(),
+                value: None,
+            });
         }
         self.alter("unset", changes)
     }
@@ -389,26 +495,38 @@ impl<'a> CommandParser<'_, 'a> {
         Ok(IncrementalAlterConfigsRequest { changes }.into())
     }
 
-    /// Parses a configuration resource. Returns the resource, its `Owner` and the rest of the command. The `Owner` determines which
-    /// configuration keys are valid.
-    fn resource<'w>(&self, verb: &str, tokens: &'w [&'a str]) -> ParseResult<(ConfigResource, Owner, &'w [&'a str])> {
+    /// Parses a configuration resource. Returns the resource, its `Owner` and the rest of the
+    /// command. The `Owner` determines which configuration keys are valid.
+    fn resource<'w>(
+        &self,
+        verb: &str,
+        tokens: &'w [&'a str],
+    ) -> ParseResult<(ConfigResource, Owner, &'w [&'a str])> {
         match tokens {
-            ["topic", name, rest @ ..] => Ok((ConfigResource::Topic(topic_name(self.item, name)?), Owner::Topic, rest)),
-            ["broker", name, rest @ ..] => Ok((ConfigResource::Broker(self.broker(name)?), Owner::Broker, rest)),
+            ["topic", name, rest @ ..] => {
+                Ok((ConfigResource::Topic(topic_name(self.item, name)?), Owner::Topic, rest))
+            }
+            ["broker", name, rest @ ..] => {
+                Ok((ConfigResource::Broker(self.broker(name)?), Owner::Broker, rest))
+            }
             ["cluster", rest @ ..] => Ok((ConfigResource::Cluster, Owner::Broker, rest)),
-            ["user", user, "client", client, rest @ ..] => Ok((quota(Some(user), Some(client)), Owner::Broker, rest)),
+            ["user", user, "client", client, rest @ ..] => {
+                Ok((quota(Some(user), Some(client)), Owner::Broker, rest))
+            }
             ["user", user, rest @ ..] => Ok((quota(Some(user), None), Owner::Broker, rest)),
             ["client", client, rest @ ..] => Ok((quota(None, Some(client)), Owner::Broker, rest)),
             _ => Err(self.usage_error(verb)),
         }
     }
 
-    /// Returns an error if `key` is not a Kafka configuration key. Values are not validated here, because the cluster rejects
-    /// invalid values with an error code.
+    /// Returns an error if `key` is not a Kafka configuration key. Values are not validated here,
+    /// because the cluster rejects invalid values with an error code.
     fn check_key(&self, resource: &ConfigResource, owner: Owner, key: &str) -> ParseResult<()> {
         if let ConfigResource::Quota(entity) = resource {
             let help = "the simulated quotas are producer_byte_rate and consumer_byte_rate";
-            return entity.check(key, 1.0).map_err(|_| self.item.error(format!("Kafka has no client quota `{key}`")).help(help));
+            return entity.check(key, 1.0).map_err(|_| {
+                self.item.error(format!("Kafka has no client quota `{key}`")).help(help)
+            });
         }
         if let Lookup::Unknown(_) = owner.lookup(key) {
             // Call `configure` to report the same error and suggestion as for a `config` table.
@@ -419,14 +537,18 @@ impl<'a> CommandParser<'_, 'a> {
     }
 
     fn partition(&self, text: &str) -> ParseResult<NamedPartition> {
-        let parts = text.rsplit_once('-').and_then(|(topic, number)| Some((topic, number.parse().ok()?)));
+        let parts =
+            text.rsplit_once('-').and_then(|(topic, number)| Some((topic, number.parse().ok()?)));
         let Some((topic, number)) = parts else {
             return Err(self
                 .item
                 .error(format!("`{text}` is not a partition"))
                 .help(format!("add a partition number, as in `{text}-0`")));
         };
-        Ok(NamedPartition { topic: topic_name(self.item, topic)?, partition: PartitionIndex(number) })
+        Ok(NamedPartition {
+            topic: topic_name(self.item, topic)?,
+            partition: PartitionIndex(number),
+        })
     }
 
     fn broker(&self, text: &str) -> ParseResult<BrokerId> {
@@ -434,18 +556,24 @@ impl<'a> CommandParser<'_, 'a> {
         let first = self.cluster.first_broker().0;
         let last = self.cluster.broker_ids().map(|broker| broker.0).fold(BrokerSet::MAX, u16::max);
         let number = number.filter(|number| (first..=last).contains(number));
-        let error = || self.item.error(format!("`{text}` is not a broker ID from {first} to {last}"));
+        let error =
+            || self.item.error(format!("`{text}` is not a broker ID from {first} to {last}"));
         number.map(BrokerId).ok_or_else(error)
     }
 
     fn number<T: std::str::FromStr>(&self, text: &str, description: &str) -> ParseResult<T> {
         let is_number = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-        text.parse()
-            .map_err(|_| self.item.error(format!("`{text}` is {} {description}", if is_number { "too large for" } else { "not" })))
+        text.parse().map_err(|_| {
+            self.item.error(format!(
+                "`{text}` is {} {description}",
+                if is_number { "too large for" } else { "not" }
+            ))
+        })
     }
 }
 
-/// Returns the resource for the quotas of a user, a client ID or both. The name `<default>` stands for all other names.
+/// Returns the resource for the quotas of a user, a client ID or both. The name `<default>` stands
+/// for all other names.
 fn quota(user: Option<&str>, client: Option<&str>) -> ConfigResource {
     let part = |name: Option<&str>| match name {
         None => QuotaName::Absent,

@@ -1,7 +1,8 @@
-//! Parses `[former-names]`, which keeps commands and links working after a scenario renames a client or a record key.
+//! Parses `[former-names]`, which keeps commands and links working after a scenario renames a
+//! client or a record key.
 //!
-//! Invariant: a former name never hides a current one. An entry for a client that does not exist is ignored, because the playground
-//! and the shrinker add and remove clients.
+//! Invariant: a former name never hides a current one. An entry for a client that does not exist is
+//! ignored, because the playground and the shrinker add and remove clients.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,8 +20,16 @@ pub(crate) const FORMER_NAMES: TableSpec = TableSpec {
     title: "[former-names]",
     doc: "Names from an earlier version of the scenario, which commands and links may still use.",
     keys: &[
-        optional("clients", Shape::Texts, "The current ID for each former ID of a producer or consumer."),
-        optional("keys", Shape::Texts, "The current record key for each former key, as used by `--follow key=KEY`."),
+        optional(
+            "clients",
+            Shape::Texts,
+            "The current ID for each former ID of a producer or consumer.",
+        ),
+        optional(
+            "keys",
+            Shape::Texts,
+            "The current record key for each former key, as used by `--follow key=KEY`.",
+        ),
     ],
 };
 
@@ -35,11 +44,15 @@ impl Aliases {
     pub(crate) fn parse(root: &ValidatedTable<'_>) -> ParseResult<Self> {
         let Some(item) = root.get(KEY) else { return Ok(Self::default()) };
         let table = item.table(&FORMER_NAMES)?;
-        let ids: BTreeSet<String> = ["producers", "consumers"].into_iter().flat_map(|list| names(root, list, "id")).collect();
+        let ids: BTreeSet<String> = ["producers", "consumers"]
+            .into_iter()
+            .flat_map(|list| names(root, list, "id"))
+            .collect();
         let mut clients = BTreeMap::new();
         for (former, current) in table.get_or("clients", BTreeMap::new(), pairs)? {
             // A table with `count` defines the clients `ID-1`, `ID-2` and so on.
-            let members = (1..=ids.len()).map(|number| (format!("{former}-{number}"), format!("{current}-{number}")));
+            let members = (1..=ids.len())
+                .map(|number| (format!("{former}-{number}"), format!("{current}-{number}")));
             clients.extend(members.take_while(|(_, member)| ids.contains(member)));
             clients.insert(former, current);
         }
@@ -47,14 +60,21 @@ impl Aliases {
         Ok(Self { clients, keys: table.get_or("keys", BTreeMap::new(), pairs)? })
     }
 
-    /// Reads the aliases of a scenario that has already been validated. `Scenario` has no field for them.
+    /// Reads the aliases of a scenario that has already been validated. `Scenario` has no field for
+    /// them.
     pub(crate) fn from_text(text: &str) -> Self {
         let read = || {
             let source = SourceText::new(KEY, text);
             let document = parse(source)?;
-            Self::parse(&ValidatedTable::open(source, document.get_ref(), document.span(), &SCENARIO)?)
+            Self::parse(&ValidatedTable::open(
+                source,
+                document.get_ref(),
+                document.span(),
+                &SCENARIO,
+            )?)
         };
-        // Few scenarios have the table, and parsing a long session again for each of its faults would be slow.
+        // Few scenarios have the table, and parsing a long session again for each of its faults
+        // would be slow.
         if text.contains(KEY) { read().unwrap_or_default() } else { Self::default() }
     }
 
@@ -63,10 +83,13 @@ impl Aliases {
         self.clients.get(name).map_or(name, String::as_str)
     }
 
-    /// Returns the settings with the current client ID in each key of the form `producer.ID.KEY` or `consumer.ID.KEY`.
+    /// Returns the settings with the current client ID in each key of the form `producer.ID.KEY` or
+    /// `consumer.ID.KEY`.
     pub(crate) fn settings(&self, settings: &[(String, String)]) -> Vec<(String, String)> {
         let current = |setting: &str| match setting.splitn(3, '.').collect::<Vec<_>>().as_slice() {
-            [owner @ ("producer" | "consumer"), id, key] => format!("{owner}.{}.{key}", self.client(id)),
+            [owner @ ("producer" | "consumer"), id, key] => {
+                format!("{owner}.{}.{key}", self.client(id))
+            }
             _ => setting.to_owned(),
         };
         settings.iter().map(|(setting, value)| (current(setting), value.clone())).collect()
@@ -82,7 +105,8 @@ impl Scenario {
     }
 }
 
-/// Returns the current form of a record reference such as `key=E`, if the run's scenario has renamed that key.
+/// Returns the current form of a record reference such as `key=E`, if the run's scenario has
+/// renamed that key.
 #[must_use]
 #[doc(hidden)]
 pub fn renamed_record(run: &RunFacts, reference: &str) -> Option<String> {
@@ -91,5 +115,8 @@ pub fn renamed_record(run: &RunFacts, reference: &str) -> Option<String> {
 }
 
 fn pairs(item: &KeyItem<'_>) -> ParseResult<BTreeMap<String, String>> {
-    item.entries()?.iter().map(|entry| Ok((entry.item.key.to_owned(), entry.item.text()?.to_owned()))).collect()
+    item.entries()?
+        .iter()
+        .map(|entry| Ok((entry.item.key.to_owned(), entry.item.text()?.to_owned())))
+        .collect()
 }

@@ -4,8 +4,9 @@
 //!
 //! 1. If the file is not valid TOML, the result contains only syntax errors.
 //! 2. Every key is checked against the format, which needs no other part of the file.
-//! 3. The reader runs repeatedly. After each error, the invalid table is removed, along with every table that refers to a name
-//!    that it defines. The search ends at an error in a part on which the whole file depends, such as `[cluster]`.
+//! 3. The reader runs repeatedly. After each error, the invalid table is removed, along with every
+//!    table that refers to a name that it defines. The search ends at an error in a part on which
+//!    the whole file depends, such as `[cluster]`.
 
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
@@ -20,7 +21,8 @@ use crate::parser::read::read_root;
 use crate::parser::units;
 use tribunal_model::event::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 
-/// The maximum number of reported errors. Each error holds a copy of the file, and the third stage reads the file once per error.
+/// The maximum number of reported errors. Each error holds a copy of the file, and the third stage
+/// reads the file once per error.
 const ERRORS_MAX: usize = 50;
 /// The lists whose entries define names that other tables use.
 const DEFINITIONS: [&str; 5] = ["topics", "producers", "consumers", "services", "admin"];
@@ -49,9 +51,10 @@ const INDEPENDENT: [&str; 20] = [
 ];
 
 impl Scenario {
-    /// Returns up to 50 errors of a scenario, or an empty list if it is valid. The list starts with the error that
-    /// [`Scenario::read`] returns, and the other errors follow in file order. Errors that could result from another error are
-    /// omitted, so correcting the listed errors can reveal more.
+    /// Returns up to 50 errors of a scenario, or an empty list if it is valid. The list starts with
+    /// the error that [`Scenario::read`] returns, and the other errors follow in file order. Errors
+    /// that could result from another error are omitted, so correcting the listed errors can reveal
+    /// more.
     #[must_use]
     pub fn errors(text: &str, file_name: &str) -> Vec<ScenarioError> {
         let Err(first) = Self::read(text, file_name) else { return Vec::new() };
@@ -62,7 +65,10 @@ impl Scenario {
             if errors.len() == ERRORS_MAX {
                 return Err(error);
             }
-            if errors.iter().all(|existing| (existing.span, &existing.message) != (error.span, &error.message)) {
+            if errors
+                .iter()
+                .all(|existing| (existing.span, &existing.message) != (error.span, &error.message))
+            {
                 errors.push(error);
             }
             Ok(())
@@ -73,8 +79,10 @@ impl Scenario {
             Err(first) => check_syntax(source, first.line, &mut report),
             Ok(root) => {
                 let value = DeValue::Table(root.clone());
-                let item = KeyItem { source, key: "", value: &value, span: 0..0, is_list_element: false };
-                check_keys(Shape::Table(&SCENARIO), &item, &mut report).and_then(|()| check_tables(source, root, &mut report))
+                let item =
+                    KeyItem { source, key: "", value: &value, span: 0..0, is_list_element: false };
+                check_keys(Shape::Table(&SCENARIO), &item, &mut report)
+                    .and_then(|()| check_tables(source, root, &mut report))
             }
         };
         errors.get_mut(1..).unwrap_or_default().sort_by_key(|error| error.span);
@@ -84,8 +92,9 @@ impl Scenario {
 
 type Report<'r> = &'r mut dyn FnMut(ScenarioError) -> ParseResult<()>;
 
-/// Reports one syntax error per line, except on the `reported` line. The search ends at an error that may extend over several
-/// lines, because the parser cannot determine where the next key begins.
+/// Reports one syntax error per line, except on the `reported` line. The search ends at an error
+/// that may extend over several lines, because the parser cannot determine where the next key
+/// begins.
 fn check_syntax(source: SourceText<'_>, reported: u32, report: Report<'_>) -> ParseResult<()> {
     let mut text = source.text.to_owned();
     // Returns the error in the first `end` bytes, and the start of its line.
@@ -93,10 +102,14 @@ fn check_syntax(source: SourceText<'_>, reported: u32, report: Report<'_>) -> Pa
         let error = parse(SourceText::new(source.file, text.get(..end)?)).err()?;
         Some((text.get(..error.span.0)?.rfind('\n').map_or(0, |position| position + 1), error))
     };
-    // The parser prefers errors in the structure to errors in values, so its error is not always the earliest one.
+    // The parser prefers errors in the structure to errors in values, so its error is not always
+    // the earliest one.
     while let Some(mut found) = error_before(&text, text.len()) {
         for _ in 0..ERRORS_MAX {
-            let Some(earlier) = error_before(&text, found.0).filter(|(start, _)| *start < found.0) else { break };
+            let Some(earlier) = error_before(&text, found.0).filter(|(start, _)| *start < found.0)
+            else {
+                break;
+            };
             found = earlier;
         }
         let (start, error) = found;
@@ -121,16 +134,26 @@ fn check_syntax(source: SourceText<'_>, reported: u32, report: Report<'_>) -> Pa
 fn check_keys(shape: Shape, item: &KeyItem<'_>, report: Report<'_>) -> ParseResult<()> {
     match (shape, item.value) {
         (Shape::Table(spec), DeValue::Table(table)) => {
-            let table = ValidatedTable::open_reporting(item.source, table, item.span.clone(), spec, report)?;
+            let table = ValidatedTable::open_reporting(
+                item.source,
+                table,
+                item.span.clone(),
+                spec,
+                report,
+            )?;
             table.entries.iter().try_for_each(|entry| {
                 let key = spec.keys.iter().find(|key| key.name == entry.item.key);
                 key.map_or(Ok(()), |key| check_keys(key.shape, &entry.item, report))
             })
         }
-        (Shape::Tables(spec), _) => item.items()?.iter().try_for_each(|element| check_keys(Shape::Table(spec), element, report)),
+        (Shape::Tables(spec), _) => item
+            .items()?
+            .iter()
+            .try_for_each(|element| check_keys(Shape::Table(spec), element, report)),
         (Shape::Config(owner), _) => item.entries()?.into_iter().try_for_each(|entry| {
-            let checked =
-                KeyValue::from_entry(entry).and_then(|setting| configure(owner, None, vec![setting], |_, _| Ok(()), |_, _| Ok(())));
+            let checked = KeyValue::from_entry(entry).and_then(|setting| {
+                configure(owner, None, vec![setting], |_, _| Ok(()), |_, _| Ok(()))
+            });
             checked.err().map_or(Ok(()), &mut *report)
         }),
         _ => Ok(()),
@@ -138,8 +161,13 @@ fn check_keys(shape: Shape, item: &KeyItem<'_>, report: Report<'_>) -> ParseResu
 }
 
 /// Reports the first error of each table that does not depend on an invalid table.
-fn check_tables(source: SourceText<'_>, mut root: DeTable<'_>, report: Report<'_>) -> ParseResult<()> {
-    let creates_topics = descendants(&root).iter().any(|(key, _)| key.get_ref() == "auto.create.topics.enable");
+fn check_tables(
+    source: SourceText<'_>,
+    mut root: DeTable<'_>,
+    report: Report<'_>,
+) -> ParseResult<()> {
+    let creates_topics =
+        descendants(&root).iter().any(|(key, _)| key.get_ref() == "auto.create.topics.enable");
     let mut names: Vec<String> = Vec::new();
     while let Err(mut error) = read_root(source, &root, &[], true) {
         let position = error.span.0;
@@ -147,14 +175,19 @@ fn check_tables(source: SourceText<'_>, mut root: DeTable<'_>, report: Report<'_
         error.help = error.help.filter(|_| names.is_empty());
         report(error)?;
         let mut removed = remove(&mut root, |keys| {
-            descendants(keys).iter().any(|(key, value)| key.span().contains(&position) || value.span().contains(&position))
+            descendants(keys).iter().any(|(key, value)| {
+                key.span().contains(&position) || value.span().contains(&position)
+            })
         });
         if removed.is_empty() {
             return Ok(());
         }
         while !removed.is_empty() {
             for (key, table) in &removed {
-                match DEFINITIONS.contains(&key.as_str()).then(|| defined_names(table, creates_topics)) {
+                match DEFINITIONS
+                    .contains(&key.as_str())
+                    .then(|| defined_names(table, creates_topics))
+                {
                     Some(Some(defined)) => names.extend(defined),
                     None if INDEPENDENT.contains(&key.as_str()) => {}
                     _ => return Ok(()),
@@ -172,18 +205,24 @@ fn check_tables(source: SourceText<'_>, mut root: DeTable<'_>, report: Report<'_
     Ok(())
 }
 
-/// Removes and returns the top-level values and list entries that satisfy `is_removed`, which receives each of them in a table of
-/// its own.
-fn remove<'a>(root: &mut DeTable<'a>, is_removed: impl Fn(&DeTable<'a>) -> bool) -> Vec<(String, DeValue<'a>)> {
+/// Removes and returns the top-level values and list entries that satisfy `is_removed`, which
+/// receives each of them in a table of its own.
+fn remove<'a>(
+    root: &mut DeTable<'a>,
+    is_removed: impl Fn(&DeTable<'a>) -> bool,
+) -> Vec<(String, DeValue<'a>)> {
     let mut removed = Vec::new();
     for (key, mut value) in std::mem::take(root) {
         let mut is_kept = |value: &Spanned<DeValue<'a>>| {
             let is_kept = !is_removed(&DeTable::from_iter([(key.clone(), value.clone())]));
-            removed.extend((!is_kept).then(|| (key.get_ref().to_string(), value.get_ref().clone())));
+            removed
+                .extend((!is_kept).then(|| (key.get_ref().to_string(), value.get_ref().clone())));
             is_kept
         };
         let keep = match value.get_mut() {
-            DeValue::Array(entries) if entries.first().is_some_and(|first| first.get_ref().is_table()) => {
+            DeValue::Array(entries)
+                if entries.first().is_some_and(|first| first.get_ref().is_table()) =>
+            {
                 *entries = entries.iter().filter(|entry| is_kept(entry)).cloned().collect();
                 true
             }
@@ -194,7 +233,8 @@ fn remove<'a>(root: &mut DeTable<'a>, is_removed: impl Fn(&DeTable<'a>) -> bool)
     removed
 }
 
-/// Returns every name that a topic, a client or an admin command may define, or `None` if an error makes the names unknowable.
+/// Returns every name that a topic, a client or an admin command may define, or `None` if an error
+/// makes the names unknowable.
 fn defined_names(entry: &DeValue<'_>, creates_topics: bool) -> Option<Vec<String>> {
     let table = entry.as_table()?;
     let string = |key: &str| table.get(key)?.get_ref().as_str();
@@ -204,16 +244,22 @@ fn defined_names(entry: &DeValue<'_>, creates_topics: bool) -> Option<Vec<String
     if let Some(topic) = string("name") {
         return Some(vec![topic.to_owned()]);
     }
-    // Without a client, an internal topic may no longer exist, and the explicit client numbers have a gap.
+    // Without a client, an internal topic may no longer exist, and the explicit client numbers have
+    // a gap.
     let mut names = vec![string("id")?, OFFSETS_TOPIC, TRANSACTIONS_TOPIC, "number"];
     for (key, value) in descendants(table) {
         let (key, value) = (key.get_ref().as_ref(), value.get_ref());
         match (key, value.as_str()) {
             ("group", None) => return None,
-            ("topic" | "topics" | "assign", Some(topic)) if creates_topics => names.extend(topic.split('-').next()),
+            ("topic" | "topics" | "assign", Some(topic)) if creates_topics => {
+                names.extend(topic.split('-').next())
+            }
             ("group.id" | "transactional.id", Some(name)) => names.push(name),
-            // Any other string may be the name of a group, because its key may be a misspelling of `group`.
-            (_, Some(name)) if table.contains_key(key) && !["topic", "topics", "assign"].contains(&key) => {
+            // Any other string may be the name of a group, because its key may be a misspelling of
+            // `group`.
+            (_, Some(name))
+                if table.contains_key(key) && !["topic", "topics", "assign"].contains(&key) =>
+            {
                 names.extend(units::time(name).is_err().then_some(name));
             }
             _ => {}
@@ -222,16 +268,19 @@ fn defined_names(entry: &DeValue<'_>, creates_topics: bool) -> Option<Vec<String
     Some(names.into_iter().map(str::to_owned).collect())
 }
 
-/// Returns whether a key or a string contains one of `names` as a whole word, as `leader(orders-0)` contains `orders`.
+/// Returns whether a key or a string contains one of `names` as a whole word, as `leader(orders-0)`
+/// contains `orders`.
 fn mentions(keys: &DeTable<'_>, names: &[String]) -> bool {
     let has_word = |text: &str, name: &str| {
         let is_letter = |ch: Option<char>| ch.is_some_and(char::is_alphanumeric);
         text.match_indices(name).any(|(position, _)| {
             let (before, rest) = text.split_at(position);
-            !is_letter(before.chars().next_back()) && !is_letter(rest.chars().nth(name.chars().count()))
+            !is_letter(before.chars().next_back())
+                && !is_letter(rest.chars().nth(name.chars().count()))
         })
     };
-    // The name and the description of a scenario, and the top-level keys themselves, do not refer to anything.
+    // The name and the description of a scenario, and the top-level keys themselves, do not refer
+    // to anything.
     let tables = keys.values().filter_map(|value| value.get_ref().as_table());
     tables.flat_map(descendants).any(|(key, value)| {
         let value = value.get_ref().as_str().unwrap_or_default();

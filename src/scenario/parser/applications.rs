@@ -1,5 +1,6 @@
-//! Parses the behavior of a consumer's application. The `processing` table describes how the application processes records, and the
-//! `do` list contains the application's other consumer API calls.
+//! Parses the behavior of a consumer's application. The `processing` table describes how the
+//! application processes records, and the `do` list contains the application's other consumer API
+//! calls.
 
 use crate::changes::overlay::{TableOverlay, boolean, time};
 use crate::changes::settings::KeyValue;
@@ -20,7 +21,8 @@ use tribunal_model::protocol::NamedPartition;
 use tribunal_model::time::Instant;
 
 /// The values of `commit`, in the order of [`COMMIT_MODES`].
-pub(crate) const COMMITS: &[&str] = &["auto", "before", "after", "after-async", "each", "never", "transaction"];
+pub(crate) const COMMITS: &[&str] =
+    &["auto", "before", "after", "after-async", "each", "never", "transaction"];
 const COMMIT_MODES: [CommitMode; 7] = [
     CommitMode::Auto,
     CommitMode::BeforeProcessing,
@@ -43,8 +45,17 @@ const GUARANTEE_VALUES: [ProcessingGuarantee; 4] = [
 /// The prefix of the `--set` keys that configure the `writes` table and the application's producer.
 pub(crate) const WRITES_PREFIX: &str = "processing.writes.";
 
-const ACTIONS: [&str; 9] =
-    ["pause", "resume", "seek", "subscribe", "subscribe-pattern", "assign", "unsubscribe", "commit", "close"];
+const ACTIONS: [&str; 9] = [
+    "pause",
+    "resume",
+    "seek",
+    "subscribe",
+    "subscribe-pattern",
+    "assign",
+    "unsubscribe",
+    "commit",
+    "close",
+];
 
 /// The contents of a consumer's `processing` table, and its share group if it has one.
 pub(crate) struct Processing {
@@ -61,47 +72,63 @@ pub(crate) fn application(
     settings: &[KeyValue<'_>],
     config: &mut ConsumerConfig,
     sets_auto_commit: bool,
-    writes: impl FnOnce(Option<&ValidatedTable<'_>>, Vec<KeyValue<'_>>) -> ParseResult<Option<WriteSetup>>,
+    writes: impl FnOnce(
+        Option<&ValidatedTable<'_>>,
+        Vec<KeyValue<'_>>,
+    ) -> ParseResult<Option<WriteSetup>>,
 ) -> ParseResult<Processing> {
     let item = consumer.get("processing");
     let table = item.map(|item| item.table(&PROCESSING)).transpose()?;
     let (write_settings, processing_settings): (Vec<_>, Vec<_>) =
         settings.iter().cloned().partition(|setting| setting.key.starts_with(WRITES_PREFIX));
-    let overlay = TableOverlay::new(&PROCESSING, table.as_ref(), "processing.", &processing_settings)?;
+    let overlay =
+        TableOverlay::new(&PROCESSING, table.as_ref(), "processing.", &processing_settings)?;
     let share = share_setup(consumer, &overlay, config)?;
     let default = ApplicationSetup::default();
     let mut setup = ApplicationSetup {
         per_record: overlay.get_or("per-record", default.per_record, time)?,
         per_poll: overlay.get_or("per-poll", default.per_poll, time)?,
-        commit: overlay.get_or("commit", default.commit, |item| Ok(keyword_value(item.raw_text(), COMMITS, &COMMIT_MODES)))?,
+        commit: overlay.get_or("commit", default.commit, |item| {
+            Ok(keyword_value(item.raw_text(), COMMITS, &COMMIT_MODES))
+        })?,
         hands_over: overlay.get_or("hands-over", default.hands_over, boolean)?,
         writes: None,
     };
     let fails_on = overlay.get("fails-on", |item| match item.raw_text() {
-        _ if share.is_none() && config.group_id.is_none() => Err(item.error("`fails-on` requires `group` or `share-group`")),
+        _ if share.is_none() && config.group_id.is_none() => {
+            Err(item.error("`fails-on` requires `group` or `share-group`"))
+        }
         _ if setup.hands_over => Err(item.error("`fails-on` cannot be combined with `hands-over`")),
         text => Ok(bytes::Bytes::from(text.to_owned())),
     })?;
-    let guarantee = overlay.get("promise", |item| Ok(keyword_value(item.raw_text(), GUARANTEES, &GUARANTEE_VALUES)))?;
+    let guarantee = overlay
+        .get("promise", |item| Ok(keyword_value(item.raw_text(), GUARANTEES, &GUARANTEE_VALUES)))?;
     let file_value = table.as_ref().and_then(|table| table.get("writes"));
     let file_value = file_value.map(|item| item.table(&WRITES)).transpose()?;
     setup.writes = writes(file_value.as_ref(), write_settings)?;
-    let is_transactional = setup.writes.as_ref().is_some_and(|writes| writes.config.transactional_id.is_some());
+    let is_transactional =
+        setup.writes.as_ref().is_some_and(|writes| writes.config.transactional_id.is_some());
     match (&mut setup.writes, setup.commit == CommitMode::Transaction) {
-        // Each instance uses a separate transactional ID. Zombie instances are fenced by the group generation that accompanies
-        // their offsets (KIP-447).
+        // Each instance uses a separate transactional ID. Zombie instances are fenced by the group
+        // generation that accompanies their offsets (KIP-447).
         (Some(writes), true) if !is_transactional => {
             let is_off = |item: KeyItem<'_>| {
                 let entries = item.entries().unwrap_or_default();
-                entries.iter().any(|entry| entry.item.key == "enable.idempotence" && entry.item.raw_text() == "false")
+                entries.iter().any(|entry| {
+                    entry.item.key == "enable.idempotence" && entry.item.raw_text() == "false"
+                })
             };
             if file_value.as_ref().and_then(|table| table.get("config")).is_some_and(is_off) {
                 return Err(consumer.error(
-                    "`enable.idempotence` cannot be `false` in `writes`, because transactions require an idempotent producer",
+                    "`enable.idempotence` cannot be `false` in `writes`, because transactions \
+                     require an idempotent producer",
                 ));
             }
             writes.config.transactional_id = Some(std::sync::Arc::new(name.to_owned()));
-            writes.config.resolve_idempotence(false, false).map_err(|error| consumer.error(format!("`writes`: {error}")))?;
+            writes
+                .config
+                .resolve_idempotence(false, false)
+                .map_err(|error| consumer.error(format!("`writes`: {error}")))?;
         }
         (Some(_), true) => {}
         (None, true) => {
@@ -110,31 +137,37 @@ pub(crate) fn application(
                 .help("add a key such as writes = { topic = \"results\" }"));
         }
         (_, false) if is_transactional => {
-            return Err(consumer.error("a `transactional.id` in `writes` requires `commit = \"transaction\"`"));
+            return Err(consumer
+                .error("a `transactional.id` in `writes` requires `commit = \"transaction\"`"));
         }
         (_, false) => {}
     }
     if setup.commit == CommitMode::Transaction && config.group_id.is_none() {
-        let help = "add `group`, because each transaction commits the group's offsets together with the output records";
-        return Err(consumer.error("`commit = \"transaction\"` requires a consumer group").help(help));
+        let help = "add `group`, because each transaction commits the group's offsets together \
+                    with the output records";
+        return Err(consumer
+            .error("`commit = \"transaction\"` requires a consumer group")
+            .help(help));
     }
     file_value.iter().chain(&table).for_each(ValidatedTable::assert_all_read);
-    // Disable auto-commit if the application commits manually, because offsets would otherwise be committed twice.
+    // Disable auto-commit if the application commits manually, because offsets would otherwise be
+    // committed twice.
     if setup.commit != CommitMode::Auto && !sets_auto_commit {
         config.enable_auto_commit = false;
     }
     Ok(Processing { application: setup, guarantee, fails_on, share })
 }
 
-/// Returns the processing guarantee of an application that does not set `promise`. An application provides no guarantee if it may
-/// skip records. An application can skip records by seeking, or by starting at the end of the log when there is no committed
-/// offset.
+/// Returns the processing guarantee of an application that does not set `promise`. An application
+/// provides no guarantee if it may skip records. An application can skip records by seeking, or by
+/// starting at the end of the log when there is no committed offset.
 pub(crate) fn default_guarantee(
     setup: &ApplicationSetup,
     config: &ConsumerConfig,
     commands: &[(Instant, Command)],
 ) -> ProcessingGuarantee {
-    let is_seek = |command: &Command| matches!(command, Command::Consume(ConsumerCommand::Seek(..)));
+    let is_seek =
+        |command: &Command| matches!(command, Command::Consume(ConsumerCommand::Seek(..)));
     if config.group_id.is_none() || commands.iter().any(|(_, command)| is_seek(command)) {
         return ProcessingGuarantee::None;
     }
@@ -143,34 +176,55 @@ pub(crate) fn default_guarantee(
         AutoOffsetReset::Latest | AutoOffsetReset::ByDuration(_) => false,
     };
     match setup.commit {
-        CommitMode::BeforeProcessing if !config.enable_auto_commit => ProcessingGuarantee::AtMostOnce,
+        CommitMode::BeforeProcessing if !config.enable_auto_commit => {
+            ProcessingGuarantee::AtMostOnce
+        }
         CommitMode::Transaction if skips_nothing => ProcessingGuarantee::ExactlyOnce,
-        CommitMode::BeforeProcessing | CommitMode::Never | CommitMode::Transaction => ProcessingGuarantee::None,
+        CommitMode::BeforeProcessing | CommitMode::Never | CommitMode::Transaction => {
+            ProcessingGuarantee::None
+        }
         // With auto-commit disabled, the application never commits.
         CommitMode::Auto if !config.enable_auto_commit => ProcessingGuarantee::None,
-        CommitMode::Auto | CommitMode::AfterProcessing | CommitMode::AfterProcessingAsync | CommitMode::EachRecord => {
-            // Auto-commit can commit the offsets of records that the worker thread has not processed yet.
+        CommitMode::Auto
+        | CommitMode::AfterProcessing
+        | CommitMode::AfterProcessingAsync
+        | CommitMode::EachRecord => {
+            // Auto-commit can commit the offsets of records that the worker thread has not
+            // processed yet.
             let commits_ahead = config.enable_auto_commit && setup.hands_over;
-            if skips_nothing && !commits_ahead { ProcessingGuarantee::AtLeastOnce } else { ProcessingGuarantee::None }
+            if skips_nothing && !commits_ahead {
+                ProcessingGuarantee::AtLeastOnce
+            } else {
+                ProcessingGuarantee::None
+            }
         }
     }
 }
 
-/// Returns the entry of `values` that corresponds to `text`. The caller must ensure that `text` is in the `keywords` list.
+/// Returns the entry of `values` that corresponds to `text`. The caller must ensure that `text` is
+/// in the `keywords` list.
 fn keyword_value<T: Copy>(text: &str, keywords: &[&str], values: &[T]) -> T {
     let index = keywords.iter().position(|token| *token == text);
-    index.and_then(|index| values.get(index).copied()).expect("the value was already validated against the schema")
+    index
+        .and_then(|index| values.get(index).copied())
+        .expect("the value was already validated against the schema")
 }
 
 /// Parses a consumer's `do` list.
-pub(crate) fn commands(table: &ValidatedTable<'_>, scope: &NamesInScope, has_group: bool) -> ParseResult<Vec<(Instant, Command)>> {
+pub(crate) fn commands(
+    table: &ValidatedTable<'_>,
+    scope: &NamesInScope,
+    has_group: bool,
+) -> ParseResult<Vec<(Instant, Command)>> {
     let mut commands = Vec::new();
     for table in table.tables("do", &APPLICATION_COMMAND)? {
         let at = scope.start_time(&table.required("at"))?;
         let item = action(&table)?;
         // `KafkaConsumer` throws an InvalidGroupIdException for these calls (KIP-289).
         if !has_group && matches!(item.key, "subscribe" | "subscribe-pattern" | "commit") {
-            return Err(item.error(format!("`{}` requires a consumer group", item.key)).help("add a key such as group = \"g1\""));
+            return Err(item
+                .error(format!("`{}` requires a consumer group", item.key))
+                .help("add a key such as group = \"g1\""));
         }
         commands.push((at, Command::Consume(command(&item, scope)?)));
         table.assert_all_read();
@@ -184,12 +238,17 @@ fn action<'a>(table: &ValidatedTable<'a>) -> ParseResult<KeyItem<'a>> {
     for key in ACTIONS {
         let Some(item) = table.get(key) else { continue };
         if let Some(first) = &found {
-            return Err(item.error(format!("an entry can have only one action, but this entry already has `{}`", first.key)));
+            return Err(item.error(format!(
+                "an entry can have only one action, but this entry already has `{}`",
+                first.key
+            )));
         }
         found = Some(item);
     }
     let names = || ACTIONS.map(|key| format!("`{key}`")).join(", ");
-    found.ok_or_else(|| table.error("this entry has no action").help(format!("expected one of {}", names())))
+    found.ok_or_else(|| {
+        table.error("this entry has no action").help(format!("expected one of {}", names()))
+    })
 }
 
 fn command(item: &KeyItem<'_>, scope: &NamesInScope) -> ParseResult<ConsumerCommand> {
@@ -208,11 +267,18 @@ fn command(item: &KeyItem<'_>, scope: &NamesInScope) -> ParseResult<ConsumerComm
 
 /// Parses an action whose only valid value is `true`.
 fn flag(item: &KeyItem<'_>, command: ConsumerCommand) -> ParseResult<ConsumerCommand> {
-    if item.boolean()? { Ok(command) } else { Err(item.error(format!("`{} = false` has no effect", item.key))) }
+    if item.boolean()? {
+        Ok(command)
+    } else {
+        Err(item.error(format!("`{} = false` has no effect", item.key)))
+    }
 }
 
 fn named_partitions(item: &KeyItem<'_>, scope: &NamesInScope) -> ParseResult<Vec<NamedPartition>> {
-    Ok(partitions(item, scope)?.into_iter().map(|(topic, partition)| NamedPartition { topic, partition }).collect())
+    Ok(partitions(item, scope)?
+        .into_iter()
+        .map(|(topic, partition)| NamedPartition { topic, partition })
+        .collect())
 }
 
 /// Parses a list of partitions, or `true` for all assigned partitions.
@@ -221,10 +287,11 @@ fn partitions_or_all(item: &KeyItem<'_>, scope: &NamesInScope) -> ParseResult<Ve
         Ok(true) => Ok(Vec::new()),
         Ok(false) => Err(item.error(format!("`{} = false` has no effect", item.key))),
         Err(_) => match named_partitions(item, scope)? {
-            // The command would interpret an empty list as all partitions, which is unlikely to be what the author intended.
-            empty if empty.is_empty() => {
-                Err(item.error(format!("`{}` must not be empty", item.key)).help("use `true` to select all partitions"))
-            }
+            // The command would interpret an empty list as all partitions, which is unlikely to be
+            // what the author intended.
+            empty if empty.is_empty() => Err(item
+                .error(format!("`{}` must not be empty", item.key))
+                .help("use `true` to select all partitions")),
             selected => Ok(selected),
         },
     }
@@ -235,7 +302,10 @@ fn seek(item: &KeyItem<'_>, scope: &NamesInScope) -> ParseResult<ConsumerCommand
     let partition = table.get("partition").map(|item| scope.partition(&item)).transpose()?;
     let to = seek_to(&table.required("to"))?;
     table.assert_all_read();
-    Ok(ConsumerCommand::Seek(partition.map(|(topic, partition)| NamedPartition { topic, partition }), to))
+    Ok(ConsumerCommand::Seek(
+        partition.map(|(topic, partition)| NamedPartition { topic, partition }),
+        to,
+    ))
 }
 
 pub(super) fn seek_to(item: &KeyItem<'_>) -> ParseResult<SeekTo> {
@@ -249,7 +319,10 @@ pub(super) fn seek_to(item: &KeyItem<'_>) -> ParseResult<SeekTo> {
         (Some(offset), None) => SeekTo::Offset(Offset(offset.number(0, i64::MAX)?)),
         (None, Some(item)) => SeekTo::Timestamp(timestamp(&item)?),
         (None, None) | (Some(_), Some(_)) => {
-            return Err(item.error(format!("`{}` requires exactly one of `offset` and `timestamp`", item.key)));
+            return Err(item.error(format!(
+                "`{}` requires exactly one of `offset` and `timestamp`",
+                item.key
+            )));
         }
     };
     table.assert_all_read();

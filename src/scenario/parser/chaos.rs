@@ -99,8 +99,12 @@ pub(crate) fn chaos(root: &ValidatedTable<'_>, scope: &NamesInScope) -> ParseRes
         return Err(table.required("until").error("`until` must be later than `from`"));
     }
     let has_overlap = table.get("overlap").is_some();
-    if let Some(key) = ["every", "lasts"].into_iter().find(|key| !has_overlap && table.get(key).is_none()) {
-        return Err(table.error(format!("[chaos] requires `{key}`")).help("set `overlap` to derive it from the timeouts in force"));
+    if let Some(key) =
+        ["every", "lasts"].into_iter().find(|key| !has_overlap && table.get(key).is_none())
+    {
+        return Err(table
+            .error(format!("[chaos] requires `{key}`"))
+            .help("set `overlap` to derive it from the timeouts in force"));
     }
     if let Some(item) = table.get("protect").filter(|_| has_overlap) {
         return Err(item.error("`protect` and `overlap` are mutually exclusive"));
@@ -116,9 +120,12 @@ pub(crate) fn chaos(root: &ValidatedTable<'_>, scope: &NamesInScope) -> ParseRes
     for token in item.items()? {
         let kind = ChaosKind::from_word(token.raw_text());
         let suggestion = nearest(token.raw_text(), CHAOS_KINDS.iter().copied()).unwrap_or_default();
-        kinds.push(
-            kind.ok_or_else(|| token.error(format!("unknown fault kind `{}` (did you mean `{suggestion}`?)", token.raw_text())))?,
-        );
+        kinds.push(kind.ok_or_else(|| {
+            token.error(format!(
+                "unknown fault kind `{}` (did you mean `{suggestion}`?)",
+                token.raw_text()
+            ))
+        })?);
     }
     if kinds.is_empty() {
         return Err(item.error("`kinds` must not be empty"));
@@ -132,7 +139,14 @@ pub(crate) fn chaos(root: &ValidatedTable<'_>, scope: &NamesInScope) -> ParseRes
     let strategy = strategy(&table, &kinds)?;
     table.assert_all_read();
     Ok(ParsedChaos {
-        chaos: Some(Chaos { from, until, every: interval, lasts_min: min_duration, lasts_max: max_duration, kinds }),
+        chaos: Some(Chaos {
+            from,
+            until,
+            every: interval,
+            lasts_min: min_duration,
+            lasts_max: max_duration,
+            kinds,
+        }),
         protects_single_replicas,
         is_swarm,
         strategy,
@@ -143,23 +157,42 @@ fn strategy(table: &ValidatedTable<'_>, kinds: &[ChaosKind]) -> ParseResult<Sear
     let slows_messages = table.get_or("slow-messages", false, KeyItem::boolean)?;
     let has_late_requests = table.get_or("late-requests", false, KeyItem::boolean)?;
     let has_stale_members = table.get_or("stale-members", false, KeyItem::boolean)?;
-    let tail = table.get_or("tail", Tail::Full, |item| Ok(if item.text()? == "short" { Tail::Short } else { Tail::Full }))?;
-    let halvings = table.get_or("speedup", 0, |item| match item.number::<u32>(1, SPEEDUP_MAX)? {
-        factor if factor.is_power_of_two() => Ok(factor.ilog2()),
-        _ => Err(item.error("`speedup` must be a power of two").help("the valid values are 1, 2, 4, 8, 16, 32 and 64")),
+    let tail = table.get_or("tail", Tail::Full, |item| {
+        Ok(if item.text()? == "short" { Tail::Short } else { Tail::Full })
     })?;
-    let overlap = table.get_or("overlap", None, |item| item.number(1, FaultModel::OVERLAP_MAX.into()).map(Some))?;
+    let halvings =
+        table.get_or("speedup", 0, |item| match item.number::<u32>(1, SPEEDUP_MAX)? {
+            factor if factor.is_power_of_two() => Ok(factor.ilog2()),
+            _ => Err(item
+                .error("`speedup` must be a power of two")
+                .help("the valid values are 1, 2, 4, 8, 16, 32 and 64")),
+        })?;
+    let overlap = table
+        .get_or("overlap", None, |item| item.number(1, FaultModel::OVERLAP_MAX.into()).map(Some))?;
     let is_aimed = overlap.is_some() && !kinds.iter().all(|kind| kind.is_operator_action());
-    let aim = table.get_or("aim", if is_aimed { CriticalEvent::ALL.to_vec() } else { Vec::new() }, |item| {
-        let tokens = item.items()?;
-        if !tokens.is_empty() && kinds.iter().all(|kind| kind.is_operator_action()) {
-            let valid: Vec<_> = KINDS.iter().filter(|kind| !kind.is_operator_action()).map(|kind| kind.word()).collect();
-            let error = item.error("`aim` requires a kind of fault that hits a process, but `kinds` has only operator actions");
-            return Err(error.help(format!("add one of these kinds: {}", valid.join(", "))));
-        }
-        let is_listed = |event: &&CriticalEvent| tokens.iter().any(|token| ["all", event.word()].contains(&token.raw_text()));
-        Ok(CriticalEvent::ALL.iter().filter(is_listed).copied().collect())
-    })?;
+    let aim = table.get_or(
+        "aim",
+        if is_aimed { CriticalEvent::ALL.to_vec() } else { Vec::new() },
+        |item| {
+            let tokens = item.items()?;
+            if !tokens.is_empty() && kinds.iter().all(|kind| kind.is_operator_action()) {
+                let valid: Vec<_> = KINDS
+                    .iter()
+                    .filter(|kind| !kind.is_operator_action())
+                    .map(|kind| kind.word())
+                    .collect();
+                let error = item.error(
+                    "`aim` requires a kind of fault that hits a process, but `kinds` has only \
+                     operator actions",
+                );
+                return Err(error.help(format!("add one of these kinds: {}", valid.join(", "))));
+            }
+            let is_listed = |event: &&CriticalEvent| {
+                tokens.iter().any(|token| ["all", event.word()].contains(&token.raw_text()))
+            };
+            Ok(CriticalEvent::ALL.iter().filter(is_listed).copied().collect())
+        },
+    )?;
     Ok(SearchStrategy {
         slows_messages,
         has_late_requests,
@@ -172,8 +205,12 @@ fn strategy(table: &ValidatedTable<'_>, kinds: &[ChaosKind]) -> ParseResult<Sear
     })
 }
 
-/// Derives the missing times of `[chaos]` from the scenario's timeouts, and verifies that each kind of fault can be generated.
-pub(crate) fn complete_chaos(root: &ValidatedTable<'_>, scenario: &mut Scenario) -> ParseResult<()> {
+/// Derives the missing times of `[chaos]` from the scenario's timeouts, and verifies that each kind
+/// of fault can be generated.
+pub(crate) fn complete_chaos(
+    root: &ValidatedTable<'_>,
+    scenario: &mut Scenario,
+) -> ParseResult<()> {
     let timeouts = scenario.failure_timeouts();
     if let Some((item, chaos)) = root.get("chaos").zip(scenario.chaos.as_mut()) {
         let table = item.table(&CHAOS)?;
@@ -187,35 +224,56 @@ pub(crate) fn complete_chaos(root: &ValidatedTable<'_>, scenario: &mut Scenario)
     check_targets(root, scenario)
 }
 
-/// Returns an error if `[chaos]` enables a fault for which the scenario lacks a topic, group, permission or broker.
+/// Returns an error if `[chaos]` enables a fault for which the scenario lacks a topic, group,
+/// permission or broker.
 fn check_targets(root: &ValidatedTable<'_>, scenario: &Scenario) -> ParseResult<()> {
     let Some((item, chaos)) = root.get("chaos").zip(scenario.chaos.as_ref()) else { return Ok(()) };
-    let has_group =
-        scenario.consumers.iter().any(|consumer| !consumer.setup.subscribe.is_empty() || consumer.setup.pattern.is_some());
-    if let Some(key) = item.table(&CHAOS)?.get("stale-members").filter(|_| scenario.strategy.has_stale_members && !has_group) {
-        return Err(key.error("`stale-members` requires a consumer that subscribes as a group member"));
+    let has_group = scenario
+        .consumers
+        .iter()
+        .any(|consumer| !consumer.setup.subscribe.is_empty() || consumer.setup.pattern.is_some());
+    if let Some(key) = item
+        .table(&CHAOS)?
+        .get("stale-members")
+        .filter(|_| scenario.strategy.has_stale_members && !has_group)
+    {
+        return Err(
+            key.error("`stale-members` requires a consumer that subscribes as a group member")
+        );
     }
-    if let Some(key) =
-        item.table(&CHAOS)?.get("late-requests").filter(|_| scenario.strategy.has_late_requests && scenario.cluster.brokers < 2)
+    if let Some(key) = item
+        .table(&CHAOS)?
+        .get("late-requests")
+        .filter(|_| scenario.strategy.has_late_requests && scenario.cluster.brokers < 2)
     {
         return Err(key.error("`late-requests` requires at least two brokers"));
     }
     let has_acl = scenario.security.users.iter().flat_map(|user| &user.acls).any(|acl| acl.allows);
     let missing = |kind: ChaosKind| match kind {
-        ChaosKind::RecreateTopic | ChaosKind::AddPartitions | ChaosKind::ChangeSetting | ChaosKind::DeleteRecords => {
-            scenario.topics.is_empty().then_some("a topic in [[topics]]")
+        ChaosKind::RecreateTopic
+        | ChaosKind::AddPartitions
+        | ChaosKind::ChangeSetting
+        | ChaosKind::DeleteRecords => scenario.topics.is_empty().then_some("a topic in [[topics]]"),
+        ChaosKind::ResetOffsets | ChaosKind::ChangeProtocol if !has_group => {
+            Some("a consumer that subscribes as a group member")
         }
-        ChaosKind::ResetOffsets | ChaosKind::ChangeProtocol if !has_group => Some("a consumer that subscribes as a group member"),
-        ChaosKind::ChangeProtocol => (!scenario.cluster.has_consumer_protocol()).then_some("a Kafka release that supports KIP-848"),
+        ChaosKind::ChangeProtocol => (!scenario.cluster.has_consumer_protocol())
+            .then_some("a Kafka release that supports KIP-848"),
         ChaosKind::ChangeAcl => (!has_acl).then_some("a user with `acls` in [[users]]"),
         ChaosKind::BrokerCut | ChaosKind::ProducerCrash => kind.missing_target(scenario),
         _ => scenario.strategy.overlap.and(kind.missing_target(scenario)),
     };
     for (token, kind) in item.table(&CHAOS)?.required("kinds").items()?.iter().zip(&chaos.kinds) {
         if let Some(needed) = missing(*kind) {
-            let valid: Vec<_> = KINDS.iter().filter(|kind| missing(**kind).is_none()).map(|kind| kind.word()).collect();
+            let valid: Vec<_> = KINDS
+                .iter()
+                .filter(|kind| missing(**kind).is_none())
+                .map(|kind| kind.word())
+                .collect();
             let error = token.error(format!("`{}` requires {needed}", kind.word()));
-            return Err(error.help(format!("the valid kinds for this scenario are {}", valid.join(", "))));
+            return Err(
+                error.help(format!("the valid kinds for this scenario are {}", valid.join(", ")))
+            );
         }
     }
     Ok(())
@@ -228,7 +286,8 @@ impl ChaosKind {
         KINDS.iter().copied().find(|kind| kind.word() == word)
     }
 
-    /// Returns whether this kind is an action of an operator, which has no single process as its target.
+    /// Returns whether this kind is an action of an operator, which has no single process as its
+    /// target.
     #[doc(hidden)]
     pub fn is_operator_action(self) -> bool {
         matches!(

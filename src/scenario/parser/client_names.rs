@@ -1,8 +1,9 @@
-//! Collects the names, process IDs and consumer groups of a scenario's clients. One table can define several clients.
+//! Collects the names, process IDs and consumer groups of a scenario's clients. One table can
+//! define several clients.
 //!
-//! Invariant: clients are numbered consecutively. Producers are numbered first, followed by consumers, the admin client and
-//! services. A client can override this order by setting `number`, which lets a saved session preserve the order in which its
-//! clients started.
+//! Invariant: clients are numbered consecutively. Producers are numbered first, followed by
+//! consumers, the admin client and services. A client can override this order by setting `number`,
+//! which lets a saved session preserve the order in which its clients started.
 
 use std::collections::BTreeSet;
 
@@ -59,8 +60,8 @@ pub(crate) struct ClientNames {
     /// The consumers of each consumer group and share group.
     pub groups: NamedList<Vec<ProcessId>>,
     pub has_share_groups: bool,
-    /// Whether some clients are placeholders for external applications (see `live::external_clients`). Each placeholder is a consumer that
-    /// reads no records.
+    /// Whether some clients are placeholders for external applications (see
+    /// `live::external_clients`). Each placeholder is a consumer that reads no records.
     has_applications: bool,
 }
 
@@ -68,19 +69,27 @@ impl ClientNames {
     pub(crate) fn parse(root: &ValidatedTable<'_>, settings: &Settings<'_>) -> ParseResult<Self> {
         let mut clients = Self { aliases: Aliases::parse(root)?, ..Self::default() };
         let mut used: BTreeSet<String> = BTreeSet::new();
-        // Reserve the explicit numbers first. Clients that do not set `number` are assigned the unused numbers.
+        // Reserve the explicit numbers first. Clients that do not set `number` are assigned the
+        // unused numbers.
         let numbered = explicit_numbers(root)?;
-        let mut free_numbers = (1..=u16::MAX).filter(|number| numbered.binary_search_by_key(number, |(other, _)| *other).is_err());
-        let mut next =
-            |table: &ValidatedTable<'_>| free_numbers.next().map(ProcessId::Client).ok_or_else(|| table.error("too many clients"));
+        let mut free_numbers = (1..=u16::MAX)
+            .filter(|number| numbered.binary_search_by_key(number, |(other, _)| *other).is_err());
+        let mut next = |table: &ValidatedTable<'_>| {
+            free_numbers
+                .next()
+                .map(ProcessId::Client)
+                .ok_or_else(|| table.error("too many clients"))
+        };
         for (list, spec) in [("producers", &PRODUCER), ("consumers", &CONSUMER)] {
             for table in root.tables(list, spec)? {
                 let item = table.required("id");
                 let id = client_id(&item)?;
                 let names = names_of(&table, &id)?;
-                // If a table defines several clients with `count`, reserve the table's ID too. A fault can use that ID to target
-                // all of those clients.
-                for name in names.iter().chain(names.first().filter(|first| **first != id).map(|_| &id)) {
+                // If a table defines several clients with `count`, reserve the table's ID too. A
+                // fault can use that ID to target all of those clients.
+                for name in
+                    names.iter().chain(names.first().filter(|first| **first != id).map(|_| &id))
+                {
                     if !used.insert(name.clone()) {
                         return Err(item.error(format!("duplicate client name `{name}`")));
                     }
@@ -89,11 +98,19 @@ impl ClientNames {
                 for name in names {
                     let process = explicit_id.map_or_else(|| next(&table), Ok)?;
                     if list == "consumers" {
-                        clients.has_applications |= !["group", "topics", "pattern", "assign"].iter().any(|key| table.has(key));
-                        let share_group = table.get("share-group").map(|item| item.text()).transpose()?;
+                        clients.has_applications |= !["group", "topics", "pattern", "assign"]
+                            .iter()
+                            .any(|key| table.has(key));
+                        let share_group =
+                            table.get("share-group").map(|item| item.text()).transpose()?;
                         clients.has_share_groups |= share_group.is_some();
                         let group = group_of(&table, settings, &[&id, &name])?;
-                        clients.add_consumer(&name, process, Some(&id), share_group.or(group.as_deref()));
+                        clients.add_consumer(
+                            &name,
+                            process,
+                            Some(&id),
+                            share_group.or(group.as_deref()),
+                        );
                     } else {
                         clients.add_producer(&name, process, Some(&id));
                     }
@@ -115,7 +132,8 @@ impl ClientNames {
         // The simulator indexes processes by number, so the numbers must not have gaps.
         match numbered.iter().find(|(number, _)| usize::from(*number) > count) {
             Some((number, item)) => Err(item.error(format!(
-                "client number {number} is out of range: the number of clients is {count}, including the admin client"
+                "client number {number} is out of range: the number of clients is {count}, \
+                 including the admin client"
             ))),
             None => Ok(clients),
         }
@@ -124,11 +142,19 @@ impl ClientNames {
     /// Collects the clients of a scenario that has already been parsed.
     pub(crate) fn from_scenario(scenario: &Scenario) -> Self {
         let mut clients = Self { aliases: Aliases::from_text(&scenario.text), ..Self::default() };
-        // `ProducerSpec` has no field for the ID of its table. Only a producer whose name ends in `-1` can start such a table.
-        let may_be_counted = scenario.producers.iter().any(|producer| producer.setup.name.ends_with("-1"));
-        let counted = if may_be_counted { counted_producers(&scenario.text) } else { BTreeSet::new() };
+        // `ProducerSpec` has no field for the ID of its table. Only a producer whose name ends in
+        // `-1` can start such a table.
+        let may_be_counted =
+            scenario.producers.iter().any(|producer| producer.setup.name.ends_with("-1"));
+        let counted =
+            if may_be_counted { counted_producers(&scenario.text) } else { BTreeSet::new() };
         for producer in &scenario.producers {
-            let table = producer.setup.name.rsplit_once('-').map(|(id, _)| id).filter(|id| counted.contains(*id));
+            let table = producer
+                .setup
+                .name
+                .rsplit_once('-')
+                .map(|(id, _)| id)
+                .filter(|id| counted.contains(*id));
             clients.add_producer(&producer.setup.name, producer.setup.process, table);
         }
         for consumer in &scenario.consumers {
@@ -172,7 +198,13 @@ impl ClientNames {
         self.has_applications = true;
     }
 
-    fn add_consumer(&mut self, name: &str, process: ProcessId, table_id: Option<&str>, group: Option<&str>) {
+    fn add_consumer(
+        &mut self,
+        name: &str,
+        process: ProcessId,
+        table_id: Option<&str>,
+        group: Option<&str>,
+    ) {
         self.add(name, process);
         self.consumers.push(process);
         if let Some(table_id) = table_id.filter(|table_id| *table_id != name) {
@@ -217,8 +249,8 @@ fn push_to(lists: &mut NamedList<Vec<ProcessId>>, name: &str, process: ProcessId
     }
 }
 
-/// Returns the names of the clients that a table defines. A single client is named after the table's ID. If the table sets `count`,
-/// the clients are named `c1-1`, `c1-2` and so on.
+/// Returns the names of the clients that a table defines. A single client is named after the
+/// table's ID. If the table sets `count`, the clients are named `c1-1`, `c1-2` and so on.
 pub(crate) fn names_of(table: &ValidatedTable<'_>, id: &str) -> ParseResult<Vec<String>> {
     let Some(item) = table.get("count") else { return Ok(vec![id.to_owned()]) };
     let count: i64 = item.number(1, COUNT_MAX)?;
@@ -239,26 +271,42 @@ pub(crate) struct TableMember<'t> {
 pub(crate) fn members_of<'t>(table: &ValidatedTable<'t>) -> ParseResult<Vec<TableMember<'t>>> {
     let id = table.required("id").text()?;
     let table_id = table.has("count").then(|| id.to_owned());
-    Ok((0..).zip(names_of(table, id)?).map(|(index, name)| TableMember { id, name, index, table_id: table_id.clone() }).collect())
+    Ok((0..)
+        .zip(names_of(table, id)?)
+        .map(|(index, name)| TableMember { id, name, index, table_id: table_id.clone() })
+        .collect())
 }
 
 /// Returns the IDs of the `[[producers]]` tables that set `count`.
 fn counted_producers(text: &str) -> BTreeSet<String> {
     let Ok(root) = toml::de::DeTable::parse(text) else { return BTreeSet::new() };
-    let tables = root.get_ref().get("producers").and_then(|list| list.get_ref().as_array()).into_iter().flatten();
+    let tables = root
+        .get_ref()
+        .get("producers")
+        .and_then(|list| list.get_ref().as_array())
+        .into_iter()
+        .flatten();
     let counted = tables.map(toml::Spanned::get_ref).filter(|table| table.get("count").is_some());
     counted.filter_map(|table| Some(table.get("id")?.get_ref().as_str()?.to_owned())).collect()
 }
 
-/// Returns the group ID of a consumer. A `--set` option overrides the `config` table, which in turn overrides the `group` key.
-pub(crate) fn group_of(table: &ValidatedTable<'_>, settings: &Settings<'_>, names: &[&str]) -> ParseResult<Option<String>> {
+/// Returns the group ID of a consumer. A `--set` option overrides the `config` table, which in turn
+/// overrides the `group` key.
+pub(crate) fn group_of(
+    table: &ValidatedTable<'_>,
+    settings: &Settings<'_>,
+    names: &[&str],
+) -> ParseResult<Option<String>> {
     let mut group = table.get("group").map(|item| item.text().map(str::to_owned)).transpose()?;
     if let Some(config) = table.get("config") {
         let entry = config.entries()?.into_iter().find(|entry| entry.item.key == "group.id");
         group = entry.map(|entry| entry.item.text().map(str::to_owned)).transpose()?.or(group);
     }
     for name in names {
-        let overrides = settings.for_owner(Owner::Consumer, name).into_iter().rfind(|setting| setting.key == "group.id");
+        let overrides = settings
+            .for_owner(Owner::Consumer, name)
+            .into_iter()
+            .rfind(|setting| setting.key == "group.id");
         group = overrides.map(|setting| setting.value).or(group);
     }
     // Overriding the group ID with an empty string removes the consumer from its group.
@@ -270,13 +318,17 @@ fn client_id(item: &KeyItem<'_>) -> ParseResult<String> {
     let is_legal = |ch: char| ch.is_ascii_alphanumeric() || matches!(ch, '_' | '-');
     if !id.starts_with(|ch: char| ch.is_ascii_alphabetic()) || !id.chars().all(is_legal) {
         let error = item.error(format!("`{id}` is not a valid client ID"));
-        return Err(error.help("an ID starts with a letter, followed by letters, digits, `_` or `-`"));
+        return Err(
+            error.help("an ID starts with a letter, followed by letters, digits, `_` or `-`")
+        );
     }
     let digits = id.strip_prefix(['b', 'k']);
-    if digits.is_some_and(|digits| !digits.is_empty() && digits.chars().all(|digit| digit.is_ascii_digit())) {
-        return Err(item
-            .error(format!("`{id}` is reserved for a server"))
-            .help("brokers are named b1, b2 and so on, and controllers are named k1, k2 and so on"));
+    if digits.is_some_and(|digits| {
+        !digits.is_empty() && digits.chars().all(|digit| digit.is_ascii_digit())
+    }) {
+        return Err(item.error(format!("`{id}` is reserved for a server")).help(
+            "brokers are named b1, b2 and so on, and controllers are named k1, k2 and so on",
+        ));
     }
     if RESERVED.contains(&id) {
         return Err(item.error(format!("`{id}` is a reserved name")));

@@ -1,4 +1,5 @@
-//! Parses `[[producers]]`, as well as the producers that consumer applications use to write output records.
+//! Parses `[[producers]]`, as well as the producers that consumer applications use to write output
+//! records.
 
 use std::sync::Arc;
 
@@ -7,7 +8,9 @@ use bytes::Bytes;
 use crate::changes::overlay::{GroupedSettings, OverrideSpec, TableOverlay, rate, time};
 use crate::changes::settings::{KeyValue, Settings, configure};
 use crate::error::ParseResult;
-use crate::format::client_tables::{CONSUMED_OFFSETS, HEADER, LOAD, PRODUCER, SEND, TRANSACTION_COMMAND, TRANSACTIONS, WRITES};
+use crate::format::client_tables::{
+    CONSUMED_OFFSETS, HEADER, LOAD, PRODUCER, SEND, TRANSACTION_COMMAND, TRANSACTIONS, WRITES,
+};
 use crate::format::document::{KeyItem, ValidatedTable};
 use crate::format::tables::PARTITIONS_MAX;
 use crate::model::releases::MixedReleases;
@@ -48,24 +51,29 @@ pub(crate) struct ClientParser<'r, 'a> {
 }
 
 impl<'a> ClientParser<'_, 'a> {
-    /// Returns the default configuration values that differ between a client's Kafka release and the latest release. A client
-    /// without a `kafka` key uses the release of its cluster.
+    /// Returns the default configuration values that differ between a client's Kafka release and
+    /// the latest release. A client without a `kafka` key uses the release of its cluster.
     pub(crate) fn defaults(
         &self,
         owner: Owner,
         client_release: Option<Release>,
     ) -> impl Iterator<Item = (&'static str, &'static str)> + use<> {
         let profile = self.profile;
-        client_release.or(self.release).into_iter().flat_map(move |release| release.defaults(owner, profile))
+        client_release
+            .or(self.release)
+            .into_iter()
+            .flat_map(move |release| release.defaults(owner, profile))
     }
 
-    /// Returns the behavior of a client that has the release `client_release`, or the release of its cluster.
+    /// Returns the behavior of a client that has the release `client_release`, or the release of
+    /// its cluster.
     pub(crate) fn variants_for(&self, client_release: Option<Release>) -> Variants {
-        client_release.map_or(self.variants, |release| self.mixed_releases.variants(release, self.variants))
+        client_release
+            .map_or(self.variants, |release| self.mixed_releases.variants(release, self.variants))
     }
 
-    /// Returns the settings for one of the clients that a table defines. The client's own settings come last, so that they override
-    /// the settings for the entire table.
+    /// Returns the settings for one of the clients that a table defines. The client's own settings
+    /// come last, so that they override the settings for the entire table.
     pub(crate) fn settings_for(&self, owner: Owner, member: &TableMember<'_>) -> Vec<KeyValue<'a>> {
         let mut settings = self.settings.for_owner(owner, member.id);
         if member.table_id.is_some() {
@@ -93,20 +101,22 @@ impl<'a> ClientParser<'_, 'a> {
     ) -> ParseResult<ProducerSpec> {
         let name = member.name.clone();
         let resolved = scope.process_named(&name).expect("the scope contains every client");
-        // The client's process ID is already known. The `number` key is read again only so that `ValidatedTable::assert_all_read` treats it as
-        // used.
+        // The client's process ID is already known. The `number` key is read again only so that
+        // `ValidatedTable::assert_all_read` treats it as used.
         let process = explicit_number(table)?.unwrap_or(resolved);
         let GroupedSettings { direct: client_release, nested: load_settings, kafka_keys: kafkas } =
             OVERRIDES.group(self.settings_for(Owner::Producer, member))?;
         let overlay = TableOverlay::new(&PRODUCER, Some(table), "", &client_release)?;
         let client_release = overlay.get("kafka", release)?;
-        let mut config = self.producer_config(Some(table), &format!("producer.{name}"), kafkas, client_release)?;
+        let mut config =
+            self.producer_config(Some(table), &format!("producer.{name}"), kafkas, client_release)?;
         // Producers that share a transactional ID would fence each other.
         if let (Some(id), Some(_)) = (&config.transactional_id, &member.table_id) {
             config.transactional_id = Some(Arc::new(format!("{id}-{}", member.index + 1)));
         }
         config.first_sequence = first_sequence(table, &config)?;
-        // The `security` module parses the `user` key. The key is read here only so that `ValidatedTable::assert_all_read` sees it as used.
+        // The `security` module parses the `user` key. The key is read here only so that
+        // `ValidatedTable::assert_all_read` sees it as used.
         table.get("user");
         let item = table.required("topic");
         let (topic, partition) = scope.topic_or_partition(&item)?;
@@ -118,8 +128,10 @@ impl<'a> ClientParser<'_, 'a> {
         for call in table.tables("do", &TRANSACTION_COMMAND)? {
             calls.push(transaction_call(&call, scope)?);
         }
-        let transactions = table.get("transactions").map(|item| transaction_plan(&item)).transpose()?;
-        // Without a transactional ID, Kafka's producer throws an `IllegalStateException` for calls to the transaction API.
+        let transactions =
+            table.get("transactions").map(|item| transaction_plan(&item)).transpose()?;
+        // Without a transactional ID, Kafka's producer throws an `IllegalStateException` for calls
+        // to the transaction API.
         if config.transactional_id.is_none()
             && let Some(item) = table.get("transactions").or(table.get("do"))
         {
@@ -134,7 +146,16 @@ impl<'a> ClientParser<'_, 'a> {
         let start = overlay.get_or("start", Instant::ZERO, |item| scope.start_time(item))?;
         let is_disabled = table.get_or("disabled", false, KeyItem::boolean)?;
         let (bootstrap, variants) = (scope.bootstrap.clone(), self.variants_for(client_release));
-        let setup = ProducerSetup { process, name, bootstrap, config, topic, partition, transactions, variants };
+        let setup = ProducerSetup {
+            process,
+            name,
+            bootstrap,
+            config,
+            topic,
+            partition,
+            transactions,
+            variants,
+        };
         let mut producer = ProducerSpec { setup, start, sends, calls, load };
         if is_disabled {
             producer.disable(scope.end);
@@ -142,8 +163,8 @@ impl<'a> ClientParser<'_, 'a> {
         Ok(producer)
     }
 
-    /// Parses the `writes` table of a consumer's application and applies any `--set` overrides. Returns `None` if the table is
-    /// absent and there are no overrides.
+    /// Parses the `writes` table of a consumer's application and applies any `--set` overrides.
+    /// Returns `None` if the table is absent and there are no overrides.
     pub(crate) fn writes(
         &mut self,
         table: Option<&ValidatedTable<'_>>,
@@ -154,15 +175,20 @@ impl<'a> ClientParser<'_, 'a> {
         if table.is_none() && settings.is_empty() {
             return Ok(None);
         }
-        let inner = |setting: &KeyValue<'_>| setting.key.strip_prefix(WRITES_PREFIX).unwrap_or_default().to_owned();
-        // A `--set` option may name either a key of the `writes` table or a producer configuration key. An unknown key that
-        // resembles a key of the `writes` table is treated as a misspelling of that key.
+        let inner = |setting: &KeyValue<'_>| {
+            setting.key.strip_prefix(WRITES_PREFIX).unwrap_or_default().to_owned()
+        };
+        // A `--set` option may name either a key of the `writes` table or a producer configuration
+        // key. An unknown key that resembles a key of the `writes` table is treated as a
+        // misspelling of that key.
         let is_scenario_key = |setting: &KeyValue<'_>| {
             let key = inner(setting);
             let is_kafka_key = !matches!(Owner::Producer.lookup(&key), Lookup::Unknown(_));
-            !is_kafka_key && nearest(&key, WRITES.keys.iter().map(|key_spec| key_spec.name)).is_some()
+            !is_kafka_key
+                && nearest(&key, WRITES.keys.iter().map(|key_spec| key_spec.name)).is_some()
         };
-        let (key_spec, producer_settings): (Vec<_>, Vec<_>) = settings.into_iter().partition(is_scenario_key);
+        let (key_spec, producer_settings): (Vec<_>, Vec<_>) =
+            settings.into_iter().partition(is_scenario_key);
         let overlay = TableOverlay::new(&WRITES, table, WRITES_PREFIX, &key_spec)?;
         let target = overlay.get("topic", |item| scope.topic_or_partition(item))?;
         let above = overlay.get("above", |item| item.integer(i64::MIN, i64::MAX))?;
@@ -174,9 +200,16 @@ impl<'a> ClientParser<'_, 'a> {
             let error = setting.key_error("`writes` requires a topic");
             return Err(error.help(format!("also set `{WRITES_PREFIX}topic`")));
         };
-        let producer_settings = producer_settings.into_iter().map(|setting| setting.with_key(&inner(&setting))).collect();
-        let config =
-            self.producer_config(table, &format!("consumer.{consumer}.processing.writes"), producer_settings, client_release)?;
+        let producer_settings = producer_settings
+            .into_iter()
+            .map(|setting| setting.with_key(&inner(&setting)))
+            .collect();
+        let config = self.producer_config(
+            table,
+            &format!("consumer.{consumer}.processing.writes"),
+            producer_settings,
+            client_release,
+        )?;
         Ok(Some(WriteSetup { topic, partition, above, config }))
     }
 
@@ -192,17 +225,26 @@ impl<'a> ClientParser<'_, 'a> {
         for (key, value) in self.defaults(Owner::Producer, client_release) {
             config.set(key, value).expect("a test verifies that every release default is valid");
         }
-        // Scenario files that use edition 1 of the format predate support for idempotent producers, so idempotence is disabled for
-        // them.
+        // Scenario files that use edition 1 of the format predate support for idempotent producers,
+        // so idempotence is disabled for them.
         config.enable_idempotence &= self.edition > 1;
         let item = table.and_then(|table| table.get("config"));
-        let configured = configure(Owner::Producer, item.as_ref(), settings, |key, value| config.set(key, value), |_, _| Ok(()))?;
-        // Kafka raises a default delivery timeout that is too low, but rejects an explicitly configured value that is too low
-        // (`KafkaProducer.configureDeliveryTimeout`).
+        let configured = configure(
+            Owner::Producer,
+            item.as_ref(),
+            settings,
+            |key, value| config.set(key, value),
+            |_, _| Ok(()),
+        )?;
+        // Kafka raises a default delivery timeout that is too low, but rejects an explicitly
+        // configured value that is too low (`KafkaProducer.configureDeliveryTimeout`).
         let is_set = configured.has("delivery.timeout.ms");
-        config.resolve_delivery_timeout(is_set).map_err(|error| configured.reject(table, &error))?;
+        config
+            .resolve_delivery_timeout(is_set)
+            .map_err(|error| configured.reject(table, &error))?;
         let is_lenient = client_release.or(self.release).is_some_and(|release| release.major < 4);
-        // Before Kafka 3.0, the default is acks=1, but explicitly enabling idempotence changes it to acks=all.
+        // Before Kafka 3.0, the default is acks=1, but explicitly enabling idempotence changes it
+        // to acks=all.
         if is_lenient && config.enable_idempotence && !configured.has("acks") {
             config.acks = Acks::All;
         }
@@ -216,8 +258,13 @@ impl<'a> ClientParser<'_, 'a> {
 
 /// The values of `call`, in the order of [`CALLS`].
 pub(crate) const CALL_NAMES: &[&str] = &["init", "begin", "commit", "abort", "send-offsets"];
-const CALLS: [TransactionCall; 5] =
-    [TransactionCall::Init, TransactionCall::Begin, TransactionCall::Commit, TransactionCall::Abort, TransactionCall::SendOffsets];
+const CALLS: [TransactionCall; 5] = [
+    TransactionCall::Init,
+    TransactionCall::Begin,
+    TransactionCall::Commit,
+    TransactionCall::Abort,
+    TransactionCall::SendOffsets,
+];
 
 /// Parses an entry of a producer's `do` list.
 fn transaction_call(
@@ -227,12 +274,16 @@ fn transaction_call(
     let at = scope.start_time(&table.required("at"))?;
     let call = table.required("call");
     let index = CALL_NAMES.iter().position(|token| *token == call.raw_text());
-    let parsed_call =
-        index.and_then(|index| CALLS.get(index).copied()).expect("the value was already validated against the schema");
+    let parsed_call = index
+        .and_then(|index| CALLS.get(index).copied())
+        .expect("the value was already validated against the schema");
     let offsets = table.get("offsets").map(|item| consumed_offsets(&item, scope)).transpose()?;
     if offsets.is_some() != (parsed_call == TransactionCall::SendOffsets) {
-        let help = "`send-offsets` takes a key such as offsets = { group = \"g1\", partition = \"orders-0\", offset = 5 }";
-        return Err(call.error("`offsets` is required for `send-offsets` and is not allowed for other calls").help(help));
+        let help = "`send-offsets` takes a key such as offsets = { group = \"g1\", partition = \
+                    \"orders-0\", offset = 5 }";
+        return Err(call
+            .error("`offsets` is required for `send-offsets` and is not allowed for other calls")
+            .help(help));
     }
     table.assert_all_read();
     Ok((at, parsed_call, offsets.map(Box::new)))
@@ -245,14 +296,17 @@ fn consumed_offsets(item: &KeyItem<'_>, scope: &NamesInScope) -> ParseResult<Con
     let offset = Offset(table.required("offset").number(0, i64::MAX)?);
     table.assert_all_read();
     let partition = NamedPartition { topic, partition };
-    let partitions = vec![OffsetToCommit { partition, offset, leader_epoch: None, metadata: String::new() }];
+    let partitions =
+        vec![OffsetToCommit { partition, offset, leader_epoch: None, metadata: String::new() }];
     Ok(ConsumedOffsets { group, epoch: -1, partitions, ..ConsumedOffsets::default() })
 }
 
 fn transaction_plan(item: &KeyItem<'_>) -> ParseResult<TransactionPlan> {
     let table = item.table(&TRANSACTIONS)?;
     let default = TransactionPlan::default();
-    let count = |key: &str, default: u32| table.get(key).map_or(Ok(default), |item| item.number(1, i64::from(u32::MAX)));
+    let count = |key: &str, default: u32| {
+        table.get(key).map_or(Ok(default), |item| item.number(1, i64::from(u32::MAX)))
+    };
     let plan = TransactionPlan {
         every: table.get("every").map_or(Ok(default.every), |item| time(&item))?,
         records: count("records", default.records)?,
@@ -269,17 +323,25 @@ fn record(
     default_partition: Option<PartitionIndex>,
 ) -> ParseResult<(Instant, NewRecord)> {
     let at = scope.start_time(&table.required("at"))?;
-    let text = |key: &str| table.get(key).map(|item| Ok(Bytes::copy_from_slice(item.text()?.as_bytes()))).transpose();
+    let text = |key: &str| {
+        table.get(key).map(|item| Ok(Bytes::copy_from_slice(item.text()?.as_bytes()))).transpose()
+    };
     let mut headers = Vec::new();
     for header in table.tables("headers", &HEADER)? {
-        let value = header.get("value").map(|item| Ok(Bytes::copy_from_slice(item.text()?.as_bytes()))).transpose()?;
+        let value = header
+            .get("value")
+            .map(|item| Ok(Bytes::copy_from_slice(item.text()?.as_bytes())))
+            .transpose()?;
         headers.push((header.required("key").text()?.to_owned(), value));
         header.assert_all_read();
     }
     let partition = match table.get("partition") {
         None => None,
         Some(item) if default_partition.is_some() => {
-            return Err(item.error("`partition` cannot be set, because the producer's `topic` already names a partition"));
+            return Err(item.error(
+                "`partition` cannot be set, because the producer's `topic` already names a \
+                 partition",
+            ));
         }
         Some(item) => {
             let number: u32 = item.number(0, PARTITIONS_MAX)?;
@@ -298,24 +360,35 @@ fn record(
     Ok((at, record))
 }
 
-/// The maximum send rate, in records per million seconds. A simulated process needs 5 µs to handle each input, which limits how
-/// fast it can send.
+/// The maximum send rate, in records per million seconds. A simulated process needs 5 µs to handle
+/// each input, which limits how fast it can send.
 const RATE_MAX: u64 = 200_000 * 1_000_000;
 
-/// Parses a producer's `load` table and applies any `--set` overrides. Returns `None` if the table is absent and there are no
-/// overrides.
-fn load(item: Option<&KeyItem<'_>>, settings: &[KeyValue<'_>], scope: &NamesInScope) -> ParseResult<Option<Load>> {
+/// Parses a producer's `load` table and applies any `--set` overrides. Returns `None` if the table
+/// is absent and there are no overrides.
+fn load(
+    item: Option<&KeyItem<'_>>,
+    settings: &[KeyValue<'_>],
+    scope: &NamesInScope,
+) -> ParseResult<Option<Load>> {
     let table = item.map(|item| item.table(&LOAD)).transpose()?;
     let overlay = TableOverlay::new(&LOAD, table.as_ref(), "load.", settings)?;
     let error = |reason: &str| match (settings.first(), item) {
         (Some(setting), _) => setting.key_error(reason),
-        (None, item) => item.expect("the `load` table must exist if there is no `load` setting").error(reason),
+        (None, item) => {
+            item.expect("the `load` table must exist if there is no `load` setting").error(reason)
+        }
     };
     let Some(rate) = overlay.get("rate", rate)? else {
-        return if settings.is_empty() { Ok(None) } else { Err(error("`load` requires `rate`").help("also set `load.rate`")) };
+        return if settings.is_empty() {
+            Ok(None)
+        } else {
+            Err(error("`load` requires `rate`").help("also set `load.rate`"))
+        };
     };
     if rate > RATE_MAX {
-        let help = "a simulated process needs 5 µs per record, so use several producers for a higher rate";
+        let help =
+            "a simulated process needs 5 µs per record, so use several producers for a higher rate";
         return Err(error("a producer can send at most 200000 records per second").help(help));
     }
     let load = Load {
@@ -326,7 +399,8 @@ fn load(item: Option<&KeyItem<'_>>, settings: &[KeyValue<'_>], scope: &NamesInSc
         rate: u32::try_from(rate / 1_000_000).unwrap_or(u32::MAX),
         rate_ppm: rate,
         keys: overlay.get_or("keys", 16, |item| item.number(0, i64::from(u32::MAX)))?,
-        value_bytes: overlay.get_or("value-bytes", 0, |item| item.number(0, i64::from(u32::MAX)))?,
+        value_bytes: overlay
+            .get_or("value-bytes", 0, |item| item.number(0, i64::from(u32::MAX)))?,
     };
     if let Some(table) = &table {
         table.assert_all_read();
@@ -334,37 +408,44 @@ fn load(item: Option<&KeyItem<'_>>, settings: &[KeyValue<'_>], scope: &NamesInSc
     if load.from >= load.until {
         return Err(error("a load's `until` must be later than its `from`"));
     }
-    // Tombstones require record keys. A tombstone needs a key to delete, and a compacted topic rejects records without a key.
+    // Tombstones require record keys. A tombstone needs a key to delete, and a compacted topic
+    // rejects records without a key.
     if load.tombstones > 0 && load.keys == 0 {
         return Err(error("tombstones require keys, but `keys` is 0"));
     }
     Ok(Some(load))
 }
 
-/// Parses the difference between a record's CreateTime and its send time, given as one value or as a range. Returns the bounds in
-/// microseconds.
+/// Parses the difference between a record's CreateTime and its send time, given as one value or as
+/// a range. Returns the bounds in microseconds.
 fn timestamp_offsets(item: &KeyItem<'_>) -> ParseResult<(i64, i64)> {
     if item.is_text() {
         return item.signed_duration().map(|shift| (shift, shift));
     }
-    let bounds = item.items()?.iter().map(KeyItem::signed_duration).collect::<ParseResult<Vec<_>>>()?;
+    let bounds =
+        item.items()?.iter().map(KeyItem::signed_duration).collect::<ParseResult<Vec<_>>>()?;
     match bounds[..] {
         [min, max] if min <= max => Ok((min, max)),
         _ => Err(item.error("the first value of `timestamps` must not be greater than the second")),
     }
 }
 
-/// Parses `first-sequence`. A transactional producer starts at 0 in every epoch, so the key does not apply to it.
+/// Parses `first-sequence`. A transactional producer starts at 0 in every epoch, so the key does
+/// not apply to it.
 fn first_sequence(table: &ValidatedTable<'_>, config: &ProducerConfig) -> ParseResult<u32> {
     let Some(item) = table.get("first-sequence") else { return Ok(0) };
     if !config.enable_idempotence || config.transactional_id.is_some() {
-        let error = item.error("`first-sequence` requires an idempotent producer without a transactional ID");
-        return Err(error.help("set enable.idempotence = true and remove transactional.id, or remove this key"));
+        let error = item
+            .error("`first-sequence` requires an idempotent producer without a transactional ID");
+        return Err(error.help(
+            "set enable.idempotence = true and remove transactional.id, or remove this key",
+        ));
     }
     item.number(0, i64::from(i32::MAX))
 }
 
-/// Parses a timestamp, given in milliseconds since the Unix epoch or as a time relative to the start of the run.
+/// Parses a timestamp, given in milliseconds since the Unix epoch or as a time relative to the
+/// start of the run.
 pub(crate) fn timestamp(item: &KeyItem<'_>) -> ParseResult<Timestamp> {
     match item.text() {
         Ok(_) => Ok(units::since_start(item.signed_duration()?)),

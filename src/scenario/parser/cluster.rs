@@ -9,7 +9,9 @@ use crate::model::types::{Cluster, ServerSpec};
 use crate::parser::consumers::CONSUMER_PROTOCOL;
 use crate::parser::releases::release;
 use crate::parser::scope::NamesInScope;
-use tribunal_model::config::{BrokerConfig, ConfigError, Owner, Profile, Release, Synonym, TopicConfig, Variants};
+use tribunal_model::config::{
+    BrokerConfig, ConfigError, Owner, Profile, Release, Synonym, TopicConfig, Variants,
+};
 use tribunal_model::event::counted;
 use tribunal_model::ids::{BrokerId, BrokerSet, ProcessId};
 use tribunal_model::time::Instant;
@@ -28,9 +30,11 @@ impl Cluster {
 
     /// Returns the IDs of all brokers in ascending order. Spare brokers are included and come last.
     pub fn broker_ids(&self) -> impl Iterator<Item = BrokerId> + use<> {
-        // Unless the IDs are 1, 2 and so on, every broker has an entry in `servers`. `Cluster` has no field for the IDs, because a
-        // new field would break code that constructs a `Cluster`.
-        let listed = self.servers.iter().filter_map(|spec| if let ProcessId::Broker(id) = spec.process { Some(id) } else { None });
+        // Unless the IDs are 1, 2 and so on, every broker has an entry in `servers`. `Cluster` has
+        // no field for the IDs, because a new field would break code that constructs a `Cluster`.
+        let listed = self.servers.iter().filter_map(|spec| {
+            if let ProcessId::Broker(id) = spec.process { Some(id) } else { None }
+        });
         let mut ids: Vec<BrokerId> = listed.collect();
         ids.sort_unstable();
         if ids.len() != usize::from(self.brokers) {
@@ -45,10 +49,13 @@ impl Cluster {
         self.broker_ids().take(usize::from(self.initial_brokers()))
     }
 
-    /// Returns the number of brokers that are not spare brokers. Clients use these brokers as their bootstrap servers.
+    /// Returns the number of brokers that are not spare brokers. Clients use these brokers as their
+    /// bootstrap servers.
     #[must_use]
     pub fn initial_brokers(&self) -> u16 {
-        self.brokers.saturating_sub(self.servers.iter().map(|server| u16::from(server.start == NEVER)).sum())
+        self.brokers.saturating_sub(
+            self.servers.iter().map(|server| u16::from(server.start == NEVER)).sum(),
+        )
     }
 
     /// Returns the voters of the metadata quorum at the start of the run.
@@ -72,14 +79,22 @@ impl Cluster {
     /// Returns the brokers, followed by the dedicated controllers.
     pub fn servers(&self) -> impl Iterator<Item = ProcessId> {
         let brokers = self.broker_ids().map(ProcessId::Broker);
-        brokers.chain(self.controllers().into_iter().filter(|process| matches!(process, ProcessId::Controller(_))))
+        brokers.chain(
+            self.controllers()
+                .into_iter()
+                .filter(|process| matches!(process, ProcessId::Controller(_))),
+        )
     }
 
     #[must_use]
     pub fn rack_of(&self, server: ProcessId) -> Option<&str> {
         let (racks, index) = match server {
-            ProcessId::Broker(broker) => (&self.racks, self.broker_ids().position(|other| other == broker)?),
-            ProcessId::Controller(number) => (&self.controller_racks, usize::from(number.checked_sub(1)?)),
+            ProcessId::Broker(broker) => {
+                (&self.racks, self.broker_ids().position(|other| other == broker)?)
+            }
+            ProcessId::Controller(number) => {
+                (&self.controller_racks, usize::from(number.checked_sub(1)?))
+            }
             ProcessId::World | ProcessId::Client(_) => return None,
         };
         racks.get(index).map(String::as_str)
@@ -88,7 +103,8 @@ impl Cluster {
     /// Returns the names of all racks, sorted and without duplicates.
     #[must_use]
     pub fn all_racks(&self) -> Vec<String> {
-        let mut racks: Vec<String> = self.racks.iter().chain(&self.controller_racks).cloned().collect();
+        let mut racks: Vec<String> =
+            self.racks.iter().chain(&self.controller_racks).cloned().collect();
         racks.sort();
         racks.dedup();
         racks
@@ -97,7 +113,9 @@ impl Cluster {
     /// Returns whether the cluster's Kafka release supports `group.protocol=consumer` (KIP-848).
     #[doc(hidden)]
     pub fn has_consumer_protocol(&self) -> bool {
-        self.release.zip(Release::from_name(CONSUMER_PROTOCOL)).is_none_or(|(release, first)| release >= first)
+        self.release
+            .zip(Release::from_name(CONSUMER_PROTOCOL))
+            .is_none_or(|(release, first)| release >= first)
     }
 
     /// Returns a server's entry in [`Cluster::servers`], if it has one.
@@ -108,27 +126,40 @@ impl Cluster {
 }
 
 /// Parses `[cluster]`. Also returns the configuration keys that have no effect in the simulator.
-pub(crate) fn cluster(root: &ValidatedTable<'_>, profile: Profile, settings: &Settings<'_>) -> ParseResult<(Cluster, Vec<String>)> {
+pub(crate) fn cluster(
+    root: &ValidatedTable<'_>,
+    profile: Profile,
+    settings: &Settings<'_>,
+) -> ParseResult<(Cluster, Vec<String>)> {
     let table = root.required("cluster").table(&CLUSTER)?;
     let brokers: u16 = table.required("brokers").number(1, i64::from(BrokerSet::MAX))?;
     let voters: u16 = table.get_or("controllers", 1, |item| item.number(1, i64::from(u16::MAX)))?;
-    let standbys: u16 = table.get_or("standby-controllers", 0, |item| item.number(0, i64::from(u16::MAX)))?;
+    let standbys: u16 =
+        table.get_or("standby-controllers", 0, |item| item.number(0, i64::from(u16::MAX)))?;
     let is_combined = table.get_or("combined", false, KeyItem::boolean)?;
     if let Some(item) = table.get("controllers").filter(|_| is_combined && voters > brokers) {
-        let error =
-            item.error(format!("{voters} combined controllers require {voters} brokers, but the cluster has only {brokers}"));
+        let error = item.error(format!(
+            "{voters} combined controllers require {voters} brokers, but the cluster has only \
+             {brokers}"
+        ));
         return Err(error.help("with `combined = true`, the first brokers act as the voters"));
     }
     // Voters in combined mode are brokers, so they use the brokers' racks.
     let dedicated = standbys + if is_combined { 0 } else { voters };
-    let release = TableOverlay::new(&CLUSTER, Some(&table), "", &settings.release())?.get("kafka", release)?;
-    // Kafka differs: the simulator disables `auto.create.topics.enable` by default. The scenario parser can then reject a
-    // misspelled topic name, which the brokers would otherwise create as a new topic.
+    let release = TableOverlay::new(&CLUSTER, Some(&table), "", &settings.release())?
+        .get("kafka", release)?;
+    // Kafka differs: the simulator disables `auto.create.topics.enable` by default. The scenario
+    // parser can then reject a misspelled topic name, which the brokers would otherwise create as a
+    // new topic.
     let mut config = BrokerConfig { auto_create_topics: false, ..BrokerConfig::of(profile) };
     let mut topic_defaults = TopicConfig::of(profile);
     if let Some(release) = release {
-        release.defaults(Owner::Broker, profile).for_each(|(key, value)| config.set(key, value).expect(DEFAULTS_ARE_VALID));
-        release.defaults(Owner::Topic, profile).for_each(|(key, value)| topic_defaults.set(key, value).expect(DEFAULTS_ARE_VALID));
+        release
+            .defaults(Owner::Broker, profile)
+            .for_each(|(key, value)| config.set(key, value).expect(DEFAULTS_ARE_VALID));
+        release
+            .defaults(Owner::Topic, profile)
+            .for_each(|(key, value)| topic_defaults.set(key, value).expect(DEFAULTS_ARE_VALID));
     }
     let configured = configure(
         Owner::Broker,
@@ -138,14 +169,24 @@ pub(crate) fn cluster(root: &ValidatedTable<'_>, profile: Profile, settings: &Se
         |synonym, value| topic_defaults.set(synonym.topic, value),
     )?;
     config.check().map_err(|error| configured.reject(Some(&table), &error))?;
-    config.first_producer_epoch = table.get_or("first-producer-epoch", 0, |item| item.number(0, i64::from(i16::MAX - 1)))?;
-    let spares: u16 = table.get_or("spare-brokers", 0, |item| item.number(0, i64::from(BrokerSet::MAX - brokers)))?;
+    config.first_producer_epoch =
+        table.get_or("first-producer-epoch", 0, |item| item.number(0, i64::from(i16::MAX - 1)))?;
+    let spares: u16 = table
+        .get_or("spare-brokers", 0, |item| item.number(0, i64::from(BrokerSet::MAX - brokers)))?;
     let brokers = brokers + spares;
     let ids = broker_ids(&table, brokers)?;
     let has_default_ids = ids.iter().map(|id| id.0).eq(1..=brokers);
-    let starts = (0..brokers).map(|index| if index < brokers - spares { Instant::ZERO } else { NEVER });
-    let listed = ids.into_iter().zip(starts).filter(|(_, start)| *start == NEVER || !has_default_ids);
-    let servers = listed.map(|(id, start)| ServerSpec { process: ProcessId::Broker(id), start, config: config.clone() }).collect();
+    let starts =
+        (0..brokers).map(|index| if index < brokers - spares { Instant::ZERO } else { NEVER });
+    let listed =
+        ids.into_iter().zip(starts).filter(|(_, start)| *start == NEVER || !has_default_ids);
+    let servers = listed
+        .map(|(id, start)| ServerSpec {
+            process: ProcessId::Broker(id),
+            start,
+            config: config.clone(),
+        })
+        .collect();
     let cluster = Cluster {
         brokers,
         voters,
@@ -167,13 +208,23 @@ fn broker_ids(table: &ValidatedTable<'_>, count: u16) -> ParseResult<Vec<BrokerI
     let id = |item: &KeyItem<'_>| item.number(0, i64::from(BrokerId::MAX));
     let (item, ids): (_, Vec<u16>) = match (table.get("first-broker-id"), table.get("broker-ids")) {
         (None, None) => return Ok((1..=count).map(BrokerId).collect()),
-        (Some(_), Some(item)) => return Err(item.error("`first-broker-id` and `broker-ids` are mutually exclusive")),
+        (Some(_), Some(item)) => {
+            return Err(item.error("`first-broker-id` and `broker-ids` are mutually exclusive"));
+        }
         (Some(item), None) => (item.clone(), (id(&item)?..).take(usize::from(count)).collect()),
-        (None, Some(item)) => (item.clone(), item.items()?.iter().map(id).collect::<ParseResult<_>>()?),
+        (None, Some(item)) => {
+            (item.clone(), item.items()?.iter().map(id).collect::<ParseResult<_>>()?)
+        }
     };
     if ids.len() != usize::from(count) {
-        let error = format!("`broker-ids` has {}, but the cluster has {}", counted(ids.len(), "ID"), counted(count, "broker"));
-        return Err(item.error(error).help("list exactly one ID for each broker, including spare brokers"));
+        let error = format!(
+            "`broker-ids` has {}, but the cluster has {}",
+            counted(ids.len(), "ID"),
+            counted(count, "broker")
+        );
+        return Err(item
+            .error(error)
+            .help("list exactly one ID for each broker, including spare brokers"));
     }
     if !ids.is_sorted_by(|previous, next| previous < next) {
         return Err(item.error("the broker IDs must be distinct and in ascending order"));
@@ -182,14 +233,25 @@ fn broker_ids(table: &ValidatedTable<'_>, count: u16) -> ParseResult<Vec<BrokerI
     match (ids.first(), ids.last()) {
         (Some(lowest), Some(highest)) if !BrokerSet::can_span(*lowest, *highest) => {
             let (window, max) = (BrokerSet::WINDOW, BrokerId::MAX);
-            let error = item.error(format!("the broker IDs from {} to {} cannot be simulated", lowest.0, highest.0));
-            Err(error.help(format!("the IDs must be at most {max}, and they must lie within {window} consecutive numbers")))
+            let error = item.error(format!(
+                "the broker IDs from {} to {} cannot be simulated",
+                lowest.0, highest.0
+            ));
+            Err(error.help(format!(
+                "the IDs must be at most {max}, and they must lie within {window} consecutive \
+                 numbers"
+            )))
         }
         _ => Ok(ids),
     }
 }
 
-fn racks(table: &ValidatedTable<'_>, key: &str, count: u16, description: &str) -> ParseResult<Vec<String>> {
+fn racks(
+    table: &ValidatedTable<'_>,
+    key: &str,
+    count: u16,
+    description: &str,
+) -> ParseResult<Vec<String>> {
     let Some(item) = table.get(key) else { return Ok(Vec::new()) };
     let mut racks = Vec::new();
     for member in item.items()? {
@@ -205,7 +267,11 @@ fn racks(table: &ValidatedTable<'_>, key: &str, count: u16, description: &str) -
     if racks.len() == usize::from(count) {
         return Ok(racks);
     }
-    let error = format!("`{key}` has {}, but the cluster has {}", counted(racks.len(), "rack"), counted(count, description));
+    let error = format!(
+        "`{key}` has {}, but the cluster has {}",
+        counted(racks.len(), "rack"),
+        counted(count, description)
+    );
     Err(item.error(error).help(format!("list exactly one rack for each {description}")))
 }
 
@@ -235,31 +301,51 @@ pub(crate) fn servers(
                 .error(format!("{process} is a spare broker, so it has no start time"))
                 .help("start it with a `restart` fault"));
         }
-        let start = table.get_or("start", spare.map_or(Instant::ZERO, |spare| spare.start), |item| scope.start_time(item))?;
-        // The cluster's configuration already includes `--set`. A server's own keys override both `--set` and [cluster].
+        let start =
+            table.get_or("start", spare.map_or(Instant::ZERO, |spare| spare.start), |item| {
+                scope.start_time(item)
+            })?;
+        // The cluster's configuration already includes `--set`. A server's own keys override both
+        // `--set` and [cluster].
         let mut config = cluster.config.clone();
         let config_item = table.get("config");
         let set_default = |_: &'static Synonym, value: &str| {
-            let reason = "topic defaults are shared by all servers, so set this key in [cluster]".to_owned();
+            let reason =
+                "topic defaults are shared by all servers, so set this key in [cluster]".to_owned();
             Err(ConfigError::BadValue { key: "config", value: value.to_owned(), why: reason })
         };
-        let configured =
-            configure(Owner::Broker, config_item.as_ref(), Vec::new(), |key, value| config.set(key, value), set_default)?;
+        let configured = configure(
+            Owner::Broker,
+            config_item.as_ref(),
+            Vec::new(),
+            |key, value| config.set(key, value),
+            set_default,
+        )?;
         config.check().map_err(|error| configured.reject(Some(&table), &error))?;
-        ignored_keys.extend(configured.ignored_keys.iter().map(|key| format!("{}.{key}", item.raw_text())));
+        ignored_keys
+            .extend(configured.ignored_keys.iter().map(|key| format!("{}.{key}", item.raw_text())));
         table.assert_all_read();
         servers.push(ServerSpec { process, start, config });
     }
-    let unlisted = cluster.servers.iter().filter(|spec| servers.iter().all(|server| server.process != spec.process));
-    // `[[users]]` adds an authorizer to the cluster's configuration after these entries were created.
-    let unlisted: Vec<_> = unlisted.map(|spec| ServerSpec { config: cluster.config.clone(), ..*spec }).collect();
+    let unlisted = cluster
+        .servers
+        .iter()
+        .filter(|spec| servers.iter().all(|server| server.process != spec.process));
+    // `[[users]]` adds an authorizer to the cluster's configuration after these entries were
+    // created.
+    let unlisted: Vec<_> =
+        unlisted.map(|spec| ServerSpec { config: cluster.config.clone(), ..*spec }).collect();
     servers.extend(unlisted);
     Ok(servers)
 }
 
-/// Returns the behavior variants in effect. The `--set` options override `[variants]`, which overrides the defaults of the Kafka
-/// release.
-pub(crate) fn variants(root: &ValidatedTable<'_>, release: Option<Release>, settings: &Settings<'_>) -> ParseResult<Variants> {
+/// Returns the behavior variants in effect. The `--set` options override `[variants]`, which
+/// overrides the defaults of the Kafka release.
+pub(crate) fn variants(
+    root: &ValidatedTable<'_>,
+    release: Option<Release>,
+    settings: &Settings<'_>,
+) -> ParseResult<Variants> {
     let mut variants = release.map_or_else(Variants::default, Release::variants);
     if let Some(item) = root.get("variants") {
         let table = item.table(&VARIANTS)?;
@@ -272,7 +358,12 @@ pub(crate) fn variants(root: &ValidatedTable<'_>, release: Option<Release>, sett
     }
     for variant in Variants::ALL {
         if let Some(setting) = settings.variant(variant.name) {
-            let invalid_value = |reason| setting.value_error(format!("`{}` cannot be `{}`: {reason}", variant.name, setting.value));
+            let invalid_value = |reason| {
+                setting.value_error(format!(
+                    "`{}` cannot be `{}`: {reason}",
+                    variant.name, setting.value
+                ))
+            };
             variants.set(variant.name, &setting.value).map_err(invalid_value)?;
         }
     }

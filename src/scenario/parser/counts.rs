@@ -1,5 +1,5 @@
-//! Parses expected counts, such as `counts = { elections = "<= 2" }`. The names come from `check::Counts`, with `-` in place of
-//! `_`.
+//! Parses expected counts, such as `counts = { elections = "<= 2" }`. The names come from
+//! `check::Counts`, with `-` in place of `_`.
 
 use crate::error::ParseResult;
 use crate::format::document::ValidatedTable;
@@ -35,11 +35,17 @@ pub(crate) fn counts(table: &ValidatedTable<'_>) -> ParseResult<Vec<CountSpec>> 
             });
         }
         let text = entry.item.text()?;
-        let parsed = OPERATORS.iter().find_map(|(operator, comparison)| Some((text.strip_prefix(operator)?, *comparison)));
-        let parsed = parsed.and_then(|(number, comparison)| Some((comparison, number.trim().parse::<u64>().ok()?)));
+        let parsed = OPERATORS
+            .iter()
+            .find_map(|(operator, comparison)| Some((text.strip_prefix(operator)?, *comparison)));
+        let parsed = parsed.and_then(|(number, comparison)| {
+            Some((comparison, number.trim().parse::<u64>().ok()?))
+        });
         let Some((comparison, number)) = parsed else {
             let error = entry.item.error(format!("`{text}` is not a comparison"));
-            return Err(error.help("expected one of <, <=, =, !=, >= or > followed by an integer, such as \"<= 2\""));
+            return Err(error.help(
+                "expected one of <, <=, =, !=, >= or > followed by an integer, such as \"<= 2\"",
+            ));
         };
         counts.push(CountSpec { count: name.to_owned(), comparison, number });
     }
@@ -69,7 +75,10 @@ impl CountSpec {
     /// Formats the comparison as it is written in the file, such as `<= 2`.
     #[must_use]
     pub fn expected(&self) -> String {
-        let operator = OPERATORS.iter().find(|(_, comparison)| *comparison == self.comparison).map_or("", |(operator, _)| operator);
+        let operator = OPERATORS
+            .iter()
+            .find(|(_, comparison)| *comparison == self.comparison)
+            .map_or("", |(operator, _)| operator);
         format!("{operator} {}", self.number)
     }
 }

@@ -14,12 +14,21 @@ use tribunal_model::ids::{LogDirectory, PartitionIndex};
 use tribunal_model::time::Duration;
 
 /// The description of the file syntax, for the schema.
-pub(crate) const FILE_SYNTAX: &str = "The affected files, given as a partition (orders-0), a file name (quorum-state) or a log directory (d1). \
-     `lose-file` also accepts one kind of file in a partition (orders-0/index).";
+pub(crate) const FILE_SYNTAX: &str = "The affected files, given as a partition (orders-0), a file name (quorum-state) or a log \
+     directory (d1). `lose-file` also accepts one kind of file in a partition (orders-0/index).";
 
 /// The values of `fault`, in the order of [`FAULTS`].
-pub(crate) const DISK_FAULT_NAMES: &[&str] =
-    &["write-fails", "read-fails", "sync-fails", "sync-lies", "short-read", "bit-rot", "misdirected-write", "full", "stalls"];
+pub(crate) const DISK_FAULT_NAMES: &[&str] = &[
+    "write-fails",
+    "read-fails",
+    "sync-fails",
+    "sync-lies",
+    "short-read",
+    "bit-rot",
+    "misdirected-write",
+    "full",
+    "stalls",
+];
 
 const FAULTS: [DiskFault; 9] = [
     DiskFault::WriteFailed,
@@ -59,19 +68,27 @@ pub(crate) fn disk(item: &KeyItem<'_>, scope: &NamesInScope) -> ParseResult<(Fau
     let targets = target_list(scope, &target_item, allowed_targets(item))?;
     let fault_item = table.required("fault");
     let index = DISK_FAULT_NAMES.iter().position(|other| *other == fault_item.raw_text());
-    let fault = index.and_then(|index| FAULTS.get(index).copied()).expect("the value was already validated against the schema");
+    let fault = index
+        .and_then(|index| FAULTS.get(index).copied())
+        .expect("the value was already validated against the schema");
     let file_item = table.get("file");
     let file = file_item.as_ref().map(|item| fault_scope(item, scope)).transpose()?;
     let stall = table.get_or("stall", DEFAULT_STALL, KeyItem::time)?;
     if let Some(item) = table.get("stall").filter(|_| fault != DiskFault::Stalled) {
-        return Err(item.error(format!("`stall` requires `fault = \"stalls\"`, not \"{}\"", fault_item.raw_text())));
+        return Err(item.error(format!(
+            "`stall` requires `fault = \"stalls\"`, not \"{}\"",
+            fault_item.raw_text()
+        )));
     }
     let times = table.get("times").map(|item| item.number(1, TIMES_MAX)).transpose()?;
     let capacity = table.get("capacity");
     table.assert_all_read();
     if let Some(item) = capacity {
         if fault != DiskFault::Full || file.is_some() || times.is_some() {
-            return Err(item.error("`capacity` requires `fault = \"full\"`, and cannot be combined with `file` or `times`"));
+            return Err(item.error(
+                "`capacity` requires `fault = \"full\"`, and cannot be combined with `file` or \
+                 `times`",
+            ));
         }
         let bytes = units::size(&item)?;
         return Ok((
@@ -85,7 +102,11 @@ pub(crate) fn disk(item: &KeyItem<'_>, scope: &NamesInScope) -> ParseResult<(Fau
         Some(1) => " once".to_owned(),
         Some(times) => format!(" {times} times"),
     };
-    let text = format!("disk of {}: {}{file_text}{times_text}", targets_text(&target_item)?, fault_item.raw_text());
+    let text = format!(
+        "disk of {}: {}{file_text}{times_text}",
+        targets_text(&target_item)?,
+        fault_item.raw_text()
+    );
     Ok((FaultAction::Disk { targets, fault, file, times, stall }, text))
 }
 
@@ -94,7 +115,8 @@ fn fault_scope(item: &KeyItem<'_>, scope: &NamesInScope) -> ParseResult<FileSpec
     match file(item, scope)? {
         // A disk fault on a partition affects only the partition's segments.
         FileSpec::InPartition(..) => {
-            let error = item.error("a disk fault can target a partition or a file name, but not both");
+            let error =
+                item.error("a disk fault can target a partition or a file name, but not both");
             Err(error.help("use a value such as `orders-0` or `leader-epoch-checkpoint`"))
         }
         file @ (FileSpec::Partition(..) | FileSpec::Named(_) | FileSpec::Directory(_)) => Ok(file),
@@ -102,28 +124,37 @@ fn fault_scope(item: &KeyItem<'_>, scope: &NamesInScope) -> ParseResult<FileSpec
 }
 
 /// Parses `lose-file = { of = …, file = … }`.
-pub(crate) fn lose_file(item: &KeyItem<'_>, scope: &NamesInScope) -> ParseResult<(FaultAction, String)> {
+pub(crate) fn lose_file(
+    item: &KeyItem<'_>,
+    scope: &NamesInScope,
+) -> ParseResult<(FaultAction, String)> {
     let table = item.table(&LOSE_FILE)?;
     let target_item = table.required("of");
     let target = target(scope, &target_item, allowed_targets(item))?;
     let file_item = table.required("file");
     let file = file(&file_item, scope)?;
     table.assert_all_read();
-    Ok((FaultAction::LoseFile { target, file }, format!("lose {} of {}", file_item.raw_text(), target_item.raw_text())))
+    Ok((
+        FaultAction::LoseFile { target, file },
+        format!("lose {} of {}", file_item.raw_text(), target_item.raw_text()),
+    ))
 }
 
-/// Parses a file selector such as `orders-0`, `leader-epoch-checkpoint`, `orders-0/leader-epoch-checkpoint` or `d1`.
+/// Parses a file selector such as `orders-0`, `leader-epoch-checkpoint`,
+/// `orders-0/leader-epoch-checkpoint` or `d1`.
 fn file(item: &KeyItem<'_>, scope: &NamesInScope) -> ParseResult<FileSpec> {
     let text = item.text()?;
     if let Some((directory, name)) = text.split_once('/') {
         let (topic, partition) = partition(item, scope, directory)?;
         return Ok(FileSpec::InPartition(topic, partition, kind(item, name)?));
     }
-    // A partition name such as `d1-0` is not mistaken for a log directory, because the text after `d` is not a number.
+    // A partition name such as `d1-0` is not mistaken for a log directory, because the text after
+    // `d` is not a number.
     if let Some(number) = text.strip_prefix('d').and_then(|number| number.parse().ok()) {
         return Ok(FileSpec::Directory(LogDirectory(number)));
     }
-    let is_partition = text.rsplit_once('-').is_some_and(|(_, number)| number.parse::<u32>().is_ok());
+    let is_partition =
+        text.rsplit_once('-').is_some_and(|(_, number)| number.parse::<u32>().is_ok());
     if is_partition || text == METADATA {
         let (topic, partition) = partition(item, scope, text)?;
         return Ok(FileSpec::Partition(topic, partition));
@@ -136,7 +167,11 @@ fn file(item: &KeyItem<'_>, scope: &NamesInScope) -> ParseResult<FileSpec> {
     }
 }
 
-fn partition(item: &KeyItem<'_>, scope: &NamesInScope, text: &str) -> ParseResult<(String, PartitionIndex)> {
+fn partition(
+    item: &KeyItem<'_>,
+    scope: &NamesInScope,
+    text: &str,
+) -> ParseResult<(String, PartitionIndex)> {
     if text == METADATA || text.strip_prefix(METADATA) == Some("-0") {
         return Ok((METADATA.to_owned(), PartitionIndex(0)));
     }
@@ -150,9 +185,10 @@ fn kind(item: &KeyItem<'_>, name: &str) -> ParseResult<FileKind> {
         let error = item.error(format!("unknown file name `{name}`"));
         match nearest(name, names()) {
             Some(suggestion) => error.help(format!("did you mean `{suggestion}`?")),
-            None => {
-                error.help(format!("expected one of {}, or a partition such as orders-0", names().collect::<Vec<_>>().join(", ")))
-            }
+            None => error.help(format!(
+                "expected one of {}, or a partition such as orders-0",
+                names().collect::<Vec<_>>().join(", ")
+            )),
         }
     })
 }
@@ -161,5 +197,7 @@ fn kind(item: &KeyItem<'_>, name: &str) -> ParseResult<FileKind> {
 #[doc(hidden)]
 pub fn disk_fault_name(fault: DiskFault) -> &'static str {
     let index = FAULTS.iter().position(|other| *other == fault);
-    index.and_then(|index| DISK_FAULT_NAMES.get(index).copied()).expect("every disk fault has a name")
+    index
+        .and_then(|index| DISK_FAULT_NAMES.get(index).copied())
+        .expect("every disk fault has a name")
 }

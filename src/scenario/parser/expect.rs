@@ -1,5 +1,5 @@
-//! Parses the expected results. `[expect]` applies to the unmodified scenario, and each `[[rules]]` entry defines an alternative
-//! with different settings.
+//! Parses the expected results. `[expect]` applies to the unmodified scenario, and each `[[rules]]`
+//! entry defines an alternative with different settings.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +17,10 @@ use tribunal_checks::check::CLAIMS;
 #[doc(hidden)]
 pub const CHECKS: &[&str] = &check_names();
 
-#[expect(clippy::indexing_slicing, reason = "this is evaluated at compile time, where an out-of-bounds index is a compile error")]
+#[expect(
+    clippy::indexing_slicing,
+    reason = "this is evaluated at compile time, where an out-of-bounds index is a compile error"
+)]
 const fn check_names() -> [&'static str; CLAIMS.len()] {
     let mut names = [""; CLAIMS.len()];
     let mut index = 0;
@@ -29,9 +32,9 @@ const fn check_names() -> [&'static str; CLAIMS.len()] {
 }
 
 impl Scenario {
-    /// Returns the expected result of a run with `settings`. If `settings` is empty, the `[expect]` table applies. Otherwise, the
-    /// result comes from the `[[rules]]` entry that has the same settings, regardless of their order. Returns `None` if no entry
-    /// matches.
+    /// Returns the expected result of a run with `settings`. If `settings` is empty, the `[expect]`
+    /// table applies. Otherwise, the result comes from the `[[rules]]` entry that has the same
+    /// settings, regardless of their order. Returns `None` if no entry matches.
     #[must_use]
     pub fn expectation_for(&self, settings: &[(String, String)]) -> Option<&Expectation> {
         if settings.is_empty() {
@@ -85,17 +88,28 @@ pub(crate) fn rules<'a>(root: &ValidatedTable<'a>) -> ParseResult<Vec<RuleTable<
             return Err(name.error(format!("duplicate alternative name \"{}\"", name.raw_text())));
         }
         let item = table.required("set");
-        let set: Vec<KeyValue<'a>> = item.entries()?.into_iter().map(KeyValue::from_entry).collect::<ParseResult<_>>()?;
+        let set: Vec<KeyValue<'a>> =
+            item.entries()?.into_iter().map(KeyValue::from_entry).collect::<ParseResult<_>>()?;
         if set.is_empty() {
-            return Err(item.error("`set` must not be empty").help("use [expect] for the unmodified scenario"));
+            return Err(item
+                .error("`set` must not be empty")
+                .help("use [expect] for the unmodified scenario"));
         }
         let pairs: Vec<_> = set.iter().map(KeyValue::pair).collect();
-        // The expected result of a run is looked up by the run's settings, so two `[[rules]]` entries must not have the same
-        // settings.
-        if let Some(other) = names_by_settings.insert(sorted(&pairs).into_iter().cloned().collect::<Vec<_>>(), name.raw_text()) {
-            return Err(item.error(format!("the alternative \"{other}\" already has the same settings")));
+        // The expected result of a run is looked up by the run's settings, so two `[[rules]]`
+        // entries must not have the same settings.
+        if let Some(other) = names_by_settings
+            .insert(sorted(&pairs).into_iter().cloned().collect::<Vec<_>>(), name.raw_text())
+        {
+            return Err(
+                item.error(format!("the alternative \"{other}\" already has the same settings"))
+            );
         }
-        let block = RuleBlock { name: name.raw_text().to_owned(), set: pairs, expect: parse_check_lists(&table)? };
+        let block = RuleBlock {
+            name: name.raw_text().to_owned(),
+            set: pairs,
+            expect: parse_check_lists(&table)?,
+        };
         table.assert_all_read();
         rules.push(RuleTable { block, set });
     }
@@ -109,16 +123,24 @@ fn parse_check_lists(table: &ValidatedTable<'_>) -> ParseResult<Expectation> {
     let holds = list("holds")?;
     for item in &may_violate {
         if violated.iter().any(|other| other.raw_text() == item.raw_text()) {
-            return Err(item.error(format!("\"{}\" cannot be in both `violated` and `may-violate`", item.raw_text())));
+            return Err(item.error(format!(
+                "\"{}\" cannot be in both `violated` and `may-violate`",
+                item.raw_text()
+            )));
         }
     }
     for item in &holds {
         if violated.iter().chain(&may_violate).any(|other| other.raw_text() == item.raw_text()) {
-            return Err(item.error(format!("\"{}\" cannot be in both `holds` and `violated` or `may-violate`", item.raw_text())));
+            return Err(item.error(format!(
+                "\"{}\" cannot be in both `holds` and `violated` or `may-violate`",
+                item.raw_text()
+            )));
         }
     }
-    let texts = |items: Vec<KeyItem<'_>>| items.iter().map(|item| item.raw_text().to_owned()).collect();
+    let texts =
+        |items: Vec<KeyItem<'_>>| items.iter().map(|item| item.raw_text().to_owned()).collect();
     let (violated, may_violate, holds) = (texts(violated), texts(may_violate), texts(holds));
-    let allow = list("allow")?.iter().filter_map(|item| Allowance::from_name(item.raw_text())).collect();
+    let allow =
+        list("allow")?.iter().filter_map(|item| Allowance::from_name(item.raw_text())).collect();
     Ok(Expectation { violated, may_violate, holds, counts: counts(table)?, allow, is_stated: true })
 }

@@ -1,8 +1,8 @@
-//! Parses `[[guide]]`, which lists the points (*stops*) at which a lesson pauses the run. Each stop has an explanation and an
-//! optional question.
+//! Parses `[[guide]]`, which lists the points (*stops*) at which a lesson pauses the run. Each stop
+//! has an explanation and an optional question.
 //!
-//! Invariant: a lesson's guide never affects a run. The scenario text in a trace omits the guide (see
-//! [`crate::format::canonical`]).
+//! Invariant: a lesson's guide never affects a run. The scenario text in a trace omits the guide
+//! (see [`crate::format::canonical`]).
 
 use crate::changes::settings::KeyValue;
 use crate::error::ParseResult;
@@ -19,18 +19,39 @@ use tribunal_model::time::Duration;
 
 pub(crate) const GUIDE: TableSpec = TableSpec {
     title: "[[guide]]",
-    doc: "A point at which the lesson's guide pauses the run to show an explanation and, optionally, a question about \
-     what happens next.",
+    doc: "A point at which the lesson's guide pauses the run to show an explanation and, \
+          optionally, a question about what happens next.",
     keys: &[
         optional("at", Shape::Time, "The time at which the guide pauses the run."),
         optional("after", Shape::Text, trigger::FORMS),
         required("text", Shape::Text, "The text to show when the guide pauses the run."),
         optional("ask", Shape::Text, measure::FORMS),
-        optional("by", Shape::Time, "The point in time that the question refers to. Default: the end of the run."),
-        optional("question", Shape::Text, "Custom wording for the question. `{time}` stands for the time in `by`."),
-        optional("since", Shape::Time, "The time from which `partitions revoked` counts. Default: the time of the stop."),
-        optional("feedback", Shape::Texts, "An explanation for each possible answer. The run determines which one is shown."),
-        optional("try", Shape::Settings, "Settings that lead to a different answer to the question, in the same syntax as --set."),
+        optional(
+            "by",
+            Shape::Time,
+            "The point in time that the question refers to. Default: the end of the run.",
+        ),
+        optional(
+            "question",
+            Shape::Text,
+            "Custom wording for the question. `{time}` stands for the time in `by`.",
+        ),
+        optional(
+            "since",
+            Shape::Time,
+            "The time from which `partitions revoked` counts. Default: the time of the stop.",
+        ),
+        optional(
+            "feedback",
+            Shape::Texts,
+            "An explanation for each possible answer. The run determines which one is shown.",
+        ),
+        optional(
+            "try",
+            Shape::Settings,
+            "Settings that lead to a different answer to the question, in the same syntax as \
+             --set.",
+        ),
         LAYERS,
         PARTITIONS,
     ],
@@ -46,9 +67,9 @@ pub(crate) struct GuideStop {
 
 /// Returns the parsed `[[guide]]` entries, and a warning for each entry that was skipped.
 ///
-/// `is_changed` indicates that `--set` options override the scenario's text. With such overrides, an invalid `[[guide]]` entry is
-/// skipped instead of causing an error, so that the user can still watch the run. For example, an entry may refer to a partition
-/// that no longer exists.
+/// `is_changed` indicates that `--set` options override the scenario's text. With such overrides,
+/// an invalid `[[guide]]` entry is skipped instead of causing an error, so that the user can still
+/// watch the run. For example, an entry may refer to a partition that no longer exists.
 pub(crate) fn guide(
     root: &ValidatedTable<'_>,
     scope: &NamesInScope,
@@ -59,7 +80,8 @@ pub(crate) fn guide(
         match parse_stop(&table, scope, is_changed) {
             Ok(stop) => stops.push(stop),
             Err(error) if is_changed => {
-                warnings.push(format!("line {}: skipped a guide stop: {}", error.line, error.message));
+                warnings
+                    .push(format!("line {}: skipped a guide stop: {}", error.line, error.message));
             }
             Err(error) => return Err(error),
         }
@@ -67,14 +89,22 @@ pub(crate) fn guide(
     Ok((stops, warnings))
 }
 
-fn parse_stop(table: &ValidatedTable<'_>, scope: &NamesInScope, is_changed: bool) -> ParseResult<GuideStop> {
+fn parse_stop(
+    table: &ValidatedTable<'_>,
+    scope: &NamesInScope,
+    is_changed: bool,
+) -> ParseResult<GuideStop> {
     let when = when(table, scope)?;
     let text = plain_text(&table.required("text"))?;
     let question = question(table, scope, &when)?;
     let options = question_options(table, scope, question.as_ref())?;
     let flow = flow(table, scope, is_changed)?;
     table.assert_all_read();
-    Ok(GuideStop { spec: GuideStepSpec { when, text, question, line: table.source.line(&table.span) }, flow, options })
+    Ok(GuideStop {
+        spec: GuideStepSpec { when, text, question, line: table.source.line(&table.span) },
+        flow,
+        options,
+    })
 }
 
 fn when(table: &ValidatedTable<'_>, scope: &NamesInScope) -> ParseResult<When> {
@@ -88,13 +118,17 @@ fn when(table: &ValidatedTable<'_>, scope: &NamesInScope) -> ParseResult<When> {
     }
 }
 
-fn question(table: &ValidatedTable<'_>, scope: &NamesInScope, when: &When) -> ParseResult<Option<QuestionSpec>> {
+fn question(
+    table: &ValidatedTable<'_>,
+    scope: &NamesInScope,
+    when: &When,
+) -> ParseResult<Option<QuestionSpec>> {
     let (by_item, text, settings) = (table.get("by"), table.get("question"), table.get("try"));
     let Some(ask_item) = table.get("ask") else {
         return match by_item.or(text).or(settings).or_else(|| table.get("feedback")) {
-            Some(item) => {
-                Err(item.error(format!("`{}` requires `ask`", item.key)).help("add a key such as ask = \"leader of orders-0\""))
-            }
+            Some(item) => Err(item
+                .error(format!("`{}` requires `ask`", item.key))
+                .help("add a key such as ask = \"leader of orders-0\"")),
             None => Ok(None),
         };
     };
@@ -109,7 +143,12 @@ fn question(table: &ValidatedTable<'_>, scope: &NamesInScope, when: &When) -> Pa
         measure,
         by: until,
         text: text.as_ref().map(plain_text).transpose()?,
-        settings_to_try: settings.as_ref().map_or(Ok(Vec::new()), parse_settings)?.iter().map(KeyValue::pair).collect(),
+        settings_to_try: settings
+            .as_ref()
+            .map_or(Ok(Vec::new()), parse_settings)?
+            .iter()
+            .map(KeyValue::pair)
+            .collect(),
     }))
 }
 
@@ -121,7 +160,9 @@ fn question_options(
     let mut options = QuestionOptions::default();
     if let Some(item) = table.get("since") {
         let Some(QuestionSpec { measure: Measure::Revoked(_), by, .. }) = question else {
-            return Err(item.error("`since` requires a question of the form `partitions revoked in GROUP`"));
+            return Err(
+                item.error("`since` requires a question of the form `partitions revoked in GROUP`")
+            );
         };
         let since = scope.start_time(&item)?;
         if by.is_some_and(|by| by <= since) {
@@ -135,8 +176,11 @@ fn question_options(
     Ok(options)
 }
 
-/// Returns the settings of every `try` key with their source locations. The caller checks that the settings can be applied.
-pub(crate) fn settings_to_try<'a>(root: &ValidatedTable<'a>) -> ParseResult<Vec<Vec<KeyValue<'a>>>> {
+/// Returns the settings of every `try` key with their source locations. The caller checks that the
+/// settings can be applied.
+pub(crate) fn settings_to_try<'a>(
+    root: &ValidatedTable<'a>,
+) -> ParseResult<Vec<Vec<KeyValue<'a>>>> {
     let tables = root.tables("guide", &GUIDE)?;
     tables.iter().filter_map(|table| table.get("try")).map(|item| parse_settings(&item)).collect()
 }
@@ -152,5 +196,9 @@ fn parse_settings<'a>(item: &KeyItem<'a>) -> ParseResult<Vec<KeyValue<'a>>> {
 /// Returns the text as a single paragraph, with its whitespace collapsed.
 pub(super) fn plain_text(item: &KeyItem<'_>) -> ParseResult<String> {
     let text = item.text()?.split_whitespace().collect::<Vec<_>>().join(" ");
-    if text.is_empty() { Err(item.error(format!("`{}` must not be empty", item.key))) } else { Ok(text) }
+    if text.is_empty() {
+        Err(item.error(format!("`{}` must not be empty", item.key)))
+    } else {
+        Ok(text)
+    }
 }

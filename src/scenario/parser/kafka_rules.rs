@@ -1,7 +1,9 @@
-//! Applies the configuration rules that depend on the edition or the release, after every value has been parsed on its own.
+//! Applies the configuration rules that depend on the edition or the release, after every value has
+//! been parsed on its own.
 //!
-//! From edition 3, a scenario with the `kafka` profile is invalid if Kafka would reject its settings. Earlier editions get a
-//! warning instead (see `editions`). The `fast` profile is exempt, because its defaults are already outside Kafka's bounds.
+//! From edition 3, a scenario with the `kafka` profile is invalid if Kafka would reject its
+//! settings. Earlier editions get a warning instead (see `editions`). The `fast` profile is exempt,
+//! because its defaults are already outside Kafka's bounds.
 //!
 //! Tests: `tests/runs/setting_validity.rs`.
 
@@ -14,12 +16,14 @@ use crate::model::types::Scenario;
 use crate::parser::client_names::members_of;
 use crate::parser::scope::NamesInScope;
 use tribunal_model::config::{
-    BrokerConfig, ConfigError, ConsumerConfig, ExtraBrokerConfig, GroupProtocol, Owner, Profile, TopicConfig,
+    BrokerConfig, ConfigError, ConsumerConfig, ExtraBrokerConfig, GroupProtocol, Owner, Profile,
+    TopicConfig,
 };
 use tribunal_model::time::Duration;
 
 const TIMESTAMP_DIFFERENCE: &str = "message.timestamp.difference.max.ms";
-const TIMESTAMP_LIMITS: [&str; 2] = ["message.timestamp.before.max.ms", "message.timestamp.after.max.ms"];
+const TIMESTAMP_LIMITS: [&str; 2] =
+    ["message.timestamp.before.max.ms", "message.timestamp.after.max.ms"];
 const ASSIGNOR_CLASSES: [(&str, &str); 2] = [
     ("uniform", "org.apache.kafka.coordinator.group.assignor.UniformAssignor"),
     ("range", "org.apache.kafka.coordinator.group.assignor.RangeAssignor"),
@@ -27,7 +31,10 @@ const ASSIGNOR_CLASSES: [(&str, &str); 2] = [
 
 /// Returns whether a key sets both timestamp limits, as it did before Kafka 4.0 (KIP-937).
 pub(crate) fn is_timestamp_difference(owner: Owner, key: &str) -> bool {
-    matches!((owner, key.strip_suffix(TIMESTAMP_DIFFERENCE)), (Owner::Broker, Some("log.")) | (Owner::Topic, Some("")))
+    matches!(
+        (owner, key.strip_suffix(TIMESTAMP_DIFFERENCE)),
+        (Owner::Broker, Some("log.")) | (Owner::Topic, Some(""))
+    )
 }
 
 /// The explicit values of one server, topic or client.
@@ -39,10 +46,14 @@ struct Stated<'a> {
 impl<'a> Stated<'a> {
     fn new(table: ValidatedTable<'a>, settings: Vec<KeyValue<'a>>) -> ParseResult<Self> {
         let entries = table.get("config").map_or(Ok(Vec::new()), |item| item.entries())?;
-        let mut pairs = entries.into_iter().map(KeyValue::from_entry).collect::<ParseResult<Vec<_>>>()?;
+        let mut pairs =
+            entries.into_iter().map(KeyValue::from_entry).collect::<ParseResult<Vec<_>>>()?;
         let file_entry_count = pairs.len();
         pairs.extend(settings);
-        Ok(Self { table, config: AppliedConfig { pairs, file_entry_count, ignored_keys: Vec::new() } })
+        Ok(Self {
+            table,
+            config: AppliedConfig { pairs, file_entry_count, ignored_keys: Vec::new() },
+        })
     }
 
     fn get(&self, key: &str) -> Option<&KeyValue<'a>> {
@@ -51,23 +62,37 @@ impl<'a> Stated<'a> {
 
     /// Returns an error if `key` is set and its value does not satisfy `is_valid`.
     fn require(&self, key: &str, is_valid: impl Fn(&str) -> bool, reason: &str) -> ParseResult<()> {
-        self.get(key).filter(|pair| !is_valid(pair.value.trim())).map_or(Ok(()), |pair| Err(invalid(pair, reason)))
+        self.get(key)
+            .filter(|pair| !is_valid(pair.value.trim()))
+            .map_or(Ok(()), |pair| Err(invalid(pair, reason)))
     }
 
     fn reject(&self, error: &ConfigError) -> ScenarioError {
         self.config.reject(Some(&self.table), error)
     }
 
-    /// Returns the topic keys and values that replace `message.timestamp.difference.max.ms`. `prefix` is `log.` for a server.
-    fn timestamp_limits(&self, prefix: &str, scenario: &Scenario) -> ParseResult<Vec<(String, String)>> {
-        let Some(pair) = self.get(&format!("{prefix}{TIMESTAMP_DIFFERENCE}")) else { return Ok(Vec::new()) };
+    /// Returns the topic keys and values that replace `message.timestamp.difference.max.ms`.
+    /// `prefix` is `log.` for a server.
+    fn timestamp_limits(
+        &self,
+        prefix: &str,
+        scenario: &Scenario,
+    ) -> ParseResult<Vec<(String, String)>> {
+        let Some(pair) = self.get(&format!("{prefix}{TIMESTAMP_DIFFERENCE}")) else {
+            return Ok(Vec::new());
+        };
         if scenario.cluster_release().major >= 4 {
             let [before, after] = TIMESTAMP_LIMITS;
             let error = pair.key_error(format!("`{}` was removed in Kafka 4.0", pair.key));
             return Err(error.help(format!("use `{prefix}{before}` and `{prefix}{after}`")));
         }
-        self.require(&pair.key, |value| value.parse::<i64>().is_ok_and(|ms| ms >= 0), "expected a non-negative integer")?;
-        let unset = TIMESTAMP_LIMITS.into_iter().filter(|key| !self.config.has(&format!("{prefix}{key}")));
+        self.require(
+            &pair.key,
+            |value| value.parse::<i64>().is_ok_and(|ms| ms >= 0),
+            "expected a non-negative integer",
+        )?;
+        let unset =
+            TIMESTAMP_LIMITS.into_iter().filter(|key| !self.config.has(&format!("{prefix}{key}")));
         Ok(unset.map(|key| (key.to_owned(), pair.value.trim().to_owned())).collect())
     }
 
@@ -96,9 +121,16 @@ pub(super) fn apply<'a>(
     scope: &NamesInScope,
     scenario: &mut Scenario,
 ) -> ParseResult<()> {
-    let cluster = Stated::new(root.required("cluster").table(&CLUSTER)?, settings.for_owner(Owner::Broker, ""))?;
+    let cluster = Stated::new(
+        root.required("cluster").table(&CLUSTER)?,
+        settings.for_owner(Owner::Broker, ""),
+    )?;
     for (key, value) in cluster.timestamp_limits("log.", scenario)? {
-        scenario.cluster.topic_defaults.set(&key, &value).map_err(|error| cluster.reject(&error))?;
+        scenario
+            .cluster
+            .topic_defaults
+            .set(&key, &value)
+            .map_err(|error| cluster.reject(&error))?;
     }
     scenario.no_effect.retain(|key| !is_timestamp_difference(Owner::Broker, key));
     let mut validity = Ok(());
@@ -120,7 +152,9 @@ pub(super) fn apply<'a>(
     }
     let mut result = read_servers(root, &cluster, scope, scenario);
     if scenario.profile == Profile::Kafka {
-        result = result.and(validity).and_then(|()| check_topic_defaults(&cluster, &scenario.cluster.topic_defaults));
+        result = result
+            .and(validity)
+            .and_then(|()| check_topic_defaults(&cluster, &scenario.cluster.topic_defaults));
         result = result.and_then(|()| check_clients(root, settings, scenario));
     }
     if scenario.edition >= 3 {
@@ -133,16 +167,22 @@ pub(super) fn apply<'a>(
 /// Gives an effect to the server settings that editions 1 and 2 ignore.
 fn enable_server_keys(stated: &Stated<'_>, scenario: &mut Scenario) {
     let cluster = &mut scenario.cluster;
-    // The scheduler's interval is also the default of `flush.ms` (`KafkaConfig.logFlushIntervalMs`).
+    // The scheduler's interval is also the default of `flush.ms`
+    // (`KafkaConfig.logFlushIntervalMs`).
     if !stated.config.has("log.flush.interval.ms") {
         let configs = cluster.servers.iter().map(|server| &server.config).chain([&cluster.config]);
-        // Topic defaults are shared by all servers. A server with a longer interval still flushes only when its scheduler runs.
+        // Topic defaults are shared by all servers. A server with a longer interval still flushes
+        // only when its scheduler runs.
         cluster.topic_defaults.flush_interval =
             configs.map(|config| config.flush_scheduler_interval).min().unwrap_or(Duration::MAX);
     }
-    for config in cluster.servers.iter_mut().map(|server| &mut server.config).chain([&mut cluster.config]) {
+    for config in
+        cluster.servers.iter_mut().map(|server| &mut server.config).chain([&mut cluster.config])
+    {
         for assignor in &mut config.group_consumer_assignors.0 {
-            if let Some((name, _)) = ASSIGNOR_CLASSES.into_iter().find(|(_, class)| class == assignor) {
+            if let Some((name, _)) =
+                ASSIGNOR_CLASSES.into_iter().find(|(_, class)| class == assignor)
+            {
                 name.clone_into(assignor);
             }
         }
@@ -150,21 +190,31 @@ fn enable_server_keys(stated: &Stated<'_>, scenario: &mut Scenario) {
 }
 
 /// Reads and validates the [`ExtraBrokerConfig`] of the cluster and of each entry in `[[servers]]`.
-fn read_servers(root: &ValidatedTable<'_>, cluster: &Stated<'_>, scope: &NamesInScope, scenario: &mut Scenario) -> ParseResult<()> {
+fn read_servers(
+    root: &ValidatedTable<'_>,
+    cluster: &Stated<'_>,
+    scope: &NamesInScope,
+    scenario: &mut Scenario,
+) -> ParseResult<()> {
     let has_groups = scenario.cluster.has_consumer_protocol();
     let mut shared = ExtraBrokerConfig::of(scenario.profile);
     shared.has_kafka_timing = scenario.profile == Profile::Kafka;
     cluster.apply_extra_keys(&mut shared)?;
     check_server(cluster, &scenario.cluster.config, &shared, has_groups)?;
-    let mut applied: Vec<String> = cluster.config.pairs.iter().map(|pair| pair.key.clone()).collect();
+    let mut applied: Vec<String> =
+        cluster.config.pairs.iter().map(|pair| pair.key.clone()).collect();
     applied.retain(|key| ExtraBrokerConfig::has_key(key));
     for table in root.tables("servers", &SERVER)? {
         let id = table.required("id");
-        let (server, stated, mut extra) = (scope.process(&id)?, Stated::new(table, Vec::new())?, shared.clone());
+        let (server, stated, mut extra) =
+            (scope.process(&id)?, Stated::new(table, Vec::new())?, shared.clone());
         stated.apply_extra_keys(&mut extra)?;
-        let config = scenario.cluster.spec_of(server).map_or(&scenario.cluster.config, |spec| &spec.config);
+        let config =
+            scenario.cluster.spec_of(server).map_or(&scenario.cluster.config, |spec| &spec.config);
         check_server(&stated, config, &extra, has_groups)?;
-        applied.extend(ExtraBrokerConfig::KEYS.iter().map(|key| format!("{}.{}", id.raw_text(), key.name)));
+        applied.extend(
+            ExtraBrokerConfig::KEYS.iter().map(|key| format!("{}.{}", id.raw_text(), key.name)),
+        );
         scenario.releases.extra_configs.push((Some(server), extra));
     }
     scenario.releases.extra_configs.push((None, shared));
@@ -174,26 +224,55 @@ fn read_servers(root: &ValidatedTable<'_>, cluster: &Stated<'_>, scope: &NamesIn
     Ok(())
 }
 
-fn check_server(stated: &Stated<'_>, config: &BrokerConfig, extra: &ExtraBrokerConfig, has_groups: bool) -> ParseResult<()> {
+fn check_server(
+    stated: &Stated<'_>,
+    config: &BrokerConfig,
+    extra: &ExtraBrokerConfig,
+    has_groups: bool,
+) -> ParseResult<()> {
     if !extra.has_kafka_timing {
         return Ok(());
     }
-    extra.check(config, has_groups).map_err(|error| stated.reject(&error).help("change one of the two settings"))?;
-    let threads = stated.get("log.cleaner.threads").and_then(|pair| pair.value.parse::<u64>().ok()).unwrap_or(1).max(1);
+    extra
+        .check(config, has_groups)
+        .map_err(|error| stated.reject(&error).help("change one of the two settings"))?;
+    let threads = stated
+        .get("log.cleaner.threads")
+        .and_then(|pair| pair.value.parse::<u64>().ok())
+        .unwrap_or(1)
+        .max(1);
     let is_large_enough = |_: &str| config.cleaner_dedupe_buffer / threads > 1 << 20;
-    stated.require("log.cleaner.dedupe.buffer.size", is_large_enough, "each cleaner thread needs more than 1048576 bytes")?;
+    stated.require(
+        "log.cleaner.dedupe.buffer.size",
+        is_large_enough,
+        "each cleaner thread needs more than 1048576 bytes",
+    )?;
     // A name with a package can be a custom assignor.
-    let is_assignor = |name: &str| name.contains('.') || ASSIGNOR_CLASSES.iter().any(|(short, _)| *short == name.trim());
-    stated.require("group.consumer.assignors", |list| list.split(',').all(is_assignor), "expected `uniform`, `range` or both")
+    let is_assignor = |name: &str| {
+        name.contains('.') || ASSIGNOR_CLASSES.iter().any(|(short, _)| *short == name.trim())
+    };
+    stated.require(
+        "group.consumer.assignors",
+        |list| list.split(',').all(is_assignor),
+        "expected `uniform`, `range` or both",
+    )
 }
 
 fn check_topic_defaults(cluster: &Stated<'_>, defaults: &TopicConfig) -> ParseResult<()> {
     for key in ["log.roll.hours", "log.retention.hours", "log.retention.minutes"] {
-        cluster.require(key, |value| value.parse::<i32>().is_ok(), "the value must fit in 32 bits")?;
+        cluster.require(
+            key,
+            |value| value.parse::<i32>().is_ok(),
+            "the value must fit in 32 bits",
+        )?;
     }
     // Unlike a topic, a server cannot have a retention time of 0.
     for key in ["log.retention.ms", "log.retention.minutes", "log.retention.hours"] {
-        cluster.require(key, |_| defaults.retention_ms > Duration::ZERO, "the value must be at least 1, or -1 for no limit")?;
+        cluster.require(
+            key,
+            |_| defaults.retention_ms > Duration::ZERO,
+            "the value must be at least 1, or -1 for no limit",
+        )?;
     }
     check_compaction_lags(cluster, defaults)
 }
@@ -207,18 +286,34 @@ fn check_compaction_lags(stated: &Stated<'_>, config: &TopicConfig) -> ParseResu
     }
 }
 
-fn check_clients<'a>(root: &ValidatedTable<'a>, settings: &Settings<'a>, scenario: &Scenario) -> ParseResult<()> {
+fn check_clients<'a>(
+    root: &ValidatedTable<'a>,
+    settings: &Settings<'a>,
+    scenario: &Scenario,
+) -> ParseResult<()> {
     for table in root.tables("producers", &PRODUCER)? {
         // An empty `--set` value removes the ID, so only the file's value is checked.
-        Stated::new(table, Vec::new())?.require("transactional.id", |id| !id.is_empty(), "the ID must not be blank")?;
+        Stated::new(table, Vec::new())?.require(
+            "transactional.id",
+            |id| !id.is_empty(),
+            "the ID must not be blank",
+        )?;
     }
     let mut consumers = scenario.consumers.iter().map(|consumer| &consumer.setup);
     for table in root.tables("consumers", &CONSUMER)? {
-        let names: Vec<[String; 2]> = members_of(&table)?.into_iter().map(|member| [member.id.to_owned(), member.name]).collect();
+        let names: Vec<[String; 2]> = members_of(&table)?
+            .into_iter()
+            .map(|member| [member.id.to_owned(), member.name])
+            .collect();
         let mut stated = Stated::new(table, Vec::new())?;
-        for (names, setup) in names.iter().zip(&mut consumers).filter(|(_, setup)| setup.share.is_none()) {
+        for (names, setup) in
+            names.iter().zip(&mut consumers).filter(|(_, setup)| setup.share.is_none())
+        {
             stated.config.pairs.truncate(stated.config.file_entry_count);
-            stated.config.pairs.extend(names.iter().flat_map(|name| settings.for_owner(Owner::Consumer, name)));
+            stated
+                .config
+                .pairs
+                .extend(names.iter().flat_map(|name| settings.for_owner(Owner::Consumer, name)));
             check_consumer(&stated, &setup.config)?;
         }
     }
@@ -231,19 +326,33 @@ fn check_consumer(stated: &Stated<'_>, config: &ConsumerConfig) -> ParseResult<(
         stated.require(key, str::is_empty, "only a member of a share group can set this key")?;
     }
     // A `--set` option that selects the classic protocol also removes the file's assignor.
-    let is_overridden = |key: &str| stated.config.pairs.iter().skip(stated.config.file_entry_count).any(|pair| pair.key == key);
+    let is_overridden = |key: &str| {
+        stated.config.pairs.iter().skip(stated.config.file_entry_count).any(|pair| pair.key == key)
+    };
     if config.group_protocol == GroupProtocol::Classic
         && (is_overridden("group.remote.assignor") || !is_overridden("group.protocol"))
     {
-        stated.require("group.remote.assignor", str::is_empty, "this key requires group.protocol=consumer")?;
+        stated.require(
+            "group.remote.assignor",
+            str::is_empty,
+            "this key requires group.protocol=consumer",
+        )?;
     }
     let has_group = |_: &str| config.group_id.is_some() || !config.enable_auto_commit;
-    stated.require("enable.auto.commit", has_group, "a consumer without a group cannot commit offsets")?;
+    stated.require(
+        "enable.auto.commit",
+        has_group,
+        "a consumer without a group cannot commit offsets",
+    )?;
     let Some(id) = config.group_instance_id.as_ref().map(|id| id.trim()) else { return Ok(()) };
     let is_legal = |ch: char| ch.is_ascii_alphanumeric() || matches!(ch, '.' | '_' | '-');
     if id.len() <= 249 && id.chars().all(is_legal) && !matches!(id, "" | "." | "..") {
         return Ok(());
     }
     let why = "expected a name of at most 249 letters, digits, `.`, `_` and `-`".to_owned();
-    Err(stated.reject(&ConfigError::BadValue { key: "group.instance.id", value: id.to_owned(), why }))
+    Err(stated.reject(&ConfigError::BadValue {
+        key: "group.instance.id",
+        value: id.to_owned(),
+        why,
+    }))
 }

@@ -1,6 +1,7 @@
 //! Parses `[lesson]`, and the keys with which a guide stop selects what the Flow view shows.
 //!
-//! Invariant: like the guide, this table never affects a run and is omitted from the scenario text in a trace.
+//! Invariant: like the guide, this table never affects a run and is omitted from the scenario text
+//! in a trace.
 
 use crate::error::{ParseResult, SourceText};
 use crate::format::document::{KeyItem, ValidatedTable, parse};
@@ -19,45 +20,71 @@ pub(crate) const LAYERS: KeySpec = optional(
 pub(crate) const PARTITIONS: KeySpec = optional(
     "partitions",
     Shape::List(&Shape::Text),
-    "The partitions that the Flow view shows, such as `orders-0`. A topic name selects all partitions of the topic.",
+    "The partitions that the Flow view shows, such as `orders-0`. A topic name selects all \
+     partitions of the topic.",
 );
 
 pub(crate) const LESSON: TableSpec = TableSpec {
     title: "[lesson]",
-    doc: "The title of a lesson and what the Flow view shows. A guide stop can select other layers and partitions.",
+    doc: "The title of a lesson and what the Flow view shows. A guide stop can select other \
+          layers and partitions.",
     keys: &[
-        optional("title", Shape::Text, "A short title for the terminal UI and for lists of lessons."),
+        optional(
+            "title",
+            Shape::Text,
+            "A short title for the terminal UI and for lists of lessons.",
+        ),
         LAYERS,
         PARTITIONS,
-        optional("follow-record", Shape::Bool, "Whether the animation follows one record instead of showing the Flow view."),
-        optional("next", Shape::Text, "A suggestion that follows the text of the guide's last stop, such as the next lesson."),
+        optional(
+            "follow-record",
+            Shape::Bool,
+            "Whether the animation follows one record instead of showing the Flow view.",
+        ),
+        optional(
+            "next",
+            Shape::Text,
+            "A suggestion that follows the text of the guide's last stop, such as the next lesson.",
+        ),
     ],
 };
 
 impl Scenario {
     /// Returns the scenario's title and what the Flow view shows.
     ///
-    /// These values are parsed on demand, because only views need them. They were validated when the scenario was read.
+    /// These values are parsed on demand, because only views need them. They were validated when
+    /// the scenario was read.
     #[must_use]
     pub fn lesson(&self) -> LessonSpec {
         let try_parse = || -> ParseResult<LessonSpec> {
             let source = SourceText::new(&self.file, &self.text);
             let document = parse(source)?;
-            let (root, scope) =
-                (ValidatedTable::open(source, document.get_ref(), document.span(), &SCENARIO)?, NamesInScope::from_scenario(self));
+            let (root, scope) = (
+                ValidatedTable::open(source, document.get_ref(), document.span(), &SCENARIO)?,
+                NamesInScope::from_scenario(self),
+            );
             let (stops, _) = guide(&root, &scope, true)?;
-            let (stops, questions) = stops.into_iter().map(|stop| (stop.flow, (stop.spec.line, stop.options))).unzip();
+            let (stops, questions) =
+                stops.into_iter().map(|stop| (stop.flow, (stop.spec.line, stop.options))).unzip();
             Ok(LessonSpec { stops, questions, ..lesson(&root, &scope, true)? })
         };
         try_parse().unwrap_or_default()
     }
 }
 
-/// Parses `[lesson]`. If `is_changed` is set, `--set` options may have removed a partition, so unknown partitions are ignored.
-pub(crate) fn lesson(root: &ValidatedTable<'_>, scope: &NamesInScope, is_changed: bool) -> ParseResult<LessonSpec> {
+/// Parses `[lesson]`. If `is_changed` is set, `--set` options may have removed a partition, so
+/// unknown partitions are ignored.
+pub(crate) fn lesson(
+    root: &ValidatedTable<'_>,
+    scope: &NamesInScope,
+    is_changed: bool,
+) -> ParseResult<LessonSpec> {
     let Some(item) = root.get("lesson") else { return Ok(LessonSpec::default()) };
     let table = item.table(&LESSON)?;
-    let (title, next) = (table.get_or("title", String::new(), plain_text)?, table.get_or("next", String::new(), plain_text)?);
+    let (title, next) = (
+        table.get_or("title", String::new(), plain_text)?,
+        table.get_or("next", String::new(), plain_text)?,
+    );
     let flow = flow(&table, scope, is_changed)?;
     let follows_record = table.get_or("follow-record", false, KeyItem::boolean)?;
     table.assert_all_read();
@@ -65,21 +92,36 @@ pub(crate) fn lesson(root: &ValidatedTable<'_>, scope: &NamesInScope, is_changed
 }
 
 /// Parses the keys `layers` and `partitions` of a table.
-pub(crate) fn flow(table: &ValidatedTable<'_>, scope: &NamesInScope, is_changed: bool) -> ParseResult<FlowSpec> {
-    let layers = table.get("layers").map(|item| item.items()?.iter().map(layer).collect::<ParseResult<Vec<_>>>()).transpose()?;
+pub(crate) fn flow(
+    table: &ValidatedTable<'_>,
+    scope: &NamesInScope,
+    is_changed: bool,
+) -> ParseResult<FlowSpec> {
+    let layers = table
+        .get("layers")
+        .map(|item| item.items()?.iter().map(layer).collect::<ParseResult<Vec<_>>>())
+        .transpose()?;
     let partitions = table.get("partitions").map(|item| {
         let items = item.items()?;
         if items.is_empty() {
-            return Err(item.error("`partitions` must not be empty").help("omit the key to show all partitions"));
+            return Err(item
+                .error("`partitions` must not be empty")
+                .help("omit the key to show all partitions"));
         }
         let resolved = items.iter().map(|item| scope.topic_or_partition(item));
         resolved.filter(|resolved| resolved.is_ok() || !is_changed).collect::<ParseResult<Vec<_>>>()
     });
-    Ok(FlowSpec { layers, partitions: partitions.transpose()?.filter(|partitions| !partitions.is_empty()) })
+    Ok(FlowSpec {
+        layers,
+        partitions: partitions.transpose()?.filter(|partitions| !partitions.is_empty()),
+    })
 }
 
 fn layer(item: &KeyItem<'_>) -> ParseResult<Layer> {
     let name = item.text()?;
-    let unknown = || item.error(format!("unknown layer `{name}`")).help(format!("the layers are {}", Layer::NAMES.join(", ")));
+    let unknown = || {
+        item.error(format!("unknown layer `{name}`"))
+            .help(format!("the layers are {}", Layer::NAMES.join(", ")))
+    };
     Layer::from_name(name).ok_or_else(unknown)
 }

@@ -1,4 +1,5 @@
-//! Resolves fault targets that name a region or a cluster, such as `west`, `region(west)` and `west/b1`.
+//! Resolves fault targets that name a region or a cluster, such as `west`, `region(west)` and
+//! `west/b1`.
 
 use crate::error::ParseResult;
 use crate::fault_kinds::{AllowedTargets, is_link_end};
@@ -6,8 +7,8 @@ use crate::format::document::KeyItem;
 use crate::parser::scope::NamesInScope;
 use tribunal_model::ids::ProcessId;
 
-/// Returns the processes in a region or cluster, excluding processes that the fault cannot affect. Returns `None` if `text` does
-/// not name a region or cluster.
+/// Returns the processes in a region or cluster, excluding processes that the fault cannot affect.
+/// Returns `None` if `text` does not name a region or cluster.
 pub(crate) fn resolve_location(
     scope: &NamesInScope,
     item: &KeyItem<'_>,
@@ -20,7 +21,9 @@ pub(crate) fn resolve_location(
     let members = match (geography.region(name), &geography.line) {
         (Some(region), _) => region.machines.clone(),
         (None, Some(link)) if link.from == name => scope.servers().collect(),
-        (None, Some(link)) if link.to == name && is_link_end(item.key) => link.far_client.into_iter().collect(),
+        (None, Some(link)) if link.to == name && is_link_end(item.key) => {
+            link.far_client.into_iter().collect()
+        }
         (None, Some(link)) if link.to == name => return Err(remote_target_error(item, name)),
         _ if argument.is_none() => return Ok(None),
         _ => {
@@ -34,8 +37,8 @@ pub(crate) fn resolve_location(
         }
     };
     let is_affected = |member: &ProcessId| match (allowed, member) {
-        // A power failure in a region affects the region's clients as well as its servers. The other server faults do not apply to
-        // clients, which have no disks.
+        // A power failure in a region affects the region's clients as well as its servers. The
+        // other server faults do not apply to clients, which have no disks.
         (AllowedTargets::Server, ProcessId::Client(_)) => item.key == "power-off",
         (AllowedTargets::Closable, ProcessId::Client(_)) => false,
         _ => true,
@@ -43,16 +46,26 @@ pub(crate) fn resolve_location(
     Ok(Some(members.into_iter().filter(is_affected).collect()))
 }
 
-/// Removes this cluster's name from the start of a target. Returns an error if the target starts with the other cluster's name.
-pub(crate) fn strip_cluster_prefix<'t>(scope: &NamesInScope, item: &KeyItem<'_>, text: &'t str) -> ParseResult<&'t str> {
+/// Removes this cluster's name from the start of a target. Returns an error if the target starts
+/// with the other cluster's name.
+pub(crate) fn strip_cluster_prefix<'t>(
+    scope: &NamesInScope,
+    item: &KeyItem<'_>,
+    text: &'t str,
+) -> ParseResult<&'t str> {
     match (&scope.geography.line, text.split_once('/')) {
         (Some(link), Some((cluster, rest))) if cluster == link.from => Ok(rest),
-        (Some(link), Some((cluster, _))) if cluster == link.to => Err(remote_target_error(item, cluster)),
+        (Some(link), Some((cluster, _))) if cluster == link.to => {
+            Err(remote_target_error(item, cluster))
+        }
         _ => Ok(text),
     }
 }
 
 fn remote_target_error(item: &KeyItem<'_>, cluster: &str) -> crate::ScenarioError {
     let error = item.error(format!("`{}` belongs to the other cluster", item.raw_text()));
-    error.help(format!("move this fault to the scenario of `{cluster}`; this scenario can target only the link to that cluster"))
+    error.help(format!(
+        "move this fault to the scenario of `{cluster}`; this scenario can target only the link \
+         to that cluster"
+    ))
 }

@@ -11,14 +11,17 @@ use tribunal_model::ids::{BrokerId, Offset};
 use tribunal_model::protocol::NamedPartition;
 
 /// An example of each supported form, for the schema and for error messages.
-pub(crate) const FORMS: &str = "The question must have one of these forms: \
-    \"leader of orders-0\", \"isr of orders-0\", \"log start of orders-0\", \"log end of orders-0 on b2\", \
-    \"high watermark of orders-0 on b2\", \"record 3 in orders-0\", \"key E in orders-0\", \"offset of key E in orders-0\", \
-    \"lost records of orders-0\", \"records acknowledged to p1\", \"records read by c1\", \"records processed by g1\", \"times g1 processes record 3 of orders-0\", \
-    \"owner of orders-0 in g1\", \"committed offset of g1 in orders-0\", \"next offset of c1 in orders-0\", \"generation of g1\", \
-    \"consumers of g1 that stop\", \"partitions revoked in g1\", \"topic late\", \"active controller\", \"violation of any-ack-durable\"";
+pub(crate) const FORMS: &str = "The question must have one of these forms: \"leader of orders-0\", \"isr of orders-0\", \
+     \"log start of orders-0\", \"log end of orders-0 on b2\", \"high watermark of orders-0 on \
+     b2\", \"record 3 in orders-0\", \"key E in orders-0\", \"offset of key E in orders-0\", \
+     \"lost records of orders-0\", \"records acknowledged to p1\", \"records read by c1\", \
+     \"records processed by g1\", \"times g1 processes record 3 of orders-0\", \"owner of \
+     orders-0 in g1\", \"committed offset of g1 in orders-0\", \"next offset of c1 in orders-0\", \
+     \"generation of g1\", \"consumers of g1 that stop\", \"partitions revoked in g1\", \"topic \
+     late\", \"active controller\", \"violation of any-ack-durable\"";
 
-/// The maximum size of a group whose members can be the answer to a question. The answer is stored with one bit per member.
+/// The maximum size of a group whose members can be the answer to a question. The answer is stored
+/// with one bit per member.
 const MEMBERS_MAX: usize = 64;
 
 pub(crate) fn measure(item: &KeyItem<'_>, scope: &NamesInScope) -> ParseResult<Measure> {
@@ -34,11 +37,18 @@ pub(crate) fn measure(item: &KeyItem<'_>, scope: &NamesInScope) -> ParseResult<M
             Measure::LogEnd(partition(partition_name)?, replica(item, scope, replica_tokens)?)
         }
         ["high", "watermark", "of", partition_name, ref replica_tokens @ ..] => {
-            Measure::HighWatermark(partition(partition_name)?, replica(item, scope, replica_tokens)?)
+            Measure::HighWatermark(
+                partition(partition_name)?,
+                replica(item, scope, replica_tokens)?,
+            )
         }
-        ["record", number, "in", partition_name] => Measure::Record(partition(partition_name)?, offset(item, number)?),
+        ["record", number, "in", partition_name] => {
+            Measure::Record(partition(partition_name)?, offset(item, number)?)
+        }
         // A key may contain spaces.
-        ["key", ref key @ .., "in", partition_name] if !key.is_empty() => Measure::Key(partition(partition_name)?, key.join(" ")),
+        ["key", ref key @ .., "in", partition_name] if !key.is_empty() => {
+            Measure::Key(partition(partition_name)?, key.join(" "))
+        }
         ["offset", "of", "key", ref key @ .., "in", partition_name] if !key.is_empty() => {
             Measure::KeyOffset(partition(partition_name)?, key.join(" "))
         }
@@ -53,12 +63,20 @@ pub(crate) fn measure(item: &KeyItem<'_>, scope: &NamesInScope) -> ParseResult<M
         ["records", "read", "by", name] => Measure::Read(consumers(item, scope, name)?),
         ["records", "processed", "by", name] => Measure::Processed(consumers(item, scope, name)?),
         ["times", name, "processes", "record", number, "of", partition_name] => {
-            Measure::TimesProcessed(consumers(item, scope, name)?, partition(partition_name)?, offset(item, number)?)
+            Measure::TimesProcessed(
+                consumers(item, scope, name)?,
+                partition(partition_name)?,
+                offset(item, number)?,
+            )
         }
-        ["owner", "of", partition_name, "in", group] => Measure::Owner(partition(partition_name)?, members(item, scope, group)?),
+        ["owner", "of", partition_name, "in", group] => {
+            Measure::Owner(partition(partition_name)?, members(item, scope, group)?)
+        }
         ["consumers", "of", group, "that", "stop"] => match members(item, scope, group)? {
             group if group.consumers.len() > MEMBERS_MAX => {
-                return Err(item.error(format!("this question supports groups with at most {MEMBERS_MAX} consumers")));
+                return Err(item.error(format!(
+                    "this question supports groups with at most {MEMBERS_MAX} consumers"
+                )));
             }
             group => Measure::Stopped(group),
         },
@@ -73,7 +91,11 @@ pub(crate) fn measure(item: &KeyItem<'_>, scope: &NamesInScope) -> ParseResult<M
         ["topic", name] => Measure::Topic(scope.topic_in(item, name)?),
         ["active", "controller"] => Measure::Controller,
         ["violation", "of", check] => violation(item, check)?,
-        _ => return Err(item.error(format!("unsupported question `{}`", item.raw_text())).help(FORMS)),
+        _ => {
+            return Err(item
+                .error(format!("unsupported question `{}`", item.raw_text()))
+                .help(FORMS));
+        }
     })
 }
 
@@ -95,7 +117,11 @@ fn partition(item: &KeyItem<'_>, scope: &NamesInScope, text: &str) -> ParseResul
 }
 
 /// Parses an optional replica, such as `on b2`.
-fn replica(item: &KeyItem<'_>, scope: &NamesInScope, tokens: &[&str]) -> ParseResult<Option<BrokerId>> {
+fn replica(
+    item: &KeyItem<'_>,
+    scope: &NamesInScope,
+    tokens: &[&str],
+) -> ParseResult<Option<BrokerId>> {
     match tokens {
         [] => Ok(None),
         ["on", name] => broker(item, scope, name).map(Some),
@@ -106,7 +132,9 @@ fn replica(item: &KeyItem<'_>, scope: &NamesInScope, tokens: &[&str]) -> ParseRe
 }
 
 fn offset(item: &KeyItem<'_>, text: &str) -> ParseResult<Offset> {
-    text.parse().map(Offset).map_err(|_| item.error(format!("`{text}` is not an offset: expected a non-negative integer")))
+    text.parse().map(Offset).map_err(|_| {
+        item.error(format!("`{text}` is not an offset: expected a non-negative integer"))
+    })
 }
 
 fn members(item: &KeyItem<'_>, scope: &NamesInScope, group: &str) -> ParseResult<ConsumerSelector> {
@@ -114,7 +142,11 @@ fn members(item: &KeyItem<'_>, scope: &NamesInScope, group: &str) -> ParseResult
     Ok(ConsumerSelector { consumers: scope.members(&name).unwrap_or_default().to_vec(), name })
 }
 
-fn consumers(item: &KeyItem<'_>, scope: &NamesInScope, name: &str) -> ParseResult<ConsumerSelector> {
+fn consumers(
+    item: &KeyItem<'_>,
+    scope: &NamesInScope,
+    name: &str,
+) -> ParseResult<ConsumerSelector> {
     let consumers = match scope.members(name) {
         Some(members) => members.to_vec(),
         None => vec![consumer(item, scope, name)?],

@@ -1,5 +1,5 @@
-//! The names of messages in pinned choices and faults. A request is named after its API, and a response has the same name with the
-//! suffix `-response`.
+//! The names of messages in pinned choices and faults. A request is named after its API, and a
+//! response has the same name with the suffix `-response`.
 
 use tribunal_model::event::ApiKey;
 

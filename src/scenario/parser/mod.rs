@@ -1,4 +1,5 @@
-//! The scenario parser, with one module for each table of the format. [`read`] parses the tables in order.
+//! The scenario parser, with one module for each table of the format. [`read`] parses the tables in
+//! order.
 
 pub(super) mod admin;
 pub(super) mod aliases;

@@ -1,8 +1,10 @@
-//! A list whose entries can be looked up by name, so that parsing does not take quadratic time for a scenario with many names.
+//! A list whose entries can be looked up by name, so that parsing does not take quadratic time for
+//! a scenario with many names.
 
 use std::collections::BTreeMap;
 
-/// Named values in the order of their definition. If a name is defined twice, the first definition is used.
+/// Named values in the order of their definition. If a name is defined twice, the first definition
+/// is used.
 #[derive(Clone, Debug)]
 pub(crate) struct NamedList<T> {
     entries: Vec<(String, T)>,

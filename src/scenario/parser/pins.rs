@@ -1,8 +1,9 @@
 //! Parses and formats pinned choices, such as `loss b2->b3 fetch-response #17 = drop`.
 //!
-//! The syntax is `KIND PROCESS[->PROCESS] [SUBJECT] [#N] = OUTCOME`. `N` is the zero-based occurrence of the choice and defaults
-//! to 0. `SUBJECT_BASE` is a message name for choices about messages, and a number for all other choices. `OUTCOME` is a word, a time or
-//! a number, depending on `KIND`.
+//! The syntax is `KIND PROCESS[->PROCESS] [SUBJECT] [#N] = OUTCOME`. `N` is the zero-based
+//! occurrence of the choice and defaults to 0. `SUBJECT_BASE` is a message name for choices about
+//! messages, and a number for all other choices. `OUTCOME` is a word, a time or a number, depending
+//! on `KIND`.
 
 use std::collections::BTreeSet;
 
@@ -33,13 +34,24 @@ impl Scenario {
     #[must_use]
     pub fn pin_text(&self, pin: &Pin) -> String {
         let scope = NamesInScope::from_scenario(self);
-        let name = |number: u32| process(number).map_or_else(|| format!("{number}"), |process| scope.display_name(process));
+        let name = |number: u32| {
+            process(number)
+                .map_or_else(|| format!("{number}"), |process| scope.display_name(process))
+        };
         let mut text = format!("{} {}", pin.kind.name(), name(pin.subject.who));
         if is_message_choice(pin.kind) {
-            // Invert `Subject::message`, which encodes a message as twice the API key, plus one for a response.
-            let (message, suffix) = (pin.subject.what / 2, if pin.subject.what % 2 == 1 { "-response" } else { "" });
-            let token = MESSAGES.iter().find(|(_, api)| u64::from(*api as u8) == message).map(|(token, _)| *token);
-            let detail = token.map_or_else(|| format!("{}", pin.subject.what), |token| format!("{token}{suffix}"));
+            // Invert `Subject::message`, which encodes a message as twice the API key, plus one for
+            // a response.
+            let (message, suffix) =
+                (pin.subject.what / 2, if pin.subject.what % 2 == 1 { "-response" } else { "" });
+            let token = MESSAGES
+                .iter()
+                .find(|(_, api)| u64::from(*api as u8) == message)
+                .map(|(token, _)| *token);
+            let detail = token.map_or_else(
+                || format!("{}", pin.subject.what),
+                |token| format!("{token}{suffix}"),
+            );
             text = format!("{text}->{} {detail}", name(pin.subject.whom));
         } else {
             if pin.subject.whom != 0 {
@@ -76,15 +88,22 @@ fn pin(item: &KeyItem<'_>, scope: &NamesInScope) -> ParseResult<Pin> {
 type PinError = (String, String);
 
 fn parse(scope: &NamesInScope, text: &str) -> Result<Pin, PinError> {
-    let usage =
-        || "expected KIND PROCESS->PROCESS MESSAGE #N = OUTCOME, such as `loss b2->b3 fetch-response #17 = drop`".to_owned();
+    let usage = || {
+        "expected KIND PROCESS->PROCESS MESSAGE #N = OUTCOME, such as `loss b2->b3 fetch-response \
+         #17 = drop`"
+            .to_owned()
+    };
     let Some((left, outcome)) = text.split_once('=') else {
         return Err((format!("`{text}` does not specify an outcome"), usage()));
     };
     let mut tokens = left.split_whitespace();
-    let Some(token) = tokens.next() else { return Err(("the choice type (KIND) is missing".to_owned(), usage())) };
+    let Some(token) = tokens.next() else {
+        return Err(("the choice type (KIND) is missing".to_owned(), usage()));
+    };
     let kind = kind(token)?;
-    let Some(source) = tokens.next() else { return Err((format!("`{token}` requires a process"), usage())) };
+    let Some(source) = tokens.next() else {
+        return Err((format!("`{token}` requires a process"), usage()));
+    };
     let (source, destination) = match source.split_once("->") {
         Some((source, destination)) => (number(scope, source)?, Some(number(scope, destination)?)),
         None => (number(scope, source)?, None),
@@ -95,14 +114,20 @@ fn parse(scope: &NamesInScope, text: &str) -> Result<Pin, PinError> {
     let (mut detail, mut nth) = (None, None);
     for token in tokens {
         let slot = if let Some(count) = token.strip_prefix('#') {
-            let count = count
-                .parse::<u32>()
-                .map_err(|_| (format!("`{token}` is not a valid occurrence: occurrences are numbered from `#0`"), usage()))?;
+            let count = count.parse::<u32>().map_err(|_| {
+                (
+                    format!(
+                        "`{token}` is not a valid occurrence: occurrences are numbered from `#0`"
+                    ),
+                    usage(),
+                )
+            })?;
             nth.replace(count).map(u64::from)
         } else {
             detail.replace(parse_detail(kind, token)?)
         };
-        // `replace` returned a previous value, so the pinned choice specifies its occurrence number or its subject twice.
+        // `replace` returned a previous value, so the pinned choice specifies its occurrence number
+        // or its subject twice.
         if slot.is_some() {
             return Err((format!("unexpected word `{token}`"), usage()));
         }
@@ -110,7 +135,8 @@ fn parse(scope: &NamesInScope, text: &str) -> Result<Pin, PinError> {
     if is_message_choice(kind) && detail.is_none() {
         return Err((format!("`{token}` requires a message type"), usage()));
     }
-    let subject = Subject { who: source, whom: destination.unwrap_or(0), what: detail.unwrap_or(0) };
+    let subject =
+        Subject { who: source, whom: destination.unwrap_or(0), what: detail.unwrap_or(0) };
     Ok(Pin { kind, subject, nth: nth.unwrap_or(0), answer: parse_outcome(kind, outcome.trim())? })
 }
 
@@ -129,7 +155,9 @@ fn number(scope: &NamesInScope, name: &str) -> Result<u32, PinError> {
     if name == WORLD {
         return Ok(Subject::number(ProcessId::World));
     }
-    let process = scope.process_named(name).ok_or_else(|| (format!("unknown process `{name}`"), scope.suggest_process(name)))?;
+    let process = scope
+        .process_named(name)
+        .ok_or_else(|| (format!("unknown process `{name}`"), scope.suggest_process(name)))?;
     Ok(Subject::number(process))
 }
 
@@ -152,7 +180,10 @@ impl NamesInScope {
 }
 
 fn is_message_choice(kind: ChoiceKind) -> bool {
-    matches!(kind, ChoiceKind::Latency | ChoiceKind::Loss | ChoiceKind::Duplicate | ChoiceKind::Delay)
+    matches!(
+        kind,
+        ChoiceKind::Latency | ChoiceKind::Loss | ChoiceKind::Duplicate | ChoiceKind::Delay
+    )
 }
 
 fn parse_detail(kind: ChoiceKind, token: &str) -> Result<u64, PinError> {
@@ -160,25 +191,33 @@ fn parse_detail(kind: ChoiceKind, token: &str) -> Result<u64, PinError> {
         return Ok(number);
     }
     if !is_message_choice(kind) {
-        return Err((format!("`{token}` is not a number"), format!("the subject of `{}` must be a number", kind.name())));
+        return Err((
+            format!("`{token}` is not a number"),
+            format!("the subject of `{}` must be a number", kind.name()),
+        ));
     }
     let (request, is_response) = match token.strip_suffix("-response") {
         Some(request) => (request, true),
         None => (token.strip_suffix("-request").unwrap_or(token), false),
     };
     let message = api_by_name(request).map(|api| api as u8).ok_or_else(|| {
-        let suggestion = nearest(request, MESSAGE_WORDS.iter().copied()).map(|name| format!("did you mean `{name}`?"));
+        let suggestion = nearest(request, MESSAGE_WORDS.iter().copied())
+            .map(|name| format!("did you mean `{name}`?"));
         (
             format!("unknown message type `{token}`"),
             suggestion.unwrap_or_else(|| {
-                format!("the valid message types are {}, each optionally followed by `-response`", MESSAGE_WORDS.join(", "))
+                format!(
+                    "the valid message types are {}, each optionally followed by `-response`",
+                    MESSAGE_WORDS.join(", ")
+                )
             }),
         )
     })?;
     Ok(Subject::message(ProcessId::World, ProcessId::World, message, is_response).what)
 }
 
-/// Returns the names of outcome 0 and outcome 1 if this kind of random choice has exactly two outcomes.
+/// Returns the names of outcome 0 and outcome 1 if this kind of random choice has exactly two
+/// outcomes.
 fn outcome_names(kind: ChoiceKind) -> Option<[&'static str; 2]> {
     match kind {
         ChoiceKind::Loss => Some(["keep", "drop"]),
@@ -194,22 +233,33 @@ fn parse_outcome(kind: ChoiceKind, text: &str) -> Result<u64, PinError> {
         return match text {
             _ if text == no || text == "0" => Ok(0),
             _ if text == yes || text == "1" => Ok(1),
-            _ => Err((format!("`{}` cannot be `{text}`", kind.name()), format!("expected `{no}` or `{yes}`"))),
+            _ => Err((
+                format!("`{}` cannot be `{text}`", kind.name()),
+                format!("expected `{no}` or `{yes}`"),
+            )),
         };
     }
     if let Ok(number) = text.parse::<u64>() {
         return Ok(number);
     }
-    crate::parser::units::time(text)
-        .map(|span| span.0)
-        .map_err(|_| (format!("`{}` cannot be `{text}`", kind.name()), "expected a number, or a time such as `5ms`".to_owned()))
+    crate::parser::units::time(text).map(|span| span.0).map_err(|_| {
+        (
+            format!("`{}` cannot be `{text}`", kind.name()),
+            "expected a number, or a time such as `5ms`".to_owned(),
+        )
+    })
 }
 
 fn outcome_text(pin: &Pin) -> String {
-    let token = outcome_names(pin.kind).and_then(|tokens| tokens.get(usize::from(pin.answer != 0)).copied());
+    let token = outcome_names(pin.kind)
+        .and_then(|tokens| tokens.get(usize::from(pin.answer != 0)).copied());
     match token {
         Some(token) => token.to_owned(),
-        None if matches!(pin.kind, ChoiceKind::Latency | ChoiceKind::Delay | ChoiceKind::DiskLatency | ChoiceKind::Backoff) => {
+        None if matches!(
+            pin.kind,
+            ChoiceKind::Latency | ChoiceKind::Delay | ChoiceKind::DiskLatency | ChoiceKind::Backoff
+        ) =>
+        {
             format!("{}us", pin.answer)
         }
         None => pin.answer.to_string(),

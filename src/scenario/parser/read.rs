@@ -1,5 +1,5 @@
-//! Parses a complete scenario. Every TOML key must be known, every referenced name must be defined, and every time must fall within
-//! the run.
+//! Parses a complete scenario. Every TOML key must be known, every referenced name must be defined,
+//! and every time must fall within the run.
 
 use std::fs;
 use std::io::ErrorKind;
@@ -47,14 +47,16 @@ use tribunal_model::config::known::{HIDDEN, is_password};
 use tribunal_model::config::{Profile, Value};
 use tribunal_model::time::{Duration, Instant};
 
-/// The maximum size of a scenario in bytes. The limit is large enough for the scenario of a long `tribunal shell` session.
+/// The maximum size of a scenario in bytes. The limit is large enough for the scenario of a long
+/// `tribunal shell` session.
 #[doc(hidden)]
 pub const BYTES_MAX: u64 = 16 << 20;
 #[doc(hidden)]
 pub const DURATION_MAX: Duration = Duration::from_secs(30 * 86_400);
 
 /// The values of `kind`, in the order of [`KIND_VALUES`].
-pub(crate) const KINDS: &[&str] = &["story", "rule", "config", "boundary", "false-alarm", "measure", "chaos"];
+pub(crate) const KINDS: &[&str] =
+    &["story", "rule", "config", "boundary", "false-alarm", "measure", "chaos"];
 const KIND_VALUES: [ScenarioKind; 7] = [
     ScenarioKind::Story,
     ScenarioKind::Rule,
@@ -66,13 +68,14 @@ const KIND_VALUES: [ScenarioKind; 7] = [
 ];
 
 impl Scenario {
-    /// Parses a scenario from its text, or returns the first error in it. `file_name` identifies the text in error messages.
-    /// [`Scenario::errors`] returns the other errors as well.
+    /// Parses a scenario from its text, or returns the first error in it. `file_name` identifies
+    /// the text in error messages. [`Scenario::errors`] returns the other errors as well.
     pub fn read(text: &str, file_name: &str) -> Result<Self, ScenarioError> {
         read_with(text, file_name, &[])
     }
 
-    /// Loads a scenario from a file. Returns an error if the file cannot be read or the scenario is invalid.
+    /// Loads a scenario from a file. Returns an error if the file cannot be read or the scenario is
+    /// invalid.
     pub fn load(path: &Path) -> Result<Self, ScenarioError> {
         let file = ScenarioFile::load(path)?;
         Self::read(&file.text, &file.name)
@@ -83,8 +86,9 @@ impl Scenario {
         Self::load(path.as_ref())
     }
 
-    /// Returns a copy of the scenario with additional settings in the syntax of `--set KEY=VALUE`. A key is a `[variants]` key, a
-    /// server key, `topic.NAME.KEY`, `producer.ID.KEY` or `consumer.ID.KEY`. The new settings override any existing settings.
+    /// Returns a copy of the scenario with additional settings in the syntax of `--set KEY=VALUE`.
+    /// A key is a `[variants]` key, a server key, `topic.NAME.KEY`, `producer.ID.KEY` or
+    /// `consumer.ID.KEY`. The new settings override any existing settings.
     ///
     /// Returns an error that points into `KEY=VALUE` if a setting is invalid.
     pub fn with_settings(&self, settings: &[(String, String)]) -> Result<Self, ScenarioError> {
@@ -94,20 +98,26 @@ impl Scenario {
 
     /// Returns the users who authenticate with tokens in the run with `seed`.
     ///
-    /// These values are parsed on demand, because the public types have no field for them. They were validated when the scenario
-    /// was read.
+    /// These values are parsed on demand, because the public types have no field for them. They
+    /// were validated when the scenario was read.
     #[doc(hidden)]
     pub fn tokens(&self, seed: u64) -> Vec<TokenSpec> {
         let read = || -> ParseResult<Vec<TokenSpec>> {
             let source = SourceText::new(&self.file, &self.text);
             let document = parse(source)?;
-            let root = ValidatedTable::open(source, document.get_ref(), document.span(), &SCENARIO)?;
-            // The scenario of a run does not keep the settings that `[[vary]]` selected, so select them again.
+            let root =
+                ValidatedTable::open(source, document.get_ref(), document.span(), &SCENARIO)?;
+            // The scenario of a run does not keep the settings that `[[vary]]` selected, so select
+            // them again.
             let settings = self.settings.iter().cloned().chain(self.pick(&vary(&root)?.0, seed));
-            let settings: Vec<_> = settings.map(|(key, value)| (format!("{key}={value}"), key, value)).collect();
-            let overrides: Vec<KeyValue<'_>> =
-                settings.iter().map(|(text, key, value)| command_line_setting(key, value, text)).collect();
-            Ok(users(&root, &Settings::new(&overrides, &root)?, &mut self.cluster.config.clone())?.1)
+            let settings: Vec<_> =
+                settings.map(|(key, value)| (format!("{key}={value}"), key, value)).collect();
+            let overrides: Vec<KeyValue<'_>> = settings
+                .iter()
+                .map(|(text, key, value)| command_line_setting(key, value, text))
+                .collect();
+            Ok(users(&root, &Settings::new(&overrides, &root)?, &mut self.cluster.config.clone())?
+                .1)
         };
         if self.security.users.is_empty() { Vec::new() } else { read().unwrap_or_default() }
     }
@@ -124,9 +134,11 @@ impl ScenarioFile {
     pub fn load(path: &Path) -> Result<Self, ScenarioError> {
         let name = path.display().to_string();
         let file_error = |message: &str| ScenarioError::without_text(&name, message.to_owned());
-        let read_error = |error: &std::io::Error| file_error(&format!("cannot read the file: {error}"));
+        let read_error =
+            |error: &std::io::Error| file_error(&format!("cannot read the file: {error}"));
         if path.is_dir() {
-            return Err(file_error("expected a TOML file, but this path is a directory").help("specify a file in the directory"));
+            return Err(file_error("expected a TOML file, but this path is a directory")
+                .help("specify a file in the directory"));
         }
         let file = fs::File::open(path).map_err(|error| match error.kind() {
             ErrorKind::NotFound => file_error("no such file"),
@@ -156,23 +168,41 @@ pub(crate) fn check_size(text: &str, file: &str) -> ParseResult<()> {
     Ok(())
 }
 
-pub(crate) fn read_with(text: &str, file: &str, settings: &[(String, String)]) -> ParseResult<Scenario> {
+pub(crate) fn read_with(
+    text: &str,
+    file: &str,
+    settings: &[(String, String)],
+) -> ParseResult<Scenario> {
     check_size(text, file)?;
     read_parts(&normalized(text), file, settings, true)
 }
 
 /// Reparses a validated scenario with the settings that were randomly chosen for a run.
-pub(crate) fn read_sampled(text: &str, file: &str, settings: &[(String, String)]) -> ParseResult<Scenario> {
+pub(crate) fn read_sampled(
+    text: &str,
+    file: &str,
+    settings: &[(String, String)],
+) -> ParseResult<Scenario> {
     read_parts(text, file, settings, false)
 }
 
-/// Parses a scenario. If `validates_alternatives` is true, the parser also validates the alternative settings that this run does not use.
-fn read_parts(text: &str, file: &str, settings: &[(String, String)], validates_alternatives: bool) -> ParseResult<Scenario> {
+/// Parses a scenario. If `validates_alternatives` is true, the parser also validates the
+/// alternative settings that this run does not use.
+fn read_parts(
+    text: &str,
+    file: &str,
+    settings: &[(String, String)],
+    validates_alternatives: bool,
+) -> ParseResult<Scenario> {
     let source = SourceText::new(file, text);
     read_root(source, parse(source)?.get_ref(), settings, validates_alternatives)
 }
 
-pub(crate) fn read_document(document: &Document, file: &str, settings: &[(String, String)]) -> ParseResult<Scenario> {
+pub(crate) fn read_document(
+    document: &Document,
+    file: &str,
+    settings: &[(String, String)],
+) -> ParseResult<Scenario> {
     check_size(&document.text, file)?;
     read_root(SourceText::new(file, &document.text), &document.values(), settings, true)
 }
@@ -188,14 +218,19 @@ pub(super) fn read_root(
     if let Some(redacted) = hide_passwords(text, table) {
         return read_parts(&redacted, file, settings, validates_alternatives);
     }
-    let redacted =
-        |(key, value): &(String, String)| (key.clone(), if is_password(key) { HIDDEN.to_owned() } else { value.clone() });
+    let redacted = |(key, value): &(String, String)| {
+        (key.clone(), if is_password(key) { HIDDEN.to_owned() } else { value.clone() })
+    };
     let settings: Vec<(String, String)> = settings.iter().map(redacted).collect();
     let root = ValidatedTable::open(source, table, 0..0, &SCENARIO)?;
     let settings = Aliases::parse(&root)?.settings(&settings);
-    let setting_texts: Vec<String> = settings.iter().map(|(key, value)| format!("{key}={value}")).collect();
-    let overrides: Vec<KeyValue<'_>> =
-        settings.iter().zip(&setting_texts).map(|((key, value), text)| command_line_setting(key, value, text)).collect();
+    let setting_texts: Vec<String> =
+        settings.iter().map(|(key, value)| format!("{key}={value}")).collect();
+    let overrides: Vec<KeyValue<'_>> = settings
+        .iter()
+        .zip(&setting_texts)
+        .map(|((key, value), text)| command_line_setting(key, value, text))
+        .collect();
     let rules = rules(&root)?;
     let mut scenario = assemble(&root, &Settings::new(&overrides, &root)?)?;
     scenario.rules = rules.iter().map(|rule| rule.block.clone()).collect();
@@ -218,10 +253,15 @@ pub(super) fn read_root(
     Ok(scenario)
 }
 
-/// Validates the scenario with all of its alternative settings, which come from `[[rules]]`, `[[vary]]` and the `try` keys in
-/// `[[guide]]`.
-fn validate_alternatives<'a>(root: &ValidatedTable<'a>, rules: &[RuleTable<'a>], values: &[KeyValue<'a>]) -> ParseResult<()> {
-    // A `[[rules]]` entry applies only to a run with matching settings, but errors in the entry should be reported for every run.
+/// Validates the scenario with all of its alternative settings, which come from `[[rules]]`,
+/// `[[vary]]` and the `try` keys in `[[guide]]`.
+fn validate_alternatives<'a>(
+    root: &ValidatedTable<'a>,
+    rules: &[RuleTable<'a>],
+    values: &[KeyValue<'a>],
+) -> ParseResult<()> {
+    // A `[[rules]]` entry applies only to a run with matching settings, but errors in the entry
+    // should be reported for every run.
     for rule in rules {
         assemble(root, &Settings::new(&rule.set, root)?)?;
     }
@@ -244,17 +284,20 @@ fn command_line_setting<'a>(key: &str, value: &str, text: &'a str) -> KeyValue<'
     }
 }
 
-/// Returns whether external clients can connect. If a saved session has a `[[clocks]]` entry for the admin client, then the session
-/// had external clients. The `[[clocks]]` entry stores the wall-clock time of the machine that ran those clients.
+/// Returns whether external clients can connect. If a saved session has a `[[clocks]]` entry for
+/// the admin client, then the session had external clients. The `[[clocks]]` entry stores the
+/// wall-clock time of the machine that ran those clients.
 fn has_applications(root: &ValidatedTable<'_>) -> bool {
     let has_clients = ["producers", "consumers"].into_iter().any(|list| root.get(list).is_some());
     let clocks = root.get("clocks").and_then(|item| item.items().ok()).unwrap_or_default();
-    let is_admin = |clock: &KeyItem<'_>| clock.value.get("process").and_then(|name| name.get_ref().as_str()) == Some(ADMIN_ID);
+    let is_admin = |clock: &KeyItem<'_>| {
+        clock.value.get("process").and_then(|name| name.get_ref().as_str()) == Some(ADMIN_ID)
+    };
     !has_clients || root.get("services").is_some() || clocks.iter().any(is_admin)
 }
 
-/// Returns whether a client uses transactions with any of the scenario's settings. The clients cannot be parsed first, because
-/// their tables refer to topics.
+/// Returns whether a client uses transactions with any of the scenario's settings. The clients
+/// cannot be parsed first, because their tables refer to topics.
 fn has_transactions(root: &ValidatedTable<'_>, settings: &Settings<'_>) -> bool {
     let enables = |key: &str, value: &str| {
         let setting = if key == "setting" { value } else { key };
@@ -267,7 +310,12 @@ fn has_transactions(root: &ValidatedTable<'_>, settings: &Settings<'_>) -> bool 
 fn edition_and_profile(root: &ValidatedTable<'_>) -> ParseResult<(u32, Profile)> {
     let edition = root.get_or("edition", 1, |item| item.number(1, EDITION_MAX))?;
     let default = if edition >= 3 { Profile::Kafka } else { Profile::Fast };
-    Ok((edition, root.get_or("profile", default, |item| Profile::parse(item.text()?).map_err(|reason| item.error(reason)))?))
+    Ok((
+        edition,
+        root.get_or("profile", default, |item| {
+            Profile::parse(item.text()?).map_err(|reason| item.error(reason))
+        })?,
+    ))
 }
 
 fn is_skipping_disabled(root: &ValidatedTable<'_>, edition: u32) -> ParseResult<bool> {
@@ -288,7 +336,8 @@ fn assemble(root: &ValidatedTable<'_>, settings: &Settings<'_>) -> ParseResult<S
     let clients = ClientNames::parse(root, settings)?;
     let admin_setup = admin_setup(&clients, profile, cluster.initial_broker_ids().collect());
     let admin_commands = admin(root, &cluster, admin_setup.request_timeout, end)?;
-    let partition_counts = max_partition_counts(&topics, auto_created(root, &topics, &cluster)?, &admin_commands);
+    let partition_counts =
+        max_partition_counts(&topics, auto_created(root, &topics, &cluster)?, &admin_commands);
     let mut scope = NamesInScope {
         cluster: cluster.clone(),
         brokers: cluster.broker_ids().collect(),
@@ -296,38 +345,56 @@ fn assemble(root: &ValidatedTable<'_>, settings: &Settings<'_>) -> ParseResult<S
         controllers: cluster.controllers(),
         racks: Vec::new(),
         geography: Geography::default(),
-        topics: all_topics(partition_counts, &clients, &cluster.config, has_transactions(root, settings), has_applications(root)),
+        topics: all_topics(
+            partition_counts,
+            &clients,
+            &cluster.config,
+            has_transactions(root, settings),
+            has_applications(root),
+        ),
         clients,
         has_applications: has_applications(root),
         users: users.into_iter().map(|user| (user.name.clone(), user)).collect(),
         tokens,
         end,
     };
-    // Parse the regions after the processes, because regions list processes. The racks are derived from the regions afterward.
+    // Parse the regions after the processes, because regions list processes. The racks are derived
+    // from the regions afterward.
     scope.geography = geography(root, &scope)?;
     set_racks(&mut cluster, &scope.geography);
     scope.racks = cluster.all_racks();
     no_effect.extend(ignored_keys(&admin_commands));
-    // Parse `[[servers]]` only after all names have been collected, because its tables refer to servers by name.
+    // Parse `[[servers]]` only after all names have been collected, because its tables refer to
+    // servers by name.
     cluster.servers = servers(root, &cluster, &scope, &mut no_effect)?;
     let variants = variants(root, cluster.release, settings)?;
     let releases = releases(root, &scope, settings)?;
     let (release, mixed) = (cluster.release, &releases);
-    let mut client_parser =
-        ClientParser { root, profile, release, mixed_releases: mixed, edition, variants, settings, ignored_keys: &mut no_effect };
+    let mut client_parser = ClientParser {
+        root,
+        profile,
+        release,
+        mixed_releases: mixed,
+        edition,
+        variants,
+        settings,
+        ignored_keys: &mut no_effect,
+    };
     let producers = client_parser.producers(&scope)?;
     let mut consumers = client_parser.consumers(&scope, &cluster.config)?;
     set_client_racks(&mut consumers, &scope.geography);
     let services = services(root, &scope, variants)?;
     let expect = expectation(root.get("expect").as_ref())?;
-    let ParsedChaos { chaos, protects_single_replicas: spares_single_copies, is_swarm, strategy } = chaos(root, &scope)?;
+    let ParsedChaos { chaos, protects_single_replicas: spares_single_copies, is_swarm, strategy } =
+        chaos(root, &scope)?;
     let mut scenario = Scenario {
         name: name(root)?,
         kind: kind(root, &expect)?,
         story: root.get_or("story", String::new(), |item| Ok(item.text()?.to_owned()))?,
         fixed_by: root.get_or("fixed-by", String::new(), |item| Ok(item.text()?.to_owned()))?,
-        sources: root
-            .get_or("sources", Vec::new(), |item| item.items()?.iter().map(|item| Ok(item.text()?.to_owned())).collect())?,
+        sources: root.get_or("sources", Vec::new(), |item| {
+            item.items()?.iter().map(|item| Ok(item.text()?.to_owned())).collect()
+        })?,
         seed: root.get_or("seed", 1, KeyItem::seed)?,
         duration,
         edition,
@@ -401,11 +468,15 @@ fn name(root: &ValidatedTable<'_>) -> ParseResult<String> {
 fn kind(root: &ValidatedTable<'_>, expect: &Expectation) -> ParseResult<ScenarioKind> {
     let Some(item) = root.get("kind") else { return Ok(ScenarioKind::Story) };
     let index = KINDS.iter().position(|kind| *kind == item.raw_text());
-    let kind = index.and_then(|index| KIND_VALUES.get(index).copied()).unwrap_or(ScenarioKind::Story);
-    // A scenario of kind `measure` must specify expected counts, because it could otherwise never fail.
+    let kind =
+        index.and_then(|index| KIND_VALUES.get(index).copied()).unwrap_or(ScenarioKind::Story);
+    // A scenario of kind `measure` must specify expected counts, because it could otherwise never
+    // fail.
     if kind == ScenarioKind::Measure && expect.counts.is_empty() {
         let file_error = item.error("a scenario of kind `measure` requires `counts`");
-        return Err(file_error.help("add a key such as counts = { elections = \"<= 2\" } to [expect]"));
+        return Err(
+            file_error.help("add a key such as counts = { elections = \"<= 2\" } to [expect]")
+        );
     }
     Ok(kind)
 }
@@ -420,12 +491,20 @@ fn duration(root: &ValidatedTable<'_>) -> ParseResult<Duration> {
     if duration == Duration::ZERO {
         return Err(item.error("`duration` must be greater than zero"));
     }
-    if duration <= DURATION_MAX { Ok(duration) } else { Err(item.error("`duration` must be at most 30d")) }
+    if duration <= DURATION_MAX {
+        Ok(duration)
+    } else {
+        Err(item.error("`duration` must be at most 30d"))
+    }
 }
 
-/// Configures the admin client with Kafka's defaults: `request.timeout.ms` is 30 s, `retry.backoff.ms` is 100 ms and
-/// `default.api.timeout.ms` is 60 s.
-fn admin_setup(clients: &ClientNames, profile: Profile, bootstrap: Vec<tribunal_model::ids::BrokerId>) -> AdminSetup {
+/// Configures the admin client with Kafka's defaults: `request.timeout.ms` is 30 s,
+/// `retry.backoff.ms` is 100 ms and `default.api.timeout.ms` is 60 s.
+fn admin_setup(
+    clients: &ClientNames,
+    profile: Profile,
+    bootstrap: Vec<tribunal_model::ids::BrokerId>,
+) -> AdminSetup {
     let admin = clients.all.iter().find(|(name, _)| name == ADMIN_ID);
     let process = admin.map(|(_, process)| *process).expect("every scenario has an admin client");
     let ms = |kafka: u64| match profile {

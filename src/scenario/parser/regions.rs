@@ -15,9 +15,11 @@ use tribunal_model::config::nearest;
 use tribunal_model::ids::ProcessId;
 use tribunal_model::time::Duration;
 
-/// The maximum number of regions. The limit is low because a scenario must specify a round-trip time for every pair of regions.
+/// The maximum number of regions. The limit is low because a scenario must specify a round-trip
+/// time for every pair of regions.
 const REGIONS_MAX: usize = 16;
-/// The maximum round-trip time, which far exceeds the round-trip time between any two places on Earth.
+/// The maximum round-trip time, which far exceeds the round-trip time between any two places on
+/// Earth.
 const DISTANCE_MAX: Duration = Duration::from_secs(10);
 /// The maximum length of a name, which matches the limit for application names in a session.
 const NAME_MAX: usize = 60;
@@ -27,7 +29,10 @@ pub(crate) fn geography(root: &ValidatedTable<'_>, scope: &NamesInScope) -> Pars
     let tables = root.tables("regions", &REGION)?;
     if let Some(table) = tables.get(REGIONS_MAX) {
         return Err(table
-            .error(format!("the scenario has {} regions, but the limit is {REGIONS_MAX}", tables.len()))
+            .error(format!(
+                "the scenario has {} regions, but the limit is {REGIONS_MAX}",
+                tables.len()
+            ))
             .help("remove or merge some [[regions]] tables"));
     }
     let mut geography = Geography { regions: Vec::new(), line: link };
@@ -37,16 +42,19 @@ pub(crate) fn geography(root: &ValidatedTable<'_>, scope: &NamesInScope) -> Pars
     }
     let Some(first) = tables.first() else { return Ok(geography) };
     reject_racks(root)?;
-    // Collect all region names before parsing the round-trip times, which may refer to regions defined later in the file.
+    // Collect all region names before parsing the round-trip times, which may refer to regions
+    // defined later in the file.
     for table in &tables {
         distances(table, &mut geography)?;
         table.assert_all_read();
     }
     require_distances(&tables, &geography)?;
     if let Some(server) = scope.servers().find(|server| geography.region_of(*server).is_none()) {
-        let error = first.required("machines").error(format!("`{server}` does not belong to any region"));
+        let error =
+            first.required("machines").error(format!("`{server}` does not belong to any region"));
         return Err(error.help(format!(
-            "add \"{server}\" to the `machines` of a region; if a scenario has regions, every server must belong to one"
+            "add \"{server}\" to the `machines` of a region; if a scenario has regions, every \
+             server must belong to one"
         )));
     }
     assign_default_region(&mut geography, scope);
@@ -58,30 +66,44 @@ pub(crate) fn set_racks(cluster: &mut Cluster, geography: &Geography) {
     if geography.regions.is_empty() {
         return;
     }
-    let (brokers, controllers): (Vec<_>, Vec<_>) = cluster.servers().partition(|server| matches!(server, ProcessId::Broker(_)));
+    let (brokers, controllers): (Vec<_>, Vec<_>) =
+        cluster.servers().partition(|server| matches!(server, ProcessId::Broker(_)));
     let racks = |servers: Vec<ProcessId>| -> Vec<String> {
-        servers.into_iter().filter_map(|server| Some(geography.region_of(server)?.name.clone())).collect()
+        servers
+            .into_iter()
+            .filter_map(|server| Some(geography.region_of(server)?.name.clone()))
+            .collect()
     };
     (cluster.racks, cluster.controller_racks) = (racks(brokers), racks(controllers));
 }
 
-/// Sets each consumer's `client.rack` to its region, unless the key is already set. The brokers' `replica.selector.class`
-/// determines whether the consumer fetches from a replica in that region (KIP-392).
+/// Sets each consumer's `client.rack` to its region, unless the key is already set. The brokers'
+/// `replica.selector.class` determines whether the consumer fetches from a replica in that region
+/// (KIP-392).
 pub(crate) fn set_client_racks(consumers: &mut [ConsumerSpec], geography: &Geography) {
-    for setup in consumers.iter_mut().map(|consumer| &mut consumer.setup).filter(|setup| setup.config.client_rack.is_none()) {
-        setup.config.client_rack = geography.region_of(setup.process).map(|region| Arc::new(region.name.clone()));
+    for setup in consumers
+        .iter_mut()
+        .map(|consumer| &mut consumer.setup)
+        .filter(|setup| setup.config.client_rack.is_none())
+    {
+        setup.config.client_rack =
+            geography.region_of(setup.process).map(|region| Arc::new(region.name.clone()));
     }
 }
 
-/// Parses the name of a region or a cluster. A fault can use a region or cluster name in place of a process name.
+/// Parses the name of a region or a cluster. A fault can use a region or cluster name in place of a
+/// process name.
 pub(crate) fn location_name(item: &KeyItem<'_>, description: &str) -> ParseResult<String> {
     let name = item.text()?;
     let is_legal = |ch: char| ch.is_ascii_alphanumeric() || matches!(ch, '_' | '-');
-    if !name.starts_with(|ch: char| ch.is_ascii_alphabetic()) || !name.chars().all(is_legal) || name.len() > NAME_MAX {
+    if !name.starts_with(|ch: char| ch.is_ascii_alphabetic())
+        || !name.chars().all(is_legal)
+        || name.len() > NAME_MAX
+    {
         let error = item.error(format!("`{name}` is not a valid {description} name"));
         return Err(error.help(format!(
-            "a name such as west or eu-1 starts with a letter, contains only letters, digits, `_` and `-`, and has at \
-             most {NAME_MAX} characters"
+            "a name such as west or eu-1 starts with a letter, contains only letters, digits, `_` \
+             and `-`, and has at most {NAME_MAX} characters"
         )));
     }
     if is_reserved(name) || is_server_name(name) {
@@ -92,12 +114,18 @@ pub(crate) fn location_name(item: &KeyItem<'_>, description: &str) -> ParseResul
 }
 
 fn is_server_name(name: &str) -> bool {
-    name.strip_prefix(['b', 'k', 'B', 'K']).is_some_and(|digits| digits.bytes().all(|digit| digit.is_ascii_digit()))
+    name.strip_prefix(['b', 'k', 'B', 'K'])
+        .is_some_and(|digits| digits.bytes().all(|digit| digit.is_ascii_digit()))
 }
 
-fn cluster_link(root: &ValidatedTable<'_>, item: &KeyItem<'_>, scope: &NamesInScope) -> ParseResult<ClusterLink> {
+fn cluster_link(
+    root: &ValidatedTable<'_>,
+    item: &KeyItem<'_>,
+    scope: &NamesInScope,
+) -> ParseResult<ClusterLink> {
     let table = item.table(&CLUSTER_LINK)?;
-    let from = location_name(&table.get("from").unwrap_or_else(|| root.required("name")), "cluster")?;
+    let from =
+        location_name(&table.get("from").unwrap_or_else(|| root.required("name")), "cluster")?;
     let item = table.required("to");
     let to = location_name(&item, "cluster")?;
     if from == to {
@@ -111,11 +139,17 @@ fn cluster_link(root: &ValidatedTable<'_>, item: &KeyItem<'_>, scope: &NamesInSc
 }
 
 /// Parses a region, except for its round-trip times. `geography` contains the preceding regions.
-fn region(table: &ValidatedTable<'_>, geography: &Geography, scope: &NamesInScope) -> ParseResult<Region> {
+fn region(
+    table: &ValidatedTable<'_>,
+    geography: &Geography,
+    scope: &NamesInScope,
+) -> ParseResult<Region> {
     let item = table.required("name");
     let name = location_name(&item, "region")?;
     if geography.region(&name).is_some() {
-        return Err(item.error(format!("duplicate region name `{name}`")).help("list all machines of a region in one table"));
+        return Err(item
+            .error(format!("duplicate region name `{name}`"))
+            .help("list all machines of a region in one table"));
     }
     if geography.line.as_ref().is_some_and(|link| link.to == name) {
         return Err(item
@@ -123,23 +157,32 @@ fn region(table: &ValidatedTable<'_>, geography: &Geography, scope: &NamesInScop
             .help("give the region a different name"));
     }
     if scope.process_named(&name).is_some() || scope.clients_of_table(&name).is_some() {
-        return Err(item
-            .error(format!("`{name}` is already the name of a client"))
-            .help("give the region a different name, because faults can target both clients and regions"));
+        return Err(item.error(format!("`{name}` is already the name of a client")).help(
+            "give the region a different name, because faults can target both clients and regions",
+        ));
     }
     let list = table.required("machines");
     let items = list.items()?;
     if items.is_empty() {
         let error = list.error(format!("region `{name}` has no machines"));
-        return Err(error.help("list the region's servers and clients, as in machines = [\"b1\", \"k1\"], or remove the region"));
+        return Err(error.help(
+            "list the region's servers and clients, as in machines = [\"b1\", \"k1\"], or remove \
+             the region",
+        ));
     }
     let mut members = Vec::new();
     for item in items {
         for member in resolve_members(&item, scope)? {
-            let other = geography.region_of(member).map(|other| &other.name).or(members.contains(&member).then_some(&name));
+            let other = geography
+                .region_of(member)
+                .map(|other| &other.name)
+                .or(members.contains(&member).then_some(&name));
             if let Some(other) = other {
-                let error = item.error(format!("`{}` is already in region `{other}`", scope.name_of(member)));
-                return Err(error.help("a machine can belong to only one region, so remove one of the entries"));
+                let error = item
+                    .error(format!("`{}` is already in region `{other}`", scope.name_of(member)));
+                return Err(error.help(
+                    "a machine can belong to only one region, so remove one of the entries",
+                ));
             }
             members.push(member);
         }
@@ -148,19 +191,26 @@ fn region(table: &ValidatedTable<'_>, geography: &Geography, scope: &NamesInScop
     Ok(Region { name, machines: members, distances: BTreeMap::new() })
 }
 
-/// Resolves a name to a single process, or to all clients that a table defines with `count`. Returns an empty list for an external
-/// client that has not connected yet.
+/// Resolves a name to a single process, or to all clients that a table defines with `count`.
+/// Returns an empty list for an external client that has not connected yet.
 fn resolve_members(item: &KeyItem<'_>, scope: &NamesInScope) -> ParseResult<Vec<ProcessId>> {
     let name = item.text()?;
-    // A live session derives a client's name from its `client.id` by replacing each invalid character with `-`.
+    // A live session derives a client's name from its `client.id` by replacing each invalid
+    // character with `-`.
     let session_name = name.replace(|ch: char| !ch.is_ascii_alphanumeric() && ch != '_', "-");
-    if let Some(process) = scope.process_named(if scope.has_applications { &session_name } else { name }) {
+    if let Some(process) =
+        scope.process_named(if scope.has_applications { &session_name } else { name })
+    {
         return Ok(vec![process]);
     }
     match scope.clients_of_table(name) {
         Some(clients) => Ok(clients.to_vec()),
-        None if scope.has_applications && !is_server_name(name) && !name.is_empty() => Ok(Vec::new()),
-        None => Err(item.error(format!("unknown process `{name}`")).help(scope.suggest_process(name))),
+        None if scope.has_applications && !is_server_name(name) && !name.is_empty() => {
+            Ok(Vec::new())
+        }
+        None => {
+            Err(item.error(format!("unknown process `{name}`")).help(scope.suggest_process(name)))
+        }
     }
 }
 
@@ -168,29 +218,39 @@ fn reject_racks(root: &ValidatedTable<'_>) -> ParseResult<()> {
     let cluster = root.required("cluster").table(&CLUSTER)?;
     if let Some(item) = cluster.get("racks").or_else(|| cluster.get("controller-racks")) {
         let error = item.error(format!("`{}` and [[regions]] are mutually exclusive", item.key));
-        return Err(error.help(format!("remove `{}`, because a server's rack is its region", item.key)));
+        return Err(
+            error.help(format!("remove `{}`, because a server's rack is its region", item.key))
+        );
     }
     let network = root.get("network").map(|item| item.table(&NETWORK)).transpose()?;
     match network.and_then(|network| network.get("between")) {
-        Some(item) => {
-            Err(item.error("`between` and [[regions]] are mutually exclusive").help("set `distance` on the regions instead"))
-        }
+        Some(item) => Err(item
+            .error("`between` and [[regions]] are mutually exclusive")
+            .help("set `distance` on the regions instead")),
         None => Ok(()),
     }
 }
 
-/// Parses the round-trip times from one region to the other regions, and records each time for both directions.
+/// Parses the round-trip times from one region to the other regions, and records each time for both
+/// directions.
 fn distances(table: &ValidatedTable<'_>, geography: &mut Geography) -> ParseResult<()> {
     let region_name = table.required("name").text()?;
     for entry in table.get_or("distance", Vec::new(), KeyItem::entries)? {
         let other = entry.item.key;
         check_destination(region_name, &entry, geography)?;
         let distance = distance(&entry.item)?;
-        if let Some(earlier) =
-            geography.region(region_name).and_then(|region| region.distances.get(other)).filter(|d| **d != distance)
+        if let Some(earlier) = geography
+            .region(region_name)
+            .and_then(|region| region.distances.get(other))
+            .filter(|d| **d != distance)
         {
-            let error = entry.item.error(format!("`{other}` already sets its distance to `{region_name}` to {earlier}"));
-            return Err(error.help("a distance is a round-trip time and is the same in both directions, so specify it only once"));
+            let error = entry.item.error(format!(
+                "`{other}` already sets its distance to `{region_name}` to {earlier}"
+            ));
+            return Err(error.help(
+                "a distance is a round-trip time and is the same in both directions, so specify \
+                 it only once",
+            ));
         }
         for (from, to) in [(region_name, other), (other, region_name)] {
             if let Some(region) = geography.regions.iter_mut().find(|region| region.name == from) {
@@ -202,23 +262,36 @@ fn distances(table: &ValidatedTable<'_>, geography: &mut Geography) -> ParseResu
 }
 
 /// Checks that the destination of a round-trip time entry is another region or the other cluster.
-fn check_destination(region_name: &str, entry: &TableEntry<'_>, geography: &Geography) -> ParseResult<()> {
+fn check_destination(
+    region_name: &str,
+    entry: &TableEntry<'_>,
+    geography: &Geography,
+) -> ParseResult<()> {
     let other = entry.item.key;
-    let error = |message: String| -> ScenarioError { entry.item.source.error(&entry.key_span, message) };
+    let error =
+        |message: String| -> ScenarioError { entry.item.source.error(&entry.key_span, message) };
     if other == region_name {
         let error = error(format!("region `{region_name}` cannot have a distance to itself"));
-        return Err(error.help("remove this entry; messages within a region use the `latency` in [network]"));
+        return Err(error
+            .help("remove this entry; messages within a region use the `latency` in [network]"));
     }
-    if geography.region(other).is_some() || geography.line.as_ref().is_some_and(|link| link.to == other) {
+    if geography.region(other).is_some()
+        || geography.line.as_ref().is_some_and(|link| link.to == other)
+    {
         return Ok(());
     }
     let error = error(format!("unknown region `{other}`"));
-    let others = geography.regions.iter().map(|region| region.name.as_str()).filter(|name| *name != region_name);
+    let others = geography
+        .regions
+        .iter()
+        .map(|region| region.name.as_str())
+        .filter(|name| *name != region_name);
     Err(error.help(match nearest(other, others) {
         Some(suggestion) => format!("did you mean `{suggestion}`?"),
         None => format!(
-            "add a [[regions]] table with name = \"{other}\" and its `machines`; if `{other}` is another cluster, run \
-             both clusters with `tribunal serve {region_name}.toml {other}.toml`"
+            "add a [[regions]] table with name = \"{other}\" and its `machines`; if `{other}` is \
+             another cluster, run both clusters with `tribunal serve {region_name}.toml \
+             {other}.toml`"
         ),
     }))
 }
@@ -233,26 +306,41 @@ fn distance(item: &KeyItem<'_>) -> ParseResult<Duration> {
     Ok(distance)
 }
 
-/// Requires a round-trip time for every pair of regions. Without this check, a missing round-trip time would silently be treated as
-/// zero.
+/// Requires a round-trip time for every pair of regions. Without this check, a missing round-trip
+/// time would silently be treated as zero.
 fn require_distances(tables: &[ValidatedTable<'_>], geography: &Geography) -> ParseResult<()> {
     for (index, (table, region)) in tables.iter().zip(&geography.regions).enumerate() {
-        if let Some(other) = geography.regions.iter().skip(index + 1).find(|other| !region.distances.contains_key(&other.name)) {
+        if let Some(other) = geography
+            .regions
+            .iter()
+            .skip(index + 1)
+            .find(|other| !region.distances.contains_key(&other.name))
+        {
             let item = table.get("distance").unwrap_or_else(|| table.required("name"));
-            let error = item.error(format!("missing distance between `{}` and `{}`", region.name, other.name));
-            return Err(error.help(format!("add the round-trip time, as in distance = {{ {} = \"70ms\" }}", other.name)));
+            let error = item
+                .error(format!("missing distance between `{}` and `{}`", region.name, other.name));
+            return Err(error.help(format!(
+                "add the round-trip time, as in distance = {{ {} = \"70ms\" }}",
+                other.name
+            )));
         }
     }
     Ok(())
 }
 
-/// Assigns any client without a region to the first region. The admin client is excluded because it represents the operators,
-/// who can reach the surviving servers from anywhere.
+/// Assigns any client without a region to the first region. The admin client is excluded because it
+/// represents the operators, who can reach the surviving servers from anywhere.
 fn assign_default_region(geography: &mut Geography, scope: &NamesInScope) {
     let remote_client = geography.line.as_ref().and_then(|link| link.far_client);
-    let clients = scope.clients.all.iter().filter(|(name, client)| name != ADMIN_ID && Some(*client) != remote_client);
-    let others: Vec<ProcessId> =
-        clients.map(|(_, client)| *client).filter(|client| geography.region_of(*client).is_none()).collect();
+    let clients = scope
+        .clients
+        .all
+        .iter()
+        .filter(|(name, client)| name != ADMIN_ID && Some(*client) != remote_client);
+    let others: Vec<ProcessId> = clients
+        .map(|(_, client)| *client)
+        .filter(|client| geography.region_of(*client).is_none())
+        .collect();
     if let Some(first) = geography.regions.first_mut() {
         first.machines.extend(others);
         first.machines.sort();

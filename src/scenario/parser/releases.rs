@@ -1,4 +1,5 @@
-//! Parses the `kafka` keys of individual servers and clients, and the `rolling-upgrade` action of `[[faults]]`.
+//! Parses the `kafka` keys of individual servers and clients, and the `rolling-upgrade` action of
+//! `[[faults]]`.
 
 use crate::changes::settings::Settings;
 use crate::error::ParseResult;
@@ -13,46 +14,86 @@ use tribunal_model::config::{Owner, Release, Variants};
 use tribunal_model::time::Duration;
 
 pub(crate) fn release(item: &KeyItem<'_>) -> ParseResult<Release> {
-    Release::from_name(item.text()?).ok_or_else(|| item.error(format!("unknown Kafka release `{}`", item.raw_text())))
+    Release::from_name(item.text()?)
+        .ok_or_else(|| item.error(format!("unknown Kafka release `{}`", item.raw_text())))
 }
 
-/// Collects the releases in `[[servers]]`, and the settings that take precedence over the defaults of any release.
-pub(crate) fn releases(root: &ValidatedTable<'_>, scope: &NamesInScope, settings: &Settings<'_>) -> ParseResult<MixedReleases> {
+/// Collects the releases in `[[servers]]`, and the settings that take precedence over the defaults
+/// of any release.
+pub(crate) fn releases(
+    root: &ValidatedTable<'_>,
+    scope: &NamesInScope,
+    settings: &Settings<'_>,
+) -> ParseResult<MixedReleases> {
     let keys_of = |table: Option<KeyItem<'_>>| -> ParseResult<Vec<String>> {
-        Ok(table.map_or(Ok(Vec::new()), |table| table.entries())?.iter().map(|entry| entry.item.key.to_owned()).collect())
+        Ok(table
+            .map_or(Ok(Vec::new()), |table| table.entries())?
+            .iter()
+            .map(|entry| entry.item.key.to_owned())
+            .collect())
     };
     let mut releases = MixedReleases::default();
     let file_variants = keys_of(root.get("variants"))?;
-    let is_explicit = |name: &&str| file_variants.iter().any(|key| key == name) || settings.variant(name).is_some();
-    releases.explicit_variants = Variants::ALL.iter().map(|variant| variant.name).filter(is_explicit).collect();
+    let is_explicit = |name: &&str| {
+        file_variants.iter().any(|key| key == name) || settings.variant(name).is_some()
+    };
+    releases.explicit_variants =
+        Variants::ALL.iter().map(|variant| variant.name).filter(is_explicit).collect();
 
-    let config = root.required("cluster").entries()?.into_iter().map(|entry| entry.item).find(|item| item.key == "config");
-    let cluster_keys =
-        keys_of(config)?.into_iter().chain(settings.for_owner(Owner::Broker, "").into_iter().map(|setting| setting.key));
+    let config = root
+        .required("cluster")
+        .entries()?
+        .into_iter()
+        .map(|entry| entry.item)
+        .find(|item| item.key == "config");
+    let cluster_keys = keys_of(config)?
+        .into_iter()
+        .chain(settings.for_owner(Owner::Broker, "").into_iter().map(|setting| setting.key));
     releases.explicit_keys.extend(cluster_keys.map(|key| (None, key)));
     for table in root.tables("servers", &SERVER)? {
         let server = scope.process(&table.required("id"))?;
-        releases.explicit_keys.extend(keys_of(table.get("config"))?.into_iter().map(|key| (Some(server), key)));
-        releases.servers.extend(table.get("kafka").map(|item| release(&item)).transpose()?.map(|release| (server, release)));
+        releases
+            .explicit_keys
+            .extend(keys_of(table.get("config"))?.into_iter().map(|key| (Some(server), key)));
+        releases.servers.extend(
+            table
+                .get("kafka")
+                .map(|item| release(&item))
+                .transpose()?
+                .map(|release| (server, release)),
+        );
     }
-    // Only the keys whose defaults differ between releases matter. Without the others, a scenario that states a default equals a
-    // scenario that omits it.
-    let varies =
-        |key: &str| Release::latest().defaults(Owner::Broker, tribunal_model::config::Profile::Kafka).any(|(name, _)| name == key);
+    // Only the keys whose defaults differ between releases matter. Without the others, a scenario
+    // that states a default equals a scenario that omits it.
+    let varies = |key: &str| {
+        Release::latest()
+            .defaults(Owner::Broker, tribunal_model::config::Profile::Kafka)
+            .any(|(name, _)| name == key)
+    };
     releases.explicit_keys.retain(|(_, key)| varies(key) || key == FUTURE_TIMESTAMP_LIMIT);
     Ok(releases)
 }
 
 /// Parses `rolling-upgrade = { to = …, of = … }`.
-pub(crate) fn rolling_upgrade(item: &KeyItem<'_>, interval: Duration, scope: &NamesInScope) -> ParseResult<(FaultAction, String)> {
+pub(crate) fn rolling_upgrade(
+    item: &KeyItem<'_>,
+    interval: Duration,
+    scope: &NamesInScope,
+) -> ParseResult<(FaultAction, String)> {
     let table = item.table(&UPGRADE)?;
     let to = table.required("to");
     let (targets, target_text) = match table.get("of") {
-        Some(target_item) => (target_list(scope, &target_item, allowed_targets(item))?, targets_text(&target_item)?),
+        Some(target_item) => {
+            (target_list(scope, &target_item, allowed_targets(item))?, targets_text(&target_item)?)
+        }
         None => (scope.servers().map(Target::Process).collect(), "all servers".to_owned()),
     };
     table.assert_all_read();
-    let pause = if interval == Duration::ZERO { String::new() } else { format!(", pause {interval} between two") };
+    let pause = if interval == Duration::ZERO {
+        String::new()
+    } else {
+        format!(", pause {interval} between two")
+    };
     let text = format!("restart {target_text} in turn with Kafka {}{pause}", to.raw_text());
     Ok((FaultAction::Upgrade { targets, between: interval, release: release(&to)? }, text))
 }

@@ -1,5 +1,5 @@
-//! Parses the `response` key of `[[faults]]`, such as `OffsetCommit=drop,from=3`. `tribunal test --response-fault` accepts the same
-//! syntax.
+//! Parses the `response` key of `[[faults]]`, such as `OffsetCommit=drop,from=3`.
+//! `tribunal test --response-fault` accepts the same syntax.
 
 use crate::error::ParseResult;
 use crate::format::document::KeyItem;
@@ -11,13 +11,14 @@ use tribunal_model::config::nearest;
 use tribunal_model::error::ErrorCode;
 
 /// The description of the syntax, for the schema and for error messages.
-pub(crate) const SYNTAX: &str = "Injects a fault into the responses that brokers send to clients. \"OffsetCommit=drop\" processes the request \
- and then closes the connection, \"Produce=2s\" delays the response, and \"Produce=NOT_ENOUGH_REPLICAS\" \
- rejects the request. You can append these options, separated by commas: from=2 (start at the second \
- request), times=3 or times=always (default: once), client=ID, topic=orders or orders-0, and group=ID.";
+pub(crate) const SYNTAX: &str = "Injects a fault into the responses that brokers send to clients. \"OffsetCommit=drop\" \
+     processes the request and then closes the connection, \"Produce=2s\" delays the response, \
+     and \"Produce=NOT_ENOUGH_REPLICAS\" rejects the request. You can append these options, \
+     separated by commas: from=2 (start at the second request), times=3 or times=always (default: \
+     once), client=ID, topic=orders or orders-0, and group=ID.";
 
-/// Returns the name and API key of each API that supports response faults. The list contains every API that external clients can
-/// call except ApiVersions, which clients need in order to connect.
+/// Returns the name and API key of each API that supports response faults. The list contains every
+/// API that external clients can call except ApiVersions, which clients need in order to connect.
 #[doc(hidden)]
 pub fn response_fault_apis() -> impl Iterator<Item = (&'static str, u8)> + Clone {
     RESPONSE_FAULT_APIS.into_iter().chain(MORE_APIS)
@@ -93,8 +94,8 @@ pub const RESPONSE_FAULT_APIS: [(&str, u8); 52] = [
     ("RemoveRaftVoter", 81),
 ];
 
-/// The APIs whose responses are built directly from a broker's state. Requests to these APIs are not simulated, so a fault cannot
-/// reject them.
+/// The APIs whose responses are built directly from a broker's state. Requests to these APIs are
+/// not simulated, so a fault cannot reject them.
 const NEVER_REJECTED: [&str; 8] = [
     "DescribeAcls",
     "CreateAcls",
@@ -106,7 +107,8 @@ const NEVER_REJECTED: [&str; 8] = [
     "ListConfigResources",
 ];
 
-/// The APIs whose requests contain partitions (see [`Request::refers_to_partition`](tribunal_model::protocol::Request::refers_to_partition)).
+/// The APIs whose requests contain partitions (see
+/// [`Request::refers_to_partition`](tribunal_model::protocol::Request::refers_to_partition)).
 #[doc(hidden)]
 pub const WITH_TOPICS: [&str; 8] = [
     "Produce",
@@ -119,7 +121,8 @@ pub const WITH_TOPICS: [&str; 8] = [
     "TxnOffsetCommit",
 ];
 
-/// The APIs whose requests contain a group ID (see [`Request::group`](tribunal_model::protocol::Request::group)).
+/// The APIs whose requests contain a group ID (see
+/// [`Request::group`](tribunal_model::protocol::Request::group)).
 #[doc(hidden)]
 pub const WITH_GROUP: [&str; 9] = [
     "JoinGroup",
@@ -137,8 +140,8 @@ pub const WITH_GROUP: [&str; 9] = [
 struct SyntaxError(String, String);
 
 impl ResponseFault {
-    /// Parses the syntax of `--response-fault`, without checking that the named clients, topics and groups exist. Returns an error
-    /// message with a suggestion if the text is invalid.
+    /// Parses the syntax of `--response-fault`, without checking that the named clients, topics and
+    /// groups exist. Returns an error message with a suggestion if the text is invalid.
     pub fn read(text: &str) -> Result<Self, String> {
         Self::parse(text).map_err(|SyntaxError(message, help)| format!("{message}: {help}"))
     }
@@ -152,29 +155,55 @@ impl ResponseFault {
         };
         let (api, number) = parse_api(api)?;
         let effect = parse_effect(api, effect)?;
-        let mut spec = Self { api: number, harm: effect, clients: Vec::new(), topic: None, group: None, from: 1, times: Some(1) };
+        let mut spec = Self {
+            api: number,
+            harm: effect,
+            clients: Vec::new(),
+            topic: None,
+            group: None,
+            from: 1,
+            times: Some(1),
+        };
         for part in parts {
             let count = |value: &str| {
                 let count = value.parse().ok().filter(|count| *count > 0);
                 count.ok_or_else(|| {
-                    SyntaxError(format!("`{part}` requires a positive integer"), "use a value such as from=2 or times=3".to_owned())
+                    SyntaxError(
+                        format!("`{part}` requires a positive integer"),
+                        "use a value such as from=2 or times=3".to_owned(),
+                    )
                 })
             };
             match part.split_once('=') {
                 Some(("times", "always")) => spec.times = None,
                 Some(("times", value)) => spec.times = Some(count(value)?),
                 Some(("from", value)) => spec.from = count(value)?,
-                Some(("client", value)) if !value.is_empty() => spec.clients = vec![value.to_owned()],
+                Some(("client", value)) if !value.is_empty() => {
+                    spec.clients = vec![value.to_owned()]
+                }
                 Some(("topic", value)) if !value.is_empty() => {
-                    spec.topic = Some(validate_filter(api, "topic", value, &[&WITH_TOPICS, SHARE_WITH_TOPICS].concat())?);
+                    spec.topic = Some(validate_filter(
+                        api,
+                        "topic",
+                        value,
+                        &[&WITH_TOPICS, SHARE_WITH_TOPICS].concat(),
+                    )?);
                 }
                 Some(("group", value)) if !value.is_empty() => {
-                    spec.group = Some(validate_filter(api, "group", value, &[&WITH_GROUP, SHARE_WITH_GROUP].concat())?);
+                    spec.group = Some(validate_filter(
+                        api,
+                        "group",
+                        value,
+                        &[&WITH_GROUP, SHARE_WITH_GROUP].concat(),
+                    )?);
                 }
                 _ => {
-                    let help = "expected from=2 (start at the second request), times=3, times=always, client=ID, topic=orders, \
-                     topic=orders-0 or group=ID";
-                    return Err(SyntaxError(format!("invalid response fault option `{part}`"), help.to_owned()));
+                    let help = "expected from=2 (start at the second request), times=3, \
+                                times=always, client=ID, topic=orders, topic=orders-0 or group=ID";
+                    return Err(SyntaxError(
+                        format!("invalid response fault option `{part}`"),
+                        help.to_owned(),
+                    ));
                 }
             }
         }
@@ -184,7 +213,9 @@ impl ResponseFault {
     /// Returns the value of the `client=` option in the text of a response fault.
     #[must_use]
     pub fn client_filter(text: &str) -> Option<&str> {
-        text.split(',').find_map(|part| part.trim().strip_prefix("client=")).filter(|client| !client.is_empty())
+        text.split(',')
+            .find_map(|part| part.trim().strip_prefix("client="))
+            .filter(|client| !client.is_empty())
     }
 }
 
@@ -193,7 +224,9 @@ fn parse_api(text: &str) -> Result<(&'static str, u8), SyntaxError> {
     let found = response_fault_apis().find(|(name, _)| name.eq_ignore_ascii_case(text));
     found.ok_or_else(|| {
         let help = nearest(text, names()).map(|suggestion| format!("did you mean `{suggestion}`?"));
-        let help = help.unwrap_or_else(|| format!("the supported APIs are {}", names().collect::<Vec<_>>().join(", ")));
+        let help = help.unwrap_or_else(|| {
+            format!("the supported APIs are {}", names().collect::<Vec<_>>().join(", "))
+        });
         SyntaxError(format!("unknown API `{text}`"), help)
     })
 }
@@ -207,41 +240,66 @@ fn parse_effect(api: &str, text: &str) -> Result<ResponseFaultEffect, SyntaxErro
             .map(ResponseFaultEffect::Hold)
             .map_err(|reason| SyntaxError(reason, format!("use a delay such as {api}=2s")));
     }
-    let Some(code) = ErrorCode::ALL.iter().find(|code| code.name().eq_ignore_ascii_case(text)) else {
+    let Some(code) = ErrorCode::ALL.iter().find(|code| code.name().eq_ignore_ascii_case(text))
+    else {
         let help = nearest(text, ErrorCode::ALL.iter().map(|code| code.name()).chain(["drop"]));
         let help = help.map(|suggestion| format!("did you mean `{api}={suggestion}`?"));
         let message = format!("`{text}` is not `drop`, a time such as 2s or a Kafka error code");
         return Err(SyntaxError(
             message,
-            help.unwrap_or_else(|| format!("use {api}=drop, or an error code such as NOT_LEADER_OR_FOLLOWER")),
+            help.unwrap_or_else(|| {
+                format!("use {api}=drop, or an error code such as NOT_LEADER_OR_FOLLOWER")
+            }),
         ));
     };
     if NEVER_REJECTED.contains(&api) {
-        return Err(SyntaxError(format!("a response fault cannot reject {api} requests"), format!("use {api}=drop or {api}=2s")));
+        return Err(SyntaxError(
+            format!("a response fault cannot reject {api} requests"),
+            format!("use {api}=drop or {api}=2s"),
+        ));
     }
     Ok(ResponseFaultEffect::Refuse(*code))
 }
 
-/// Validates a `topic=` or `group=` filter. If the API's requests do not contain that field, the fault could never fire.
-fn validate_filter(api: &str, filter: &str, value: &str, apis: &[&str]) -> Result<String, SyntaxError> {
+/// Validates a `topic=` or `group=` filter. If the API's requests do not contain that field, the
+/// fault could never fire.
+fn validate_filter(
+    api: &str,
+    filter: &str,
+    value: &str,
+    apis: &[&str],
+) -> Result<String, SyntaxError> {
     if apis.contains(&api) {
         return Ok(value.to_owned());
     }
-    Err(SyntaxError(format!("{api} requests do not contain a {filter}"), format!("this filter works with {}", apis.join(", "))))
+    Err(SyntaxError(
+        format!("{api} requests do not contain a {filter}"),
+        format!("this filter works with {}", apis.join(", ")),
+    ))
 }
 
-pub(crate) fn response_fault(item: &KeyItem<'_>, scope: &NamesInScope) -> ParseResult<(FaultAction, String)> {
+pub(crate) fn response_fault(
+    item: &KeyItem<'_>,
+    scope: &NamesInScope,
+) -> ParseResult<(FaultAction, String)> {
     let text = item.text()?;
-    let mut spec = ResponseFault::parse(text).map_err(|SyntaxError(message, help)| item.error(message).help(help))?;
+    let mut spec = ResponseFault::parse(text)
+        .map_err(|SyntaxError(message, help)| item.error(message).help(help))?;
     // The IDs, topics and groups of external clients are not known until the clients connect.
     if !scope.clients.allows_external() {
         if let Some(client) = spec.clients.first().cloned() {
             let current = scope.clients.aliases.client(&client);
             match scope.clients_of_table(&client) {
-                Some(clients) => spec.clients = clients.iter().map(|client| scope.name_of(*client)).collect(),
+                Some(clients) => {
+                    spec.clients = clients.iter().map(|client| scope.name_of(*client)).collect()
+                }
                 None if scope.clients.by_name.contains(&client) => {}
                 None if current != client => spec.clients = vec![current.to_owned()],
-                None => return Err(item.error(format!("unknown client `{client}`")).help(scope.suggest_process(&client))),
+                None => {
+                    return Err(item
+                        .error(format!("unknown client `{client}`"))
+                        .help(scope.suggest_process(&client)));
+                }
             }
         }
         if let Some(topic) = &spec.topic
@@ -263,7 +321,9 @@ mod tests {
 
     #[test]
     fn parses_effect_and_filters() {
-        let spec = ResponseFault::read("offsetcommit=drop,times=always,from=2,client=packer-2,topic=orders-0,group=packers");
+        let spec = ResponseFault::read(
+            "offsetcommit=drop,times=always,from=2,client=packer-2,topic=orders-0,group=packers",
+        );
         let names = |name: &str| Some(name.to_owned());
         let expected = ResponseFault {
             api: 8,
@@ -276,8 +336,14 @@ mod tests {
         };
         assert_eq!(spec, Ok(expected));
         let effect = |text: &str| ResponseFault::read(text).map(|spec| (spec.harm, spec.times));
-        assert_eq!(effect("Fetch=1ms,times=3"), Ok((ResponseFaultEffect::Hold(Duration::from_millis(1)), Some(3))));
-        assert_eq!(effect("EndTxn=PRODUCER_FENCED"), Ok((ResponseFaultEffect::Refuse(ErrorCode::ProducerFenced), Some(1))));
+        assert_eq!(
+            effect("Fetch=1ms,times=3"),
+            Ok((ResponseFaultEffect::Hold(Duration::from_millis(1)), Some(3)))
+        );
+        assert_eq!(
+            effect("EndTxn=PRODUCER_FENCED"),
+            Ok((ResponseFaultEffect::Refuse(ErrorCode::ProducerFenced), Some(1)))
+        );
     }
 
     #[test]

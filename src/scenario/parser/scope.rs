@@ -1,4 +1,5 @@
-//! The names of the processes, racks, regions, groups and topics that the parts of a scenario can refer to.
+//! The names of the processes, racks, regions, groups and topics that the parts of a scenario can
+//! refer to.
 
 use crate::error::ParseResult;
 use crate::format::document::KeyItem;
@@ -31,8 +32,9 @@ pub(crate) struct NamesInScope {
     pub clients: ClientNames,
     /// The topics from `[[topics]]` and `[[admin]]`, each with its maximum number of partitions.
     pub topics: NamedList<u32>,
-    /// Whether external clients can connect, in which case the scenario does not list all consumer groups. The flag is set for
-    /// sessions with external clients and for scenarios written for such sessions.
+    /// Whether external clients can connect, in which case the scenario does not list all consumer
+    /// groups. The flag is set for sessions with external clients and for scenarios written for
+    /// such sessions.
     pub has_applications: bool,
     pub users: NamedList<UserSpec>,
     pub tokens: Vec<TokenSpec>,
@@ -41,12 +43,15 @@ pub(crate) struct NamesInScope {
 }
 
 impl Scenario {
-    /// Returns every process with its name. Brokers come first, followed by controllers and then by clients in ID order.
+    /// Returns every process with its name. Brokers come first, followed by controllers and then by
+    /// clients in ID order.
     #[must_use]
     pub fn processes(&self) -> Vec<(ProcessId, String)> {
         let scope = NamesInScope::from_scenario(self);
         let servers = scope.servers().map(|process| (process, process.to_string()));
-        servers.chain(scope.clients.all.iter().map(|(name, process)| (*process, name.clone()))).collect()
+        servers
+            .chain(scope.clients.all.iter().map(|(name, process)| (*process, name.clone())))
+            .collect()
     }
 }
 
@@ -54,10 +59,17 @@ impl NamesInScope {
     /// Collects the names that an already parsed scenario defines.
     pub(crate) fn from_scenario(scenario: &Scenario) -> Self {
         let clients = ClientNames::from_scenario(scenario);
-        let writes = scenario.consumers.iter().filter_map(|consumer| consumer.setup.application.writes.as_ref());
-        let mut configs =
-            scenario.producers.iter().map(|producer| &producer.setup.config).chain(writes.map(|writes| &writes.config));
-        let has_applications = !scenario.services.is_empty() || (scenario.producers.is_empty() && scenario.consumers.is_empty());
+        let writes = scenario
+            .consumers
+            .iter()
+            .filter_map(|consumer| consumer.setup.application.writes.as_ref());
+        let mut configs = scenario
+            .producers
+            .iter()
+            .map(|producer| &producer.setup.config)
+            .chain(writes.map(|writes| &writes.config));
+        let has_applications = !scenario.services.is_empty()
+            || (scenario.producers.is_empty() && scenario.consumers.is_empty());
         Self {
             cluster: scenario.cluster.clone(),
             brokers: scenario.cluster.broker_ids().collect(),
@@ -66,7 +78,11 @@ impl NamesInScope {
             racks: scenario.cluster.all_racks(),
             geography: scenario.geography.clone(),
             topics: all_topics(
-                max_partition_counts(&scenario.topics, auto_created_topics(scenario), &scenario.admin_commands),
+                max_partition_counts(
+                    &scenario.topics,
+                    auto_created_topics(scenario),
+                    &scenario.admin_commands,
+                ),
                 &clients,
                 &scenario.cluster.config,
                 configs.any(|config| config.transactional_id.is_some()),
@@ -74,7 +90,12 @@ impl NamesInScope {
             ),
             clients,
             has_applications,
-            users: scenario.security.users.iter().map(|user| (user.name.clone(), user.clone())).collect(),
+            users: scenario
+                .security
+                .users
+                .iter()
+                .map(|user| (user.name.clone(), user.clone()))
+                .collect(),
             tokens: scenario.tokens(scenario.seed),
             end: Instant::ZERO.plus(scenario.duration),
         }
@@ -83,7 +104,12 @@ impl NamesInScope {
     /// Returns the brokers, followed by the dedicated controllers.
     pub(crate) fn servers(&self) -> impl Iterator<Item = ProcessId> {
         let brokers = self.brokers.iter().copied().map(ProcessId::Broker);
-        brokers.chain(self.controllers.iter().copied().filter(|process| matches!(process, ProcessId::Controller(_))))
+        brokers.chain(
+            self.controllers
+                .iter()
+                .copied()
+                .filter(|process| matches!(process, ProcessId::Controller(_))),
+        )
     }
 
     pub(crate) fn broker_ids(&self) -> Vec<BrokerId> {
@@ -105,7 +131,9 @@ impl NamesInScope {
 
     pub(crate) fn process(&self, item: &KeyItem<'_>) -> ParseResult<ProcessId> {
         let name = item.text()?;
-        self.process_named(name).ok_or_else(|| item.error(format!("unknown process `{name}`")).help(self.suggest_process(name)))
+        self.process_named(name).ok_or_else(|| {
+            item.error(format!("unknown process `{name}`")).help(self.suggest_process(name))
+        })
     }
 
     /// Returns the consumers in a group, or `None` if the group does not exist.
@@ -122,12 +150,18 @@ impl NamesInScope {
         let names = self.clients.groups.names();
         Err(match nearest(name, names.clone()) {
             Some(suggestion) => error.help(format!("did you mean `{suggestion}`?")),
-            None if self.clients.groups.is_empty() => error.help("none of the scenario's consumers has a `group`"),
-            None => error.help(format!("the groups are {}", names.map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", "))),
+            None if self.clients.groups.is_empty() => {
+                error.help("none of the scenario's consumers has a `group`")
+            }
+            None => error.help(format!(
+                "the groups are {}",
+                names.map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ")
+            )),
         })
     }
 
-    /// Returns the clients of the table with the given ID, if that table uses `count` to define several clients.
+    /// Returns the clients of the table with the given ID, if that table uses `count` to define
+    /// several clients.
     pub(crate) fn clients_of_table(&self, id: &str) -> Option<&[ProcessId]> {
         self.clients.tables.get(self.clients.aliases.client(id)).map(Vec::as_slice)
     }
@@ -135,10 +169,16 @@ impl NamesInScope {
     /// Returns a suggestion for an unknown process name.
     pub(crate) fn suggest_process(&self, unknown_name: &str) -> String {
         if let Some(clients) = self.clients_of_table(unknown_name) {
-            return format!("`{unknown_name}` refers to several clients, {unknown_name}-1 to {unknown_name}-{}", clients.len());
+            return format!(
+                "`{unknown_name}` refers to several clients, {unknown_name}-1 to {unknown_name}-{}",
+                clients.len()
+            );
         }
         let clients = self.clients.all.iter().map(|(name, _)| name.as_str());
-        let server = self.servers().map(|server| server.to_string()).find(|name| name.eq_ignore_ascii_case(unknown_name));
+        let server = self
+            .servers()
+            .map(|server| server.to_string())
+            .find(|name| name.eq_ignore_ascii_case(unknown_name));
         if let Some(name) = server.as_deref().or_else(|| nearest(unknown_name, clients.clone())) {
             return format!("did you mean `{name}`?");
         }
@@ -147,7 +187,8 @@ impl NamesInScope {
             [only] => Some(only.to_string()),
             [first, .., last] => Some(format!("{first} to {last}")),
         };
-        let (brokers, controllers) = self.servers().partition(|process| matches!(process, ProcessId::Broker(_)));
+        let (brokers, controllers) =
+            self.servers().partition(|process| matches!(process, ProcessId::Broker(_)));
         let mut names: Vec<String> = [brokers, controllers].into_iter().filter_map(range).collect();
         names.extend(clients.map(str::to_owned));
         format!("the processes are {}", names.join(", "))
@@ -163,8 +204,12 @@ impl NamesInScope {
         if exists { Ok(text.to_owned()) } else { Err(self.unknown_topic_error(item, text)) }
     }
 
-    /// Parses a topic (`orders`) or a partition (`orders-0`). If a topic named `orders-0` exists, the text refers to that topic.
-    pub(crate) fn topic_or_partition(&self, item: &KeyItem<'_>) -> ParseResult<(String, Option<PartitionIndex>)> {
+    /// Parses a topic (`orders`) or a partition (`orders-0`). If a topic named `orders-0` exists,
+    /// the text refers to that topic.
+    pub(crate) fn topic_or_partition(
+        &self,
+        item: &KeyItem<'_>,
+    ) -> ParseResult<(String, Option<PartitionIndex>)> {
         let text = item.text()?;
         if self.topics.contains(text) {
             return Ok((text.to_owned(), None));
@@ -179,9 +224,9 @@ impl NamesInScope {
             let number: u32 = number.parse().ok()?;
             self.topics.get(topic).filter(|count| number < **count)?;
             Some(format!(
-                "`{name}` is both a topic name and partition {number} of `{topic}`: in a producer, the name refers to the \
-                 topic, and everywhere else it refers to the partition (the partitions of topic `{name}` are `{name}-0` and \
-                 so on)"
+                "`{name}` is both a topic name and partition {number} of `{topic}`: in a \
+                 producer, the name refers to the topic, and everywhere else it refers to the \
+                 partition (the partitions of topic `{name}` are `{name}-0` and so on)"
             ))
         };
         self.topics.names().filter_map(warning).collect()
@@ -193,9 +238,15 @@ impl NamesInScope {
     }
 
     /// Parses a partition such as `orders-0` that appears in `item`.
-    pub(crate) fn partition_in(&self, item: &KeyItem<'_>, text: &str) -> ParseResult<(String, PartitionIndex)> {
+    pub(crate) fn partition_in(
+        &self,
+        item: &KeyItem<'_>,
+        text: &str,
+    ) -> ParseResult<(String, PartitionIndex)> {
         // Topic names may contain `-`, so the partition number follows the last `-`.
-        let parts = text.rsplit_once('-').and_then(|(topic, number)| Some((topic, number.parse::<u32>().ok()?)));
+        let parts = text
+            .rsplit_once('-')
+            .and_then(|(topic, number)| Some((topic, number.parse::<u32>().ok()?)));
         let Some((topic, partition)) = parts else {
             if self.topics.contains(text) {
                 return Err(item
@@ -222,27 +273,42 @@ impl NamesInScope {
         let names = all.clone().filter(|name| !(self.has_applications && is_internal(name)));
         match nearest(topic, all) {
             Some(name) => error.help(format!("did you mean `{name}`?")),
-            None if names.clone().next().is_none() => {
-                error.help("no topic exists yet; create it first, for example in [[topics]] or [[admin]]")
-            }
-            None => error.help(format!("the topics are {}", names.map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", "))),
+            None if names.clone().next().is_none() => error.help(
+                "no topic exists yet; create it first, for example in [[topics]] or [[admin]]",
+            ),
+            None => error.help(format!(
+                "the topics are {}",
+                names.map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ")
+            )),
         }
     }
 
     /// Parses a start time, which must be before the end of the run.
     pub(crate) fn start_time(&self, item: &KeyItem<'_>) -> ParseResult<Instant> {
         let at = Instant::ZERO.plus(item.time()?);
-        if at < self.end { Ok(at) } else { Err(self.past_end_error(item, &format!("`{}` is {}", item.key, item.raw_text()))) }
+        if at < self.end {
+            Ok(at)
+        } else {
+            Err(self.past_end_error(item, &format!("`{}` is {}", item.key, item.raw_text())))
+        }
     }
 
     /// Parses an end time, which must fall within the run.
     pub(crate) fn end_time(&self, item: &KeyItem<'_>) -> ParseResult<Instant> {
         let at = Instant::ZERO.plus(item.time()?);
-        if at <= self.end { Ok(at) } else { Err(self.past_end_error(item, &format!("`{}` is {}", item.key, item.raw_text()))) }
+        if at <= self.end {
+            Ok(at)
+        } else {
+            Err(self.past_end_error(item, &format!("`{}` is {}", item.key, item.raw_text())))
+        }
     }
 
     /// Parses the duration of a fault that starts at `from`. The fault must not outlast the run.
-    pub(crate) fn fault_duration(&self, item: &KeyItem<'_>, from: Instant) -> ParseResult<Duration> {
+    pub(crate) fn fault_duration(
+        &self,
+        item: &KeyItem<'_>,
+        from: Instant,
+    ) -> ParseResult<Duration> {
         let span = item.time()?;
         let ends_at = from.plus(span);
         if ends_at <= self.end {
@@ -258,17 +324,22 @@ impl NamesInScope {
     }
 }
 
-/// Returns the topics that brokers create on first use (`auto.create.topics.enable`), with their partition counts.
+/// Returns the topics that brokers create on first use (`auto.create.topics.enable`), with their
+/// partition counts.
 fn auto_created_topics(scenario: &Scenario) -> Vec<(String, u32)> {
     let config = &scenario.cluster.config;
     let produced = scenario.producers.iter().map(|producer| &producer.setup.topic);
-    let assigned = scenario.consumers.iter().flat_map(|consumer| consumer.setup.assign.iter().map(|(topic, _)| topic));
+    let assigned = scenario
+        .consumers
+        .iter()
+        .flat_map(|consumer| consumer.setup.assign.iter().map(|(topic, _)| topic));
     let subscribed = scenario.consumers.iter().flat_map(|consumer| &consumer.setup.subscribe);
     let all = produced.chain(assigned).chain(subscribed).filter(|_| config.auto_create_topics);
     all.map(|topic| (topic.clone(), auto_created_partitions(topic, config))).collect()
 }
 
-/// Adds the internal topics that the scenario's groups and transactions use. External applications and services may use all of them.
+/// Adds the internal topics that the scenario's groups and transactions use. External applications
+/// and services may use all of them.
 pub(crate) fn all_topics(
     declared: NamedList<u32>,
     clients: &ClientNames,
@@ -277,8 +348,8 @@ pub(crate) fn all_topics(
     has_applications: bool,
 ) -> NamedList<u32> {
     let mut all = declared;
-    // Kafka creates the internal topics when a client first looks up its coordinator, even if `auto.create.topics.enable` is
-    // disabled.
+    // Kafka creates the internal topics when a client first looks up its coordinator, even if
+    // `auto.create.topics.enable` is disabled.
     for (topic, partitions, is_used) in [
         (OFFSETS_TOPIC, config.offsets_topic_partitions, !clients.groups.is_empty()),
         (TRANSACTIONS_TOPIC, config.transactions_topic_partitions, has_transactions),

@@ -1,19 +1,22 @@
-//! Swarm testing (`swarm = true` in `[chaos]`), in which each seed omits some kinds of random faults and some clients.
+//! Swarm testing (`swarm = true` in `[chaos]`), in which each seed omits some kinds of random
+//! faults and some clients.
 //!
-//! If every kind of fault is enabled, the frequent faults mask the effects of the others. For example, if brokers crash constantly,
-//! no log grows long enough to lose much data. Similarly, if network links are constantly down, disk failures are never tested
-//! under load. Runs that omit some kinds of fault reach a wider range of states (Groce, Zhang, Eide, Chen and Regehr, "Swarm
+//! If every kind of fault is enabled, the frequent faults mask the effects of the others. For
+//! example, if brokers crash constantly, no log grows long enough to lose much data. Similarly, if
+//! network links are constantly down, disk failures are never tested under load. Runs that omit
+//! some kinds of fault reach a wider range of states (Groce, Zhang, Eide, Chen and Regehr, "Swarm
 //! Testing", 2012).
 //!
-//! Invariant: an omitted client keeps its process ID, so the random choices of the other clients do not change.
+//! Invariant: an omitted client keeps its process ID, so the random choices of the other clients do
+//! not change.
 
 use crate::model::faults::ChaosKind;
 use crate::model::types::{ConsumerSpec, ProducerSpec, Scenario};
 use crate::parser::vary::splitmix64;
 use tribunal_model::time::{Duration, Instant};
 
-/// A constant that is mixed into the seed, so that swarm testing and `[[vary]]` use different random numbers. `[[vary]]` uses the
-/// unmodified seed.
+/// A constant that is mixed into the seed, so that swarm testing and `[[vary]]` use different
+/// random numbers. `[[vary]]` uses the unmodified seed.
 const SEED_SALT: u64 = 0x5357_4152_4D00_0000;
 /// On average, one in every `FULL_RUN_ONE_IN` runs includes all clients and all kinds of faults.
 const FULL_RUN_ONE_IN: u64 = 8;
@@ -34,7 +37,9 @@ impl Scenario {
     /// Returns the kinds of random faults and the clients that a run with `seed` omits.
     #[must_use]
     pub fn omissions(&self, seed: u64) -> Omissions {
-        let Some(chaos) = self.chaos.as_ref().filter(|_| self.is_swarm) else { return Omissions::default() };
+        let Some(chaos) = self.chaos.as_ref().filter(|_| self.is_swarm) else {
+            return Omissions::default();
+        };
         let mut state = seed ^ SEED_SALT;
         if splitmix64(&mut state).is_multiple_of(FULL_RUN_ONE_IN) {
             return Omissions::default();
@@ -43,12 +48,17 @@ impl Scenario {
         kinds.sort_unstable();
         kinds.dedup();
         // One kind is always kept. If faults are aimed, it must be a kind that hits a process.
-        let candidates: Vec<_> =
-            kinds.iter().copied().filter(|kind| self.strategy.aim.is_empty() || !kind.is_operator_action()).collect();
-        let kept_kind = usize::try_from(splitmix64(&mut state) % candidates.len().max(1) as u64).unwrap_or(0);
+        let candidates: Vec<_> = kinds
+            .iter()
+            .copied()
+            .filter(|kind| self.strategy.aim.is_empty() || !kind.is_operator_action())
+            .collect();
+        let kept_kind =
+            usize::try_from(splitmix64(&mut state) % candidates.len().max(1) as u64).unwrap_or(0);
         let kept_kind = candidates.get(kept_kind).copied();
         kinds.retain(|kind| splitmix64(&mut state).is_multiple_of(2) && Some(*kind) != kept_kind);
-        // Always keep the first producer and the first consumer, because a run without clients tests nothing.
+        // Always keep the first producer and the first consumer, because a run without clients
+        // tests nothing.
         let producers = self.producers.iter().skip(1).map(|producer| producer.setup.name.clone());
         let mut consumers: Vec<_> = self.consumers.iter().map(table_id).collect();
         consumers.dedup();
@@ -67,8 +77,14 @@ impl Scenario {
             chaos.kinds.retain(|kind| !kinds.contains(kind));
         }
         let end = Instant::ZERO.plus(self.duration);
-        self.producers.iter_mut().filter(|producer| clients.contains(&producer.setup.name)).for_each(|it| it.disable(end));
-        self.consumers.iter_mut().filter(|consumer| clients.contains(&table_id(consumer))).for_each(|it| it.disable(end));
+        self.producers
+            .iter_mut()
+            .filter(|producer| clients.contains(&producer.setup.name))
+            .for_each(|it| it.disable(end));
+        self.consumers
+            .iter_mut()
+            .filter(|consumer| clients.contains(&table_id(consumer)))
+            .for_each(|it| it.disable(end));
     }
 }
 

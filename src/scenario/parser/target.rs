@@ -12,49 +12,70 @@ use tribunal_model::ids::ProcessId;
 /// The roles that take a partition as their argument.
 const PARTITION_ROLES: [&str; 3] = ["leader", "follower", "followers"];
 /// The roles that take no argument.
-const SIMPLE_ROLES: [(&str, Role); 3] =
-    [("controller", Role::Controller), ("controllers", Role::Controllers), ("voters-but-leader", Role::VotersButLeader)];
+const SIMPLE_ROLES: [(&str, Role); 3] = [
+    ("controller", Role::Controller),
+    ("controllers", Role::Controllers),
+    ("voters-but-leader", Role::VotersButLeader),
+];
 /// The roles that take a consumer group as their argument.
 const GROUP_ROLES: [&str; 3] = ["coordinator", "members", "owner"];
 /// The role that takes a transactional ID as its argument.
 const TRANSACTION_ROLE: &str = "transaction-coordinator";
-const ROLES: &str = "the valid roles are leader(…), follower(…), followers(…), controller, controllers, voters-but-leader, \
- rack(…), region(…), coordinator(…), transaction-coordinator(…), members(…) and owner(…)";
+const ROLES: &str = "the valid roles are leader(…), follower(…), followers(…), controller, \
+                     controllers, voters-but-leader, rack(…), region(…), coordinator(…), \
+                     transaction-coordinator(…), members(…) and owner(…)";
 
 /// Returns the kinds of target that a fault's action accepts.
 pub(crate) fn allowed_targets(action: &KeyItem<'_>) -> AllowedTargets {
     FaultKind::from_key(action.key).expect("the action is in the table of faults").allowed
 }
 
-pub(crate) fn target(scope: &NamesInScope, item: &KeyItem<'_>, allowed: AllowedTargets) -> ParseResult<Target> {
+pub(crate) fn target(
+    scope: &NamesInScope,
+    item: &KeyItem<'_>,
+    allowed: AllowedTargets,
+) -> ParseResult<Target> {
     let text = item.text()?;
     let target = match resolve_location(scope, item, text, allowed)? {
         Some(members) if matches!(allowed, AllowedTargets::One | AllowedTargets::Named) => {
-            let names: Vec<String> = members.into_iter().map(|member| scope.name_of(member)).collect();
-            let error = item.error(format!("`{}` must be a single process, but `{text}` is a region", item.key));
+            let names: Vec<String> =
+                members.into_iter().map(|member| scope.name_of(member)).collect();
+            let error = item.error(format!(
+                "`{}` must be a single process, but `{text}` is a region",
+                item.key
+            ));
             return Err(error.help(format!("choose one of {}", names.join(", "))));
         }
         Some(members) => return Ok(Target::Role(Role::Region(members))),
         None => parse_target(scope, item, strip_cluster_prefix(scope, item, text)?)?,
     };
     let error = match (allowed, &target) {
-        (AllowedTargets::Named | AllowedTargets::Down, Target::Role(_)) => {
-            Some((format!("`{text}` is a role, and a role cannot select a process that is down"), "use the name of the process"))
-        }
+        (AllowedTargets::Named | AllowedTargets::Down, Target::Role(_)) => Some((
+            format!("`{text}` is a role, and a role cannot select a process that is down"),
+            "use the name of the process",
+        )),
         (AllowedTargets::One, Target::Role(role)) if role.selects_multiple() => Some((
             format!("`{}` must be a single process, but `{text}` may select several", item.key),
             "use a process name or a role that selects one process, such as `follower(…)`",
         )),
         (AllowedTargets::Server | AllowedTargets::Named, Target::Process(ProcessId::Client(_))) => {
-            Some((format!("`{text}` is a client and has no disk"), "use `crash`, which works for any process"))
+            Some((
+                format!("`{text}` is a client and has no disk"),
+                "use `crash`, which works for any process",
+            ))
         }
-        (AllowedTargets::Server, Target::Role(role)) if !role.selects_servers() => {
-            Some((format!("`{text}` selects clients, which have no disks"), "use `crash`, which works for any process"))
-        }
+        (AllowedTargets::Server, Target::Role(role)) if !role.selects_servers() => Some((
+            format!("`{text}` selects clients, which have no disks"),
+            "use `crash`, which works for any process",
+        )),
         (AllowedTargets::Closable, Target::Process(client @ ProcessId::Client(_)))
-            if !scope.clients.consumers.contains(client) && !scope.clients.services.contains(client) =>
+            if !scope.clients.consumers.contains(client)
+                && !scope.clients.services.contains(client) =>
         {
-            Some((format!("`{text}` is a producer and has no controlled shutdown"), "use `crash`, which works for any process"))
+            Some((
+                format!("`{text}` is a producer and has no controlled shutdown"),
+                "use `crash`, which works for any process",
+            ))
         }
         (
             AllowedTargets::One
@@ -72,7 +93,11 @@ pub(crate) fn target(scope: &NamesInScope, item: &KeyItem<'_>, allowed: AllowedT
     }
 }
 
-pub(crate) fn target_list(scope: &NamesInScope, item: &KeyItem<'_>, allowed: AllowedTargets) -> ParseResult<Vec<Target>> {
+pub(crate) fn target_list(
+    scope: &NamesInScope,
+    item: &KeyItem<'_>,
+    allowed: AllowedTargets,
+) -> ParseResult<Vec<Target>> {
     let items = if item.is_text() { vec![item.clone()] } else { item.items()? };
     if items.is_empty() {
         return Err(item.error(format!("`{}` contains an empty list of targets", item.key)));
@@ -102,7 +127,8 @@ fn parse_target(scope: &NamesInScope, item: &KeyItem<'_>, text: &str) -> ParseRe
     if let Some(process) = scope.process_named(text) {
         return Ok(Target::Process(process));
     }
-    // The ID of a table that defines several clients never collides with a client's name (see `ClientNames::parse`).
+    // The ID of a table that defines several clients never collides with a client's name (see
+    // `ClientNames::parse`).
     if let Some(table_clients) = scope.clients_of_table(text) {
         return Ok(Target::Role(Role::Clients(table_clients.to_vec())));
     }
@@ -116,9 +142,13 @@ fn parse_target(scope: &NamesInScope, item: &KeyItem<'_>, text: &str) -> ParseRe
                 .help(format!("use a target such as `{text}(orders-0)`")));
         }
         if let Some(location) = nearest(text, scope.geography.locations()) {
-            return Err(item.error(format!("unknown process or region `{text}`")).help(format!("did you mean `{location}`?")));
+            return Err(item
+                .error(format!("unknown process or region `{text}`"))
+                .help(format!("did you mean `{location}`?")));
         }
-        return Err(item.error(format!("unknown process `{text}`")).help(scope.suggest_process(text)));
+        return Err(item
+            .error(format!("unknown process `{text}`"))
+            .help(scope.suggest_process(text)));
     };
     let Some(argument) = rest.strip_suffix(')') else {
         let example = match role {
@@ -129,7 +159,9 @@ fn parse_target(scope: &NamesInScope, item: &KeyItem<'_>, text: &str) -> ParseRe
             role if GROUP_ROLES.contains(&role) => format!("{role}(g1)"),
             role => format!("{role}(orders-0)"),
         };
-        return Err(item.error(format!("`{text}` has no closing parenthesis")).help(format!("use a target such as `{example}`")));
+        return Err(item
+            .error(format!("`{text}` has no closing parenthesis"))
+            .help(format!("use a target such as `{example}`")));
     };
     if role == "rack" {
         return rack(scope, item, argument);
@@ -147,8 +179,9 @@ fn parse_target(scope: &NamesInScope, item: &KeyItem<'_>, text: &str) -> ParseRe
     }
     if !PARTITION_ROLES.contains(&role) {
         let error = item.error(format!("unknown role `{role}`"));
-        let suggestion = nearest(role, PARTITION_ROLES.into_iter().chain(GROUP_ROLES).chain([TRANSACTION_ROLE]))
-            .map(|suggestion| format!("did you mean `{suggestion}({argument})`?"));
+        let suggestion =
+            nearest(role, PARTITION_ROLES.into_iter().chain(GROUP_ROLES).chain([TRANSACTION_ROLE]))
+                .map(|suggestion| format!("did you mean `{suggestion}({argument})`?"));
         return Err(error.help(suggestion.unwrap_or_else(|| ROLES.to_owned())));
     }
     let (topic, partition) = scope.partition_in(item, argument)?;
@@ -160,10 +193,17 @@ fn parse_target(scope: &NamesInScope, item: &KeyItem<'_>, text: &str) -> ParseRe
 }
 
 /// Parses a group role such as `coordinator(g1)`, `members(g1)` or `owner(g1 orders-0)`.
-fn group_role(scope: &NamesInScope, item: &KeyItem<'_>, role: &str, argument: &str) -> ParseResult<Target> {
+fn group_role(
+    scope: &NamesInScope,
+    item: &KeyItem<'_>,
+    role: &str,
+    argument: &str,
+) -> ParseResult<Target> {
     if role == "owner" {
         let Some((group, partition)) = argument.split_once([' ', ',']) else {
-            return Err(item.error("`owner(…)` takes a group and a partition").help("use a target such as `owner(g1 orders-0)`"));
+            return Err(item
+                .error("`owner(…)` takes a group and a partition")
+                .help("use a target such as `owner(g1 orders-0)`"));
         };
         let group = scope.group_in(item, group)?;
         let (topic, partition) = scope.partition_in(item, partition.trim())?;
@@ -173,11 +213,12 @@ fn group_role(scope: &NamesInScope, item: &KeyItem<'_>, role: &str, argument: &s
     if role == "coordinator" {
         return Ok(Target::Role(Role::Coordinator(group)));
     }
-    // The `members` role selects every consumer that is configured with the group ID, including consumers that have not joined the
-    // group.
-    Ok(Target::Role(
-        scope.members(&group).map_or_else(|| Role::external_members(group.clone()), |members| Role::Clients(members.to_vec())),
-    ))
+    // The `members` role selects every consumer that is configured with the group ID, including
+    // consumers that have not joined the group.
+    Ok(Target::Role(scope.members(&group).map_or_else(
+        || Role::external_members(group.clone()),
+        |members| Role::Clients(members.to_vec()),
+    )))
 }
 
 fn rack(scope: &NamesInScope, item: &KeyItem<'_>, name: &str) -> ParseResult<Target> {

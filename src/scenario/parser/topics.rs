@@ -53,12 +53,14 @@ fn topic(
     settings: &Settings<'_>,
     ignored_keys: &mut Vec<String>,
 ) -> ParseResult<NewTopic> {
-    let GroupedSettings { direct: own, kafka_keys: kafkas, .. } = OVERRIDES.group(settings.for_owner(Owner::Topic, &name))?;
+    let GroupedSettings { direct: own, kafka_keys: kafkas, .. } =
+        OVERRIDES.group(settings.for_owner(Owner::Topic, &name))?;
     let overlay = TableOverlay::new(&TOPIC, Some(table), "", &own)?;
     let mut topic = NewTopic {
         name,
         partitions: overlay.get_or("partitions", 1, |item| item.number(1, PARTITIONS_MAX))?,
-        replication_factor: overlay.get_or("replication-factor", 1, |item| replication_factor(item, cluster))?,
+        replication_factor: overlay
+            .get_or("replication-factor", 1, |item| replication_factor(item, cluster))?,
         assignment: Vec::new(),
         config: Vec::new(),
     };
@@ -69,8 +71,11 @@ fn topic(
         let replica_count = u16::try_from(replica_count).unwrap_or(u16::MAX);
         check_matches_assignment(&overlay, "partitions", topic.partitions, count)?;
         topic.partitions = count;
-        // A setting that asks for another replication factor lets the controller place the replicas.
-        if own.iter().any(|setting| setting.key == "replication-factor") && topic.replication_factor != replica_count {
+        // A setting that asks for another replication factor lets the controller place the
+        // replicas.
+        if own.iter().any(|setting| setting.key == "replication-factor")
+            && topic.replication_factor != replica_count
+        {
             topic.assignment.clear();
         } else {
             check_matches_assignment(
@@ -87,19 +92,28 @@ fn topic(
 }
 
 /// Returns an error if `key` is set and contradicts `assignment`.
-fn check_matches_assignment(overlay: &TableOverlay<'_, '_>, key: &str, value: u32, assigned: u32) -> ParseResult<()> {
-    let error = |item: &KeyItem<'_>| item.error(format!("`{key}` is {value}, but `assignment` implies {assigned}"));
+fn check_matches_assignment(
+    overlay: &TableOverlay<'_, '_>,
+    key: &str,
+    value: u32,
+    assigned: u32,
+) -> ParseResult<()> {
+    let error = |item: &KeyItem<'_>| {
+        item.error(format!("`{key}` is {value}, but `assignment` implies {assigned}"))
+    };
     overlay.get(key, |item| if value == assigned { Ok(()) } else { Err(error(item)) }).map(|_| ())
 }
 
-/// Returns the topic configuration keys that the simulator models. If a key is set several times, the last value is used.
+/// Returns the topic configuration keys that the simulator models. If a key is set several times,
+/// the last value is used.
 fn topic_config(
     name: &str,
     item: Option<&KeyItem<'_>>,
     settings: Vec<KeyValue<'_>>,
     ignored_keys: &mut Vec<String>,
 ) -> ParseResult<Vec<(String, String)>> {
-    // This configuration is used only for validation. The broker defaults apply to any key that the topic does not set.
+    // This configuration is used only for validation. The broker defaults apply to any key that the
+    // topic does not set.
     let mut check = TopicConfig::of(Profile::Kafka);
     let mut config: Vec<(String, String)> = Vec::new();
     let set = |key: &str, value: &str| {
@@ -116,12 +130,20 @@ fn topic_config(
 
 fn replication_factor(item: &KeyItem<'_>, cluster: &Cluster) -> ParseResult<u16> {
     let factor = item.number(1, i64::from(BrokerSet::MAX))?;
-    // The cluster would reject the topic with INVALID_REPLICATION_FACTOR, and its clients would wait for it forever.
-    if factor <= cluster.initial_brokers() { Ok(factor) } else { Err(too_many_replicas(item, u64::from(factor), cluster)) }
+    // The cluster would reject the topic with INVALID_REPLICATION_FACTOR, and its clients would
+    // wait for it forever.
+    if factor <= cluster.initial_brokers() {
+        Ok(factor)
+    } else {
+        Err(too_many_replicas(item, u64::from(factor), cluster))
+    }
 }
 
 fn too_many_replicas(item: &KeyItem<'_>, factor: u64, cluster: &Cluster) -> ScenarioError {
-    let error = item.error(format!("a replication factor of {factor} requires {factor} brokers, but there {}", brokers(cluster)));
+    let error = item.error(format!(
+        "a replication factor of {factor} requires {factor} brokers, but there {}",
+        brokers(cluster)
+    ));
     error.help("a broker can host at most one replica of each partition")
 }
 
@@ -137,18 +159,30 @@ fn assignment(item: &KeyItem<'_>, cluster: &Cluster) -> ParseResult<Vec<Vec<Brok
     for list in item.items()? {
         let mut replicas: Vec<BrokerId> = Vec::new();
         for member in list.items()? {
-            let broker = BrokerId(member.number(i64::from(cluster.first_broker().0.min(1)), i64::from(BrokerId::MAX))?);
+            let broker = BrokerId(
+                member
+                    .number(i64::from(cluster.first_broker().0.min(1)), i64::from(BrokerId::MAX))?,
+            );
             if cluster.initial_broker_ids().all(|candidate| candidate != broker) {
-                let ids: Vec<u16> = cluster.initial_broker_ids().map(|candidate| candidate.0).collect();
+                let ids: Vec<u16> =
+                    cluster.initial_broker_ids().map(|candidate| candidate.0).collect();
                 let from = match cluster.first_broker().0 {
-                    first if !ids.iter().copied().eq((first..).take(ids.len())) => format!(", and the IDs are {ids:?}"),
+                    first if !ids.iter().copied().eq((first..).take(ids.len())) => {
+                        format!(", and the IDs are {ids:?}")
+                    }
                     1 => String::new(),
                     first => format!(", and the IDs start at {first}"),
                 };
-                return Err(member.error(format!("broker {} does not exist: there {}{from}", broker.0, brokers(cluster))));
+                return Err(member.error(format!(
+                    "broker {} does not exist: there {}{from}",
+                    broker.0,
+                    brokers(cluster)
+                )));
             }
             if replicas.contains(&broker) {
-                return Err(member.error(format!("broker {} is listed twice for one partition", broker.0)));
+                return Err(
+                    member.error(format!("broker {} is listed twice for one partition", broker.0))
+                );
             }
             replicas.push(broker);
         }
@@ -157,21 +191,34 @@ fn assignment(item: &KeyItem<'_>, cluster: &Cluster) -> ParseResult<Vec<Vec<Brok
         }
         // Kafka rejects such an assignment with INVALID_REPLICA_ASSIGNMENT.
         if partitions.first().is_some_and(|first| first.len() != replicas.len()) {
-            return Err(list.error("all partitions of a topic must have the same number of replicas"));
+            return Err(
+                list.error("all partitions of a topic must have the same number of replicas")
+            );
         }
         partitions.push(replicas);
     }
-    if partitions.is_empty() { Err(item.error("`assignment` must not be empty")) } else { Ok(partitions) }
+    if partitions.is_empty() {
+        Err(item.error("`assignment` must not be empty"))
+    } else {
+        Ok(partitions)
+    }
 }
 
 /// Validates a topic name using Kafka's rules.
 pub(crate) fn topic_name(item: &KeyItem<'_>, name: &str) -> ParseResult<String> {
     let is_legal = |ch: char| ch.is_ascii_alphanumeric() || matches!(ch, '.' | '_' | '-');
-    // Kafka stores each partition in a directory named after the topic. Kafka therefore restricts the characters and length of a
-    // topic name, and forbids `.` and `..` (`Topic.validate`).
-    if name.is_empty() || name == "." || name == ".." || name.len() > NAME_MAX || !name.chars().all(is_legal) {
+    // Kafka stores each partition in a directory named after the topic. Kafka therefore restricts
+    // the characters and length of a topic name, and forbids `.` and `..` (`Topic.validate`).
+    if name.is_empty()
+        || name == "."
+        || name == ".."
+        || name.len() > NAME_MAX
+        || !name.chars().all(is_legal)
+    {
         let error = item.error(format!("`{name}` is not a valid topic name"));
-        return Err(error.help("a topic name consists of 1 to 249 characters from a-z, A-Z, 0-9, `.`, `_` and `-`"));
+        return Err(error.help(
+            "a topic name consists of 1 to 249 characters from a-z, A-Z, 0-9, `.`, `_` and `-`",
+        ));
     }
     if name == "__cluster_metadata" {
         return Err(item.error("`__cluster_metadata` is reserved for the metadata log"));
@@ -179,10 +226,14 @@ pub(crate) fn topic_name(item: &KeyItem<'_>, name: &str) -> ParseResult<String> 
     Ok(name.to_owned())
 }
 
-/// Returns the topics that the brokers create on first use, with their partition counts. The result is empty unless
-/// `auto.create.topics.enable` is set. A name such as `orders-0` is treated as a partition name unless `[[topics]]` defines a topic
-/// with that name.
-pub(crate) fn auto_created(root: &ValidatedTable<'_>, declared: &[NewTopic], cluster: &Cluster) -> ParseResult<Vec<(String, u32)>> {
+/// Returns the topics that the brokers create on first use, with their partition counts. The result
+/// is empty unless `auto.create.topics.enable` is set. A name such as `orders-0` is treated as a
+/// partition name unless `[[topics]]` defines a topic with that name.
+pub(crate) fn auto_created(
+    root: &ValidatedTable<'_>,
+    declared: &[NewTopic],
+    cluster: &Cluster,
+) -> ParseResult<Vec<(String, u32)>> {
     if !cluster.config.auto_create_topics {
         return Ok(Vec::new());
     }
@@ -194,7 +245,12 @@ pub(crate) fn auto_created(root: &ValidatedTable<'_>, declared: &[NewTopic], clu
     for table in root.tables("consumers", &CONSUMER)? {
         for key in ["assign", "topics"] {
             let items = table.get(key).map_or(Ok(Vec::new()), |item| item.items())?;
-            all.extend(items.iter().map(|item| referenced_topic(item, declared)).collect::<ParseResult<Vec<_>>>()?);
+            all.extend(
+                items
+                    .iter()
+                    .map(|item| referenced_topic(item, declared))
+                    .collect::<ParseResult<Vec<_>>>()?,
+            );
         }
     }
     let with_partition_count = |name: String| {
@@ -225,27 +281,46 @@ pub(crate) fn parse_create_topic<'t>(
     tokens: impl Iterator<Item = &'t str>,
     cluster: &Cluster,
 ) -> ParseResult<NewTopic> {
-    let mut topic = NewTopic { name, partitions: 1, replication_factor: 1, assignment: Vec::new(), config: Vec::new() };
+    let mut topic = NewTopic {
+        name,
+        partitions: 1,
+        replication_factor: 1,
+        assignment: Vec::new(),
+        config: Vec::new(),
+    };
     let mut check = TopicConfig::of(Profile::Kafka);
     for token in tokens {
         let Some((key, value)) = token.split_once('=') else {
             return Err(item.error(format!("expected KEY=VALUE, but found `{token}`")));
         };
         let number = |max: i64| {
-            let number = value.parse::<u16>().ok().filter(|number| (1..=max).contains(&i64::from(*number)));
-            number.ok_or_else(|| item.error(format!("`{key}` must be an integer from 1 to {max}, not `{value}`")))
+            let number =
+                value.parse::<u16>().ok().filter(|number| (1..=max).contains(&i64::from(*number)));
+            number.ok_or_else(|| {
+                item.error(format!("`{key}` must be an integer from 1 to {max}, not `{value}`"))
+            })
         };
         match key {
             "partitions" => topic.partitions = u32::from(number(PARTITIONS_MAX)?),
             "replication-factor" => {
                 topic.replication_factor = number(i64::from(BrokerSet::MAX))?;
                 if topic.replication_factor > cluster.initial_brokers() {
-                    return Err(too_many_replicas(item, u64::from(topic.replication_factor), cluster));
+                    return Err(too_many_replicas(
+                        item,
+                        u64::from(topic.replication_factor),
+                        cluster,
+                    ));
                 }
             }
             _ => {
                 let setting = KeyValue::from_item(item, key, value);
-                configure(Owner::Topic, None, vec![setting], |key, value| check.set(key, value), |_, _| Ok(()))?;
+                configure(
+                    Owner::Topic,
+                    None,
+                    vec![setting],
+                    |key, value| check.set(key, value),
+                    |_, _| Ok(()),
+                )?;
                 topic.config.push((key.to_owned(), Owner::Topic.standard_spelling(key, value)));
             }
         }

@@ -1,4 +1,5 @@
-//! Parses the event that triggers a fault or a guide stop, such as `after = "p1 ack 2"` or `after = "b2 leads orders-0"`.
+//! Parses the event that triggers a fault or a guide stop, such as `after = "p1 ack 2"` or
+//! `after = "b2 leads orders-0"`.
 
 use crate::error::ParseResult;
 use crate::format::document::KeyItem;
@@ -8,18 +9,20 @@ use tribunal_model::event::GroupState;
 use tribunal_model::ids::{BrokerId, BrokerSet, ProcessId};
 
 /// The description of the supported triggers, for the schema.
-pub(crate) const FORMS: &str = "The event that acts as the trigger, in one of these forms: \"p1 ack 2\", \"c1 poll 3\", \"c1 processed 10\", \
- \"c1 commit 2\", \"c1 assigned orders-0\", \"c1 revoked orders-0\", \"g1 stable\", \"g1 generation 3\", \
- \"b2 leads orders-0\", \"isr of orders-0 is 1,2\", \"k2 leads the quorum\", \"b1 fenced\" or \"b1 \
- unfenced\". The forms \"100 records in orders\" and \"group packers is Stable\" also work with external \
- clients.";
+pub(crate) const FORMS: &str = "The event that acts as the trigger, in one of these forms: \"p1 ack 2\", \"c1 poll 3\", \"c1 \
+     processed 10\", \"c1 commit 2\", \"c1 assigned orders-0\", \"c1 revoked orders-0\", \"g1 \
+     stable\", \"g1 generation 3\", \"b2 leads orders-0\", \"isr of orders-0 is 1,2\", \"k2 leads \
+     the quorum\", \"b1 fenced\" or \"b1 unfenced\". The forms \"100 records in orders\" and \
+     \"group packers is Stable\" also work with external clients.";
 
 pub(crate) fn trigger(item: &KeyItem<'_>, scope: &NamesInScope) -> ParseResult<Trigger> {
     let tokens: Vec<&str> = item.text()?.split_whitespace().collect();
     match tokens[..] {
         [producer, "ack", count] => ack(item, scope, producer, count),
         [name, "poll", count] => counted_trigger(item, scope, name, ClientAction::Poll, count),
-        [name, "processed", count] => counted_trigger(item, scope, name, ClientAction::Process, count),
+        [name, "processed", count] => {
+            counted_trigger(item, scope, name, ClientAction::Process, count)
+        }
         [name, "commit", count] => counted_trigger(item, scope, name, ClientAction::Commit, count),
         [name, verb @ ("assigned" | "revoked"), partition] => {
             let consumer = consumer(item, scope, name)?;
@@ -27,18 +30,25 @@ pub(crate) fn trigger(item: &KeyItem<'_>, scope: &NamesInScope) -> ParseResult<T
             Ok(Trigger::Given { consumer, topic, partition, is_revoked: verb == "revoked" })
         }
         [group, "stable"] => Ok(Trigger::GroupStable(scope.group_in(item, group)?)),
-        // The topic or group may belong to an external client, so the scenario does not have to list it.
+        // The topic or group may belong to an external client, so the scenario does not have to
+        // list it.
         [count, "records" | "record", "in", topic] => {
-            let error = || item.error(format!("invalid record count `{count}`: expected a positive integer"));
+            let error = || {
+                item.error(format!("invalid record count `{count}`: expected a positive integer"))
+            };
             let count = count.parse().ok().filter(|count| *count > 0).ok_or_else(error)?;
             Ok(Trigger::Records { topic: topic.to_owned(), count })
         }
-        ["group", group, "is", state] => Ok(Trigger::GroupIs(group.to_owned(), group_state(item, state)?)),
+        ["group", group, "is", state] => {
+            Ok(Trigger::GroupIs(group.to_owned(), group_state(item, state)?))
+        }
         [group, "generation", number] => {
             let group = scope.group_in(item, group)?;
-            let error = || item.error(format!("invalid generation `{number}`: generations start at 1"));
+            let error =
+                || item.error(format!("invalid generation `{number}`: generations start at 1"));
             // A new group has generation 0, and its first rebalance increments the generation to 1.
-            let epoch = number.parse::<i32>().ok().filter(|number| *number > 0).ok_or_else(error)?;
+            let epoch =
+                number.parse::<i32>().ok().filter(|number| *number > 0).ok_or_else(error)?;
             Ok(Trigger::GroupEpoch { group, epoch })
         }
         [server, "leads", "the", "quorum"] => leads_quorum(item, scope, server),
@@ -57,9 +67,10 @@ pub(crate) fn trigger(item: &KeyItem<'_>, scope: &NamesInScope) -> ParseResult<T
         _ => {
             let error = item.error(format!("unknown trigger event `{}`", item.raw_text()));
             Err(error.help(
-                "use one of these forms: \"p1 ack 2\", \"c1 poll 3\", \"c1 processed 10\", \"c1 commit 2\", \"c1 assigned \
-                 orders-0\", \"c1 revoked orders-0\", \"g1 stable\", \"g1 generation 3\", \"b2 leads orders-0\", \"isr of \
-                 orders-0 is 1,2\", \"k2 leads the quorum\", \"b1 fenced\", \"b1 unfenced\", \"100 records in orders\" or \
+                "use one of these forms: \"p1 ack 2\", \"c1 poll 3\", \"c1 processed 10\", \"c1 \
+                 commit 2\", \"c1 assigned orders-0\", \"c1 revoked orders-0\", \"g1 stable\", \
+                 \"g1 generation 3\", \"b2 leads orders-0\", \"isr of orders-0 is 1,2\", \"k2 \
+                 leads the quorum\", \"b1 fenced\", \"b1 unfenced\", \"100 records in orders\" or \
                  \"group packers is Stable\"",
             ))
         }
@@ -78,7 +89,8 @@ fn group_state(item: &KeyItem<'_>, text: &str) -> ParseResult<GroupState> {
     ];
     states.into_iter().find(|state| state.text().eq_ignore_ascii_case(text)).ok_or_else(|| {
         let valid_names: Vec<&str> = states.iter().map(|state| state.text()).collect();
-        item.error(format!("unknown group state `{text}`")).help(format!("expected one of {}", valid_names.join(", ")))
+        item.error(format!("unknown group state `{text}`"))
+            .help(format!("expected one of {}", valid_names.join(", ")))
     })
 }
 
@@ -110,12 +122,22 @@ fn counted_trigger(
 
 fn nth(item: &KeyItem<'_>, count: &str, description: &str) -> ParseResult<u32> {
     let nth = count.parse::<u32>().ok().filter(|count| *count > 0);
-    nth.ok_or_else(|| item.error(format!("invalid count `{count}`: {description}s are counted from 1")))
+    nth.ok_or_else(|| {
+        item.error(format!("invalid count `{count}`: {description}s are counted from 1"))
+    })
 }
 
-pub(crate) fn consumer(item: &KeyItem<'_>, scope: &NamesInScope, name: &str) -> ParseResult<ProcessId> {
+pub(crate) fn consumer(
+    item: &KeyItem<'_>,
+    scope: &NamesInScope,
+    name: &str,
+) -> ParseResult<ProcessId> {
     let consumer = process(item, scope, name)?;
-    if scope.clients.consumers.contains(&consumer) { Ok(consumer) } else { Err(item.error(format!("`{name}` is not a consumer"))) }
+    if scope.clients.consumers.contains(&consumer) {
+        Ok(consumer)
+    } else {
+        Err(item.error(format!("`{name}` is not a consumer")))
+    }
 }
 
 fn leads_quorum(item: &KeyItem<'_>, scope: &NamesInScope, name: &str) -> ParseResult<Trigger> {
@@ -131,23 +153,38 @@ fn isr(item: &KeyItem<'_>, scope: &NamesInScope, members: &str) -> ParseResult<B
     for member in members.split([',', ' ']).filter(|member| !member.is_empty()) {
         let digits = member.strip_prefix('b').unwrap_or(member);
         let broker = digits.parse().map(BrokerId).map_err(|_| {
-            item.error(format!("`{member}` is not a broker ID")).help("use a trigger such as \"isr of orders-0 is 1,2\"")
+            item.error(format!("`{member}` is not a broker ID"))
+                .help("use a trigger such as \"isr of orders-0 is 1,2\"")
         })?;
         if !scope.broker_ids().contains(&broker) {
-            return Err(item.error(format!("broker {} does not exist", broker.0)).help(scope.suggest_process(member)));
+            return Err(item
+                .error(format!("broker {} does not exist", broker.0))
+                .help(scope.suggest_process(member)));
         }
         isr = isr.with(broker);
     }
     Ok(isr)
 }
 
-pub(crate) fn broker(item: &KeyItem<'_>, scope: &NamesInScope, name: &str) -> ParseResult<BrokerId> {
+pub(crate) fn broker(
+    item: &KeyItem<'_>,
+    scope: &NamesInScope,
+    name: &str,
+) -> ParseResult<BrokerId> {
     match process(item, scope, name)? {
         ProcessId::Broker(broker) => Ok(broker),
-        ProcessId::World | ProcessId::Controller(_) | ProcessId::Client(_) => Err(item.error(format!("`{name}` is not a broker"))),
+        ProcessId::World | ProcessId::Controller(_) | ProcessId::Client(_) => {
+            Err(item.error(format!("`{name}` is not a broker")))
+        }
     }
 }
 
-pub(crate) fn process(item: &KeyItem<'_>, scope: &NamesInScope, name: &str) -> ParseResult<ProcessId> {
-    scope.process_named(name).ok_or_else(|| item.error(format!("unknown process `{name}`")).help(scope.suggest_process(name)))
+pub(crate) fn process(
+    item: &KeyItem<'_>,
+    scope: &NamesInScope,
+    name: &str,
+) -> ParseResult<ProcessId> {
+    scope.process_named(name).ok_or_else(|| {
+        item.error(format!("unknown process `{name}`")).help(scope.suggest_process(name))
+    })
 }

@@ -21,12 +21,13 @@ const TIME_MAX: u64 = 36_525 * 86_400_000_000;
 /// The description of a valid time, for use in error messages.
 pub(crate) const TIME_SYNTAX: &str = "a time such as \"400ms\" or \"1.284s\"";
 
-/// Parses a time such as `250us`, `1.5ms`, `1.284s`, `3min`, `2h` or `1d`. Units can be combined with the largest unit first, as in
-/// `1m30s`. Returns an error message if the text is invalid.
+/// Parses a time such as `250us`, `1.5ms`, `1.284s`, `3min`, `2h` or `1d`. Units can be combined
+/// with the largest unit first, as in `1m30s`. Returns an error message if the text is invalid.
 #[doc(hidden)]
 pub fn time(text: &str) -> Result<Duration, String> {
     let (mut rest, mut sum, mut previous_unit) = (text, 0_u64, u64::MAX);
-    // The second loop condition ensures that empty input produces the same error as any other input that lacks a number.
+    // The second loop condition ensures that empty input produces the same error as any other input
+    // that lacks a number.
     while !rest.is_empty() || sum == 0 && previous_unit == u64::MAX {
         let end = rest.find(|ch: char| !ch.is_ascii_digit() && ch != '.').unwrap_or(rest.len());
         let (number, after) = rest.split_at(end);
@@ -34,19 +35,30 @@ pub fn time(text: &str) -> Result<Duration, String> {
             return Err(format!("`{text}` is not {TIME_SYNTAX}"));
         }
         let after = after.trim_start();
-        let (unit, after) = after.split_at(after.find(|ch: char| !ch.is_ascii_alphabetic()).unwrap_or(after.len()));
+        let (unit, after) =
+            after.split_at(after.find(|ch: char| !ch.is_ascii_alphabetic()).unwrap_or(after.len()));
         let Some((_, unit_us)) = UNITS.iter().find(|(name, _)| *name == unit) else {
             let units: Vec<_> = UNITS.iter().map(|(name, _)| *name).collect();
-            return Err(format!("`{text}` has no valid time unit: expected one of {}", units.join(", ")));
+            return Err(format!(
+                "`{text}` has no valid time unit: expected one of {}",
+                units.join(", ")
+            ));
         };
         if *unit_us >= previous_unit {
-            return Err(format!("`{text}` is not {TIME_SYNTAX}: units must be ordered from largest to smallest"));
+            return Err(format!(
+                "`{text}` is not {TIME_SYNTAX}: units must be ordered from largest to smallest"
+            ));
         }
-        let us = decimal(number, *unit_us).ok_or_else(|| format!("`{text}` is not a whole number of microseconds"))?;
+        let us = decimal(number, *unit_us)
+            .ok_or_else(|| format!("`{text}` is not a whole number of microseconds"))?;
         sum = sum.saturating_add(us);
         (rest, previous_unit) = (after.trim_start(), *unit_us);
     }
-    if sum <= TIME_MAX { Ok(Duration(sum)) } else { Err(format!("`{text}` exceeds the maximum of 36525d")) }
+    if sum <= TIME_MAX {
+        Ok(Duration(sum))
+    } else {
+        Err(format!("`{text}` exceeds the maximum of 36525d"))
+    }
 }
 
 /// Formats a time so that [`time`] parses it back to the same value.
@@ -56,20 +68,24 @@ pub fn format_time(span: Duration) -> String {
     format!("{}s", digits.trim_end_matches('0').trim_end_matches('.'))
 }
 
-/// The maximum send rate of a producer. The limit is one record per microsecond, which is the resolution of the simulated clock.
+/// The maximum send rate of a producer. The limit is one record per microsecond, which is the
+/// resolution of the simulated clock.
 pub(crate) const RATE_MAX: u64 = 1_000_000;
 
-/// Parses a rate in records per second, such as `200` or `0.5`, and returns it in records per million seconds. Returns an error
-/// message if the text is invalid.
+/// Parses a rate in records per second, such as `200` or `0.5`, and returns it in records per
+/// million seconds. Returns an error message if the text is invalid.
 pub(crate) fn rate(text: &str) -> Result<u64, String> {
-    let rate = decimal(&text.replace('_', ""), 1_000_000).filter(|rate| (1..=RATE_MAX * 1_000_000).contains(rate));
+    let rate = decimal(&text.replace('_', ""), 1_000_000)
+        .filter(|rate| (1..=RATE_MAX * 1_000_000).contains(rate));
     rate.ok_or_else(|| format!("`{text}` is not {RATE_SYNTAX}"))
 }
 
 /// The description of a valid rate, for use in error messages.
-pub(crate) const RATE_SYNTAX: &str = "a number of records per second from 0.000001 to 1000000, such as 200 or 0.5";
+pub(crate) const RATE_SYNTAX: &str =
+    "a number of records per second from 0.000001 to 1000000, such as 200 or 0.5";
 
-/// Parses a time that may be negative, and returns it in microseconds. The errors are the same as for [`time`].
+/// Parses a time that may be negative, and returns it in microseconds. The errors are the same as
+/// for [`time`].
 pub(crate) fn signed_time(text: &str) -> Result<i64, String> {
     let (sign, rest) = match text.strip_prefix('-') {
         Some(rest) => (-1, rest),
@@ -79,10 +95,15 @@ pub(crate) fn signed_time(text: &str) -> Result<i64, String> {
     Ok(sign * i64::try_from(span.0).expect("the maximum time fits in an i64"))
 }
 
-/// Parses a percentage such as `5` or `0.25`, and returns it in parts per million. Returns an error message if the text is invalid.
+/// Parses a percentage such as `5` or `0.25`, and returns it in parts per million. Returns an error
+/// message if the text is invalid.
 pub(crate) fn percent(text: &str) -> Result<u32, String> {
-    let ppm = decimal(text, 10_000).and_then(|ppm| u32::try_from(ppm).ok()).filter(|ppm| *ppm <= 1_000_000);
-    ppm.ok_or_else(|| format!("`{text}` is not a percentage from 0 to 100 with at most four decimal places"))
+    let ppm = decimal(text, 10_000)
+        .and_then(|ppm| u32::try_from(ppm).ok())
+        .filter(|ppm| *ppm <= 1_000_000);
+    ppm.ok_or_else(|| {
+        format!("`{text}` is not a percentage from 0 to 100 with at most four decimal places")
+    })
 }
 
 /// Converts a time relative to the start of the run to a wall-clock timestamp.
@@ -123,10 +144,13 @@ pub(crate) fn size(item: &KeyItem<'_>) -> ParseResult<u64> {
         return item.number(0, i64::MAX);
     }
     let text = item.text()?;
-    size_in_bytes(text).ok_or_else(|| item.error(format!("`{text}` is not a size")).help(format!("expected {SIZE_SYNTAX}")))
+    size_in_bytes(text).ok_or_else(|| {
+        item.error(format!("`{text}` is not a size")).help(format!("expected {SIZE_SYNTAX}"))
+    })
 }
 
-/// Parses a size such as `1.5GB`, `64KiB` or Kubernetes' `100Gi`, and rounds it down to whole bytes.
+/// Parses a size such as `1.5GB`, `64KiB` or Kubernetes' `100Gi`, and rounds it down to whole
+/// bytes.
 fn size_in_bytes(text: &str) -> Option<u64> {
     let (number, unit) = text.split_at(text.find(|ch: char| !ch.is_ascii_digit() && ch != '.')?);
     let factor: u128 = match unit.trim().to_ascii_lowercase().as_str() {
@@ -153,7 +177,10 @@ mod tests {
 
     #[test]
     fn parses_fractional_and_kubernetes_sizes() {
-        assert_eq!(["1.5GB", "100Gi", "0.5 KiB"].map(size_in_bytes), [Some(1_500_000_000), Some(100 << 30), Some(512)]);
+        assert_eq!(
+            ["1.5GB", "100Gi", "0.5 KiB"].map(size_in_bytes),
+            [Some(1_500_000_000), Some(100 << 30), Some(512)]
+        );
         assert_eq!(["GB", "1.2.3MB", "1G", "-1MB", "99999999999TB"].map(size_in_bytes), [None; 5]);
     }
 
@@ -191,14 +218,26 @@ mod tests {
 
     #[test]
     fn formatted_time_round_trips() {
-        for (us, formatted) in [(0, "0s"), (1, "0.000001s"), (1_284_000, "1.284s"), (10_000_000, "10s"), (20_000_100, "20.0001s")] {
-            assert_eq!((format_time(Duration(us)).as_str(), time(formatted)), (formatted, Ok(Duration(us))));
+        for (us, formatted) in [
+            (0, "0s"),
+            (1, "0.000001s"),
+            (1_284_000, "1.284s"),
+            (10_000_000, "10s"),
+            (20_000_100, "20.0001s"),
+        ] {
+            assert_eq!(
+                (format_time(Duration(us)).as_str(), time(formatted)),
+                (formatted, Ok(Duration(us)))
+            );
         }
     }
 
     #[test]
     fn parses_fractional_rates() {
-        assert_eq!((rate("200"), rate("0.5"), rate("1_000")), (Ok(200_000_000), Ok(500_000), Ok(1_000_000_000)));
+        assert_eq!(
+            (rate("200"), rate("0.5"), rate("1_000")),
+            (Ok(200_000_000), Ok(500_000), Ok(1_000_000_000))
+        );
         for invalid in ["0", "-1", "1000001", "0.0000001", "1e3", ""] {
             assert!(rate(invalid).is_err(), "{invalid}");
         }

@@ -1,8 +1,9 @@
-//! Settings whose values are chosen randomly for each seed (`[[vary]]`), so that one file can test many common configurations.
+//! Settings whose values are chosen randomly for each seed (`[[vary]]`), so that one file can test
+//! many common configurations.
 //!
-//! Invariant: the same text, settings and seed always select the same values, so a seed still reproduces a run. A setting that the
-//! user specified is never randomized. The values come from a separate random stream, so a run's later random choices do not depend
-//! on how many settings vary.
+//! Invariant: the same text, settings and seed always select the same values, so a seed still
+//! reproduces a run. A setting that the user specified is never randomized. The values come from a
+//! separate random stream, so a run's later random choices do not depend on how many settings vary.
 
 use std::borrow::Cow;
 
@@ -13,7 +14,8 @@ use crate::format::tables::VARY;
 use crate::model::types::{Scenario, Vary};
 use crate::parser::read::read_sampled;
 
-/// Parses `[[vary]]`. Also returns each possible value as a setting, so that the caller can validate it.
+/// Parses `[[vary]]`. Also returns each possible value as a setting, so that the caller can
+/// validate it.
 pub(crate) fn vary<'a>(root: &ValidatedTable<'a>) -> ParseResult<(Vec<Vary>, Vec<KeyValue<'a>>)> {
     let (mut varied, mut alternatives) = (Vec::new(), Vec::new());
     for table in root.tables("vary", &VARY)? {
@@ -27,7 +29,10 @@ pub(crate) fn vary<'a>(root: &ValidatedTable<'a>) -> ParseResult<(Vec<Vary>, Vec
         let mut values = Vec::new();
         for item in &items {
             let value = value(item)?;
-            alternatives.push(KeyValue { key_span: setting.span.clone(), ..KeyValue::from_item(item, key, &value) });
+            alternatives.push(KeyValue {
+                key_span: setting.span.clone(),
+                ..KeyValue::from_item(item, key, &value)
+            });
             values.push(value);
         }
         varied.push(Vary { setting: key.to_owned(), values });
@@ -43,13 +48,15 @@ impl Scenario {
         self.sample(seed).map_or_else(Vec::new, |(_, sampled)| sampled)
     }
 
-    /// Returns the scenario that a run with `seed` uses. The settings from [`Scenario::sampled_settings`] are applied, and the parts in
-    /// [`Scenario::omissions`] are removed. The run and its faults are shortened as the
-    /// [`strategy`](Scenario::strategy) decides. If two random settings conflict, such as `acks=0` and explicitly enabled idempotence,
-    /// the later setting is skipped.
+    /// Returns the scenario that a run with `seed` uses. The settings from
+    /// [`Scenario::sampled_settings`] are applied, and the parts in [`Scenario::omissions`] are
+    /// removed. The run and its faults are shortened as the [`strategy`](Scenario::strategy)
+    /// decides. If two random settings conflict, such as `acks=0` and explicitly enabled
+    /// idempotence, the later setting is skipped.
     #[must_use]
     pub fn for_seed(&self, seed: u64) -> Cow<'_, Self> {
-        let mut sampled = self.sample(seed).map_or(Cow::Borrowed(self), |(scenario, _)| Cow::Owned(scenario));
+        let mut sampled =
+            self.sample(seed).map_or(Cow::Borrowed(self), |(scenario, _)| Cow::Owned(scenario));
         if sampled.is_swarm {
             sampled.to_mut().apply_omissions(seed);
         }
@@ -78,9 +85,17 @@ impl Scenario {
             }
         }
         let scenario = combined.or_else(|| read(&sampled))?;
-        // Keep the randomly chosen settings separate from the user's settings. The random settings can be derived again from the
-        // seed, and only the user's settings determine which expected result applies.
-        Some((Self { settings: self.settings.clone(), vary: Vec::new(), ..self.copy_edits_to(scenario) }, sampled))
+        // Keep the randomly chosen settings separate from the user's settings. The random settings
+        // can be derived again from the seed, and only the user's settings determine which expected
+        // result applies.
+        Some((
+            Self {
+                settings: self.settings.clone(),
+                vary: Vec::new(),
+                ..self.copy_edits_to(scenario)
+            },
+            sampled,
+        ))
     }
 
     /// Selects one value for each setting that the user has not specified.
@@ -91,7 +106,8 @@ impl Scenario {
         for vary in vary.iter().filter(|vary| !is_explicit(&vary.setting)) {
             let count = u64::try_from(vary.values.len()).unwrap_or(1);
             let index = usize::try_from(splitmix64(&mut state) % count.max(1)).unwrap_or(0);
-            picked.extend(vary.values.get(index).map(|value| (vary.setting.clone(), value.clone())));
+            picked
+                .extend(vary.values.get(index).map(|value| (vary.setting.clone(), value.clone())));
         }
         picked
     }

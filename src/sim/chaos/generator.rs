@@ -19,8 +19,8 @@ const GLITCH: RangeInclusive<Duration> = Duration::from_millis(10)..=Duration::f
 const FLAP: RangeInclusive<Duration> = Duration::from_millis(5)..=Duration::from_millis(300);
 /// The range of durations for a randomly stalled disk call.
 const STALL: RangeInclusive<Duration> = Duration::from_millis(5)..=Duration::from_millis(400);
-/// The number of disk calls that a random stall affects. Log recovery at startup makes hundreds of consecutive disk calls, so
-/// stalling every call would block the broker long after the fault ends.
+/// The number of disk calls that a random stall affects. Log recovery at startup makes hundreds of
+/// consecutive disk calls, so stalling every call would block the broker long after the fault ends.
 const STALLED_CALLS: u32 = 20;
 /// The range of random message loss rates, as a percentage.
 const LOSS_PERCENT: RangeInclusive<u64> = 1..=15;
@@ -48,8 +48,8 @@ pub(super) struct FollowUp {
     pub action: FaultAction,
 }
 
-/// Generates random faults that stay within Kafka's fault tolerance. Apart from making random choices, the generator does not
-/// modify the simulation.
+/// Generates random faults that stay within Kafka's fault tolerance. Apart from making random
+/// choices, the generator does not modify the simulation.
 pub(super) struct FaultGenerator<'w> {
     pub bounds: Bounds<'w>,
     pub choices: &'w mut Choices,
@@ -63,15 +63,21 @@ impl FaultGenerator<'_> {
         let generated = if kind.is_operator_action() {
             self.sample_operator_action(kind, duration)
         } else {
-            self.sample_target(kind).and_then(|victim| self.sample_action(kind, victim)).map(|action| (action, None))
+            self.sample_target(kind)
+                .and_then(|victim| self.sample_action(kind, victim))
+                .map(|action| (action, None))
         };
         Some(match generated {
             // These operator actions begin by closing consumers.
-            Some((action @ FaultAction::ShutDown { .. }, Some(follow_up))) => GeneratedFault::Inject(
-                self.spec(&format!("before {}, client-close", kind.word()), action, duration),
-                Some(follow_up),
-            ),
-            Some((action, follow_up)) => GeneratedFault::Inject(self.spec(kind.word(), action, duration), follow_up),
+            Some((action @ FaultAction::ShutDown { .. }, Some(follow_up))) => {
+                GeneratedFault::Inject(
+                    self.spec(&format!("before {}, client-close", kind.word()), action, duration),
+                    Some(follow_up),
+                )
+            }
+            Some((action, follow_up)) => {
+                GeneratedFault::Inject(self.spec(kind.word(), action, duration), follow_up)
+            }
             None => self.no_target(kind.word()),
         })
     }
@@ -85,11 +91,12 @@ impl FaultGenerator<'_> {
     /// Completes a fault that starts now. `name` is the first word of its description.
     pub(super) fn spec(&self, name: &str, action: FaultAction, duration: Duration) -> FaultSpec {
         let now = self.bounds.now;
-        // An instantaneous action has no duration, but it still gets an end event like every other fault.
+        // An instantaneous action has no duration, but it still gets an end event like every other
+        // fault.
         let (duration, span) = match action {
-            FaultAction::Order(_) | FaultAction::SwitchProtocol { .. } | FaultAction::ResetConnections { .. } => {
-                (Duration::ZERO, String::new())
-            }
+            FaultAction::Order(_)
+            | FaultAction::SwitchProtocol { .. }
+            | FaultAction::ResetConnections { .. } => (Duration::ZERO, String::new()),
             FaultAction::ShutDown { .. } => (duration, format!(", back after {duration}")),
             _ => (duration, format!(", for {duration}")),
         };
@@ -99,11 +106,20 @@ impl FaultGenerator<'_> {
 
     pub(super) fn no_target(&self, name: &str) -> GeneratedFault {
         let now = self.bounds.now;
-        GeneratedFault::NoTarget(timed_fault(now, None, no_op_action(), format!("{now} {name}: no eligible target")))
+        GeneratedFault::NoTarget(timed_fault(
+            now,
+            None,
+            no_op_action(),
+            format!("{now} {name}: no eligible target"),
+        ))
     }
 
     pub(super) fn sample_kind(&mut self, kinds: &[ChaosKind]) -> Option<ChaosKind> {
-        let sample = self.choices.choose(ChoiceKind::FaultKind, Subject::default(), Distribution::one_of(kinds.len()));
+        let sample = self.choices.choose(
+            ChoiceKind::FaultKind,
+            Subject::default(),
+            Distribution::one_of(kinds.len()),
+        );
         kinds.get(usize::try_from(sample).ok()?).copied()
     }
 
@@ -116,8 +132,13 @@ impl FaultGenerator<'_> {
         self.range_duration(kind as u64 * 2, durations).min(chaos.until.since(self.bounds.now))
     }
 
-    /// Chooses the intensity and the affected links of a fault. Returns `None` for an operator action.
-    pub(super) fn sample_action(&mut self, kind: ChaosKind, victim: ProcessIndex) -> Option<FaultAction> {
+    /// Chooses the intensity and the affected links of a fault. Returns `None` for an operator
+    /// action.
+    pub(super) fn sample_action(
+        &mut self,
+        kind: ChaosKind,
+        victim: ProcessIndex,
+    ) -> Option<FaultAction> {
         let target = Target::Process(self.bounds.id(victim));
         let from = vec![target.clone()];
         let intensity_id = kind as u64 * 2 + 1;
@@ -126,24 +147,48 @@ impl FaultGenerator<'_> {
                 FaultAction::Crash { targets: from, kind: CrashKind::Process }
             }
             ChaosKind::Power => FaultAction::Crash { targets: from, kind: CrashKind::Power },
-            ChaosKind::DiskReplaced => FaultAction::Crash { targets: from, kind: CrashKind::DiskReplaced },
+            ChaosKind::DiskReplaced => {
+                FaultAction::Crash { targets: from, kind: CrashKind::DiskReplaced }
+            }
             ChaosKind::Pause | ChaosKind::ClientPause => FaultAction::Pause { targets: from },
             ChaosKind::ShutDown | ChaosKind::ClientClose => FaultAction::ShutDown { targets: from },
-            ChaosKind::Cut | ChaosKind::Glitch => FaultAction::Cut { from, to: self.sample_peers(victim, kind), one_way: false },
+            ChaosKind::Cut | ChaosKind::Glitch => {
+                FaultAction::Cut { from, to: self.sample_peers(victim, kind), one_way: false }
+            }
             ChaosKind::BrokerCut => {
-                let others = self.bounds.setup.indexes().filter(|index| *index != victim).map(|index| self.bounds.id(index));
-                let to = others.filter(|process| matches!(process, ProcessId::Broker(_))).map(Target::Process).collect();
+                let others = self
+                    .bounds
+                    .setup
+                    .indexes()
+                    .filter(|index| *index != victim)
+                    .map(|index| self.bounds.id(index));
+                let to = others
+                    .filter(|process| matches!(process, ProcessId::Broker(_)))
+                    .map(Target::Process)
+                    .collect();
                 FaultAction::Cut { from, to, one_way: false }
             }
-            ChaosKind::ConnectionReset => FaultAction::ResetConnections { from, to: self.sample_peers(victim, kind) },
+            ChaosKind::ConnectionReset => {
+                FaultAction::ResetConnections { from, to: self.sample_peers(victim, kind) }
+            }
             ChaosKind::MessageDelay => {
                 let peer = self.bounds.slots[victim].last_sender.filter(|peer| *peer != victim)?;
                 let to = vec![Target::Process(self.bounds.id(peer))];
-                FaultAction::Delay { from, to, by: self.bounds.setup.chaos_plan.message_delay, only: None }
+                FaultAction::Delay {
+                    from,
+                    to,
+                    by: self.bounds.setup.chaos_plan.message_delay,
+                    only: None,
+                }
             }
             ChaosKind::Flap => {
                 let interval = self.range_duration(intensity_id, FLAP);
-                FaultAction::Flap { from, to: self.sample_peers(victim, kind), one_way: false, every: interval }
+                FaultAction::Flap {
+                    from,
+                    to: self.sample_peers(victim, kind),
+                    one_way: false,
+                    every: interval,
+                }
             }
             ChaosKind::Jitter => {
                 let max = self.range_duration(intensity_id, DELAY);
@@ -162,17 +207,33 @@ impl FaultGenerator<'_> {
             }
             ChaosKind::Delay => {
                 let delay = self.range_duration(intensity_id, DELAY);
-                FaultAction::Delay { from, to: self.sample_peers(victim, kind), by: delay, only: None }
+                FaultAction::Delay {
+                    from,
+                    to: self.sample_peers(victim, kind),
+                    by: delay,
+                    only: None,
+                }
             }
             ChaosKind::Duplicate => {
                 // Only requests are duplicated, so the fault's target is the receiver.
                 let ppm = self.range_percent(intensity_id, DUPLICATE_PERCENT);
-                FaultAction::Duplicate { from: self.sample_peers(victim, kind), to: from, ppm, only: None }
+                FaultAction::Duplicate {
+                    from: self.sample_peers(victim, kind),
+                    to: from,
+                    ppm,
+                    only: None,
+                }
             }
-            ChaosKind::ClockJump => FaultAction::ClockJump { target, by_us: self.range_symmetric(intensity_id, JUMP_MS) * 1_000 },
+            ChaosKind::ClockJump => FaultAction::ClockJump {
+                target,
+                by_us: self.range_symmetric(intensity_id, JUMP_MS) * 1_000,
+            },
             ChaosKind::ClockDrift => {
                 let ppm = self.range_symmetric(intensity_id, DRIFT_PPM);
-                FaultAction::ClockDrift { target, ppm: i32::try_from(ppm).expect("the drift range fits in an i32") }
+                FaultAction::ClockDrift {
+                    target,
+                    ppm: i32::try_from(ppm).expect("the drift range fits in an i32"),
+                }
             }
             _ => FaultAction::Disk {
                 targets: from,
@@ -185,7 +246,12 @@ impl FaultGenerator<'_> {
     }
 
     fn sample_target(&mut self, kind: ChaosKind) -> Option<ProcessIndex> {
-        let candidates = self.bounds.setup.indexes().filter(|index| self.bounds.may_inject(kind, *index)).collect::<Vec<_>>();
+        let candidates = self
+            .bounds
+            .setup
+            .indexes()
+            .filter(|index| self.bounds.may_inject(kind, *index))
+            .collect::<Vec<_>>();
         let sample = self.choices.choose(
             ChoiceKind::FaultTarget,
             Subject::default().with_detail(kind as u64),
@@ -194,30 +260,46 @@ impl FaultGenerator<'_> {
         candidates.get(usize::try_from(sample).ok()?).copied()
     }
 
-    /// Chooses the peers whose links to the target are affected: either all other processes or a random subset of them.
+    /// Chooses the peers whose links to the target are affected: either all other processes or a
+    /// random subset of them.
     fn sample_peers(&mut self, victim: ProcessIndex, kind: ChaosKind) -> Vec<Target> {
-        let others =
-            self.bounds.setup.indexes().filter(|index| *index != victim).map(|index| self.bounds.id(index)).collect::<Vec<_>>();
+        let others = self
+            .bounds
+            .setup
+            .indexes()
+            .filter(|index| *index != victim)
+            .map(|index| self.bounds.id(index))
+            .collect::<Vec<_>>();
         let mask = Distribution::Range { low: 0, high: u64::MAX, quiet: 0 };
         let subject = Subject::for_process(self.bounds.id(victim)).with_detail(kind as u64);
         let sample = self.choices.choose(ChoiceKind::FaultTarget, subject, mask);
-        // With a probability of 3/4, all peers are selected. The two lowest bits of the random value make this decision.
-        // Otherwise, each remaining bit decides whether to select one peer, and at least one peer is always selected.
+        // With a probability of 3/4, all peers are selected. The two lowest bits of the random
+        // value make this decision. Otherwise, each remaining bit decides whether to select one
+        // peer, and at least one peer is always selected.
         let has_all = sample % 4 != 3;
         let chosen = |number: &usize| has_all || (sample >> (2 + *number % 62)) & 1 == 1;
-        let mut peers = others.iter().enumerate().filter(|(number, _)| chosen(number)).map(|(_, id)| *id).collect::<Vec<_>>();
+        let mut peers = others
+            .iter()
+            .enumerate()
+            .filter(|(number, _)| chosen(number))
+            .map(|(_, id)| *id)
+            .collect::<Vec<_>>();
         if peers.is_empty() {
             peers.extend(others.first());
         }
         peers.into_iter().map(Target::Process).collect()
     }
 
-    /// Chooses a random intensity or duration. The `subject_id` argument distinguishes the random choices that are made for the same
-    /// fault.
+    /// Chooses a random intensity or duration. The `subject_id` argument distinguishes the random
+    /// choices that are made for the same fault.
     fn range(&mut self, subject_id: u64, range: RangeInclusive<u64>) -> u64 {
         let (low, high) = range.into_inner();
         let distribution = Distribution::Range { low, high, quiet: low + (high - low) / 2 };
-        self.choices.choose(ChoiceKind::FaultSpan, Subject::default().with_detail(subject_id), distribution)
+        self.choices.choose(
+            ChoiceKind::FaultSpan,
+            Subject::default().with_detail(subject_id),
+            distribution,
+        )
     }
 
     /// Chooses a percentage and returns it in parts per million.
@@ -227,22 +309,34 @@ impl FaultGenerator<'_> {
 
     /// Chooses a duration in whole milliseconds, so that a scenario file can represent it exactly.
     fn range_duration(&mut self, subject_id: u64, range: RangeInclusive<Duration>) -> Duration {
-        Duration::from_millis(self.range(subject_id, range.start().as_millis().max(1)..=range.end().as_millis().max(1)))
+        Duration::from_millis(
+            self.range(
+                subject_id,
+                range.start().as_millis().max(1)..=range.end().as_millis().max(1),
+            ),
+        )
     }
 
     /// Chooses a number from `-most` to `max`, inclusive.
     fn range_symmetric(&mut self, subject_id: u64, max: u64) -> i64 {
         let sample = self.range(subject_id, 0..=max * 2);
-        i64::try_from(sample).expect("the range fits in an i64") - i64::try_from(max).expect("the range fits in an i64")
+        i64::try_from(sample).expect("the range fits in an i64")
+            - i64::try_from(max).expect("the range fits in an i64")
     }
 }
 
-/// Returns a no-op action for a fault with no target. The action is a network partition that affects no links.
+/// Returns a no-op action for a fault with no target. The action is a network partition that
+/// affects no links.
 fn no_op_action() -> FaultAction {
     FaultAction::Cut { from: Vec::new(), to: Vec::new(), one_way: false }
 }
 
-fn timed_fault(at: Instant, duration: Option<Duration>, action: FaultAction, text: String) -> FaultSpec {
+fn timed_fault(
+    at: Instant,
+    duration: Option<Duration>,
+    action: FaultAction,
+    text: String,
+) -> FaultSpec {
     FaultSpec { when: When::At(at), action, lasts: duration, text, line: 0 }
 }
 
@@ -265,5 +359,9 @@ fn disk_fault(kind: ChaosKind) -> Option<DiskFault> {
 }
 
 pub(super) fn chaos_kind(fault: DiskFault) -> ChaosKind {
-    DISK_FAULTS.iter().find(|(_, other)| *other == fault).map(|(kind, _)| *kind).expect("the table lists every disk fault")
+    DISK_FAULTS
+        .iter()
+        .find(|(_, other)| *other == fault)
+        .map(|(kind, _)| *kind)
+        .expect("the table lists every disk fault")
 }

@@ -48,16 +48,33 @@ impl ChaosPlan {
         let Some(chaos) = &scenario.chaos else { return Self::default() };
         let (strategy, timeouts) = (&scenario.strategy, scenario.failure_timeouts());
         Self {
-            watches_events: !strategy.aim.is_empty() || chaos.kinds.contains(&ChaosKind::DeleteRecords),
+            watches_events: !strategy.aim.is_empty()
+                || chaos.kinds.contains(&ChaosKind::DeleteRecords),
             overlap: strategy.overlap,
             victims: chaos.kinds.iter().map(|kind| (*kind, kind.victims(scenario))).collect(),
             message_delay: timeouts.request.plus(timeouts.broker_session),
             targeted_events: strategy.aim.clone(),
-            message_kinds: if strategy.slows_messages { message_kinds(scenario) } else { Vec::new() },
+            message_kinds: if strategy.slows_messages {
+                message_kinds(scenario)
+            } else {
+                Vec::new()
+            },
             late: LatePlan::new(scenario),
-            topics: scenario.topics.iter().filter(|topic| !is_internal(&topic.name)).cloned().collect(),
+            topics: scenario
+                .topics
+                .iter()
+                .filter(|topic| !is_internal(&topic.name))
+                .cloned()
+                .collect(),
             groups: groups(scenario),
-            permissions: scenario.security.users.iter().flat_map(|user| &user.acls).filter(|acl| acl.allows).cloned().collect(),
+            permissions: scenario
+                .security
+                .users
+                .iter()
+                .flat_map(|user| &user.acls)
+                .filter(|acl| acl.allows)
+                .cloned()
+                .collect(),
         }
     }
 }
@@ -68,7 +85,12 @@ fn groups(scenario: &Scenario) -> Vec<PlannedGroup> {
         let subscribes = !setup.subscribe.is_empty() || setup.pattern.is_some();
         let Some(id) = setup.config.group_id.clone().filter(|_| subscribes) else { continue };
         let resets = vec![SeekTo::Beginning, SeekTo::End];
-        let group = groups.entry(id.clone()).or_insert(PlannedGroup { id, members: Vec::new(), topics: Vec::new(), resets });
+        let group = groups.entry(id.clone()).or_insert(PlannedGroup {
+            id,
+            members: Vec::new(),
+            topics: Vec::new(),
+            resets,
+        });
         group.resets.retain(|to| match promise {
             ProcessingGuarantee::AtLeastOnce => *to == SeekTo::Beginning,
             ProcessingGuarantee::AtMostOnce => *to == SeekTo::End,
@@ -76,7 +98,8 @@ fn groups(scenario: &Scenario) -> Vec<PlannedGroup> {
             ProcessingGuarantee::None => true,
         });
         group.members.push(setup.process);
-        let new: Vec<String> = setup.subscribe.iter().filter(|topic| !group.topics.contains(topic)).cloned().collect();
+        let new: Vec<String> =
+            setup.subscribe.iter().filter(|topic| !group.topics.contains(topic)).cloned().collect();
         group.topics.extend(new);
     }
     groups.into_values().collect()

@@ -1,8 +1,9 @@
 //! Slows one kind of message at a time on all links (`slow-messages` in `[chaos]`).
 //!
-//! A kind of message is an API, a direction, and the roles of the sender and the receiver. Many bugs need one message to be
-//! overtaken by the others, such as an AlterPartition response by a fetch. A slow link cannot cause that, because it delays all of
-//! its messages alike. Each seed picks its kinds uniformly, because most traffic consists of fetches.
+//! A kind of message is an API, a direction, and the roles of the sender and the receiver. Many
+//! bugs need one message to be overtaken by the others, such as an AlterPartition response by a
+//! fetch. A slow link cannot cause that, because it delays all of its messages alike. Each seed
+//! picks its kinds uniformly, because most traffic consists of fetches.
 
 use std::ops::RangeInclusive;
 
@@ -13,7 +14,9 @@ use tribunal_model::event::ApiKey;
 use tribunal_model::ids::ProcessId;
 use tribunal_model::protocol::APIS_BY_WORD;
 use tribunal_model::time::{Duration, Instant};
-use tribunal_scenario::{Chaos, ChaosKind, ConsumerSpec, FaultAction, MessageSpec, Scenario, Target};
+use tribunal_scenario::{
+    Chaos, ChaosKind, ConsumerSpec, FaultAction, MessageSpec, Scenario, Target,
+};
 
 /// The mean interval between two delays.
 pub(super) const INTERVAL: Duration = Duration::from_secs(1);
@@ -23,7 +26,8 @@ const KINDS_PER_SEED: usize = 6;
 const DELAY: RangeInclusive<Duration> = Duration::from_millis(10)..=Duration::from_secs(2);
 /// The range of the time for which one kind stays slow.
 const DURATION: RangeInclusive<Duration> = Duration::from_millis(500)..=Duration::from_secs(4);
-/// The first of the `Subject` IDs of this module's random choices, which do not collide with those of any [`ChaosKind`].
+/// The first of the `Subject` IDs of this module's random choices, which do not collide with those
+/// of any [`ChaosKind`].
 const SUBJECT_BASE: u64 = 1_000;
 
 /// The processes that send or receive one API.
@@ -87,13 +91,14 @@ pub(super) struct MessageKind {
     pub to: Vec<Target>,
 }
 
-/// Returns the kinds of message that the scenario's processes can exchange. The list does not depend on the variants, so a seed
-/// slows the same kinds with and without a fix.
+/// Returns the kinds of message that the scenario's processes can exchange. The list does not
+/// depend on the variants, so a seed slows the same kinds with and without a fix.
 pub(super) fn message_kinds(scenario: &Scenario) -> Vec<MessageKind> {
     let mut kinds = Vec::new();
     for (api, clients, servers) in REQUESTS {
-        let [clients, servers] = [clients, servers]
-            .map(|participant| participant.processes(scenario).into_iter().map(Target::Process).collect::<Vec<_>>());
+        let [clients, servers] = [clients, servers].map(|participant| {
+            participant.processes(scenario).into_iter().map(Target::Process).collect::<Vec<_>>()
+        });
         let has_link = clients.iter().any(|client| servers.iter().any(|server| server != client));
         if has_link {
             kinds.push(MessageKind {
@@ -101,7 +106,11 @@ pub(super) fn message_kinds(scenario: &Scenario) -> Vec<MessageKind> {
                 from: clients.clone(),
                 to: servers.clone(),
             });
-            kinds.push(MessageKind { message: MessageSpec { api, is_response: true }, from: servers, to: clients });
+            kinds.push(MessageKind {
+                message: MessageSpec { api, is_response: true },
+                from: servers,
+                to: clients,
+            });
         }
     }
     kinds
@@ -112,25 +121,40 @@ impl Participant {
         let brokers = || scenario.cluster.broker_ids().map(ProcessId::Broker).collect();
         match self {
             Self::Brokers => brokers(),
-            Self::TransactionBrokers if Self::TransactionalProducers.processes(scenario).is_empty() => Vec::new(),
+            Self::TransactionBrokers
+                if Self::TransactionalProducers.processes(scenario).is_empty() =>
+            {
+                Vec::new()
+            }
             Self::TransactionBrokers => brokers(),
             Self::Controllers => scenario.cluster.controllers(),
             _ => self.clients(scenario),
         }
     }
 
-    /// Returns the clients that have this role and take part in the run. A service can have any role.
+    /// Returns the clients that have this role and take part in the run. A service can have any
+    /// role.
     fn clients(self, scenario: &Scenario) -> Vec<ProcessId> {
         let end = Instant::ZERO.plus(scenario.duration);
-        let switches = scenario.chaos.as_ref().is_some_and(|chaos| chaos.kinds.contains(&ChaosKind::ChangeProtocol));
-        let producers = scenario.producers.iter().filter(|producer| producer.start < end).map(|producer| &producer.setup);
+        let switches = scenario
+            .chaos
+            .as_ref()
+            .is_some_and(|chaos| chaos.kinds.contains(&ChaosKind::ChangeProtocol));
+        let producers = scenario
+            .producers
+            .iter()
+            .filter(|producer| producer.start < end)
+            .map(|producer| &producer.setup);
         let producers = producers.filter(|setup| match self {
             Self::TransactionalProducers => setup.config.transactional_id.is_some(),
             other => other == Self::Producers,
         });
         let has_role = |consumer: &&ConsumerSpec| {
-            let (config, writes) = (&consumer.setup.config, consumer.setup.application.writes.as_ref());
-            let uses = |protocol| config.group_id.is_some() && (switches || config.group_protocol == protocol);
+            let (config, writes) =
+                (&consumer.setup.config, consumer.setup.application.writes.as_ref());
+            let uses = |protocol| {
+                config.group_id.is_some() && (switches || config.group_protocol == protocol)
+            };
             match self {
                 Self::Producers => writes.is_some(),
                 Self::TransactionalProducers | Self::TransactionalMembers => {
@@ -142,9 +166,14 @@ impl Participant {
                 other => other == Self::Consumers,
             }
         };
-        let consumers = scenario.consumers.iter().filter(|consumer| consumer.start < end).filter(has_role);
+        let consumers =
+            scenario.consumers.iter().filter(|consumer| consumer.start < end).filter(has_role);
         let services = scenario.services.iter().map(|service| service.setup.process);
-        producers.map(|setup| setup.process).chain(consumers.map(|consumer| consumer.setup.process)).chain(services).collect()
+        producers
+            .map(|setup| setup.process)
+            .chain(consumers.map(|consumer| consumer.setup.process))
+            .chain(services)
+            .collect()
     }
 }
 
@@ -164,33 +193,55 @@ pub(super) fn pick_kinds(count: usize, choices: &mut Choices) -> Vec<usize> {
 
 impl FaultGenerator<'_> {
     /// Generates a delay for one of the `picked` kinds of message.
-    pub(super) fn slow_messages(&mut self, chaos: &Chaos, picked: &[usize]) -> Option<GeneratedFault> {
+    pub(super) fn slow_messages(
+        &mut self,
+        chaos: &Chaos,
+        picked: &[usize],
+    ) -> Option<GeneratedFault> {
         let sample = self.choices.choose(
             ChoiceKind::FaultKind,
             Subject::default().with_detail(SUBJECT_BASE + 1),
             Distribution::one_of(picked.len()),
         );
         let index = *picked.get(usize::try_from(sample).ok()?)?;
-        let MessageKind { message, from, to } = self.bounds.setup.chaos_plan.message_kinds.get(index)?;
+        let MessageKind { message, from, to } =
+            self.bounds.setup.chaos_plan.message_kinds.get(index)?;
         let max = self.log_uniform_duration(SUBJECT_BASE, &DELAY);
-        let duration = self.log_uniform_duration(SUBJECT_BASE + 1, &DURATION).min(chaos.until.since(self.bounds.now));
+        let duration = self
+            .log_uniform_duration(SUBJECT_BASE + 1, &DURATION)
+            .min(chaos.until.since(self.bounds.now));
         let (api_name, _) = APIS_BY_WORD.iter().find(|(_, api)| *api == message.api)?;
         let name = format!("slow {api_name}{}", if message.is_response { "-response" } else { "" });
-        let action =
-            FaultAction::Jitter { from: from.clone(), to: to.clone(), least: Duration::ZERO, most: max, only: Some(*message) };
+        let action = FaultAction::Jitter {
+            from: from.clone(),
+            to: to.clone(),
+            least: Duration::ZERO,
+            most: max,
+            only: Some(*message),
+        };
         Some(GeneratedFault::Inject(self.spec(&name, action, duration), None))
     }
 
-    /// Chooses a duration in whole milliseconds on a logarithmic scale. Each step of the scale is 1% longer than the previous step.
-    pub(super) fn log_uniform_duration(&mut self, subject_id: u64, range: &RangeInclusive<Duration>) -> Duration {
-        let scale = || std::iter::successors(Some(range.start().0), |us| Some(us + us / 100)).take_while(|us| *us <= range.end().0);
+    /// Chooses a duration in whole milliseconds on a logarithmic scale. Each step of the scale is
+    /// 1% longer than the previous step.
+    pub(super) fn log_uniform_duration(
+        &mut self,
+        subject_id: u64,
+        range: &RangeInclusive<Duration>,
+    ) -> Duration {
+        let scale = || {
+            std::iter::successors(Some(range.start().0), |us| Some(us + us / 100))
+                .take_while(|us| *us <= range.end().0)
+        };
         let high = scale().count() as u64 - 1;
         let step = self.choices.choose(
             ChoiceKind::FaultSpan,
             Subject::default().with_detail(subject_id),
             Distribution::Range { low: 0, high, quiet: high / 2 },
         );
-        let us = scale().nth(usize::try_from(step).expect("the choice is an index")).unwrap_or(range.start().0);
+        let us = scale()
+            .nth(usize::try_from(step).expect("the choice is an index"))
+            .unwrap_or(range.start().0);
         Duration::from_millis(Duration(us).as_millis())
     }
 }

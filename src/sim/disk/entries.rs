@@ -1,6 +1,7 @@
 //! The entries of a directory, and the operations performed on them since the last sync.
 //!
-//! Invariant: undoing the unsynced operations in reverse order restores the directory to its state at the last sync.
+//! Invariant: undoing the unsynced operations in reverse order restores the directory to its state
+//! at the last sync.
 
 use super::file::DiskFile;
 use tribunal_model::files::FileName;
@@ -49,7 +50,11 @@ impl DirectoryEntries {
                 index
             }
         };
-        &mut self.files.get_mut(index).expect("the file at this index was just looked up or created").1
+        &mut self
+            .files
+            .get_mut(index)
+            .expect("the file at this index was just looked up or created")
+            .1
     }
 
     /// Stores a file under `name` and returns the file that was replaced, if any.
@@ -85,7 +90,8 @@ impl DirectoryEntries {
         }
     }
 
-    /// Undoes a directory operation. If this removes a file or restores a file's old name, returns the length of that file.
+    /// Undoes a directory operation. If this removes a file or restores a file's old name, returns
+    /// the length of that file.
     pub(super) fn undo(&mut self, operation: DirectoryChange) -> u64 {
         match operation {
             DirectoryChange::Created(name) => self.take(name).map_or(0, |file| file.length()),

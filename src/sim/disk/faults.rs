@@ -1,9 +1,10 @@
 //! Defines the rules that make disk calls fail, and tracks the affected calls.
 //!
-//! A rule applies to every matching call until its `left` counter reaches zero or the rule is removed. Some faults need random
-//! values, such as the length of a partial write, the bit to flip or the destination of a misdirected write. Those values are
-//! derived from the seed in the rule's `luck` field and the number of times that the rule has fired. The same rule therefore always
-//! has the same effect on the same sequence of calls.
+//! A rule applies to every matching call until its `left` counter reaches zero or the rule is
+//! removed. Some faults need random values, such as the length of a partial write, the bit to flip
+//! or the destination of a misdirected write. Those values are derived from the seed in the rule's
+//! `luck` field and the number of times that the rule has fired. The same rule therefore always has
+//! the same effect on the same sequence of calls.
 
 use xxhash_rust::xxh64::xxh64;
 
@@ -20,7 +21,8 @@ pub const SECTOR_BYTES: u64 = 512;
 pub enum RuleScope {
     /// Matches the segment files of a partition in any log directory.
     Segments(TopicPartition),
-    /// Matches all files with this name, including the temporary files that are written to replace them.
+    /// Matches all files with this name, including the temporary files that are written to replace
+    /// them.
     Name(FileName),
     /// Matches a directory's files and entries.
     Folder(DirectoryPath),
@@ -34,7 +36,8 @@ pub struct DiskRule {
     pub kind: DiskFault,
     /// The files that the rule applies to, or `None` for all files.
     pub only: Option<RuleScope>,
-    /// The remaining number of calls to affect, or `None` to affect every call until the rule is removed.
+    /// The remaining number of calls to affect, or `None` to affect every call until the rule is
+    /// removed.
     pub left: Option<u32>,
     /// The fault that added this rule.
     pub id: FaultIndex,
@@ -47,7 +50,8 @@ pub struct DiskRule {
 /// A disk call that was affected by a fault rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FaultedCall {
-    /// The affected file. If the call synced a directory, the path names a placeholder file in that directory.
+    /// The affected file. If the call synced a directory, the path names a placeholder file in that
+    /// directory.
     pub file: FilePath,
     pub fault: DiskFault,
     /// The fault that added the rule.
@@ -77,7 +81,8 @@ pub(super) struct CallFault {
 }
 
 impl CallFault {
-    /// Returns a random number from 0 to `max`, inclusive. `nth` distinguishes multiple random values for the same call.
+    /// Returns a random number from 0 to `max`, inclusive. `nth` distinguishes multiple random
+    /// values for the same call.
     pub(super) fn sample(&self, nth: u64, max: u64) -> u64 {
         if self.seed == 0 || max == 0 {
             return 0;
@@ -110,8 +115,18 @@ impl DiskRules {
         std::mem::take(&mut self.faulted)
     }
 
-    pub(super) fn record(&mut self, file: FilePath, call_fault: CallFault, corrupted_at: Option<u64>) {
-        self.faulted.push(FaultedCall { file, fault: call_fault.fault, rule: call_fault.rule, corrupted_at });
+    pub(super) fn record(
+        &mut self,
+        file: FilePath,
+        call_fault: CallFault,
+        corrupted_at: Option<u64>,
+    ) {
+        self.faulted.push(FaultedCall {
+            file,
+            fault: call_fault.fault,
+            rule: call_fault.rule,
+            corrupted_at,
+        });
     }
 
     /// Returns whether the disk has no fault rules.
@@ -121,13 +136,17 @@ impl DiskRules {
 
     /// Fires the first rule that matches this call.
     pub(super) fn fire(&mut self, call: DiskCall, file: FilePath) -> Option<CallFault> {
-        // An exhausted rule stays in the list until its fault ends, so skip it to let later rules match.
-        let index =
-            self.rules.iter().position(|rule| applies_to(rule.kind, call) && rule.left != Some(0) && rule.matches(call, file))?;
+        // An exhausted rule stays in the list until its fault ends, so skip it to let later rules
+        // match.
+        let index = self.rules.iter().position(|rule| {
+            applies_to(rule.kind, call) && rule.left != Some(0) && rule.matches(call, file)
+        })?;
         let rule = self.rules.get_mut(index)?;
-        let call_fault = CallFault { fault: rule.kind, rule: rule.id, seed: rule.luck, stall: rule.stall };
+        let call_fault =
+            CallFault { fault: rule.kind, rule: rule.id, seed: rule.luck, stall: rule.stall };
         if rule.luck != 0 {
-            rule.luck = xxh64(&rule.luck.to_le_bytes(), 1).max(1); // Advance the seed for the next call.
+            // Advance the seed for the next call.
+            rule.luck = xxh64(&rule.luck.to_le_bytes(), 1).max(1);
         }
         if let Some(left) = &mut rule.left {
             *left -= 1;
@@ -143,9 +162,13 @@ impl DiskRule {
             None => true,
             Some(RuleScope::Directory(directory)) => file.folder.directory() == directory,
             Some(RuleScope::Folder(dir)) => file.folder == dir,
-            Some(RuleScope::Name(name)) => is_file && (file.name == name || file.name == file.folder.file(name).temporary().name),
+            Some(RuleScope::Name(name)) => {
+                is_file
+                    && (file.name == name || file.name == file.folder.file(name).temporary().name)
+            }
             Some(RuleScope::Segments(partition)) => {
-                let is_in_scope = matches!(file.folder, DirectoryPath::Log(_, other) if other == partition);
+                let is_in_scope =
+                    matches!(file.folder, DirectoryPath::Log(_, other) if other == partition);
                 is_file && is_in_scope && matches!(file.name, FileName::Segment(_))
             }
         }
@@ -157,7 +180,9 @@ fn applies_to(fault: DiskFault, call: DiskCall) -> bool {
         DiskFault::WriteFailed => matches!(call, DiskCall::Append | DiskCall::Change),
         DiskFault::Full | DiskFault::MisdirectedWrite => call == DiskCall::Append,
         DiskFault::ReadFailed | DiskFault::ShortRead | DiskFault::BitRot => call == DiskCall::Read,
-        DiskFault::SyncFailed | DiskFault::SyncLied => matches!(call, DiskCall::Sync | DiskCall::SyncDirectory),
+        DiskFault::SyncFailed | DiskFault::SyncLied => {
+            matches!(call, DiskCall::Sync | DiskCall::SyncDirectory)
+        }
         DiskFault::Stalled => true,
     }
 }

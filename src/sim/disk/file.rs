@@ -1,13 +1,16 @@
-//! A file on a simulated disk. The file is stored as a list of appended chunks, along with the length of its durable prefix.
+//! A file on a simulated disk. The file is stored as a list of appended chunks, along with the
+//! length of its durable prefix.
 //!
-//! After a failed sync, the page cache may mark pages as clean even though they never reached the device (`falsely_clean`). Those
-//! pages can still be read, but they are lost in a power failure even if a later sync succeeded.
+//! After a failed sync, the page cache may mark pages as clean even though they never reached the
+//! device (`falsely_clean`). Those pages can still be read, but they are lost in a power failure
+//! even if a later sync succeeded.
 //!
-//! Invariant: `synced` never exceeds the file length, and no range in `falsely_clean` extends beyond `synced`. The chunks are
-//! contiguous from position 0. Chunks are grouped into shared 64 KB blocks, so cloning, truncating and reading do not copy the
-//! payload.
+//! Invariant: `synced` never exceeds the file length, and no range in `falsely_clean` extends
+//! beyond `synced`. The chunks are contiguous from position 0. Chunks are grouped into shared 64 KB
+//! blocks, so cloning, truncating and reading do not copy the payload.
 //!
-//! A simulated power failure never undoes a truncation, because journaling file systems order truncations before later writes.
+//! A simulated power failure never undoes a truncation, because journaling file systems order
+//! truncations before later writes.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -26,7 +29,8 @@ pub(super) struct DiskFile {
     synced: u64,
     /// The byte ranges that a failed sync marked as clean, in ascending order.
     falsely_clean: Vec<Range<u64>>,
-    /// The original contents of each range that a fault has changed or dropped since the last power failure, oldest first.
+    /// The original contents of each range that a fault has changed or dropped since the last power
+    /// failure, oldest first.
     overwritten: Vec<(u64, Bytes)>,
     /// The time of the last write, according to the server's wall clock.
     pub(super) modified: Timestamp,
@@ -57,21 +61,25 @@ impl DiskFile {
     /// Appends a chunk and returns its position.
     pub(super) fn append(&mut self, bytes: Bytes) -> u64 {
         let position = self.length;
-        // Do not store an empty chunk. Chunks are looked up by position, and an empty chunk would have the same position as the
-        // next chunk.
+        // Do not store an empty chunk. Chunks are looked up by position, and an empty chunk would
+        // have the same position as the next chunk.
         if bytes.is_empty() {
             return position;
         }
-        self.overwritten.retain(|(lost, _)| *lost < position); // This write replaces data that a failed sync dropped.
+        // This write replaces data that a failed sync dropped.
+        self.overwritten.retain(|(lost, _)| *lost < position);
         self.length += bytes.len() as u64;
         match self.blocks.last_mut() {
-            Some(block) if position - block.start() < BLOCK_BYTES => Arc::make_mut(block).chunks.push((position, bytes)),
+            Some(block) if position - block.start() < BLOCK_BYTES => {
+                Arc::make_mut(block).chunks.push((position, bytes))
+            }
             _ => self.blocks.push(Arc::new(ChunkGroup { chunks: vec![(position, bytes)] })),
         }
         position
     }
 
-    /// Reads `count` bytes starting at position `position`. Returns `None` if the range extends past the end of the file.
+    /// Reads `count` bytes starting at position `position`. Returns `None` if the range extends
+    /// past the end of the file.
     pub(super) fn read(&self, position: u64, count: u64) -> Option<Bytes> {
         if position.checked_add(count)? > self.length {
             return None;
@@ -79,9 +87,13 @@ impl DiskFile {
         if count == 0 {
             return Some(Bytes::new());
         }
-        // Followers and consumers usually read the most recent data, so try the last chunk before searching.
-        if let Some((start, last)) =
-            self.blocks.last().and_then(|block| block.chunks.last()).filter(|(start, _)| *start <= position)
+        // Followers and consumers usually read the most recent data, so try the last chunk before
+        // searching.
+        if let Some((start, last)) = self
+            .blocks
+            .last()
+            .and_then(|block| block.chunks.last())
+            .filter(|(start, _)| *start <= position)
         {
             let skip = usize::try_from(position - start).ok()?;
             return Some(last.slice(skip..skip + usize::try_from(count).ok()?));
@@ -130,15 +142,17 @@ impl DiskFile {
         }
     }
 
-    /// Writes the dirty pages to the device. A page is skipped if an earlier failed sync marked it as clean.
+    /// Writes the dirty pages to the device. A page is skipped if an earlier failed sync marked it
+    /// as clean.
     pub(super) fn sync(&mut self) {
         self.synced = self.length;
     }
 
-    /// Simulates a failed sync, after which the page cache either drops the unsynced pages or marks them as clean.
+    /// Simulates a failed sync, after which the page cache either drops the unsynced pages or marks
+    /// them as clean.
     ///
-    /// Btrfs drops the pages, whereas ext4 and XFS keep them. See Rebello et al., "Can Applications Recover from fsync Failures?"
-    /// (2020).
+    /// Btrfs drops the pages, whereas ext4 and XFS keep them. See Rebello et al., "Can Applications
+    /// Recover from fsync Failures?" (2020).
     pub(super) fn fail_sync(&mut self, drops: bool) {
         if drops {
             let dropped = self.read(self.synced, self.unsynced()).unwrap_or_default();
@@ -171,24 +185,32 @@ impl DiskFile {
         self.overwritten.is_empty()
     }
 
-    /// Simulates a power failure. The first `kept` unsynced bytes survive, except for the bytes in the range `torn`. Lost ranges in
-    /// the middle of the file read as zeros. Returns the number of bytes lost.
+    /// Simulates a power failure. The first `kept` unsynced bytes survive, except for the bytes in
+    /// the range `torn`. Lost ranges in the middle of the file read as zeros. Returns the number of
+    /// bytes lost.
     pub(super) fn lose_power(&mut self, kept: u64, torn: Option<Range<u64>>) -> u64 {
         let before = self.length;
         let synced = self.synced;
         self.truncate(synced.saturating_add(kept).min(before));
         let mut lost = before - self.length;
         self.sync();
-        // The torn sector may begin with synced bytes, which are already on the device and are not lost.
-        let torn = torn.map(|torn| torn.start.max(synced)..torn.end.min(self.length)).filter(|torn| torn.start < torn.end);
+        // The torn sector may begin with synced bytes, which are already on the device and are not
+        // lost.
+        let torn = torn
+            .map(|torn| torn.start.max(synced)..torn.end.min(self.length))
+            .filter(|torn| torn.start < torn.end);
         let falsely_clean = std::mem::take(&mut self.falsely_clean);
-        // Iterate in reverse, so that consecutive lost ranges at the end of the file each shorten the file.
+        // Iterate in reverse, so that consecutive lost ranges at the end of the file each shorten
+        // the file.
         for lost_range in falsely_clean.into_iter().chain(torn).rev() {
             lost += lost_range.end - lost_range.start;
             if lost_range.end == self.length {
                 self.truncate(lost_range.start);
             } else {
-                self.overwrite(lost_range.start, &vec![0; usize::try_from(lost_range.end - lost_range.start).unwrap_or(0)]);
+                self.overwrite(
+                    lost_range.start,
+                    &vec![0; usize::try_from(lost_range.end - lost_range.start).unwrap_or(0)],
+                );
             }
         }
         lost
@@ -207,7 +229,8 @@ impl DiskFile {
         self.overwritten.push((position, original));
     }
 
-    /// Undoes all changes that faults have made since the last power failure, and makes the whole file durable.
+    /// Undoes all changes that faults have made since the last power failure, and makes the whole
+    /// file durable.
     pub(super) fn restore(&mut self) {
         // Undo the newest change first, because several faults may have changed the same bytes.
         for (position, original) in std::mem::take(&mut self.overwritten).into_iter().rev() {
@@ -224,7 +247,8 @@ impl DiskFile {
     /// Overwrites existing bytes, ignoring any bytes past the end of the file.
     pub(super) fn overwrite(&mut self, position: u64, bytes: &[u8]) {
         let end = position.saturating_add(bytes.len() as u64);
-        let first = self.blocks.partition_point(|block| block.start() <= position).saturating_sub(1);
+        let first =
+            self.blocks.partition_point(|block| block.start() <= position).saturating_sub(1);
         for block in self.blocks.iter_mut().skip(first).take_while(|block| block.start() < end) {
             for (start, chunk) in &mut Arc::make_mut(block).chunks {
                 let chunk_end = *start + chunk.len() as u64;
@@ -233,9 +257,13 @@ impl DiskFile {
                     continue;
                 }
                 let mut changed = BytesMut::from(chunk.as_ref());
-                let (target_range, source_range) =
-                    (to_index(from - *start)..to_index(to - *start), to_index(from - position)..to_index(to - position));
-                if let (Some(old), Some(new)) = (changed.get_mut(target_range), bytes.get(source_range)) {
+                let (target_range, source_range) = (
+                    to_index(from - *start)..to_index(to - *start),
+                    to_index(from - position)..to_index(to - position),
+                );
+                if let (Some(old), Some(new)) =
+                    (changed.get_mut(target_range), bytes.get(source_range))
+                {
                     old.copy_from_slice(new);
                 }
                 *chunk = changed.freeze();
@@ -243,11 +271,16 @@ impl DiskFile {
         }
     }
 
-    /// Returns an iterator over the chunks, starting with the chunk that contains position `position`.
+    /// Returns an iterator over the chunks, starting with the chunk that contains position
+    /// `position`.
     fn chunks_from(&self, position: u64) -> impl Iterator<Item = (u64, &Bytes)> {
-        let block = self.blocks.partition_point(|block| block.start() <= position).saturating_sub(1);
+        let block =
+            self.blocks.partition_point(|block| block.start() <= position).saturating_sub(1);
         let chunks = self.blocks.iter().skip(block).flat_map(|block| block.chunks.iter());
-        let skipped = self.blocks.get(block).map_or(0, |block| block.chunks.partition_point(|(start, _)| *start <= position));
+        let skipped = self
+            .blocks
+            .get(block)
+            .map_or(0, |block| block.chunks.partition_point(|(start, _)| *start <= position));
         chunks.skip(skipped.saturating_sub(1)).map(|(start, chunk)| (*start, chunk))
     }
 }
@@ -288,14 +321,20 @@ mod tests {
                         model.iter_mut().skip(size).zip(some).for_each(|(old, new)| *old = new);
                     }
                     _ => {
-                        prop_assert_eq!(file.append(Bytes::from(vec![byte; size])), model.len() as u64);
+                        prop_assert_eq!(
+                            file.append(Bytes::from(vec![byte; size])),
+                            model.len() as u64
+                        );
                         model.extend(std::iter::repeat_n(byte, size));
                     }
                 }
                 prop_assert_eq!(file.length(), model.len() as u64);
             }
             let requested = model.get(from..from + count).map(<[u8]>::to_vec);
-            prop_assert_eq!(file.read(from as u64, count as u64).map(|bytes| bytes.to_vec()), requested);
+            prop_assert_eq!(
+                file.read(from as u64, count as u64).map(|bytes| bytes.to_vec()),
+                requested
+            );
         }
     }
 

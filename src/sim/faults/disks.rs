@@ -1,7 +1,7 @@
 //! Injects disk faults, reports the affected disk calls, and deletes files while a server is down.
 //!
-//! Invariant: each affected disk call produces an event in the same state machine step that made the call. The call also counts
-//! toward the impact of the corresponding fault.
+//! Invariant: each affected disk call produces an event in the same state machine step that made
+//! the call. The call also counts toward the impact of the corresponding fault.
 
 use std::sync::Arc;
 
@@ -18,7 +18,8 @@ use tribunal_model::time::CausalContext;
 use tribunal_scenario::{FaultAction, FileKind, FileSpec};
 
 impl Slot {
-    /// Adds a fault rule to a disk. Does nothing if the rule targets a partition that does not exist yet.
+    /// Adds a fault rule to a disk. Does nothing if the rule targets a partition that does not
+    /// exist yet.
     pub fn begin_disk_fault(&mut self, id: FaultIndex, action: &FaultAction, env: &mut SimEnv) {
         let FaultAction::Disk { fault: kind, ref file, times, stall, .. } = *action else { return };
         let scope = match file.as_ref().map(|file| rule_scope(&env.roles, file)) {
@@ -29,10 +30,14 @@ impl Slot {
         let subject = Subject::for_process(self.id).with_detail(kind as u64);
         let distribution = Distribution::Range { low: 0, high: u64::MAX, quiet: 0 };
         let seed = env.choices.choose(ChoiceKind::DiskFault, subject, distribution);
-        // Record the fault's worst-case data loss as soon as the fault starts. The limits on random faults must take the possible
-        // loss into account even before the fault has affected any disk call.
+        // Record the fault's worst-case data loss as soon as the fault starts. The limits on random
+        // faults must take the possible loss into account even before the fault has affected any
+        // disk call.
         if env.is_bounded(id) {
-            self.disk_fault = Some(RandomDiskFault { fault: id, worst_loss: worst_loss(self.id, kind, &env.roles) });
+            self.disk_fault = Some(RandomDiskFault {
+                fault: id,
+                worst_loss: worst_loss(self.id, kind, &env.roles),
+            });
         }
         let rule = DiskRule { kind, only: scope, left: times, id, luck: seed, stall };
         Arc::make_mut(&mut self.disk).add_rule(rule);
@@ -49,21 +54,37 @@ impl Slot {
             return;
         }
         for faulted in Arc::make_mut(&mut self.disk).take_faulted() {
-            env.emit(self.id, causal_context, WorldFact::DiskFaulted { file: faulted.file, fault: faulted.fault });
+            env.emit(
+                self.id,
+                causal_context,
+                WorldFact::DiskFaulted { file: faulted.file, fault: faulted.fault },
+            );
             if let Some(position) = faulted.corrupted_at {
-                env.emit(self.id, causal_context, WorldFact::DiskCorrupted { file: faulted.file, at: position });
+                env.emit(
+                    self.id,
+                    causal_context,
+                    WorldFact::DiskCorrupted { file: faulted.file, at: position },
+                );
             }
             // After a random fault has affected a disk call, the disk may have lost data.
             let loss = worst_loss(self.id, faulted.fault, &env.roles);
             if env.is_bounded(faulted.rule) && loss != CrashKind::Process {
-                self.suspected_loss = Some(self.suspected_loss.map_or(loss, |old| more_severe(old, loss)));
+                self.suspected_loss =
+                    Some(self.suspected_loss.map_or(loss, |old| more_severe(old, loss)));
             }
             env.add_impact(Some(faulted.rule), |impact| impact.disk_calls += 1);
         }
     }
 
-    /// Deletes files from the disk of a server that is down. A running server is unaffected, because it holds its files open.
-    pub fn lose_files(&mut self, fault: FaultIndex, spec: &FileSpec, causal_context: CausalContext, env: &mut SimEnv) {
+    /// Deletes files from the disk of a server that is down. A running server is unaffected,
+    /// because it holds its files open.
+    pub fn lose_files(
+        &mut self,
+        fault: FaultIndex,
+        spec: &FileSpec,
+        causal_context: CausalContext,
+        env: &mut SimEnv,
+    ) {
         if self.is_up {
             return;
         }
@@ -84,15 +105,17 @@ impl Slot {
     }
 }
 
-/// Returns the worst-case data loss that a random disk fault can cause on a server. The data is lost when the server next
-/// crashes.
+/// Returns the worst-case data loss that a random disk fault can cause on a server. The data is
+/// lost when the server next crashes.
 fn worst_loss(server: ProcessId, fault: DiskFault, roles: &Roles) -> CrashKind {
     let is_voter = roles.voters().iter().any(|key| key.voter == server);
     match fault {
-        DiskFault::WriteFailed | DiskFault::ReadFailed | DiskFault::Full | DiskFault::Stalled => CrashKind::Process,
+        DiskFault::WriteFailed | DiskFault::ReadFailed | DiskFault::Full | DiskFault::Stalled => {
+            CrashKind::Process
+        }
         DiskFault::SyncFailed => CrashKind::Power,
-        // The voter may have lost synced log entries. Replace the voter's disk, because the quorum relies on those entries as
-        // long as the directory ID stays the same.
+        // The voter may have lost synced log entries. Replace the voter's disk, because the quorum
+        // relies on those entries as long as the directory ID stays the same.
         DiskFault::SyncLied | DiskFault::ShortRead if is_voter => CrashKind::DiskReplaced,
         DiskFault::SyncLied | DiskFault::ShortRead => CrashKind::Power,
         DiskFault::BitRot | DiskFault::MisdirectedWrite => CrashKind::DiskReplaced,
@@ -103,9 +126,12 @@ fn matches(roles: &Roles, spec: &FileSpec, file: FilePath) -> bool {
     match spec {
         FileSpec::Named(name) => file.name == *name,
         FileSpec::Directory(directory) => file.folder.directory() == *directory,
-        FileSpec::Partition(topic, partition) => is_partition_directory(file.folder, roles.partition_named(topic, *partition)),
+        FileSpec::Partition(topic, partition) => {
+            is_partition_directory(file.folder, roles.partition_named(topic, *partition))
+        }
         FileSpec::InPartition(topic, partition, kind) => {
-            is_partition_directory(file.folder, roles.partition_named(topic, *partition)) && is_file_kind(*kind, file.name)
+            is_partition_directory(file.folder, roles.partition_named(topic, *partition))
+                && is_file_kind(*kind, file.name)
         }
     }
 }

@@ -1,12 +1,13 @@
 //! Controlled shutdowns and rolling restarts.
 //!
-//! In a controlled shutdown, a process receives a shutdown request (SIGTERM) and is restarted some time after it exits. A rolling
-//! restart shuts down one server at a time and waits for each server to recover before moving on, as an operator would. A broker
-//! has recovered when it is unfenced and back in the ISR of all its partitions. A controller has recovered when it has rejoined the
+//! In a controlled shutdown, a process receives a shutdown request (SIGTERM) and is restarted some
+//! time after it exits. A rolling restart shuts down one server at a time and waits for each server
+//! to recover before moving on, as an operator would. A broker has recovered when it is unfenced
+//! and back in the ISR of all its partitions. A controller has recovered when it has rejoined the
 //! quorum.
 //!
-//! Invariant: a fault requests at most one shutdown per incarnation. A process that crashes before completing its shutdown counts
-//! as shut down.
+//! Invariant: a fault requests at most one shutdown per incarnation. A process that crashes before
+//! completing its shutdown counts as shut down.
 
 use std::collections::VecDeque;
 
@@ -50,9 +51,14 @@ impl RollingRestart {
         let slot = &slots[server.index];
         // The server has not restarted yet, so it is either still shutting down or already down.
         if slots.is_current(server) {
-            return if slot.is_up { RollingStep::Wait(CHECK_INTERVAL) } else { RollingStep::Start(server.index) };
+            return if slot.is_up {
+                RollingStep::Wait(CHECK_INTERVAL)
+            } else {
+                RollingStep::Start(server.index)
+            };
         }
-        // Wait for the restarted server to recover, because having two servers down at once could make partitions unavailable.
+        // Wait for the restarted server to recover, because having two servers down at once could
+        // make partitions unavailable.
         if !has_recovered(slot, env) {
             return RollingStep::Wait(CHECK_INTERVAL);
         }
@@ -83,7 +89,8 @@ impl Faults {
 }
 
 impl FaultRecord {
-    /// Counts a target that restarts after its controlled shutdown. The fault is over when all of its targets have restarted.
+    /// Counts a target that restarts after its controlled shutdown. The fault is over when all of
+    /// its targets have restarted.
     pub fn record_restart(&mut self) {
         self.restarted += 1;
         self.has_ended = self.restarted == self.victims.len();

@@ -1,4 +1,5 @@
-//! Tracks the scripted faults that are waiting for an event, along with the counters that their triggers need.
+//! Tracks the scripted faults that are waiting for an event, along with the counters that their
+//! triggers need.
 
 use crate::process::ProcessIndex;
 use crate::roles::Roles;
@@ -26,7 +27,9 @@ pub(super) struct Triggers {
 
 impl Triggers {
     pub(super) fn awaits_commit(&self) -> bool {
-        self.waiting.iter().any(|waiting| matches!(waiting.trigger, Trigger::Done { doing: ClientAction::Commit, .. }))
+        self.waiting.iter().any(|waiting| {
+            matches!(waiting.trigger, Trigger::Done { doing: ClientAction::Commit, .. })
+        })
     }
 
     pub(super) fn add(&mut self, fault: FaultIndex, trigger: Trigger, delay: Duration) {
@@ -42,8 +45,8 @@ impl Triggers {
         fact: &Fact,
         roles: &Roles,
     ) -> Vec<WaitingFault> {
-        // Count client actions even if no fault is waiting. A fault may be added later, and its trigger counts actions from the
-        // start of the run.
+        // Count client actions even if no fault is waiting. A fault may be added later, and its
+        // trigger counts actions from the start of the run.
         let counted = if let Fact::Client(fact) = fact {
             if self.actions.len() <= index.as_usize() {
                 self.actions.resize(index.as_usize() + 1, ActionCounter::default());
@@ -58,7 +61,9 @@ impl Triggers {
         }
         let find_partition = |topic: &str, partition| roles.partition_named(topic, partition);
         self.waiting
-            .extract_if(.., |waiting| waiting.trigger.matches(process, counted, &self.records, fact, find_partition))
+            .extract_if(.., |waiting| {
+                waiting.trigger.matches(process, counted, &self.records, fact, find_partition)
+            })
             .collect()
     }
 }

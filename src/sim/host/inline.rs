@@ -1,4 +1,5 @@
-//! Runs the plain simulation loop inside a madsim task, keeping madsim's clock in step with simulated time.
+//! Runs the plain simulation loop inside a madsim task, keeping madsim's clock in step with
+//! simulated time.
 
 use std::time::Duration;
 
@@ -11,7 +12,11 @@ use crate::world::World;
 use tribunal_scenario::Scenario;
 
 /// Runs a scenario on the current thread, which must be newly spawned.
-pub(super) fn run(scenario: &Scenario, options: &RunOptions, mut events: EventSender) -> RunSummary {
+pub(super) fn run(
+    scenario: &Scenario,
+    options: &RunOptions,
+    mut events: EventSender,
+) -> RunSummary {
     Runtime::with_seed_and_config(options.madsim_seed, madsim::Config::default()).block_on(async {
         let mut world = World::new(scenario, options.seed, &options.pins, true);
         let mut madsim_now = world.now();

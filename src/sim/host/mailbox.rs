@@ -22,7 +22,8 @@ impl<T> Mailbox<T> {
         let mut inner = self.inner.lock().unwrap_or_else(PoisonError::into_inner);
         inner.0 = Some(value);
         let waker = inner.1.take();
-        // Release the lock first, because the waker runs runtime code that must not execute under the lock.
+        // Release the lock first, because the waker runs runtime code that must not execute under
+        // the lock.
         drop(inner);
         if let Some(waker) = waker {
             waker.wake();

@@ -1,14 +1,17 @@
 //! The hosts that drive the simulation loop.
 //!
-//! A host steps the state machines of a simulation but makes no decisions, so all three hosts produce the same trace.
+//! A host steps the state machines of a simulation but makes no decisions, so all three hosts
+//! produce the same trace.
 //!
 //! * `plain` is a simple loop.
-//! * `inline` runs the same loop in a madsim task. madsim intercepts the system clock and random number generator. If a state
-//!   machine uses the system clock or random number generator, the `inline` and `plain` hosts produce different trace hashes.
-//! * `nodes` runs each process as a madsim node whose task owns the state machine. A crash kills the node.
+//! * `inline` runs the same loop in a madsim task. madsim intercepts the system clock and random
+//!   number generator. If a state machine uses the system clock or random number generator, the
+//!   `inline` and `plain` hosts produce different trace hashes.
+//! * `nodes` runs each process as a madsim node whose task owns the state machine. A crash kills
+//!   the node.
 //!
-//! The `inline` and `nodes` hosts require `--cfg madsim` and the `madsim` feature. In other builds, [`HostKind::available`] returns
-//! an error for those hosts.
+//! The `inline` and `nodes` hosts require `--cfg madsim` and the `madsim` feature. In other builds,
+//! [`HostKind::available`] returns an error for those hosts.
 
 #[cfg(all(madsim, feature = "madsim"))]
 mod inline;
@@ -83,7 +86,8 @@ pub struct RunSummary {
 /// A callback that receives every event in order, along with the source location that emitted it.
 pub type Observer<'a> = &'a mut dyn FnMut(&Event, &'static Location<'static>);
 
-/// Runs a scenario to completion. Falls back to the plain host if the requested host is unavailable.
+/// Runs a scenario to completion. Falls back to the plain host if the requested host is
+/// unavailable.
 pub fn run(scenario: &Scenario, options: &RunOptions, observe: Observer<'_>) -> RunSummary {
     let host = options.host.available().unwrap_or(HostKind::Plain);
     match host {
@@ -108,12 +112,13 @@ impl HostKind {
         }
     }
 
-    /// Checks that this build supports this kind of host. If it does not, returns an error message that says which host to use
-    /// instead.
+    /// Checks that this build supports this kind of host. If it does not, returns an error message
+    /// that says which host to use instead.
     pub fn available(self) -> Result<Self, &'static str> {
         match self {
             Self::Inline | Self::Nodes if cfg!(not(all(madsim, feature = "madsim"))) => {
-                Err("the `inline` and `nodes` hosts require a build with madsim; the `plain` host produces the same trace")
+                Err("the `inline` and `nodes` hosts require a build with madsim; the `plain` host \
+                     produces the same trace")
             }
             Self::Plain | Self::Inline | Self::Nodes => Ok(self),
         }

@@ -1,10 +1,12 @@
-//! Runs each process as a madsim node whose task owns the state machine, so that no in-memory state can survive a crash.
+//! Runs each process as a madsim node whose task owns the state machine, so that no in-memory state
+//! can survive a crash.
 //!
-//! A crash kills the node, which drops the task and its state machine. madsim drops a killed task only when the task is next
-//! scheduled, so the host waits until the task has been dropped. A restart builds a new state machine from the contents of the
-//! disk.
+//! A crash kills the node, which drops the task and its state machine. madsim drops a killed task
+//! only when the task is next scheduled, so the host waits until the task has been dropped. A
+//! restart builds a new state machine from the contents of the disk.
 //!
-//! Invariant: at most one task is runnable at any time, so madsim's randomized scheduling has no effect.
+//! Invariant: at most one task is runnable at any time, so madsim's randomized scheduling has no
+//! effect.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -58,12 +60,17 @@ pub(super) fn run(scenario: &Scenario, options: &RunOptions, events: EventSender
 async fn run_turns(world: World, mut events: EventSender) -> RunSummary {
     let count = world.process_count();
     let turns = (0..count).map(|_| Mailbox::default()).collect();
-    let shared =
-        Arc::new(NodeHostState { world: Mutex::new(world), turns, finished: Mailbox::default(), dropped: Mailbox::default() });
+    let shared = Arc::new(NodeHostState {
+        world: Mutex::new(world),
+        turns,
+        finished: Mailbox::default(),
+        dropped: Mailbox::default(),
+    });
     let mut nodes = vec![None; count];
     let mut madsim_now = tribunal_model::time::Instant::ZERO;
     loop {
-        // Release the lock before each `await`, because the process's task locks the simulation to run its step.
+        // Release the lock before each `await`, because the process's task locks the simulation to
+        // run its step.
         let (turn, changes, now) = {
             let mut world = shared.world();
             let turn = world.begin();
@@ -72,7 +79,8 @@ async fn run_turns(world: World, mut events: EventSender) -> RunSummary {
         };
         madsim::time::advance(Duration::from_micros(now.since(madsim_now).0));
         madsim_now = now;
-        // Start and kill the madsim nodes first, because the next input may be for a process that has just started.
+        // Start and kill the madsim nodes first, because the next input may be for a process that
+        // has just started.
         sync_nodes(&shared, &mut nodes, changes).await;
         let Some(turn) = turn else { break };
         shared.turn_mailbox(turn.process_index()).put(turn);
@@ -89,8 +97,13 @@ async fn run_turns(world: World, mut events: EventSender) -> RunSummary {
     summary(&shared.world(), HostKind::Nodes)
 }
 
-/// Starts and kills madsim nodes to mirror the processes that the simulation has started and stopped.
-async fn sync_nodes(shared: &Arc<NodeHostState>, nodes: &mut [Option<NodeHandle>], changes: Vec<ProcessChange>) {
+/// Starts and kills madsim nodes to mirror the processes that the simulation has started and
+/// stopped.
+async fn sync_nodes(
+    shared: &Arc<NodeHostState>,
+    nodes: &mut [Option<NodeHandle>],
+    changes: Vec<ProcessChange>,
+) {
     for change in changes {
         match change {
             ProcessChange::Started(index) => {
@@ -101,7 +114,10 @@ async fn sync_nodes(shared: &Arc<NodeHostState>, nodes: &mut [Option<NodeHandle>
                 }
             }
             ProcessChange::Ended(index) => {
-                let node = nodes.get(index.as_usize()).and_then(Option::as_ref).expect("only a started node can be killed");
+                let node = nodes
+                    .get(index.as_usize())
+                    .and_then(Option::as_ref)
+                    .expect("only a started node can be killed");
                 Handle::current().kill(node.id());
                 // The next incarnation must not start until the old state machine has been dropped.
                 shared.dropped.take().await;
@@ -112,8 +128,17 @@ async fn sync_nodes(shared: &Arc<NodeHostState>, nodes: &mut [Option<NodeHandle>
 
 fn build(shared: &Arc<NodeHostState>, index: ProcessIndex) -> NodeHandle {
     let shared = Arc::clone(shared);
-    let name = shared.world().processes().nth(index.as_usize()).map(|(id, _)| id.to_string()).unwrap_or_default();
-    Handle::current().create_node().name(name).init(move || run_process(Arc::clone(&shared), index)).build()
+    let name = shared
+        .world()
+        .processes()
+        .nth(index.as_usize())
+        .map(|(id, _)| id.to_string())
+        .unwrap_or_default();
+    Handle::current()
+        .create_node()
+        .name(name)
+        .init(move || run_process(Arc::clone(&shared), index))
+        .build()
 }
 
 /// Runs one incarnation of a process. The state machine lives exactly as long as this task.

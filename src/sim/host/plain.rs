@@ -13,7 +13,8 @@ pub(super) fn run(scenario: &Scenario, options: &RunOptions, observe: Observer<'
     summary(&world, HostKind::Plain)
 }
 
-/// Lets the next process handle one input. The simulation must own its state machines. Returns `false` if the run is over.
+/// Lets the next process handle one input. The simulation must own its state machines. Returns
+/// `false` if the run is over.
 pub(super) fn run_turn(world: &mut World) -> bool {
     let mut next = world.begin();
     let Some(turn) = &mut next else { return false };

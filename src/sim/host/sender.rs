@@ -32,8 +32,8 @@ impl EventSender {
         }
     }
 
-    /// Sends the buffered events. Sending fails only if the observer has panicked. The calling thread reports that panic, so ignore
-    /// the error.
+    /// Sends the buffered events. Sending fails only if the observer has panicked. The calling
+    /// thread reports that panic, so ignore the error.
     #[doc(hidden)]
     pub fn flush(&mut self) {
         let batch = std::mem::replace(&mut self.batch, Vec::with_capacity(BATCH_SIZE + 64));

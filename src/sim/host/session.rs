@@ -1,4 +1,5 @@
-//! A simulation run that the caller advances manually, in order to step through it, fork it or dump its state.
+//! A simulation run that the caller advances manually, in order to step through it, fork it or dump
+//! its state.
 
 use super::{HostKind, Observer, RunOptions, RunSummary, plain, summary};
 use crate::world::World;
@@ -7,29 +8,31 @@ use tribunal_model::ids::Step;
 use tribunal_model::time::Instant;
 use tribunal_scenario::Scenario;
 
-/// A run that can be paused at any point. Cloning a session forks the run, and both copies behave identically until a fault is
-/// injected into one of them.
+/// A run that can be paused at any point. Cloning a session forks the run, and both copies behave
+/// identically until a fault is injected into one of them.
 #[derive(Clone, Debug)]
 pub struct Session {
     world: World,
 }
 
 impl Session {
-    /// Creates a run at time zero. A session always uses the plain host, regardless of `options.host`.
+    /// Creates a run at time zero. A session always uses the plain host, regardless of
+    /// `options.host`.
     #[must_use]
     pub fn new(scenario: &Scenario, options: &RunOptions) -> Self {
         Self { world: World::new(scenario, options.seed, &options.pins, true) }
     }
 
-    /// Advances the run until one process has handled one input. Returns `false` if the run is over.
+    /// Advances the run until one process has handled one input. Returns `false` if the run is
+    /// over.
     pub fn turn(&mut self, observe: Observer<'_>) -> bool {
         let is_running = plain::run_turn(&mut self.world);
         self.world.drain(observe);
         is_running
     }
 
-    /// Advances the run until the event numbered `step` has been emitted and its process has finished handling the current input.
-    /// Returns `false` if the run ends before that event.
+    /// Advances the run until the event numbered `step` has been emitted and its process has
+    /// finished handling the current input. Returns `false` if the run ends before that event.
     pub fn run_to_step(&mut self, step: Step, observe: Observer<'_>) -> bool {
         while self.world.next_step() <= step {
             if !self.turn(observe) {
@@ -40,7 +43,8 @@ impl Session {
         true
     }
 
-    /// Advances the run up to and including the simulated time `at`. Returns `false` if the run is over.
+    /// Advances the run up to and including the simulated time `at`. Returns `false` if the run is
+    /// over.
     pub fn run_to_time(&mut self, at: Instant, observe: Observer<'_>) -> bool {
         while let Some(mut turn) = self.world.begin_by(at) {
             self.world.step(&mut turn);
@@ -52,8 +56,8 @@ impl Session {
         !self.world.is_over()
     }
 
-    /// Like [`Session::run_to_time`], but stops after any turn in which `observe` returned `true` for an event. Returns whether the
-    /// run was stopped in that way.
+    /// Like [`Session::run_to_time`], but stops after any turn in which `observe` returned `true`
+    /// for an event. Returns whether the run was stopped in that way.
     #[doc(hidden)]
     pub fn run_until(&mut self, at: Instant, observe: &mut dyn FnMut(&Event) -> bool) -> bool {
         let mut is_stopped = false;
@@ -70,7 +74,8 @@ impl Session {
         }
     }
 
-    /// Clones the session. Unlike `clone`, this method is always compiled with this crate's optimization.
+    /// Clones the session. Unlike `clone`, this method is always compiled with this crate's
+    /// optimization.
     #[doc(hidden)]
     #[inline(never)]
     #[must_use]

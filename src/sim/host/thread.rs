@@ -1,7 +1,7 @@
 //! Runs a madsim host on a new thread and sends its events to the calling thread in batches.
 //!
-//! madsim needs a new thread for determinism. The observer runs on the calling thread, where it can use threads, clocks and files
-//! without madsim intercepting them.
+//! madsim needs a new thread for determinism. The observer runs on the calling thread, where it can
+//! use threads, clocks and files without madsim intercepting them.
 
 use std::panic::resume_unwind;
 
@@ -11,7 +11,12 @@ use tribunal_scenario::Scenario;
 
 type HostMain = fn(&Scenario, &RunOptions, EventSender) -> RunSummary;
 
-pub(super) fn run(scenario: &Scenario, options: &RunOptions, observe: Observer<'_>, body: HostMain) -> RunSummary {
+pub(super) fn run(
+    scenario: &Scenario,
+    options: &RunOptions,
+    observe: Observer<'_>,
+    body: HostMain,
+) -> RunSummary {
     let (sender, batches) = EventSender::channel();
     let outcome = std::thread::scope(|scope| {
         let run = scope.spawn(move || body(scenario, options, sender));

@@ -3,14 +3,15 @@
 use crate::clock::Clock;
 use tribunal_model::context::LastActivity;
 use tribunal_model::event::{
-    ApiKey, ClientFact, ControllerFact, Event, Fact, GroupFact, GroupId, LogFact, MessageFacts, NetworkFact, OFFSETS_TOPIC,
-    Purpose, RaftFact, ReplicaFact, ShareFact, WorldFact,
+    ApiKey, ClientFact, ControllerFact, Event, Fact, GroupFact, GroupId, LogFact, MessageFacts,
+    NetworkFact, OFFSETS_TOPIC, Purpose, RaftFact, ReplicaFact, ShareFact, WorldFact,
 };
 use tribunal_model::ids::{Offset, Step, TopicId, TopicPartition};
 use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::{Duration, Instant};
 
-/// The time that a disruption gets to spread through the cluster. The same time must then pass again before a skip.
+/// The time that a disruption gets to spread through the cluster. The same time must then pass
+/// again before a skip.
 const SETTLING_TIME: Duration = Duration::from_secs(30);
 /// The time without traffic before a skip, which covers two fetches with the default wait.
 const QUIET_TIME: Duration = Duration::from_millis(1_100);
@@ -61,13 +62,15 @@ impl Activity {
         self.next_attempt = self.next_attempt.max(event.at.plus(wait));
     }
 
-    /// Treats the next commit of each offset as traffic, because a commit that a command causes is not repeated.
+    /// Treats the next commit of each offset as traffic, because a commit that a command causes is
+    /// not repeated.
     pub fn expect_commits(&mut self) {
         self.committed.clear();
     }
 
-    /// Returns whether the cluster has settled. Otherwise, it counts as settled from now, and the attempt is postponed. A timer that a
-    /// backward clock jump has stopped starts again at `clocks_caught_up`, which counts as a disruption.
+    /// Returns whether the cluster has settled. Otherwise, it counts as settled from now, and the
+    /// attempt is postponed. A timer that a backward clock jump has stopped starts again at
+    /// `clocks_caught_up`, which counts as a disruption.
     pub fn settle(&mut self, next_step: Step, clocks_caught_up: Instant) -> bool {
         if self.settled.is_some_and(|(at, _)| at > clocks_caught_up) {
             return true;
@@ -90,16 +93,26 @@ impl Activity {
     }
 
     fn classify(&mut self, event: &Event) -> EventKind {
-        let repetition_if = |is_repeated| if is_repeated { EventKind::Repetition } else { EventKind::Traffic };
+        let repetition_if =
+            |is_repeated| if is_repeated { EventKind::Repetition } else { EventKind::Traffic };
         match &event.fact {
-            Fact::Network(NetworkFact::MessageSent { message, .. }) => repetition_if(is_routine(message)),
+            Fact::Network(NetworkFact::MessageSent { message, .. }) => {
+                repetition_if(is_routine(message))
+            }
             Fact::Network(NetworkFact::MessageDelivered { .. })
-            | Fact::Raft(RaftFact::MetadataCommitted { .. } | RaftFact::MetadataApplied { .. } | RaftFact::SnapshotTaken { .. })
+            | Fact::Raft(
+                RaftFact::MetadataCommitted { .. }
+                | RaftFact::MetadataApplied { .. }
+                | RaftFact::SnapshotTaken { .. },
+            )
             | Fact::Client(
-                ClientFact::MetadataRefreshed { .. } | ClientFact::CommitInvoked { .. } | ClientFact::CommitAnswered { .. },
+                ClientFact::MetadataRefreshed { .. }
+                | ClientFact::CommitInvoked { .. }
+                | ClientFact::CommitAnswered { .. },
             )
             | Fact::Log(LogFact::HighWatermarksCheckpointed { .. }) => EventKind::Repetition,
-            // A record in these two logs that changes anything also has an event of the controller or the coordinator.
+            // A record in these two logs that changes anything also has an event of the controller
+            // or the coordinator.
             Fact::Log(
                 LogFact::RecordsAppended { partition, .. }
                 | LogFact::RecordsReplicated { partition, .. }
@@ -118,13 +131,19 @@ impl Activity {
                 repetition_if(is_commit || *partition == TopicPartition::METADATA)
             }
             Fact::Group(GroupFact::OffsetCommitted { group, partition, offset, .. }) => {
-                repetition_if(self.committed.insert((group.clone(), *partition), *offset) == Some(*offset))
+                repetition_if(
+                    self.committed.insert((group.clone(), *partition), *offset) == Some(*offset),
+                )
             }
-            Fact::Controller(ControllerFact::TopicCreated { topic }) if topic.name == OFFSETS_TOPIC => {
+            Fact::Controller(ControllerFact::TopicCreated { topic })
+                if topic.name == OFFSETS_TOPIC =>
+            {
                 self.offsets_topic = Some(topic.id);
                 EventKind::Disruption
             }
-            Fact::World(WorldFact::IdleTimeSkipped { .. } | WorldFact::TokenRefreshed { .. }) => EventKind::Traffic,
+            Fact::World(WorldFact::IdleTimeSkipped { .. } | WorldFact::TokenRefreshed { .. }) => {
+                EventKind::Traffic
+            }
             Fact::World(_)
             | Fact::Fault(_)
             | Fact::Controller(_)
@@ -150,11 +169,19 @@ impl Activity {
 
 fn is_routine(message: &MessageFacts) -> bool {
     use ApiKey::{
-        BrokerHeartbeat, ConsumerGroupHeartbeat, Fetch, Heartbeat, Metadata, OffsetCommit, ShareFetch, ShareGroupHeartbeat,
+        BrokerHeartbeat, ConsumerGroupHeartbeat, Fetch, Heartbeat, Metadata, OffsetCommit,
+        ShareFetch, ShareGroupHeartbeat,
     };
     matches!(
         message.api,
-        Fetch | ShareFetch | BrokerHeartbeat | Heartbeat | ConsumerGroupHeartbeat | ShareGroupHeartbeat | Metadata | OffsetCommit
+        Fetch
+            | ShareFetch
+            | BrokerHeartbeat
+            | Heartbeat
+            | ConsumerGroupHeartbeat
+            | ShareGroupHeartbeat
+            | Metadata
+            | OffsetCommit
     ) && message.error.is_none()
         && (message.batches == 0 || message.purpose != Purpose::Client)
 }

@@ -1,12 +1,14 @@
 //! Simulates connection setup when a fault prevents the client from reaching the server.
 //!
-//! The client's operating system retransmits its connection request (SYN) until one attempt gets through. Any requests that the
-//! client sent in the meantime are then delivered. Kafka clients, including brokers that act as clients, time out before the
-//! operating system does. The timeout starts at `socket.connection.setup.timeout.ms` and doubles after each failure, up to
-//! `socket.connection.setup.timeout.max.ms`. The timeout returns to its initial value when a connection is established or the
-//! client restarts.
+//! The client's operating system retransmits its connection request (SYN) until one attempt gets
+//! through. Any requests that the client sent in the meantime are then delivered. Kafka clients,
+//! including brokers that act as clients, time out before the operating system does. The timeout
+//! starts at `socket.connection.setup.timeout.ms` and doubles after each failure, up to
+//! `socket.connection.setup.timeout.max.ms`. The timeout returns to its initial value when a
+//! connection is established or the client restarts.
 //!
-//! On a healthy link, a simulated connection is established instantly and needs no entry in the event queue.
+//! On a healthy link, a simulated connection is established instantly and needs no entry in the
+//! event queue.
 //!
 //! The SYN retransmission intervals were measured on Linux 6.18.
 
@@ -23,8 +25,8 @@ use tribunal_model::event::{CloseReason, ConnectionNumber, DropReason, NetworkFa
 use tribunal_model::ids::ProcessId;
 use tribunal_model::time::{CausalContext, Duration, Instant};
 
-/// The times at which the operating system sends a SYN, relative to the first attempt. The last entry is the time at which the
-/// connection attempt fails.
+/// The times at which the operating system sends a SYN, relative to the first attempt. The last
+/// entry is the time at which the connection attempt fails.
 const SYN_TIMES: [Duration; 12] = [
     Duration::ZERO,
     Duration::from_millis(1_000),
@@ -39,7 +41,8 @@ const SYN_TIMES: [Duration; 12] = [
     Duration::from_millis(69_000),
     Duration::from_millis(134_700),
 ];
-/// The `Subject` ID that identifies random choices about connection setup. This ID does not collide with any Kafka API key.
+/// The `Subject` ID that identifies random choices about connection setup. This ID does not collide
+/// with any Kafka API key.
 const CONNECT_SUBJECT: u64 = 2_000;
 
 /// A connection that is still being established.
@@ -58,14 +61,16 @@ pub(super) struct ConnectionAttempt {
 impl ConnectionAttempt {
     /// Returns the time of the next SYN or of the client's timeout, whichever comes first.
     fn due(&self) -> Instant {
-        let next = SYN_TIMES.get(self.lost_syns).map_or(self.deadline, |after| self.started_at.plus(*after));
+        let next = SYN_TIMES
+            .get(self.lost_syns)
+            .map_or(self.deadline, |after| self.started_at.plus(*after));
         next.min(self.deadline)
     }
 }
 
 impl Transport {
-    /// Starts establishing a new connection. If a fault blocks the handshake in either direction, the client's requests wait for
-    /// the connection.
+    /// Starts establishing a new connection. If a fault blocks the handshake in either direction,
+    /// the client's requests wait for the connection.
     pub(super) fn begin_connecting(
         &mut self,
         opened: Connection,
@@ -74,10 +79,20 @@ impl Transport {
         env: &mut SimEnv,
     ) -> ConnectionNumber {
         let Connection { number: connection, client, server, purpose, .. } = opened;
-        env.emit(env.id(client), causal_context, NetworkFact::ConnectionOpened { server: env.id(server), purpose, connection });
+        env.emit(
+            env.id(client),
+            causal_context,
+            NetworkFact::ConnectionOpened { server: env.id(server), purpose, connection },
+        );
         if let Some(block_reason) = self.send_syn(&opened, slots, env) {
             let deadline = env.now.plus(self.setup_timeout(&opened, env));
-            let attempt = ConnectionAttempt { started_at: env.now, lost_syns: 1, deadline, block_reason, queued: VecDeque::new() };
+            let attempt = ConnectionAttempt {
+                started_at: env.now,
+                lost_syns: 1,
+                deadline,
+                block_reason,
+                queued: VecDeque::new(),
+            };
             env.schedule_fault(attempt.due(), FaultTask::Connect(connection));
             self.attempts.insert(connection, attempt);
         }
@@ -86,28 +101,47 @@ impl Transport {
 
     /// Returns the connections that a process is still trying to establish.
     #[inline]
-    pub fn pending_connections(&self, client: ProcessIndex, slots: &Slots) -> Vec<(ProcessId, Purpose)> {
+    pub fn pending_connections(
+        &self,
+        client: ProcessIndex,
+        slots: &Slots,
+    ) -> Vec<(ProcessId, Purpose)> {
         if self.attempts.is_empty() {
             return Vec::new();
         }
         let connections = self.attempts.keys().filter_map(|number| self.network.get(*number));
         let client_connections = connections.filter(|connection| connection.client == client);
-        client_connections.map(|connection| (slots[connection.server].id, connection.purpose)).collect()
+        client_connections
+            .map(|connection| (slots[connection.server].id, connection.purpose))
+            .collect()
     }
 
-    /// Holds a request until its connection is established. Returns the request if the connection is already established.
-    pub(super) fn wait_for_connection(&mut self, message: Arc<InFlightMessage>, env: &mut SimEnv) -> Option<Arc<InFlightMessage>> {
+    /// Holds a request until its connection is established. Returns the request if the connection
+    /// is already established.
+    pub(super) fn wait_for_connection(
+        &mut self,
+        message: Arc<InFlightMessage>,
+        env: &mut SimEnv,
+    ) -> Option<Arc<InFlightMessage>> {
         if self.attempts.is_empty() {
             return Some(message);
         }
-        let Some(attempt) = self.attempts.get_mut(&message.connection) else { return Some(message) };
+        let Some(attempt) = self.attempts.get_mut(&message.connection) else {
+            return Some(message);
+        };
         message.report_blocked(attempt.block_reason, env);
         attempt.queued.push_back(message);
         None
     }
 
-    /// Retries the connection handshake. If the setup timeout has expired, returns a reset for the client instead.
-    pub fn retry_connect(&mut self, number: ConnectionNumber, slots: &Slots, env: &mut SimEnv) -> Option<Inbound> {
+    /// Retries the connection handshake. If the setup timeout has expired, returns a reset for the
+    /// client instead.
+    pub fn retry_connect(
+        &mut self,
+        number: ConnectionNumber,
+        slots: &Slots,
+        env: &mut SimEnv,
+    ) -> Option<Inbound> {
         let mut attempt = self.attempts.remove(&number)?;
         let connection @ Connection { client, server, purpose, .. } = *self.network.get(number)?;
         if env.now >= attempt.deadline || attempt.lost_syns + 1 >= SYN_TIMES.len() {
@@ -132,16 +166,30 @@ impl Transport {
     }
 
     /// Drops the waiting requests of a client that has abandoned its connection attempt.
-    pub(super) fn stop_connecting(&mut self, number: ConnectionNumber, reason: DropReason, env: &mut SimEnv) {
+    pub(super) fn stop_connecting(
+        &mut self,
+        number: ConnectionNumber,
+        reason: DropReason,
+        env: &mut SimEnv,
+    ) {
         if let Some(attempt) = self.attempts.remove(&number) {
             self.drop_blocked(attempt.queued, (reason, None), env);
         }
     }
 
     /// Attempts the TCP handshake, and returns the reason if the handshake fails.
-    fn send_syn(&mut self, connection: &Connection, slots: &Slots, env: &mut SimEnv) -> Option<BlockReason> {
+    fn send_syn(
+        &mut self,
+        connection: &Connection,
+        slots: &Slots,
+        env: &mut SimEnv,
+    ) -> Option<BlockReason> {
         let Connection { client, server, purpose, .. } = *connection;
-        if let Some(fault) = self.links.blocking_fault(client, server).or_else(|| self.links.blocking_fault(server, client)) {
+        if let Some(fault) = self
+            .links
+            .blocking_fault(client, server)
+            .or_else(|| self.links.blocking_fault(server, client))
+        {
             return Some((DropReason::Cut, Some(fault)));
         }
         if slots[server].is_powered_off() {
@@ -154,8 +202,9 @@ impl Transport {
         {
             return Some((DropReason::Loss, Some(fault)));
         }
-        // A completed handshake resets the client's setup timeout (`ClusterConnectionStates.ready`). A server that is down refuses
-        // the connection, which does not reset the timeout.
+        // A completed handshake resets the client's setup timeout
+        // (`ClusterConnectionStates.ready`). A server that is down refuses the connection, which
+        // does not reset the timeout.
         if slots[server].is_up {
             self.setup_failures.remove(&(client, server, purpose));
         }
@@ -173,9 +222,15 @@ impl Transport {
         let peer = (connection.client, connection.server, connection.purpose);
         let failures = self.setup_failures.get(&peer).copied().unwrap_or(0);
         let base = first.0.saturating_mul(1 << failures.min(16)).min(max.0);
-        let distribution = Distribution::Range { low: base - base / 5, high: base + base / 5, quiet: base };
-        let subject =
-            Subject::link(env.id(connection.client), env.id(connection.server), CONNECT_SUBJECT + connection.purpose.number());
-        Duration(env.choices.choose(ChoiceKind::Backoff, subject, distribution)).min(max).min(longest)
+        let distribution =
+            Distribution::Range { low: base - base / 5, high: base + base / 5, quiet: base };
+        let subject = Subject::link(
+            env.id(connection.client),
+            env.id(connection.server),
+            CONNECT_SUBJECT + connection.purpose.number(),
+        );
+        Duration(env.choices.choose(ChoiceKind::Backoff, subject, distribution))
+            .min(max)
+            .min(longest)
     }
 }

@@ -1,14 +1,18 @@
 //! The simulated network, which carries each message from its sender to its receiver as TCP does.
 //!
-//! The [`Transport`] owns all connections and every message that is waiting on one. It emits the network's events and schedules
-//! arrivals and retransmissions, but it never changes a process. When a process must act, a method returns an effect, such as a
-//! [`Inbound`], and `World` applies that effect.
+//! The [`Transport`] owns all connections and every message that is waiting on one. It emits the
+//! network's events and schedules arrivals and retransmissions, but it never changes a process.
+//! When a process must act, a method returns an effect, such as a [`Inbound`], and `World` applies
+//! that effect.
 //!
-//! * `network` stores the connections, and `delivery` follows a message from its sender to its receiver.
+//! * `network` stores the connections, and `delivery` follows a message from its sender to its
+//!   receiver.
 //! * `retransmission` and `connecting` model TCP's behavior under network faults.
-//! * `idle_connections` models idle and forgotten connections, and `throttling` mutes the connections of throttled clients.
+//! * `idle_connections` models idle and forgotten connections, and `throttling` mutes the
+//!   connections of throttled clients.
 //! * `handshakes` and `tokens` authenticate connections.
-//! * `response_faults` applies response faults, and `disconnects` reports closed connections to servers.
+//! * `response_faults` applies response faults, and `disconnects` reports closed connections to
+//!   servers.
 
 mod connecting;
 mod delivery;
@@ -33,14 +37,16 @@ use super::faults::links::{LinkEffect, LinkFault, LinkFaults};
 use super::process::ProcessIndex;
 use tribunal_model::choice::{ChoiceKind, Distribution, Subject};
 use tribunal_model::context::{Message, Outgoing};
-use tribunal_model::event::{CloseReason, ConnectionNumber, DropReason, FaultFact, FaultIndex, GroupId, MemberId, Purpose};
+use tribunal_model::event::{
+    CloseReason, ConnectionNumber, DropReason, FaultFact, FaultIndex, GroupId, MemberId, Purpose,
+};
 use tribunal_model::ids::{ProcessId, Step};
 use tribunal_model::security::Peer;
 use tribunal_model::time::{CausalContext, Duration, Instant};
 use tribunal_scenario::Scenario;
 
-/// The `Subject` ID that identifies random choices about messages to and from a dependency. This ID does not collide with any Kafka
-/// API key.
+/// The `Subject` ID that identifies random choices about messages to and from a dependency. This ID
+/// does not collide with any Kafka API key.
 const DEPENDENCY_SUBJECT: u64 = 3_000;
 
 #[derive(Clone, Debug, Default)]
@@ -50,12 +56,14 @@ pub(super) struct Transport {
     retransmissions: SortedMap<(ConnectionNumber, Direction), retransmission::Recovery>,
     /// The connections that are still being established.
     attempts: SortedMap<ConnectionNumber, connecting::ConnectionAttempt>,
-    /// The number of consecutive connection setup timeouts for each combination of client, server and purpose.
+    /// The number of consecutive connection setup timeouts for each combination of client, server
+    /// and purpose.
     setup_failures: SortedMap<(ProcessIndex, ProcessIndex, Purpose), u32>,
     links: LinkFaults,
     /// Whether a fault that forgets connections has fired.
     may_drop_connections: bool,
-    /// The `client.id` of each external connection for which it differs from the name of the client's process.
+    /// The `client.id` of each external connection for which it differs from the name of the
+    /// client's process.
     client_ids: SortedMap<ConnectionNumber, Arc<str>>,
     /// The client and the server of each connection that its server watches.
     watched: SortedMap<ConnectionNumber, (ProcessIndex, ProcessIndex)>,
@@ -78,9 +86,13 @@ pub(super) enum Inbound {
 pub(super) type UndeliveredMessages = (Vec<Outgoing>, Vec<Arc<InFlightMessage>>);
 
 /// The result of reading a request from a connection.
-#[allow(clippy::large_enum_variant, reason = "nearly every request is accepted, and a box would allocate for each one")]
+#[allow(
+    clippy::large_enum_variant,
+    reason = "nearly every request is accepted, and a box would allocate for each one"
+)]
 pub(super) enum Admission {
-    /// The state machine handles the request. The values are the request, its causes and the identity of its client.
+    /// The state machine handles the request. The values are the request, its causes and the
+    /// identity of its client.
     Accepted(Message, CausalContext, Option<Arc<Peer>>),
     /// The connection failed authentication, so the request was dropped.
     Unauthenticated,
@@ -128,7 +140,8 @@ impl Transport {
         self.network.get(connection).is_some_and(|conn| conn.is_open)
     }
 
-    /// Returns whether a controller may still handle a heartbeat or a registration that a broker has sent.
+    /// Returns whether a controller may still handle a heartbeat or a registration that a broker
+    /// has sent.
     pub fn has_pending_heartbeats(&self, broker: ProcessIndex) -> bool {
         self.network.has_pending_requests(broker, Purpose::Heartbeat)
     }
@@ -140,8 +153,14 @@ impl Transport {
 
     /// Returns the established connections between the two sides of a fault.
     fn open_connections(&self, link_fault: &LinkFault) -> Vec<ConnectionNumber> {
-        let affected = self.network.iter().filter(|conn| conn.is_open && link_fault.applies_to(conn.client, conn.server));
-        affected.map(|conn| conn.number).filter(|number| !self.attempts.contains_key(number)).collect()
+        let affected = self
+            .network
+            .iter()
+            .filter(|conn| conn.is_open && link_fault.applies_to(conn.client, conn.server));
+        affected
+            .map(|conn| conn.number)
+            .filter(|number| !self.attempts.contains_key(number))
+            .collect()
     }
 
     fn reset_open_connections(&mut self, link_fault: &LinkFault, cause: Step, env: &mut SimEnv) {
@@ -160,7 +179,12 @@ impl Transport {
         self.handshakes.as_deref()
     }
 
-    pub fn begin_link_fault(&mut self, link_fault: LinkFault, causal_context: CausalContext, env: &mut SimEnv) {
+    pub fn begin_link_fault(
+        &mut self,
+        link_fault: LinkFault,
+        causal_context: CausalContext,
+        env: &mut SimEnv,
+    ) {
         for (from, to) in link_fault.blocked_links() {
             env.emit(
                 ProcessId::World,
@@ -178,27 +202,55 @@ impl Transport {
         self.links.begin(link_fault);
     }
 
-    /// Repairs the links affected by a fault. Returns `false` if the fault is not currently affecting any links.
-    pub fn end_link_fault(&mut self, fault: FaultIndex, causal_context: CausalContext, env: &mut SimEnv) -> bool {
+    /// Repairs the links affected by a fault. Returns `false` if the fault is not currently
+    /// affecting any links.
+    pub fn end_link_fault(
+        &mut self,
+        fault: FaultIndex,
+        causal_context: CausalContext,
+        env: &mut SimEnv,
+    ) -> bool {
         let Some(ended) = self.links.end(fault) else { return false };
         for (from, to) in ended.blocked_links() {
-            env.emit(ProcessId::World, causal_context, FaultFact::LinkHealed { fault, from: env.id(from), to: env.id(to) });
+            env.emit(
+                ProcessId::World,
+                causal_context,
+                FaultFact::LinkHealed { fault, from: env.id(from), to: env.id(to) },
+            );
         }
         true
     }
 
-    /// Returns the delay that link faults add to a message between a service and a dependency, or `None` if the message is lost.
-    pub fn dependency_delay(&mut self, from: ProcessId, to: ProcessId, env: &mut SimEnv) -> Option<Duration> {
-        let (sender, receiver, subject) = (env.index_of(from), env.index_of(to), Subject::link(from, to, DEPENDENCY_SUBJECT));
-        let (faults, blocked) = (self.links.for_message(sender, receiver, None), self.links.blocking_fault(sender, receiver));
-        let is_lost = |(_, ppm): &(_, u32)| env.choices.choose(ChoiceKind::Loss, subject, Distribution::Chance { ppm: *ppm }) == 1;
-        if let Some(fault) = blocked.or_else(|| faults.loss.filter(is_lost).map(|(fault, _)| fault)) {
+    /// Returns the delay that link faults add to a message between a service and a dependency, or
+    /// `None` if the message is lost.
+    pub fn dependency_delay(
+        &mut self,
+        from: ProcessId,
+        to: ProcessId,
+        env: &mut SimEnv,
+    ) -> Option<Duration> {
+        let (sender, receiver, subject) =
+            (env.index_of(from), env.index_of(to), Subject::link(from, to, DEPENDENCY_SUBJECT));
+        let (faults, blocked) = (
+            self.links.for_message(sender, receiver, None),
+            self.links.blocking_fault(sender, receiver),
+        );
+        let is_lost = |(_, ppm): &(_, u32)| {
+            env.choices.choose(ChoiceKind::Loss, subject, Distribution::Chance { ppm: *ppm }) == 1
+        };
+        if let Some(fault) = blocked.or_else(|| faults.loss.filter(is_lost).map(|(fault, _)| fault))
+        {
             env.add_impact(Some(fault), |impact| impact.held += 1);
             return None;
         }
         let Some((fault, extra_delay)) = faults.delay else { return Some(Duration::ZERO) };
         env.add_impact(Some(fault), |impact| impact.delayed += 1);
-        let distribution = Distribution::Range { low: 0, high: faults.jitter.0, quiet: faults.jitter.0 / 2 };
-        Some(extra_delay.plus(Duration(env.choices.choose(ChoiceKind::Delay, subject, distribution))))
+        let distribution =
+            Distribution::Range { low: 0, high: faults.jitter.0, quiet: faults.jitter.0 / 2 };
+        Some(extra_delay.plus(Duration(env.choices.choose(
+            ChoiceKind::Delay,
+            subject,
+            distribution,
+        ))))
     }
 }

@@ -1,13 +1,14 @@
 //! The connections between simulated processes.
 //!
-//! A connection links one incarnation of a client to one incarnation of a server. As in TCP, the messages in each direction arrive
-//! in the order in which they were sent.
+//! A connection links one incarnation of a client to one incarnation of a server. As in TCP, the
+//! messages in each direction arrive in the order in which they were sent.
 //!
-//! A server reads the next request on a connection only after responding to the previous request, just as Kafka's `SocketServer`
-//! mutes the channel. A producer's in-flight batches are therefore appended one at a time, and a long poll blocks later requests on
-//! the same connection.
+//! A server reads the next request on a connection only after responding to the previous request,
+//! just as Kafka's `SocketServer` mutes the channel. A producer's in-flight batches are therefore
+//! appended one at a time, and a long poll blocks later requests on the same connection.
 //!
-//! Invariant: a client has at most one open connection per server and purpose. Connection numbers are never reused.
+//! Invariant: a client has at most one open connection per server and purpose. Connection numbers
+//! are never reused.
 
 use std::sync::Arc;
 
@@ -31,7 +32,8 @@ pub struct InFlightMessage {
     pub connection: ConnectionNumber,
     pub purpose: Purpose,
     pub body: Body,
-    /// A sequence number that increases with every message and orders messages that arrive at the same instant.
+    /// A sequence number that increases with every message and orders messages that arrive at the
+    /// same instant.
     pub sequence: u64,
     /// The throttle time that a response reports (KIP-219).
     pub throttle: Duration,
@@ -54,7 +56,8 @@ impl InFlightMessage {
 pub enum Body {
     Request(CorrelationId, Request),
     Response(CorrelationId, Response),
-    /// The server refused or closed the connection (a TCP reset), or the connection timed out on the client side.
+    /// The server refused or closed the connection (a TCP reset), or the connection timed out on
+    /// the client side.
     Reset(CloseReason),
 }
 
@@ -63,14 +66,16 @@ pub(super) struct Connection {
     pub number: ConnectionNumber,
     pub client: ProcessIndex,
     pub server: ProcessIndex,
-    /// The server incarnation that accepted the connection. After the server restarts, it rejects all messages on this connection.
+    /// The server incarnation that accepted the connection. After the server restarts, it rejects
+    /// all messages on this connection.
     pub server_incarnation: Incarnation,
     pub purpose: Purpose,
     /// Whether the client's end of the connection is still open.
     pub is_open: bool,
     /// Whether the server has closed the connection, possibly without the client knowing yet.
     pub is_closed_by_server: bool,
-    /// Whether a pinned choice suppresses resets, which keeps the client from noticing that the server has terminated.
+    /// Whether a pinned choice suppresses resets, which keeps the client from noticing that the
+    /// server has terminated.
     pub is_reset_suppressed: bool,
     /// Whether the connection belongs to an external client (see the `outside` module).
     pub is_external: bool,
@@ -93,8 +98,8 @@ pub(super) struct Connection {
 }
 
 impl Connection {
-    /// Returns the arrival time of the most recently sent message in the given direction. Later messages must arrive after that
-    /// time.
+    /// Returns the arrival time of the most recently sent message in the given direction. Later
+    /// messages must arrive after that time.
     pub(super) fn last_arrival(&mut self, direction: Direction) -> &mut Instant {
         match direction {
             Direction::Requests => &mut self.last_request,
@@ -137,7 +142,8 @@ pub(super) enum OpenReason {
     Process,
     /// An external client may have several connections to the same server.
     External,
-    /// The connection carries one duplicate request. The client's end is already closed, so the response is dropped.
+    /// The connection carries one duplicate request. The client's end is already closed, so the
+    /// response is dropped.
     Duplicate,
 }
 
@@ -145,30 +151,39 @@ pub(super) enum OpenReason {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Network {
     connections: Vec<Connection>,
-    /// Maps each connection number to its index in `connections`. The lookup must be fast, because it happens several times for
-    /// every message. The index is stale if the connection was removed.
+    /// Maps each connection number to its index in `connections`. The lookup must be fast, because
+    /// it happens several times for every message. The index is stale if the connection was
+    /// removed.
     indexes: Vec<usize>,
-    /// The number of finished connections in `connections`. Finished connections are removed once they make up half of the list,
-    /// which keeps the amortized cost constant.
+    /// The number of finished connections in `connections`. Finished connections are removed once
+    /// they make up half of the list, which keeps the amortized cost constant.
     finished_count: usize,
     /// The open connections of each client.
     routes: Vec<Vec<(ProcessIndex, Purpose, ConnectionNumber)>>,
     sent_count: u64,
-    /// The requests that are waiting for the response to an earlier request on their connection, in arrival order.
+    /// The requests that are waiting for the response to an earlier request on their connection, in
+    /// arrival order.
     waiting: Vec<Arc<InFlightMessage>>,
 }
 
 impl Network {
-    /// Returns whether no open connection is throttled, is forgotten or belongs to an external client.
+    /// Returns whether no open connection is throttled, is forgotten or belongs to an external
+    /// client.
     pub(super) fn is_healthy_and_internal(&self) -> bool {
         let mut open = self.connections.iter().filter(|connection| connection.is_open);
-        open.all(|connection| !connection.is_external && connection.dropped_by.is_none() && connection.muted_until.is_none())
+        open.all(|connection| {
+            !connection.is_external
+                && connection.dropped_by.is_none()
+                && connection.muted_until.is_none()
+        })
     }
 
-    /// Keeps the connections for heartbeats and fetches from aging during a skip of idle time that began at `start`.
+    /// Keeps the connections for heartbeats and fetches from aging during a skip of idle time that
+    /// began at `start`.
     pub(super) fn skip_idle(&mut self, start: Instant, length: Duration) {
         for connection in &mut self.connections {
-            let is_periodic = matches!(connection.purpose, Purpose::Heartbeat | Purpose::Coordinator);
+            let is_periodic =
+                matches!(connection.purpose, Purpose::Heartbeat | Purpose::Coordinator);
             if (is_periodic || !connection.is_idle())
                 && let Some(last_used) = connection.last_used.as_mut().filter(|at| **at <= start)
             {
@@ -190,14 +205,30 @@ impl Network {
     }
 
     /// Returns the client's open connection to a server for the given [`Purpose`].
-    pub(super) fn route(&self, client: ProcessIndex, server: ProcessIndex, purpose: Purpose) -> Option<ConnectionNumber> {
+    pub(super) fn route(
+        &self,
+        client: ProcessIndex,
+        server: ProcessIndex,
+        purpose: Purpose,
+    ) -> Option<ConnectionNumber> {
         let routes = self.routes.get(client.as_usize())?;
-        routes.iter().find(|(to, route_purpose, _)| *to == server && *route_purpose == purpose).map(|(_, _, number)| *number)
+        routes
+            .iter()
+            .find(|(to, route_purpose, _)| *to == server && *route_purpose == purpose)
+            .map(|(_, _, number)| *number)
     }
 
     /// Opens a connection to one incarnation of a server.
-    pub(super) fn open(&mut self, client: ProcessIndex, server: Instance, purpose: Purpose, open_reason: OpenReason) -> Connection {
-        let number = ConnectionNumber(u32::try_from(self.indexes.len()).expect("a run opens fewer than 2^32 connections"));
+    pub(super) fn open(
+        &mut self,
+        client: ProcessIndex,
+        server: Instance,
+        purpose: Purpose,
+        open_reason: OpenReason,
+    ) -> Connection {
+        let number = ConnectionNumber(
+            u32::try_from(self.indexes.len()).expect("a run opens fewer than 2^32 connections"),
+        );
         let connection = Connection {
             number,
             client,
@@ -220,15 +251,20 @@ impl Network {
         };
         self.indexes.push(self.connections.len());
         self.connections.push(connection);
-        if let Some(routes) = self.routes.get_mut(client.as_usize()).filter(|_| open_reason == OpenReason::Process) {
+        if let Some(routes) =
+            self.routes.get_mut(client.as_usize()).filter(|_| open_reason == OpenReason::Process)
+        {
             routes.push((server.index, purpose, number));
         }
         connection
     }
 
-    /// Closes the client's end of a connection. Returns `false` if the connection was already closed.
+    /// Closes the client's end of a connection. Returns `false` if the connection was already
+    /// closed.
     pub(super) fn close(&mut self, number: ConnectionNumber) -> bool {
-        let Some(connection) = self.get_mut(number).filter(|connection| connection.is_open) else { return false };
+        let Some(connection) = self.get_mut(number).filter(|connection| connection.is_open) else {
+            return false;
+        };
         connection.is_open = false;
         let client = connection.client;
         if let Some(routes) = self.routes.get_mut(client.as_usize()) {
@@ -240,9 +276,14 @@ impl Network {
 
     /// Closes and returns all connections of a client that has terminated.
     pub(super) fn close_client(&mut self, client: ProcessIndex) -> Vec<ConnectionNumber> {
-        // Emit no per-connection events, because the event for the process's termination covers them.
-        let routed = self.routes.get(client.as_usize()).into_iter().flatten().map(|(_, _, number)| *number);
-        let external = self.connections.iter().filter(|connection| connection.is_external && connection.client == client);
+        // Emit no per-connection events, because the event for the process's termination covers
+        // them.
+        let routed =
+            self.routes.get(client.as_usize()).into_iter().flatten().map(|(_, _, number)| *number);
+        let external = self
+            .connections
+            .iter()
+            .filter(|connection| connection.is_external && connection.client == client);
         let closed: Vec<_> = routed.chain(external.map(|connection| connection.number)).collect();
         closed.iter().for_each(|number| _ = self.close(*number));
         closed
@@ -253,18 +294,24 @@ impl Network {
     }
 
     pub(super) fn connections_to(&self, server: ProcessIndex) -> Vec<Connection> {
-        self.connections.iter().filter(|connection| connection.server == server && connection.is_open).copied().collect()
-    }
-
-    /// Returns whether a server may still read or respond to a request that `client` sent for this purpose.
-    pub(super) fn has_pending_requests(&self, client: ProcessIndex, purpose: Purpose) -> bool {
-        let is_busy = |connection: &Connection| connection.in_flight > 0 || connection.is_serving;
         self.connections
             .iter()
-            .any(|connection| connection.client == client && connection.purpose == purpose && is_busy(connection))
+            .filter(|connection| connection.server == server && connection.is_open)
+            .copied()
+            .collect()
     }
 
-    /// Looks up a connection. Returns `None` if the connection is closed and has no messages in flight.
+    /// Returns whether a server may still read or respond to a request that `client` sent for this
+    /// purpose.
+    pub(super) fn has_pending_requests(&self, client: ProcessIndex, purpose: Purpose) -> bool {
+        let is_busy = |connection: &Connection| connection.in_flight > 0 || connection.is_serving;
+        self.connections.iter().any(|connection| {
+            connection.client == client && connection.purpose == purpose && is_busy(connection)
+        })
+    }
+
+    /// Looks up a connection. Returns `None` if the connection is closed and has no messages in
+    /// flight.
     pub(super) fn get(&self, number: ConnectionNumber) -> Option<&Connection> {
         let connection = self.connections.get(*self.indexes.get(number.0 as usize)?)?;
         (connection.number == number && !connection.is_finished).then_some(connection)
@@ -283,7 +330,8 @@ impl Network {
         self.prune(number);
     }
 
-    /// Accepts an arriving request. Returns `None` if the request must wait until the server responds to the previous request.
+    /// Accepts an arriving request. Returns `None` if the request must wait until the server
+    /// responds to the previous request.
     pub(super) fn admit(&mut self, message: Arc<InFlightMessage>) -> Option<Arc<InFlightMessage>> {
         let Some(connection) = self.get_mut(message.connection) else { return Some(message) };
         if connection.is_serving || connection.muted_until.is_some() {
@@ -294,15 +342,18 @@ impl Network {
         Some(message)
     }
 
-    /// Returns the queued requests that become readable once the server has sent a response. Requests are returned up to and
-    /// including the first one that expects a response.
+    /// Returns the queued requests that become readable once the server has sent a response.
+    /// Requests are returned up to and including the first one that expects a response.
     pub(super) fn next_requests(&mut self, number: ConnectionNumber) -> Vec<Arc<InFlightMessage>> {
         let mut next = Vec::new();
-        if let Some(connection) = self.get_mut(number).filter(|connection| connection.muted_until.is_some()) {
+        if let Some(connection) =
+            self.get_mut(number).filter(|connection| connection.muted_until.is_some())
+        {
             connection.is_serving = false;
             return next;
         }
-        while let Some(index) = self.waiting.iter().position(|message| message.connection == number) {
+        while let Some(index) = self.waiting.iter().position(|message| message.connection == number)
+        {
             let message = self.waiting.remove(index);
             let expects_response = message.body.expects_response();
             next.push(message);
@@ -317,14 +368,21 @@ impl Network {
         next
     }
 
-    /// Ends a connection's throttle time if it has passed, and returns the next request that was waiting.
-    pub(super) fn unmute(&mut self, number: ConnectionNumber, now: Instant) -> Option<Arc<InFlightMessage>> {
-        let connection = self.get_mut(number).filter(|connection| connection.muted_until == Some(now))?;
+    /// Ends a connection's throttle time if it has passed, and returns the next request that was
+    /// waiting.
+    pub(super) fn unmute(
+        &mut self,
+        number: ConnectionNumber,
+        now: Instant,
+    ) -> Option<Arc<InFlightMessage>> {
+        let connection =
+            self.get_mut(number).filter(|connection| connection.muted_until == Some(now))?;
         connection.muted_until = None;
         if connection.is_serving {
             return None;
         }
-        let Some(index) = self.waiting.iter().position(|message| message.connection == number) else {
+        let Some(index) = self.waiting.iter().position(|message| message.connection == number)
+        else {
             self.prune(number);
             return None;
         };
@@ -332,16 +390,25 @@ impl Network {
         self.admit(message)
     }
 
-    /// Removes and returns a server's unread requests. If the server is closing one connection, `number` identifies that
-    /// connection. If the server has terminated, `number` is `None` and all connections are affected.
-    pub(super) fn take_unread(&mut self, server: ProcessIndex, number: Option<ConnectionNumber>) -> Vec<Arc<InFlightMessage>> {
-        let is_unread =
-            |message: &Arc<InFlightMessage>| message.to == server && number.is_none_or(|number| number == message.connection);
+    /// Removes and returns a server's unread requests. If the server is closing one connection,
+    /// `number` identifies that connection. If the server has terminated, `number` is `None` and
+    /// all connections are affected.
+    pub(super) fn take_unread(
+        &mut self,
+        server: ProcessIndex,
+        number: Option<ConnectionNumber>,
+    ) -> Vec<Arc<InFlightMessage>> {
+        let is_unread = |message: &Arc<InFlightMessage>| {
+            message.to == server && number.is_none_or(|number| number == message.connection)
+        };
         let (unread, rest) = std::mem::take(&mut self.waiting).into_iter().partition(is_unread);
         self.waiting = rest;
-        // The server will never respond to the requests that it was processing on these connections.
+        // The server will never respond to the requests that it was processing on these
+        // connections.
         let is_served = |connection: &&mut Connection| {
-            connection.server == server && connection.is_serving && number.is_none_or(|number| number == connection.number)
+            connection.server == server
+                && connection.is_serving
+                && number.is_none_or(|number| number == connection.number)
         };
         let mut ended = Vec::new();
         for connection in self.connections.iter_mut().filter(is_served) {
@@ -352,8 +419,14 @@ impl Network {
         unread
     }
 
-    /// Creates a reset for a connection's client. `origin` is the event that explains the reset, if there is one.
-    pub(super) fn reset(&mut self, connection: Connection, origin: Step, reason: CloseReason) -> InFlightMessage {
+    /// Creates a reset for a connection's client. `origin` is the event that explains the reset, if
+    /// there is one.
+    pub(super) fn reset(
+        &mut self,
+        connection: Connection,
+        origin: Step,
+        reason: CloseReason,
+    ) -> InFlightMessage {
         let Connection { number: connection, client: to, server: from, purpose, .. } = connection;
         InFlightMessage {
             sent: Step::NONE,
@@ -377,7 +450,8 @@ impl Network {
     /// Removes a connection if it is closed and has no remaining work.
     fn prune(&mut self, number: ConnectionNumber) {
         // Requests that the client sent before closing the connection are still processed in order.
-        let is_finished = |connection: &&mut Connection| !connection.is_open && connection.is_idle();
+        let is_finished =
+            |connection: &&mut Connection| !connection.is_open && connection.is_idle();
         let Some(connection) = self.get_mut(number).filter(is_finished) else { return };
         connection.is_finished = true;
         self.finished_count += 1;

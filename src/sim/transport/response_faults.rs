@@ -1,19 +1,23 @@
-//! Response faults, which make a broker reject a client's request, disconnect instead of responding, or respond late.
+//! Response faults, which make a broker reject a client's request, disconnect instead of
+//! responding, or respond late.
 //!
-//! The outcome of a call is decided when the server reads the request, so calls are counted in the order in which they are served.
-//! A rejected request never reaches the broker's state machine. A request that is not rejected is processed normally, and the fault
-//! is applied when the response leaves the server.
+//! The outcome of a call is decided when the server reads the request, so calls are counted in the
+//! order in which they are served. A rejected request never reaches the broker's state machine. A
+//! request that is not rejected is processed normally, and the fault is applied when the response
+//! leaves the server.
 //!
-//! Kafka returns UNKNOWN_MEMBER_ID only to a client that is not in the group. A fault that injects this error therefore also
-//! removes the member. Otherwise, the client would rejoin with a new member ID, and the rebalance would wait for the old member.
+//! Kafka returns UNKNOWN_MEMBER_ID only to a client that is not in the group. A fault that injects
+//! this error therefore also removes the member. Otherwise, the client would rejoin with a new
+//! member ID, and the rebalance would wait for the old member.
 //!
-//! Overlapping response faults all take effect. Delays are added together. If two faults would both reject or drop the same call,
-//! the second fault applies to the next call instead.
+//! Overlapping response faults all take effect. Delays are added together. If two faults would both
+//! reject or drop the same call, the second fault applies to the next call instead.
 //!
-//! A single API call from an external client can map to any number of simulated requests, including zero (see
-//! [`World::begin_call`](crate::world::World::begin_call)).
+//! A single API call from an external client can map to any number of simulated requests, including
+//! zero (see [`World::begin_call`](crate::world::World::begin_call)).
 //!
-//! Invariant: this module holds state only while a response fault is active or an affected call is still in progress.
+//! Invariant: this module holds state only while a response fault is active or an affected call is
+//! still in progress.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -25,7 +29,9 @@ use crate::process::{ProcessIndex, Slots};
 use crate::roles::Roles;
 use tribunal_model::context::{Outgoing, Payload, ReplyTo};
 use tribunal_model::error::ErrorCode;
-use tribunal_model::event::{CloseReason, ConnectionNumber, DropReason, FaultIndex, MessageFacts, NetworkFact};
+use tribunal_model::event::{
+    CloseReason, ConnectionNumber, DropReason, FaultIndex, MessageFacts, NetworkFact,
+};
 use tribunal_model::ids::{PartitionIndex, ProcessId, Step};
 use tribunal_model::protocol::Request;
 use tribunal_model::time::{CausalContext, Duration};
@@ -68,7 +74,8 @@ struct MultiRequestCall {
     api: u8,
     /// Whether the call's outcome has been decided, which happens when its first request arrives.
     is_decided: bool,
-    /// Whether the next simulated response on the connection is treated as the response to the whole API call.
+    /// Whether the next simulated response on the connection is treated as the response to the
+    /// whole API call.
     is_ending: bool,
 }
 
@@ -81,7 +88,8 @@ struct Call<'c> {
 }
 
 impl Call<'_> {
-    /// Returns whether the request refers to the given topic, or to the given partition in the form `orders-0`.
+    /// Returns whether the request refers to the given topic, or to the given partition in the form
+    /// `orders-0`.
     fn refers_to(&self, text: &str) -> bool {
         let topic = self.roles.partition_named(text, PartitionIndex(0)).map(|first| first.topic);
         let partition = text.rsplit_once('-').and_then(|(topic, number)| {
@@ -108,7 +116,10 @@ impl ResponseRule {
 impl ResponseFaults {
     /// Returns whether a response fault is active or an affected call is still in progress.
     pub(super) fn is_active(&self) -> bool {
-        !(self.rules.is_empty() && self.affected.is_empty() && self.delayed.is_empty() && self.calls.is_empty())
+        !(self.rules.is_empty()
+            && self.affected.is_empty()
+            && self.delayed.is_empty()
+            && self.calls.is_empty())
     }
 
     /// Stops tracking a call that will never finish because the client closed the connection.
@@ -116,17 +127,27 @@ impl ResponseFaults {
         self.calls.remove(&connection);
     }
 
-    /// Discards the response fault state of a terminated server and of each connection for which `is_closed` returns true. Returns
-    /// the server's delayed responses, which will never be sent.
-    pub(super) fn end_server(&mut self, server: ProcessIndex, is_closed: impl Fn(ConnectionNumber) -> bool) -> Vec<Outgoing> {
+    /// Discards the response fault state of a terminated server and of each connection for which
+    /// `is_closed` returns true. Returns the server's delayed responses, which will never be sent.
+    pub(super) fn end_server(
+        &mut self,
+        server: ProcessIndex,
+        is_closed: impl Fn(ConnectionNumber) -> bool,
+    ) -> Vec<Outgoing> {
         self.affected.retain(|number, _| !is_closed(*number));
         self.calls.retain(|number, _| !is_closed(*number));
-        let unsent = self.delayed.values().filter(|(from, _)| *from == server).map(|(_, outgoing)| outgoing.clone()).collect();
+        let unsent = self
+            .delayed
+            .values()
+            .filter(|(from, _)| *from == server)
+            .map(|(_, outgoing)| outgoing.clone())
+            .collect();
         self.delayed.retain(|_, (from, _)| *from != server);
         unsent
     }
 
-    /// Decides which response faults apply to an API call. Every fault that matches the call increments its call counter.
+    /// Decides which response faults apply to an API call. Every fault that matches the call
+    /// increments its call counter.
     fn decide(&mut self, call: &Call<'_>) -> CallFaults {
         let mut call_faults = CallFaults::default();
         for rule in self.rules.iter_mut().filter(|rule| rule.matches(call)) {
@@ -138,8 +159,12 @@ impl ResponseFaults {
             }
             rule.left = rule.left.map(|left| left - 1);
             match rule.spec.harm {
-                ResponseFaultEffect::Hold(extra_delay) => call_faults.delays.push((rule.fault, extra_delay)),
-                ResponseFaultEffect::Refuse(code) => call_faults.rejection = Some((rule.fault, code)),
+                ResponseFaultEffect::Hold(extra_delay) => {
+                    call_faults.delays.push((rule.fault, extra_delay))
+                }
+                ResponseFaultEffect::Refuse(code) => {
+                    call_faults.rejection = Some((rule.fault, code))
+                }
                 ResponseFaultEffect::Drop => call_faults.drop = Some(rule.fault),
             }
         }
@@ -149,7 +174,12 @@ impl ResponseFaults {
 
 impl Transport {
     pub fn begin_response_fault(&mut self, fault: FaultIndex, spec: &ResponseFault) {
-        self.response_faults.rules.push(ResponseRule { fault, spec: spec.clone(), calls: 0, left: spec.times });
+        self.response_faults.rules.push(ResponseRule {
+            fault,
+            spec: spec.clone(),
+            calls: 0,
+            left: spec.times,
+        });
     }
 
     pub fn end_response_fault(&mut self, fault: FaultIndex) {
@@ -163,21 +193,27 @@ impl Transport {
     /// Starts tracking a multi-request call from an external client.
     pub fn begin_call(&mut self, connection: ConnectionNumber, api: u8) {
         if self.response_faults.is_active() {
-            self.response_faults.calls.insert(connection, MultiRequestCall { api, is_decided: false, is_ending: false });
+            self.response_faults
+                .calls
+                .insert(connection, MultiRequestCall { api, is_decided: false, is_ending: false });
         }
     }
 
-    /// Marks the response to a multi-request call as ready. Returns whether a fault may affect the response.
+    /// Marks the response to a multi-request call as ready. Returns whether a fault may affect the
+    /// response.
     pub fn end_call(&mut self, connection: ConnectionNumber) -> bool {
-        let is_affected = self.response_faults.affected.get_mut(&connection).is_some_and(|call_faults| {
-            // Clear the rejection, because the call has already been rejected.
-            call_faults.rejection = None;
-            *call_faults != CallFaults::default()
-        });
+        let is_affected =
+            self.response_faults.affected.get_mut(&connection).is_some_and(|call_faults| {
+                // Clear the rejection, because the call has already been rejected.
+                call_faults.rejection = None;
+                *call_faults != CallFaults::default()
+            });
         if !is_affected {
             self.response_faults.affected.remove(&connection);
         }
-        let Some(multi_call) = self.response_faults.calls.get_mut(&connection) else { return false };
+        let Some(multi_call) = self.response_faults.calls.get_mut(&connection) else {
+            return false;
+        };
         multi_call.is_ending = is_affected || !multi_call.is_decided;
         if multi_call.is_ending {
             return true;
@@ -190,13 +226,17 @@ impl Transport {
         self.response_faults.is_active()
     }
 
-    /// Removes a response whose injected delay has expired, and returns it together with the server that must send it.
-    pub fn take_delayed_response(&mut self, connection: ConnectionNumber) -> Option<(ProcessIndex, Outgoing)> {
+    /// Removes a response whose injected delay has expired, and returns it together with the server
+    /// that must send it.
+    pub fn take_delayed_response(
+        &mut self,
+        connection: ConnectionNumber,
+    ) -> Option<(ProcessIndex, Outgoing)> {
         self.response_faults.delayed.remove(&connection)
     }
 
-    /// Sends an error response if a fault rejects a request that the server has just read. `delivered` is the step of the request's
-    /// `MessageDelivered` event.
+    /// Sends an error response if a fault rejects a request that the server has just read.
+    /// `delivered` is the step of the request's `MessageDelivered` event.
     pub(super) fn reject(
         &mut self,
         in_flight: &InFlightMessage,
@@ -204,20 +244,30 @@ impl Transport {
         slots: &Slots,
         env: &mut SimEnv,
     ) -> Option<Rejection> {
-        let InFlightMessage { sent: origin, from, to: server, connection, purpose, .. } = *in_flight;
+        let InFlightMessage { sent: origin, from, to: server, connection, purpose, .. } =
+            *in_flight;
         let Body::Request(correlation, ref request) = in_flight.body else { return None };
         let client = env.id(from);
-        // Response faults apply only to client requests that expect a response. To disrupt traffic between brokers, use a link
-        // fault.
-        if !matches!(client, ProcessId::Client(_)) || !in_flight.body.expects_response() || slots[from].is_exempt {
+        // Response faults apply only to client requests that expect a response. To disrupt traffic
+        // between brokers, use a link fault.
+        if !matches!(client, ProcessId::Client(_))
+            || !in_flight.body.expects_response()
+            || slots[from].is_exempt
+        {
             return None;
         }
         let faults = &mut self.response_faults;
         let multi_call = faults.calls.get_mut(&connection);
         let api = multi_call.as_ref().map_or(request.api() as u8, |multi_call| multi_call.api);
-        let is_decided = multi_call.is_some_and(|multi_call| std::mem::replace(&mut multi_call.is_decided, true));
+        let is_decided = multi_call
+            .is_some_and(|multi_call| std::mem::replace(&mut multi_call.is_decided, true));
         if !is_decided {
-            let call_faults = faults.decide(&Call { api, client: env.setup.name_at(from), request, roles: &env.roles });
+            let call_faults = faults.decide(&Call {
+                api,
+                client: env.setup.name_at(from),
+                request,
+                roles: &env.roles,
+            });
             if call_faults != CallFaults::default() {
                 faults.affected.insert(connection, call_faults);
             }
@@ -231,16 +281,35 @@ impl Transport {
         let reply_to = ReplyTo { client, connection, purpose, correlation, origin };
         let response = request.refused(code);
         let message = MessageFacts { purpose, correlation, ..response.facts() };
-        let sent = env.emit(env.id(server), CausalContext { cause, origin }, NetworkFact::MessageSent { to: client, message });
+        let sent = env.emit(
+            env.id(server),
+            CausalContext { cause, origin },
+            NetworkFact::MessageSent { to: client, message },
+        );
         let payload = Payload::Response { reply_to, response };
-        let readable = self.send(server, Outgoing { sent, origin, to: client, payload }, slots, env);
-        let removes_members = code == ErrorCode::UnknownMemberId && matches!(env.id(server), ProcessId::Broker(_));
-        Some(Rejection { cause, readable, removed: if removes_members { request.members() } else { Vec::new() } })
+        let readable =
+            self.send(server, Outgoing { sent, origin, to: client, payload }, slots, env);
+        let removes_members =
+            code == ErrorCode::UnknownMemberId && matches!(env.id(server), ProcessId::Broker(_));
+        Some(Rejection {
+            cause,
+            readable,
+            removed: if removes_members { request.members() } else { Vec::new() },
+        })
     }
 
-    /// Applies response faults to an outgoing message. Returns the message unless a fault drops or delays it.
-    pub(super) fn apply_response_faults(&mut self, server: ProcessIndex, outgoing: Outgoing, env: &mut SimEnv) -> Option<Outgoing> {
-        let Payload::Response { reply_to: ReplyTo { connection, .. }, .. } = outgoing.payload else { return Some(outgoing) };
+    /// Applies response faults to an outgoing message. Returns the message unless a fault drops or
+    /// delays it.
+    pub(super) fn apply_response_faults(
+        &mut self,
+        server: ProcessIndex,
+        outgoing: Outgoing,
+        env: &mut SimEnv,
+    ) -> Option<Outgoing> {
+        let Payload::Response { reply_to: ReplyTo { connection, .. }, .. } = outgoing.payload
+        else {
+            return Some(outgoing);
+        };
         let faults = &mut self.response_faults;
         if faults.calls.get(&connection).is_some_and(|multi_call| !multi_call.is_ending) {
             return Some(outgoing);
@@ -255,14 +324,21 @@ impl Transport {
         let mut wait = Duration::ZERO;
         for (fault, extra_delay) in &call_faults.delays {
             wait = wait.plus(*extra_delay);
-            let fact = NetworkFact::MessageDelayed { sent: outgoing.sent, by_us: extra_delay.0, fault: Some(*fault) };
+            let fact = NetworkFact::MessageDelayed {
+                sent: outgoing.sent,
+                by_us: extra_delay.0,
+                fault: Some(*fault),
+            };
             env.emit(env.id(server), causal_context, fact);
             env.add_impact(Some(*fault), |impact| impact.delayed += 1);
         }
         if wait > Duration::ZERO {
             // If the response is both delayed and dropped, drop it after the delay.
             if call_faults.drop.is_some() {
-                self.response_faults.affected.insert(connection, CallFaults { drop: call_faults.drop, ..CallFaults::default() });
+                self.response_faults.affected.insert(
+                    connection,
+                    CallFaults { drop: call_faults.drop, ..CallFaults::default() },
+                );
             }
             self.response_faults.delayed.insert(connection, (server, outgoing));
             env.schedule_fault(env.now.plus(wait), FaultTask::DelayedResponse(connection));
@@ -270,7 +346,12 @@ impl Transport {
         }
         let Some(fault) = call_faults.drop else { return Some(outgoing) };
         let Outgoing { sent, to, .. } = outgoing;
-        let fact = NetworkFact::MessageDropped { sent, to, why: DropReason::Disconnected, fault: Some(fault) };
+        let fact = NetworkFact::MessageDropped {
+            sent,
+            to,
+            why: DropReason::Disconnected,
+            fault: Some(fault),
+        };
         let dropped = env.emit(env.id(server), causal_context, fact);
         env.add_impact(Some(fault), |impact| impact.dropped += 1);
         self.close_by_server(connection, dropped, CloseReason::Reset, env);

@@ -1,8 +1,9 @@
-//! Adds clients, commands and faults to a running simulation during a live session or in the playground.
+//! Adds clients, commands and faults to a running simulation during a live session or in the
+//! playground.
 //!
-//! Invariant: added clients, commands and faults take effect only after the current time, and the run continues as if the scenario
-//! had always included them. A client emits no events before it starts, so adding the client during the run does not change the
-//! trace.
+//! Invariant: added clients, commands and faults take effect only after the current time, and the
+//! run continues as if the scenario had always included them. A client emits no events before it
+//! starts, so adding the client during the run does not change the trace.
 
 use std::sync::Arc;
 
@@ -20,12 +21,17 @@ use tribunal_model::time::Instant;
 use tribunal_scenario::{FaultSpec, Scenario, When, run_text};
 
 impl World {
-    /// Adds a scenario's new clients, along with its commands and faults from time `from` onward. The scenario must also contain
-    /// all existing processes with their current IDs. If the scenario is the first to have random faults, they begin too.
+    /// Adds a scenario's new clients, along with its commands and faults from time `from` onward.
+    /// The scenario must also contain all existing processes with their current IDs. If the
+    /// scenario is the first to have random faults, they begin too.
     #[doc(hidden)]
     pub fn extend(&mut self, scenario: &Scenario, from: Instant) {
-        assert!(from > self.env.now, "anything added to a running simulation must be scheduled in the future");
-        // An injected fault is copied verbatim into the text, so omit the comments, which could contain a password.
+        assert!(
+            from > self.env.now,
+            "anything added to a running simulation must be scheduled in the future"
+        );
+        // An injected fault is copied verbatim into the text, so omit the comments, which could
+        // contain a password.
         self.inputs.record(|| WorldInput::Grow { text: run_text(&scenario.text), from });
         // The commands scheduled before `from` have already run and must not be repeated.
         let had_chaos = self.env.setup.chaos.is_some();
@@ -38,10 +44,12 @@ impl World {
         }
     }
 
-    /// Continues the run with an extended version of its scenario, as if the run had used that version from the start.
+    /// Continues the run with an extended version of its scenario, as if the run had used that
+    /// version from the start.
     ///
-    /// The two versions must differ only after the current time. `scenario` may add clients with higher IDs, add commands, append
-    /// faults, end a workload and give a duration to a fault that had none.
+    /// The two versions must differ only after the current time. `scenario` may add clients with
+    /// higher IDs, add commands, append faults, end a workload and give a duration to a fault that
+    /// had none.
     pub fn adopt(&mut self, scenario: &Scenario, seed: u64) {
         let scenario = &*scenario.for_seed(seed);
         self.add_processes(scenario, Script::adopt);
@@ -49,17 +57,22 @@ impl World {
         for (number, fault) in scenario.faults.iter().enumerate() {
             match (existing.get(number), &fault.when, fault.lasts) {
                 (None, ..) => _ = self.faults.add(fault.clone(), &mut self.env),
-                (Some(FaultSpec { lasts: None, .. }), When::At(at) | When::Bounded(at), Some(duration)) => {
+                (
+                    Some(FaultSpec { lasts: None, .. }),
+                    When::At(at) | When::Bounded(at),
+                    Some(duration),
+                ) => {
                     self.faults[fault_index(number)].spec = Arc::new(fault.clone());
-                    self.env.schedule_fault(at.plus(duration), FaultTask::Heal(fault_index(number)));
+                    self.env
+                        .schedule_fault(at.plus(duration), FaultTask::Heal(fault_index(number)));
                 }
                 _ => {}
             }
         }
     }
 
-    /// Adds a scenario's new processes. `update` changes the script of an existing process, and returns whether its timer must be
-    /// set again.
+    /// Adds a scenario's new processes. `update` changes the script of an existing process, and
+    /// returns whether its timer must be set again.
     fn add_processes(&mut self, scenario: &Scenario, update: impl Fn(&mut Script, Script) -> bool) {
         let setup = Arc::new(Setup::new(scenario));
         let existing_count = self.slots.0.len();
@@ -81,10 +94,14 @@ impl World {
         self.env.setup = setup;
     }
 
-    /// Makes a producer send a record at the future time `at`, as if the record were the last entry in its `send` list.
+    /// Makes a producer send a record at the future time `at`, as if the record were the last entry
+    /// in its `send` list.
     #[doc(hidden)]
     pub fn add_send(&mut self, producer: ProcessId, at: Instant, record: NewRecord) {
-        assert!(at > self.env.now, "anything added to a running simulation must be scheduled in the future");
+        assert!(
+            at > self.env.now,
+            "anything added to a running simulation must be scheduled in the future"
+        );
         let index = self.env.index_of(producer);
         let Some(script) = self.scripts.get_mut(index.as_usize()) else { return };
         let is_next = script.next_time().is_none_or(|next| at < next) && !script.is_before_start();
@@ -102,8 +119,9 @@ impl World {
         self.env.schedule_fault(at, FaultTask::Heal(fault));
     }
 
-    /// Selects the startup order that session files of format 1 were recorded with. In those sessions, only a cluster with regions
-    /// waits for its brokers, and no client waits for the topics.
+    /// Selects the startup order that session files of format 1 were recorded with. In those
+    /// sessions, only a cluster with regions waits for its brokers, and no client waits for the
+    /// topics.
     #[doc(hidden)]
     pub fn use_format_1_startup(&mut self, scenario: &Scenario) {
         self.startup.use_format_1(scenario);

@@ -1,4 +1,5 @@
-//! The calls with which a host connects external clients and records its inputs (see [`crate::external_clients`]).
+//! The calls with which a host connects external clients and records its inputs (see
+//! [`crate::external_clients`]).
 
 use std::sync::Arc;
 
@@ -33,12 +34,17 @@ impl World {
             ExternalChange::RequestShutdown if slot.is_up => {
                 self.env.emit(client, CausalContext::NONE, WorldFact::ShutdownRequested {});
             }
-            ExternalChange::Exit { error } if slot.is_up => self.exit(index, error, CausalContext::NONE),
-            ExternalChange::Start | ExternalChange::RequestShutdown | ExternalChange::Exit { .. } => {}
+            ExternalChange::Exit { error } if slot.is_up => {
+                self.exit(index, error, CausalContext::NONE)
+            }
+            ExternalChange::Start
+            | ExternalChange::RequestShutdown
+            | ExternalChange::Exit { .. } => {}
         }
     }
 
-    /// Returns whether a process has started and has since ended. A process that is waiting for its first start has not ended.
+    /// Returns whether a process has started and has since ended. A process that is waiting for its
+    /// first start has not ended.
     #[doc(hidden)]
     #[must_use]
     pub fn has_ended(&self, process: ProcessId) -> bool {
@@ -53,8 +59,9 @@ impl World {
         self.slots[self.env.index_of(process)].clock
     }
 
-    /// Makes the group coordinators return Kafka's errors in editions 1 and 2 as well, because real clients depend on these errors.
-    /// The call is recorded, so a session that was saved without it keeps its events.
+    /// Makes the group coordinators return Kafka's errors in editions 1 and 2 as well, because real
+    /// clients depend on these errors. The call is recorded, so a session that was saved without it
+    /// keeps its events.
     #[doc(hidden)]
     pub fn use_kafka_group_errors(&mut self) {
         if !std::mem::replace(&mut self.has_kafka_group_errors, true) {
@@ -64,13 +71,26 @@ impl World {
 
     /// Returns the additional configuration of a server, or `None` before edition 3.
     #[doc(hidden)]
-    pub fn extra_config(&self, server: ProcessId) -> Option<&tribunal_model::config::ExtraBrokerConfig> {
+    pub fn extra_config(
+        &self,
+        server: ProcessId,
+    ) -> Option<&tribunal_model::config::ExtraBrokerConfig> {
         self.env.setup.corrections.server(self.env.index_of(server))
     }
 
-    /// Sends a request on an external client's connection. The request is lost if the connection has been closed.
-    pub fn send_on(&mut self, connection: ConnectionNumber, correlation: CorrelationId, request: Request) {
-        self.inputs.record(|| WorldInput::Send { connection, correlation, request: request.clone() });
+    /// Sends a request on an external client's connection. The request is lost if the connection
+    /// has been closed.
+    pub fn send_on(
+        &mut self,
+        connection: ConnectionNumber,
+        correlation: CorrelationId,
+        request: Request,
+    ) {
+        self.inputs.record(|| WorldInput::Send {
+            connection,
+            correlation,
+            request: request.clone(),
+        });
         self.transport.send_external(connection, correlation, request, &mut self.env);
     }
 
@@ -87,15 +107,16 @@ impl World {
         self.transport.close(connection, &mut self.env);
     }
 
-    /// Starts an external API call that does not map to exactly one simulated request. All requests on the connection belong to
-    /// this call until [`World::end_call`].
+    /// Starts an external API call that does not map to exactly one simulated request. All requests
+    /// on the connection belong to this call until [`World::end_call`].
     pub fn begin_call(&mut self, connection: ConnectionNumber, api: u8) {
         self.inputs.record(|| WorldInput::Call { connection, api: Some(api) });
         self.transport.begin_call(connection, api);
     }
 
-    /// Marks the response to an external API call as ready. Returns `true` if a response fault may apply. If it returns `true`, the
-    /// caller sends one more simulated request, and the response to that request represents the response to the entire API call.
+    /// Marks the response to an external API call as ready. Returns `true` if a response fault may
+    /// apply. If it returns `true`, the caller sends one more simulated request, and the response
+    /// to that request represents the response to the entire API call.
     pub fn end_call(&mut self, connection: ConnectionNumber) -> bool {
         self.inputs.record(|| WorldInput::Call { connection, api: None });
         self.transport.end_call(connection)
@@ -113,7 +134,8 @@ impl World {
         self.transport.has_delayed_responses()
     }
 
-    /// Returns whether an external client's end of a connection is open. Crashing the client closes the connection.
+    /// Returns whether an external client's end of a connection is open. Crashing the client closes
+    /// the connection.
     #[must_use]
     pub fn is_connected(&self, connection: ConnectionNumber) -> bool {
         self.transport.is_open(connection)
@@ -124,13 +146,14 @@ impl World {
         self.external.take_arrivals()
     }
 
-    /// Removes and returns the throttle time of the response that has arrived on a connection, which is usually zero.
+    /// Removes and returns the throttle time of the response that has arrived on a connection,
+    /// which is usually zero.
     pub fn take_throttle_time(&mut self, connection: ConnectionNumber) -> Duration {
         self.external.throttles.remove(&connection).unwrap_or_default()
     }
 
-    /// Sets the `client.id` that brokers use to look up the quotas of an external client's connection. By default, the `client.id`
-    /// is the name of the client's process.
+    /// Sets the `client.id` that brokers use to look up the quotas of an external client's
+    /// connection. By default, the `client.id` is the name of the client's process.
     pub fn set_client_id(&mut self, connection: ConnectionNumber, id: &str) {
         if self.transport.client_id(connection) != Some(id) {
             self.inputs.record(|| WorldInput::ClientId { connection, id: id.to_owned() });
@@ -168,12 +191,26 @@ impl World {
         }
     }
 
-    /// Sets the identity of an external client after the host has completed the real handshakes. The broker receives `auth` with
-    /// the next request and closes the connection if the credentials are wrong.
-    pub fn authenticate(&mut self, connection: ConnectionNumber, identity: Arc<Identity>, auth: Option<Authentication>) {
+    /// Sets the identity of an external client after the host has completed the real handshakes.
+    /// The broker receives `auth` with the next request and closes the connection if the
+    /// credentials are wrong.
+    pub fn authenticate(
+        &mut self,
+        connection: ConnectionNumber,
+        identity: Arc<Identity>,
+        auth: Option<Authentication>,
+    ) {
         if self.transport.handshakes().is_some() {
-            self.inputs.record(|| WorldInput::LogIn { connection, identity: Arc::clone(&identity), login: auth });
-            self.transport.begin_session(connection, Some(Arc::new(Peer { identity, login: auth })), None);
+            self.inputs.record(|| WorldInput::LogIn {
+                connection,
+                identity: Arc::clone(&identity),
+                login: auth,
+            });
+            self.transport.begin_session(
+                connection,
+                Some(Arc::new(Peer { identity, login: auth })),
+                None,
+            );
         }
     }
 
@@ -183,21 +220,22 @@ impl World {
         Some(self.transport.handshakes()?.security())
     }
 
-    /// Returns the password that a user's clients currently send. This password may differ from the password stored in the cluster.
+    /// Returns the password that a user's clients currently send. This password may differ from the
+    /// password stored in the cluster.
     #[must_use]
     pub fn password_of(&self, user: &str) -> Secret {
         self.transport.handshakes().map_or(Secret::FIRST, |handshakes| handshakes.password_of(user))
     }
 
-    /// Returns the validity period (inclusive) of the holder's current certificate, or `None` if the scenario gives the holder no
-    /// certificate.
+    /// Returns the validity period (inclusive) of the holder's current certificate, or `None` if
+    /// the scenario gives the holder no certificate.
     #[must_use]
     pub fn validity_of(&self, holder: &Holder) -> Option<(Timestamp, Timestamp)> {
         self.transport.handshakes()?.validity_of(holder)
     }
 
-    /// Returns the times at which a user's current token was issued and expires, or `None` if the user does not authenticate with
-    /// tokens.
+    /// Returns the times at which a user's current token was issued and expires, or `None` if the
+    /// user does not authenticate with tokens.
     #[must_use]
     pub fn token_of(&self, user: &str) -> Option<(Instant, Instant)> {
         self.transport.handshakes()?.token_of(user)
@@ -206,13 +244,15 @@ impl World {
     /// Returns the wall clock time of a process, or of the operator if `process` is `None`.
     #[must_use]
     pub fn wall_time(&self, process: Option<ProcessId>) -> Timestamp {
-        let index = process.map_or_else(|| self.env.setup.admin(), |process| self.env.index_of(process));
+        let index =
+            process.map_or_else(|| self.env.setup.admin(), |process| self.env.index_of(process));
         self.slots[index].clock.wall(self.env.now)
     }
 
     /// Starts recording the inputs of a newly created simulation.
     pub fn record_inputs(&mut self, scenario: &Scenario, seed: u64) {
-        self.inputs = InputLog::starting_with(WorldInput::New { text: scenario.text.clone(), seed });
+        self.inputs =
+            InputLog::starting_with(WorldInput::New { text: scenario.text.clone(), seed });
     }
 
     /// Stops recording inputs and discards any inputs that have not been collected.

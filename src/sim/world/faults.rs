@@ -1,10 +1,11 @@
 //! Starts and ends faults.
 //!
-//! If a fault targets a role, the role is resolved against the latest committed metadata when the fault is injected. The fault then
-//! stays bound to those process incarnations until it ends. The individual kinds of faults are implemented in `lifecycle`,
-//! `faults` and `transport`.
+//! If a fault targets a role, the role is resolved against the latest committed metadata when the
+//! fault is injected. The fault then stays bound to those process incarnations until it ends. The
+//! individual kinds of faults are implemented in `lifecycle`, `faults` and `transport`.
 //!
-//! Invariant: every fault emits an event when it starts and when it ends, and its impact is recorded.
+//! Invariant: every fault emits an event when it starts and when it ends, and its impact is
+//! recorded.
 
 use std::sync::Arc;
 
@@ -34,13 +35,22 @@ impl World {
         match task {
             FaultTask::ExpireCertificate(number) => transport.expire_certificate(number, env),
             FaultTask::Token(number) => transport.update_token(number, env),
-            FaultTask::Retransmit(connection, direction) => inbound = transport.retransmit(connection, direction, slots, env),
-            FaultTask::Connect(connection) => inbound = transport.retry_connect(connection, slots, env),
+            FaultTask::Retransmit(connection, direction) => {
+                inbound = transport.retransmit(connection, direction, slots, env)
+            }
+            FaultTask::Connect(connection) => {
+                inbound = transport.retry_connect(connection, slots, env)
+            }
             FaultTask::DelayedResponse(connection) => self.send_delayed_response(connection),
-            FaultTask::Unmute(connection) => inbound = transport.unmute(connection, env).map(Inbound::Process),
+            FaultTask::Unmute(connection) => {
+                inbound = transport.unmute(connection, env).map(Inbound::Process)
+            }
             FaultTask::Hangup(connection) => {
                 if let Some(server) = transport.hang_up(connection, env) {
-                    slots[server].deliver_after_faults(PendingInput::Command(Command::ConnectionClosed(connection)), env);
+                    slots[server].deliver_after_faults(
+                        PendingInput::Command(Command::ConnectionClosed(connection)),
+                        env,
+                    );
                 }
             }
             FaultTask::Inject(fault) => self.fire_fault(fault),
@@ -48,7 +58,9 @@ impl World {
             FaultTask::Restart(fault, index) => self.restart_after_shutdown(fault, index),
             FaultTask::RestartHalted(broker) => self.restart_halted(broker),
             FaultTask::Flap(fault) => self.flap(fault),
-            FaultTask::ContinueRolling(fault) => self.continue_rolling_restart(fault, CausalContext::NONE),
+            FaultTask::ContinueRolling(fault) => {
+                self.continue_rolling_restart(fault, CausalContext::NONE)
+            }
             FaultTask::InjectBounded(fault) => self.fire_if_tolerated(fault),
             FaultTask::Random(task) => {
                 if let Some(fault) = self.chaos.generate(task, &mut self.faults, slots, env) {
@@ -58,7 +70,9 @@ impl World {
         }
         let Self { transport, slots, env, external, .. } = self;
         match inbound {
-            Some(Inbound::Process(message)) => slots[message.to].deliver_after_faults(PendingInput::Message(message), env),
+            Some(Inbound::Process(message)) => {
+                slots[message.to].deliver_after_faults(PendingInput::Message(message), env)
+            }
             Some(Inbound::External(message)) => external.receive(message, transport, env),
             None => {}
         }
@@ -66,11 +80,13 @@ impl World {
 
     /// Sends a response whose injected delay has expired.
     fn send_delayed_response(&mut self, connection: ConnectionNumber) {
-        let Some((server, outgoing)) = self.transport.take_delayed_response(connection) else { return };
+        let Some((server, outgoing)) = self.transport.take_delayed_response(connection) else {
+            return;
+        };
         let slot = &mut self.slots[server];
         if slot.pauses > 0 {
-            // A paused process cannot send, so add the response to the process's pending effects. The response is sent when the
-            // process resumes.
+            // A paused process cannot send, so add the response to the process's pending effects.
+            // The response is sent when the process resumes.
             slot.is_busy = true;
             slot.pending_effects.push(Effect::Send(outgoing));
             return;
@@ -81,8 +97,14 @@ impl World {
     }
 
     fn fire_if_tolerated(&mut self, fault: FaultIndex) {
-        let (action, bounds) = (&self.faults[fault].spec.action, self.chaos.bounds(&self.slots, &self.env));
-        if self.targets().resolve_all(action.victims()).into_iter().all(|victim| bounds.tolerates(action, victim)) {
+        let (action, bounds) =
+            (&self.faults[fault].spec.action, self.chaos.bounds(&self.slots, &self.env));
+        if self
+            .targets()
+            .resolve_all(action.victims())
+            .into_iter()
+            .all(|victim| bounds.tolerates(action, victim))
+        {
             self.fire_fault(fault);
         } else {
             self.env.report_no_target(fault);
@@ -94,12 +116,16 @@ impl World {
         if self.targets().has_no_target(&spec.action) {
             return self.env.report_no_target(fault);
         }
-        // Resolve the affected processes and links before changing anything, because a crash could change which process has a
-        // targeted role.
+        // Resolve the affected processes and links before changing anything, because a crash could
+        // change which process has a targeted role.
         let targets = self.targets().resolve_all(spec.action.victims());
         let link_fault = self.targets().link_fault(fault, &spec.action);
         let target = if let [only] = targets.as_slice() { Some(self.env.id(*only)) } else { None };
-        let injected = self.env.emit(ProcessId::World, CausalContext::NONE, FaultFact::FaultStruck { fault, target });
+        let injected = self.env.emit(
+            ProcessId::World,
+            CausalContext::NONE,
+            FaultFact::FaultStruck { fault, target },
+        );
         self.faults[fault].begin(&targets, &self.slots, self.env.now);
         let causal_context = CausalContext { cause: injected, ..CausalContext::NONE };
         match &spec.action {
@@ -107,15 +133,34 @@ impl World {
                 return self.continue_rolling_restart(fault, causal_context);
             }
             FaultAction::Security(action) => {
-                if let Some(command) = self.transport.begin_security_fault(fault, action, causal_context, &mut self.env) {
-                    self.chaos.send_admin_command(Some(fault), command, &mut self.slots, &mut self.env);
+                if let Some(command) = self.transport.begin_security_fault(
+                    fault,
+                    action,
+                    causal_context,
+                    &mut self.env,
+                ) {
+                    self.chaos.send_admin_command(
+                        Some(fault),
+                        command,
+                        &mut self.slots,
+                        &mut self.env,
+                    );
                 }
             }
             FaultAction::Order(command) => {
-                self.chaos.send_admin_command(Some(fault), command.clone(), &mut self.slots, &mut self.env);
+                self.chaos.send_admin_command(
+                    Some(fault),
+                    command.clone(),
+                    &mut self.slots,
+                    &mut self.env,
+                );
             }
-            FaultAction::Answer(response_fault) => self.transport.begin_response_fault(fault, response_fault),
-            action => targets.into_iter().for_each(|index| self.apply_fault_to(fault, index, action, causal_context)),
+            FaultAction::Answer(response_fault) => {
+                self.transport.begin_response_fault(fault, response_fault)
+            }
+            action => targets
+                .into_iter()
+                .for_each(|index| self.apply_fault_to(fault, index, action, causal_context)),
         }
         if let Some(link_fault) = link_fault {
             self.transport.begin_link_fault(link_fault, causal_context, &mut self.env);
@@ -123,20 +168,31 @@ impl World {
         if let FaultAction::Flap { every: interval, .. } = &spec.action {
             self.env.schedule_fault(self.env.now.plus(*interval), FaultTask::Flap(fault));
         }
-        // For a controlled shutdown, `duration` is measured from the exit of each process (see `schedule_restarts`).
+        // For a controlled shutdown, `duration` is measured from the exit of each process (see
+        // `schedule_restarts`).
         let duration = spec.lasts.filter(|_| !matches!(spec.action, FaultAction::ShutDown { .. }));
         if let Some(duration) = duration {
             self.env.schedule_fault(self.env.now.plus(duration), FaultTask::Heal(fault));
         }
     }
 
-    fn apply_fault_to(&mut self, fault: FaultIndex, index: ProcessIndex, action: &FaultAction, causal_context: CausalContext) {
+    fn apply_fault_to(
+        &mut self,
+        fault: FaultIndex,
+        index: ProcessIndex,
+        action: &FaultAction,
+        causal_context: CausalContext,
+    ) {
         let (slot, env) = (&mut self.slots[index], &mut self.env);
         match action {
-            FaultAction::Crash { kind, .. } => match crash_point(env.is_bounded(fault), slot.id, &mut env.choices) {
-                last_effect @ 1.. if slot.is_up => slot.pending_crash = Some(PendingCrash { fault, kind: *kind, last_effect }),
-                _ => self.crash(index, *kind, Some(fault), causal_context),
-            },
+            FaultAction::Crash { kind, .. } => {
+                match crash_point(env.is_bounded(fault), slot.id, &mut env.choices) {
+                    last_effect @ 1.. if slot.is_up => {
+                        slot.pending_crash = Some(PendingCrash { fault, kind: *kind, last_effect })
+                    }
+                    _ => self.crash(index, *kind, Some(fault), causal_context),
+                }
+            }
             FaultAction::Restart { .. } => {
                 if !slot.is_up {
                     self.restart(index, Some(fault), causal_context);
@@ -144,11 +200,17 @@ impl World {
                 }
             }
             FaultAction::Pause { .. } => slot.pause(causal_context, env),
-            FaultAction::ClockJump { by_us, .. } => slot.jump_clock(*by_us, Some(fault), causal_context, env),
-            FaultAction::ClockDrift { ppm, .. } => slot.drift_clock(*ppm, Some(fault), causal_context, env),
+            FaultAction::ClockJump { by_us, .. } => {
+                slot.jump_clock(*by_us, Some(fault), causal_context, env)
+            }
+            FaultAction::ClockDrift { ppm, .. } => {
+                slot.drift_clock(*ppm, Some(fault), causal_context, env)
+            }
             FaultAction::ShutDown { .. } => slot.request_shutdown(fault, causal_context, env),
             FaultAction::Disk { .. } => slot.begin_disk_fault(fault, action, env),
-            FaultAction::DiskCapacity { bytes, .. } => Arc::make_mut(&mut slot.disk).limit_capacity(fault, *bytes),
+            FaultAction::DiskCapacity { bytes, .. } => {
+                Arc::make_mut(&mut slot.disk).limit_capacity(fault, *bytes)
+            }
             FaultAction::LoseFile { file, .. } => slot.lose_files(fault, file, causal_context, env),
             FaultAction::SwitchProtocol { .. } => {
                 slot.is_protocol_switched = !slot.is_protocol_switched;
@@ -172,54 +234,84 @@ impl World {
     }
 
     fn heal(&mut self, fault: FaultIndex) {
-        let (spec, mut victims) = (Arc::clone(&self.faults[fault].spec), self.faults[fault].victims.clone());
+        let (spec, mut victims) =
+            (Arc::clone(&self.faults[fault].spec), self.faults[fault].victims.clone());
         if let FaultAction::Disk { .. } = spec.action {
-            // A disk fault survives restarts, so it applies to whichever incarnation is using the disk now.
+            // A disk fault survives restarts, so it applies to whichever incarnation is using the
+            // disk now.
             victims.iter_mut().for_each(|victim| *victim = self.slots.instance(victim.index));
         }
-        let keeps_victims_down = matches!(spec.action, FaultAction::Crash { .. } | FaultAction::Disk { .. });
+        let keeps_victims_down =
+            matches!(spec.action, FaultAction::Crash { .. } | FaultAction::Disk { .. });
         if keeps_victims_down && self.env.is_bounded(fault) {
             self.power_off_faulty_disks(fault, &victims);
-            // Keep the server down while its lost replicas are still in sync according to the committed metadata (see
-            // `chaos::bounds`).
-            if victims
-                .first()
-                .is_some_and(|first| !self.chaos.may_restart(fault, *first, &self.transport, &mut self.slots, &mut self.env))
-            {
-                return self.env.schedule_fault(self.env.now.plus(RETRY_INTERVAL), FaultTask::Heal(fault));
+            // Keep the server down while its lost replicas are still in sync according to the
+            // committed metadata (see `chaos::bounds`).
+            if victims.first().is_some_and(|first| {
+                !self.chaos.may_restart(
+                    fault,
+                    *first,
+                    &self.transport,
+                    &mut self.slots,
+                    &mut self.env,
+                )
+            }) {
+                return self
+                    .env
+                    .schedule_fault(self.env.now.plus(RETRY_INTERVAL), FaultTask::Heal(fault));
             }
         }
         let span = self.faults[fault].end(self.env.now);
-        let target = if let [only] = victims.as_slice() { Some(self.env.id(only.index)) } else { None };
-        let healed = self.env.emit(ProcessId::World, CausalContext::NONE, FaultFact::FaultHealed { fault, target });
+        let target =
+            if let [only] = victims.as_slice() { Some(self.env.id(only.index)) } else { None };
+        let healed = self.env.emit(
+            ProcessId::World,
+            CausalContext::NONE,
+            FaultFact::FaultHealed { fault, target },
+        );
         let causal_context = CausalContext { cause: healed, ..CausalContext::NONE };
         for victim in victims {
             let index = victim.index;
-            // If another fault has restarted the process in the meantime, this fault must not affect the new incarnation.
+            // If another fault has restarted the process in the meantime, this fault must not
+            // affect the new incarnation.
             let is_current = self.slots.is_current(victim);
             let (slot, env) = (&mut self.slots[index], &mut self.env);
             let is_up = slot.is_up;
             match &spec.action {
                 FaultAction::Crash { .. } if is_current && !is_up => {
-                    env.add_impact(Some(fault), |impact| impact.stopped = impact.stopped.plus(span));
+                    env.add_impact(Some(fault), |impact| {
+                        impact.stopped = impact.stopped.plus(span)
+                    });
                     self.restart(index, Some(fault), causal_context);
                 }
                 FaultAction::Crash { .. } => {
-                    // If the process handled no input during the fault, its crash is still pending and must be canceled.
+                    // If the process handled no input during the fault, its crash is still pending
+                    // and must be canceled.
                     slot.pending_crash = slot.pending_crash.filter(|crash| crash.fault != fault);
                 }
                 FaultAction::Pause { .. } if is_current && is_up => {
-                    env.add_impact(Some(fault), |impact| impact.stopped = impact.stopped.plus(span));
+                    env.add_impact(Some(fault), |impact| {
+                        impact.stopped = impact.stopped.plus(span)
+                    });
                     slot.resume(causal_context, env);
                 }
-                // Clocks belong to the hardware, so restore them even if the process has restarted or is down.
-                FaultAction::ClockJump { by_us, .. } => slot.jump_clock(by_us.saturating_neg(), None, causal_context, env),
-                FaultAction::ClockDrift { .. } => slot.drift_clock(env.setup.initial_drift(index), None, causal_context, env),
+                // Clocks belong to the hardware, so restore them even if the process has restarted
+                // or is down.
+                FaultAction::ClockJump { by_us, .. } => {
+                    slot.jump_clock(by_us.saturating_neg(), None, causal_context, env)
+                }
+                FaultAction::ClockDrift { .. } => {
+                    slot.drift_clock(env.setup.initial_drift(index), None, causal_context, env)
+                }
                 FaultAction::Disk { .. } => {
                     slot.end_disk_fault(fault);
-                    // A broker halts when its disk fails. After a random disk fault, the simulator restarts the broker
-                    // automatically. After a scripted disk fault, the scenario must restart the broker.
-                    if env.is_bounded(fault) && !is_up && !self.faults.holds_down(self.slots.instance(index)) {
+                    // A broker halts when its disk fails. After a random disk fault, the simulator
+                    // restarts the broker automatically. After a scripted disk fault, the scenario
+                    // must restart the broker.
+                    if env.is_bounded(fault)
+                        && !is_up
+                        && !self.faults.holds_down(self.slots.instance(index))
+                    {
                         self.restart(index, Some(fault), causal_context);
                     }
                 }
@@ -251,12 +343,28 @@ impl World {
         self.env.schedule_fault(self.env.now.plus(*interval), FaultTask::Flap(fault));
     }
 
-    /// Restarts a process after a controlled shutdown. The fault ends when all of its targets have restarted.
+    /// Restarts a process after a controlled shutdown. The fault ends when all of its targets have
+    /// restarted.
     fn restart_after_shutdown(&mut self, fault: FaultIndex, index: ProcessIndex) {
-        let Some(victim) = self.faults[fault].victims.iter().copied().find(|victim| victim.index == index) else { return };
+        let Some(victim) =
+            self.faults[fault].victims.iter().copied().find(|victim| victim.index == index)
+        else {
+            return;
+        };
         // The broker may have crashed and lost data during its shutdown.
-        if self.env.is_bounded(fault) && !self.chaos.may_restart(fault, victim, &self.transport, &mut self.slots, &mut self.env) {
-            return self.env.schedule_fault(self.env.now.plus(RETRY_INTERVAL), FaultTask::Restart(fault, index));
+        if self.env.is_bounded(fault)
+            && !self.chaos.may_restart(
+                fault,
+                victim,
+                &self.transport,
+                &mut self.slots,
+                &mut self.env,
+            )
+        {
+            return self.env.schedule_fault(
+                self.env.now.plus(RETRY_INTERVAL),
+                FaultTask::Restart(fault, index),
+            );
         }
         // Another fault may already have restarted the process.
         let is_down = !self.slots[index].is_up && self.slots.is_current(victim);
@@ -265,7 +373,11 @@ impl World {
         let mut causal_context = CausalContext::NONE;
         if record.has_ended {
             let target = if record.victims.len() == 1 { Some(self.slots[index].id) } else { None };
-            let healed = self.env.emit(ProcessId::World, CausalContext::NONE, FaultFact::FaultHealed { fault, target });
+            let healed = self.env.emit(
+                ProcessId::World,
+                CausalContext::NONE,
+                FaultFact::FaultHealed { fault, target },
+            );
             causal_context = CausalContext { cause: healed, ..CausalContext::NONE };
         }
         if is_down {
@@ -274,7 +386,8 @@ impl World {
         }
     }
 
-    /// Restarts a broker whose registration timed out, unless a fault determines when the broker restarts.
+    /// Restarts a broker whose registration timed out, unless a fault determines when the broker
+    /// restarts.
     fn restart_halted(&mut self, broker: Instance) {
         let slot = &self.slots[broker.index];
         let awaits_disk = slot.disk_fault.is_some() || slot.last_crash != CrashKind::Process;
@@ -287,7 +400,9 @@ impl World {
     fn continue_rolling_restart(&mut self, fault: FaultIndex, causal_context: CausalContext) {
         let mut wait = CHECK_INTERVAL;
         match self.faults[fault].rolling.next_step(&self.slots, &self.env) {
-            RollingStep::ShutDown(index) => self.slots[index].request_shutdown(fault, causal_context, &mut self.env),
+            RollingStep::ShutDown(index) => {
+                self.slots[index].request_shutdown(fault, causal_context, &mut self.env)
+            }
             RollingStep::Start(index) => {
                 if let FaultAction::Upgrade { release, .. } = self.faults[fault].spec.action {
                     self.slots[index].release = Some(release);
@@ -303,14 +418,19 @@ impl World {
             RollingStep::Wait(time) => wait = time,
             RollingStep::End => {
                 self.faults[fault].end(self.env.now);
-                self.env.emit(ProcessId::World, causal_context, FaultFact::FaultHealed { fault, target: None });
+                self.env.emit(
+                    ProcessId::World,
+                    causal_context,
+                    FaultFact::FaultHealed { fault, target: None },
+                );
                 return;
             }
         }
         self.env.schedule_fault(self.env.now.plus(wait), FaultTask::ContinueRolling(fault));
     }
 
-    /// When a random disk fault ends, powers off the servers whose disks may have lost data because of that fault.
+    /// When a random disk fault ends, powers off the servers whose disks may have lost data because
+    /// of that fault.
     fn power_off_faulty_disks(&mut self, fault: FaultIndex, victims: &[Instance]) {
         for victim in victims.iter().copied() {
             self.slots[victim.index].end_disk_fault(fault);

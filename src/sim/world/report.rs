@@ -1,4 +1,5 @@
-//! Read-only access to the simulation state between state machine steps, for use by hosts and reports.
+//! Read-only access to the simulation state between state machine steps, for use by hosts and
+//! reports.
 
 use super::World;
 use crate::disk::SimDisk;
@@ -55,7 +56,8 @@ impl World {
         self.failed_assertion.as_deref().map(String::as_str)
     }
 
-    /// Returns each process and whether it is running. Brokers come first, followed by controllers and then clients.
+    /// Returns each process and whether it is running. Brokers come first, followed by controllers
+    /// and then clients.
     pub fn processes(&self) -> impl Iterator<Item = (ProcessId, bool)> {
         self.slots.iter().map(|slot| (slot.id, slot.is_up))
     }
@@ -69,7 +71,9 @@ impl World {
     /// Returns whether a process has begun a controlled shutdown and has not terminated yet.
     #[must_use]
     pub fn is_shutting_down(&self, process: ProcessId) -> bool {
-        self.slots.iter().any(|slot| slot.id == process && slot.is_up && !slot.shutdown_faults.is_empty())
+        self.slots
+            .iter()
+            .any(|slot| slot.id == process && slot.is_up && !slot.shutdown_faults.is_empty())
     }
 
     /// Returns the winner of the most recent metadata quorum election.
@@ -84,14 +88,17 @@ impl World {
         self.env.roles.is_unfenced(broker)
     }
 
-    /// Returns whether every temporary fault has ended, no message is blocked, and every running broker is unfenced.
+    /// Returns whether every temporary fault has ended, no message is blocked, and every running
+    /// broker is unfenced.
     #[doc(hidden)]
     pub fn is_healed(&self) -> bool {
         let is_unfenced = |slot: &Slot| match slot.id {
             ProcessId::Broker(broker) if slot.is_up => slot.is_unfenced && self.is_unfenced(broker),
             _ => true,
         };
-        !self.faults.has_active() && !self.transport.has_blocked_messages() && self.slots.iter().all(is_unfenced)
+        !self.faults.has_active()
+            && !self.transport.has_blocked_messages()
+            && self.slots.iter().all(is_unfenced)
     }
 
     /// Returns the pinned choices that the run has not used.
@@ -117,15 +124,17 @@ impl World {
         self.env.queue.in_flight()
     }
 
-    /// Returns the state machine of a running server. Tests use this method to compare a server's state with the trace. All other
-    /// code reads only the trace.
+    /// Returns the state machine of a running server. Tests use this method to compare a server's
+    /// state with the trace. All other code reads only the trace.
     #[must_use]
     pub fn node(&self, process: ProcessId) -> Option<&Node> {
         match self.slots[self.env.index_of(process)].process.as_deref()? {
             Process::Node(node) => Some(node),
-            Process::Producer(_) | Process::Consumer(_) | Process::ShareConsumer(_) | Process::Admin(_) | Process::Service(_) => {
-                None
-            }
+            Process::Producer(_)
+            | Process::Consumer(_)
+            | Process::ShareConsumer(_)
+            | Process::Admin(_)
+            | Process::Service(_) => None,
         }
     }
 

@@ -1,8 +1,10 @@
-//! Services, which are simulated processes whose application code runs in the host rather than in a state machine.
+//! Services, which are simulated processes whose application code runs in the host rather than in a
+//! state machine.
 //!
 //! The application code calls the service's simulated Kafka clients and collects their replies.
 //!
-//! Invariant: only the calls that a service makes before a crash can reach its clients. Calls made after the crash have no effect.
+//! Invariant: only the calls that a service makes before a crash can reach its clients. Calls made
+//! after the crash have no effect.
 
 use std::sync::Arc;
 
@@ -19,7 +21,10 @@ impl World {
     pub fn call(&mut self, service: ProcessId, call: ServiceCall) {
         let slot = &mut self.slots[self.env.index_of(service)];
         if slot.is_up {
-            slot.deliver_after_faults(PendingInput::Command(Command::Service(Box::new(call))), &mut self.env);
+            slot.deliver_after_faults(
+                PendingInput::Command(Command::Service(Box::new(call))),
+                &mut self.env,
+            );
         }
     }
 
@@ -44,11 +49,15 @@ impl World {
     /// Returns whether every running broker has all of the given topics in its metadata.
     #[must_use]
     pub fn has_topics(&self, mut names: impl Iterator<Item = impl AsRef<str>>) -> bool {
-        let images: Vec<_> = self.running_nodes().filter_map(|node| Some(node.broker()?.image())).collect();
-        !images.is_empty() && names.all(|name| images.iter().all(|image| image.topic_by_name(name.as_ref()).is_some()))
+        let images: Vec<_> =
+            self.running_nodes().filter_map(|node| Some(node.broker()?.image())).collect();
+        !images.is_empty()
+            && names
+                .all(|name| images.iter().all(|image| image.topic_by_name(name.as_ref()).is_some()))
     }
 
-    /// Returns the monotonic and wall clock readings of a process. The monotonic clock starts at 0 in each incarnation.
+    /// Returns the monotonic and wall clock readings of a process. The monotonic clock starts at 0
+    /// in each incarnation.
     #[must_use]
     pub fn clocks(&self, process: ProcessId) -> (Instant, Timestamp) {
         let clock = &self.slots[self.env.index_of(process)].clock;
@@ -77,7 +86,8 @@ impl World {
         }
     }
 
-    /// Returns whether a server's host rejects connections, because the server's process has ended while the host is running.
+    /// Returns whether a server's host rejects connections, because the server's process has ended
+    /// while the host is running.
     #[must_use]
     pub fn refuses_connections(&self, server: ProcessId) -> bool {
         let slot = &self.slots[self.env.index_of(server)];
@@ -92,8 +102,9 @@ impl World {
         })
     }
 
-    /// Applies the network faults to a message between a service and one of its dependencies. Returns the delay that the faults add,
-    /// or `None` if the message is lost and must be retransmitted.
+    /// Applies the network faults to a message between a service and one of its dependencies.
+    /// Returns the delay that the faults add, or `None` if the message is lost and must be
+    /// retransmitted.
     pub fn dependency_delay(&mut self, from: ProcessId, to: ProcessId) -> Option<Duration> {
         self.transport.dependency_delay(from, to, &mut self.env)
     }
@@ -101,12 +112,20 @@ impl World {
     /// Emits the event for a request that a dependency has executed for the service `caller`.
     #[track_caller]
     pub fn record_dependency_call(&mut self, dependency: ProcessId, caller: &str) {
-        self.env.emit(dependency, CausalContext::NONE, ClientFact::DependencyCalled { by: Arc::new(caller.to_owned()) });
+        self.env.emit(
+            dependency,
+            CausalContext::NONE,
+            ClientFact::DependencyCalled { by: Arc::new(caller.to_owned()) },
+        );
     }
 
     /// Emits a service's log line as an event.
     #[track_caller]
     pub fn log(&mut self, service: ProcessId, line: String) {
-        self.env.emit(service, CausalContext::NONE, ClientFact::ServiceLogged { line: Arc::new(line) });
+        self.env.emit(
+            service,
+            CausalContext::NONE,
+            ClientFact::ServiceLogged { line: Arc::new(line) },
+        );
     }
 }

@@ -1,6 +1,7 @@
 //! Starts and ends a skip of idle time (see the `idle` module).
 //!
-//! A host may own the state machines, so each process is probed and resumed in a [`Turn`]. Such a turn takes no time and has no events.
+//! A host may own the state machines, so each process is probed and resumed in a [`Turn`]. Such a
+//! turn takes no time and has no events.
 
 use std::ops::ControlFlow::{self, Break, Continue};
 
@@ -14,7 +15,8 @@ use tribunal_model::time::{CausalContext, Duration, Instant};
 
 /// A skip starts only if no process has work for this long.
 const MIN_IDLE_TIME: Duration = Duration::from_secs(10);
-/// The time between two attempts, which is not a divisor of the usual heartbeat and commit intervals.
+/// The time between two attempts, which is not a divisor of the usual heartbeat and commit
+/// intervals.
 const RETRY_INTERVAL: Duration = Duration::from_millis(230);
 
 /// A skip that has started, or that starts if all probes succeed.
@@ -32,13 +34,15 @@ pub(super) struct Skip {
 }
 
 impl World {
-    /// Returns the time at which the current skip of idle time began, or `None` if the simulation is not skipping.
+    /// Returns the time at which the current skip of idle time began, or `None` if the simulation
+    /// is not skipping.
     #[must_use]
     pub fn idle_since(&self) -> Option<Instant> {
         self.skip.as_ref().map(|skip| skip.start)
     }
 
-    /// Skips idle time up to `end`. Breaks with the result of [`World::begin_by`], unless the next entry of the queue should run.
+    /// Skips idle time up to `end`. Breaks with the result of [`World::begin_by`], unless the next
+    /// entry of the queue should run.
     #[inline]
     pub(super) fn skip_idle_time(&mut self, end: Instant) -> ControlFlow<Option<Turn>> {
         while let Some(activity) = &self.env.events.activity {
@@ -58,13 +62,18 @@ impl World {
     fn try_skip(&mut self, end: Instant) {
         let (now, first_step) = (self.env.now, self.env.events.next_step());
         let Some(activity) = &mut self.env.events.activity else { return };
-        let caught_up =
-            self.slots.iter().filter(|slot| slot.is_up).map(|slot| slot.clock.true_time(slot.clock_jumps.caught_up_at()));
+        let caught_up = self
+            .slots
+            .iter()
+            .filter(|slot| slot.is_up)
+            .map(|slot| slot.clock.true_time(slot.clock_jumps.caught_up_at()));
         if !activity.settle(first_step, caught_up.max().unwrap_or_default()) {
             return;
         }
         activity.next_attempt = now.plus(RETRY_INTERVAL);
-        let is_idle = |slot: &Slot| slot.is_ready() && slot.pending_crash.is_none() && !slot.disk.has_faults();
+        let is_idle = |slot: &Slot| {
+            slot.is_ready() && slot.pending_crash.is_none() && !slot.disk.has_faults()
+        };
         if self.transport.is_idle()
             && !self.faults.awaits_commit()
             && self.slots.iter().filter(|slot| slot.is_up).all(is_idle)
@@ -92,7 +101,11 @@ impl World {
             return Continue(());
         }
         // An event during a skip comes from an external client.
-        let mut wakeup = if self.env.events.next_step() == skip.first_step { self.env.queue.next_scripted() } else { self.env.now };
+        let mut wakeup = if self.env.events.next_step() == skip.first_step {
+            self.env.queue.next_scripted()
+        } else {
+            self.env.now
+        };
         if skip.has_work {
             wakeup = wakeup.min(skip.horizon);
         }
@@ -114,12 +127,18 @@ impl World {
         let length = self.env.now.since(start);
         self.env.queue.postpone_messages(first_step, length);
         self.transport.skip_idle(start, length);
-        self.env.emit(ProcessId::World, CausalContext::NONE, WorldFact::IdleTimeSkipped { length_us: length.0 });
+        self.env.emit(
+            ProcessId::World,
+            CausalContext::NONE,
+            WorldFact::IdleTimeSkipped { length_us: length.0 },
+        );
     }
 
     /// Probes or resumes a process.
     pub(super) fn step_skip(&mut self, process: &mut Process, index: ProcessIndex) {
-        let (Some(skip), Some(activity)) = (&mut self.skip, &mut self.env.events.activity) else { return };
+        let (Some(skip), Some(activity)) = (&mut self.skip, &mut self.env.events.activity) else {
+            return;
+        };
         let (slot, now) = (&mut self.slots[index], self.env.now);
         let clock = slot.clock;
         let (start, last) = (clock.mono(skip.start), activity.in_local_time(&clock));

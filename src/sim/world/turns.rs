@@ -20,37 +20,67 @@ impl World {
     pub(super) fn start(&mut self, index: ProcessIndex, causal_context: CausalContext) {
         let process = self.owns_processes.then(|| Arc::new(self.build(index)));
         self.slots[index].start(process, causal_context, &mut self.env);
-        self.process_changes.extend((!self.owns_processes).then_some(ProcessChange::Started(index)));
-        // A server can read only the metadata versions that its release supports (`MetadataVersion.fromFeatureLevel`).
+        self.process_changes
+            .extend((!self.owns_processes).then_some(ProcessChange::Started(index)));
+        // A server can read only the metadata versions that its release supports
+        // (`MetadataVersion.fromFeatureLevel`).
         let needed = self.env.setup.installer.cluster_release;
-        if let Some(release) = self.slots[index].release.filter(|release| !self.env.setup.installer.can_start(*release)) {
+        if let Some(release) = self.slots[index]
+            .release
+            .filter(|release| !self.env.setup.installer.can_start(*release))
+        {
             self.exit(
                 index,
-                Some(format!("Kafka {release} does not support the cluster's metadata.version {needed}")),
+                Some(format!(
+                    "Kafka {release} does not support the cluster's metadata.version {needed}"
+                )),
                 causal_context,
             );
         }
     }
 
-    /// Crashes a process. If the process is already down, the crash can still destroy its disk or its unsynced data.
-    pub(super) fn crash(&mut self, index: ProcessIndex, kind: CrashKind, fault: Option<FaultIndex>, causal_context: CausalContext) {
+    /// Crashes a process. If the process is already down, the crash can still destroy its disk or
+    /// its unsynced data.
+    pub(super) fn crash(
+        &mut self,
+        index: ProcessIndex,
+        kind: CrashKind,
+        fault: Option<FaultIndex>,
+        causal_context: CausalContext,
+    ) {
         let slot = &mut self.slots[index];
         if !slot.is_up {
             slot.last_crash = more_severe(slot.last_crash, kind);
             return;
         }
         let incarnation = slot.incarnation;
-        self.env.emit(self.env.id(index), causal_context, WorldFact::ProcessCrashed { incarnation, kind });
+        self.env.emit(
+            self.env.id(index),
+            causal_context,
+            WorldFact::ProcessCrashed { incarnation, kind },
+        );
         self.env.add_impact(fault, |impact| impact.killed += 1);
         self.end_process(index, kind);
     }
 
-    /// Terminates a process that exits on its own, either with a fatal error or after a controlled shutdown.
-    pub(super) fn exit(&mut self, index: ProcessIndex, error: Option<String>, causal_context: CausalContext) {
+    /// Terminates a process that exits on its own, either with a fatal error or after a controlled
+    /// shutdown.
+    pub(super) fn exit(
+        &mut self,
+        index: ProcessIndex,
+        error: Option<String>,
+        causal_context: CausalContext,
+    ) {
         let incarnation = self.slots[index].incarnation;
-        // Random faults must leave a cluster that can recover, so the simulated operator restarts such a broker.
-        if error.as_deref() == Some(REGISTRATION_TIMED_OUT) && self.faults.has_injected_bounded(&self.env) {
-            self.env.schedule_fault(self.env.now.plus(RESTART_DELAY), FaultTask::RestartHalted(self.slots.instance(index)));
+        // Random faults must leave a cluster that can recover, so the simulated operator restarts
+        // such a broker.
+        if error.as_deref() == Some(REGISTRATION_TIMED_OUT)
+            && self.faults.has_injected_bounded(&self.env)
+        {
+            self.env.schedule_fault(
+                self.env.now.plus(RESTART_DELAY),
+                FaultTask::RestartHalted(self.slots.instance(index)),
+            );
         }
         let fact = match error {
             Some(reason) => WorldFact::ProcessHalted { incarnation, why: Arc::new(reason) },
@@ -68,24 +98,32 @@ impl World {
     }
 
     /// Restarts a process that is down, after applying the data loss from its last crash.
-    pub(super) fn restart(&mut self, index: ProcessIndex, fault: Option<FaultIndex>, causal_context: CausalContext) {
-        // Apply the data loss at restart rather than at the time of the crash. While the process is down, another crash fault can
-        // destroy more data, or the simulator can decide to protect the disk from data loss.
+    pub(super) fn restart(
+        &mut self,
+        index: ProcessIndex,
+        fault: Option<FaultIndex>,
+        causal_context: CausalContext,
+    ) {
+        // Apply the data loss at restart rather than at the time of the crash. While the process is
+        // down, another crash fault can destroy more data, or the simulator can decide to protect
+        // the disk from data loss.
         let crash = self.slots[index].lose_data(fault, causal_context, &mut self.env);
         self.start(index, causal_context);
-        // The simulator automatically replaces a voter only if a random fault destroyed the voter's disk. After a scripted fault,
-        // the scenario must contain the admin commands that replace the voter.
-        if crash == CrashKind::DiskReplaced && fault.is_some_and(|fault| self.env.is_bounded(fault)) {
+        // The simulator automatically replaces a voter only if a random fault destroyed the voter's
+        // disk. After a scripted fault, the scenario must contain the admin commands that replace
+        // the voter.
+        if crash == CrashKind::DiskReplaced && fault.is_some_and(|fault| self.env.is_bounded(fault))
+        {
             self.chaos.replace_voter(index, &mut self.slots, &mut self.env);
         }
     }
 
-    /// Applies the effects of the input that a process has just handled. If another input is waiting, returns the [`Turn`] for that
-    /// input.
+    /// Applies the effects of the input that a process has just handled. If another input is
+    /// waiting, returns the [`Turn`] for that input.
     pub(super) fn take_next_input(&mut self, index: ProcessIndex) -> Option<Turn> {
         let slot = &mut self.slots[index];
-        // A paused process must not send its pending messages, because SIGSTOP also stops the network threads. The `resume` method
-        // sets the timer again.
+        // A paused process must not send its pending messages, because SIGSTOP also stops the
+        // network threads. The `resume` method sets the timer again.
         if slot.pauses > 0 {
             return None;
         }
@@ -105,7 +143,8 @@ impl World {
         None
     }
 
-    /// Sends the messages and closes the connections that a process requested while handling an input.
+    /// Sends the messages and closes the connections that a process requested while handling an
+    /// input.
     pub(super) fn apply_effects(&mut self, from: ProcessIndex, mut effects: Vec<Effect>) {
         let Self { transport, slots, env, external, .. } = self;
         for effect in effects.drain(..) {
@@ -114,13 +153,21 @@ impl World {
                     let readable = transport.send(from, outgoing, slots, env);
                     slots[from].queue_requests(readable);
                 }
-                Effect::Close { server, purpose } => transport.close_route(from, server, purpose, env),
+                Effect::Close { server, purpose } => {
+                    transport.close_route(from, server, purpose, env)
+                }
                 Effect::Disconnect { reply_to: to } => {
                     transport.close_by_server(to.connection, Step::NONE, CloseReason::Reset, env);
                 }
-                Effect::RefuseLogin { reply_to, cause } => transport.reject_connection(reply_to.connection, cause, env),
-                Effect::Mute { connection, time, has_response } => transport.mute(connection, time, has_response, env),
-                Effect::Watch(to) => transport.watch(to.connection, env.index_of(to.client), from, env),
+                Effect::RefuseLogin { reply_to, cause } => {
+                    transport.reject_connection(reply_to.connection, cause, env)
+                }
+                Effect::Mute { connection, time, has_response } => {
+                    transport.mute(connection, time, has_response, env)
+                }
+                Effect::Watch(to) => {
+                    transport.watch(to.connection, env.index_of(to.client), from, env)
+                }
                 Effect::HandOver(reply) => external.queue_reply(slots[from].id, *reply),
                 // `World::end` terminates the process.
                 Effect::Halt { .. } | Effect::Exit => {}
@@ -129,15 +176,17 @@ impl World {
         env.events.reuse(effects);
     }
 
-    /// Handles a message's arrival at its destination. If the receiver is idle, returns the [`Turn`] in which it processes the
-    /// message.
+    /// Handles a message's arrival at its destination. If the receiver is idle, returns the
+    /// [`Turn`] in which it processes the message.
     pub(super) fn arrive(&mut self, in_flight: Arc<InFlightMessage>) -> Option<Turn> {
         let to = in_flight.to;
-        // A stalled disk does not stop a broker from handling heartbeat responses, because Kafka handles them on a separate thread.
+        // A stalled disk does not stop a broker from handling heartbeat responses, because Kafka
+        // handles them on a separate thread.
         let is_heartbeat = in_flight.purpose == Purpose::Heartbeat && !in_flight.body.is_request();
         match self.transport.arrive(in_flight, &self.slots, &mut self.env)? {
             Inbound::Process(in_flight) if is_heartbeat && self.slots[to].can_heartbeat() => {
-                let (message, causal_context) = self.transport.read_response(in_flight, &mut self.env)?;
+                let (message, causal_context) =
+                    self.transport.read_response(in_flight, &mut self.env)?;
                 Some(self.new_turn(to, Input::Heartbeat(Some(message)), causal_context))
             }
             Inbound::Process(in_flight) => self.deliver(to, PendingInput::Message(in_flight)),
@@ -156,10 +205,12 @@ impl World {
         self.deliver(index, PendingInput::Deadline)
     }
 
-    /// Delivers an input to a process. A free process handles the input immediately, and any other process queues it in its inbox.
+    /// Delivers an input to a process. A free process handles the input immediately, and any other
+    /// process queues it in its inbox.
     pub(super) fn deliver(&mut self, index: ProcessIndex, input: PendingInput) -> Option<Turn> {
         let slot = &mut self.slots[index];
-        // Only commands can reach a process that is down, because its messages are dropped and its timers are cleared.
+        // Only commands can reach a process that is down, because its messages are dropped and its
+        // timers are cleared.
         if !slot.is_up {
             return None;
         }
@@ -171,28 +222,36 @@ impl World {
         None
     }
 
-    /// Creates the [`Turn`] that handles an input, unless the input became obsolete while it was queued.
+    /// Creates the [`Turn`] that handles an input, unless the input became obsolete while it was
+    /// queued.
     fn begin_turn(&mut self, index: ProcessIndex, input: PendingInput) -> Option<Turn> {
         if let PendingInput::Message(in_flight) = &input {
             self.slots[index].last_sender = Some(in_flight.from);
         }
         let (input, causal_context) = match input {
-            PendingInput::Started(started) => (Input::Started, CausalContext { cause: started, ..CausalContext::NONE }),
-            PendingInput::Message(in_flight) if in_flight.body.is_request() => return self.begin_request(index, in_flight),
+            PendingInput::Started(started) => {
+                (Input::Started, CausalContext { cause: started, ..CausalContext::NONE })
+            }
+            PendingInput::Message(in_flight) if in_flight.body.is_request() => {
+                return self.begin_request(index, in_flight);
+            }
             PendingInput::Message(in_flight) => {
                 let throttle = in_flight.throttle;
-                let (message, causal_context) = self.transport.read_response(in_flight, &mut self.env)?;
+                let (message, causal_context) =
+                    self.transport.read_response(in_flight, &mut self.env)?;
                 let mut turn = self.new_turn(index, Input::Message(message), causal_context);
                 turn.throttle = throttle;
                 return Some(turn);
             }
             PendingInput::Command(command) => (Input::Command(command), CausalContext::NONE),
-            PendingInput::ShutDown(request) => {
-                (Input::Command(Command::ShutDown), CausalContext { cause: request, ..CausalContext::NONE })
-            }
-            PendingInput::RemoveMember(group, member, cause) => {
-                (Input::Command(Command::RemoveMember(group, member)), CausalContext { cause, ..CausalContext::NONE })
-            }
+            PendingInput::ShutDown(request) => (
+                Input::Command(Command::ShutDown),
+                CausalContext { cause: request, ..CausalContext::NONE },
+            ),
+            PendingInput::RemoveMember(group, member, cause) => (
+                Input::Command(Command::RemoveMember(group, member)),
+                CausalContext { cause, ..CausalContext::NONE },
+            ),
             PendingInput::Deadline => {
                 let slot = &mut self.slots[index];
                 slot.is_deadline_queued = false;
@@ -207,8 +266,13 @@ impl World {
         Some(self.new_turn(index, input, causal_context))
     }
 
-    /// Creates the [`Turn`] that handles a request, unless authentication fails or a response fault rejects the request.
-    fn begin_request(&mut self, index: ProcessIndex, in_flight: Arc<InFlightMessage>) -> Option<Turn> {
+    /// Creates the [`Turn`] that handles a request, unless authentication fails or a response fault
+    /// rejects the request.
+    fn begin_request(
+        &mut self,
+        index: ProcessIndex,
+        in_flight: Arc<InFlightMessage>,
+    ) -> Option<Turn> {
         match self.transport.read_request(in_flight, &self.slots, &mut self.env) {
             Admission::Accepted(message, causal_context, peer) => {
                 let mut turn = self.new_turn(index, Input::Message(message), causal_context);
@@ -229,14 +293,27 @@ impl World {
     }
 
     #[inline(always)]
-    fn new_turn(&mut self, index: ProcessIndex, input: Input, causal_context: CausalContext) -> Turn {
+    fn new_turn(
+        &mut self,
+        index: ProcessIndex,
+        input: Input,
+        causal_context: CausalContext,
+    ) -> Turn {
         let (slot, now) = (&self.slots[index], self.env.now);
         let (mono, wall) = (slot.clock.mono(now), slot.clock.wall(now));
-        let step_info = StepInfo { at: now, process: slot.id, incarnation: slot.incarnation, mono, wall, trail: causal_context };
+        let step_info = StepInfo {
+            at: now,
+            process: slot.id,
+            incarnation: slot.incarnation,
+            mono,
+            wall,
+            trail: causal_context,
+        };
         let last_effect = slot.pending_crash.map(|crash| crash.last_effect);
         self.env.add_impact(slot.clock_fault, |impact| impact.readings_skewed += 1);
         let connecting = self.transport.pending_connections(index, &self.slots);
-        let (out, is_for_heartbeat) = (self.env.events.outbox(last_effect, connecting), matches!(input, Input::Heartbeat(_)));
+        let (out, is_for_heartbeat) =
+            (self.env.events.outbox(last_effect, connecting), matches!(input, Input::Heartbeat(_)));
         Turn {
             index,
             step_info,

@@ -1,8 +1,9 @@
-//! The captions and badges of the animation, which follows one or two records from a producer through the brokers to the consumers.
+//! The captions and badges of the animation, which follows one or two records from a producer
+//! through the brokers to the consumers.
 //!
-//! The animation builds, merges and compares [`Caption`] values, which are converted to English only by their `Display`
-//! implementations. Only one caption is visible at a time, so each caption names its records. A caption has room for about 75
-//! characters.
+//! The animation builds, merges and compares [`Caption`] values, which are converted to English
+//! only by their `Display` implementations. Only one caption is visible at a time, so each caption
+//! names its records. A caption has room for about 75 characters.
 
 use std::fmt::{self, Display, Formatter};
 
@@ -35,7 +36,8 @@ impl Actor {
         }
     }
 
-    /// Returns the name in the form that is used at the start of a sentence. Names such as `b1` stay lowercase.
+    /// Returns the name in the form that is used at the start of a sentence. Names such as `b1`
+    /// stay lowercase.
     fn subject(&self) -> String {
         match self {
             Self::Named(name) => name.clone(),
@@ -54,8 +56,8 @@ impl Display for Actor {
     }
 }
 
-/// A list of records, which a caption identifies by key, as in `Bob’s order` or `Alice’s and Bob’s orders`. If a key is not a
-/// person's name, the form is `order E`.
+/// A list of records, which a caption identifies by key, as in `Bob’s order` or
+/// `Alice’s and Bob’s orders`. If a key is not a person's name, the form is `order E`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Records {
     pub keys: Vec<String>,
@@ -73,9 +75,17 @@ impl Display for Records {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         let noun = if self.are_orders { "order" } else { "record" };
         let noun = if self.keys.len() == 1 { noun.to_owned() } else { plural(noun) };
-        let is_name = |key: &String| key.len() > 2 && key.starts_with(char::is_uppercase) && key.chars().all(char::is_alphabetic);
+        let is_name = |key: &String| {
+            key.len() > 2
+                && key.starts_with(char::is_uppercase)
+                && key.chars().all(char::is_alphabetic)
+        };
         if self.keys.iter().all(is_name) {
-            write!(f, "{} {noun}", join_names(&self.keys.iter().map(|key| format!("{key}’s")).collect::<Vec<_>>()))
+            write!(
+                f,
+                "{} {noun}",
+                join_names(&self.keys.iter().map(|key| format!("{key}’s")).collect::<Vec<_>>())
+            )
         } else {
             write!(f, "{noun} {}", join_names(&self.keys))
         }
@@ -86,7 +96,8 @@ impl Display for Records {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Caption {
-    /// A produce request. If `replicated_by` is not empty, the caption also covers replication to those followers.
+    /// A produce request. If `replicated_by` is not empty, the caption also covers replication to
+    /// those followers.
     Send {
         producer: Actor,
         records: Records,
@@ -108,7 +119,8 @@ pub enum Caption {
     AwaitingReplication {
         record: Records,
     },
-    /// An action that one caption can describe for several processes or records, as in `b1 and b2 replicate Bob’s order.`
+    /// An action that one caption can describe for several processes or records, as in
+    /// `b1 and b2 replicate Bob’s order.`
     Shared {
         actors: Vec<Actor>,
         action: Action,
@@ -146,7 +158,8 @@ pub enum Caption {
         controller: Actor,
         outage: Outage,
     },
-    /// A process restarts. If the process still has the animated record after the restart, `retained` holds that record.
+    /// A process restarts. If the process still has the animated record after the restart,
+    /// `retained` holds that record.
     Restarted {
         process: Actor,
         retained: Option<Records>,
@@ -204,13 +217,15 @@ pub enum SendKind {
     RequestLost,
 }
 
-/// The verb of a [`Caption::Shared`]. Consecutive captions that describe the same action can be merged.
+/// The verb of a [`Caption::Shared`]. Consecutive captions that describe the same action can be
+/// merged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {
     Replicate,
     /// A follower refetches a record that it has just removed by truncating its log.
     ReplicateAgain,
-    /// The leader acknowledges the record. `wait` is the time since the record was sent, if that time is long enough to mention.
+    /// The leader acknowledges the record. `wait` is the time since the record was sent, if that
+    /// time is long enough to mention.
     Acknowledge {
         wait: Option<Duration>,
         durability: Option<Durability>,
@@ -219,17 +234,19 @@ pub enum Action {
     Deduplicate,
     Delete(Deletion),
     Read,
-    /// The consumer reads the records. The field is the number of other records that the same poll returned but the animation does
-    /// not show.
+    /// The consumer reads the records. The field is the number of other records that the same poll
+    /// returned but the animation does not show.
     ReadWithOthers(usize),
     ReadAgain,
     /// Another member of the consumer group has already read the records.
     ReadAfterOtherMember,
     ReadInOpenTransaction,
-    /// The consumer resumes at the given committed offset and thereby skips records that were never processed.
+    /// The consumer resumes at the given committed offset and thereby skips records that were never
+    /// processed.
     SkipTo(Offset),
     Process,
-    /// The consumer processes the records after the given delay. The delay is measured from the time the producer sent the records.
+    /// The consumer processes the records after the given delay. The delay is measured from the
+    /// time the producer sent the records.
     ProcessLate(Duration),
     ProcessAgain,
 }
@@ -257,9 +274,11 @@ pub enum Deletion {
 #[non_exhaustive]
 pub enum Truncation {
     ToHighWatermark,
-    /// The follower truncates its log to match the new leader, but another running broker still has the records.
+    /// The follower truncates its log to match the new leader, but another running broker still has
+    /// the records.
     RedundantCopy,
-    /// The follower truncates its log to match the new leader, after which no running broker has the records.
+    /// The follower truncates its log to match the new leader, after which no running broker has
+    /// the records.
     LastCopy,
 }
 
@@ -341,32 +360,61 @@ impl Display for Caption {
                 format!("{} fails to send {record}: {}.", producer.subject(), code.name())
             }
             Self::SendUnknown { producer, record } => {
-                format!("{} gets no acknowledgment for {record} and stops trying.", producer.subject())
+                format!(
+                    "{} gets no acknowledgment for {record} and stops trying.",
+                    producer.subject()
+                )
             }
-            Self::AwaitingReplication { record } => format!("{} is not acknowledged yet: no follower has it.", capitalized(record)),
+            Self::AwaitingReplication { record } => {
+                format!("{} is not acknowledged yet: no follower has it.", capitalized(record))
+            }
             Self::Shared { actors, action, records } => shared_text(actors, *action, records),
-            Self::TransactionEnded { is_committed: true } => "The transaction is committed.".to_owned(),
-            Self::TransactionEnded { is_committed: false } => "The transaction is aborted. Its records stay in the log.".to_owned(),
+            Self::TransactionEnded { is_committed: true } => {
+                "The transaction is committed.".to_owned()
+            }
+            Self::TransactionEnded { is_committed: false } => {
+                "The transaction is aborted. Its records stay in the log.".to_owned()
+            }
             Self::Truncated { broker, records, kind } => match kind {
-                Truncation::ToHighWatermark => format!("{broker} truncates its log to the high watermark, deleting {records}."),
-                Truncation::RedundantCopy => format!("{broker} truncates its copy of {records} to match the new leader."),
-                Truncation::LastCopy => format!("{broker} truncates its log to match the new leader, deleting {records}."),
+                Truncation::ToHighWatermark => {
+                    format!("{broker} truncates its log to the high watermark, deleting {records}.")
+                }
+                Truncation::RedundantCopy => {
+                    format!("{broker} truncates its copy of {records} to match the new leader.")
+                }
+                Truncation::LastCopy => format!(
+                    "{broker} truncates its log to match the new leader, deleting {records}."
+                ),
             },
-            Self::LostFromDisk { broker, records } => format!("{broker} no longer has {records} on its disk."),
+            Self::LostFromDisk { broker, records } => {
+                format!("{broker} no longer has {records} on its disk.")
+            }
             Self::Committed { consumer, offset, order } => {
                 let order = match order {
-                    Some(CommitOrder::BeforeProcessing(records)) => format!(" before processing {records}"),
-                    Some(CommitOrder::AfterProcessing(records)) => format!(" after processing {records}"),
+                    Some(CommitOrder::BeforeProcessing(records)) => {
+                        format!(" before processing {records}")
+                    }
+                    Some(CommitOrder::AfterProcessing(records)) => {
+                        format!(" after processing {records}")
+                    }
                     None => String::new(),
                 };
                 format!("{} commits offset {offset}{order}.", consumer.subject())
             }
-            Self::CommitFailed { consumer } => format!("{} fails to commit its offset.", consumer.subject()),
-            Self::PollOverdue { consumer } => format!("{} polls too late and must leave its consumer group.", consumer.subject()),
+            Self::CommitFailed { consumer } => {
+                format!("{} fails to commit its offset.", consumer.subject())
+            }
+            Self::PollOverdue { consumer } => {
+                format!("{} polls too late and must leave its consumer group.", consumer.subject())
+            }
             Self::Down { process, outage, impact } => {
                 let impact = match impact {
-                    Some(Impact::OnlyCopy(records)) => format!(", and no other broker has {records}"),
-                    Some(Impact::LastLiveCopy(records)) => format!(", and no running broker has {records}"),
+                    Some(Impact::OnlyCopy(records)) => {
+                        format!(", and no other broker has {records}")
+                    }
+                    Some(Impact::LastLiveCopy(records)) => {
+                        format!(", and no running broker has {records}")
+                    }
                     Some(Impact::Uncommitted) => " before committing its offset".to_owned(),
                     Some(Impact::Unprocessed(records)) => format!(" before processing {records}"),
                     None => String::new(),
@@ -374,23 +422,36 @@ impl Display for Caption {
                 format!("{} {}{impact}.", process.subject(), outage.verb())
             }
             Self::ControllerDown { controller, outage } => {
-                format!("Controller {controller} {}. Controllers do not handle records.", outage.verb())
+                format!(
+                    "Controller {controller} {}. Controllers do not handle records.",
+                    outage.verb()
+                )
             }
             Self::Restarted { process, retained: Some(record) } => {
                 format!("{} restarts and still has {record}.", process.subject())
             }
-            Self::Restarted { process, retained: None } => format!("{} restarts.", process.subject()),
+            Self::Restarted { process, retained: None } => {
+                format!("{} restarts.", process.subject())
+            }
             Self::Resumed { process } => format!("{} resumes.", process.subject()),
             Self::DiskStalled { process } => format!("The disk on {process} slows down."),
             Self::Isolated { broker } => format!("A network partition isolates {broker}."),
-            Self::LinkFailed { ends: [first, second] } => format!("The network link between {first} and {second} fails."),
+            Self::LinkFailed { ends: [first, second] } => {
+                format!("The network link between {first} and {second} fails.")
+            }
             Self::SeveralLinksFailed => "Several network links fail.".to_owned(),
             Self::Elected { leader, gap } => match gap {
-                Some(Gap::NeverReplicated(records)) => format!("{leader} becomes the leader but never replicated {records}."),
-                Some(Gap::Removed(records)) => format!("{leader} becomes the leader but no longer has {records}."),
+                Some(Gap::NeverReplicated(records)) => {
+                    format!("{leader} becomes the leader but never replicated {records}.")
+                }
+                Some(Gap::Removed(records)) => {
+                    format!("{leader} becomes the leader but no longer has {records}.")
+                }
                 None => format!("{leader} becomes the leader."),
             },
-            Self::ElectedOffscreen { leader } => format!("{leader}, which is not shown, becomes the leader."),
+            Self::ElectedOffscreen { leader } => {
+                format!("{leader}, which is not shown, becomes the leader.")
+            }
             Self::NoLeader => "No broker is eligible to become the leader.".to_owned(),
             Self::Ending { record, fate: outcome } => outcome_text(record, outcome),
         })
@@ -407,20 +468,40 @@ impl Outage {
     }
 }
 
-fn send_text(producer: &Actor, records: &Records, broker: &Actor, kind: SendKind, replicated_by: &[Actor]) -> String {
-    let subject = if (kind, producer) == (SendKind::First, &Actor::Shop) { "A shop".to_owned() } else { producer.subject() };
+fn send_text(
+    producer: &Actor,
+    records: &Records,
+    broker: &Actor,
+    kind: SendKind,
+    replicated_by: &[Actor],
+) -> String {
+    let subject = if (kind, producer) == (SendKind::First, &Actor::Shop) {
+        "A shop".to_owned()
+    } else {
+        producer.subject()
+    };
     let sentence = match kind {
-        SendKind::First if replicated_by.is_empty() => format!("{subject} sends {records} to {broker}, the leader."),
+        SendKind::First if replicated_by.is_empty() => {
+            format!("{subject} sends {records} to {broker}, the leader.")
+        }
         SendKind::First | SendKind::Plain => format!("{subject} sends {records} to {broker}."),
         SendKind::InTransaction => format!("{subject} sends {records} in a transaction."),
-        SendKind::ToStaleLeader => format!("{subject} sends {records} to {broker}, which is no longer the leader."),
+        SendKind::ToStaleLeader => {
+            format!("{subject} sends {records} to {broker}, which is no longer the leader.")
+        }
         SendKind::Retry => format!("{subject} resends {records}, this time to {broker}."),
-        SendKind::Duplicate => format!("{subject} resends {records}, and {broker} appends a duplicate."),
+        SendKind::Duplicate => {
+            format!("{subject} resends {records}, and {broker} appends a duplicate.")
+        }
         SendKind::Identical => format!("{broker} appends another record identical to {records}."),
-        SendKind::ResponseLost => format!("{broker} acknowledges {records}, but the response is lost."),
+        SendKind::ResponseLost => {
+            format!("{broker} acknowledges {records}, but the response is lost.")
+        }
         SendKind::RetryLost => format!("{subject} gets no response, so it resends {records}."),
         SendKind::BrokerDown => format!("{subject} sends {records}, but {broker} is down."),
-        SendKind::RequestLost => format!("{subject} sends {records}, but the request never reaches {broker}."),
+        SendKind::RequestLost => {
+            format!("{subject} sends {records}, but the request never reaches {broker}.")
+        }
     };
     if replicated_by.is_empty() {
         return sentence;
@@ -437,23 +518,43 @@ fn shared_text(actors: &[Actor], action: Action, records: &Records) -> String {
             let wait = wait.map(|wait| format!(" after {}", seconds(wait))).unwrap_or_default();
             let durability = match durability {
                 Some(Durability::LeaderOnly) => format!(", but no follower has {pronoun}"),
-                Some(Durability::Replicas(count)) => format!(", now that {} have {pronoun}", counted(count, "replica")),
+                Some(Durability::Replicas(count)) => {
+                    format!(", now that {} have {pronoun}", counted(count, "replica"))
+                }
                 None => String::new(),
             };
             ("acknowledge", format!("{records}{wait}{durability}"))
         }
-        Action::Deduplicate => ("receive", format!("{records} again but will not append a duplicate")),
-        Action::Delete(Deletion::Retention) => ("delete", format!("{records} from the start of the log")),
-        Action::Delete(Deletion::Compaction) => ("delete", format!("{records} during log compaction")),
-        Action::Delete(Deletion::WholeLog) => ("delete", format!("the entire log, including {records}")),
+        Action::Deduplicate => {
+            ("receive", format!("{records} again but will not append a duplicate"))
+        }
+        Action::Delete(Deletion::Retention) => {
+            ("delete", format!("{records} from the start of the log"))
+        }
+        Action::Delete(Deletion::Compaction) => {
+            ("delete", format!("{records} during log compaction"))
+        }
+        Action::Delete(Deletion::WholeLog) => {
+            ("delete", format!("the entire log, including {records}"))
+        }
         Action::Read => ("read", records.to_string()),
-        Action::ReadWithOthers(count) => ("read", format!("{records} along with {}", counted(count, "other record"))),
+        Action::ReadWithOthers(count) => {
+            ("read", format!("{records} along with {}", counted(count, "other record")))
+        }
         Action::ReadAgain => ("read", format!("{records} again")),
-        Action::ReadAfterOtherMember => ("read", format!("{records} too, because the group has not committed {pronoun}")),
-        Action::ReadInOpenTransaction => ("read", format!("{records} while the transaction is still open")),
-        Action::SkipTo(offset) => ("resume", format!("at committed offset {offset}, skipping {records}")),
+        Action::ReadAfterOtherMember => {
+            ("read", format!("{records} too, because the group has not committed {pronoun}"))
+        }
+        Action::ReadInOpenTransaction => {
+            ("read", format!("{records} while the transaction is still open"))
+        }
+        Action::SkipTo(offset) => {
+            ("resume", format!("at committed offset {offset}, skipping {records}"))
+        }
         Action::Process => ("process", records.to_string()),
-        Action::ProcessLate(wait) => ("process", format!("{records} after a delay of {}", seconds(wait))),
+        Action::ProcessLate(wait) => {
+            ("process", format!("{records} after a delay of {}", seconds(wait)))
+        }
         Action::ProcessAgain => ("process", format!("{records} again")),
     };
     format!("{} {rest}.", clause(actors, verb))
@@ -461,11 +562,17 @@ fn shared_text(actors: &[Actor], action: Action, records: &Records) -> String {
 
 fn outcome_text(record: &Records, outcome: &RecordOutcome) -> String {
     let predicate = match outcome {
-        RecordOutcome::Safe { brokers: 1 } => "is on only 1 broker, so a single disk failure would lose it".to_owned(),
+        RecordOutcome::Safe { brokers: 1 } => {
+            "is on only 1 broker, so a single disk failure would lose it".to_owned()
+        }
         RecordOutcome::Safe { brokers } => format!("is safe on {}", counted(brokers, "broker")),
-        RecordOutcome::NotOnLeader { brokers } => format!("is on {}, but not on the leader", counted(brokers, "broker")),
+        RecordOutcome::NotOnLeader { brokers } => {
+            format!("is on {}, but not on the leader", counted(brokers, "broker"))
+        }
         RecordOutcome::OnlyOnDownBroker => "is only on a broker that is down".to_owned(),
-        RecordOutcome::InOpenTransaction => "is in the log, but its transaction is still open".to_owned(),
+        RecordOutcome::InOpenTransaction => {
+            "is in the log, but its transaction is still open".to_owned()
+        }
         RecordOutcome::NeverWritten => "was never written to the log".to_owned(),
         RecordOutcome::Discarded => "is not in any log and was never acknowledged".to_owned(),
         RecordOutcome::Lost => "is lost, even though it was acknowledged".to_owned(),
@@ -473,11 +580,21 @@ fn outcome_text(record: &Records, outcome: &RecordOutcome) -> String {
             "was deleted by the topic’s cleanup policy".to_owned()
         }
         RecordOutcome::Deleted(Deletion::WholeLog) => "was deleted along with its log".to_owned(),
-        RecordOutcome::Aborted { hidden_from } if hidden_from.is_empty() => "was in an aborted transaction".to_owned(),
-        RecordOutcome::Aborted { hidden_from } => format!("was aborted, so {} never read it", names(hidden_from)),
-        RecordOutcome::Skipped { consumer } => return format!("{} never processed {record}.", consumer.subject()),
-        RecordOutcome::Duplicated { copies: replicas } => format!("is in the log {}", times(*replicas)),
-        RecordOutcome::Reprocessed { count, consumers } => format!("was processed {}, by {}", times(*count), names(consumers)),
+        RecordOutcome::Aborted { hidden_from } if hidden_from.is_empty() => {
+            "was in an aborted transaction".to_owned()
+        }
+        RecordOutcome::Aborted { hidden_from } => {
+            format!("was aborted, so {} never read it", names(hidden_from))
+        }
+        RecordOutcome::Skipped { consumer } => {
+            return format!("{} never processed {record}.", consumer.subject());
+        }
+        RecordOutcome::Duplicated { copies: replicas } => {
+            format!("is in the log {}", times(*replicas))
+        }
+        RecordOutcome::Reprocessed { count, consumers } => {
+            format!("was processed {}, by {}", times(*count), names(consumers))
+        }
     };
     format!("{} {predicate}.", capitalized(record))
 }
@@ -542,10 +659,12 @@ impl Display for Badge {
     }
 }
 
-/// Returns a subject followed by the matching form of a regular verb, as in `b1 replicates` or `b1 and b2 replicate`.
+/// Returns a subject followed by the matching form of a regular verb, as in `b1 replicates` or
+/// `b1 and b2 replicate`.
 fn clause(actors: &[Actor], verb: &str) -> String {
     match actors {
-        // The third-person singular form of a regular verb follows the same spelling rules as the plural of a noun.
+        // The third-person singular form of a regular verb follows the same spelling rules as the
+        // plural of a noun.
         [actor] => format!("{} {}", actor.subject(), plural(verb)),
         _ => format!("{} {verb}", names(actors)),
     }
@@ -558,7 +677,10 @@ fn names(actors: &[Actor]) -> String {
 fn capitalized(text: &impl Display) -> String {
     let text = text.to_string();
     let mut characters = text.chars();
-    characters.next().map(|first| first.to_uppercase().chain(characters).collect()).unwrap_or_default()
+    characters
+        .next()
+        .map(|first| first.to_uppercase().chain(characters).collect())
+        .unwrap_or_default()
 }
 
 fn times(count: usize) -> String {

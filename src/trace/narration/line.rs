@@ -1,5 +1,5 @@
-//! Formats an event as one line with its time, process, symbol, text, step and cause. `run`, `explain`, the golden tests, the
-//! terminal UI and the book all print the same line.
+//! Formats an event as one line with its time, process, symbol, text, step and cause. `run`,
+//! `explain`, the golden tests, the terminal UI and the book all print the same line.
 //!
 //! ```text
 //!  2.031s  b1   ⇐ receives a Fetch request from b3 (orders-0, offset 7)      (#409)

@@ -1,8 +1,9 @@
 //! Turns events into English.
 //!
-//! Each event has one base sentence. The sentence is declared with the event, so adding an event takes only one table entry
-//! ([`Event::text`](tribunal_model::event::Event::text)). This module builds all event descriptions other than the base sentence.
-//! Commands and views only select and lay out these descriptions.
+//! Each event has one base sentence. The sentence is declared with the event, so adding an event
+//! takes only one table entry ([`Event::text`](tribunal_model::event::Event::text)). This module
+//! builds all event descriptions other than the base sentence. Commands and views only select and
+//! lay out these descriptions.
 //!
 //! | form | example | used by |
 //! |---|---|---|

@@ -1,12 +1,15 @@
-//! The short timeline that `tribunal run` prints: the few events that explain a run, in plain sentences.
+//! The short timeline that `tribunal run` prints: the few events that explain a run, in plain
+//! sentences.
 //!
-//! If the run lost a record, the timeline follows that record and shows the faults that preceded the loss. Otherwise the timeline
-//! shows faults, elections, truncations and violations, and summarizes the events between them.
+//! If the run lost a record, the timeline follows that record and shows the faults that preceded
+//! the loss. Otherwise the timeline shows faults, elections, truncations and violations, and
+//! summarizes the events between them.
 
 use tribunal_model::event::keys::escaped;
 use tribunal_model::event::{
-    ApiKey, ClientFact, DiskFault, Event, EventText, Fact, FaultFact, FaultIndex, GroupFact, GroupState, LogFact, Names,
-    NetworkFact, ReplicaFact, Symbol, TruncationReason, WorldFact, event_at, is_internal,
+    ApiKey, ClientFact, DiskFault, Event, EventText, Fact, FaultFact, FaultIndex, GroupFact,
+    GroupState, LogFact, Names, NetworkFact, ReplicaFact, Symbol, TruncationReason, WorldFact,
+    event_at, is_internal,
 };
 use tribunal_model::ids::{BrokerId, Digest, LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
 use tribunal_model::sorted::{SortedMap, SortedSet};
@@ -19,7 +22,8 @@ use crate::view::{PartitionView, View};
 
 /// The target number of lines for the timeline of a run in which no record was lost.
 const LINES: usize = 14;
-/// The maximum number of faults, elections and truncations that are always shown. A chaos scenario has hundreds of these events.
+/// The maximum number of faults, elections and truncations that are always shown. A chaos scenario
+/// has hundreds of these events.
 const KEY_EVENTS_MAX: usize = 10;
 /// The maximum number of faults in the timeline of a lost record.
 const FAULTS_MAX: usize = 6;
@@ -31,7 +35,8 @@ const ERRORS_MAX: usize = 3;
 #[non_exhaustive]
 pub struct TimelineLine {
     pub at: Instant,
-    /// The subject of the sentence: a process, `network` or `fault`. For a summary line, this field is empty.
+    /// The subject of the sentence: a process, `network` or `fault`. For a summary line, this field
+    /// is empty.
     pub subject: String,
     pub text: String,
     /// The kind of event, or `None` for a summary of several events.
@@ -54,8 +59,8 @@ pub struct FollowedRecord {
     pub partition: TopicPartition,
     pub offset: Offset,
     pub digest: Digest,
-    /// The key steps in the record's history, in order. At these steps, the record is sent, acknowledged, found to be missing on a
-    /// new leader, and removed from a replica.
+    /// The key steps in the record's history, in order. At these steps, the record is sent,
+    /// acknowledged, found to be missing on a new leader, and removed from a replica.
     pub steps: Vec<Step>,
 }
 
@@ -63,10 +68,14 @@ pub struct FollowedRecord {
 #[must_use]
 #[doc(hidden)]
 pub fn for_run(events: &[Event], names: &Names, violations: &[Step]) -> Vec<TimelineLine> {
-    let (mut builder, parts) = (TimelineBuilder::new(events, names, None), parts_for_run(events, names, violations));
+    let (mut builder, parts) =
+        (TimelineBuilder::new(events, names, None), parts_for_run(events, names, violations));
     let mut lines = builder.lines(&parts);
     if parts.iter().all(|part| matches!(part, Part::Shown(_))) {
-        builder.mark_omitted_faults(&mut lines, events.last().map(|last| last.step).unwrap_or_default());
+        builder.mark_omitted_faults(
+            &mut lines,
+            events.last().map(|last| last.step).unwrap_or_default(),
+        );
     }
     count_rebalances(events, &mut lines);
     lines
@@ -76,9 +85,16 @@ pub fn for_run(events: &[Event], names: &Names, violations: &[Step]) -> Vec<Time
 fn count_rebalances(events: &[Event], lines: &mut Vec<TimelineLine>) {
     let (mut groups, mut last) = (SortedMap::new(), None);
     for event in events {
-        if let Fact::Group(GroupFact::GroupStateChanged { group, state: GroupState::Stable, epoch, .. }) = &event.fact {
+        if let Fact::Group(GroupFact::GroupStateChanged {
+            group,
+            state: GroupState::Stable,
+            epoch,
+            ..
+        }) = &event.fact
+        {
             let (count, latest_epoch) = groups.entry(group).or_insert((1_usize, *epoch));
-            // A group can become stable again without a rebalance, for example when it changes its protocol.
+            // A group can become stable again without a rebalance, for example when it changes its
+            // protocol.
             if latest_epoch != epoch {
                 (*count, *latest_epoch, last) = (*count + 1, *epoch, Some(event.at));
             }
@@ -86,15 +102,17 @@ fn count_rebalances(events: &[Event], lines: &mut Vec<TimelineLine>) {
     }
     let Some(at) = last else { return };
     let repeated = groups.iter().filter(|(_, (count, _))| *count > 1);
-    let counts =
-        repeated.map(|(group, (count, _))| format!("{count} rebalances of group {}", escaped(group.to_string().as_bytes())));
+    let counts = repeated.map(|(group, (count, _))| {
+        format!("{count} rebalances of group {}", escaped(group.to_string().as_bytes()))
+    });
     insert_summary(lines, at, format!("{} in the whole run", abbreviated(counts.collect())));
 }
 
 /// Selects the events and the summaries for [`for_run`].
 pub(crate) fn parts_for_run(events: &[Event], names: &Names, violations: &[Step]) -> Vec<Part> {
     let first_activity = fold::first_activity(events).unwrap_or_default();
-    let is_user_partition = |partition: &TopicPartition| !is_internal(&names.topic(partition.topic));
+    let is_user_partition =
+        |partition: &TopicPartition| !is_internal(&names.topic(partition.topic));
     let is_key_event = |event: &&Event| match &event.fact {
         Fact::Fault(FaultFact::FaultStruck { .. }) => true,
         Fact::Replica(ReplicaFact::BecameLeader { partition, epoch, .. }) => {
@@ -103,7 +121,11 @@ pub(crate) fn parts_for_run(events: &[Event], names: &Names, violations: &[Step]
         Fact::Log(LogFact::LogTruncated { partition, .. }) => is_user_partition(partition),
         _ => false,
     };
-    let mut pinned: Vec<Step> = events.iter().filter(is_key_event).map(|event| representative_event(events, event).step).collect();
+    let mut pinned: Vec<Step> = events
+        .iter()
+        .filter(is_key_event)
+        .map(|event| representative_event(events, event).step)
+        .collect();
     if pinned.len() > KEY_EVENTS_MAX {
         pinned.drain(KEY_EVENTS_MAX / 2..pinned.len() - KEY_EVENTS_MAX / 2);
     }
@@ -114,18 +136,21 @@ pub(crate) fn parts_for_run(events: &[Event], names: &Names, violations: &[Step]
     let mut parts = fold::fold(events, names, &pinned, LINES);
     if parts.len() > 2 * LINES {
         // The timeline would still be too long, so show only the events that must always appear.
-        parts = pinned.iter().copied().collect::<SortedSet<_>>().into_iter().map(Part::Shown).collect();
+        parts =
+            pinned.iter().copied().collect::<SortedSet<_>>().into_iter().map(Part::Shown).collect();
     }
     parts
 }
 
-/// For each error code, returns the first step at which a write was rejected or a send failed with that error. Write errors explain
-/// most outages that cause no data loss.
+/// For each error code, returns the first step at which a write was rejected or a send failed with
+/// that error. Write errors explain most outages that cause no data loss.
 fn first_write_errors(events: &[Event]) -> impl Iterator<Item = Step> {
     let mut seen = SortedSet::new();
     let is_first = move |event: &&Event| match &event.fact {
         Fact::Replica(ReplicaFact::RequestRefused { api: ApiKey::Produce, code, .. })
-        | Fact::Client(ClientFact::SendFailed { code, .. } | ClientFact::SendUnknown { code, .. }) => seen.insert(*code),
+        | Fact::Client(
+            ClientFact::SendFailed { code, .. } | ClientFact::SendUnknown { code, .. },
+        ) => seen.insert(*code),
         _ => false,
     };
     events.iter().filter(is_first).map(|event| event.step).take(ERRORS_MAX)
@@ -136,25 +161,35 @@ fn silent_causes(events: &[Event]) -> impl Iterator<Item = Step> {
     let is_cause = |event: &&Event| {
         matches!(
             event.fact,
-            Fact::Network(NetworkFact::ClientThrottled { is_repeated: false, .. } | NetworkFact::ConnectionForgotten { .. })
-                | Fact::Group(GroupFact::OffsetExpired { .. })
-                | Fact::World(WorldFact::ReleaseInstalled { .. } | WorldFact::DiskFaulted { fault: DiskFault::Full, .. })
+            Fact::Network(
+                NetworkFact::ClientThrottled { is_repeated: false, .. }
+                    | NetworkFact::ConnectionForgotten { .. }
+            ) | Fact::Group(GroupFact::OffsetExpired { .. })
+                | Fact::World(
+                    WorldFact::ReleaseInstalled { .. }
+                        | WorldFact::DiskFaulted { fault: DiskFault::Full, .. }
+                )
         )
     };
     events.iter().filter(is_cause).map(|event| event.step).take(ERRORS_MAX)
 }
 
-/// Returns the skips of idle time that each cover at least a tenth of the run, and the deletions or expiries that end them.
+/// Returns the skips of idle time that each cover at least a tenth of the run, and the deletions or
+/// expiries that end them.
 fn long_waits(events: &[Event]) -> Vec<Step> {
     let shortest = events.last().map_or(0, |last| last.at.0 / 10);
     let (mut steps, mut skip_end) = (Vec::new(), None);
     for event in events {
         match event.fact {
-            Fact::World(WorldFact::IdleTimeSkipped { length_us }) if length_us >= shortest && event.is_key_event() => {
+            Fact::World(WorldFact::IdleTimeSkipped { length_us })
+                if length_us >= shortest && event.is_key_event() =>
+            {
                 steps.push(event.step);
                 skip_end = Some(event.at);
             }
-            Fact::Log(LogFact::SegmentDeleted { .. } | LogFact::ProducersForgotten { .. }) if skip_end.take() == Some(event.at) => {
+            Fact::Log(LogFact::SegmentDeleted { .. } | LogFact::ProducersForgotten { .. })
+                if skip_end.take() == Some(event.at) =>
+            {
                 steps.push(event.step);
             }
             _ => {}
@@ -163,15 +198,22 @@ fn long_waits(events: &[Event]) -> Vec<Step> {
     steps
 }
 
-/// Returns one line for each of the given steps, and counts the faults that the lines omit. All steps of one network partition
-/// produce one line for its start and at most one for its end.
+/// Returns one line for each of the given steps, and counts the faults that the lines omit. All
+/// steps of one network partition produce one line for its start and at most one for its end.
 #[must_use]
 #[doc(hidden)]
-pub fn for_steps(events: &[Event], names: &Names, steps: &[Step], record: Option<&FollowedRecord>) -> Vec<TimelineLine> {
+pub fn for_steps(
+    events: &[Event],
+    names: &Names,
+    steps: &[Step],
+    record: Option<&FollowedRecord>,
+) -> Vec<TimelineLine> {
     let mut builder = TimelineBuilder::new(events, names, record);
     let mut shown = SortedSet::new();
     for event in steps.iter().filter_map(|step| event_at(events, *step)) {
-        let step_in = |faults: &SortedMap<FaultIndex, &Event>, fault: FaultIndex| faults.get(&fault).map(|event| event.step);
+        let step_in = |faults: &SortedMap<FaultIndex, &Event>, fault: FaultIndex| {
+            faults.get(&fault).map(|event| event.step)
+        };
         match event.fact {
             Fact::Fault(FaultFact::LinkCut { fault, .. } | FaultFact::FaultDrawn { fault, .. }) => {
                 shown.extend(step_in(&builder.starts, fault));
@@ -195,10 +237,13 @@ pub fn for_steps(events: &[Event], names: &Names, steps: &[Step], record: Option
 pub fn for_record(events: &[Event], names: &Names, record: &FollowedRecord) -> Vec<TimelineLine> {
     let last = record.steps.last().copied().unwrap_or_default();
     let earlier = || events.iter().take_while(|event| event.step <= last);
-    let faults = earlier().filter(|event| matches!(event.fact, Fact::Fault(FaultFact::FaultStruck { .. })));
+    let faults =
+        earlier().filter(|event| matches!(event.fact, Fact::Fault(FaultFact::FaultStruck { .. })));
     let faults: Vec<Step> = faults.map(|event| representative_event(events, event).step).collect();
-    let mut steps: SortedSet<Step> = faults.iter().rev().take(FAULTS_MAX).chain(&record.steps).copied().collect();
-    // If the timeline shows a process crashing, it must also show the restart before any later action of that process.
+    let mut steps: SortedSet<Step> =
+        faults.iter().rev().take(FAULTS_MAX).chain(&record.steps).copied().collect();
+    // If the timeline shows a process crashing, it must also show the restart before any later
+    // action of that process.
     let mut stopped = SortedSet::new();
     for event in earlier() {
         match &event.fact {
@@ -214,16 +259,24 @@ pub fn for_record(events: &[Event], names: &Names, record: &FollowedRecord) -> V
     for_steps(events, names, &steps.into_iter().collect::<Vec<_>>(), Some(record))
 }
 
-/// Returns the events that are caused directly by the start or end of a fault and occur at the same instant.
+/// Returns the events that are caused directly by the start or end of a fault and occur at the same
+/// instant.
 fn effects<'e>(events: &'e [Event], fault: &'e Event) -> impl Iterator<Item = &'e Event> {
-    let later = events.get(events.partition_point(|event| event.step <= fault.step)..).unwrap_or_default();
-    later.iter().take_while(move |event| event.at == fault.at).filter(move |event| event.trail.cause == fault.step)
+    let later =
+        events.get(events.partition_point(|event| event.step <= fault.step)..).unwrap_or_default();
+    later
+        .iter()
+        .take_while(move |event| event.at == fault.at)
+        .filter(move |event| event.trail.cause == fault.step)
 }
 
-/// Returns the event that best represents a fault. For example, "b3 crashes" is clearer than the event that reports the start of
-/// the crash fault.
+/// Returns the event that best represents a fault. For example, "b3 crashes" is clearer than the
+/// event that reports the start of the crash fault.
 pub(crate) fn representative_event<'e>(events: &'e [Event], event: &'e Event) -> &'e Event {
-    if !matches!(event.fact, Fact::Fault(FaultFact::FaultStruck { .. } | FaultFact::FaultHealed { .. })) {
+    if !matches!(
+        event.fact,
+        Fact::Fault(FaultFact::FaultStruck { .. } | FaultFact::FaultHealed { .. })
+    ) {
         return event;
     }
     let is_visible = |effect: &&Event| match &effect.fact {
@@ -246,7 +299,8 @@ struct TimelineBuilder<'a> {
     starts: SortedMap<FaultIndex, &'a Event>,
     /// The event that ends each fault.
     ends: SortedMap<FaultIndex, &'a Event>,
-    /// The state of the cluster. Applying events is slow, so the view advances only when a description needs it.
+    /// The state of the cluster. Applying events is slow, so the view advances only when a
+    /// description needs it.
     view: View,
     /// The number of events that `view` has applied.
     applied: usize,
@@ -259,36 +313,63 @@ impl<'a> TimelineBuilder<'a> {
         let (mut starts, mut ends) = (SortedMap::new(), SortedMap::new());
         for event in events {
             match event.fact {
-                Fact::Fault(FaultFact::FaultStruck { fault, .. }) => _ = starts.insert(fault, event),
+                Fact::Fault(FaultFact::FaultStruck { fault, .. }) => {
+                    _ = starts.insert(fault, event)
+                }
                 Fact::Fault(FaultFact::FaultHealed { fault, .. }) => _ = ends.insert(fault, event),
                 _ => {}
             }
         }
-        Self { events, names, record, starts, ends, view: View::new(), applied: 0, shown: Vec::new() }
+        Self {
+            events,
+            names,
+            record,
+            starts,
+            ends,
+            view: View::new(),
+            applied: 0,
+            shown: Vec::new(),
+        }
     }
 
     /// Adds a line that counts the faults up to the step `last` that no line describes.
     fn mark_omitted_faults(&self, lines: &mut Vec<TimelineLine>, last: Step) {
-        let described: SortedSet<Step> = self.shown.iter().flat_map(|event| [event.step, self.cause(event)]).collect();
-        let omitted = || self.starts.values().filter(|start| start.step <= last && !described.contains(&start.step));
+        let described: SortedSet<Step> =
+            self.shown.iter().flat_map(|event| [event.step, self.cause(event)]).collect();
+        let omitted = || {
+            self.starts
+                .values()
+                .filter(|start| start.step <= last && !described.contains(&start.step))
+        };
         if let Some(at) = omitted().map(|start| start.at).min() {
             insert_summary(lines, at, counted(omitted().count(), "other fault"));
         }
     }
 
-    /// Returns the step that caused an event. A crash or a shutdown can complete some time after the fault that caused it.
+    /// Returns the step that caused an event. A crash or a shutdown can complete some time after
+    /// the fault that caused it.
     fn cause(&self, event: &Event) -> Step {
-        if !matches!(event.fact, Fact::World(WorldFact::ProcessCrashed { .. } | WorldFact::ProcessStopped { .. })) {
+        if !matches!(
+            event.fact,
+            Fact::World(WorldFact::ProcessCrashed { .. } | WorldFact::ProcessStopped { .. })
+        ) {
             return event.trail.cause;
         }
         let stops_process = |start: &&&Event| match start.fact {
-            Fact::Fault(FaultFact::FaultStruck { fault, target }) if target == Some(event.process) && start.step < event.step => {
+            Fact::Fault(FaultFact::FaultStruck { fault, target })
+                if target == Some(event.process) && start.step < event.step =>
+            {
                 self.ends.get(&fault).is_none_or(|end| end.step > event.step)
                     && FaultSentence::new(&self.names.fault(fault), None).stops_process
             }
             _ => start.step == event.trail.cause,
         };
-        self.starts.values().filter(stops_process).map(|start| start.step).max().unwrap_or(event.trail.cause)
+        self.starts
+            .values()
+            .filter(stops_process)
+            .map(|start| start.step)
+            .max()
+            .unwrap_or(event.trail.cause)
     }
 
     /// Builds the timeline's lines from `parts`, which must be in chronological order.
@@ -301,14 +382,21 @@ impl<'a> TimelineBuilder<'a> {
                 Part::Shown(step) => {
                     let Some(event) = event_at(events, *step) else { continue };
                     let effect = representative_event(events, event).step;
-                    let is_redundant = matches!(event.fact, Fact::Fault(FaultFact::FaultDrawn { .. }));
+                    let is_redundant =
+                        matches!(event.fact, Fact::Fault(FaultFact::FaultDrawn { .. }));
                     if !is_redundant && (effect == event.step || !is_shown(effect)) {
                         lines.push(self.line(event));
                     }
                 }
                 Part::Folded(folded) => {
                     let at = event_at(events, folded.first).map_or(Instant::ZERO, |event| event.at);
-                    lines.push(TimelineLine { at, subject: String::new(), text: folded.text.clone(), mark: None, step: None });
+                    lines.push(TimelineLine {
+                        at,
+                        subject: String::new(),
+                        text: folded.text.clone(),
+                        mark: None,
+                        step: None,
+                    });
                 }
             }
         }
@@ -317,7 +405,9 @@ impl<'a> TimelineBuilder<'a> {
 
     /// Advances the view to the state just before an event.
     fn advance_view(&mut self, event: &Event) {
-        while let Some(earlier) = self.events.get(self.applied).filter(|earlier| earlier.step < event.step) {
+        while let Some(earlier) =
+            self.events.get(self.applied).filter(|earlier| earlier.step < event.step)
+        {
             self.view.apply(earlier);
             self.applied += 1;
         }
@@ -327,22 +417,29 @@ impl<'a> TimelineBuilder<'a> {
         let EventText { mark, words } = event_text(event, self.names, self.events);
         let process = self.names.process(event.process).into_owned();
         let (subject, text) = match &event.fact {
-            Fact::Fault(FaultFact::FaultStruck { fault, target }) => self.describe_fault(event, *fault, *target),
+            Fact::Fault(FaultFact::FaultStruck { fault, target }) => {
+                self.describe_fault(event, *fault, *target)
+            }
             Fact::Fault(_) => match self.network_partition(event) {
                 Some(text) => ("network".to_owned(), text),
                 None => ("fault".to_owned(), words),
             },
             Fact::World(WorldFact::IdleTimeSkipped { .. }) => ("time".to_owned(), words),
-            _ => {
-                self.describe_record_event(event).unwrap_or_else(|| (process, self.describe_replica_event(event).unwrap_or(words)))
-            }
+            _ => self
+                .describe_record_event(event)
+                .unwrap_or_else(|| (process, self.describe_replica_event(event).unwrap_or(words))),
         };
         self.shown.push(event);
         TimelineLine { at: event.at, subject, text, mark: Some(mark), step: Some(event.step) }
     }
 
     /// Describes a whole fault at its start. Returns the subject and the rest of the sentence.
-    fn describe_fault(&mut self, start: &Event, fault: FaultIndex, target: Option<ProcessId>) -> (String, String) {
+    fn describe_fault(
+        &mut self,
+        start: &Event,
+        fault: FaultIndex,
+        target: Option<ProcessId>,
+    ) -> (String, String) {
         let target = target.map(|target| self.names.process(target).into_owned());
         let mut sentence = FaultSentence::new(&self.names.fault(fault), target.as_deref());
         if let Some(end) = self.ends.get(&fault) {
@@ -352,30 +449,55 @@ impl<'a> TimelineBuilder<'a> {
             && let Some(action) = self.network_partition(start)
         {
             sentence.action = action;
-            // The loss of a record depends on when the partition begins, and not on how long it lasts.
-            return ("network".to_owned(), if self.record.is_some() { sentence.action } else { sentence.clause() });
+            // The loss of a record depends on when the partition begins, and not on how long it
+            // lasts.
+            return (
+                "network".to_owned(),
+                if self.record.is_some() { sentence.action } else { sentence.clause() },
+            );
         }
         let clause = sentence.clause();
         match clause.split_once(' ') {
-            Some((subject, rest)) if target.as_deref() == Some(subject) => (subject.to_owned(), rest.to_owned()),
+            Some((subject, rest)) if target.as_deref() == Some(subject) => {
+                (subject.to_owned(), rest.to_owned())
+            }
             _ => ("fault".to_owned(), clause),
         }
     }
 
-    /// Describes the links that a fault cuts or restores. Returns `None` if the fault is not a network partition.
+    /// Describes the links that a fault cuts or restores. Returns `None` if the fault is not a
+    /// network partition.
     fn network_partition(&mut self, fault: &Event) -> Option<String> {
         let link = |event: &Event| match event.fact {
-            Fact::Fault(FaultFact::LinkCut { from, to, .. } | FaultFact::LinkHealed { from, to, .. }) => Some((from, to)),
+            Fact::Fault(
+                FaultFact::LinkCut { from, to, .. } | FaultFact::LinkHealed { from, to, .. },
+            ) => Some((from, to)),
             _ => None,
         };
-        let links: Vec<(ProcessId, ProcessId)> = effects(self.events, fault).filter_map(link).collect();
+        let links: Vec<(ProcessId, ProcessId)> =
+            effects(self.events, fault).filter_map(link).collect();
         let (first, second) = *links.first()?;
-        let senders_to = |target| links.iter().filter(|(_, to)| *to == target).map(|(from, _)| *from).collect::<SortedSet<_>>();
-        let receivers_of = |source| links.iter().filter(|(from, _)| *from == source).map(|(_, to)| *to).collect::<SortedSet<_>>();
+        let senders_to = |target| {
+            links
+                .iter()
+                .filter(|(_, to)| *to == target)
+                .map(|(from, _)| *from)
+                .collect::<SortedSet<_>>()
+        };
+        let receivers_of = |source| {
+            links
+                .iter()
+                .filter(|(from, _)| *from == source)
+                .map(|(_, to)| *to)
+                .collect::<SortedSet<_>>()
+        };
         let (first_side, second_side) = (senders_to(second), receivers_of(first));
         let is_two_way = links.contains(&(second, first));
-        let (first_side, second_side) =
-            if is_two_way && first_side.len() > second_side.len() { (second_side, first_side) } else { (first_side, second_side) };
+        let (first_side, second_side) = if is_two_way && first_side.len() > second_side.len() {
+            (second_side, first_side)
+        } else {
+            (first_side, second_side)
+        };
         let (left, right) = (self.processes(&first_side), self.processes(&second_side));
         if matches!(fault.fact, Fact::Fault(FaultFact::FaultHealed { .. })) {
             return Some(format!("{left} can reach {right} again"));
@@ -395,10 +517,20 @@ impl<'a> TimelineBuilder<'a> {
         })
     }
 
-    /// Returns whether the process in `leader` is the leader of a non-internal partition that has a replica on every process in
-    /// `followers`. If the timeline tracks a record, only that record's partition is considered.
-    fn leads(&mut self, event: &Event, leader: &SortedSet<ProcessId>, followers: &SortedSet<ProcessId>) -> bool {
-        if !leader.iter().chain(followers.iter()).all(|process| matches!(process, ProcessId::Broker(_))) {
+    /// Returns whether the process in `leader` is the leader of a non-internal partition that has a
+    /// replica on every process in `followers`. If the timeline tracks a record, only that record's
+    /// partition is considered.
+    fn leads(
+        &mut self,
+        event: &Event,
+        leader: &SortedSet<ProcessId>,
+        followers: &SortedSet<ProcessId>,
+    ) -> bool {
+        if !leader
+            .iter()
+            .chain(followers.iter())
+            .all(|process| matches!(process, ProcessId::Broker(_)))
+        {
             return false;
         }
         self.advance_view(event);
@@ -407,16 +539,24 @@ impl<'a> TimelineBuilder<'a> {
             None => !is_internal(&self.names.topic(partition.partition.topic)),
         };
         self.view.partitions().filter(is_relevant).any(|partition| {
-            let is_replica = |process: &ProcessId| matches!(process, ProcessId::Broker(id) if partition.replica(*id).is_some());
-            partition.leader_id().is_some_and(|id| leader.contains(&ProcessId::Broker(id))) && followers.iter().all(is_replica)
+            let is_replica = |process: &ProcessId| {
+                matches!(
+                    process, ProcessId::Broker(id) if partition.replica(*id).is_some()
+                )
+            };
+            partition.leader_id().is_some_and(|id| leader.contains(&ProcessId::Broker(id)))
+                && followers.iter().all(is_replica)
         })
     }
 
     fn processes(&self, processes: &SortedSet<ProcessId>) -> String {
-        abbreviated(processes.iter().map(|process| self.names.process(*process).into_owned()).collect())
+        abbreviated(
+            processes.iter().map(|process| self.names.process(*process).into_owned()).collect(),
+        )
     }
 
-    /// Describes an event that affects the record being tracked. Returns the subject and the rest of the sentence.
+    /// Describes an event that affects the record being tracked. Returns the subject and the rest
+    /// of the sentence.
     fn describe_record_event(&mut self, event: &Event) -> Option<(String, String)> {
         let record = self.record.filter(|record| record.steps.contains(&event.step))?;
         let (process, offset) = (self.names.process(event.process).into_owned(), record.offset);
@@ -424,11 +564,19 @@ impl<'a> TimelineBuilder<'a> {
             Fact::Client(ClientFact::SendAcknowledged { by: Some(leader), .. }) => {
                 let leader_name = self.names.process(ProcessId::Broker(*leader)).into_owned();
                 self.advance_view(event);
-                let previous = self.shown.last().filter(|previous| record.steps.contains(&previous.step));
-                let is_after_send =
-                    previous.is_some_and(|event| matches!(event.fact, Fact::Client(ClientFact::SendInvoked { .. })));
+                let previous =
+                    self.shown.last().filter(|previous| record.steps.contains(&previous.step));
+                let is_after_send = previous.is_some_and(|event| {
+                    matches!(event.fact, Fact::Client(ClientFact::SendInvoked { .. }))
+                });
                 let record_phrase = if is_after_send { "it" } else { "the record" };
-                (leader_name, format!("acknowledges {record_phrase} at offset {offset}; {}", self.replication(record, *leader)))
+                (
+                    leader_name,
+                    format!(
+                        "acknowledges {record_phrase} at offset {offset}; {}",
+                        self.replication(record, *leader)
+                    ),
+                )
             }
             Fact::Replica(ReplicaFact::BecameLeader { end, .. }) if *end <= offset => {
                 (process, format!("becomes leader; its log ends before offset {offset}"))
@@ -436,22 +584,29 @@ impl<'a> TimelineBuilder<'a> {
             Fact::Replica(ReplicaFact::BecameLeader { .. }) => {
                 (process, format!("becomes leader; its log lacks the record at offset {offset}"))
             }
-            Fact::Log(LogFact::LogTruncated { from, to, why: reason, .. }) => (process, truncation(*to, *from, "", *reason)),
-            Fact::Log(LogFact::LogRecovered { .. } | LogFact::LogCreated { .. }) => {
-                (process, format!("recovers its log from disk; the record at offset {offset} is missing"))
+            Fact::Log(LogFact::LogTruncated { from, to, why: reason, .. }) => {
+                (process, truncation(*to, *from, "", *reason))
             }
+            Fact::Log(LogFact::LogRecovered { .. } | LogFact::LogCreated { .. }) => (
+                process,
+                format!("recovers its log from disk; the record at offset {offset} is missing"),
+            ),
             _ => return None,
         })
     }
 
     /// Names the followers that have the record.
     fn replication(&self, record: &FollowedRecord, leader: BrokerId) -> String {
-        let Some(partition) = self.view.partition(record.partition).filter(|partition| partition.replicas.len() > 1) else {
+        let Some(partition) =
+            self.view.partition(record.partition).filter(|partition| partition.replicas.len() > 1)
+        else {
             return "the partition has no other replica".to_owned();
         };
-        let replicas_with_record =
-            partition.replicas_with_record(record.offset, record.digest).filter(|replica| replica.broker != leader);
-        let followers: SortedSet<ProcessId> = replicas_with_record.map(|replica| ProcessId::Broker(replica.broker)).collect();
+        let replicas_with_record = partition
+            .replicas_with_record(record.offset, record.digest)
+            .filter(|replica| replica.broker != leader);
+        let followers: SortedSet<ProcessId> =
+            replicas_with_record.map(|replica| ProcessId::Broker(replica.broker)).collect();
         match followers.len() {
             0 => "no follower has it yet".to_owned(),
             1 => format!("{} has it too", self.processes(&followers)),
@@ -459,25 +614,42 @@ impl<'a> TimelineBuilder<'a> {
         }
     }
 
-    /// Describes elections, truncations and restarts. Unlike the full event text, the description omits epochs and high watermarks.
+    /// Describes elections, truncations and restarts. Unlike the full event text, the description
+    /// omits epochs and high watermarks.
     fn describe_replica_event(&self, event: &Event) -> Option<String> {
         Some(match &event.fact {
             Fact::Replica(ReplicaFact::BecameLeader { partition, .. }) => {
                 format!("becomes leader of {}", self.names.partition(*partition))
             }
             Fact::Log(LogFact::LogTruncated { partition, from, to, why: reason }) if to < from => {
-                truncation(*to, *from, &format!(" of {}", self.names.partition(*partition)), *reason)
+                truncation(
+                    *to,
+                    *from,
+                    &format!(" of {}", self.names.partition(*partition)),
+                    *reason,
+                )
             }
-            Fact::World(WorldFact::ProcessStarted { incarnation }) if incarnation.0 > 1 => "restarts".to_owned(),
+            Fact::World(WorldFact::ProcessStarted { incarnation }) if incarnation.0 > 1 => {
+                "restarts".to_owned()
+            }
             _ => return None,
         })
     }
 }
 
 /// Describes the removal of the offsets from `first` to `end`, excluding `end`.
-fn truncation(first: Offset, end: Offset, partition: &str, truncation_reason: TruncationReason) -> String {
+fn truncation(
+    first: Offset,
+    end: Offset,
+    partition: &str,
+    truncation_reason: TruncationReason,
+) -> String {
     let last = Offset(end.0.saturating_sub(1));
-    let offsets = if first >= last { format!("offset {first}") } else { format!("offsets {first} to {last}") };
+    let offsets = if first >= last {
+        format!("offset {first}")
+    } else {
+        format!("offsets {first} to {last}")
+    };
     let reason = match truncation_reason {
         TruncationReason::DivergingEpoch => "to match the new leader",
         TruncationReason::HighWatermark => "to return to its high watermark",

@@ -1,7 +1,9 @@
 //! The history of one replica's log.
 
 use super::{Crash, DiskFailure, EventTime, Removal, RemovalKind};
-use tribunal_model::event::{BatchFacts, CrashKind, DiskFault, Event, Fact, LogFact, RecoveryFacts, ReplicaFact, WorldFact};
+use tribunal_model::event::{
+    BatchFacts, CrashKind, DiskFault, Event, Fact, LogFact, RecoveryFacts, ReplicaFact, WorldFact,
+};
 use tribunal_model::files::{FileName, FilePath};
 use tribunal_model::ids::{Digest, LeaderEpoch, Offset, ProcessId, Step};
 
@@ -56,20 +58,34 @@ impl LogHistory {
     pub(super) fn observe(&mut self, event: &Event, crashes: &[Crash]) {
         let is_segment = |file: &FilePath| matches!(file.name, FileName::Segment(_));
         match &event.fact {
-            Fact::Log(LogFact::RecordsAppended { batch, .. } | LogFact::RecordsReplicated { batch, .. }) => {
+            Fact::Log(
+                LogFact::RecordsAppended { batch, .. } | LogFact::RecordsReplicated { batch, .. },
+            ) => {
                 self.remove(batch.base, Removal::new(event, RemovalKind::Overwritten));
                 self.write(event, batch);
             }
             Fact::Log(LogFact::LogTruncated { from, to, why: reason, .. }) => {
-                self.remove(*to, Removal::new(event, RemovalKind::Truncated { from: *from, to: *to, reason: *reason }));
+                self.remove(
+                    *to,
+                    Removal::new(
+                        event,
+                        RemovalKind::Truncated { from: *from, to: *to, reason: *reason },
+                    ),
+                );
             }
             Fact::Log(LogFact::LogFlushed { to, .. }) => self.flushed = *to,
-            Fact::Log(LogFact::LogDeleted { .. }) => self.remove(Offset::ZERO, Removal::new(event, RemovalKind::Deleted)),
+            Fact::Log(LogFact::LogDeleted { .. }) => {
+                self.remove(Offset::ZERO, Removal::new(event, RemovalKind::Deleted))
+            }
             Fact::Log(LogFact::LogRecovered { recovery }) => self.recover(event, recovery, crashes),
             // If the replica already had a log, that log's directory was lost.
             Fact::Log(LogFact::LogCreated { .. }) => self.load(event, Offset::ZERO, crashes),
-            Fact::Replica(ReplicaFact::BecameLeader { end, .. }) if *end < self.end => self.load(event, *end, crashes),
-            Fact::World(WorldFact::DiskLost { file, .. }) if is_segment(file) => _ = self.lost_bytes.get_or_insert(event.into()),
+            Fact::Replica(ReplicaFact::BecameLeader { end, .. }) if *end < self.end => {
+                self.load(event, *end, crashes)
+            }
+            Fact::World(WorldFact::DiskLost { file, .. }) if is_segment(file) => {
+                _ = self.lost_bytes.get_or_insert(event.into())
+            }
             Fact::World(WorldFact::DiskCorrupted { file, .. }) if is_segment(file) => {
                 self.damage = Some((DiskFailure::Corrupted, event.into()));
             }
@@ -77,8 +93,13 @@ impl LogHistory {
                 let failure = match fault {
                     DiskFault::SyncLied => DiskFailure::FalseSync,
                     DiskFault::SyncFailed => DiskFailure::FailedSync,
-                    DiskFault::BitRot | DiskFault::MisdirectedWrite | DiskFault::ShortRead => DiskFailure::Corrupted,
-                    DiskFault::WriteFailed | DiskFault::ReadFailed | DiskFault::Full | DiskFault::Stalled => return,
+                    DiskFault::BitRot | DiskFault::MisdirectedWrite | DiskFault::ShortRead => {
+                        DiskFailure::Corrupted
+                    }
+                    DiskFault::WriteFailed
+                    | DiskFault::ReadFailed
+                    | DiskFault::Full
+                    | DiskFault::Stalled => return,
                 };
                 self.damage = Some((failure, event.into()));
             }
@@ -86,9 +107,12 @@ impl LogHistory {
         }
     }
 
-    /// Handles a restart. A power failure takes effect at the restart, so bytes that disappeared earlier were deleted by a fault.
+    /// Handles a restart. A power failure takes effect at the restart, so bytes that disappeared
+    /// earlier were deleted by a fault.
     pub(super) fn start(&mut self, now: EventTime) {
-        if let Some(time) = self.lost_bytes.filter(|time| time.at < now.at && self.started < time.step) {
+        if let Some(time) =
+            self.lost_bytes.filter(|time| time.at < now.at && self.started < time.step)
+        {
             self.damage = Some((DiskFailure::DeletedFile, time));
         }
         self.started = now.step;
@@ -102,13 +126,22 @@ impl LogHistory {
     fn write(&mut self, event: &Event, batch: &BatchFacts) {
         let (epoch, base, end) = (batch.leader_epoch, batch.base, batch.last.next());
         if self.extents.last().is_none_or(|last| last.epoch != epoch || !last.removals.is_empty()) {
-            self.extents.push(Extent { epoch, base, end, writes: Vec::new(), digests: Vec::new(), removals: Vec::new() });
+            self.extents.push(Extent {
+                epoch,
+                base,
+                end,
+                writes: Vec::new(),
+                digests: Vec::new(),
+                removals: Vec::new(),
+            });
         }
         let Some(extent) = self.extents.last_mut() else { return };
         (self.end, extent.end) = (end, end);
         extent.writes.push((end, event.step));
         if !matches!(event.fact, Fact::Log(LogFact::RecordsReplicated { .. })) {
-            extent.digests.extend(batch.records.iter().map(|record| (record.offset, record.digest)));
+            extent
+                .digests
+                .extend(batch.records.iter().map(|record| (record.offset, record.digest)));
         }
     }
 
@@ -123,47 +156,76 @@ impl LogHistory {
         }
     }
 
-    /// Applies a recovered log, which can also contain batches that were truncated or whose write was never reported.
+    /// Applies a recovered log, which can also contain batches that were truncated or whose write
+    /// was never reported.
     fn recover(&mut self, event: &Event, recovery: &RecoveryFacts, crashes: &[Crash]) {
         let mut known = 0;
-        for batches in recovery.batches.chunk_by(|batch, next| batch.leader_epoch == next.leader_epoch) {
+        for batches in
+            recovery.batches.chunk_by(|batch, next| batch.leader_epoch == next.leader_epoch)
+        {
             let epoch = batches.first().map(|batch| batch.leader_epoch);
-            let extent = self.extents.iter().rfind(|extent| Some(extent.epoch) == epoch && extent.end > extent.base);
-            let count = extent.map_or(0, |extent| batches.partition_point(|batch| batch.last < extent.end));
+            let extent = self
+                .extents
+                .iter()
+                .rfind(|extent| Some(extent.epoch) == epoch && extent.end > extent.base);
+            let count =
+                extent.map_or(0, |extent| batches.partition_point(|batch| batch.last < extent.end));
             known += count;
             if count < batches.len() {
                 break;
             }
         }
-        self.load(event, recovery.batches.get(known).map_or(recovery.end, |batch| batch.base), crashes);
+        self.load(
+            event,
+            recovery.batches.get(known).map_or(recovery.end, |batch| batch.base),
+            crashes,
+        );
         recovery.batches.iter().skip(known).for_each(|batch| self.write(event, batch));
     }
 
-    /// Removes the records that a loaded log lacks, and attributes their loss to a failure of the disk.
+    /// Removes the records that a loaded log lacks, and attributes their loss to a failure of the
+    /// disk.
     fn load(&mut self, event: &Event, end: Offset, crashes: &[Crash]) {
         let is_recent = |time: EventTime| time.step > self.loaded;
-        let crash = crashes.iter().find(|it| it.server == event.process && it.kind == CrashKind::Power && is_recent(it.time));
+        let crash = crashes.iter().find(|it| {
+            it.server == event.process && it.kind == CrashKind::Power && is_recent(it.time)
+        });
         let power_failure = crash.map(|crash| crash.time).or(self.lost_bytes);
         let was_flushed = end < self.flushed;
         let (disk, origin) = match (self.damage, power_failure) {
             // Damage can go unnoticed until a later recovery scans the segment.
             (Some(damage), None) => damage,
-            (Some(damage), Some(_)) if was_flushed || (is_recent(damage.1) && damage.0 != DiskFailure::FalseSync) => damage,
+            (Some(damage), Some(_))
+                if was_flushed || (is_recent(damage.1) && damage.0 != DiskFailure::FalseSync) =>
+            {
+                damage
+            }
             (_, Some(time)) if was_flushed => (DiskFailure::UnsyncedDirectory, time),
             (_, Some(time)) => (DiskFailure::LostUnsynced, time),
             (None, None) => (DiskFailure::Unknown, event.into()),
         };
-        self.remove(end, Removal { origin, ..Removal::new(event, RemovalKind::Recovered { end, disk }) });
+        self.remove(
+            end,
+            Removal { origin, ..Removal::new(event, RemovalKind::Recovered { end, disk }) },
+        );
         (self.loaded, self.lost_bytes) = (event.step, None);
     }
 
     /// Returns every record that the log has ever had at an offset.
-    pub(super) fn records_at(&self, server: ProcessId, offset: Offset) -> impl Iterator<Item = StoredRecord> {
+    pub(super) fn records_at(
+        &self,
+        server: ProcessId,
+        offset: Offset,
+    ) -> impl Iterator<Item = StoredRecord> {
         self.extents.iter().filter_map(move |extent| extent.record(server, offset))
     }
 
     /// Like [`LogHistory::records_at`], but omits replicated records and adds the digest.
-    pub(super) fn appends_at(&self, server: ProcessId, offset: Offset) -> impl Iterator<Item = (StoredRecord, Digest)> {
+    pub(super) fn appends_at(
+        &self,
+        server: ProcessId,
+        offset: Offset,
+    ) -> impl Iterator<Item = (StoredRecord, Digest)> {
         self.extents.iter().filter_map(move |extent| {
             let record = extent.record(server, offset)?;
             let index = extent.digests.binary_search_by_key(&offset, |(offset, _)| *offset).ok()?;
@@ -187,8 +249,10 @@ impl Extent {
         if offset < self.base || offset >= self.writes.last()?.0 {
             return None;
         }
-        let (_, written) = *self.writes.get(self.writes.partition_point(|(end, _)| *end <= offset))?;
-        let removal = self.removals.iter().find(|(from, _)| *from <= offset).map(|(_, removal)| *removal);
+        let (_, written) =
+            *self.writes.get(self.writes.partition_point(|(end, _)| *end <= offset))?;
+        let removal =
+            self.removals.iter().find(|(from, _)| *from <= offset).map(|(_, removal)| *removal);
         Some(StoredRecord { server, epoch: self.epoch, written, removal })
     }
 }

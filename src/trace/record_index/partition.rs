@@ -31,10 +31,11 @@ pub struct MetadataChange {
     pub facts: Arc<PartitionFacts>,
     /// Whether the change elected a replica that was neither in sync nor eligible.
     pub is_unclean: bool,
-    /// Whether no eligible replica was left, so that the controller elected the last known leader (KIP-966). Such an election does
-    /// not depend on `unclean.leader.election.enable`.
+    /// Whether no eligible replica was left, so that the controller elected the last known leader
+    /// (KIP-966). Such an election does not depend on `unclean.leader.election.enable`.
     pub is_fallback: bool,
-    /// The last step at which the controller rejected a proposal with INELIGIBLE_REPLICA while this metadata was current.
+    /// The last step at which the controller rejected a proposal with INELIGIBLE_REPLICA while this
+    /// metadata was current.
     pub rejection: Option<Step>,
 }
 
@@ -57,48 +58,91 @@ pub struct PartitionHistory {
 }
 
 impl PartitionHistory {
-    pub(super) fn observe(&mut self, event: &Event, crashes: &[Crash], unclean_shutdown: Option<Instant>) {
+    pub(super) fn observe(
+        &mut self,
+        event: &Event,
+        crashes: &[Crash],
+        unclean_shutdown: Option<Instant>,
+    ) {
         let (leader, time) = (event.process, EventTime::from(event));
         match &event.fact {
             Fact::Replica(ReplicaFact::HighWatermarkAdvanced { new, .. }) => {
-                if let Some(leadership) = self.leaderships.iter_mut().rfind(|leadership| leadership.leader == leader) {
+                if let Some(leadership) =
+                    self.leaderships.iter_mut().rfind(|leadership| leadership.leader == leader)
+                {
                     leadership.high_watermarks.push((*new, event.step));
                 }
             }
             Fact::Replica(ReplicaFact::BecameLeader { epoch, high_watermark, .. }) => {
                 self.logs.entry(leader).or_default().observe(event, crashes);
-                let is_stale = self.leaderships.iter().rfind(|other| !other.is_stale).is_some_and(|other| other.epoch > *epoch);
-                let (epoch, first_high_watermark, high_watermarks) = (*epoch, *high_watermark, vec![(*high_watermark, event.step)]);
-                self.leaderships.push(Leadership { leader, epoch, since: time, first_high_watermark, is_stale, high_watermarks });
+                let is_stale = self
+                    .leaderships
+                    .iter()
+                    .rfind(|other| !other.is_stale)
+                    .is_some_and(|other| other.epoch > *epoch);
+                let (epoch, first_high_watermark, high_watermarks) =
+                    (*epoch, *high_watermark, vec![(*high_watermark, event.step)]);
+                self.leaderships.push(Leadership {
+                    leader,
+                    epoch,
+                    since: time,
+                    first_high_watermark,
+                    is_stale,
+                    high_watermarks,
+                });
             }
             Fact::Replica(ReplicaFact::IsrProposed { isr, .. }) => {
                 self.proposals.push(IsrProposal { step: event.step, leader, isr: *isr });
             }
-            Fact::Log(LogFact::BatchRecognised { base, last, .. }) => self.duplicates.push((*base..=*last, time)),
-            Fact::Controller(fact) => self.observe_controller(time, fact, unclean_shutdown == Some(event.at)),
+            Fact::Log(LogFact::BatchRecognised { base, last, .. }) => {
+                self.duplicates.push((*base..=*last, time))
+            }
+            Fact::Controller(fact) => {
+                self.observe_controller(time, fact, unclean_shutdown == Some(event.at))
+            }
             _ => self.logs.entry(event.process).or_default().observe(event, crashes),
         }
     }
 
-    fn observe_controller(&mut self, time: EventTime, fact: &ControllerFact, follows_unclean_shutdown: bool) {
+    fn observe_controller(
+        &mut self,
+        time: EventTime,
+        fact: &ControllerFact,
+        follows_unclean_shutdown: bool,
+    ) {
         match (fact, self.metadata.as_mut_slice()) {
             // A new controller may report a change again.
-            (ControllerFact::PartitionChanged { now, .. }, [.., last]) if now.partition_epoch <= last.facts.partition_epoch => {}
+            (ControllerFact::PartitionChanged { now, .. }, [.., last])
+                if now.partition_epoch <= last.facts.partition_epoch => {}
             (ControllerFact::PartitionChanged { now, .. }, _) => {
                 let facts = Arc::clone(now);
-                self.metadata.push(MetadataChange { time, facts, is_unclean: false, is_fallback: false, rejection: None });
+                self.metadata.push(MetadataChange {
+                    time,
+                    facts,
+                    is_unclean: false,
+                    is_fallback: false,
+                    rejection: None,
+                });
             }
-            (ControllerFact::LeaderElected { leader: Some(leader), epoch, clean, .. }, [.., before, last])
-                if last.facts.epoch == *epoch && before.facts.epoch < *epoch =>
-            {
-                let has_no_candidate = before.facts.elr.len() <= usize::from(follows_unclean_shutdown);
+            (
+                ControllerFact::LeaderElected { leader: Some(leader), epoch, clean, .. },
+                [.., before, last],
+            ) if last.facts.epoch == *epoch && before.facts.epoch < *epoch => {
+                let has_no_candidate =
+                    before.facts.elr.len() <= usize::from(follows_unclean_shutdown);
                 last.is_unclean = !clean;
-                last.is_fallback = !clean && has_no_candidate && before.facts.last_known_elr.contains(*leader);
+                last.is_fallback =
+                    !clean && has_no_candidate && before.facts.last_known_elr.contains(*leader);
                 if last.time.at == time.at {
                     last.time = time;
                 }
             }
-            (ControllerFact::AlterPartitionRefused { code: ErrorCode::IneligibleReplica, .. }, [.., last]) => {
+            (
+                ControllerFact::AlterPartitionRefused {
+                    code: ErrorCode::IneligibleReplica, ..
+                },
+                [.., last],
+            ) => {
                 last.rejection = Some(time.step);
             }
             _ => {}
@@ -123,18 +167,28 @@ impl PartitionHistory {
 
     #[must_use]
     pub fn metadata_at(&self, step: Step) -> Option<&PartitionFacts> {
-        let index = self.metadata.partition_point(|change| change.time.step <= step).checked_sub(1)?;
+        let index =
+            self.metadata.partition_point(|change| change.time.step <= step).checked_sub(1)?;
         Some(&self.metadata.get(index)?.facts)
     }
 
-    /// Returns the step at which a leader that had the record first committed it, and that leader's epoch.
+    /// Returns the step at which a leader that had the record first committed it, and that leader's
+    /// epoch.
     #[must_use]
     pub fn commit(&self, offset: Offset, stored: &[StoredRecord]) -> Option<(Step, LeaderEpoch)> {
         let epoch = stored.first()?.epoch;
         let commit = |Leadership { leader, epoch, high_watermarks, .. }: &Leadership| {
-            let (_, step) = *high_watermarks.get(high_watermarks.partition_point(|(end, _)| *end <= offset))?;
-            stored.iter().any(|stored| stored.server == *leader && stored.exists_at(step)).then_some((step, *epoch))
+            let (_, step) =
+                *high_watermarks.get(high_watermarks.partition_point(|(end, _)| *end <= offset))?;
+            stored
+                .iter()
+                .any(|stored| stored.server == *leader && stored.exists_at(step))
+                .then_some((step, *epoch))
         };
-        self.leaderships.iter().filter(|leadership| leadership.epoch >= epoch).filter_map(commit).min()
+        self.leaderships
+            .iter()
+            .filter(|leadership| leadership.epoch >= epoch)
+            .filter_map(commit)
+            .min()
     }
 }

@@ -11,7 +11,8 @@ pub struct Removal {
     pub step: Step,
     pub process: ProcessId,
     pub kind: RemovalKind,
-    /// The failure that destroyed the data. A recovery reveals such a failure only later, at `step`.
+    /// The failure that destroyed the data. A recovery reveals such a failure only later, at
+    /// `step`.
     pub origin: EventTime,
 }
 
@@ -42,7 +43,8 @@ pub enum DiskFailure {
 pub enum RemovalKind {
     /// The replica truncated its log.
     Truncated { from: Offset, to: Offset, reason: TruncationReason },
-    /// The log lost records during recovery. The `disk` field identifies the disk failure that caused the loss.
+    /// The log lost records during recovery. The `disk` field identifies the disk failure that
+    /// caused the loss.
     Recovered { end: Offset, disk: DiskFailure },
     /// The partition was reassigned, and the replica deleted its log.
     Deleted,
@@ -57,7 +59,8 @@ pub enum RemovalKind {
 impl RemovalKind {
     /// Returns whether the events show that a disk or its power failed.
     pub fn is_storage_failure(self) -> bool {
-        self.is_disk_loss() || matches!(self, Self::Recovered { disk, .. } if disk != DiskFailure::Unknown)
+        self.is_disk_loss()
+            || matches!(self, Self::Recovered { disk, .. } if disk != DiskFailure::Unknown)
     }
 
     /// Returns whether a flush would have saved the record.
@@ -85,9 +88,13 @@ impl fmt::Display for RemovalKind {
             Self::Recovered { end, disk } => {
                 let reason = match disk {
                     DiskFailure::LostUnsynced => "the later records had not been synced to disk",
-                    DiskFailure::FalseSync => "its disk had falsely reported the later records as synced",
+                    DiskFailure::FalseSync => {
+                        "its disk had falsely reported the later records as synced"
+                    }
                     DiskFailure::Corrupted => "its disk returned corrupted data",
-                    DiskFailure::UnsyncedDirectory => "the directory of a segment file had not been synced",
+                    DiskFailure::UnsyncedDirectory => {
+                        "the directory of a segment file had not been synced"
+                    }
                     DiskFailure::FailedSync => "a sync had failed",
                     DiskFailure::DeletedFile => "a segment file had been deleted",
                     DiskFailure::Unknown => "the later records were not on its disk",

@@ -1,5 +1,5 @@
-//! The entry point for applying events to the view, and the handlers for process, fault and client events. The other handlers are
-//! in [`super::metadata`], [`super::replicas`] and [`super::link`].
+//! The entry point for applying events to the view, and the handlers for process, fault and client
+//! events. The other handlers are in [`super::metadata`], [`super::replicas`] and [`super::link`].
 
 use std::sync::Arc;
 
@@ -7,7 +7,9 @@ use super::View;
 use super::found_or_insert;
 use super::partition::{AckedRecord, PartitionView, ReplicaView, Role};
 use super::server::{ProcessState, ProcessView};
-use tribunal_model::event::{ClientFact, CrashKind, Event, Fact, FaultFact, TransactionFact, WorldFact};
+use tribunal_model::event::{
+    ClientFact, CrashKind, Event, Fact, FaultFact, TransactionFact, WorldFact,
+};
 use tribunal_model::ids::{BrokerId, Offset, ProcessId, TopicPartition};
 use tribunal_model::sorted::StableSort;
 
@@ -37,8 +39,10 @@ impl View {
 
     fn apply_transaction(&mut self, coordinator: ProcessId, fact: &TransactionFact) {
         match fact {
-            TransactionFact::TransactionChanged { id, now } | TransactionFact::TransactionLoaded { id, now } => {
-                Arc::make_mut(&mut self.transactions).insert(Arc::clone(id), (coordinator, Arc::clone(now)));
+            TransactionFact::TransactionChanged { id, now }
+            | TransactionFact::TransactionLoaded { id, now } => {
+                Arc::make_mut(&mut self.transactions)
+                    .insert(Arc::clone(id), (coordinator, Arc::clone(now)));
             }
             TransactionFact::TransactionalIdExpired { id } => {
                 Arc::make_mut(&mut self.transactions).remove(id);
@@ -53,7 +57,8 @@ impl View {
     fn apply_world(&mut self, process: ProcessId, fact: &WorldFact) {
         match fact {
             WorldFact::RunStarted { run } => {
-                let mut processes: Vec<ProcessView> = run.processes.iter().map(|(id, _)| ProcessView::new(*id)).collect();
+                let mut processes: Vec<ProcessView> =
+                    run.processes.iter().map(|(id, _)| ProcessView::new(*id)).collect();
                 processes.stable_sort_by_key(|entry| entry.process);
                 self.processes = Arc::new(processes);
             }
@@ -63,12 +68,18 @@ impl View {
                 self.update_replicas(process, |replica| replica.is_up = true);
             }
             WorldFact::ProcessCrashed { kind, .. } => {
-                self.end_process(process, ProcessState::Down(*kind), *kind == CrashKind::DiskReplaced);
+                self.end_process(
+                    process,
+                    ProcessState::Down(*kind),
+                    *kind == CrashKind::DiskReplaced,
+                );
             }
             WorldFact::ProcessHalted { .. } | WorldFact::AssertionFailed { .. } => {
                 self.end_process(process, ProcessState::Halted, false);
             }
-            WorldFact::ProcessStopped { .. } => self.end_process(process, ProcessState::Stopped, false),
+            WorldFact::ProcessStopped { .. } => {
+                self.end_process(process, ProcessState::Stopped, false)
+            }
             WorldFact::ShutdownRequested {} => self.process_mut(process).is_leaving = true,
             WorldFact::ProcessPaused {} => self.process_mut(process).state = ProcessState::Paused,
             WorldFact::ProcessResumed {} => self.process_mut(process).state = ProcessState::Up,
@@ -88,13 +99,14 @@ impl View {
                 let disk = &mut self.process_mut(process).disk;
                 (disk.faults, disk.last) = (disk.faults.saturating_add(1), Some(*fault));
             }
-            // Records that were lost from a disk stay in the view until the replica recovers its log (`LogRecovered`).
+            // Records that were lost from a disk stay in the view until the replica recovers its
+            // log (`LogRecovered`).
             _ => {}
         }
     }
 
-    /// Handles the termination of a process, which loses its in-memory state. If `is_disk_lost` is true, the process also loses its
-    /// disk.
+    /// Handles the termination of a process, which loses its in-memory state. If `is_disk_lost` is
+    /// true, the process also loses its disk.
     fn end_process(&mut self, process: ProcessId, state: ProcessState, is_disk_lost: bool) {
         let entry = self.process_mut(process);
         entry.state = state;
@@ -106,26 +118,37 @@ impl View {
         self.remove_consumer(process);
     }
 
-    /// Clears the replica roles of a terminated process. The process's logs are kept unless `is_disk_lost` is true.
+    /// Clears the replica roles of a terminated process. The process's logs are kept unless
+    /// `is_disk_lost` is true.
     fn lose_volatile_state(&mut self, process: ProcessId, is_disk_lost: bool) {
         self.update_replicas(process, |replica| {
-            (replica.role, replica.isr, replica.is_up, replica.trouble) = (Role::None, None, false, None);
+            (replica.role, replica.isr, replica.is_up, replica.trouble) =
+                (Role::None, None, false, None);
             if is_disk_lost {
                 replica.log.clear();
-                (replica.start, replica.end, replica.high_watermark) = (Offset::ZERO, Offset::ZERO, Offset::ZERO);
+                (replica.start, replica.end, replica.high_watermark) =
+                    (Offset::ZERO, Offset::ZERO, Offset::ZERO);
                 (replica.cleaned, replica.segment_bases) = Default::default();
             }
         });
     }
 
-    pub(super) fn update_replicas(&mut self, process: ProcessId, change: impl Fn(&mut ReplicaView)) {
+    pub(super) fn update_replicas(
+        &mut self,
+        process: ProcessId,
+        change: impl Fn(&mut ReplicaView),
+    ) {
         let ProcessId::Broker(broker) = process else { return };
         for partition in Arc::make_mut(&mut self.partitions) {
             if partition.replica(broker).is_none() {
                 continue;
             }
             let partition = Arc::make_mut(partition);
-            partition.replicas.iter_mut().filter(|replica| replica.broker == broker).for_each(&change);
+            partition
+                .replicas
+                .iter_mut()
+                .filter(|replica| replica.broker == broker)
+                .for_each(&change);
         }
     }
 
@@ -146,16 +169,36 @@ impl View {
     fn apply_client(&mut self, event: &Event, fact: &ClientFact) {
         match fact {
             // With acks=0, the producer receives neither an offset nor a durability guarantee.
-            ClientFact::SendAcknowledged { partition, send, acks, offset: Some(offset), digest, .. } => {
-                let acked =
-                    AckedRecord { producer: event.process, send: *send, acks: *acks, digest: *digest, key: None, step: event.step };
+            ClientFact::SendAcknowledged {
+                partition,
+                send,
+                acks,
+                offset: Some(offset),
+                digest,
+                ..
+            } => {
+                let acked = AckedRecord {
+                    producer: event.process,
+                    send: *send,
+                    acks: *acks,
+                    digest: *digest,
+                    key: None,
+                    step: event.step,
+                };
                 if let Some(view) = self.partition_mut(*partition) {
                     view.acknowledge(*offset, acked);
                 }
             }
-            ClientFact::PositionSet { partition, offset, .. } => self.advance_consumer(event.process, *partition, *offset, None),
+            ClientFact::PositionSet { partition, offset, .. } => {
+                self.advance_consumer(event.process, *partition, *offset, None)
+            }
             ClientFact::PollReturned { poll } => {
-                self.advance_consumer(event.process, poll.partition, poll.position, Some(poll.high_watermark));
+                self.advance_consumer(
+                    event.process,
+                    poll.partition,
+                    poll.position,
+                    Some(poll.high_watermark),
+                );
             }
             _ => self.apply_member(event.process, fact),
         }
@@ -167,18 +210,33 @@ impl View {
         found_or_insert(found, processes, || ProcessView::new(process))
     }
 
-    /// Returns a partition's view for modification. Returns `None` for the metadata log, whose records are not part of the view.
-    pub(super) fn partition_mut(&mut self, partition: TopicPartition) -> Option<&mut PartitionView> {
+    /// Returns a partition's view for modification. Returns `None` for the metadata log, whose
+    /// records are not part of the view.
+    pub(super) fn partition_mut(
+        &mut self,
+        partition: TopicPartition,
+    ) -> Option<&mut PartitionView> {
         if partition == TopicPartition::METADATA {
             return None;
         }
         let partitions = Arc::make_mut(&mut self.partitions);
         let found = partitions.binary_search_by_key(&partition, |entry| entry.partition);
-        let min_insync = || self.topics.iter().find(|topic| topic.id == partition.topic).and_then(|topic| topic.min_insync);
-        Some(Arc::make_mut(found_or_insert(found, partitions, || Arc::new(PartitionView::new(partition, min_insync())))))
+        let min_insync = || {
+            self.topics
+                .iter()
+                .find(|topic| topic.id == partition.topic)
+                .and_then(|topic| topic.min_insync)
+        };
+        Some(Arc::make_mut(found_or_insert(found, partitions, || {
+            Arc::new(PartitionView::new(partition, min_insync()))
+        })))
     }
 
-    pub(super) fn replica_mut(&mut self, partition: TopicPartition, broker: BrokerId) -> Option<&mut ReplicaView> {
+    pub(super) fn replica_mut(
+        &mut self,
+        partition: TopicPartition,
+        broker: BrokerId,
+    ) -> Option<&mut ReplicaView> {
         self.partition_mut(partition).map(|view| view.replica_mut(broker))
     }
 }

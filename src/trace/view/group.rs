@@ -1,7 +1,7 @@
 //! The view of a consumer group, as seen by both its coordinator and its consumers.
 //!
-//! Invariant: `members` is derived only from the coordinator's events, and `consumers` and `owned` only from the consumers' events.
-//! The coordinator and the consumers may contradict each other.
+//! Invariant: `members` is derived only from the coordinator's events, and `consumers` and `owned`
+//! only from the consumers' events. The coordinator and the consumers may contradict each other.
 
 use std::sync::Arc;
 
@@ -15,7 +15,8 @@ use super::found_or_insert;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupView {
     pub group: GroupId,
-    /// The coordinator that most recently emitted an event about the group. That coordinator may be down.
+    /// The coordinator that most recently emitted an event about the group. That coordinator may be
+    /// down.
     pub coordinator: Option<ProcessId>,
     /// Whether the coordinator is still loading the group.
     pub is_loading: bool,
@@ -51,8 +52,8 @@ pub struct MemberView {
     pub client: Option<Arc<String>>,
     /// The instance ID, if the member is static.
     pub instance: Option<InstanceId>,
-    /// The member's current epoch and the partitions that it may own in that epoch (KIP-848). The value is `None` until the member
-    /// first reconciles.
+    /// The member's current epoch and the partitions that it may own in that epoch (KIP-848). The
+    /// value is `None` until the member first reconciles.
     pub reconciled: Option<(i32, Arc<Vec<TopicPartition>>)>,
     /// The partitions assigned to the member.
     pub target: Vec<TopicPartition>,
@@ -149,16 +150,24 @@ impl GroupView {
     }
 
     pub(super) fn consumer_mut(&mut self, process: ProcessId) -> &mut ConsumerView {
-        let index = self.consumers.iter().position(|entry| entry.process == process).unwrap_or_else(|| {
-            self.consumers.push(ConsumerView { process, member: None, epoch: -1, owns: Vec::new() });
-            self.consumers.len() - 1
-        });
+        let index =
+            self.consumers.iter().position(|entry| entry.process == process).unwrap_or_else(|| {
+                self.consumers.push(ConsumerView {
+                    process,
+                    member: None,
+                    epoch: -1,
+                    owns: Vec::new(),
+                });
+                self.consumers.len() - 1
+            });
         self.consumers.get_mut(index).expect("the entry was just found or inserted")
     }
 
     pub(super) fn owned_mut(&mut self, partition: TopicPartition) -> &mut OwnershipView {
         let found = self.owned.binary_search_by_key(&partition, |entry| entry.partition);
-        Arc::make_mut(found_or_insert(found, &mut self.owned, || Arc::new(OwnershipView { partition, holdings: Vec::new() })))
+        Arc::make_mut(found_or_insert(found, &mut self.owned, || {
+            Arc::new(OwnershipView { partition, holdings: Vec::new() })
+        }))
     }
 
     /// Notes that the coordinator has moved the group to `epoch`.
@@ -177,19 +186,21 @@ impl MemberView {
 }
 
 impl OwnershipView {
-    /// Returns the consumers that currently own the partition. It is a violation for a partition to have more than one owner.
+    /// Returns the consumers that currently own the partition. It is a violation for a partition to
+    /// have more than one owner.
     pub fn owners(&self) -> impl Iterator<Item = ProcessId> {
         self.holdings.iter().filter(|period| period.end.is_none()).map(|period| period.process)
     }
 
-    /// Returns the total time that the partition has had no owner, in microseconds. The total covers the period from the
-    /// partition's first assignment until `now`.
+    /// Returns the total time that the partition has had no owner, in microseconds. The total
+    /// covers the period from the partition's first assignment until `now`.
     #[must_use]
     pub fn idle_us(&self, now: Instant) -> u64 {
         let Some(first) = self.holdings.first() else { return 0 };
         let (mut idle, mut covered) = (0_u64, first.from);
         for period in &self.holdings {
-            // Ownership periods can overlap, because a removed consumer keeps its partitions until it learns of its removal.
+            // Ownership periods can overlap, because a removed consumer keeps its partitions until
+            // it learns of its removal.
             if period.from > covered {
                 idle = idle.saturating_add(period.from.since(covered).0);
             }
@@ -214,8 +225,11 @@ mod tests {
     #[test]
     fn partition_is_idle_only_while_no_consumer_owns_it() {
         let client = ProcessId::Client;
-        let period =
-            |id, from, end: Option<u64>| OwnershipPeriod { process: client(id), from: Instant(from), end: end.map(Instant) };
+        let period = |id, from, end: Option<u64>| OwnershipPeriod {
+            process: client(id),
+            from: Instant(from),
+            end: end.map(Instant),
+        };
         let owned = OwnershipView {
             partition: TopicPartition::METADATA,
             holdings: vec![period(1, 10, Some(20)), period(2, 15, Some(30)), period(1, 35, None)],

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use super::View;
 use super::found_or_insert;
 use super::group::{Commit, ConsumerView, GroupView, MemberView, OwnershipPeriod};
-use tribunal_model::event::{AssignmentFacts, ClientFact, GroupFact, GroupId, GroupKind, GroupState, offsets_partition};
+use tribunal_model::event::{
+    AssignmentFacts, ClientFact, GroupFact, GroupId, GroupKind, GroupState, offsets_partition,
+};
 use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
 use tribunal_model::sorted::StableSort;
 use tribunal_model::time::Instant;
@@ -13,26 +15,35 @@ use tribunal_model::time::Instant;
 impl View {
     pub(super) fn apply_group(&mut self, broker: ProcessId, fact: &GroupFact) {
         match fact {
-            GroupFact::CoordinatorLoading { partition, .. } => self.change_groups_in(*partition, |group| {
-                (group.coordinator, group.is_loading) = (Some(broker), true);
-            }),
-            // The coordinator reports each loaded group in a separate event. If the coordinator does not report a group, that group
-            // no longer exists.
-            GroupFact::CoordinatorLoaded { partition, .. } => self.change_groups_in(*partition, |group| {
-                (group.coordinator, group.is_loading, group.state) = (Some(broker), false, None);
-                group.members.clear();
-            }),
-            GroupFact::CoordinatorUnloaded { partition } => self.change_groups_in(*partition, |group| {
-                // The new coordinator may load the groups before the old coordinator learns that it has been replaced.
-                if group.coordinator == Some(broker) {
-                    (group.coordinator, group.is_loading) = (None, false);
-                }
-            }),
+            GroupFact::CoordinatorLoading { partition, .. } => {
+                self.change_groups_in(*partition, |group| {
+                    (group.coordinator, group.is_loading) = (Some(broker), true);
+                })
+            }
+            // The coordinator reports each loaded group in a separate event. If the coordinator
+            // does not report a group, that group no longer exists.
+            GroupFact::CoordinatorLoaded { partition, .. } => {
+                self.change_groups_in(*partition, |group| {
+                    (group.coordinator, group.is_loading, group.state) =
+                        (Some(broker), false, None);
+                    group.members.clear();
+                })
+            }
+            GroupFact::CoordinatorUnloaded { partition } => {
+                self.change_groups_in(*partition, |group| {
+                    // The new coordinator may load the groups before the old coordinator learns
+                    // that it has been replaced.
+                    if group.coordinator == Some(broker) {
+                        (group.coordinator, group.is_loading) = (None, false);
+                    }
+                })
+            }
             GroupFact::OffsetCommitted { group, partition, offset, .. } => {
                 self.store_offset(*partition, group, Some(*offset));
                 self.group_mut(group).coordinator = Some(broker);
             }
-            GroupFact::OffsetExpired { group, partition, .. } | GroupFact::OffsetDeleted { group, partition } => {
+            GroupFact::OffsetExpired { group, partition, .. }
+            | GroupFact::OffsetDeleted { group, partition } => {
                 self.store_offset(*partition, group, None);
             }
             _ => self.apply_to_group(broker, fact),
@@ -61,8 +72,11 @@ impl View {
                 self.clear_membership(group, process);
             }
             ClientFact::MembershipLost { group, .. } => self.clear_membership(group, process),
-            ClientFact::PartitionsAssigned { group, epoch, partitions } => self.assign(group, process, *epoch, partitions),
-            ClientFact::PartitionsRevoked { group, partitions, .. } | ClientFact::PartitionsLost { group, partitions, .. } => {
+            ClientFact::PartitionsAssigned { group, epoch, partitions } => {
+                self.assign(group, process, *epoch, partitions)
+            }
+            ClientFact::PartitionsRevoked { group, partitions, .. }
+            | ClientFact::PartitionsLost { group, partitions, .. } => {
                 self.revoke(group, process, Some(partitions));
             }
             ClientFact::RecordProcessed { partition, offset, .. } => {
@@ -78,7 +92,10 @@ impl View {
 
     fn pause(&mut self, process: ProcessId, partitions: &[TopicPartition], is_paused: bool) {
         for partition in partitions {
-            let consumers = self.partition_mut(*partition).map(|view| view.readers.as_mut_slice()).unwrap_or_default();
+            let consumers = self
+                .partition_mut(*partition)
+                .map(|view| view.readers.as_mut_slice())
+                .unwrap_or_default();
             consumers
                 .iter_mut()
                 .filter(|consumer| consumer.consumer == process)
@@ -86,7 +103,13 @@ impl View {
         }
     }
 
-    fn assign(&mut self, group: &GroupId, process: ProcessId, epoch: i32, partitions: &[TopicPartition]) {
+    fn assign(
+        &mut self,
+        group: &GroupId,
+        process: ProcessId,
+        epoch: i32,
+        partitions: &[TopicPartition],
+    ) {
         let at = self.at;
         let group = self.group_mut(group);
         let entry = group.consumer_mut(process);
@@ -102,8 +125,14 @@ impl View {
         }
     }
 
-    /// Ends a consumer's ownership of `partitions`, or of all its partitions if `partitions` is `None`.
-    fn revoke(&mut self, group: &GroupId, process: ProcessId, partitions: Option<&[TopicPartition]>) {
+    /// Ends a consumer's ownership of `partitions`, or of all its partitions if `partitions` is
+    /// `None`.
+    fn revoke(
+        &mut self,
+        group: &GroupId,
+        process: ProcessId,
+        partitions: Option<&[TopicPartition]>,
+    ) {
         let at = self.at;
         let group = self.group_mut(group);
         let entry = group.consumer_mut(process);
@@ -111,11 +140,13 @@ impl View {
         entry.owns.retain(|owned| !revoked.contains(owned));
         for partition in &revoked {
             let open = group.owned_mut(*partition).holdings.iter_mut().rev();
-            open.filter(|period| period.process == process && period.end.is_none()).for_each(|period| period.end = Some(at));
+            open.filter(|period| period.process == process && period.end.is_none())
+                .for_each(|period| period.end = Some(at));
         }
         for partition in revoked {
             if let Some(view) = self.partition_mut(partition) {
-                // Discard this consumer's position. The next owner starts from the committed offset.
+                // Discard this consumer's position. The next owner starts from the committed
+                // offset.
                 view.readers.retain(|consumer| consumer.consumer != process);
             }
         }
@@ -128,8 +159,10 @@ impl View {
 
     /// Releases the partitions and memberships of a terminated consumer.
     pub(super) fn remove_consumer(&mut self, process: ProcessId) {
-        let is_alive = |group: &&Arc<GroupView>| group.consumer(process).is_some_and(ConsumerView::is_active);
-        let group_ids: Vec<GroupId> = self.groups.iter().filter(is_alive).map(|group| Arc::clone(&group.group)).collect();
+        let is_alive =
+            |group: &&Arc<GroupView>| group.consumer(process).is_some_and(ConsumerView::is_active);
+        let group_ids: Vec<GroupId> =
+            self.groups.iter().filter(is_alive).map(|group| Arc::clone(&group.group)).collect();
         for group in group_ids {
             self.revoke(&group, process, None);
             self.clear_membership(&group, process);
@@ -142,21 +175,29 @@ impl View {
         let entry = view.commits.iter().position(|commit| commit.group == *group);
         match (offset, entry.and_then(|index| view.commits.get_mut(index))) {
             (Some(offset), Some(commit)) => (commit.offset, commit.at) = (offset, at),
-            (Some(offset), None) => view.commits.push(Commit { group: Arc::clone(group), offset, at }),
+            (Some(offset), None) => {
+                view.commits.push(Commit { group: Arc::clone(group), offset, at })
+            }
             (None, _) => view.commits.retain(|commit| commit.group != *group),
         }
     }
 
     /// Applies a change to every group that is stored in a `__consumer_offsets` partition.
     fn change_groups_in(&mut self, partition: TopicPartition, change: impl Fn(&mut GroupView)) {
-        let count = self.partitions.iter().filter(|entry| entry.partition.topic == partition.topic).count();
+        let count =
+            self.partitions.iter().filter(|entry| entry.partition.topic == partition.topic).count();
         let count = u32::try_from(count).unwrap_or(u32::MAX);
-        // The hash of the group ID selects a partition of `__consumer_offsets`, and the leader of that partition is the group's
-        // coordinator (`GroupMetadataManager.partitionFor`).
-        let is_in_partition = |group: &GroupView| offsets_partition(&group.group, count) == partition.partition;
+        // The hash of the group ID selects a partition of `__consumer_offsets`, and the leader of
+        // that partition is the group's coordinator (`GroupMetadataManager.partitionFor`).
+        let is_in_partition =
+            |group: &GroupView| offsets_partition(&group.group, count) == partition.partition;
         if self.groups.iter().any(|group| is_in_partition(group)) {
             let groups = Arc::make_mut(&mut self.groups);
-            groups.iter_mut().filter(|group| is_in_partition(group)).map(Arc::make_mut).for_each(change);
+            groups
+                .iter_mut()
+                .filter(|group| is_in_partition(group))
+                .map(Arc::make_mut)
+                .for_each(change);
         }
     }
 
@@ -168,8 +209,8 @@ impl View {
 }
 
 impl GroupView {
-    /// Applies a coordinator event to this group. Both the terminal UI and the checks use this method to track a group's state and
-    /// members.
+    /// Applies a coordinator event to this group. Both the terminal UI and the checks use this
+    /// method to track a group's state and members.
     #[doc(hidden)]
     pub fn apply(&mut self, broker: ProcessId, at: Instant, fact: &GroupFact) {
         (self.coordinator, self.is_loading) = (Some(broker), false);
@@ -180,9 +221,12 @@ impl GroupView {
             }
             GroupFact::MemberJoined { member, .. } => {
                 let entry = self.member_mut(&member.member);
-                (entry.client, entry.instance) = (Some(Arc::clone(&member.client)), member.instance.clone());
+                (entry.client, entry.instance) =
+                    (Some(Arc::clone(&member.client)), member.instance.clone());
             }
-            GroupFact::MemberLeft { member, .. } => self.members.retain(|entry| entry.member != *member),
+            GroupFact::MemberLeft { member, .. } => {
+                self.members.retain(|entry| entry.member != *member)
+            }
             GroupFact::AssignmentDecided { assignment, .. } => {
                 self.assignment(assignment);
                 self.advance_epoch(assignment.epoch, at);
@@ -190,7 +234,9 @@ impl GroupView {
             GroupFact::MemberReconciled { member, epoch, owned, .. } => {
                 self.member_mut(member).reconciled = Some((*epoch, Arc::clone(owned)));
             }
-            GroupFact::CommitRefused { .. } => self.commits_refused = self.commits_refused.saturating_add(1),
+            GroupFact::CommitRefused { .. } => {
+                self.commits_refused = self.commits_refused.saturating_add(1)
+            }
             GroupFact::MemberFenced { .. } => self.fenced = self.fenced.saturating_add(1),
             GroupFact::GroupDeleted { .. } => {
                 (self.state, self.since) = (Some(GroupState::Dead), at);
@@ -198,20 +244,24 @@ impl GroupView {
             }
             GroupFact::GroupProtocolChanged { to, .. } => {
                 self.kind = Some(*to);
-                // An upgraded group starts from its classic assignment (`ConsumerGroup.fromClassicGroup`), and a classic group has
-                // no reconciled assignments.
+                // An upgraded group starts from its classic assignment
+                // (`ConsumerGroup.fromClassicGroup`), and a classic group has no reconciled
+                // assignments.
                 for member in &mut self.members {
-                    member.reconciled = (*to == GroupKind::Consumer).then(|| (self.epoch, Arc::new(member.target.clone())));
+                    member.reconciled = (*to == GroupKind::Consumer)
+                        .then(|| (self.epoch, Arc::new(member.target.clone())));
                 }
             }
             GroupFact::GroupLoaded { kind, state, members, .. } => {
                 (self.kind, self.state, self.since) = (Some(*kind), Some(*state), at);
                 self.members.clear();
                 self.assignment(members);
-                // In the consumer protocol (KIP-848), the log stores each member's current assignment.
+                // In the consumer protocol (KIP-848), the log stores each member's current
+                // assignment.
                 if *kind == GroupKind::Consumer {
                     for (member, owned) in &members.members {
-                        self.member_mut(member).reconciled = Some((members.epoch, Arc::new(owned.clone())));
+                        self.member_mut(member).reconciled =
+                            Some((members.epoch, Arc::new(owned.clone())));
                     }
                 }
                 self.advance_epoch(members.epoch, at);
@@ -242,9 +292,12 @@ impl ConsumerView {
 }
 
 impl MemberView {
-    /// Returns whether the member has reached `epoch` and owns exactly its target assignment (KIP-848).
+    /// Returns whether the member has reached `epoch` and owns exactly its target assignment
+    /// (KIP-848).
     #[must_use]
     pub fn has_reconciled(&self, epoch: i32) -> bool {
-        self.reconciled.as_ref().is_some_and(|(member_epoch, owned)| *member_epoch == epoch && **owned == self.target)
+        self.reconciled
+            .as_ref()
+            .is_some_and(|(member_epoch, owned)| *member_epoch == epoch && **owned == self.target)
     }
 }

@@ -1,8 +1,8 @@
-//! The view of the network. For each one-way link between two processes, the view tracks the messages in flight, the latest latency
-//! and any failure that blocks messages.
+//! The view of the network. For each one-way link between two processes, the view tracks the
+//! messages in flight, the latest latency and any failure that blocks messages.
 //!
-//! Invariant: a message is in flight from the moment it is sent until it arrives or is dropped. Each message in flight is counted
-//! once, regardless of how many events it causes on the way.
+//! Invariant: a message is in flight from the moment it is sent until it arrives or is dropped.
+//! Each message in flight is counted once, regardless of how many events it causes on the way.
 
 use std::sync::Arc;
 
@@ -66,7 +66,8 @@ pub(super) struct Links {
 impl Links {
     /// Returns a one-way link, or `None` if the link has had no messages and no failures.
     pub(super) fn get(&self, from: ProcessId, to: ProcessId) -> Option<&LinkView> {
-        let index = self.links.binary_search_by_key(&(from, to), |link| (link.from, link.to)).ok()?;
+        let index =
+            self.links.binary_search_by_key(&(from, to), |link| (link.from, link.to)).ok()?;
         self.links.get(index)
     }
 
@@ -78,7 +79,16 @@ impl Links {
         let links = Arc::make_mut(&mut self.links);
         let found = links.binary_search_by_key(&(from, to), |link| (link.from, link.to));
         let (latency_us, last) = (None, LastMessage::Fine);
-        found_or_insert(found, links, || LinkView { from, to, cuts: 0, in_flight: 0, waiting: 0, latency_us, lost: 0, last })
+        found_or_insert(found, links, || LinkView {
+            from,
+            to,
+            cuts: 0,
+            in_flight: 0,
+            waiting: 0,
+            latency_us,
+            lost: 0,
+            last,
+        })
     }
 
     pub(super) fn partition_link(&mut self, from: ProcessId, to: ProcessId) {
@@ -95,11 +105,19 @@ impl Links {
         match fact {
             NetworkFact::MessageSent { to, .. } => {
                 let (from, to) = (event.process, *to);
-                let pending = MessageInFlight { sent: event.step, at: event.at, from, to, copies: 1, is_waiting: false };
+                let pending = MessageInFlight {
+                    sent: event.step,
+                    at: event.at,
+                    from,
+                    to,
+                    copies: 1,
+                    is_waiting: false,
+                };
                 Arc::make_mut(&mut self.in_flight).push(pending);
                 let link = self.link_mut(from, to);
                 link.in_flight = link.in_flight.saturating_add(1);
-                // Reset the delayed state, because a separate event will report any delay of the new message.
+                // Reset the delayed state, because a separate event will report any delay of the
+                // new message.
                 if link.last == LastMessage::Delayed {
                     link.last = LastMessage::Fine;
                 }
@@ -119,10 +137,15 @@ impl Links {
                     DropReason::Loss | DropReason::Silenced | DropReason::Forgotten => {
                         (link.lost, link.last) = (link.lost.saturating_add(1), LastMessage::Lost);
                     }
-                    // The link failure is displayed separately, so the message does not need to be flagged.
+                    // The link failure is displayed separately, so the message does not need to be
+                    // flagged.
                     DropReason::Cut => link.lost = link.lost.saturating_add(1),
-                    // The receiver or the connection no longer existed, so the link itself did not lose the message.
-                    DropReason::DeadPeer | DropReason::Closed | DropReason::SenderDied | DropReason::Disconnected => {}
+                    // The receiver or the connection no longer existed, so the link itself did not
+                    // lose the message.
+                    DropReason::DeadPeer
+                    | DropReason::Closed
+                    | DropReason::SenderDied
+                    | DropReason::Disconnected => {}
                 }
             }
             // A message that is waiting for retransmission is still in flight and will arrive late.
@@ -132,7 +155,8 @@ impl Links {
                 let (from, to) = (pending.from, pending.to);
                 let link = self.link_mut(from, to);
                 link.waiting = link.waiting.saturating_add(u32::from(!was_waiting));
-                // A link failure is displayed separately, so mark the message as lost only if the link is up.
+                // A link failure is displayed separately, so mark the message as lost only if the
+                // link is up.
                 if matches!(reason, DropReason::Loss | DropReason::Silenced) && link.cuts == 0 {
                     link.last = LastMessage::Lost;
                 }
@@ -145,8 +169,13 @@ impl Links {
                 link.in_flight = link.in_flight.saturating_add(1);
             }
             NetworkFact::MessageDelayed { sent, fault, .. } => {
-                let Some((from, to)) = self.in_flight_mut(*sent).map(|pending| (pending.from, pending.to)) else { return };
-                self.link_mut(from, to).last = if fault.is_some() { LastMessage::Delayed } else { LastMessage::Fine };
+                let Some((from, to)) =
+                    self.in_flight_mut(*sent).map(|pending| (pending.from, pending.to))
+                else {
+                    return;
+                };
+                self.link_mut(from, to).last =
+                    if fault.is_some() { LastMessage::Delayed } else { LastMessage::Fine };
             }
             _ => {}
         }

@@ -1,13 +1,14 @@
-//! The state of the cluster at one step, reconstructed from the preceding events. The view contains each replica's log and offsets,
-//! the processes, links and faults, the committed metadata, the acknowledged records, the consumers' positions and the consumer
-//! groups.
+//! The state of the cluster at one step, reconstructed from the preceding events. The view contains
+//! each replica's log and offsets, the processes, links and faults, the committed metadata, the
+//! acknowledged records, the consumers' positions and the consumer groups.
 //!
-//! Invariant: the view depends only on the events, and it stores each replica's local knowledge separately. The cost of applying an
-//! event does not depend on the length of the logs. Records are stored in copy-on-write pages, so a cloned view shares all
-//! unmodified pages with the original.
+//! Invariant: the view depends only on the events, and it stores each replica's local knowledge
+//! separately. The cost of applying an event does not depend on the length of the logs. Records are
+//! stored in copy-on-write pages, so a cloned view shares all unmodified pages with the original.
 //!
-//! The view does not contain the records of the metadata log (`__cluster_metadata-0`). The view tracks only the start and end
-//! offsets of each server's metadata log, and how much of that log is committed and applied.
+//! The view does not contain the records of the metadata log (`__cluster_metadata-0`). The view
+//! tracks only the start and end offsets of each server's metadata log, and how much of that log is
+//! committed and applied.
 
 mod apply;
 mod group;
@@ -24,7 +25,9 @@ mod transactions;
 use std::sync::Arc;
 use tribunal_model::sorted::{SortedMap, StableSort};
 
-use tribunal_model::event::{Event, FaultIndex, TransactionFacts, TransactionState, TransactionalId, VoterSetFacts};
+use tribunal_model::event::{
+    Event, FaultIndex, TransactionFacts, TransactionState, TransactionalId, VoterSetFacts,
+};
 use tribunal_model::ids::{BrokerId, LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
 use tribunal_model::time::{Duration, Instant, Timestamp};
 
@@ -37,8 +40,13 @@ pub use role_status::RoleStatus;
 pub use server::{DiskView, FencingState, ProcessState, ProcessView, QuorumView, Registration};
 pub use transactions::{LogTransactions, TransactionOutcome, TransactionRole};
 
-/// Returns the entry that a binary search of `entries` has `found`. If the search failed, inserts `new()` in sorted order first.
-fn found_or_insert<T>(found: Result<usize, usize>, entries: &mut Vec<T>, new: impl FnOnce() -> T) -> &mut T {
+/// Returns the entry that a binary search of `entries` has `found`. If the search failed, inserts
+/// `new()` in sorted order first.
+fn found_or_insert<T>(
+    found: Result<usize, usize>,
+    entries: &mut Vec<T>,
+    new: impl FnOnce() -> T,
+) -> &mut T {
     let index = found.unwrap_or_else(|index| {
         entries.insert(index, new());
         index
@@ -100,7 +108,8 @@ impl View {
 
     #[must_use]
     pub fn partition(&self, partition: TopicPartition) -> Option<&PartitionView> {
-        let index = self.partitions.binary_search_by_key(&partition, |entry| entry.partition).ok()?;
+        let index =
+            self.partitions.binary_search_by_key(&partition, |entry| entry.partition).ok()?;
         self.partitions.get(index).map(Arc::as_ref)
     }
 
@@ -114,26 +123,36 @@ impl View {
         self.transactions.get(id).map(|(_, transaction)| &**transaction)
     }
 
-    /// Returns the time until the coordinator aborts a transaction for exceeding its timeout, according to the coordinator's clock.
-    /// Returns `None` if the ID has no open transaction.
+    /// Returns the time until the coordinator aborts a transaction for exceeding its timeout,
+    /// according to the coordinator's clock. Returns `None` if the ID has no open transaction.
     #[must_use]
     pub fn transaction_time_left(&self, id: &TransactionalId) -> Option<Duration> {
         let (coordinator, transaction) = self.transactions.get(id)?;
-        let started = transaction.started.filter(|_| transaction.state == TransactionState::Ongoing)?;
+        let started =
+            transaction.started.filter(|_| transaction.state == TransactionState::Ongoing)?;
         let offset = self.process(*coordinator).map_or(0, |entry| entry.clock_offset_us);
-        let end =
-            started.plus(transaction.timeout).0.saturating_sub(Timestamp::RUN_START.0).saturating_mul(1_000).saturating_sub(offset);
+        let end = started
+            .plus(transaction.timeout)
+            .0
+            .saturating_sub(Timestamp::RUN_START.0)
+            .saturating_mul(1_000)
+            .saturating_sub(offset);
         Some(Duration(u64::try_from(end).unwrap_or(0).saturating_sub(self.at.0)))
     }
 
-    /// Returns how long an ID's transaction has been open according to its coordinator's wall clock, or `None` if the ID has no
-    /// open transaction.
+    /// Returns how long an ID's transaction has been open according to its coordinator's wall
+    /// clock, or `None` if the ID has no open transaction.
     #[doc(hidden)]
     pub fn transaction_age(&self, id: &TransactionalId) -> Option<Duration> {
         let (coordinator, transaction) = self.transactions.get(id)?;
-        let started = transaction.started.filter(|_| transaction.state == TransactionState::Ongoing)?;
+        let started =
+            transaction.started.filter(|_| transaction.state == TransactionState::Ongoing)?;
         let offset = self.process(*coordinator).map_or(0, |entry| entry.clock_offset_us);
-        let start = started.0.saturating_sub(Timestamp::RUN_START.0).saturating_mul(1_000).saturating_sub(offset);
+        let start = started
+            .0
+            .saturating_sub(Timestamp::RUN_START.0)
+            .saturating_mul(1_000)
+            .saturating_sub(offset);
         Some(self.at.since(Instant(u64::try_from(start).unwrap_or(0).min(self.at.0))))
     }
 
@@ -195,17 +214,20 @@ impl View {
         self.metadata_end
     }
 
-    /// Returns the most recently elected quorum leader and its epoch, unless that leader has resigned. The leader may be down.
+    /// Returns the most recently elected quorum leader and its epoch, unless that leader has
+    /// resigned. The leader may be down.
     #[must_use]
     pub fn quorum_leader(&self) -> Option<(ProcessId, LeaderEpoch)> {
         self.quorum
     }
 
-    /// Returns the latest committed voter set that any server has reported, or `None` if no voter set has been reported.
+    /// Returns the latest committed voter set that any server has reported, or `None` if no voter
+    /// set has been reported.
     #[must_use]
     pub fn voters(&self) -> Option<&Arc<VoterSetFacts>> {
         let reported = self.processes.iter().filter_map(|process| process.quorum.voters.as_ref());
-        let committed = reported.filter(|set| set.offset < self.metadata_end || set.offset == Offset::ZERO);
+        let committed =
+            reported.filter(|set| set.offset < self.metadata_end || set.offset == Offset::ZERO);
         committed.max_by_key(|set| (set.offset, set.epoch))
     }
 
@@ -218,13 +240,16 @@ impl View {
     /// Returns the servers in the metadata quorum, which are the controllers and all other voters.
     pub fn quorum(&self) -> impl Iterator<Item = &ProcessView> {
         let members = self.processes.iter();
-        members.filter(|entry| matches!(entry.process, ProcessId::Controller(_)) || self.is_voter(entry.process))
+        members.filter(|entry| {
+            matches!(entry.process, ProcessId::Controller(_)) || self.is_voter(entry.process)
+        })
     }
 
     /// Returns whether a broker is up and not paused.
     #[must_use]
     pub fn is_up(&self, broker: BrokerId) -> bool {
-        self.process(ProcessId::Broker(broker)).is_some_and(|process| process.state == ProcessState::Up)
+        self.process(ProcessId::Broker(broker))
+            .is_some_and(|process| process.state == ProcessState::Up)
     }
 
     /// Returns whether the link from `from` to `to` is down.
@@ -255,6 +280,7 @@ impl View {
 // These former names remain available for existing programs.
 #[doc(hidden)]
 pub use self::{
-    AckedRecord as Acked, FencingState as Standing, OwnershipPeriod as Holding, OwnershipView as OwnedView, PagedMap as Pages,
-    PartitionConsumer as Reader, RecordView as Cell, RoleStatus as Belief,
+    AckedRecord as Acked, FencingState as Standing, OwnershipPeriod as Holding,
+    OwnershipView as OwnedView, PagedMap as Pages, PartitionConsumer as Reader, RecordView as Cell,
+    RoleStatus as Belief,
 };

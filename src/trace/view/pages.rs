@@ -1,7 +1,8 @@
-//! A copy-on-write map from offsets to values. The values are stored in pages behind an `Arc`, and clones share each page until one
-//! of them modifies it.
+//! A copy-on-write map from offsets to values. The values are stored in pages behind an `Arc`, and
+//! clones share each page until one of them modifies it.
 //!
-//! The view uses this map because the view is cloned once per checkpoint and modified once per event.
+//! The view uses this map because the view is cloned once per checkpoint and modified once per
+//! event.
 //!
 //! Invariant: a value stays at its offset until it is removed, and reading never copies a page.
 
@@ -96,12 +97,17 @@ impl<T: Clone> PagedMap<T> {
     pub fn range(&self, from: Offset, end: Offset) -> impl Iterator<Item = (Offset, &T)> {
         let last = end.0.max(from.0);
         let pages = self.pages.range(from.0 / PAGE_SIZE..=last / PAGE_SIZE);
-        pages.flat_map(move |(_, page)| page.range(from.0..last)).map(|(offset, value)| (Offset(*offset), value))
+        pages
+            .flat_map(move |(_, page)| page.range(from.0..last))
+            .map(|(offset, value)| (Offset(*offset), value))
     }
 
     /// Returns all values, in offset order.
     pub fn iter(&self) -> impl Iterator<Item = (Offset, &T)> {
-        self.pages.values().flat_map(|page| page.iter()).map(|(offset, value)| (Offset(*offset), value))
+        self.pages
+            .values()
+            .flat_map(|page| page.iter())
+            .map(|(offset, value)| (Offset(*offset), value))
     }
 }
 
@@ -129,18 +135,33 @@ mod tests {
                 earlier.push((pages.clone(), model.clone()));
                 match doing {
                     0 => { pages.remove_from(Offset(offset)); model.split_off(&offset); }
-                    1 => { pages.remove_below(Offset(offset / 4)); model = model.split_off(&(offset / 4)); }
+                    1 => {
+                        pages.remove_below(Offset(offset / 4));
+                        model = model.split_off(&(offset / 4));
+                    }
                     2 => { pages.remove(Offset(offset)); model.remove(&offset); }
                     _ => { pages.set(Offset(offset), offset); model.insert(offset, offset); }
                 }
             }
             earlier.push((pages, model));
             for (pages, model) in earlier {
-                prop_assert!(pages.iter().map(|(offset, value)| (offset.0, *value)).eq(model.iter().map(|(at, value)| (*at, *value))));
-                let part: Vec<u64> = pages.range(Offset(100), Offset(300)).map(|(_, value)| *value).collect();
+                prop_assert!(
+                    pages.iter()
+                        .map(|(offset, value)| (offset.0, *value))
+                        .eq(model.iter().map(|(at, value)| (*at, *value)))
+                );
+                let part: Vec<u64> = pages.range(Offset(100), Offset(300))
+                    .map(|(_, value)| *value)
+                    .collect();
                 prop_assert!(part.iter().eq(model.range(100..300).map(|(_, value)| value)));
-                prop_assert_eq!(pages.last().map(|(at, _)| at.0), model.last_key_value().map(|(at, _)| *at));
-                prop_assert_eq!(pages.first().map(|(at, _)| at.0), model.first_key_value().map(|(at, _)| *at));
+                prop_assert_eq!(
+                    pages.last().map(|(at, _)| at.0),
+                    model.last_key_value().map(|(at, _)| *at)
+                );
+                prop_assert_eq!(
+                    pages.first().map(|(at, _)| at.0),
+                    model.first_key_value().map(|(at, _)| *at)
+                );
             }
         }
     }

@@ -1,4 +1,5 @@
-//! The view of one partition, including its replicas, committed metadata, acknowledged records and consumers.
+//! The view of one partition, including its replicas, committed metadata, acknowledged records and
+//! consumers.
 
 use std::sync::Arc;
 
@@ -8,10 +9,13 @@ use super::group::Commit;
 use super::pages::PagedMap;
 use super::transactions::TransactionBounds;
 use tribunal_model::event::{Acks, BatchFacts, GroupId, PartitionFacts, ProducerFacts};
-use tribunal_model::ids::{BrokerId, BrokerSet, Digest, LeaderEpoch, Offset, ProcessId, SendId, Step, TopicPartition};
+use tribunal_model::ids::{
+    BrokerId, BrokerSet, Digest, LeaderEpoch, Offset, ProcessId, SendId, Step, TopicPartition,
+};
 use tribunal_model::time::Timestamp;
 
-/// The maximum distance, in offsets, to search backward across a compaction gap for the previous record.
+/// The maximum distance, in offsets, to search backward across a compaction gap for the previous
+/// record.
 const LOOKBACK_MAX: u64 = 512;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -22,9 +26,11 @@ pub struct PartitionView {
     /// The topic's `min.insync.replicas` override, if any.
     pub min_insync: Option<u32>,
     pub is_deleted: bool,
-    /// The assigned replicas in assignment order, followed by any other replicas in order of appearance.
+    /// The assigned replicas in assignment order, followed by any other replicas in order of
+    /// appearance.
     pub replicas: Vec<ReplicaView>,
-    /// The acknowledged records by offset. If an offset was acknowledged twice, the map holds the later record.
+    /// The acknowledged records by offset. If an offset was acknowledged twice, the map holds the
+    /// later record.
     pub acked: PagedMap<AckedRecord>,
     /// The acknowledged records whose offsets were later acknowledged for a different record.
     pub overwritten: Arc<Vec<(Offset, AckedRecord)>>,
@@ -52,11 +58,13 @@ pub struct ReplicaView {
     pub end: Offset,
     /// The replica's local high watermark.
     pub high_watermark: Offset,
-    /// The offset below which the log is compacted, or `None` if the log has not been compacted since it was created.
+    /// The offset below which the log is compacted, or `None` if the log has not been compacted
+    /// since it was created.
     pub cleaned: Option<Offset>,
     /// Whether the log cleaner is skipping this log until the broker restarts.
     pub is_uncleanable: bool,
-    /// The leader's view of the committed ISR and the maximal ISR. The value is `None` unless the replica is the leader.
+    /// The leader's view of the committed ISR and the maximal ISR. The value is `None` unless the
+    /// replica is the leader.
     pub isr: Option<(BrokerSet, BrokerSet)>,
     /// The reason why the replica is offline or its log is fenced.
     pub trouble: Option<Arc<String>>,
@@ -101,7 +109,8 @@ pub struct RecordView<'a> {
     pub is_tombstone: bool,
     /// A digest of the key and the value.
     pub digest: Digest,
-    /// The producer fields. The value is `None` for a transaction marker or if the producer is not idempotent.
+    /// The producer fields. The value is `None` for a transaction marker or if the producer is not
+    /// idempotent.
     pub producer: Option<ProducerFacts>,
 }
 
@@ -121,7 +130,8 @@ pub struct AckedRecord {
     pub acks: Acks,
     /// A digest of the key and the value.
     pub digest: Digest,
-    /// The record's key. The value is `None` if the record has no key, or if no replica had the record when it was acknowledged.
+    /// The record's key. The value is `None` if the record has no key, or if no replica had the
+    /// record when it was acknowledged.
     pub key: Option<Bytes>,
     /// The step at which the record was acknowledged.
     pub step: Step,
@@ -137,7 +147,8 @@ pub struct PartitionConsumer {
     pub high_watermark: Option<Offset>,
     /// The consumer's group, if the consumer reads as a group member.
     pub group: Option<GroupId>,
-    /// The offset after the last record that the application has processed, or `None` if the application has not reported any.
+    /// The offset after the last record that the application has processed, or `None` if the
+    /// application has not reported any.
     pub processed: Option<Offset>,
     /// Whether the application has paused the partition.
     pub is_paused: bool,
@@ -159,10 +170,14 @@ impl PartitionView {
         }
     }
 
-    /// Creates the view of a partition that has had no events. Each replica has a log end offset and high watermark of 0.
+    /// Creates the view of a partition that has had no events. Each replica has a log end offset
+    /// and high watermark of 0.
     #[must_use]
     pub fn empty(partition: TopicPartition, replicas: &[BrokerId]) -> Self {
-        Self { replicas: replicas.iter().copied().map(ReplicaView::new).collect(), ..Self::new(partition, None) }
+        Self {
+            replicas: replicas.iter().copied().map(ReplicaView::new).collect(),
+            ..Self::new(partition, None)
+        }
     }
 
     /// Returns the replica on a broker.
@@ -171,7 +186,8 @@ impl PartitionView {
         self.replicas.iter().find(|replica| replica.broker == broker)
     }
 
-    /// Returns the replica that the committed metadata names as leader, even if that replica has not yet learned of its election.
+    /// Returns the replica that the committed metadata names as leader, even if that replica has
+    /// not yet learned of its election.
     #[must_use]
     pub fn leader(&self) -> Option<&ReplicaView> {
         self.replica(self.committed.as_ref()?.leader?)
@@ -183,34 +199,43 @@ impl PartitionView {
         self.committed.as_ref()?.leader
     }
 
-    /// Returns the leader according to the committed metadata, or `None` if that leader is not up. The followers replicate the log
-    /// of the returned replica.
+    /// Returns the leader according to the committed metadata, or `None` if that leader is not up.
+    /// The followers replicate the log of the returned replica.
     #[must_use]
     pub fn live_leader(&self) -> Option<&ReplicaView> {
         self.leader().filter(|leader| leader.is_up)
     }
 
-    /// Returns the maximum high watermark across all replicas. Records below this offset are committed.
+    /// Returns the maximum high watermark across all replicas. Records below this offset are
+    /// committed.
     #[must_use]
     pub fn committed_end(&self) -> Offset {
         self.replicas.iter().map(|replica| replica.high_watermark).max().unwrap_or_default()
     }
 
-    /// Returns whether a replica has legitimately removed the record at an offset, either through compaction or by advancing its
-    /// log start offset.
+    /// Returns whether a replica has legitimately removed the record at an offset, either through
+    /// compaction or by advancing its log start offset.
     #[must_use]
     pub fn is_cleaned_up(&self, offset: Offset) -> bool {
-        let is_compacted = |replica: &ReplicaView| offset < replica.end && replica.record(offset).is_none();
+        let is_compacted =
+            |replica: &ReplicaView| offset < replica.end && replica.record(offset).is_none();
         self.replicas.iter().any(is_compacted)
     }
 
-    /// Returns whether an acknowledged record is still readable or was legitimately removed. The result is based on the leader's
-    /// log, or on the logs of all replicas if there is no live leader.
+    /// Returns whether an acknowledged record is still readable or was legitimately removed. The
+    /// result is based on the leader's log, or on the logs of all replicas if there is no live
+    /// leader.
     #[must_use]
     pub fn is_accounted_for(&self, offset: Offset, digest: Digest) -> bool {
         match self.live_leader() {
-            Some(leader) => offset < leader.end && leader.record(offset).is_none_or(|record| record.digest == digest),
-            None => self.replicas_with_record(offset, digest).next().is_some() || self.is_cleaned_up(offset),
+            Some(leader) => {
+                offset < leader.end
+                    && leader.record(offset).is_none_or(|record| record.digest == digest)
+            }
+            None => {
+                self.replicas_with_record(offset, digest).next().is_some()
+                    || self.is_cleaned_up(offset)
+            }
         }
     }
 
@@ -226,28 +251,41 @@ impl PartitionView {
         self.isr().contains(broker)
     }
 
-    /// Returns whether a replica's record diverges from the live leader's log and will therefore be truncated.
+    /// Returns whether a replica's record diverges from the live leader's log and will therefore be
+    /// truncated.
     #[must_use]
     pub fn is_diverged(&self, broker: BrokerId, record: &RecordView<'_>) -> bool {
-        let Some(leader) = self.live_leader().filter(|leader| leader.broker != broker) else { return false };
+        let Some(leader) = self.live_leader().filter(|leader| leader.broker != broker) else {
+            return false;
+        };
         let since = self.committed.as_ref().map_or(LeaderEpoch::ZERO, |committed| committed.epoch);
         match leader.record(record.offset) {
             Some(leader_record) => !leader_record.same_record(record),
-            // A record past the leader's log end must come from an earlier leader, and the follower will truncate it (KIP-101). If
-            // the leader has no record at an offset below its log end, compaction has removed the record.
+            // A record past the leader's log end must come from an earlier leader, and the follower
+            // will truncate it (KIP-101). If the leader has no record at an offset below its log
+            // end, compaction has removed the record.
             None => record.offset >= leader.end && record.epoch < since,
         }
     }
 
     /// Returns the replicas that have the record with this digest at `offset`.
-    pub fn replicas_with_record(&self, offset: Offset, digest: Digest) -> impl Iterator<Item = &ReplicaView> {
-        self.replicas.iter().filter(move |replica| replica.record(offset).is_some_and(|record| record.digest == digest))
+    pub fn replicas_with_record(
+        &self,
+        offset: Offset,
+        digest: Digest,
+    ) -> impl Iterator<Item = &ReplicaView> {
+        self.replicas.iter().filter(move |replica| {
+            replica.record(offset).is_some_and(|record| record.digest == digest)
+        })
     }
 
     /// Returns a group's committed offset.
     #[must_use]
     pub fn committed_by(&self, group: &str) -> Option<Offset> {
-        self.commits.iter().find(|commit| commit.group.as_str() == group).map(|commit| commit.offset)
+        self.commits
+            .iter()
+            .find(|commit| commit.group.as_str() == group)
+            .map(|commit| commit.offset)
     }
 
     #[must_use]
@@ -298,11 +336,15 @@ impl ReplicaView {
         self.log.range(from, end).filter_map(|(_, record)| record.record())
     }
 
-    /// Returns the epoch of the nearest record below an offset, or `None` if there is no record nearby.
+    /// Returns the epoch of the nearest record below an offset, or `None` if there is no record
+    /// nearby.
     #[must_use]
     pub fn epoch_before(&self, offset: Offset) -> Option<LeaderEpoch> {
         let search_start = offset.0.saturating_sub(LOOKBACK_MAX).max(self.start.0);
-        (search_start..offset.0).rev().find_map(|before| self.record(Offset(before))).map(|record| record.epoch)
+        (search_start..offset.0)
+            .rev()
+            .find_map(|before| self.record(Offset(before)))
+            .map(|record| record.epoch)
     }
 
     /// Returns the last record in the log.
@@ -317,9 +359,15 @@ impl ReplicaView {
         (from.0..end.0.max(from.0)).map(Offset).filter(|offset| self.log.get(*offset).is_none())
     }
 
-    /// Returns the start offset and the end offset (exclusive) of each segment. The last segment is the active segment.
+    /// Returns the start offset and the end offset (exclusive) of each segment. The last segment is
+    /// the active segment.
     pub fn segments(&self) -> impl Iterator<Item = (Offset, Offset)> {
-        let segment_bases = || self.segment_bases.iter().copied().filter(|base| (self.start.next()..=self.end).contains(base));
+        let segment_bases = || {
+            self.segment_bases
+                .iter()
+                .copied()
+                .filter(|base| (self.start.next()..=self.end).contains(base))
+        };
         [self.start].into_iter().chain(segment_bases()).zip(segment_bases().chain([self.end]))
     }
 
@@ -340,7 +388,8 @@ impl ReplicaView {
         for (index, record) in batch.records.iter().enumerate() {
             self.log.set(record.offset, BatchRecord { batch: Arc::clone(batch), index });
         }
-        // Take the end offset from the batch, because compaction may have removed the batch's last records.
+        // Take the end offset from the batch, because compaction may have removed the batch's last
+        // records.
         self.end = self.end.max(Offset(batch.last.0.saturating_add(1)));
     }
 }

@@ -1,5 +1,5 @@
-//! Compares a replica's own view of its role with the committed metadata. Most failures of a replicated log begin when a replica
-//! and the metadata disagree.
+//! Compares a replica's own view of its role with the committed metadata. Most failures of a
+//! replicated log begin when a replica and the metadata disagree.
 
 use super::partition::{PartitionView, ReplicaView, Role};
 use tribunal_model::ids::{BrokerId, BrokerSet, LeaderEpoch};
@@ -10,14 +10,16 @@ pub enum RoleStatus {
     True,
     /// The replica's process is down.
     Dead,
-    /// The replica acts as leader, although the metadata has a different leader, no leader or a newer epoch.
+    /// The replica acts as leader, although the metadata has a different leader, no leader or a
+    /// newer epoch.
     StillLeads {
         /// The epoch in which the replica acts as leader.
         epoch: LeaderEpoch,
     },
     /// The metadata names the replica as leader, but the replica does not act as leader yet.
     NotYetLeader,
-    /// The replica follows a broker that is not the leader, or follows the leader in an older epoch.
+    /// The replica follows a broker that is not the leader, or follows the leader in an older
+    /// epoch.
     FollowsOther { leader: Option<BrokerId>, epoch: LeaderEpoch },
     /// The replica is the leader, but uses an ISR that differs from the committed ISR.
     OtherIsr {
@@ -55,16 +57,21 @@ impl PartitionView {
             Role::None if is_elected => RoleStatus::NotYetLeader,
             Role::None if is_assigned => RoleStatus::Idle,
             Role::None => RoleStatus::True,
-            // This arm also matches an elected leader that is still acting in an older leader epoch. That broker rejects requests
-            // for the new epoch with UNKNOWN_LEADER_EPOCH (KIP-320).
-            Role::Leader { epoch } if !is_elected || epoch != metadata.epoch => RoleStatus::StillLeads { epoch },
+            // This arm also matches an elected leader that is still acting in an older leader
+            // epoch. That broker rejects requests for the new epoch with UNKNOWN_LEADER_EPOCH
+            // (KIP-320).
+            Role::Leader { epoch } if !is_elected || epoch != metadata.epoch => {
+                RoleStatus::StillLeads { epoch }
+            }
             Role::Leader { .. } => match replica.isr {
                 Some((isr, _)) if isr != metadata.isr => RoleStatus::OtherIsr { isr },
                 Some(_) | None => RoleStatus::True,
             },
             Role::Follower { .. } if is_elected => RoleStatus::NotYetLeader,
             Role::Follower { .. } if !is_assigned => RoleStatus::Stray,
-            Role::Follower { epoch, leader } if leader != metadata.leader || epoch != metadata.epoch => {
+            Role::Follower { epoch, leader }
+                if leader != metadata.leader || epoch != metadata.epoch =>
+            {
                 RoleStatus::FollowsOther { leader, epoch }
             }
             Role::Follower { .. } => RoleStatus::True,

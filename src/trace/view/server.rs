@@ -1,7 +1,7 @@
 //! The view of one process, including its state, registration, metadata log, quorum role and disk.
 //!
-//! Invariant: when a process terminates, only its in-memory state is cleared. The view keeps any state that is stored on disk or
-//! known to other processes.
+//! Invariant: when a process terminates, only its in-memory state is cleared. The view keeps any
+//! state that is stored on disk or known to other processes.
 
 use std::sync::Arc;
 
@@ -17,12 +17,14 @@ pub struct ProcessView {
     pub is_leaving: bool,
     /// The offset of the process's wall clock from the true time, in µs.
     pub clock_offset_us: i64,
-    /// The drift of the process's clocks in parts per million. A positive value means that the clocks run fast.
+    /// The drift of the process's clocks in parts per million. A positive value means that the
+    /// clocks run fast.
     pub clock_drift_ppm: i32,
-    /// The broker's registration in the committed metadata. The value is `None` for other processes and before the first
-    /// registration.
+    /// The broker's registration in the committed metadata. The value is `None` for other processes
+    /// and before the first registration.
     pub registration: Option<Registration>,
-    /// The offset below which the process has applied the metadata log, or `None` if it has applied nothing.
+    /// The offset below which the process has applied the metadata log, or `None` if it has applied
+    /// nothing.
     pub applied: Option<Offset>,
     /// The start and end offsets of the process's metadata log.
     pub metadata_log: (Offset, Offset),
@@ -130,16 +132,21 @@ impl ProcessView {
     /// Returns whether the broker is fenced in the metadata.
     #[must_use]
     pub fn is_fenced(&self) -> bool {
-        self.registration.as_ref().is_some_and(|registration| registration.standing == FencingState::Fenced)
+        self.registration
+            .as_ref()
+            .is_some_and(|registration| registration.standing == FencingState::Fenced)
     }
 
-    /// Returns whether the broker is still unfenced even though it is down or has restarted since it registered.
+    /// Returns whether the broker is still unfenced even though it is down or has restarted since
+    /// it registered.
     #[must_use]
     pub fn has_stale_registration(&self) -> bool {
         let Some(registration) = &self.registration else { return false };
         match registration.standing {
             FencingState::Fenced => false,
-            FencingState::Alive | FencingState::ShuttingDown => self.is_dead() || registration.incarnation != self.incarnation,
+            FencingState::Alive | FencingState::ShuttingDown => {
+                self.is_dead() || registration.incarnation != self.incarnation
+            }
         }
     }
 

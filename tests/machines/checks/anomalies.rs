@@ -1,14 +1,17 @@
-//! Defines one anomaly (a deliberately incorrect behavior) for each check, and lists any other checks that the anomaly violates.
-//! Each anomaly must be reported by the check that it was written for.
+//! Defines one anomaly (a deliberately incorrect behavior) for each check, and lists any other
+//! checks that the anomaly violates. Each anomaly must be reported by the check that it was written
+//! for.
 
 use std::sync::Arc;
 
 use super::testing::{CONSUMER, Cluster, ORDERS, PRODUCER, SECOND_CONSUMER, b, k, segment, voter};
 use tribunal::event::{
-    Acks, CleaningReason, ClientFact, ControllerFact, CrashKind, LogFact, PositionReason, QuorumRole, RaftFact, ReplicaFact,
-    RetentionReason, TruncationReason, WorldFact,
+    Acks, CleaningReason, ClientFact, ControllerFact, CrashKind, LogFact, PositionReason,
+    QuorumRole, RaftFact, ReplicaFact, RetentionReason, TruncationReason, WorldFact,
 };
-use tribunal::ids::{BrokerId, Digest, Incarnation, LeaderEpoch, Offset, ProcessId, TopicPartition};
+use tribunal::ids::{
+    BrokerId, Digest, Incarnation, LeaderEpoch, Offset, ProcessId, TopicPartition,
+};
 use tribunal::time::Duration;
 
 /// An anomaly to inject at the end of a valid history in which b1, b2 and b3 are up and in sync.
@@ -21,15 +24,27 @@ pub(super) struct Anomaly {
 }
 
 pub(super) const ANOMALIES: &[Anomaly] = &[
-    Anomaly { name: "acks-all-durable", also_violates: &["any-ack-durable"], inject: lose_only_replica },
+    Anomaly {
+        name: "acks-all-durable",
+        also_violates: &["any-ack-durable"],
+        inject: lose_only_replica,
+    },
     Anomaly { name: "any-ack-durable", also_violates: &[], inject: lose_unreplicated_record },
     Anomaly { name: "committed-kept", also_violates: &[], inject: truncate_isr_member },
     Anomaly { name: "log-matching", also_violates: &[], inject: diverge_follower },
-    Anomaly { name: "strong-isr", also_violates: &["weak-isr"], inject: advance_watermark_past_isr },
+    Anomaly {
+        name: "strong-isr",
+        also_violates: &["weak-isr"],
+        inject: advance_watermark_past_isr,
+    },
     Anomaly { name: "weak-isr", also_violates: &[], inject: ignore_isr_member },
     Anomaly { name: "high-watermark-monotone", also_violates: &[], inject: regress_high_watermark },
     Anomaly { name: "offset-bounds", also_violates: &[], inject: set_watermark_past_log_end },
-    Anomaly { name: "replication-quorum-superset", also_violates: &[], inject: expand_isr_without_proposal },
+    Anomaly {
+        name: "replication-quorum-superset",
+        also_violates: &[],
+        inject: expand_isr_without_proposal,
+    },
     Anomaly { name: "ack-on-min-isr", also_violates: &[], inject: ack_below_min_isr },
     Anomaly { name: "single-leader-per-epoch", also_violates: &[], inject: elect_two_leaders },
     Anomaly { name: "leader-completeness", also_violates: &[], inject: elect_lagging_leader },
@@ -40,10 +55,18 @@ pub(super) const ANOMALIES: &[Anomaly] = &[
     Anomaly { name: "no-duplicates", also_violates: &[], inject: store_twice },
     Anomaly { name: "no-foreign-values", also_violates: &[], inject: read_unsent_record },
     Anomaly { name: "poll-order", also_violates: &[], inject: reread_record },
-    Anomaly { name: "no-poll-skip", also_violates: &["processed-at-least-once"], inject: skip_to_last_record },
+    Anomaly {
+        name: "no-poll-skip",
+        also_violates: &["processed-at-least-once"],
+        inject: skip_to_last_record,
+    },
     Anomaly { name: "no-stale-commit", also_violates: &[], inject: commit_as_non_owner },
     Anomaly { name: "one-owner-per-partition", also_violates: &[], inject: assign_two_owners },
-    Anomaly { name: "processed-at-least-once", also_violates: &[], inject: skip_unprocessed_after_crash },
+    Anomaly {
+        name: "processed-at-least-once",
+        also_violates: &[],
+        inject: skip_unprocessed_after_crash,
+    },
     Anomaly { name: "processed-at-most-once", also_violates: &[], inject: process_twice },
     Anomaly { name: "election-safety", also_violates: &[], inject: elect_two_quorum_leaders },
     Anomaly { name: "single-vote-per-epoch", also_violates: &[], inject: vote_twice },
@@ -72,10 +95,12 @@ fn delete_unexpired_segment(cluster: &mut Cluster) {
 /// The cleaner removes the only record for a key.
 fn drop_latest_value(cluster: &mut Cluster) {
     cluster.produce(1, Acks::All);
-    cluster.drop_records(cluster.leader, &[(cluster.high_watermark - 1, CleaningReason::Superseded)]);
+    cluster
+        .drop_records(cluster.leader, &[(cluster.high_watermark - 1, CleaningReason::Superseded)]);
 }
 
-/// Consumer c1 reads a record. Before c1 polls again, a tombstone for the same key is written and then removed.
+/// Consumer c1 reads a record. Before c1 polls again, a tombstone for the same key is written and
+/// then removed.
 fn miss_tombstone(cluster: &mut Cluster) {
     for _ in 0..64 {
         cluster.poll();
@@ -105,7 +130,10 @@ pub(super) fn lose_only_replica(cluster: &mut Cluster) {
     cluster.crash(other_follower);
     cluster.produce(1, Acks::All);
     let (leader, end) = (cluster.leader, cluster.end(cluster.leader));
-    cluster.push(b(leader), WorldFact::ProcessCrashed { incarnation: Incarnation(1), kind: CrashKind::Power });
+    cluster.push(
+        b(leader),
+        WorldFact::ProcessCrashed { incarnation: Incarnation(1), kind: CrashKind::Power },
+    );
     let file = segment(ORDERS);
     cluster.push(b(leader), WorldFact::DiskLost { file, bytes: 100 });
     cluster.restart(leader);
@@ -124,7 +152,10 @@ pub(super) fn lose_unreplicated_record(cluster: &mut Cluster) {
 fn truncate_isr_member(cluster: &mut Cluster) {
     cluster.produce(2, Acks::Leader);
     let (follower, _) = follower_ids(cluster);
-    cluster.push(b(cluster.leader), WorldFact::ProcessCrashed { incarnation: Incarnation(1), kind: CrashKind::Process });
+    cluster.push(
+        b(cluster.leader),
+        WorldFact::ProcessCrashed { incarnation: Incarnation(1), kind: CrashKind::Process },
+    );
     cluster.truncate(follower, cluster.end(follower) - 1, TruncationReason::HighWatermark);
 }
 
@@ -134,7 +165,10 @@ fn diverge_follower(cluster: &mut Cluster) {
     let sent = cluster.start_send(Acks::Leader);
     let base = cluster.append(&[sent.digest]);
     let batch = Cluster::batch(base, cluster.epoch, &[Digest(1)]);
-    cluster.push(b(follower), LogFact::RecordsReplicated { partition: ORDERS, from: BrokerId(cluster.leader), batch });
+    cluster.push(
+        b(follower),
+        LogFact::RecordsReplicated { partition: ORDERS, from: BrokerId(cluster.leader), batch },
+    );
 }
 
 /// A leader uses its own log end offset as the high watermark.
@@ -155,7 +189,8 @@ fn ignore_isr_member(cluster: &mut Cluster) {
     cluster.advance(base + 1);
 }
 
-/// The controller adds a fully caught-up replica to the ISR, although the leader never proposed the change.
+/// The controller adds a fully caught-up replica to the ISR, although the leader never proposed the
+/// change.
 fn expand_isr_without_proposal(cluster: &mut Cluster) {
     let (follower, _) = follower_ids(cluster);
     let full_isr = cluster.isr.clone();
@@ -174,13 +209,14 @@ fn report_wrong_epoch_start(cluster: &mut Cluster) {
 }
 
 fn regress_quorum_epoch(cluster: &mut Cluster) {
-    let fact = |epoch| RaftFact::QuorumRoleChanged { role: QuorumRole::Unattached, epoch, leader: None };
+    let fact =
+        |epoch| RaftFact::QuorumRoleChanged { role: QuorumRole::Unattached, epoch, leader: None };
     cluster.push(k(3), fact(LeaderEpoch(7)));
     cluster.push(k(3), fact(LeaderEpoch(6)));
 }
 
-/// A broker is fenced but stays in the ISR. The broker epoch that the controller fences may come from the broker's first or second
-/// registration.
+/// A broker is fenced but stays in the ISR. The broker epoch that the controller fences may come
+/// from the broker's first or second registration.
 fn keep_fenced_broker_in_isr(cluster: &mut Cluster) {
     let (follower, _) = follower_ids(cluster);
     let (broker, epoch) = (BrokerId(follower), cluster.broker_epoch(follower));
@@ -192,7 +228,10 @@ fn elect_two_quorum_leaders(cluster: &mut Cluster) {
     let epoch = LeaderEpoch(9);
     for number in 2..=3 {
         let leader = Some(k(number - 1));
-        cluster.push(k(number), RaftFact::QuorumRoleChanged { role: QuorumRole::Follower, epoch, leader });
+        cluster.push(
+            k(number),
+            RaftFact::QuorumRoleChanged { role: QuorumRole::Follower, epoch, leader },
+        );
     }
 }
 
@@ -202,7 +241,8 @@ fn vote_twice(cluster: &mut Cluster) {
     cluster.push(k(3), RaftFact::VoteCast { epoch, candidate: voter(2, 1) });
 }
 
-/// Controller k1 removes two voters in consecutive records without waiting for the first removal to commit.
+/// Controller k1 removes two voters in consecutive records without waiting for the first removal to
+/// commit.
 fn change_two_voters_at_once(cluster: &mut Cluster) {
     cluster.change_voters(1, 10, LeaderEpoch(1), vec![voter(1, 1), voter(2, 1)]);
     cluster.change_voters(1, 11, LeaderEpoch(1), vec![voter(1, 1)]);
@@ -243,7 +283,10 @@ fn ack_below_min_isr(cluster: &mut Cluster) {
     cluster.advance(base + 1);
     let isr = super::testing::set(&cluster.isr);
     let (base, last) = (Offset(base), Offset(base));
-    cluster.push(b(cluster.leader), ReplicaFact::ProduceCommitted { partition: ORDERS, base, last, isr, min_insync: 2 });
+    cluster.push(
+        b(cluster.leader),
+        ReplicaFact::ProduceCommitted { partition: ORDERS, base, last, isr, min_insync: 2 },
+    );
     cluster.acknowledge(sent, Acks::All, base.0);
 }
 
@@ -252,10 +295,14 @@ fn elect_two_leaders(cluster: &mut Cluster) {
     let (follower, _) = follower_ids(cluster);
     let (epoch, end) = (cluster.epoch, Offset(cluster.end(follower)));
     let isr = super::testing::set(&cluster.isr);
-    cluster.push(b(follower), ReplicaFact::BecameLeader { partition: ORDERS, epoch, end, high_watermark: Offset(0), isr });
+    cluster.push(
+        b(follower),
+        ReplicaFact::BecameLeader { partition: ORDERS, epoch, end, high_watermark: Offset(0), isr },
+    );
 }
 
-/// A lagging broker that has left the ISR becomes leader. Its log still contains every acknowledged record.
+/// A lagging broker that has left the ISR becomes leader. Its log still contains every acknowledged
+/// record.
 fn elect_lagging_leader(cluster: &mut Cluster) {
     let (follower, _) = follower_ids(cluster);
     let end = Offset(cluster.end(follower));
@@ -266,7 +313,10 @@ fn elect_lagging_leader(cluster: &mut Cluster) {
     cluster.replicate_all();
     cluster.advance(base + 1);
     let (epoch, isr) = (cluster.epoch.next(), super::testing::set(&cluster.isr));
-    cluster.push(b(follower), ReplicaFact::BecameLeader { partition: ORDERS, epoch, end, high_watermark: end, isr });
+    cluster.push(
+        b(follower),
+        ReplicaFact::BecameLeader { partition: ORDERS, epoch, end, high_watermark: end, isr },
+    );
 }
 
 fn swap_two_sends(cluster: &mut Cluster) {
@@ -291,9 +341,13 @@ fn read_unsent_record(cluster: &mut Cluster) {
 
 fn reread_record(cluster: &mut Cluster) {
     cluster.produce(2, Acks::All);
-    let sent = cluster.logs.first().and_then(|log| log.first()).copied().expect("two records were sent");
+    let sent =
+        cluster.logs.first().and_then(|log| log.first()).copied().expect("two records were sent");
     let reason = PositionReason::Seek;
-    cluster.push(CONSUMER, ClientFact::PositionSet { partition: ORDERS, offset: Offset(0), epoch: None, why: reason });
+    cluster.push(
+        CONSUMER,
+        ClientFact::PositionSet { partition: ORDERS, offset: Offset(0), epoch: None, why: reason },
+    );
     cluster.push_poll(vec![Cluster::read(0, sent.0, sent.1)]);
     cluster.push_poll(vec![Cluster::read(0, sent.0, sent.1)]);
 }
@@ -314,12 +368,16 @@ fn assign_two_owners(cluster: &mut Cluster) {
     cluster.assign(SECOND_CONSUMER, 2);
 }
 
-/// Consumer c1 commits the records it polled, crashes before processing them, and resumes from the committed offset.
+/// Consumer c1 commits the records it polled, crashes before processing them, and resumes from the
+/// committed offset.
 fn skip_unprocessed_after_crash(cluster: &mut Cluster) {
     cluster.produce(2, Acks::All);
     cluster.poll();
     cluster.commit(CONSUMER, cluster.high_watermark);
-    cluster.push(CONSUMER, WorldFact::ProcessCrashed { incarnation: Incarnation(1), kind: CrashKind::Process });
+    cluster.push(
+        CONSUMER,
+        WorldFact::ProcessCrashed { incarnation: Incarnation(1), kind: CrashKind::Process },
+    );
     cluster.push(CONSUMER, WorldFact::ProcessStarted { incarnation: Incarnation(2) });
     cluster.set_position(CONSUMER, cluster.high_watermark, PositionReason::Committed);
 }
@@ -344,7 +402,10 @@ fn lose_synced_records(cluster: &mut Cluster) {
 }
 
 fn fail_an_assertion(cluster: &mut Cluster) {
-    cluster.push(b(1), WorldFact::AssertionFailed { message: Arc::new("offsets only grow".to_owned()) });
+    cluster.push(
+        b(1),
+        WorldFact::AssertionFailed { message: Arc::new("offsets only grow".to_owned()) },
+    );
 }
 
 /// A follower keeps lagging even though nothing prevents it from fetching.

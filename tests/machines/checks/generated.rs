@@ -1,5 +1,5 @@
-//! Tests the checks on randomly generated event histories. A valid history must pass every check. An injected anomaly must be
-//! detected by the right check, regardless of the preceding events.
+//! Tests the checks on randomly generated event histories. A valid history must pass every check.
+//! An injected anomaly must be detected by the right check, regardless of the preceding events.
 
 use proptest::prelude::{Just, Strategy, prop_assert, prop_assert_eq, prop_oneof, proptest};
 use proptest::sample::select;
@@ -23,7 +23,8 @@ enum Action {
 
 fn any_action() -> impl Strategy<Value = Action> {
     prop_oneof![
-        (1..4usize, select(vec![Acks::Leader, Acks::All])).prop_map(|(count, acks)| Action::Produce(count, acks)),
+        (1..4usize, select(vec![Acks::Leader, Acks::All]))
+            .prop_map(|(count, acks)| Action::Produce(count, acks)),
         (1..4u16).prop_map(Action::Elect),
         (1..4u16, 0..3usize).prop_map(|(broker, count)| Action::Bounce(broker, count)),
         (1..4u16).prop_map(Action::Clean),
@@ -72,7 +73,9 @@ proptest! {
         let mut cluster = build_history(&actions);
         (anomaly.inject)(&mut cluster);
         let expected = CLAIMS.iter().map(|claim| claim.name);
-        let expected: Vec<&str> = expected.filter(|name| *name == anomaly.name || anomaly.also_violates.contains(name)).collect();
+        let expected: Vec<&str> = expected.filter(
+            |name| *name == anomaly.name || anomaly.also_violates.contains(name)
+        ).collect();
         let violated = cluster.violated();
         prop_assert_eq!(guaranteed_checks(&violated), guaranteed_checks(&expected));
         prop_assert!(violated.contains(&anomaly.name));

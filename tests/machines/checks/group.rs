@@ -1,13 +1,13 @@
-//! Tests consumer group behavior that looks incorrect but is valid. Behavior that really is incorrect is tested in the `anomalies`
-//! module.
+//! Tests consumer group behavior that looks incorrect but is valid. Behavior that really is
+//! incorrect is tested in the `anomalies` module.
 
 use std::sync::Arc;
 
 use super::testing::{CONSUMER, Cluster, ORDERS, SECOND_CONSUMER, b};
 use super::testing_group::{g1, member};
 use tribunal::event::{
-    Acks, ApiKey, ClientFact, CrashKind, GroupFact, GroupState, LeaveReason, LogFact, MemberFacts, PositionReason, ReplicaFact,
-    TruncationReason, WorldFact,
+    Acks, ApiKey, ClientFact, CrashKind, GroupFact, GroupState, LeaveReason, LogFact, MemberFacts,
+    PositionReason, ReplicaFact, TruncationReason, WorldFact,
 };
 use tribunal::ids::{BrokerId, Incarnation, Offset, ProcessId, Step};
 use tribunal::time::Duration;
@@ -44,7 +44,8 @@ fn revoked_partition_may_get_new_owner() {
 fn evicted_member_causes_no_ownership_conflict_but_must_not_commit() {
     let mut cluster = cluster();
     let reason = LeaveReason::SessionExpired;
-    cluster.push(b(1), GroupFact::MemberLeft { group: g1(), member: member(CONSUMER), why: reason });
+    cluster
+        .push(b(1), GroupFact::MemberLeft { group: g1(), member: member(CONSUMER), why: reason });
     cluster.join(SECOND_CONSUMER, 2);
     cluster.compute_assignment(SECOND_CONSUMER, 2);
     cluster.assign(SECOND_CONSUMER, 2);
@@ -52,7 +53,11 @@ fn evicted_member_causes_no_ownership_conflict_but_must_not_commit() {
     let before = Step(10);
     let mut late = cluster.clone();
     late.commit_accepted_at(CONSUMER, 2, before);
-    assert!(late.violated().is_empty(), "it was a member when that was decided: {:?}", late.violated());
+    assert!(
+        late.violated().is_empty(),
+        "it was a member when that was decided: {:?}",
+        late.violated()
+    );
     cluster.commit(CONSUMER, 2);
     assert_eq!(cluster.violated(), ["no-stale-commit"]);
 }
@@ -64,7 +69,8 @@ fn outdated_assignment_causes_ownership_conflict_unless_member_was_evicted() {
     cluster.compute_assignment(CONSUMER, 2);
     let mut both = cluster.clone();
     let reason = LeaveReason::SessionExpired;
-    cluster.push(b(1), GroupFact::MemberLeft { group: g1(), member: member(CONSUMER), why: reason });
+    cluster
+        .push(b(1), GroupFact::MemberLeft { group: g1(), member: member(CONSUMER), why: reason });
     for cluster in [&mut cluster, &mut both] {
         cluster.join(SECOND_CONSUMER, 3);
         cluster.compute_assignment(SECOND_CONSUMER, 3);
@@ -80,7 +86,10 @@ fn member_that_exceeds_poll_timeout_owns_no_partitions_until_it_rejoins() {
     let mut cluster = cluster();
     cluster.push(CONSUMER, ClientFact::PollOverdue { group: g1() });
     let mut rejoined = cluster.clone();
-    rejoined.push(CONSUMER, ClientFact::GroupJoined { group: g1(), member: member(CONSUMER), epoch: 2 });
+    rejoined.push(
+        CONSUMER,
+        ClientFact::GroupJoined { group: g1(), member: member(CONSUMER), epoch: 2 },
+    );
     for cluster in [&mut cluster, &mut rejoined] {
         cluster.join(SECOND_CONSUMER, 2);
         cluster.compute_assignment(SECOND_CONSUMER, 2);
@@ -125,7 +134,8 @@ fn unprocessed_record_counts_as_skipped_after_later_commit() {
     let mut last = cluster.clone();
     cluster.skip_record(second);
     assert!(cluster.violated().is_empty(), "a restart comes back to it: {:?}", cluster.violated());
-    let (mut early, mut repeated, mut crashed) = (cluster.clone(), cluster.clone(), cluster.clone());
+    let (mut early, mut repeated, mut crashed) =
+        (cluster.clone(), cluster.clone(), cluster.clone());
     cluster.commit_and_respond(CONSUMER, 3);
     assert_eq!(cluster.violated(), ["processed-at-least-once"]);
     last.commit_and_respond(CONSUMER, 3);
@@ -136,14 +146,29 @@ fn unprocessed_record_counts_as_skipped_after_later_commit() {
     assert!(early.violated().is_empty(), "below it: {:?}", early.violated());
     repeated.push_poll(vec![second.clone()]);
     repeated.commit_and_respond(CONSUMER, 3);
-    assert!(!repeated.violated().contains(&"processed-at-least-once"), "it has it in hand again: {:?}", repeated.violated());
-    crashed.push(CONSUMER, WorldFact::ProcessCrashed { incarnation: Incarnation(1), kind: CrashKind::Process });
+    assert!(
+        !repeated.violated().contains(&"processed-at-least-once"),
+        "it has it in hand again: {:?}",
+        repeated.violated()
+    );
+    crashed.push(
+        CONSUMER,
+        WorldFact::ProcessCrashed { incarnation: Incarnation(1), kind: CrashKind::Process },
+    );
     crashed.push(CONSUMER, WorldFact::ProcessStarted { incarnation: Incarnation(2) });
     let mut moved_past = crashed.clone();
     crashed.set_position(CONSUMER, 1, PositionReason::Committed);
-    assert!(crashed.violated().is_empty(), "its next life comes back to it: {:?}", crashed.violated());
+    assert!(
+        crashed.violated().is_empty(),
+        "its next life comes back to it: {:?}",
+        crashed.violated()
+    );
     moved_past.set_position(CONSUMER, 3, PositionReason::Committed);
-    assert_eq!(moved_past.violated(), ["processed-at-least-once"], "the answer to a commit was not heard");
+    assert_eq!(
+        moved_past.violated(),
+        ["processed-at-least-once"],
+        "the answer to a commit was not heard"
+    );
 }
 
 #[test]
@@ -154,11 +179,19 @@ fn records_count_as_skipped_only_once_timed_out_consumer_abandons_them() {
     cluster.commit_and_respond(CONSUMER, 2);
     cluster.push(CONSUMER, ClientFact::PollOverdue { group: g1() });
     move_partition(&mut cluster, 2, PositionReason::Committed);
-    assert!(!cluster.violated().contains(&"processed-at-least-once"), "it works on: {:?}", cluster.violated());
+    assert!(
+        !cluster.violated().contains(&"processed-at-least-once"),
+        "it works on: {:?}",
+        cluster.violated()
+    );
     cluster.process(std::slice::from_ref(first));
     assert!(!cluster.violated().contains(&"processed-at-least-once"), "{:?}", cluster.violated());
     cluster.skip_record(second);
-    assert!(cluster.violated().contains(&"processed-at-least-once"), "no member reads it again: {:?}", cluster.violated());
+    assert!(
+        cluster.violated().contains(&"processed-at-least-once"),
+        "no member reads it again: {:?}",
+        cluster.violated()
+    );
 }
 
 #[test]
@@ -171,7 +204,10 @@ fn consumer_may_skip_records_that_retention_deleted() {
         cluster.push(b(broker), ReplicaFact::HighWatermarkLearned { partition, old, new });
     }
     for broker in 1..=3 {
-        cluster.push(b(broker), LogFact::LogStartAdvanced { partition: ORDERS, old: Offset(0), new: Offset(2) });
+        cluster.push(
+            b(broker),
+            LogFact::LogStartAdvanced { partition: ORDERS, old: Offset(0), new: Offset(2) },
+        );
     }
     let mut skip = cluster.clone();
     cluster.set_position(CONSUMER, 2, PositionReason::Reset);
@@ -188,7 +224,12 @@ fn consumer_unaware_of_truncation_misses_records() {
     cluster.crash(1);
     cluster.push(
         b(2),
-        LogFact::LogTruncated { partition: ORDERS, from: Offset(4), to: Offset(2), why: TruncationReason::DivergingEpoch },
+        LogFact::LogTruncated {
+            partition: ORDERS,
+            from: Offset(4),
+            to: Offset(2),
+            why: TruncationReason::DivergingEpoch,
+        },
     );
     cluster.log_mut(2).truncate(2);
     cluster.elect(2);
@@ -206,16 +247,25 @@ fn consumer_unaware_of_truncation_misses_records() {
 #[test]
 fn partition_is_idle_from_revoke_until_new_position() {
     let mut cluster = cluster();
-    assert_eq!(cluster.counts().partition_idle_us, 0, "before its first owner a partition is not idle");
+    assert_eq!(
+        cluster.counts().partition_idle_us,
+        0,
+        "before its first owner a partition is not idle"
+    );
     move_partition(&mut cluster, 4, PositionReason::Committed);
     let counts = cluster.counts();
-    // Six events occur one millisecond apart: two joins, the assignment, the group state change, the partition handover and the
-    // consumer's position update.
+    // Six events occur one millisecond apart: two joins, the assignment, the group state change,
+    // the partition handover and the consumer's position update.
     assert_eq!(counts.partition_idle_us, 6_000);
     assert_eq!(counts.partition_idle_eager_us, 6_000);
     cluster.push(
         SECOND_CONSUMER,
-        ClientFact::PositionSet { partition: ORDERS, offset: Offset(4), epoch: None, why: PositionReason::Seek },
+        ClientFact::PositionSet {
+            partition: ORDERS,
+            offset: Offset(4),
+            epoch: None,
+            why: PositionReason::Seek,
+        },
     );
     assert_eq!(cluster.counts().partition_idle_us, 6_000, "an owner that seeks is not idle");
 }
@@ -223,12 +273,16 @@ fn partition_is_idle_from_revoke_until_new_position() {
 #[test]
 fn partition_is_idle_after_owner_crash() {
     let mut cluster = cluster();
-    cluster.push(CONSUMER, WorldFact::ProcessCrashed { incarnation: Incarnation(1), kind: CrashKind::Process });
+    cluster.push(
+        CONSUMER,
+        WorldFact::ProcessCrashed { incarnation: Incarnation(1), kind: CrashKind::Process },
+    );
     let mut expired = cluster.clone();
     cluster.push(ProcessId::World, WorldFact::RunEnded { turns: 1 });
     assert_eq!(cluster.counts().partition_idle_us, 1_000, "the plan has not changed");
     let reason = LeaveReason::SessionExpired;
-    expired.push(b(1), GroupFact::MemberLeft { group: g1(), member: member(CONSUMER), why: reason });
+    expired
+        .push(b(1), GroupFact::MemberLeft { group: g1(), member: member(CONSUMER), why: reason });
     expired.push(ProcessId::World, WorldFact::RunEnded { turns: 1 });
     assert_eq!(expired.counts().partition_idle_us, 0, "no member subscribes to it any more");
 }
@@ -247,7 +301,12 @@ fn static_member_that_misses_rebalance_loses_its_assignment() {
     let mut dynamic = cluster();
     let mut cluster = dynamic.clone();
     let instance = Some(Arc::new("till".to_owned()));
-    let facts = MemberFacts { member: member(CONSUMER), instance, client: Arc::default(), topics: Vec::new() };
+    let facts = MemberFacts {
+        member: member(CONSUMER),
+        instance,
+        client: Arc::default(),
+        topics: Vec::new(),
+    };
     cluster.push(b(1), GroupFact::MemberJoined { group: g1(), member: Arc::new(facts) });
     for cluster in [&mut cluster, &mut dynamic] {
         cluster.join(SECOND_CONSUMER, 2);
@@ -255,8 +314,15 @@ fn static_member_that_misses_rebalance_loses_its_assignment() {
         cluster.assign(SECOND_CONSUMER, 2);
     }
     assert!(cluster.violated().is_empty(), "{:?}", cluster.violated());
-    assert_eq!(dynamic.violated(), ["one-owner-per-partition"], "a dynamic one is put out before the round goes on without it");
-    cluster.push(CONSUMER, ClientFact::GroupJoined { group: g1(), member: member(CONSUMER), epoch: 2 });
+    assert_eq!(
+        dynamic.violated(),
+        ["one-owner-per-partition"],
+        "a dynamic one is put out before the round goes on without it"
+    );
+    cluster.push(
+        CONSUMER,
+        ClientFact::GroupJoined { group: g1(), member: member(CONSUMER), epoch: 2 },
+    );
     cluster.assign(SECOND_CONSUMER, 2);
     assert_eq!(cluster.violated(), ["one-owner-per-partition"], "it came to this round");
 }
@@ -275,13 +341,20 @@ fn seek_past_records_is_not_violation() {
         assert!(after_seek.violated().is_empty(), "{reason:?}: {:?}", after_seek.violated());
     }
     reset.set_position(CONSUMER, 3, PositionReason::Reset);
-    assert_eq!(reset.violated(), ["no-poll-skip", "processed-at-least-once"], "the application did not choose that position");
+    assert_eq!(
+        reset.violated(),
+        ["no-poll-skip", "processed-at-least-once"],
+        "the application did not choose that position"
+    );
 }
 
 #[test]
 fn restarted_consumer_may_skip_only_records_that_it_seeks_past() {
     let mut cluster = cluster();
-    cluster.push(CONSUMER, WorldFact::ProcessCrashed { incarnation: Incarnation(1), kind: CrashKind::Process });
+    cluster.push(
+        CONSUMER,
+        WorldFact::ProcessCrashed { incarnation: Incarnation(1), kind: CrashKind::Process },
+    );
     cluster.push(CONSUMER, WorldFact::ProcessStarted { incarnation: Incarnation(2) });
     let mut moved_past = cluster.clone();
     cluster.set_position(CONSUMER, 2, PositionReason::Seek);
@@ -304,7 +377,10 @@ fn poll_may_return_records_that_were_fetched_before_truncation() {
     cluster.push_poll(polled.to_vec());
     cluster.crash(1);
     let (partition, reason) = (ORDERS, TruncationReason::DivergingEpoch);
-    cluster.push(b(2), LogFact::LogTruncated { partition, from: Offset(5), to: Offset(2), why: reason });
+    cluster.push(
+        b(2),
+        LogFact::LogTruncated { partition, from: Offset(5), to: Offset(2), why: reason },
+    );
     cluster.log_mut(2).truncate(2);
     cluster.elect(2);
     cluster.push_poll(waiting.to_vec());
@@ -341,22 +417,39 @@ fn endlessly_rebalancing_group_does_not_converge() {
     rebalance(&mut cluster, 3);
     assert_eq!(cluster.violated(), ["converges"]);
     let reason = LeaveReason::SessionExpired;
-    late.push(b(1), GroupFact::MemberLeft { group: g1(), member: member(SECOND_CONSUMER), why: reason });
+    late.push(
+        b(1),
+        GroupFact::MemberLeft { group: g1(), member: member(SECOND_CONSUMER), why: reason },
+    );
     rebalance(&mut late, 3);
-    assert!(late.violated().is_empty(), "one that died long ago is put out now: {:?}", late.violated());
+    assert!(
+        late.violated().is_empty(),
+        "one that died long ago is put out now: {:?}",
+        late.violated()
+    );
     let mut repeated = late.clone();
     rebalance(&mut repeated, 4);
     assert_eq!(repeated.violated(), ["converges"], "once");
-    late.push(CONSUMER, ClientFact::Subscribed { group: g1(), topics: Arc::new(vec!["orders".to_owned()]) });
+    late.push(
+        CONSUMER,
+        ClientFact::Subscribed { group: g1(), topics: Arc::new(vec!["orders".to_owned()]) },
+    );
     rebalance(&mut late, 4);
-    assert!(late.violated().is_empty(), "its application wants something else: {:?}", late.violated());
+    assert!(
+        late.violated().is_empty(),
+        "its application wants something else: {:?}",
+        late.violated()
+    );
 }
 
 #[test]
 fn live_consumer_eventually_joins_group() {
     let mut cluster = cluster();
     cluster.process(&cluster.committed_from(0));
-    cluster.push(SECOND_CONSUMER, ClientFact::Subscribed { group: g1(), topics: Arc::new(vec!["orders".to_owned()]) });
+    cluster.push(
+        SECOND_CONSUMER,
+        ClientFact::Subscribed { group: g1(), topics: Arc::new(vec!["orders".to_owned()]) },
+    );
     let mut silent = cluster.clone();
     silent.push(SECOND_CONSUMER, ClientFact::PollOverdue { group: g1() });
     for cluster in [&mut cluster, &mut silent] {
@@ -375,15 +468,22 @@ impl Cluster {
     }
 }
 
-/// A new leader that does not know the previous high watermark yet must return an error instead of a lower offset (KIP-207).
+/// A new leader that does not know the previous high watermark yet must return an error instead of
+/// a lower offset (KIP-207).
 #[test]
 fn returned_end_offset_never_decreases() {
     let mut cluster = cluster();
     cluster.seek_to_end(CONSUMER, cluster.leader, 4);
-    for (broker, end, is_violated) in [(cluster.leader, 4, false), (cluster.leader, 3, true), (2, 3, false)] {
+    for (broker, end, is_violated) in
+        [(cluster.leader, 4, false), (cluster.leader, 3, true), (2, 3, false)]
+    {
         let mut later = cluster.clone();
         later.seek_to_end(SECOND_CONSUMER, broker, end);
-        assert_eq!(later.violated().contains(&"latest-offset"), is_violated, "b{broker} says {end}");
+        assert_eq!(
+            later.violated().contains(&"latest-offset"),
+            is_violated,
+            "b{broker} says {end}"
+        );
     }
 }
 
@@ -398,7 +498,14 @@ fn commit_from_old_generation_is_stale_even_if_member_still_owns_partition() {
     let (group, member) = (g1(), member(CONSUMER));
     late.push(
         b(1),
-        GroupFact::OffsetCommitted { group, partition: ORDERS, offset: Offset(0), member, epoch: 1, decided: accepted_at },
+        GroupFact::OffsetCommitted {
+            group,
+            partition: ORDERS,
+            offset: Offset(0),
+            member,
+            epoch: 1,
+            decided: accepted_at,
+        },
     );
     assert_eq!(late.violated(), ["no-stale-commit"]);
 }

@@ -5,8 +5,9 @@ use super::testing::{Cluster, NO_VIOLATIONS, ORDERS, b};
 use tribunal::event::{LogFact, ReplicaFact};
 use tribunal::ids::{BrokerId, Offset};
 
-/// Builds the history from seed 0x2 of chaos/compaction. Broker b3 has an uncommitted record at offset 2. The leader's log start
-/// offset has moved past offset 2, so the leader's epoch cache has no entry that reveals the divergence.
+/// Builds the history from seed 0x2 of chaos/compaction. Broker b3 has an uncommitted record at
+/// offset 2. The leader's log start offset has moved past offset 2, so the leader's epoch cache has
+/// no entry that reveals the divergence.
 fn diverged_at_offset_2() -> Cluster {
     let mut cluster = Cluster::new();
     cluster.store(&[value(0, 1)]);
@@ -22,10 +23,17 @@ fn diverged_at_offset_2() -> Cluster {
 
 fn set_log_start(cluster: &mut Cluster, broker: u16, new: u64) {
     if broker != cluster.leader {
-        let learned = ReplicaFact::HighWatermarkLearned { partition: ORDERS, old: Offset(0), new: Offset(new) };
+        let learned = ReplicaFact::HighWatermarkLearned {
+            partition: ORDERS,
+            old: Offset(0),
+            new: Offset(new),
+        };
         cluster.push(b(broker), learned);
     }
-    cluster.push(b(broker), LogFact::LogStartAdvanced { partition: ORDERS, old: Offset(0), new: Offset(new) });
+    cluster.push(
+        b(broker),
+        LogFact::LogStartAdvanced { partition: ORDERS, old: Offset(0), new: Offset(new) },
+    );
 }
 
 fn fail_over(cluster: &mut Cluster) {
@@ -45,13 +53,18 @@ fn follower_may_diverge_below_leader_log_start() {
     set_log_start(&mut cluster, 3, 3);
     rejoin_isr(&mut cluster);
     cluster.store(&[value(1, 6)]);
-    // The log start offset had not been checkpointed yet, so the deleted records reappear (seed 0x2f6).
+    // The log start offset had not been checkpointed yet, so the deleted records reappear (seed
+    // 0x2f6).
     cluster.crash(3);
     cluster.restart(3);
     cluster.recover(3, 5);
     assert_eq!(cluster.violated(), NO_VIOLATIONS);
     fail_over(&mut untrimmed);
-    assert_eq!(untrimmed.violated(), ["log-matching"], "where the leader's log has that offset it is to be cut");
+    assert_eq!(
+        untrimmed.violated(),
+        ["log-matching"],
+        "where the leader's log has that offset it is to be cut"
+    );
     rejoin_isr(&mut untrimmed);
     assert_eq!(untrimmed.violated(), ["committed-kept", "log-matching", "strong-isr", "weak-isr"]);
 }
@@ -73,7 +86,8 @@ fn divergence_is_allowed_only_below_current_leader_log_start() {
     assert_eq!(cluster.violated(), ["log-matching"], "b2, which b3 follows, has that offset");
 }
 
-/// Regression test for seed 0x14b5 of chaos/compaction. The leader's log start offset advanced again before its response arrived.
+/// Regression test for seed 0x14b5 of chaos/compaction. The leader's log start offset advanced
+/// again before its response arrived.
 #[test]
 fn follower_behind_leader_log_start_discards_its_log() {
     let mut cluster = diverged_at_offset_2();
@@ -83,7 +97,8 @@ fn follower_behind_leader_log_start_discards_its_log() {
     assert_eq!(cluster.violated(), NO_VIOLATIONS);
 }
 
-/// Regression test for seed 0xf4 of chaos/compaction. A full disk prevented b3 from recreating its log.
+/// Regression test for seed 0xf4 of chaos/compaction. A full disk prevented b3 from recreating its
+/// log.
 #[test]
 fn empty_log_may_recover_at_any_offset() {
     let mut cluster = Cluster::new();
@@ -107,7 +122,13 @@ fn truncation_must_lower_log_start_to_the_high_watermark() {
     let mut cluster = Cluster::new();
     (0..3).for_each(|_| _ = cluster.store(&[value(0, 1)]));
     set_log_start(&mut cluster, 3, 3);
-    cluster.push(b(3), ReplicaFact::HighWatermarkLearned { partition: ORDERS, old: Offset(3), new: Offset(1) });
-    cluster.push(b(3), LogFact::LogStartAdvanced { partition: ORDERS, old: Offset(3), new: Offset(2) });
+    cluster.push(
+        b(3),
+        ReplicaFact::HighWatermarkLearned { partition: ORDERS, old: Offset(3), new: Offset(1) },
+    );
+    cluster.push(
+        b(3),
+        LogFact::LogStartAdvanced { partition: ORDERS, old: Offset(3), new: Offset(2) },
+    );
     assert!(cluster.violated().contains(&"offset-bounds"));
 }

@@ -1,4 +1,5 @@
-//! Tests the checks on handwritten events. Each check must pass on a valid history and fail on a matching anomaly.
+//! Tests the checks on handwritten events. Each check must pass on a valid history and fail on a
+//! matching anomaly.
 
 mod anomalies;
 mod disk;

@@ -1,26 +1,35 @@
-//! Tests the checks for the metadata quorum, eligible leader replicas and disks. Each check is tested with an event history that
-//! violates it and with a similar history that is valid.
+//! Tests the checks for the metadata quorum, eligible leader replicas and disks. Each check is
+//! tested with an event history that violates it and with a similar history that is valid.
 
 use std::sync::Arc;
 
-use super::testing::{Cluster, NO_VIOLATIONS, ORDERS, PRODUCER, b, find_result, k, segment, set, voter};
+use super::testing::{
+    Cluster, NO_VIOLATIONS, ORDERS, PRODUCER, b, find_result, k, segment, set, voter,
+};
 use tribunal::check::loss::Verdict;
 use tribunal::check::{Guarantees, KnownKafkaBug, Status};
 use tribunal::config::{Switch, Variants};
 use tribunal::error::ErrorCode;
 use tribunal::event::{
-    Acks, ClientFact, ControllerFact, CrashKind, DiskFault, LogFact, PartitionFacts, QuorumRole, RaftFact, TruncationReason,
-    VoterSetFacts, WorldFact,
+    Acks, ClientFact, ControllerFact, CrashKind, DiskFault, LogFact, PartitionFacts, QuorumRole,
+    RaftFact, TruncationReason, VoterSetFacts, WorldFact,
 };
 use tribunal::files::{FileName, FilePath};
-use tribunal::ids::{BrokerId, Digest, Incarnation, LeaderEpoch, Offset, PartitionEpoch, ProcessId, TopicPartition, VoterKey};
+use tribunal::ids::{
+    BrokerId, Digest, Incarnation, LeaderEpoch, Offset, PartitionEpoch, ProcessId, TopicPartition,
+    VoterKey,
+};
 use tribunal::time::Duration;
 
 const METADATA: TopicPartition = TopicPartition::METADATA;
 
 fn violated_under(cluster: &Cluster, guarantees: Guarantees) -> Vec<&'static str> {
     let results = cluster.evaluate(guarantees);
-    results.iter().filter(|result| result.status == Status::Violated).map(|result| result.name).collect()
+    results
+        .iter()
+        .filter(|result| result.status == Status::Violated)
+        .map(|result| result.name)
+        .collect()
 }
 
 fn with_variants(change: impl FnOnce(&mut Variants)) -> Guarantees {
@@ -48,8 +57,8 @@ fn quorum_state() -> FilePath {
     FilePath::root(FileName::QuorumState)
 }
 
-/// Reproduces museum exhibit K5. Controllers k1 and k2 commit some records that k3 lacks. The records are lost when k1 restarts
-/// with an empty disk and votes for k3.
+/// Reproduces museum exhibit K5. Controllers k1 and k2 commit some records that k3 lacks. The
+/// records are lost when k1 restarts with an empty disk and votes for k3.
 fn wipe_voter_and_elect_lagging() -> Cluster {
     wipe_voters_and_elect_lagging(&[])
 }
@@ -63,7 +72,10 @@ fn wipe_voters_and_elect_lagging(others: &[u16]) -> Cluster {
         cluster.push(k(number), LogFact::RecordsAppended { partition: METADATA, batch });
     }
     cluster.push(k(1), RaftFact::MetadataCommitted { end: Offset(4), epoch });
-    cluster.push(k(1), WorldFact::ProcessCrashed { incarnation: Incarnation(1), kind: CrashKind::DiskReplaced });
+    cluster.push(
+        k(1),
+        WorldFact::ProcessCrashed { incarnation: Incarnation(1), kind: CrashKind::DiskReplaced },
+    );
     for voter in others.iter().chain(&[1]) {
         cluster.push(k(*voter), WorldFact::DiskReplaced { bytes: 400 });
     }
@@ -79,25 +91,43 @@ fn detects_quorum_leader_missing_committed_records() {
     let mut cluster = wipe_voter_and_elect_lagging();
     assert_eq!(cluster.violated(), ["leader-completeness"]);
     let other = Cluster::batch(3, LeaderEpoch(2), &[Digest(88)]);
-    cluster.push(k(3), LogFact::EpochStarted { partition: METADATA, epoch: LeaderEpoch(2), start: Offset(3) });
+    cluster.push(
+        k(3),
+        LogFact::EpochStarted { partition: METADATA, epoch: LeaderEpoch(2), start: Offset(3) },
+    );
     cluster.push(k(3), LogFact::RecordsAppended { partition: METADATA, batch: other });
-    let truncation =
-        LogFact::LogTruncated { partition: METADATA, from: Offset(4), to: Offset(3), why: TruncationReason::DivergingEpoch };
+    let truncation = LogFact::LogTruncated {
+        partition: METADATA,
+        from: Offset(4),
+        to: Offset(3),
+        why: TruncationReason::DivergingEpoch,
+    };
     cluster.push(k(2), truncation);
     cluster.push(k(3), RaftFact::MetadataCommitted { end: Offset(4), epoch: LeaderEpoch(2) });
     assert_eq!(cluster.violated(), ["committed-kept", "leader-completeness"]);
-    let results = cluster.evaluate(Guarantees { unclean_leader_election: true, ..Guarantees::default() });
-    assert_eq!(find_result(&results, "committed-kept").status, Status::Violated, "no topic's setting gives the metadata up");
-    let verdict = Verdict::from_events(&cluster.events, find_result(&results, "committed-kept"), None);
+    let results =
+        cluster.evaluate(Guarantees { unclean_leader_election: true, ..Guarantees::default() });
+    assert_eq!(
+        find_result(&results, "committed-kept").status,
+        Status::Violated,
+        "no topic's setting gives the metadata up"
+    );
+    let verdict =
+        Verdict::from_events(&cluster.events, find_result(&results, "committed-kept"), None);
     assert!(verdict.lines().len() <= Verdict::LINES_MAX);
     let text = verdict.to_string();
-    for phrase in ["k1 and k2 had the record", "k1 lost its disk", "voter-uuid=on", "the last quorum leader was k3"] {
+    for phrase in [
+        "k1 and k2 had the record",
+        "k1 lost its disk",
+        "voter-uuid=on",
+        "the last quorum leader was k3",
+    ] {
         assert!(text.contains(phrase), "{phrase:?} is not in\n{text}");
     }
 }
 
-/// Unlike a voter, a broker may fetch metadata records that are never committed and later truncate them. Committed records are
-/// never truncated.
+/// Unlike a voter, a broker may fetch metadata records that are never committed and later truncate
+/// them. Committed records are never truncated.
 #[test]
 fn only_uncommitted_metadata_may_be_truncated() {
     let mut cluster = Cluster::new();
@@ -119,9 +149,18 @@ fn only_uncommitted_metadata_may_be_truncated() {
 fn installing_snapshot_is_not_truncation() {
     let mut cluster = Cluster::new();
     let reason = TruncationReason::BehindLogStart;
-    cluster.push(k(3), LogFact::LogTruncated { partition: METADATA, from: Offset(3), to: Offset(0), why: reason });
-    cluster.push(k(3), LogFact::LogStartAdvanced { partition: METADATA, old: Offset(0), new: Offset(3) });
-    cluster.push(k(3), RaftFact::SnapshotInstalled { end: Offset(3), epoch: LeaderEpoch(1), from: k(1) });
+    cluster.push(
+        k(3),
+        LogFact::LogTruncated { partition: METADATA, from: Offset(3), to: Offset(0), why: reason },
+    );
+    cluster.push(
+        k(3),
+        LogFact::LogStartAdvanced { partition: METADATA, old: Offset(0), new: Offset(3) },
+    );
+    cluster.push(
+        k(3),
+        RaftFact::SnapshotInstalled { end: Offset(3), epoch: LeaderEpoch(1), from: k(1) },
+    );
     for number in [1, 3] {
         let batch = Cluster::batch(3, LeaderEpoch(1), &[Digest(77)]);
         cluster.push(k(number), LogFact::RecordsAppended { partition: METADATA, batch });
@@ -149,11 +188,24 @@ fn voter_may_forget_its_vote_in_crash_only_after_faulty_fsync() {
     let mut cluster = Cluster::new();
     cluster.push(k(3), RaftFact::VoteCast { epoch: LeaderEpoch(5), candidate: voter(1, 1) });
     let mut healthy_disk = cluster.clone();
-    cluster.push(k(3), WorldFact::DiskFaulted { file: quorum_state().temporary(), fault: DiskFault::SyncLied });
+    cluster.push(
+        k(3),
+        WorldFact::DiskFaulted { file: quorum_state().temporary(), fault: DiskFault::SyncLied },
+    );
     for cluster in [&mut cluster, &mut healthy_disk] {
-        cluster.push(k(3), WorldFact::ProcessCrashed { incarnation: Incarnation(1), kind: CrashKind::Power });
+        cluster.push(
+            k(3),
+            WorldFact::ProcessCrashed { incarnation: Incarnation(1), kind: CrashKind::Power },
+        );
         cluster.push(k(3), WorldFact::ProcessStarted { incarnation: Incarnation(2) });
-        cluster.push(k(3), RaftFact::QuorumRoleChanged { role: QuorumRole::Unattached, epoch: LeaderEpoch(4), leader: None });
+        cluster.push(
+            k(3),
+            RaftFact::QuorumRoleChanged {
+                role: QuorumRole::Unattached,
+                epoch: LeaderEpoch(4),
+                leader: None,
+            },
+        );
         cluster.push(k(3), RaftFact::VoteCast { epoch: LeaderEpoch(5), candidate: voter(2, 1) });
     }
     assert_eq!(cluster.violated(), NO_VIOLATIONS);
@@ -192,12 +244,15 @@ fn partition_state_must_not_change_within_partition_epoch() {
         isr: set(&[2]),
         ..PartitionFacts::new(vec![BrokerId(1), BrokerId(2), BrokerId(3)])
     };
-    cluster.push(k(2), ControllerFact::PartitionChanged { partition: ORDERS, now: Arc::new(conflicting) });
+    cluster.push(
+        k(2),
+        ControllerFact::PartitionChanged { partition: ORDERS, now: Arc::new(conflicting) },
+    );
     assert_eq!(cluster.violated(), ["epochs-monotone"]);
 }
 
-/// Reproduces museum exhibit R9, in which a leader's request to expand the ISR refers to an earlier incarnation of the added
-/// broker.
+/// Reproduces museum exhibit R9, in which a leader's request to expand the ISR refers to an earlier
+/// incarnation of the added broker.
 #[test]
 fn isr_proposal_with_old_broker_epoch_is_stale() {
     let mut cluster = Cluster::new();
@@ -225,11 +280,20 @@ fn fenced_broker_may_remain_last_isr_member_only_if_elr_is_disabled() {
     let mut cluster = Cluster::new();
     cluster.crash(2);
     cluster.crash(3);
-    cluster.push(b(1), WorldFact::ProcessCrashed { incarnation: Incarnation(1), kind: CrashKind::Process });
+    cluster.push(
+        b(1),
+        WorldFact::ProcessCrashed { incarnation: Incarnation(1), kind: CrashKind::Process },
+    );
     change_candidates(&mut cluster, None, &[1], &[]);
-    cluster.push(k(1), ControllerFact::BrokerFenced { broker: BrokerId(1), epoch: cluster.broker_epoch(1) });
+    cluster.push(
+        k(1),
+        ControllerFact::BrokerFenced { broker: BrokerId(1), epoch: cluster.broker_epoch(1) },
+    );
     cluster.poll();
-    assert_eq!(violated_under(&cluster, with_variants(|variants| variants.elr = Switch::Off)), NO_VIOLATIONS);
+    assert_eq!(
+        violated_under(&cluster, with_variants(|variants| variants.elr = Switch::Off)),
+        NO_VIOLATIONS
+    );
     assert_eq!(cluster.violated(), ["fenced-not-in-isr"]);
 }
 
@@ -255,7 +319,10 @@ fn elr_member_that_lost_data_may_stay_in_elr_but_must_not_be_added_again() {
     cluster.produce(3, Acks::All);
     change_candidates(&mut cluster, Some(1), &[1], &[2]);
     cluster.adopt_isr();
-    cluster.push(b(2), WorldFact::ProcessCrashed { incarnation: Incarnation(1), kind: CrashKind::Power });
+    cluster.push(
+        b(2),
+        WorldFact::ProcessCrashed { incarnation: Incarnation(1), kind: CrashKind::Power },
+    );
     cluster.push(b(2), WorldFact::DiskLost { file: segment(ORDERS), bytes: 100 });
     cluster.restart(2);
     cluster.recover(2, 1);
@@ -265,16 +332,20 @@ fn elr_member_that_lost_data_may_stay_in_elr_but_must_not_be_added_again() {
     assert_eq!(cluster.violated(), ["committed-kept", "strong-isr"]);
 }
 
-/// All three brokers shut down uncleanly, and the last known leader returns with an empty disk. KIP-966 makes no guarantee in this
-/// case.
+/// All three brokers shut down uncleanly, and the last known leader returns with an empty disk.
+/// KIP-966 makes no guarantee in this case.
 #[test]
 fn after_all_elr_members_fail_only_previously_written_records_may_be_lost() {
     let mut cluster = Cluster::new();
     cluster.produce(3, Acks::All);
     for broker in 1..=3 {
-        cluster.push(b(broker), WorldFact::ProcessCrashed { incarnation: Incarnation(1), kind: CrashKind::Process });
+        cluster.push(
+            b(broker),
+            WorldFact::ProcessCrashed { incarnation: Incarnation(1), kind: CrashKind::Process },
+        );
         let epoch = cluster.broker_epoch(broker);
-        cluster.push(k(1), ControllerFact::UncleanShutdownFound { broker: BrokerId(broker), epoch });
+        cluster
+            .push(k(1), ControllerFact::UncleanShutdownFound { broker: BrokerId(broker), epoch });
     }
     cluster.push(b(2), WorldFact::DiskReplaced { bytes: 300 });
     change_candidates(&mut cluster, None, &[], &[]);
@@ -314,7 +385,10 @@ fn isr_mismatch_is_known_kafka_bug_only_if_rejected_proposal_took_effect() {
         cluster.propose(proposed);
         if is_rejected {
             let (leader, code) = (BrokerId(1), ErrorCode::IneligibleReplica);
-            cluster.push(k(1), ControllerFact::AlterPartitionRefused { partition: ORDERS, leader, code });
+            cluster.push(
+                k(1),
+                ControllerFact::AlterPartitionRefused { partition: ORDERS, leader, code },
+            );
         }
         cluster.adopt_isr();
         if is_outdated {
@@ -322,7 +396,11 @@ fn isr_mismatch_is_known_kafka_bug_only_if_rejected_proposal_took_effect() {
         }
         cluster.isr = vec![1, 3];
         cluster.change_partition(Some(1));
-        (cluster.violated(), find_result(&cluster.evaluate(Guarantees::default()), "replication-quorum-superset").known)
+        (
+            cluster.violated(),
+            find_result(&cluster.evaluate(Guarantees::default()), "replication-quorum-superset")
+                .known,
+        )
     };
     assert_eq!(result(3, true, false), (vec![], Some(KnownKafkaBug::LateIsrChange)));
     for other in [result(2, true, false), result(3, false, false), result(3, true, true)] {
@@ -344,7 +422,11 @@ fn nothing_commits_below_min_isr() {
         cluster.push(ProcessId::World, WorldFact::RunEnded { turns: 0 });
         cluster.violated()
     };
-    assert_eq!(settle(&[2]), NO_VIOLATIONS, "b2 is eligible: the ISR is smaller than min.insync.replicas");
+    assert_eq!(
+        settle(&[2]),
+        NO_VIOLATIONS,
+        "b2 is eligible: the ISR is smaller than min.insync.replicas"
+    );
     assert_eq!(settle(&[]), ["converges"]);
 }
 
@@ -352,7 +434,8 @@ fn nothing_commits_below_min_isr() {
 fn unlimited_disk_loss_waives_durability_checks_but_not_index_check() {
     let mut cluster = wipe_voters_and_elect_lagging(&[2]);
     cluster.truncate(2, 0, TruncationReason::HighWatermark);
-    let unbounded = Guarantees { copies_unbounded: true, voters_unbounded: true, ..Guarantees::default() };
+    let unbounded =
+        Guarantees { copies_unbounded: true, voters_unbounded: true, ..Guarantees::default() };
     assert_eq!(
         violated_under(&wipe_voter_and_elect_lagging(), unbounded.clone()),
         ["leader-completeness"],
@@ -361,7 +444,10 @@ fn unlimited_disk_loss_waives_durability_checks_but_not_index_check() {
     assert_eq!(violated_under(&cluster, unbounded.clone()), NO_VIOLATIONS);
     let results = cluster.evaluate(unbounded.clone());
     assert_eq!(find_result(&results, "leader-completeness").status, Status::NotPromised);
-    cluster.push(b(2), LogFact::EpochStarted { partition: ORDERS, epoch: LeaderEpoch(0), start: Offset(0) });
+    cluster.push(
+        b(2),
+        LogFact::EpochStarted { partition: ORDERS, epoch: LeaderEpoch(0), start: Offset(0) },
+    );
     cluster.probe(2, 1, 0);
     assert_eq!(violated_under(&cluster, unbounded), ["index-matches-scan"]);
 }
@@ -373,12 +459,26 @@ fn measures_how_long_quorum_has_two_leaders_or_no_leader() {
     cluster.wait(Duration::from_millis(100));
     cluster.lead_quorum(2, LeaderEpoch(2));
     cluster.wait(Duration::from_millis(50));
-    cluster.push(k(1), RaftFact::QuorumRoleChanged { role: QuorumRole::Resigned, epoch: LeaderEpoch(1), leader: None });
-    cluster.push(k(2), WorldFact::ProcessCrashed { incarnation: Incarnation(1), kind: CrashKind::Process });
+    cluster.push(
+        k(1),
+        RaftFact::QuorumRoleChanged {
+            role: QuorumRole::Resigned,
+            epoch: LeaderEpoch(1),
+            leader: None,
+        },
+    );
+    cluster.push(
+        k(2),
+        WorldFact::ProcessCrashed { incarnation: Incarnation(1), kind: CrashKind::Process },
+    );
     cluster.wait(Duration::from_millis(30));
     cluster.finish();
     let counts = cluster.counts();
-    assert_eq!(counts.by_name("rival-leader-us"), Some(52_000), "50 ms and the two events themselves");
+    assert_eq!(
+        counts.by_name("rival-leader-us"),
+        Some(52_000),
+        "50 ms and the two events themselves"
+    );
     assert_eq!(counts.leaderless_us - before.leaderless_us, 31_000);
     assert_eq!(counts.quorum_elections, 2);
 }
@@ -387,7 +487,11 @@ fn measures_how_long_quorum_has_two_leaders_or_no_leader() {
 fn counts_each_voter_set_change_once() {
     let mut cluster = Cluster::new();
     cluster.add_voter();
-    let four = Arc::new(VoterSetFacts { offset: Offset(3), epoch: LeaderEpoch(1), voters: vec![voter(1, 1)] });
+    let four = Arc::new(VoterSetFacts {
+        offset: Offset(3),
+        epoch: LeaderEpoch(1),
+        voters: vec![voter(1, 1)],
+    });
     cluster.push(k(2), RaftFact::VotersChanged { voters: four });
     assert_eq!(cluster.counts().voter_changes, 1);
 }
@@ -424,17 +528,28 @@ fn convergence_check_retries_are_bounded() {
         check_after(&mut unstable, if extra == 1 { 200 } else { 1_100 });
         change(&mut unstable, extra + 1);
     }
-    assert_eq!(unstable.violated(), ["converges"], "a mind that changes for ever does not converge");
+    assert_eq!(
+        unstable.violated(),
+        ["converges"],
+        "a mind that changes for ever does not converge"
+    );
 }
 
-/// A deposed controller that resumes after a pause reports its last decisions, which its successor may have reversed since.
+/// A deposed controller that resumes after a pause reports its last decisions, which its successor
+/// may have reversed since.
 #[test]
 fn deposed_controller_does_not_fence_broker_again() {
     let is_violated = |epoch_of_k1: u32| {
         let mut cluster = Cluster::new();
         cluster.push(k(2), RaftFact::MetadataCommitted { end: Offset(3), epoch: LeaderEpoch(7) });
-        cluster.push(k(1), RaftFact::MetadataCommitted { end: Offset(3), epoch: LeaderEpoch(epoch_of_k1) });
-        cluster.push(k(1), ControllerFact::BrokerFenced { broker: BrokerId(2), epoch: cluster.broker_epoch(2) });
+        cluster.push(
+            k(1),
+            RaftFact::MetadataCommitted { end: Offset(3), epoch: LeaderEpoch(epoch_of_k1) },
+        );
+        cluster.push(
+            k(1),
+            ControllerFact::BrokerFenced { broker: BrokerId(2), epoch: cluster.broker_epoch(2) },
+        );
         cluster.poll();
         cluster.violated().contains(&"fenced-not-in-isr")
     };

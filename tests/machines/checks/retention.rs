@@ -1,11 +1,13 @@
-//! Tests which segments may be deleted, must be kept, or must be deleted under the retention policy.
+//! Tests which segments may be deleted, must be kept, or must be deleted under the retention
+//! policy.
 
 use std::sync::Arc;
 
 use super::testing::{Cluster, NO_VIOLATIONS, ORDERS, b, k, segment};
 use tribunal::check::{Guarantees, Status};
 use tribunal::event::{
-    ConfigFacts, ControllerFact, CrashKind, DiskFault, LogFact, RaftFact, ReplicaFact, RetentionReason, WorldFact,
+    ConfigFacts, ControllerFact, CrashKind, DiskFault, LogFact, RaftFact, ReplicaFact,
+    RetentionReason, WorldFact,
 };
 use tribunal::ids::{Digest, Incarnation, Offset};
 use tribunal::time::Duration;
@@ -28,7 +30,11 @@ fn segments() -> Cluster {
 }
 
 fn configure(cluster: &mut Cluster, key: &str, value: &str) {
-    let change = ConfigFacts { resource: "orders".to_owned(), key: key.to_owned(), value: Some(value.to_owned()) };
+    let change = ConfigFacts {
+        resource: "orders".to_owned(),
+        key: key.to_owned(),
+        value: Some(value.to_owned()),
+    };
     cluster.push(k(1), ControllerFact::ConfigChanged { change: Arc::new(change) });
 }
 
@@ -54,7 +60,11 @@ fn segment_is_deleted_only_by_age_size_or_log_start() {
         cluster.violated()
     };
     assert_eq!(delete_unexpired(RetentionReason::Time), ["retention-contract"]);
-    assert_eq!(delete_unexpired(RetentionReason::Size), ["retention-contract"], "300 bytes would be left of 400");
+    assert_eq!(
+        delete_unexpired(RetentionReason::Size),
+        ["retention-contract"],
+        "300 bytes would be left of 400"
+    );
     assert_eq!(delete_unexpired(RetentionReason::BelowLogStart), ["retention-contract"]);
     let mut large = segments();
     large.store(&[value(0, 5)]);
@@ -63,7 +73,10 @@ fn segment_is_deleted_only_by_age_size_or_log_start() {
     large.expire(1, 1, 2, RetentionReason::Size);
     assert_eq!(large.violated(), ["retention-contract"], "one is enough");
     let mut moved = segments();
-    moved.push(b(1), LogFact::LogStartAdvanced { partition: ORDERS, old: Offset(0), new: Offset(1) });
+    moved.push(
+        b(1),
+        LogFact::LogStartAdvanced { partition: ORDERS, old: Offset(0), new: Offset(1) },
+    );
     moved.expire(1, 0, 1, RetentionReason::BelowLogStart);
     assert_eq!(moved.violated(), NO_VIOLATIONS);
 }
@@ -108,11 +121,17 @@ fn deletion_after_clock_jump_is_not_violation() {
     let mut other = cluster.clone();
     cluster.expire(1, 0, 1, RetentionReason::Time);
     let results = cluster.evaluate(Guarantees::default());
-    let result = results.iter().find(|result| result.name == "retention-contract").expect("it is in the table");
+    let result = results
+        .iter()
+        .find(|result| result.name == "retention-contract")
+        .expect("it is in the table");
     assert_eq!(result.status, Status::Ok);
     let expected = "the segment at offset 0 of orders-0 was deleted when its true age was only";
     assert!(result.detail.contains(expected), "{}", result.detail);
-    assert_eq!((cluster.counts().segments_deleted_early, cluster.counts().segments_deleted_late), (1, 0));
+    assert_eq!(
+        (cluster.counts().segments_deleted_early, cluster.counts().segments_deleted_late),
+        (1, 0)
+    );
     for follower in 2..=3 {
         let (old, new) = (Offset(0), Offset(4));
         other.push(b(follower), ReplicaFact::HighWatermarkLearned { partition: ORDERS, old, new });
@@ -155,8 +174,8 @@ fn expired_segment_must_be_deleted_within_two_retention_check_intervals() {
     assert!(!dead.violated().contains(&"retention-contract"));
 }
 
-/// Regression test for seed 0x516 of chaos/compaction. The last segment became eligible for deletion, and then new records above
-/// the high watermark were appended to it.
+/// Regression test for seed 0x516 of chaos/compaction. The last segment became eligible for
+/// deletion, and then new records above the high watermark were appended to it.
 #[test]
 fn segment_past_high_watermark_is_not_deletable() {
     let mut cluster = Cluster::new();
@@ -174,13 +193,16 @@ fn segment_past_high_watermark_is_not_deletable() {
     idle_minutes(&mut cluster, 15);
     cluster.advance(2);
     idle_minutes(&mut cluster, 15);
-    assert!(!cluster.violated().contains(&"retention-contract"), "it is due only since it was committed");
+    assert!(
+        !cluster.violated().contains(&"retention-contract"),
+        "it is due only since it was committed"
+    );
     idle_minutes(&mut cluster, 15);
     assert!(cluster.violated().contains(&"retention-contract"));
 }
 
-/// Regression test for seeds 0x0 and 0x52 of chaos/compaction. A broker waited for its disk, restarted, and then waited for the
-/// controller.
+/// Regression test for seeds 0x0 and 0x52 of chaos/compaction. A broker waited for its disk,
+/// restarted, and then waited for the controller.
 #[test]
 fn retention_may_wait_for_disk_or_metadata() {
     let mut cluster = segments();
@@ -201,20 +223,27 @@ fn retention_may_wait_for_disk_or_metadata() {
     cluster.push(b(1), LogFact::LogFlushed { partition: ORDERS, to: Offset(4) });
     idle(&mut cluster, 1);
     assert!(cluster.violated().contains(&"retention-contract"), "it waits no more");
-    restarted.push(b(1), WorldFact::ProcessCrashed { incarnation: Incarnation(1), kind: CrashKind::Process });
+    restarted.push(
+        b(1),
+        WorldFact::ProcessCrashed { incarnation: Incarnation(1), kind: CrashKind::Process },
+    );
     restarted.restart(1);
     restarted.recover(1, 4);
     idle(&mut restarted, 1);
     assert!(!restarted.violated().contains(&"retention-contract"), "it knows of no replica");
     let (epoch, end) = (restarted.epoch, Offset(4));
     let high_watermark = end;
-    restarted.push(b(1), ReplicaFact::BecameFollower { partition: ORDERS, epoch, leader: None, end, high_watermark });
+    restarted.push(
+        b(1),
+        ReplicaFact::BecameFollower { partition: ORDERS, epoch, leader: None, end, high_watermark },
+    );
     idle(&mut restarted, 1);
     assert!(restarted.violated().contains(&"retention-contract"));
 }
 
-/// Regression test for seed 0xa75 of chaos/compaction. The retention check used to discard its list of segments when a log was
-/// fenced. It then assumed that the log's oldest segment started at the next record written.
+/// Regression test for seed 0xa75 of chaos/compaction. The retention check used to discard its list
+/// of segments when a log was fenced. It then assumed that the log's oldest segment started at the
+/// next record written.
 #[test]
 fn retention_check_still_tracks_old_segments_after_log_is_fenced() {
     let mut cluster = Cluster::new();
@@ -223,7 +252,8 @@ fn retention_check_still_tracks_old_segments_after_log_is_fenced() {
     configure(&mut cluster, "retention.bytes", "200");
     catch_up(&mut cluster);
     cluster.store(&[value(0, 1), value(0, 2), value(0, 3)]);
-    cluster.push(b(1), LogFact::LogFenced { partition: ORDERS, end: Offset(3), why: Arc::default() });
+    cluster
+        .push(b(1), LogFact::LogFenced { partition: ORDERS, end: Offset(3), why: Arc::default() });
     cluster.restart(1);
     cluster.recover(1, 3);
     cluster.elect(1);
@@ -231,7 +261,10 @@ fn retention_check_still_tracks_old_segments_after_log_is_fenced() {
     cluster.push(b(1), LogFact::SegmentRolled { partition: ORDERS, base: Offset(5) });
     cluster.store(&[value(0, 6)]);
     idle(&mut cluster, 1);
-    assert!(!cluster.violated().contains(&"retention-contract"), "without its oldest segment it has a record, and may have two");
+    assert!(
+        !cluster.violated().contains(&"retention-contract"),
+        "without its oldest segment it has a record, and may have two"
+    );
 }
 
 fn idle_minutes(cluster: &mut Cluster, minutes: u64) {

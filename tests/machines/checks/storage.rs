@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use super::testing::{CONSUMER, Cluster, NO_VIOLATIONS, ORDERS, b};
 use super::testing_storage::DELETE_RETENTION;
-use tribunal::event::{CleaningReason, ClientFact, LogFact, PositionReason, ReplicaFact, TruncationReason, WorldFact};
+use tribunal::event::{
+    CleaningReason, ClientFact, LogFact, PositionReason, ReplicaFact, TruncationReason, WorldFact,
+};
 use tribunal::ids::{BrokerId, Digest, LeaderEpoch, Offset};
 use tribunal::time::Duration;
 
@@ -17,8 +19,8 @@ fn tombstone(key: u64, number: u64) -> Digest {
     Cluster::digest_of(key, number, true)
 }
 
-/// Builds a log with four single-record batches. The records at offsets 0 and 1 share a key, and the records at offsets 2 and 3
-/// have other keys.
+/// Builds a log with four single-record batches. The records at offsets 0 and 1 share a key, and
+/// the records at offsets 2 and 3 have other keys.
 fn uncompacted_cluster() -> Cluster {
     let mut cluster = Cluster::new();
     for digest in [value(0, 1), value(0, 2), value(1, 3), value(2, 4)] {
@@ -31,8 +33,8 @@ fn superseded(offsets: &[u64]) -> Vec<(u64, CleaningReason)> {
     offsets.iter().map(|offset| (*offset, CleaningReason::Superseded)).collect()
 }
 
-/// Builds a compacted log whose first batch originally had four records, three of which shared a key. The
-/// cleaner removes the superseded records and keeps the remaining two records.
+/// Builds a compacted log whose first batch originally had four records, three of which shared a
+/// key. The cleaner removes the superseded records and keeps the remaining two records.
 fn compacted_cluster() -> Cluster {
     let mut cluster = Cluster::new();
     cluster.store(&[value(0, 1), value(0, 2), value(1, 3), value(0, 4)]);
@@ -72,7 +74,10 @@ fn rebuilt_replica_may_lack_records_that_compaction_removed() {
     broken.push(b(3), LogFact::RecordsReplicated { partition: ORDERS, from: BrokerId(1), batch });
     assert_eq!(broken.violated(), NO_VIOLATIONS, "an empty log may begin anywhere");
     let later = Cluster::batch(6, epoch, &[value(1, 6)]);
-    broken.push(b(3), LogFact::RecordsReplicated { partition: ORDERS, from: BrokerId(1), batch: later });
+    broken.push(
+        b(3),
+        LogFact::RecordsReplicated { partition: ORDERS, from: BrokerId(1), batch: later },
+    );
     assert_eq!(broken.violated(), ["log-matching"]);
 }
 
@@ -84,11 +89,23 @@ fn replicated_batch_may_lack_only_records_that_compaction_removed() {
     cluster.push(b(3), WorldFact::DiskReplaced { bytes: 100 });
     cluster.restart(3);
     cluster.register(3, 30);
-    cluster.push(b(3), LogFact::EpochStarted { partition: ORDERS, epoch: LeaderEpoch(0), start: Offset(0) });
-    let mut sparse = (*Cluster::batch(0, LeaderEpoch(0), &[value(0, 1), value(0, 2), value(1, 3), value(0, 4)])).clone();
+    cluster.push(
+        b(3),
+        LogFact::EpochStarted { partition: ORDERS, epoch: LeaderEpoch(0), start: Offset(0) },
+    );
+    let mut sparse =
+        (*Cluster::batch(0, LeaderEpoch(0), &[value(0, 1), value(0, 2), value(1, 3), value(0, 4)]))
+            .clone();
     sparse.records.retain(|record| record.offset == Offset(3));
     let mut too_sparse = (cluster.clone(), sparse.clone());
-    cluster.push(b(3), LogFact::RecordsReplicated { partition: ORDERS, from: BrokerId(1), batch: Arc::new(sparse) });
+    cluster.push(
+        b(3),
+        LogFact::RecordsReplicated {
+            partition: ORDERS,
+            from: BrokerId(1),
+            batch: Arc::new(sparse),
+        },
+    );
     let batch = Cluster::batch(4, LeaderEpoch(0), &[value(1, 5)]);
     cluster.push(b(3), LogFact::RecordsReplicated { partition: ORDERS, from: BrokerId(1), batch });
     let leader_log = cluster.log(1).clone();
@@ -97,7 +114,14 @@ fn replicated_batch_may_lack_only_records_that_compaction_removed() {
     assert_eq!(cluster.violated(), NO_VIOLATIONS);
     let (cluster, batch) = (&mut too_sparse.0, &mut too_sparse.1);
     batch.records.clear();
-    cluster.push(b(3), LogFact::RecordsReplicated { partition: ORDERS, from: BrokerId(1), batch: Arc::new(batch.clone()) });
+    cluster.push(
+        b(3),
+        LogFact::RecordsReplicated {
+            partition: ORDERS,
+            from: BrokerId(1),
+            batch: Arc::new(batch.clone()),
+        },
+    );
     assert_eq!(cluster.violated(), ["log-matching"]);
 }
 
@@ -115,8 +139,8 @@ fn recovered_log_may_lack_only_records_that_compaction_removed() {
     assert_eq!(incomplete.violated(), ["recovery-prefix"], "offset 3 was not cleaned away");
 }
 
-/// Regression test for seed 0x1551 of chaos/compaction. The broker emitted a truncation event, but the disk operation that should
-/// have truncated the log then failed.
+/// Regression test for seed 0x1551 of chaos/compaction. The broker emitted a truncation event, but
+/// the disk operation that should have truncated the log then failed.
 #[test]
 fn log_recovered_after_failed_truncation_may_lack_compacted_records() {
     let mut cluster = compacted_cluster();
@@ -133,17 +157,26 @@ fn log_recovered_after_failed_truncation_may_lack_compacted_records() {
     assert!(incomplete.violated().contains(&"recovery-prefix"));
 }
 
-/// The broker crashes before it emits the event for a cleaner pass, and completes the segment swap at the next startup.
+/// The broker crashes before it emits the event for a cleaner pass, and completes the segment swap
+/// at the next startup.
 #[test]
 fn compaction_that_finishes_during_restart_is_still_checked() {
     let mut cluster = uncompacted_cluster();
     cluster.crash(1);
     let unreported = cluster.clone();
-    cluster.push(b(1), LogFact::CleaningStarted { partition: ORDERS, first_dirty: Offset(0), end: Offset(3) });
-    for (index, (mut cluster, dropped)) in [(cluster.clone(), 0), (cluster, 1), (unreported, 0)].into_iter().enumerate() {
+    cluster.push(
+        b(1),
+        LogFact::CleaningStarted { partition: ORDERS, first_dirty: Offset(0), end: Offset(3) },
+    );
+    for (index, (mut cluster, dropped)) in
+        [(cluster.clone(), 0), (cluster, 1), (unreported, 0)].into_iter().enumerate()
+    {
         cluster.mark_missing(1, &[dropped]);
         cluster.restart_and_rejoin(1);
-        let expected: &[&str] = [&[][..], &["compaction-contract"], &["recovery-prefix"]].get(index).copied().expect("three");
+        let expected: &[&str] = [&[][..], &["compaction-contract"], &["recovery-prefix"]]
+            .get(index)
+            .copied()
+            .expect("three");
         assert_eq!(cluster.violated(), expected, "case {index}");
     }
 }
@@ -158,9 +191,18 @@ fn consumer_skips_only_compacted_records() {
     assert!(skipping.violated().contains(&"no-poll-skip"), "{:?}", skipping.violated());
     let reason = PositionReason::Reset;
     let mut late = uncompacted_cluster();
-    late.push(b(2), ReplicaFact::HighWatermarkLearned { partition: ORDERS, old: Offset(0), new: Offset(4) });
-    late.push(b(2), LogFact::LogStartAdvanced { partition: ORDERS, old: Offset(0), new: Offset(2) });
-    late.push(CONSUMER, ClientFact::PositionSet { partition: ORDERS, offset: Offset(2), epoch: None, why: reason });
+    late.push(
+        b(2),
+        ReplicaFact::HighWatermarkLearned { partition: ORDERS, old: Offset(0), new: Offset(4) },
+    );
+    late.push(
+        b(2),
+        LogFact::LogStartAdvanced { partition: ORDERS, old: Offset(0), new: Offset(2) },
+    );
+    late.push(
+        CONSUMER,
+        ClientFact::PositionSet { partition: ORDERS, offset: Offset(2), epoch: None, why: reason },
+    );
     assert_eq!(late.violated(), NO_VIOLATIONS, "any replica may be the one that is read from");
 }
 
@@ -203,7 +245,10 @@ fn cluster_with_tombstone() -> Cluster {
 
 /// Makes a broker's cleaner remove the value and set the tombstone's delete horizon.
 fn set_delete_horizon(cluster: &mut Cluster, broker: u16, retention: Duration) {
-    cluster.push(b(broker), LogFact::CleaningStarted { partition: ORDERS, first_dirty: Offset(0), end: Offset(3) });
+    cluster.push(
+        b(broker),
+        LogFact::CleaningStarted { partition: ORDERS, first_dirty: Offset(0), end: Offset(3) },
+    );
     let horizon = cluster.wall_clock().plus(retention);
     cluster.push_cleaned(broker, 3, &superseded(&[0]), vec![(Offset(1), horizon)]);
     cluster.finish_cleaning(broker, 3);
@@ -232,24 +277,29 @@ fn tombstone_remains_until_delete_horizon() {
     assert_eq!(left.violated(), ["compaction-contract"], "the value is still there");
 }
 
-/// Under the old tombstone rule, a batch has no delete horizon, so a tombstone's retention period starts when the cleaner first
-/// processes the tombstone.
+/// Under the old tombstone rule, a batch has no delete horizon, so a tombstone's retention period
+/// starts when the cleaner first processes the tombstone.
 #[test]
 fn tombstone_without_delete_horizon_starts_aging_at_first_compaction() {
     let mut cluster = cluster_with_tombstone();
-    cluster.push(b(1), LogFact::CleaningStarted { partition: ORDERS, first_dirty: Offset(0), end: Offset(3) });
+    cluster.push(
+        b(1),
+        LogFact::CleaningStarted { partition: ORDERS, first_dirty: Offset(0), end: Offset(3) },
+    );
     cluster.push_cleaned(1, 3, &superseded(&[0]), Vec::new());
     cluster.finish_cleaning(1, 3);
     let mut early = cluster.clone();
-    for (cluster, wait, expected) in [(&mut early, 0, &["compaction-contract"][..]), (&mut cluster, 6, &[])] {
+    for (cluster, wait, expected) in
+        [(&mut early, 0, &["compaction-contract"][..]), (&mut cluster, 6, &[])]
+    {
         cluster.wait(Duration::from_millis(wait));
         cluster.drop_records(1, &[(1, CleaningReason::Tombstone)]);
         assert_eq!(cluster.violated(), expected);
     }
 }
 
-/// Reproduces museum exhibit S10. Broker b3 is offline while a tombstone is written and removed, so b3 resumes fetching from its
-/// log end offset and never sees the tombstone.
+/// Reproduces museum exhibit S10. Broker b3 is offline while a tombstone is written and removed, so
+/// b3 resumes fetching from its log end offset and never sees the tombstone.
 #[test]
 fn detects_resurrected_key_on_leader() {
     let mut cluster = Cluster::new();
@@ -302,7 +352,8 @@ fn non_compacted_topic_must_not_be_cleaned() {
     let last = clean.events.len();
     cluster.drop_records(1, &[]);
     if let Some(event) = cluster.events.get_mut(last)
-        && let tribunal::event::Fact::Log(LogFact::SegmentCleaned { cleaned: compacted_cluster }) = &mut event.fact
+        && let tribunal::event::Fact::Log(LogFact::SegmentCleaned { cleaned: compacted_cluster }) =
+            &mut event.fact
     {
         Arc::make_mut(compacted_cluster).partition = status;
     }

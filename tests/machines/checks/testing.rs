@@ -1,7 +1,8 @@
 //! A small fake cluster that emits the events of a correct cluster, for building test histories.
 //!
-//! The cluster has one partition, `orders-0`, on b1, b2 and b3, as well as a producer p1 and a consumer c1. Every method produces
-//! valid behavior, and tests create anomalies by pushing events directly.
+//! The cluster has one partition, `orders-0`, on b1, b2 and b3, as well as a producer p1 and a
+//! consumer c1. Every method produces valid behavior, and tests create anomalies by pushing events
+//! directly.
 
 mod lifecycle;
 
@@ -12,17 +13,19 @@ use bytes::Bytes;
 use super::testing_storage::CompactionState;
 use tribunal::check::{CheckResult, Checks, Counts, Guarantees, ProcessingGuarantees, Status};
 use tribunal::event::{
-    Acks, BatchFacts, ClientFact, ControllerFact, Event, Fact, LogFact, PollFacts, PositionReason, ReadRecord, RecordFacts,
-    ReplicaFact, RunFacts, SentRecord, TopicFacts, TruncationReason, WorldFact,
+    Acks, BatchFacts, ClientFact, ControllerFact, Event, Fact, LogFact, PollFacts, PositionReason,
+    ReadRecord, RecordFacts, ReplicaFact, RunFacts, SentRecord, TopicFacts, TruncationReason,
+    WorldFact,
 };
 use tribunal::files::{FileName, FilePath};
 use tribunal::ids::{
-    BrokerId, BrokerSet, Digest, DirectoryId, Incarnation, LeaderEpoch, Offset, PartitionIndex, ProcessId, SendId, Step, TopicId,
-    TopicPartition, VoterKey,
+    BrokerId, BrokerSet, Digest, DirectoryId, Incarnation, LeaderEpoch, Offset, PartitionIndex,
+    ProcessId, SendId, Step, TopicId, TopicPartition, VoterKey,
 };
 use tribunal::time::{CausalContext, Duration, Instant, Timestamp};
 
-pub(super) const ORDERS: TopicPartition = TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
+pub(super) const ORDERS: TopicPartition =
+    TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
 pub(super) const PRODUCER: ProcessId = ProcessId::Client(1);
 pub(super) const CONSUMER: ProcessId = ProcessId::Client(2);
 /// A second consumer, which starts without partitions.
@@ -91,8 +94,16 @@ pub(super) struct Cluster {
 impl Cluster {
     /// Creates three brokers, with b1 as the leader in epoch 0.
     pub(super) fn new() -> Self {
-        let mut cluster = Self { isr: vec![1, 2, 3], leader: 1, incarnations: [1, 1, 1], ..Self::default() };
-        let names = [(b(1), "b1"), (b(2), "b2"), (b(3), "b3"), (PRODUCER, "p1"), (CONSUMER, "c1"), (SECOND_CONSUMER, "c2")];
+        let mut cluster =
+            Self { isr: vec![1, 2, 3], leader: 1, incarnations: [1, 1, 1], ..Self::default() };
+        let names = [
+            (b(1), "b1"),
+            (b(2), "b2"),
+            (b(3), "b3"),
+            (PRODUCER, "p1"),
+            (CONSUMER, "c1"),
+            (SECOND_CONSUMER, "c2"),
+        ];
         let run = RunFacts {
             format: 1,
             version: "0".into(),
@@ -109,14 +120,27 @@ impl Cluster {
         for broker in 1..=3 {
             cluster.register(broker, u64::from(broker));
         }
-        let topic =
-            TopicFacts { id: TopicId(1), name: "orders".into(), partitions: 1, replication_factor: 3, config: Self::config() };
-        cluster.push(ProcessId::Controller(1), ControllerFact::TopicCreated { topic: Arc::new(topic) });
+        let topic = TopicFacts {
+            id: TopicId(1),
+            name: "orders".into(),
+            partitions: 1,
+            replication_factor: 3,
+            config: Self::config(),
+        };
+        cluster.push(
+            ProcessId::Controller(1),
+            ControllerFact::TopicCreated { topic: Arc::new(topic) },
+        );
         cluster.change_partition(Some(1));
         cluster.apply_roles();
         cluster.push(
             CONSUMER,
-            ClientFact::PositionSet { partition: ORDERS, offset: Offset(0), epoch: None, why: PositionReason::Beginning },
+            ClientFact::PositionSet {
+                partition: ORDERS,
+                offset: Offset(0),
+                epoch: None,
+                why: PositionReason::Beginning,
+            },
         );
         cluster
     }
@@ -124,11 +148,18 @@ impl Cluster {
     pub(super) fn push(&mut self, process: ProcessId, fact: impl Into<Fact>) -> Step {
         self.now = self.now.plus(Duration::from_millis(1));
         let step = Step(u32::try_from(self.events.len()).expect("a test's history is short"));
-        self.events.push(Event { step, at: self.now, process, trail: CausalContext::NONE, fact: fact.into() });
+        self.events.push(Event {
+            step,
+            at: self.now,
+            process,
+            trail: CausalContext::NONE,
+            fact: fact.into(),
+        });
         step
     }
 
-    /// Appends an event as if the same state machine call had emitted both this event and the previous event.
+    /// Appends an event as if the same state machine call had emitted both this event and the
+    /// previous event.
     pub(super) fn push_in_same_call(&mut self, process: ProcessId, fact: impl Into<Fact>) {
         let at = self.now;
         self.push(process, fact);
@@ -149,10 +180,19 @@ impl Cluster {
     /// Makes the application pass a new record to producer p1.
     pub(super) fn start_send(&mut self, acks: Acks) -> Sent {
         self.sends += 1;
-        let (send, digest) = (SendId(self.sends), Digest(u64::from(self.sends).wrapping_mul(0x9E37_79B9_97F4_A7C5)));
+        let (send, digest) =
+            (SendId(self.sends), Digest(u64::from(self.sends).wrapping_mul(0x9E37_79B9_97F4_A7C5)));
         let text = Bytes::from(self.sends.to_string());
-        let record = SentRecord { key: Some(text.clone()), value: Some(text), timestamp: Timestamp(0), digest };
-        self.push(PRODUCER, ClientFact::SendInvoked { partition: ORDERS, send, acks, record: Arc::new(record) });
+        let record = SentRecord {
+            key: Some(text.clone()),
+            value: Some(text),
+            timestamp: Timestamp(0),
+            digest,
+        };
+        self.push(
+            PRODUCER,
+            ClientFact::SendInvoked { partition: ORDERS, send, acks, record: Arc::new(record) },
+        );
         Sent { send, digest }
     }
 
@@ -169,7 +209,15 @@ impl Cluster {
             })
             .collect();
         let last = Offset(base + digests.len() as u64 - 1);
-        Arc::new(BatchFacts { base: Offset(base), last, leader_epoch: epoch, crc: 0, size: 100, producer: None, records })
+        Arc::new(BatchFacts {
+            base: Offset(base),
+            last,
+            leader_epoch: epoch,
+            crc: 0,
+            size: 100,
+            producer: None,
+            records,
+        })
     }
 
     pub(super) fn end(&self, broker: u16) -> u64 {
@@ -183,14 +231,21 @@ impl Cluster {
         self.begin_epoch(leader, epoch);
         self.log_mut(leader).extend(digests.iter().map(|digest| (epoch, *digest)));
         self.begin_batch(base, digests.len());
-        self.push(b(leader), LogFact::RecordsAppended { partition: ORDERS, batch: Self::batch(base, epoch, digests) });
+        self.push(
+            b(leader),
+            LogFact::RecordsAppended {
+                partition: ORDERS,
+                batch: Self::batch(base, epoch, digests),
+            },
+        );
         base
     }
 
     /// Makes a follower append all records that it is missing, one record per batch.
     pub(super) fn replicate(&mut self, follower: u16) {
         let (leader, from) = (self.leader, self.end(follower));
-        let missing: Vec<_> = self.log(leader).iter().skip(usize::try_from(from).expect("small")).copied().collect();
+        let missing: Vec<_> =
+            self.log(leader).iter().skip(usize::try_from(from).expect("small")).copied().collect();
         for (epoch, digest) in missing {
             if self.replicate_gap(leader, follower, epoch, digest) {
                 continue;
@@ -198,7 +253,10 @@ impl Cluster {
             let batch = Self::batch(self.end(follower), epoch, &[digest]);
             self.begin_epoch(follower, epoch);
             self.log_mut(follower).push((epoch, digest));
-            self.push(b(follower), LogFact::RecordsReplicated { partition: ORDERS, from: BrokerId(leader), batch });
+            self.push(
+                b(follower),
+                LogFact::RecordsReplicated { partition: ORDERS, from: BrokerId(leader), batch },
+            );
         }
     }
 
@@ -212,20 +270,39 @@ impl Cluster {
     /// Advances the leader's high watermark to `new`.
     pub(super) fn advance(&mut self, new: u64) {
         let (old, epoch) = (Offset(self.high_watermark), self.epoch);
-        let fact = ReplicaFact::HighWatermarkAdvanced { partition: ORDERS, old, new: Offset(new), epoch };
+        let fact =
+            ReplicaFact::HighWatermarkAdvanced { partition: ORDERS, old, new: Offset(new), epoch };
         self.push(b(self.leader), fact);
         self.high_watermark = new;
     }
 
-    pub(super) fn acknowledge(&mut self, Sent { send, digest }: Sent, acks: Acks, offset: u64) -> Step {
+    pub(super) fn acknowledge(
+        &mut self,
+        Sent { send, digest }: Sent,
+        acks: Acks,
+        offset: u64,
+    ) -> Step {
         let by = Some(BrokerId(self.leader));
-        let fact = ClientFact::SendAcknowledged { partition: ORDERS, send, acks, offset: Some(Offset(offset)), by, digest };
+        let fact = ClientFact::SendAcknowledged {
+            partition: ORDERS,
+            send,
+            acks,
+            offset: Some(Offset(offset)),
+            by,
+            digest,
+        };
         self.push(PRODUCER, fact)
     }
 
     pub(super) fn commit_produce(&mut self, base: u64, last: u64) {
         let isr = set(&self.isr);
-        let fact = ReplicaFact::ProduceCommitted { partition: ORDERS, base: Offset(base), last: Offset(last), isr, min_insync: 1 };
+        let fact = ReplicaFact::ProduceCommitted {
+            partition: ORDERS,
+            base: Offset(base),
+            last: Offset(last),
+            isr,
+            min_insync: 1,
+        };
         self.push(b(self.leader), fact);
     }
 
@@ -254,19 +331,32 @@ impl Cluster {
         let end = usize::try_from(self.high_watermark).expect("small");
         let from = usize::try_from(self.position).expect("small");
         let digests: Vec<_> = self.log(self.leader).iter().take(end).skip(from).copied().collect();
-        let records = (self.position..).zip(digests).filter(|(offset, _)| !self.is_gap(self.leader, *offset));
-        let records = records.map(|(offset, (epoch, digest))| Self::read(offset, epoch, digest)).collect();
+        let records =
+            (self.position..).zip(digests).filter(|(offset, _)| !self.is_gap(self.leader, *offset));
+        let records =
+            records.map(|(offset, (epoch, digest))| Self::read(offset, epoch, digest)).collect();
         self.position = self.high_watermark;
         self.push_poll(records);
     }
 
     pub(super) fn read(offset: u64, leader_epoch: LeaderEpoch, digest: Digest) -> ReadRecord {
-        ReadRecord { offset: Offset(offset), leader_epoch, timestamp: Timestamp(0), key: None, digest }
+        ReadRecord {
+            offset: Offset(offset),
+            leader_epoch,
+            timestamp: Timestamp(0),
+            key: None,
+            digest,
+        }
     }
 
     pub(super) fn push_poll(&mut self, records: Vec<ReadRecord>) {
         let position = Offset(records.last().map_or(self.position, |record| record.offset.0 + 1));
-        let poll = PollFacts { partition: ORDERS, records, position, high_watermark: Offset(self.high_watermark) };
+        let poll = PollFacts {
+            partition: ORDERS,
+            records,
+            position,
+            high_watermark: Offset(self.high_watermark),
+        };
         self.push(CONSUMER, ClientFact::PollReturned { poll: Arc::new(poll) });
     }
 
@@ -291,23 +381,39 @@ impl Cluster {
     /// Makes the elected broker the leader and the other ISR members its followers.
     pub(super) fn apply_roles(&mut self) {
         self.high_watermark = self.high_watermark.min(self.end(self.leader));
-        let (leader, epoch, high_watermark) = (self.leader, self.epoch, Offset(self.high_watermark));
+        let (leader, epoch, high_watermark) =
+            (self.leader, self.epoch, Offset(self.high_watermark));
         let end = Offset(self.end(leader));
         let isr = set(&self.isr);
-        self.push(b(leader), ReplicaFact::BecameLeader { partition: ORDERS, epoch, end, high_watermark, isr });
+        self.push(
+            b(leader),
+            ReplicaFact::BecameLeader { partition: ORDERS, epoch, end, high_watermark, isr },
+        );
         for follower in self.isr.clone().into_iter().filter(|broker| *broker != leader) {
             self.follow(follower);
         }
     }
 
-    /// Makes a broker follow the leader, truncate any divergent records, and learn the high watermark.
+    /// Makes a broker follow the leader, truncate any divergent records, and learn the high
+    /// watermark.
     pub(super) fn follow(&mut self, follower: u16) {
         let (leader, epoch) = (self.leader, self.epoch);
-        let (end, high_watermark) = (Offset(self.end(follower)), Offset(self.end(follower).min(self.high_watermark)));
+        let (end, high_watermark) =
+            (Offset(self.end(follower)), Offset(self.end(follower).min(self.high_watermark)));
         let leader_id = Some(BrokerId(leader));
-        self.push(b(follower), ReplicaFact::BecameFollower { partition: ORDERS, epoch, leader: leader_id, end, high_watermark });
+        self.push(
+            b(follower),
+            ReplicaFact::BecameFollower {
+                partition: ORDERS,
+                epoch,
+                leader: leader_id,
+                end,
+                high_watermark,
+            },
+        );
         let (follower_log, leader_log) = (self.log(follower), self.log(leader));
-        let common_prefix = follower_log.iter().zip(leader_log).take_while(|(left, right)| left == right).count();
+        let common_prefix =
+            follower_log.iter().zip(leader_log).take_while(|(left, right)| left == right).count();
         if common_prefix < follower_log.len() {
             self.truncate(follower, common_prefix as u64, TruncationReason::DivergingEpoch);
         }
@@ -318,7 +424,10 @@ impl Cluster {
         self.log_mut(broker).truncate(usize::try_from(to).expect("small"));
         self.truncate_gaps(broker, to);
         self.epochs_of(broker);
-        self.push(b(broker), LogFact::LogTruncated { partition: ORDERS, from, to: Offset(to), why: reason })
+        self.push(
+            b(broker),
+            LogFact::LogTruncated { partition: ORDERS, from, to: Offset(to), why: reason },
+        )
     }
 
     /// Elects another ISR member as leader.
@@ -336,7 +445,8 @@ impl Cluster {
     /// Runs all checks and returns their results.
     pub(super) fn evaluate(&self, mut guarantees: Guarantees) -> Vec<CheckResult> {
         for consumer in [CONSUMER, SECOND_CONSUMER] {
-            let processing = ProcessingGuarantees { group: 0, at_least_once: true, at_most_once: true };
+            let processing =
+                ProcessingGuarantees { group: 0, at_least_once: true, at_most_once: true };
             guarantees.processing.entry(consumer).or_insert(processing);
         }
         self.run_checks(guarantees).finish()
@@ -352,7 +462,11 @@ impl Cluster {
     /// Returns the names of the violated checks, in the order in which the report lists the checks.
     pub(super) fn violated(&self) -> Vec<&'static str> {
         let results = self.evaluate(Guarantees::default());
-        results.iter().filter(|result| result.status == Status::Violated).map(|result| result.name).collect()
+        results
+            .iter()
+            .filter(|result| result.status == Status::Violated)
+            .map(|result| result.name)
+            .collect()
     }
 
     pub(super) fn log(&self, broker: u16) -> &Vec<(LeaderEpoch, Digest)> {

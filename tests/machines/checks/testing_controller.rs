@@ -1,4 +1,5 @@
-//! Controller decisions, leader reactions and index lookups for the fake cluster in [`super::testing`].
+//! Controller decisions, leader reactions and index lookups for the fake cluster in
+//! [`super::testing`].
 
 use std::sync::Arc;
 
@@ -17,7 +18,10 @@ impl Cluster {
             isr: set(&self.isr),
             ..PartitionFacts::new(vec![BrokerId(1), BrokerId(2), BrokerId(3)])
         };
-        self.push(ProcessId::Controller(1), ControllerFact::PartitionChanged { partition: ORDERS, now: Arc::new(now) });
+        self.push(
+            ProcessId::Controller(1),
+            ControllerFact::PartitionChanged { partition: ORDERS, now: Arc::new(now) },
+        );
     }
 
     /// Makes the controller commit the current ISR, and then makes the leader adopt that ISR.
@@ -28,8 +32,15 @@ impl Cluster {
 
     /// Makes the leader adopt the current ISR.
     pub(super) fn adopt_isr(&mut self) {
-        let (isr, partition_epoch, epoch) = (set(&self.isr), PartitionEpoch(self.partition_epoch), self.epoch);
-        let fact = ReplicaFact::IsrAdopted { partition: ORDERS, isr, maximal: isr, partition_epoch, epoch };
+        let (isr, partition_epoch, epoch) =
+            (set(&self.isr), PartitionEpoch(self.partition_epoch), self.epoch);
+        let fact = ReplicaFact::IsrAdopted {
+            partition: ORDERS,
+            isr,
+            maximal: isr,
+            partition_epoch,
+            epoch,
+        };
         self.push(b(self.leader), fact);
     }
 
@@ -37,14 +48,20 @@ impl Cluster {
     pub(super) fn propose(&mut self, broker: u16) {
         let isr = set(&self.isr).with(BrokerId(broker));
         let partition_epoch = PartitionEpoch(self.partition_epoch);
-        self.push(b(self.leader), ReplicaFact::IsrProposed { partition: ORDERS, isr, maximal: isr, partition_epoch });
+        self.push(
+            b(self.leader),
+            ReplicaFact::IsrProposed { partition: ORDERS, isr, maximal: isr, partition_epoch },
+        );
     }
 
     /// Registers a broker with the controller, which then unfences the broker.
     pub(super) fn register(&mut self, broker: u16, epoch: u64) {
         let incarnation = Incarnation(self.incarnation(broker));
         let (id, epoch) = (BrokerId(broker), BrokerEpoch(epoch));
-        self.push(k(1), ControllerFact::BrokerRegistered { broker: id, incarnation, epoch, rack: None });
+        self.push(
+            k(1),
+            ControllerFact::BrokerRegistered { broker: id, incarnation, epoch, rack: None },
+        );
         self.push(k(1), ControllerFact::BrokerUnfenced { broker: id, epoch });
     }
 
@@ -56,7 +73,14 @@ impl Cluster {
     /// Makes a broker look up an offset both through the index and by scanning.
     pub(super) fn probe(&mut self, broker: u16, indexed: u64, scanned: u64) {
         let (indexed, scanned) = (Some(Offset(indexed)), Some(Offset(scanned)));
-        let probe = IndexProbe { partition: ORDERS, base: Offset(0), offset: Offset(2), timestamp: None, indexed, scanned };
+        let probe = IndexProbe {
+            partition: ORDERS,
+            base: Offset(0),
+            offset: Offset(2),
+            timestamp: None,
+            indexed,
+            scanned,
+        };
         self.push(b(broker), LogFact::IndexProbed { probe: Arc::new(probe) });
     }
 }

@@ -1,11 +1,12 @@
-//! The consumer group `g1` of the fake cluster in [`super::testing`]. Consumer c1 owns the only partition, and c2 is not a member.
+//! The consumer group `g1` of the fake cluster in [`super::testing`]. Consumer c1 owns the only
+//! partition, and c2 is not a member.
 
 use std::sync::Arc;
 
 use super::testing::{CONSUMER, Cluster, ORDERS, b};
 use tribunal::event::{
-    ApiKey, AssignmentFacts, ClientFact, CommitFacts, GroupFact, GroupId, GroupKind, GroupState, MemberFacts, MemberId,
-    MessageFacts, NetworkFact, PositionReason, Purpose, ReadRecord,
+    ApiKey, AssignmentFacts, ClientFact, CommitFacts, GroupFact, GroupId, GroupKind, GroupState,
+    MemberFacts, MemberId, MessageFacts, NetworkFact, PositionReason, Purpose, ReadRecord,
 };
 use tribunal::ids::{CorrelationId, LeaderEpoch, Offset, ProcessId, Step};
 
@@ -24,7 +25,11 @@ impl Cluster {
         let message = |is_response| MessageFacts {
             api,
             is_response,
-            purpose: if api == ApiKey::OffsetFetch { Purpose::Coordinator } else { Purpose::Client },
+            purpose: if api == ApiKey::OffsetFetch {
+                Purpose::Coordinator
+            } else {
+                Purpose::Client
+            },
             correlation: CorrelationId(7),
             partition: (api == ApiKey::ListOffsets).then_some(ORDERS),
             offset: None,
@@ -38,7 +43,10 @@ impl Cluster {
 
     /// Starts the group with c1 as its only member and the owner of the partition.
     pub(super) fn begin_group(&mut self) {
-        self.push(CONSUMER, ClientFact::Subscribed { group: g1(), topics: Arc::new(vec!["orders".to_owned()]) });
+        self.push(
+            CONSUMER,
+            ClientFact::Subscribed { group: g1(), topics: Arc::new(vec!["orders".to_owned()]) },
+        );
         self.change_group(GroupState::PreparingRebalance, 0);
         self.join(CONSUMER, 1);
         self.change_group(GroupState::CompletingRebalance, 1);
@@ -49,7 +57,10 @@ impl Cluster {
     }
 
     pub(super) fn change_group(&mut self, state: GroupState, epoch: i32) {
-        self.push(b(1), GroupFact::GroupStateChanged { group: g1(), kind: GroupKind::Classic, state, epoch });
+        self.push(
+            b(1),
+            GroupFact::GroupStateChanged { group: g1(), kind: GroupKind::Classic, state, epoch },
+        );
     }
 
     /// Adds a consumer to the group.
@@ -61,29 +72,62 @@ impl Cluster {
             topics: vec!["orders".to_owned()],
         };
         self.push(b(1), GroupFact::MemberJoined { group: g1(), member: Arc::new(facts) });
-        self.push(consumer, ClientFact::GroupJoined { group: g1(), member: member(consumer), epoch });
+        self.push(
+            consumer,
+            ClientFact::GroupJoined { group: g1(), member: member(consumer), epoch },
+        );
     }
 
     /// Computes an assignment that gives the partition to this consumer.
     pub(super) fn compute_assignment(&mut self, consumer: ProcessId, epoch: i32) {
         let members = vec![(member(consumer), vec![ORDERS])];
         let assignment = AssignmentFacts { epoch, assignor: "range".to_owned(), members };
-        self.push(b(1), GroupFact::AssignmentDecided { group: g1(), assignment: Arc::new(assignment) });
+        self.push(
+            b(1),
+            GroupFact::AssignmentDecided { group: g1(), assignment: Arc::new(assignment) },
+        );
     }
 
     /// Makes a consumer take ownership of the partition.
     pub(super) fn assign(&mut self, consumer: ProcessId, epoch: i32) {
-        self.push(consumer, ClientFact::PartitionsAssigned { group: g1(), epoch, partitions: Arc::new(vec![ORDERS]) });
+        self.push(
+            consumer,
+            ClientFact::PartitionsAssigned {
+                group: g1(),
+                epoch,
+                partitions: Arc::new(vec![ORDERS]),
+            },
+        );
     }
 
     /// Makes a consumer revoke the partition.
     pub(super) fn revoke(&mut self, consumer: ProcessId, epoch: i32) {
-        self.push(consumer, ClientFact::PartitionsRevoked { group: g1(), epoch, partitions: Arc::new(vec![ORDERS]) });
+        self.push(
+            consumer,
+            ClientFact::PartitionsRevoked {
+                group: g1(),
+                epoch,
+                partitions: Arc::new(vec![ORDERS]),
+            },
+        );
     }
 
     /// Sets a consumer's position.
-    pub(super) fn set_position(&mut self, consumer: ProcessId, offset: u64, reason: PositionReason) {
-        self.push(consumer, ClientFact::PositionSet { partition: ORDERS, offset: Offset(offset), epoch: None, why: reason });
+    pub(super) fn set_position(
+        &mut self,
+        consumer: ProcessId,
+        offset: u64,
+        reason: PositionReason,
+    ) {
+        self.push(
+            consumer,
+            ClientFact::PositionSet {
+                partition: ORDERS,
+                offset: Offset(offset),
+                epoch: None,
+                why: reason,
+            },
+        );
     }
 
     /// Makes c1's application process the given records and commit.
@@ -106,32 +150,56 @@ impl Cluster {
     /// Makes the coordinator commit a member's offset and send the response.
     pub(super) fn commit_and_respond(&mut self, consumer: ProcessId, offset: u64) {
         self.commit(consumer, offset);
-        let facts = CommitFacts { group: g1(), member: member(consumer), epoch: 1, offsets: vec![(ORDERS, Offset(offset))] };
+        let facts = CommitFacts {
+            group: g1(),
+            member: member(consumer),
+            epoch: 1,
+            offsets: vec![(ORDERS, Offset(offset))],
+        };
         self.push(consumer, ClientFact::CommitAnswered { commit: Arc::new(facts), code: None });
     }
 
     /// Makes the coordinator commit a member's offset.
     pub(super) fn commit(&mut self, consumer: ProcessId, offset: u64) {
-        let accepted_at = Step(u32::try_from(self.events.len()).expect("a test's history is short"));
+        let accepted_at =
+            Step(u32::try_from(self.events.len()).expect("a test's history is short"));
         self.commit_accepted_at(consumer, offset, accepted_at);
     }
 
     /// Commits a member's offset that the coordinator accepted at an earlier step.
-    pub(super) fn commit_accepted_at(&mut self, consumer: ProcessId, offset: u64, accepted_at: Step) {
+    pub(super) fn commit_accepted_at(
+        &mut self,
+        consumer: ProcessId,
+        offset: u64,
+        accepted_at: Step,
+    ) {
         let (group, member, offset) = (g1(), member(consumer), Offset(offset));
         let assigned_epoch = self.events.iter().rev().find_map(|event| match &event.fact {
-            tribunal::event::Fact::Group(GroupFact::AssignmentDecided { assignment, .. }) => Some(assignment.epoch),
+            tribunal::event::Fact::Group(GroupFact::AssignmentDecided { assignment, .. }) => {
+                Some(assignment.epoch)
+            }
             _ => None,
         });
         let epoch = assigned_epoch.unwrap_or(1);
-        self.push(b(1), GroupFact::OffsetCommitted { group, partition: ORDERS, offset, member, epoch, decided: accepted_at });
+        self.push(
+            b(1),
+            GroupFact::OffsetCommitted {
+                group,
+                partition: ORDERS,
+                offset,
+                member,
+                epoch,
+                decided: accepted_at,
+            },
+        );
     }
 
     /// Returns the committed records starting at `from`, as a poll would return them.
     pub(super) fn committed_from(&self, from: u64) -> Vec<ReadRecord> {
         let leader = self.logs.get(usize::from(self.leader - 1)).expect("brokers are 1 to 3");
         let entries: Vec<(LeaderEpoch, _)> = leader.clone();
-        let committed = (from..self.high_watermark).zip(entries.into_iter().skip(usize::try_from(from).expect("small")));
+        let committed = (from..self.high_watermark)
+            .zip(entries.into_iter().skip(usize::try_from(from).expect("small")));
         let committed = committed.filter(|(offset, _)| !self.is_gap(self.leader, *offset));
         committed.map(|(offset, (epoch, digest))| Self::read(offset, epoch, digest)).collect()
     }

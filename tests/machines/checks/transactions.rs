@@ -9,8 +9,8 @@ use super::testing_group::{g1, member};
 use tribunal::check::{Guarantees, Status};
 use tribunal::error::ErrorCode;
 use tribunal::event::{
-    Acks, ClientFact, GroupFact, LogFact, ReplicaFact, TransactionCall, TransactionFact, TransactionFacts, TransactionState,
-    TransactionalId,
+    Acks, ClientFact, GroupFact, LogFact, ReplicaFact, TransactionCall, TransactionFact,
+    TransactionFacts, TransactionState, TransactionalId,
 };
 use tribunal::ids::{Offset, ProducerEpoch, ProducerId, ProducerIdentity, Step, TopicPartition};
 use tribunal::time::Duration;
@@ -29,10 +29,14 @@ impl Cluster {
     }
 
     fn complete_call(&mut self, call: TransactionCall) {
-        self.push(PRODUCER, ClientFact::TransactionReturned { id: transactional_id(), call, code: None });
+        self.push(
+            PRODUCER,
+            ClientFact::TransactionReturned { id: transactional_id(), call, code: None },
+        );
     }
 
-    /// Begins a transaction in which p1 sends `count` records, and returns the records and the first offset.
+    /// Begins a transaction in which p1 sends `count` records, and returns the records and the
+    /// first offset.
     fn send_in_transaction(&mut self, count: usize) -> (Vec<Sent>, u64) {
         self.call(TransactionCall::Begin);
         let sent: Vec<Sent> = (0..count).map(|_| self.start_send(Acks::All)).collect();
@@ -48,7 +52,10 @@ impl Cluster {
 
     fn begin_in_log(&mut self, base: u64) {
         let (ProducerIdentity { id: producer, epoch }, first) = (IDENTITY, Offset(base));
-        self.push(b(self.leader), LogFact::TransactionBegan { partition: ORDERS, producer, epoch, first });
+        self.push(
+            b(self.leader),
+            LogFact::TransactionBegan { partition: ORDERS, producer, epoch, first },
+        );
     }
 
     /// Makes the leader write and commit a transaction marker.
@@ -57,7 +64,14 @@ impl Cluster {
         let marker = self.append(&[digest]);
         let ProducerIdentity { id: producer, epoch } = IDENTITY;
         let marker_at = Offset(marker);
-        let fact = LogFact::TransactionEnded { partition: ORDERS, producer, epoch, first: None, marker: marker_at, is_committed };
+        let fact = LogFact::TransactionEnded {
+            partition: ORDERS,
+            producer,
+            epoch,
+            first: None,
+            marker: marker_at,
+            is_committed,
+        };
         self.push(b(self.leader), fact);
         self.replicate_all();
         self.advance(marker + 1);
@@ -72,19 +86,32 @@ impl Cluster {
             timeout: Duration::from_secs(60),
             started: None,
         };
-        self.push(b(1), TransactionFact::TransactionChanged { id: transactional_id(), now: Arc::new(facts) });
+        self.push(
+            b(1),
+            TransactionFact::TransactionChanged { id: transactional_id(), now: Arc::new(facts) },
+        );
     }
 
-    /// Returns the violated transaction checks, assuming that c1 uses `read_committed` and g1 writes its results transactionally.
+    /// Returns the violated transaction checks, assuming that c1 uses `read_committed` and g1
+    /// writes its results transactionally.
     fn anomalies(&self) -> Vec<&'static str> {
         let guarantees = Guarantees {
             read_committed: BTreeSet::from([CONSUMER]),
             exactly_once: BTreeSet::from([g1().as_str().to_owned()]),
             ..Guarantees::default()
         };
-        let names = ["read-committed", "atomic-transactions", "transactions-complete", "stable-offset-advances", "exactly-once"];
+        let names = [
+            "read-committed",
+            "atomic-transactions",
+            "transactions-complete",
+            "stable-offset-advances",
+            "exactly-once",
+        ];
         let results = self.evaluate(guarantees);
-        let violated = results.iter().filter(|result| result.status == Status::Violated).map(|result| result.name);
+        let violated = results
+            .iter()
+            .filter(|result| result.status == Status::Violated)
+            .map(|result| result.name);
         violated.filter(|name| names.contains(name)).collect()
     }
 }
@@ -95,25 +122,38 @@ fn sole_producer_of_transactional_id_is_not_fenced() {
     cluster.call(TransactionCall::Init);
     cluster.complete_call(TransactionCall::Init);
     let mut replaced = cluster.clone();
-    replaced.push(CONSUMER, ClientFact::TransactionCalled { id: transactional_id(), call: TransactionCall::Init });
+    replaced.push(
+        CONSUMER,
+        ClientFact::TransactionCalled { id: transactional_id(), call: TransactionCall::Init },
+    );
     let mut late = cluster.clone();
-    late.push(b(1), TransactionFact::TransactionTimedOut { id: transactional_id(), producer: IDENTITY });
+    late.push(
+        b(1),
+        TransactionFact::TransactionTimedOut { id: transactional_id(), producer: IDENTITY },
+    );
     for (mut cluster, is_violated) in [(cluster, true), (replaced, false), (late, false)] {
         let (call, code) = (TransactionCall::Commit, Some(ErrorCode::ProducerFenced));
-        cluster.push(PRODUCER, ClientFact::TransactionReturned { id: transactional_id(), call, code });
+        cluster
+            .push(PRODUCER, ClientFact::TransactionReturned { id: transactional_id(), call, code });
         assert_eq!(cluster.violated().contains(&"fenced-for-a-reason"), is_violated);
     }
 }
 
-/// An open transaction holds back the last stable offset. The last stable offset must never fall below the log start offset, or
-/// consumers would keep resetting their position forever.
+/// An open transaction holds back the last stable offset. The last stable offset must never fall
+/// below the log start offset, or consumers would keep resetting their position forever.
 #[test]
 fn last_stable_offset_is_within_log() {
     let mut cluster = valid_history();
-    cluster.push(b(cluster.leader), LogFact::LogStartAdvanced { partition: ORDERS, old: Offset(0), new: Offset(2) });
+    cluster.push(
+        b(cluster.leader),
+        LogFact::LogStartAdvanced { partition: ORDERS, old: Offset(0), new: Offset(2) },
+    );
     for (offset, violated) in [(2, &[][..]), (1, &["offset-bounds"]), (99, &["offset-bounds"])] {
         let mut held = cluster.clone();
-        held.push(b(held.leader), ReplicaFact::StableOffsetHeld { partition: ORDERS, offset: Offset(offset) });
+        held.push(
+            b(held.leader),
+            ReplicaFact::StableOffsetHeld { partition: ORDERS, offset: Offset(offset) },
+        );
         assert_eq!(held.violated(), violated, "held at {offset}");
     }
 }
@@ -133,8 +173,8 @@ fn only_committed_records_are_read() {
     assert_eq!(aborted.anomalies(), ["read-committed"]);
 }
 
-/// The new leader has the same producer's records at different offsets, and the transaction marker in the new leader's log decides
-/// the outcome.
+/// The new leader has the same producer's records at different offsets, and the transaction marker
+/// in the new leader's log decides the outcome.
 #[test]
 fn transaction_is_uncommitted_if_its_marker_is_lost_in_leader_change() {
     let mut cluster = Cluster::new();
@@ -153,7 +193,14 @@ impl Cluster {
         assert_eq!(self.append(&[Self::digest_of(0, 70, false)]), at);
         let ProducerIdentity { id: producer, epoch } = IDENTITY;
         let marker = Offset(at);
-        let fact = LogFact::TransactionEnded { partition: ORDERS, producer, epoch, first: None, marker, is_committed: true };
+        let fact = LogFact::TransactionEnded {
+            partition: ORDERS,
+            producer,
+            epoch,
+            first: None,
+            marker,
+            is_committed: true,
+        };
         self.push(b(self.leader), fact);
     }
 }
@@ -221,13 +268,32 @@ impl Cluster {
     /// Makes group g1 commit its input offsets up to `offset`.
     fn commit_input(&mut self, offset: u64) {
         let (group, member, offset) = (g1(), member(CONSUMER), Offset(offset));
-        self.push(b(1), GroupFact::OffsetCommitted { group, partition: ORDERS, offset, member, epoch: 1, decided: Step::NONE });
+        self.push(
+            b(1),
+            GroupFact::OffsetCommitted {
+                group,
+                partition: ORDERS,
+                offset,
+                member,
+                epoch: 1,
+                decided: Step::NONE,
+            },
+        );
     }
 
-    /// Makes an application write the result for the input record at `offset` in a committed transaction.
+    /// Makes an application write the result for the input record at `offset` in a committed
+    /// transaction.
     fn write_result(&mut self, offset: u64) {
         let result = self.start_send(Acks::All);
-        self.push(PRODUCER, ClientFact::ResultSent { group: g1(), source: ORDERS, offset: Offset(offset), send: result.send });
+        self.push(
+            PRODUCER,
+            ClientFact::ResultSent {
+                group: g1(),
+                source: ORDERS,
+                offset: Offset(offset),
+                send: result.send,
+            },
+        );
         let base = self.append(&[result.digest]);
         self.begin_in_log(base);
         self.replicate_all();
@@ -259,12 +325,25 @@ fn ignores_late_events_of_deposed_coordinator() {
         let mut cluster = Cluster::new();
         for (broker, epoch) in [(3, 0), (1, 1)] {
             let epoch = tribunal::ids::LeaderEpoch(epoch);
-            cluster.push(b(broker), TransactionFact::TransactionsLoaded { partition: ORDERS, epoch, transactions: 1 });
+            cluster.push(
+                b(broker),
+                TransactionFact::TransactionsLoaded { partition: ORDERS, epoch, transactions: 1 },
+            );
         }
         cluster.log_state_change(TransactionState::CompleteAbort, &[]);
-        let (state, partitions, timeout) = (TransactionState::PrepareAbort, vec![ORDERS], Duration::from_secs(60));
-        let now = Arc::new(TransactionFacts { producer: IDENTITY, state, partitions, timeout, started: None });
-        cluster.push(b(late_from), TransactionFact::TransactionChanged { id: transactional_id(), now });
+        let (state, partitions, timeout) =
+            (TransactionState::PrepareAbort, vec![ORDERS], Duration::from_secs(60));
+        let now = Arc::new(TransactionFacts {
+            producer: IDENTITY,
+            state,
+            partitions,
+            timeout,
+            started: None,
+        });
+        cluster.push(
+            b(late_from),
+            TransactionFact::TransactionChanged { id: transactional_id(), now },
+        );
         cluster.wait(SETTLE_TIME);
         cluster.finish();
         cluster.violated().contains(&"transactions-complete")
@@ -278,7 +357,11 @@ fn read_committed_share_group_receives_only_committed_records() {
         for (is_configured, is_reported) in [(false, false), (false, true), (true, false)] {
             let mut cluster = Cluster::new();
             if is_configured {
-                super::shares::settings::configure(&mut cluster, "share.isolation.level", "read_committed");
+                super::shares::settings::configure(
+                    &mut cluster,
+                    "share.isolation.level",
+                    "read_committed",
+                );
             }
             cluster.send_in_transaction(2);
             if let Some(is_committed) = outcome {
@@ -286,7 +369,10 @@ fn read_committed_share_group_receives_only_committed_records() {
             }
             cluster.push(b(1), super::shares::acquired_fact("a", 0, 1, is_reported));
             let is_read_committed = is_configured || is_reported;
-            assert_eq!(cluster.anomalies().contains(&"read-committed"), is_read_committed && outcome != Some(true));
+            assert_eq!(
+                cluster.anomalies().contains(&"read-committed"),
+                is_read_committed && outcome != Some(true)
+            );
         }
     }
 }

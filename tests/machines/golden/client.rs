@@ -1,5 +1,5 @@
-//! Runs golden scripts for a single client. The script acts as the simulator and the brokers, and the output shows the client's
-//! behavior.
+//! Runs golden scripts for a single client. The script acts as the simulator and the brokers, and
+//! the output shows the client's behavior.
 
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -74,17 +74,32 @@ impl Runner for Harness {
             "wait" => self.wait(args.next_pos().ok_or("how long?")?)?,
             "lost" => {
                 let to = broker(args.next_pos().ok_or("whose connection?")?)?;
-                let purpose = if args.next_pos() == Some("coordinator") { Purpose::Coordinator } else { Purpose::Client };
+                let purpose = if args.next_pos() == Some("coordinator") {
+                    Purpose::Coordinator
+                } else {
+                    Purpose::Client
+                };
                 self.pending.retain(|request| (request.to, request.purpose) != (to, purpose));
-                self.step(Input::Message(Message::Disconnected { from: ProcessId::Broker(to), purpose }))?
+                self.step(Input::Message(Message::Disconnected {
+                    from: ProcessId::Broker(to),
+                    purpose,
+                }))?
             }
             "metadata" => self.respond(ApiKey::Metadata, &mut args, Self::metadata_response)?,
-            "identity" => self.respond(ApiKey::InitProducerId, &mut args, Self::init_producer_id_response)?,
+            "identity" => {
+                self.respond(ApiKey::InitProducerId, &mut args, Self::init_producer_id_response)?
+            }
             "produced" => self.respond(ApiKey::Produce, &mut args, Self::produce_response)?,
             "fetched" => self.respond(ApiKey::Fetch, &mut args, Self::fetch_response)?,
-            "listed" => self.respond(ApiKey::ListOffsets, &mut args, Self::list_offsets_response)?,
-            "ended" => self.respond(ApiKey::OffsetForLeaderEpoch, &mut args, Self::epoch_end_response)?,
-            "created" => self.respond(ApiKey::CreateTopics, &mut args, Self::create_topics_response)?,
+            "listed" => {
+                self.respond(ApiKey::ListOffsets, &mut args, Self::list_offsets_response)?
+            }
+            "ended" => {
+                self.respond(ApiKey::OffsetForLeaderEpoch, &mut args, Self::epoch_end_response)?
+            }
+            "created" => {
+                self.respond(ApiKey::CreateTopics, &mut args, Self::create_topics_response)?
+            }
             other => self.group(other, &mut args)?,
         };
         args.reject_next()?;
@@ -107,8 +122,10 @@ impl Harness {
     fn start_producer(&mut self, args: &mut ArgumentConsumer<'_>) -> Outcome<String> {
         let partition = args.take_key("partition").map(str::parse).transpose()?.map(PartitionIndex);
         let variants = variants(args)?;
-        // Idempotence is off by default because most scripts test something else. Scripts that need it enable it explicitly.
-        let mut config = ProducerConfig { enable_idempotence: false, ..ProducerConfig::of(Profile::Kafka) };
+        // Idempotence is off by default because most scripts test something else. Scripts that need
+        // it enable it explicitly.
+        let mut config =
+            ProducerConfig { enable_idempotence: false, ..ProducerConfig::of(Profile::Kafka) };
         while let Some((key, value)) = args.next_key() {
             config.set(key, value)?;
         }
@@ -132,16 +149,27 @@ impl Harness {
             "configured" => StartFrom::Configured,
             "end" => StartFrom::End,
             other => match other.strip_prefix('@') {
-                Some(ms) => StartFrom::Timestamp(Timestamp(Timestamp::RUN_START.0 + ms.parse::<i64>()?)),
+                Some(ms) => {
+                    StartFrom::Timestamp(Timestamp(Timestamp::RUN_START.0 + ms.parse::<i64>()?))
+                }
                 None => StartFrom::Offset(Offset(other.parse()?)),
             },
         };
-        let subscribe: Vec<String> =
-            args.take_key("topics").into_iter().flat_map(|list| list.split(',')).map(str::to_owned).collect();
+        let subscribe: Vec<String> = args
+            .take_key("topics")
+            .into_iter()
+            .flat_map(|list| list.split(','))
+            .map(str::to_owned)
+            .collect();
         let pattern = args.take_key("pattern").map(str::to_owned);
         let is_alone = subscribe.is_empty() && pattern.is_none();
         let mut assign = Vec::new();
-        for partition in args.take_key("assign").or(is_alone.then_some("0")).into_iter().flat_map(|list| list.split(',')) {
+        for partition in args
+            .take_key("assign")
+            .or(is_alone.then_some("0"))
+            .into_iter()
+            .flat_map(|list| list.split(','))
+        {
             assign.push(("orders".to_owned(), PartitionIndex(partition.parse()?)));
         }
         let application = group::application(args)?;
@@ -203,7 +231,13 @@ impl Harness {
         if command == "describe" {
             return self.step(Input::Command(Command::DescribeTopic(name)));
         }
-        let topic = NewTopic { name, partitions: 1, replication_factor: 3, assignment: Vec::new(), config: Vec::new() };
+        let topic = NewTopic {
+            name,
+            partitions: 1,
+            replication_factor: 3,
+            assignment: Vec::new(),
+            config: Vec::new(),
+        };
         let request = CreateTopicsRequest { topics: vec![topic], timeout: Duration::from_secs(30) };
         self.step(Input::Command(Command::CreateTopics(request)))
     }
@@ -214,7 +248,12 @@ impl Harness {
     fn wait(&mut self, span: &str) -> Outcome<String> {
         let until = self.now.plus(parse_duration(Some(span))?);
         let mut output = String::new();
-        while let Some(due) = self.machine.as_ref().and_then(|machine| machine.next_deadline()).filter(|due| *due <= until) {
+        while let Some(due) = self
+            .machine
+            .as_ref()
+            .and_then(|machine| machine.next_deadline())
+            .filter(|due| *due <= until)
+        {
             assert!(due >= self.now, "a deadline in the past is never met");
             self.now = due;
             output += &self.step(Input::Deadline)?;
@@ -234,15 +273,23 @@ impl Harness {
                     let Payload::Request { purpose, correlation, request } = sent.payload else {
                         return Err("clients answer no requests".into());
                     };
-                    let ProcessId::Broker(to) = sent.to else { return Err("clients talk to brokers".into()) };
+                    let ProcessId::Broker(to) = sent.to else {
+                        return Err("clients talk to brokers".into());
+                    };
                     requests.push(PendingRequest { to, purpose, correlation, request });
                 }
                 Effect::Close { server, purpose } => {
-                    self.pending.retain(|request| (ProcessId::Broker(request.to), request.purpose) != (server, purpose));
-                    let suffix = if purpose == Purpose::Coordinator { " as coordinator" } else { "" };
+                    self.pending.retain(|request| {
+                        (ProcessId::Broker(request.to), request.purpose) != (server, purpose)
+                    });
+                    let suffix =
+                        if purpose == Purpose::Coordinator { " as coordinator" } else { "" };
                     writeln!(closed, "{} closes its connection to {server}{suffix}", self.now)?;
                 }
-                Effect::Disconnect { .. } | Effect::RefuseLogin { .. } | Effect::Mute { .. } | Effect::Watch(_) => {
+                Effect::Disconnect { .. }
+                | Effect::RefuseLogin { .. }
+                | Effect::Mute { .. }
+                | Effect::Watch(_) => {
                     return Err("a client has no clients".into());
                 }
                 Effect::HandOver(_) => return Err("no service is tested here".into()),
@@ -255,7 +302,9 @@ impl Harness {
         for (event, _) in &out.events {
             let text = match &event.fact {
                 Fact::Network(NetworkFact::MessageSent { .. }) => {
-                    let Some(request) = sent.next() else { return Err("a message without a request".into()) };
+                    let Some(request) = sent.next() else {
+                        return Err("a message without a request".into());
+                    };
                     format!("→ {} {}", request.to, format_request(&request.request))
                 }
                 Fact::Client(fact) => format_fact(fact),
@@ -263,14 +312,19 @@ impl Harness {
             };
             writeln!(output, "{} {text}", self.now)?;
         }
-        let expects_response =
-            |request: &PendingRequest| !matches!(&request.request, Request::Produce(p) if p.acks == tribunal::event::Acks::None);
+        let expects_response = |request: &PendingRequest| {
+            !matches!(
+                &request.request,
+                Request::Produce(p) if p.acks == tribunal::event::Acks::None
+            )
+        };
         self.pending.extend(requests.into_iter().filter(expects_response));
         Ok(output)
     }
 }
 
-/// Methods that deliver broker responses. The responses themselves are built in `client_responses.rs`.
+/// Methods that deliver broker responses. The responses themselves are built in
+/// `client_responses.rs`.
 impl Harness {
     fn respond(
         &mut self,
@@ -279,8 +333,14 @@ impl Harness {
         make: fn(&mut Self, &Request, &mut ArgumentConsumer<'_>) -> Outcome<Response>,
     ) -> Outcome<String> {
         let from = args.take_key("from").map(broker).transpose()?;
-        let is_match = |request: &PendingRequest| request.request.api() == api && from.is_none_or(|from| from == request.to);
-        let index = self.pending.iter().position(is_match).ok_or_else(|| format!("no request {api:?} waits"))?;
+        let is_match = |request: &PendingRequest| {
+            request.request.api() == api && from.is_none_or(|from| from == request.to)
+        };
+        let index = self
+            .pending
+            .iter()
+            .position(is_match)
+            .ok_or_else(|| format!("no request {api:?} waits"))?;
         let PendingRequest { to, purpose, correlation, request } = self.pending.remove(index);
         let response = make(self, &request, args)?;
         let from = ProcessId::Broker(to);

@@ -1,5 +1,5 @@
-//! Script commands for a consumer in a group. The commands control the consumer's application and let the script stand in for the
-//! group coordinator.
+//! Script commands for a consumer in a group. The commands control the consumer's application and
+//! let the script stand in for the group coordinator.
 
 use std::sync::Arc;
 
@@ -10,9 +10,10 @@ use tribunal::context::{Command, ConsumerCommand, Input, SeekTo};
 use tribunal::event::{ApiKey, ClientFact, CommitFacts};
 use tribunal::ids::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPartition};
 use tribunal::protocol::{
-    ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, FetchedOffset, FindCoordinatorResponse, HeartbeatResponse,
-    JoinGroupResponse, LeaveGroupResponse, NamedPartition, OffsetCommitResponse, OffsetFetchResponse, Request, Response,
-    Subscription, SyncGroupResponse,
+    ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, FetchedOffset,
+    FindCoordinatorResponse, HeartbeatResponse, JoinGroupResponse, LeaveGroupResponse,
+    NamedPartition, OffsetCommitResponse, OffsetFetchResponse, Request, Response, Subscription,
+    SyncGroupResponse,
 };
 use tribunal::time::{Duration, Timestamp};
 
@@ -21,7 +22,8 @@ use crate::golden::scripts::{parse_duration, parse_error_code as code};
 
 /// Parses the application settings from a script command.
 pub(super) fn application(args: &mut ArgumentConsumer<'_>) -> Outcome<ApplicationSetup> {
-    let span = |text: Option<&str>| text.map_or(Ok(Duration::ZERO), |text| parse_duration(Some(text)));
+    let span =
+        |text: Option<&str>| text.map_or(Ok(Duration::ZERO), |text| parse_duration(Some(text)));
     let commit = match args.take_key("application").unwrap_or("auto") {
         "never" => CommitMode::Never,
         "auto" => CommitMode::Auto,
@@ -40,7 +42,10 @@ pub(super) fn application(args: &mut ArgumentConsumer<'_>) -> Outcome<Applicatio
             topic: topic.to_owned(),
             partition: None,
             above: None,
-            config: ProducerConfig { enable_idempotence: false, ..ProducerConfig::of(Profile::Kafka) },
+            config: ProducerConfig {
+                enable_idempotence: false,
+                ..ProducerConfig::of(Profile::Kafka)
+            },
         }),
     })
 }
@@ -60,11 +65,17 @@ impl Harness {
                 let error = args.next_pos().map(code).transpose()?;
                 Ok(HeartbeatResponse { error }.into())
             }),
-            "consumer_beat" => self.respond(ApiKey::ConsumerGroupHeartbeat, args, consumer_heartbeat_response),
+            "consumer_beat" => {
+                self.respond(ApiKey::ConsumerGroupHeartbeat, args, consumer_heartbeat_response)
+            }
             "offsets" => self.respond(ApiKey::OffsetFetch, args, offset_fetch_response),
             "committed" => self.respond(ApiKey::OffsetCommit, args, offset_commit_response),
             "left" => {
-                let response: fn(&mut Self, &Request, &mut ArgumentConsumer<'_>) -> Outcome<Response> =
+                let response: fn(
+                    &mut Self,
+                    &Request,
+                    &mut ArgumentConsumer<'_>,
+                ) -> Outcome<Response> =
                     |_, _, _| Ok(LeaveGroupResponse { error: None, members: Vec::new() }.into());
                 self.respond(ApiKey::LeaveGroup, args, response)
             }
@@ -78,7 +89,9 @@ fn command(args: &mut ArgumentConsumer<'_>) -> Outcome<ConsumerCommand> {
     let list = |text: &str| text.split(',').map(parse_partition).collect::<Outcome<Vec<_>>>();
     let mut next_arg = || args.next_pos().ok_or("of what?");
     Ok(match action {
-        "subscribe" => ConsumerCommand::Subscribe(next_arg()?.split(',').map(str::to_owned).collect()),
+        "subscribe" => {
+            ConsumerCommand::Subscribe(next_arg()?.split(',').map(str::to_owned).collect())
+        }
         "pattern" => ConsumerCommand::SubscribePattern(next_arg()?.to_owned()),
         "assign" => ConsumerCommand::Assign(list(next_arg()?)?),
         "unsubscribe" => ConsumerCommand::Unsubscribe,
@@ -92,7 +105,9 @@ fn command(args: &mut ArgumentConsumer<'_>) -> Outcome<ConsumerCommand> {
                 "beginning" => SeekTo::Beginning,
                 "end" => SeekTo::End,
                 other => match other.strip_prefix('@') {
-                    Some(ms) => SeekTo::Timestamp(Timestamp(Timestamp::RUN_START.0 + ms.parse::<i64>()?)),
+                    Some(ms) => {
+                        SeekTo::Timestamp(Timestamp(Timestamp::RUN_START.0 + ms.parse::<i64>()?))
+                    }
                     None => SeekTo::Offset(Offset(other.parse()?)),
                 },
             };
@@ -107,31 +122,52 @@ fn parse_partition(text: &str) -> Outcome<NamedPartition> {
     Ok(NamedPartition { topic: topic.to_owned(), partition: PartitionIndex(partition.parse()?) })
 }
 
-fn find_coordinator_response(_: &mut Harness, request: &Request, args: &mut ArgumentConsumer<'_>) -> Outcome<Response> {
-    let Request::FindCoordinator(request) = request else { return Err("not FindCoordinator".into()) };
+fn find_coordinator_response(
+    _: &mut Harness,
+    request: &Request,
+    args: &mut ArgumentConsumer<'_>,
+) -> Outcome<Response> {
+    let Request::FindCoordinator(request) = request else {
+        return Err("not FindCoordinator".into());
+    };
     let arg = args.next_pos().ok_or("who?")?;
     let found = match broker(arg) {
         Ok(broker) => Ok(broker),
         Err(_) => Err(code(arg)?),
     };
-    Ok(FindCoordinatorResponse { coordinators: request.groups.iter().map(|group| (group.clone(), found)).collect() }.into())
+    Ok(FindCoordinatorResponse {
+        coordinators: request.groups.iter().map(|group| (group.clone(), found)).collect(),
+    }
+    .into())
 }
 
-fn join_group_response(_: &mut Harness, request: &Request, args: &mut ArgumentConsumer<'_>) -> Outcome<Response> {
+fn join_group_response(
+    _: &mut Harness,
+    request: &Request,
+    args: &mut ArgumentConsumer<'_>,
+) -> Outcome<Response> {
     let Request::JoinGroup(request) = request else { return Err("not JoinGroup".into()) };
     let error = args.next_pos().map(code).transpose()?;
-    let member = args.take_key("member").map_or(request.member.clone(), |member| Arc::new(member.to_owned()));
+    let member = args
+        .take_key("member")
+        .map_or(request.member.clone(), |member| Arc::new(member.to_owned()));
     let mut members = Vec::new();
     for arg in args.take_key("members").into_iter().flat_map(|list| list.split(',')) {
         let (id, topics) = arg.split_once(':').ok_or("m1:orders?")?;
         let topics = topics.split('+').map(str::to_owned).collect();
-        members.push((Arc::new(id.to_owned()), None, Subscription { topics, ..Subscription::default() }));
+        members.push((
+            Arc::new(id.to_owned()),
+            None,
+            Subscription { topics, ..Subscription::default() },
+        ));
     }
     let response = JoinGroupResponse {
         error,
         generation: args.take_key("generation").unwrap_or("-1").parse()?,
         protocol: Some(args.take_key("protocol").unwrap_or("range").to_owned()),
-        leader: args.take_key("leader").map_or_else(Arc::default, |leader| Arc::new(leader.to_owned())),
+        leader: args
+            .take_key("leader")
+            .map_or_else(Arc::default, |leader| Arc::new(leader.to_owned())),
         member,
         members,
         skip_assignment: args.take_key("skip").is_some(),
@@ -139,19 +175,32 @@ fn join_group_response(_: &mut Harness, request: &Request, args: &mut ArgumentCo
     Ok(response.into())
 }
 
-fn sync_group_response(_: &mut Harness, _: &Request, args: &mut ArgumentConsumer<'_>) -> Outcome<Response> {
+fn sync_group_response(
+    _: &mut Harness,
+    _: &Request,
+    args: &mut ArgumentConsumer<'_>,
+) -> Outcome<Response> {
     let arg = args.next_pos().ok_or("what share?")?;
     let mut response = SyncGroupResponse { error: None, protocol: None, assignment: Vec::new() };
     match code(arg) {
         Ok(code) => response.error = Some(code),
         Err(_) if arg == "-" => {}
-        Err(_) => response.assignment = arg.split(',').map(parse_partition).collect::<Outcome<Vec<_>>>()?,
+        Err(_) => {
+            response.assignment =
+                arg.split(',').map(parse_partition).collect::<Outcome<Vec<_>>>()?
+        }
     }
     Ok(response.into())
 }
 
-fn consumer_heartbeat_response(harness: &mut Harness, request: &Request, args: &mut ArgumentConsumer<'_>) -> Outcome<Response> {
-    let Request::ConsumerGroupHeartbeat(request) = request else { return Err("not ConsumerGroupHeartbeat".into()) };
+fn consumer_heartbeat_response(
+    harness: &mut Harness,
+    request: &Request,
+    args: &mut ArgumentConsumer<'_>,
+) -> Outcome<Response> {
+    let Request::ConsumerGroupHeartbeat(request) = request else {
+        return Err("not ConsumerGroupHeartbeat".into());
+    };
     let error = args.next_pos().map(code).transpose()?;
     let epoch = args.take_key("epoch").map_or(Ok(request.epoch), str::parse)?;
     let assignment = match args.take_key("assigned") {
@@ -159,48 +208,82 @@ fn consumer_heartbeat_response(harness: &mut Harness, request: &Request, args: &
         Some("-") => Some(Vec::new()),
         Some(list) => {
             // A bare index such as `0` refers to the default topic, and `t2-0` names another topic.
-            let partition = |text: &str| match text.strip_prefix('t').and_then(|text| text.split_once('-')) {
-                Some((topic, index)) => Ok(TopicPartition::new(TopicId(topic.parse()?), PartitionIndex(index.parse()?))),
-                None => Ok(TopicPartition::new(harness.topic, PartitionIndex(text.parse()?))),
-            };
+            let partition =
+                |text: &str| match text.strip_prefix('t').and_then(|text| text.split_once('-')) {
+                    Some((topic, index)) => Ok(TopicPartition::new(
+                        TopicId(topic.parse()?),
+                        PartitionIndex(index.parse()?),
+                    )),
+                    None => Ok(TopicPartition::new(harness.topic, PartitionIndex(text.parse()?))),
+                };
             Some(list.split(',').map(partition).collect::<Outcome<Vec<_>>>()?)
         }
     };
     let heartbeat_interval = parse_duration(Some(args.take_key("interval").unwrap_or("5s")))?;
-    let response = ConsumerGroupHeartbeatResponse { error, member: request.member.clone(), epoch, heartbeat_interval, assignment };
+    let response = ConsumerGroupHeartbeatResponse {
+        error,
+        member: request.member.clone(),
+        epoch,
+        heartbeat_interval,
+        assignment,
+    };
     Ok(response.into())
 }
 
-fn offset_fetch_response(_: &mut Harness, request: &Request, args: &mut ArgumentConsumer<'_>) -> Outcome<Response> {
+fn offset_fetch_response(
+    _: &mut Harness,
+    request: &Request,
+    args: &mut ArgumentConsumer<'_>,
+) -> Outcome<Response> {
     let Request::OffsetFetch(request) = request else { return Err("not OffsetFetch".into()) };
     let error = args.next_pos().map(code).transpose()?;
     let mut partitions = Vec::new();
     for partition in request.partitions.iter().flatten().filter(|_| error.is_none()) {
-        let arg = args.take_key(&partition.partition.to_string()).ok_or("each requested partition is answered")?;
+        let arg = args
+            .take_key(&partition.partition.to_string())
+            .ok_or("each requested partition is answered")?;
         let (offset, leader_epoch) = match arg.split_once("@e") {
-            Some((offset, epoch)) => (Some(Offset(offset.parse()?)), Some(LeaderEpoch(epoch.parse()?))),
+            Some((offset, epoch)) => {
+                (Some(Offset(offset.parse()?)), Some(LeaderEpoch(epoch.parse()?)))
+            }
             None if arg == "none" => (None, None),
             None => (Some(Offset(arg.parse()?)), None),
         };
         let metadata = String::new();
-        partitions.push(FetchedOffset { partition: partition.clone(), error: None, offset, leader_epoch, metadata });
+        partitions.push(FetchedOffset {
+            partition: partition.clone(),
+            error: None,
+            offset,
+            leader_epoch,
+            metadata,
+        });
     }
     Ok(OffsetFetchResponse { error, partitions }.into())
 }
 
-fn offset_commit_response(_: &mut Harness, request: &Request, args: &mut ArgumentConsumer<'_>) -> Outcome<Response> {
+fn offset_commit_response(
+    _: &mut Harness,
+    request: &Request,
+    args: &mut ArgumentConsumer<'_>,
+) -> Outcome<Response> {
     let Request::OffsetCommit(request) = request else { return Err("not OffsetCommit".into()) };
     let error = args.next_pos().map(code).transpose()?;
-    let partitions = request.partitions.iter().map(|item| (item.partition.clone(), error)).collect();
+    let partitions =
+        request.partitions.iter().map(|item| (item.partition.clone(), error)).collect();
     Ok(OffsetCommitResponse { partitions }.into())
 }
 
 /// Formats a request for script output.
 pub(super) fn describe(request: &Request) -> String {
-    let names = |list: &[NamedPartition]| list.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
+    let names = |list: &[NamedPartition]| {
+        list.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
+    };
     match request {
         Request::FindCoordinator(request) => {
-            format!("FindCoordinator {}", request.groups.iter().map(|group| group.as_str()).collect::<Vec<_>>().join(" "))
+            format!(
+                "FindCoordinator {}",
+                request.groups.iter().map(|group| group.as_str()).collect::<Vec<_>>().join(" ")
+            )
         }
         Request::JoinGroup(request) => {
             let protocol = |(name, subscription): &(String, Subscription)| {
@@ -212,25 +295,50 @@ pub(super) fn describe(request: &Request) -> String {
                 )
             };
             let protocols: Vec<_> = request.protocols.iter().map(protocol).collect();
-            let instance = request.instance.as_ref().map_or(String::new(), |name| format!(" static {name}"));
-            format!("JoinGroup {} '{}'{instance} {}", request.group, request.member, protocols.join(" "))
+            let instance =
+                request.instance.as_ref().map_or(String::new(), |name| format!(" static {name}"));
+            format!(
+                "JoinGroup {} '{}'{instance} {}",
+                request.group,
+                request.member,
+                protocols.join(" ")
+            )
         }
         Request::SyncGroup(request) => {
-            let assigned = |(member, assigned): &(Arc<String>, Vec<NamedPartition>)| format!(" {member}=[{}]", names(assigned));
+            let assigned = |(member, assigned): &(Arc<String>, Vec<NamedPartition>)| {
+                format!(" {member}=[{}]", names(assigned))
+            };
             let assignments: String = request.assignments.iter().map(assigned).collect();
-            format!("SyncGroup {} '{}' generation {}{assignments}", request.group, request.member, request.generation)
+            format!(
+                "SyncGroup {} '{}' generation {}{assignments}",
+                request.group, request.member, request.generation
+            )
         }
         Request::Heartbeat(request) => {
-            format!("Heartbeat {} '{}' generation {}", request.group, request.member, request.generation)
+            format!(
+                "Heartbeat {} '{}' generation {}",
+                request.group, request.member, request.generation
+            )
         }
         Request::LeaveGroup(request) => {
             let member = |(member, _): &(Arc<String>, _)| format!(" '{member}'");
-            format!("LeaveGroup {}{}", request.group, request.members.iter().map(member).collect::<String>())
+            format!(
+                "LeaveGroup {}{}",
+                request.group,
+                request.members.iter().map(member).collect::<String>()
+            )
         }
         Request::ConsumerGroupHeartbeat(request) => describe_heartbeat(request),
         Request::OffsetFetch(request) => {
-            let member = request.member.as_ref().map_or(String::new(), |id| format!(" '{}' epoch {}", id.member, id.epoch));
-            format!("OffsetFetch {}{member} {}", request.group, names(request.partitions.as_deref().unwrap_or_default()))
+            let member = request
+                .member
+                .as_ref()
+                .map_or(String::new(), |id| format!(" '{}' epoch {}", id.member, id.epoch));
+            format!(
+                "OffsetFetch {}{member} {}",
+                request.group,
+                names(request.partitions.as_deref().unwrap_or_default())
+            )
         }
         Request::OffsetCommit(request) => {
             let item = |item: &tribunal::protocol::OffsetToCommit| {
@@ -238,14 +346,20 @@ pub(super) fn describe(request: &Request) -> String {
                 format!(" {}={}@{epoch}", item.partition, item.offset)
             };
             let items: String = request.partitions.iter().map(item).collect();
-            format!("OffsetCommit {} '{}' epoch {}{items}", request.group, request.member, request.epoch)
+            format!(
+                "OffsetCommit {} '{}' epoch {}{items}",
+                request.group, request.member, request.epoch
+            )
         }
         other => format!("{other:?}"),
     }
 }
 
 fn describe_heartbeat(request: &ConsumerGroupHeartbeatRequest) -> String {
-    let mut text = format!("ConsumerGroupHeartbeat {} '{}' epoch {}", request.group, request.member, request.epoch);
+    let mut text = format!(
+        "ConsumerGroupHeartbeat {} '{}' epoch {}",
+        request.group, request.member, request.epoch
+    );
     if let Some(instance) = &request.instance {
         text += &format!(" static {instance}");
     }
@@ -269,26 +383,42 @@ fn partitions(list: &[TopicPartition]) -> String {
 pub(super) fn format_fact(fact: &ClientFact) -> String {
     let name = fact.name();
     let commit = |commit: &CommitFacts| {
-        let offsets: Vec<_> = commit.offsets.iter().map(|(partition, offset)| format!("{partition}={offset}")).collect();
+        let offsets: Vec<_> = commit
+            .offsets
+            .iter()
+            .map(|(partition, offset)| format!("{partition}={offset}"))
+            .collect();
         format!("'{}' epoch {}: {}", commit.member, commit.epoch, offsets.join(" "))
     };
     match fact {
         ClientFact::Subscribed { group, topics } => format!("{name} {group}: {}", topics.join(" ")),
-        ClientFact::GroupJoined { group, member, epoch } => format!("{name} {group} as '{member}', epoch {epoch}"),
+        ClientFact::GroupJoined { group, member, epoch } => {
+            format!("{name} {group} as '{member}', epoch {epoch}")
+        }
         ClientFact::GroupLeft { group, member } => format!("{name} {group} as '{member}'"),
-        ClientFact::MembershipLost { group, member, code } => format!("{name} {group} as '{member}': {code}"),
+        ClientFact::MembershipLost { group, member, code } => {
+            format!("{name} {group} as '{member}': {code}")
+        }
         ClientFact::PartitionsAssigned { epoch, partitions: list, .. }
         | ClientFact::PartitionsRevoked { epoch, partitions: list, .. }
-        | ClientFact::PartitionsLost { epoch, partitions: list, .. } => format!("{name} epoch {epoch}: [{}]", partitions(list)),
+        | ClientFact::PartitionsLost { epoch, partitions: list, .. } => {
+            format!("{name} epoch {epoch}: [{}]", partitions(list))
+        }
         ClientFact::PollOverdue { group } => format!("{name} {group}"),
-        ClientFact::RecordProcessed { partition, offset, .. } | ClientFact::RecordGivenUp { partition, offset, .. } => {
+        ClientFact::RecordProcessed { partition, offset, .. }
+        | ClientFact::RecordGivenUp { partition, offset, .. } => {
             format!("{name} {partition}: {offset}")
         }
         ClientFact::CommitInvoked { commit: facts } => format!("{name} {}", commit(facts)),
         ClientFact::CommitAnswered { commit: facts, code } => {
-            format!("{name} {}: {}", commit(facts), code.map_or("done".to_owned(), |code| code.to_string()))
+            format!(
+                "{name} {}: {}",
+                commit(facts),
+                code.map_or("done".to_owned(), |code| code.to_string())
+            )
         }
-        ClientFact::PartitionsPaused { partitions: list } | ClientFact::PartitionsResumed { partitions: list } => {
+        ClientFact::PartitionsPaused { partitions: list }
+        | ClientFact::PartitionsResumed { partitions: list } => {
             format!("{name} [{}]", partitions(list))
         }
         other => format!("{other:?}"),

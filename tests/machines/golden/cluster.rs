@@ -1,8 +1,9 @@
-//! Runs golden scripts against a cluster of real broker and controller state machines with 1 ms of network latency. The script acts
-//! as the clients, the group members, and any brokers that it has not started.
+//! Runs golden scripts against a cluster of real broker and controller state machines with 1 ms of
+//! network latency. The script acts as the clients, the group members, and any brokers that it has
+//! not started.
 //!
-//! The commands are documented in `golden/README.md`. Each request is sent immediately, and its response is printed on arrival,
-//! prefixed with the command's text.
+//! The commands are documented in `golden/README.md`. Each request is sent immediately, and its
+//! response is printed on arrival, prefixed with the command's text.
 
 #![allow(clippy::unwrap_used, reason = "a test may fail loudly")]
 
@@ -27,13 +28,14 @@ use crate::golden::groups::Groups;
 use crate::golden::scripts::{Outcome, parse_duration, remaining_args, run_all};
 use crate::golden::{cluster_brokers, cluster_clients, cluster_disks};
 
-/// The state of a running script, including the cluster, the processes that the script stands in for, and the output printed so
-/// far.
+/// The state of a running script, including the cluster, the processes that the script stands in
+/// for, and the output printed so far.
 pub struct World {
     pub cluster: Cluster,
     pub groups: Groups,
     pub output: String,
-    /// The topic IDs most recently known to the controllers. A deleted topic keeps its ID in this map.
+    /// The topic IDs most recently known to the controllers. A deleted topic keeps its ID in this
+    /// map.
     topics: BTreeMap<String, TopicId>,
     /// The broker epochs from the registration responses.
     pub broker_epochs: BTreeMap<BrokerId, BrokerEpoch>,
@@ -83,8 +85,14 @@ impl goldenscript::Runner for World {
     type Command = Command;
 
     fn run(&mut self, command: &Command, script_context: &ScriptContext) -> Outcome<String> {
-        let Some(mut command) = ClusterCommand::run(command, &mut self.cluster)? else { return Ok(self.report()) };
-        let label = command.args.iter().filter(|arg| matches!(arg, Argument::Positional(_))).map(|arg| format!(" {arg}"));
+        let Some(mut command) = ClusterCommand::run(command, &mut self.cluster)? else {
+            return Ok(self.report());
+        };
+        let label = command
+            .args
+            .iter()
+            .filter(|arg| matches!(arg, Argument::Positional(_)))
+            .map(|arg| format!(" {arg}"));
         let label: String = label.collect();
         let server = take_server(&mut command);
         let mut args = command.consume_args();
@@ -113,7 +121,13 @@ impl goldenscript::Runner for World {
                 self.groups.clear_member_id(&name);
                 for _ in 0..2 {
                     let request = self.groups.join(&name, &mut args)?.into();
-                    self.send_request(CLIENT, server, request, format!("join{label}"), name.clone());
+                    self.send_request(
+                        CLIENT,
+                        server,
+                        request,
+                        format!("join{label}"),
+                        name.clone(),
+                    );
                 }
             }
             name if cluster_brokers::run(self, name, server, &mut args)? => {}
@@ -156,8 +170,12 @@ impl World {
     fn start(&mut self, args: &mut ArgumentConsumer<'_>) -> Outcome<()> {
         let brokers: u16 = args.take_key("brokers").unwrap_or("3").parse()?;
         if let Some(controllers) = args.take_key("controllers") {
-            // Randomness is needed because voters with identical timeouts would split the vote forever.
-            self.cluster = Cluster::with_controllers(controllers.parse()?, Choices::new(7, Randomness::Seeded, &[]));
+            // Randomness is needed because voters with identical timeouts would split the vote
+            // forever.
+            self.cluster = Cluster::with_controllers(
+                controllers.parse()?,
+                Choices::new(7, Randomness::Seeded, &[]),
+            );
         }
         if let Some(latency) = args.take_key("latency") {
             self.cluster.latency = parse_duration(Some(latency))?;
@@ -165,15 +183,27 @@ impl World {
         self.cluster.halts = Some(Vec::new());
         // Use one offsets partition so that all groups share a coordinator.
         self.cluster.settings.config.set("offsets.topic.num.partitions", "1")?;
-        self.cluster.settings.config.set("offsets.topic.replication.factor", &brokers.max(1).to_string())?;
+        self.cluster
+            .settings
+            .config
+            .set("offsets.topic.replication.factor", &brokers.max(1).to_string())?;
         while let Some((key, value)) = args.next_key() {
             let settings = &mut self.cluster.settings;
-            match key.split_once('.').and_then(|(server, key)| Some((server.parse::<Process>().ok()?, key))) {
+            match key
+                .split_once('.')
+                .and_then(|(server, key)| Some((server.parse::<Process>().ok()?, key)))
+            {
                 Some((Process(server), key)) => {
-                    settings.broker_config.entry(server).or_default().push((key.to_owned(), value.to_owned()));
+                    settings
+                        .broker_config
+                        .entry(server)
+                        .or_default()
+                        .push((key.to_owned(), value.to_owned()));
                 }
                 None if key == "min.insync.replicas" => settings.topic_defaults.set(key, value)?,
-                None if settings.variants.set(key, value).is_err() => settings.config.set(key, value)?,
+                None if settings.variants.set(key, value).is_err() => {
+                    settings.config.set(key, value)?
+                }
                 None => {}
             }
         }
@@ -188,7 +218,8 @@ impl World {
     /// Discards the output for everything that has happened so far.
     pub fn skip_output(&mut self) {
         self.output.clear();
-        (self.events_printed, self.responses_printed) = (self.cluster.events.len(), self.cluster.responses.len());
+        (self.events_printed, self.responses_printed) =
+            (self.cluster.events.len(), self.cluster.responses.len());
     }
 
     /// Starts printing group events, and gives each request enough time to get its response.
@@ -197,7 +228,8 @@ impl World {
         self.request_wait = Duration::from_millis(10);
     }
 
-    /// Returns the request for a script command, the request's sender, and the group member on whose behalf the request is sent.
+    /// Returns the request for a script command, the request's sender, and the group member on
+    /// whose behalf the request is sent.
     fn request(
         &mut self,
         name: &str,
@@ -208,7 +240,8 @@ impl World {
             let (from, request) = cluster_brokers::metadata_fetch(args)?;
             return Ok((from, request, String::new()));
         }
-        let target = server.and_then(|server| self.controller(server)).or_else(|| self.controllers().next());
+        let target =
+            server.and_then(|server| self.controller(server)).or_else(|| self.controllers().next());
         if let Some(controller) = target {
             let view = ControllerView { epochs: &self.broker_epochs, image: controller.image() };
             if let Some((from, request)) = controller_requests::request(name, args, &view)? {
@@ -224,7 +257,14 @@ impl World {
         Ok((CLIENT, self.groups.request(name, &member, args, &id_of)?, member))
     }
 
-    pub fn send_request(&mut self, from: ProcessId, server: Option<ProcessId>, request: Request, label: String, member: String) {
+    pub fn send_request(
+        &mut self,
+        from: ProcessId,
+        server: Option<ProcessId>,
+        request: Request,
+        label: String,
+        member: String,
+    ) {
         let server = server.unwrap_or(self.groups.coordinator);
         let correlation = self.cluster.send_request_as(from, server, request);
         self.requests.insert(correlation, SentRequest { label, member });
@@ -246,7 +286,8 @@ impl World {
 
     fn refresh_topics(&mut self) {
         let known_topics = self.controllers().flat_map(|controller| controller.image().topics());
-        let known_topics: Vec<_> = known_topics.map(|topic| (topic.name.clone(), topic.id)).collect();
+        let known_topics: Vec<_> =
+            known_topics.map(|topic| (topic.name.clone(), topic.id)).collect();
         self.topics.extend(known_topics);
     }
 
@@ -261,7 +302,8 @@ impl World {
         std::mem::take(&mut self.output)
     }
 
-    /// Prints the watched events, the reasons why servers halted, and the responses that have arrived.
+    /// Prints the watched events, the reasons why servers halted, and the responses that have
+    /// arrived.
     fn print_new_output(&mut self) {
         for event in self.cluster.events.iter().skip(self.events_printed) {
             if self.watched.iter().any(|arg| matches_filter(arg, &event.fact))
@@ -272,14 +314,21 @@ impl World {
         }
         self.events_printed = self.cluster.events.len();
         for (process, reason) in self.cluster.halts.iter_mut().flat_map(std::mem::take) {
-            let reason = if reason == "ends in order" { reason } else { format!("halts: {reason}") };
+            let reason =
+                if reason == "ends in order" { reason } else { format!("halts: {reason}") };
             writeln!(self.output, "{process}: {reason}").unwrap();
         }
-        for ReceivedResponse { correlation, response, to, .. } in self.cluster.responses.iter().skip(self.responses_printed) {
-            if let (Response::BrokerRegistration(registered), ProcessId::Broker(broker)) = (response, to) {
+        for ReceivedResponse { correlation, response, to, .. } in
+            self.cluster.responses.iter().skip(self.responses_printed)
+        {
+            if let (Response::BrokerRegistration(registered), ProcessId::Broker(broker)) =
+                (response, to)
+            {
                 self.broker_epochs.extend(registered.result.ok().map(|epoch| (*broker, epoch)));
             }
-            let Some(SentRequest { label, member }) = self.requests.get(correlation) else { continue };
+            let Some(SentRequest { label, member }) = self.requests.get(correlation) else {
+                continue;
+            };
             writeln!(self.output, "{label}: {}", format_response(response)).unwrap();
             self.groups.handle_response(member, response);
         }
@@ -288,7 +337,9 @@ impl World {
 
     /// Prints one line for each replica, as seen by its broker.
     fn show_replicas(&mut self) {
-        for (process, node) in self.cluster.nodes().filter(|(process, _)| matches!(process, ProcessId::Broker(_))) {
+        for (process, node) in
+            self.cluster.nodes().filter(|(process, _)| matches!(process, ProcessId::Broker(_)))
+        {
             let Some(broker) = node.and_then(|node| node.broker()) else {
                 writeln!(self.output, "{process}: down").unwrap();
                 continue;
@@ -301,14 +352,20 @@ impl World {
                     Role::Idle => "idle".to_owned(),
                     Role::Offline => "offline".to_owned(),
                     Role::Follower(follower) => {
-                        follower.leader.map_or("follows no leader".to_owned(), |leader| format!("follows {leader}"))
+                        follower.leader.map_or("follows no leader".to_owned(), |leader| {
+                            format!("follows {leader}")
+                        })
                     }
                     Role::Leader(leader) => format!("leads, ISR {}", leader.isr().committed),
                 };
                 let (start, end) = (replica.log().start_offset(), replica.log().end_offset());
                 let high_watermark = replica.high_watermark();
-                writeln!(self.output, "{process}: {} log {start}..{end}, HW {high_watermark}, {role}", replica.partition())
-                    .unwrap();
+                writeln!(
+                    self.output,
+                    "{process}: {} log {start}..{end}, HW {high_watermark}, {role}",
+                    replica.partition()
+                )
+                .unwrap();
             }
         }
     }

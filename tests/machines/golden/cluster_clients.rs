@@ -1,4 +1,5 @@
-//! Client requests in cluster scripts. The partition is `orders-0` unless a command specifies `partition=`.
+//! Client requests in cluster scripts. The partition is `orders-0` unless a command specifies
+//! `partition=`.
 
 use std::sync::Arc;
 
@@ -8,8 +9,8 @@ use tribunal::config::Value as _;
 use tribunal::event::Acks;
 use tribunal::ids::{LeaderEpoch, Offset};
 use tribunal::protocol::{
-    DeleteRecordsRequest, DescribeConfigsRequest, DescribeQuorumRequest, FetchPartition, FetchRequest, ListOffsetsPartition,
-    ListOffsetsRequest, MetadataRequest, OffsetSpec, Request,
+    DeleteRecordsRequest, DescribeConfigsRequest, DescribeQuorumRequest, FetchPartition,
+    FetchRequest, ListOffsetsPartition, ListOffsetsRequest, MetadataRequest, OffsetSpec, Request,
 };
 use tribunal::record::BatchBuilder;
 use tribunal::time::{Duration, Timestamp};
@@ -21,8 +22,22 @@ use crate::golden::groups::parse_partition;
 use crate::golden::scripts::Outcome;
 
 /// Builds a command's request, or returns `None` if the command is not recognized.
-pub fn request(world: &World, name: &str, args: &mut ArgumentConsumer<'_>) -> Outcome<Option<Request>> {
-    if !["produce", "fetch", "list_offsets", "delete_records", "metadata", "describe_config", "quorum"].contains(&name) {
+pub fn request(
+    world: &World,
+    name: &str,
+    args: &mut ArgumentConsumer<'_>,
+) -> Outcome<Option<Request>> {
+    if ![
+        "produce",
+        "fetch",
+        "list_offsets",
+        "delete_records",
+        "metadata",
+        "describe_config",
+        "quorum",
+    ]
+    .contains(&name)
+    {
         return Ok(None);
     }
     let orders = parse_partition(args.take_key("partition").unwrap_or("0"));
@@ -39,15 +54,34 @@ pub fn request(world: &World, name: &str, args: &mut ArgumentConsumer<'_>) -> Ou
             produce_request(partition, batch, acks, timeout).into()
         }
         "fetch" => {
-            let current_leader_epoch = args.take_key("epoch").map(str::parse).transpose()?.map(LeaderEpoch);
-            let item = FetchPartition { current_leader_epoch, ..fetch_from(partition, Offset(arg.parse()?)) };
-            let request = fetch_request(item, Duration::from_millis(args.take_key("wait").unwrap_or("50").parse()?));
+            let current_leader_epoch =
+                args.take_key("epoch").map(str::parse).transpose()?.map(LeaderEpoch);
+            let item = FetchPartition {
+                current_leader_epoch,
+                ..fetch_from(partition, Offset(arg.parse()?))
+            };
+            let request = fetch_request(
+                item,
+                Duration::from_millis(args.take_key("wait").unwrap_or("50").parse()?),
+            );
             let rack = args.take_key("rack").map(|rack| Arc::new(rack.to_owned()));
-            FetchRequest { min_bytes: args.take_key("min-bytes").unwrap_or("1").parse()?, rack, ..request }.into()
+            FetchRequest {
+                min_bytes: args.take_key("min-bytes").unwrap_or("1").parse()?,
+                rack,
+                ..request
+            }
+            .into()
         }
         "list_offsets" => {
             let spec = if arg == "earliest" { OffsetSpec::Earliest } else { OffsetSpec::Latest };
-            ListOffsetsRequest { partitions: vec![ListOffsetsPartition { partition, current_leader_epoch: None, spec }] }.into()
+            ListOffsetsRequest {
+                partitions: vec![ListOffsetsPartition {
+                    partition,
+                    current_leader_epoch: None,
+                    spec,
+                }],
+            }
+            .into()
         }
         "delete_records" => {
             let to = args.take_key("to").map(str::parse).transpose()?.map(Offset);
@@ -56,7 +90,8 @@ pub fn request(world: &World, name: &str, args: &mut ArgumentConsumer<'_>) -> Ou
         "metadata" => {
             let all = arg == "all";
             let topics = arg.split('/').filter(|_| !all).map(str::to_owned).collect();
-            MetadataRequest { topics, all, may_create: args.take_key("creates") == Some("true") }.into()
+            MetadataRequest { topics, all, may_create: args.take_key("creates") == Some("true") }
+                .into()
         }
         "describe_config" => DescribeConfigsRequest { resource: resource(arg)? }.into(),
         _ => DescribeQuorumRequest {}.into(),

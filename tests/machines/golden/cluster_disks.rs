@@ -16,7 +16,12 @@ use crate::golden::groups::parse_partition;
 use crate::golden::scripts::Outcome;
 
 /// Runs a disk command. Returns false if the command is not recognized.
-pub fn run(world: &mut World, name: &str, server: Option<ProcessId>, args: &mut ArgumentConsumer<'_>) -> Outcome<bool> {
+pub fn run(
+    world: &mut World,
+    name: &str,
+    server: Option<ProcessId>,
+    args: &mut ArgumentConsumer<'_>,
+) -> Outcome<bool> {
     let server = server.unwrap_or(ProcessId::Broker(BrokerId(1)));
     match name {
         "fault" => {
@@ -29,7 +34,14 @@ pub fn run(world: &mut World, name: &str, server: Option<ProcessId>, args: &mut 
             let directory = args.next_pos().ok_or("in which directory?")?.parse()?;
             let scope = Some(RuleScope::Directory(LogDirectory(directory)));
             let left = args.take_key("times").map(str::parse).transpose()?;
-            let rule = DiskRule { kind, only: scope, left, id: FaultIndex(0), luck: 3, stall: Duration::ZERO };
+            let rule = DiskRule {
+                kind,
+                only: scope,
+                left,
+                id: FaultIndex(0),
+                luck: 3,
+                stall: Duration::ZERO,
+            };
             world.cluster.disk(server).add_rule(rule);
         }
         "fail_disk" => world.cluster.disk(server).set_failing(true),
@@ -49,7 +61,8 @@ pub fn run(world: &mut World, name: &str, server: Option<ProcessId>, args: &mut 
             if args.take_key("power") == Some("off") {
                 world.cluster.disk(server).lose_power_keeping(|_| 0);
             }
-            world.cluster.run(Duration::from_millis(1_500)); // wait until the controller has fenced the previous incarnation
+            // wait until the controller has fenced the previous incarnation
+            world.cluster.run(Duration::from_millis(1_500));
             world.cluster.start(server);
             world.cluster.run(Duration::from_millis(1_500));
         }
@@ -59,12 +72,17 @@ pub fn run(world: &mut World, name: &str, server: Option<ProcessId>, args: &mut 
             }
         }
         "lose_segment" => {
-            let target = world.partition(&parse_partition(args.next_pos().ok_or("of which partition?")?));
+            let target =
+                world.partition(&parse_partition(args.next_pos().ok_or("of which partition?")?));
             let disk = world.cluster.disk(server);
             let mut directories = DiskView::folders(disk).into_iter();
-            let log_dir = directories.find(|log_dir| matches!(log_dir, DirectoryPath::Log(_, other) if *other == target));
+            let log_dir = directories.find(
+                |log_dir| matches!(log_dir, DirectoryPath::Log(_, other) if *other == target),
+            );
             let log_dir = log_dir.ok_or("no such log")?;
-            let names = DiskView::files(disk, log_dir).into_iter().filter(|name| name.segment_base().is_some());
+            let names = DiskView::files(disk, log_dir)
+                .into_iter()
+                .filter(|name| name.segment_base().is_some());
             let name = names.rev().nth(1).ok_or("it has one segment")?;
             disk.lose_file(log_dir.file(name)).ok_or("gone")?;
             writeln!(world.output, "lost {}", log_dir.file(name))?;

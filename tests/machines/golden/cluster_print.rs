@@ -5,8 +5,8 @@ use tribunal::protocol::{ConfigSource, MetadataPartition, MetadataTopic, Respons
 
 use crate::golden::{controller_print, groups_print};
 
-/// Returns whether an argument of `watch` selects this event. The argument is an event name or one of `groups`, `disks`,
-/// `controller` and `quorum`.
+/// Returns whether an argument of `watch` selects this event. The argument is an event name or one
+/// of `groups`, `disks`, `controller` and `quorum`.
 pub fn matches_filter(filter: &str, fact: &Fact) -> bool {
     match filter {
         "groups" => matches!(fact, Fact::Group(_)),
@@ -14,13 +14,21 @@ pub fn matches_filter(filter: &str, fact: &Fact) -> bool {
         "controller" => {
             matches!(
                 fact,
-                Fact::Controller(_) | Fact::Raft(RaftFact::QuorumLeaderElected { .. } | RaftFact::MetadataCommitted { .. })
+                Fact::Controller(_)
+                    | Fact::Raft(
+                        RaftFact::QuorumLeaderElected { .. } | RaftFact::MetadataCommitted { .. }
+                    )
             )
         }
         "quorum" => match fact {
             // Printing one feature flag is enough to show that the feature flags were initialized.
-            Fact::Controller(ControllerFact::FeatureChanged { feature, .. }) => feature.as_str() == "elr",
-            Fact::Controller(_) | Fact::Raft(RaftFact::QuorumLeaderElected { .. } | RaftFact::SnapshotTaken { .. }) => true,
+            Fact::Controller(ControllerFact::FeatureChanged { feature, .. }) => {
+                feature.as_str() == "elr"
+            }
+            Fact::Controller(_)
+            | Fact::Raft(RaftFact::QuorumLeaderElected { .. } | RaftFact::SnapshotTaken { .. }) => {
+                true
+            }
             _ => false,
         },
         name => fact.name() == name,
@@ -37,7 +45,9 @@ fn is_disk_fact(fact: &Fact) -> bool {
                 | LogFact::LogFenced { .. }
                 | LogFact::LogDirectoryFailed { .. }
         ),
-        Fact::Replica(fact) => matches!(fact, ReplicaFact::ReplicaOffline { .. } | ReplicaFact::BecameLeader { .. }),
+        Fact::Replica(fact) => {
+            matches!(fact, ReplicaFact::ReplicaOffline { .. } | ReplicaFact::BecameLeader { .. })
+        }
         _ => false,
     }
 }
@@ -47,9 +57,13 @@ pub fn format_fact(fact: &Fact) -> Option<String> {
     Some(match fact {
         Fact::Group(fact) => groups_print::fact(fact),
         Fact::Controller(fact) => controller_print::format_fact(fact),
-        Fact::Raft(RaftFact::QuorumLeaderElected { epoch }) => format!("leads the quorum in {epoch}"),
+        Fact::Raft(RaftFact::QuorumLeaderElected { epoch }) => {
+            format!("leads the quorum in {epoch}")
+        }
         Fact::Raft(RaftFact::MetadataCommitted { end, .. }) => format!("committed to {end}"),
-        Fact::Raft(RaftFact::SnapshotTaken { end, .. }) => format!("takes a snapshot of all below {end}"),
+        Fact::Raft(RaftFact::SnapshotTaken { end, .. }) => {
+            format!("takes a snapshot of all below {end}")
+        }
         Fact::Replica(fact) => format_replica_fact(fact)?,
         Fact::Log(fact) => format_log_fact(fact)?,
         _ => return None,
@@ -58,18 +72,30 @@ pub fn format_fact(fact: &Fact) -> Option<String> {
 
 fn format_replica_fact(fact: &ReplicaFact) -> Option<String> {
     Some(match fact {
-        ReplicaFact::BecameLeader { partition, epoch, end, .. } => format!("leads {partition} in {epoch} from {end}"),
+        ReplicaFact::BecameLeader { partition, epoch, end, .. } => {
+            format!("leads {partition} in {epoch} from {end}")
+        }
         ReplicaFact::BecameFollower { partition, epoch, leader, .. } => {
             let leader = leader.map_or("no broker".to_owned(), |leader| leader.to_string());
             format!("follows {leader} in {partition}, {epoch}")
         }
-        ReplicaFact::HighWatermarkAdvanced { partition, old, new, .. } => format!("{partition} HW {old} → {new}"),
+        ReplicaFact::HighWatermarkAdvanced { partition, old, new, .. } => {
+            format!("{partition} HW {old} → {new}")
+        }
         ReplicaFact::IsrAdopted { partition, isr, .. } => format!("{partition} ISR {isr}"),
-        ReplicaFact::IsrProposed { partition, isr, .. } => format!("{partition} proposes ISR {isr}"),
+        ReplicaFact::IsrProposed { partition, isr, .. } => {
+            format!("{partition} proposes ISR {isr}")
+        }
         ReplicaFact::ReplicaResigned { partition, .. } => format!("resigned from {partition}"),
-        ReplicaFact::ReplicaOffline { partition, why: reason } => format!("{partition} offline: {reason}"),
-        ReplicaFact::ReadReplicaChosen { replica, offset, .. } => format!("reader at {offset} sent to {replica}"),
-        ReplicaFact::RequestRefused { api, code, .. } => format!("refuses {api:?}: {}", code.name()),
+        ReplicaFact::ReplicaOffline { partition, why: reason } => {
+            format!("{partition} offline: {reason}")
+        }
+        ReplicaFact::ReadReplicaChosen { replica, offset, .. } => {
+            format!("reader at {offset} sent to {replica}")
+        }
+        ReplicaFact::RequestRefused { api, code, .. } => {
+            format!("refuses {api:?}: {}", code.name())
+        }
         _ => return None,
     })
 }
@@ -81,15 +107,24 @@ fn format_log_fact(fact: &LogFact) -> Option<String> {
         LogFact::LogRecovered { recovery } => {
             let shutdown_kind = if recovery.was_clean { "a clean shutdown" } else { "a crash" };
             let (partition, start, end) = (recovery.partition, recovery.start, recovery.end);
-            format!("recovered {partition} {start}..{end} after {shutdown_kind}, {} bytes torn", recovery.torn_bytes)
+            format!(
+                "recovered {partition} {start}..{end} after {shutdown_kind}, {} bytes torn",
+                recovery.torn_bytes
+            )
         }
         LogFact::LogTruncated { partition, from, to, why: reason, .. } => {
             format!("truncated {partition} {from} → {to} ({reason:?})")
         }
-        LogFact::LogStartAdvanced { partition, old, new, .. } => format!("log start of {partition} {old} → {new}"),
-        LogFact::LogFenced { partition, end, why: reason } => format!("{partition} fenced at {end}: {reason}"),
+        LogFact::LogStartAdvanced { partition, old, new, .. } => {
+            format!("log start of {partition} {old} → {new}")
+        }
+        LogFact::LogFenced { partition, end, why: reason } => {
+            format!("{partition} fenced at {end}: {reason}")
+        }
         LogFact::LogRefused { partition, why: reason } => format!("{partition} refused: {reason}"),
-        LogFact::LogDirectoryFailed { directory, why: reason } => format!("log directory {directory} failed: {reason}"),
+        LogFact::LogDirectoryFailed { directory, why: reason } => {
+            format!("log directory {directory} failed: {reason}")
+        }
         _ => return None,
     })
 }
@@ -125,13 +160,20 @@ pub fn format_response(response: &Response) -> String {
             Err(code) => code.name().to_owned(),
             Ok(configs) => {
                 let set = configs.iter().filter(|config| config.source != ConfigSource::Default);
-                set.map(|config| format!("{}={} ({:?})", config.key, config.value, config.source)).collect::<Vec<_>>().join(", ")
+                set.map(|config| format!("{}={} ({:?})", config.key, config.value, config.source))
+                    .collect::<Vec<_>>()
+                    .join(", ")
             }
         },
-        Response::Metadata(metadata) => metadata.topics.iter().map(format_topic).collect::<Vec<_>>().join("; "),
+        Response::Metadata(metadata) => {
+            metadata.topics.iter().map(format_topic).collect::<Vec<_>>().join("; ")
+        }
         Response::DescribeQuorum(quorum) => match (quorum.error, quorum.leader) {
             (Some(code), _) => code.name().to_owned(),
-            (None, leader) => format!("led by {}", leader.map_or("no broker".to_owned(), |leader| leader.to_string())),
+            (None, leader) => format!(
+                "led by {}",
+                leader.map_or("no broker".to_owned(), |leader| leader.to_string())
+            ),
         },
         other => groups_print::format_response(other),
     }
@@ -140,7 +182,8 @@ pub fn format_response(response: &Response) -> String {
 /// Formats a topic from a Metadata response.
 fn format_topic(reply: &MetadataTopic) -> String {
     let replicas = |partition: &MetadataPartition| {
-        let ids: Vec<String> = partition.replicas.iter().map(|broker| broker.0.to_string()).collect();
+        let ids: Vec<String> =
+            partition.replicas.iter().map(|broker| broker.0.to_string()).collect();
         let leader = partition.leader.map_or("no broker".to_owned(), |leader| leader.to_string());
         format!("on {} led by {leader}", ids.join("-"))
     };

@@ -67,8 +67,12 @@ pub enum ClusterCommand {
 }
 
 impl ClusterCommand {
-    /// Runs the command if all script runners share it. Otherwise, returns the command for the caller to handle.
-    pub fn run<M: ClusterNode>(command: &Command, cluster: &mut Cluster<M>) -> Outcome<Option<Command>> {
+    /// Runs the command if all script runners share it. Otherwise, returns the command for the
+    /// caller to handle.
+    pub fn run<M: ClusterNode>(
+        command: &Command,
+        cluster: &mut Cluster<M>,
+    ) -> Outcome<Option<Command>> {
         match Self::try_from(command)? {
             Self::Start(servers) => servers.into_iter().for_each(|Process(id)| cluster.start(id)),
             Self::Kill(servers) => servers.into_iter().for_each(|Process(id)| cluster.crash(id)),
@@ -78,8 +82,12 @@ impl ClusterCommand {
                     cluster.disk(id).lose_power_keeping(|_| 0);
                 }
             }
-            Self::ShutDown(Process(id)) => cluster.deliver_input(id, Input::Command(Order::ShutDown)),
-            Self::Cut { one, others } => others.into_iter().for_each(|other| cluster.partition_link(one.0, other.0)),
+            Self::ShutDown(Process(id)) => {
+                cluster.deliver_input(id, Input::Command(Order::ShutDown))
+            }
+            Self::Cut { one, others } => {
+                others.into_iter().for_each(|other| cluster.partition_link(one.0, other.0))
+            }
             Self::Heal => cluster.heal(),
             Self::Wait(DurationArg(span)) => cluster.run(span),
             Self::Other(command) => return Ok(Some(command)),

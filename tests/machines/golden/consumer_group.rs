@@ -1,6 +1,6 @@
-//! Runs golden scripts for one consumer protocol group (KIP-848). The script drives the members manually, and the output shows the
-//! coordinator's decisions. After every command, replaying the written records must yield the same group, and no partition may have
-//! two owners.
+//! Runs golden scripts for one consumer protocol group (KIP-848). The script drives the members
+//! manually, and the output shows the coordinator's decisions. After every command, replaying the
+//! written records must yield the same group, and no partition may have two owners.
 
 #![allow(clippy::unwrap_used, reason = "a test may fail loudly")]
 
@@ -14,7 +14,8 @@ use tribunal::error::ErrorCode;
 use tribunal::event::{GroupFact, GroupKind, GroupState, InstanceId, MemberId};
 use tribunal::ids::{PartitionIndex, TopicId, TopicPartition};
 use tribunal::protocol::{
-    ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, DescribedMember, MemberEpoch, NamedPartition,
+    ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, DescribedMember, MemberEpoch,
+    NamedPartition,
 };
 use tribunal::time::Duration;
 
@@ -114,7 +115,8 @@ impl ScriptRunner {
     }
 
     fn partitions(&self, text: Option<&str>) -> Outcome<Vec<TopicPartition>> {
-        let tokens = text.into_iter().flat_map(|text| text.split(',')).filter(|token| *token != "none");
+        let tokens =
+            text.into_iter().flat_map(|text| text.split(',')).filter(|token| *token != "none");
         tokens.map(|token| self.partition(token)).collect()
     }
 
@@ -126,9 +128,16 @@ impl ScriptRunner {
 
     fn names(&self, partitions: &[TopicPartition]) -> String {
         let name = |partition: &TopicPartition| {
-            self.harness.topics.named(*partition).map_or_else(|| format!("{partition}"), |named| format!("{named}"))
+            self.harness
+                .topics
+                .named(*partition)
+                .map_or_else(|| format!("{partition}"), |named| format!("{named}"))
         };
-        if partitions.is_empty() { "nothing".to_owned() } else { partitions.iter().map(name).collect::<Vec<_>>().join(" ") }
+        if partitions.is_empty() {
+            "nothing".to_owned()
+        } else {
+            partitions.iter().map(name).collect::<Vec<_>>().join(" ")
+        }
     }
 
     fn request(id: &str, client: &Client) -> ConsumerGroupHeartbeatRequest {
@@ -155,7 +164,9 @@ impl ScriptRunner {
             instance: args.take_key("instance").map(|name| InstanceId::new(name.to_owned())),
             topics: topics.clone().unwrap_or_default(),
             pattern: args.take_key("pattern").map(str::to_owned),
-            rebalance_timeout: Duration::from_millis(args.take_key("rebalance").unwrap_or("300000").parse()?),
+            rebalance_timeout: Duration::from_millis(
+                args.take_key("rebalance").unwrap_or("300000").parse()?,
+            ),
             ..Client::default()
         };
         let request = ConsumerGroupHeartbeatRequest {
@@ -190,7 +201,10 @@ impl ScriptRunner {
         let owned = args.take_key("owned");
         let request = ConsumerGroupHeartbeatRequest {
             epoch: args.take_key("epoch").map_or(Ok(client.epoch), str::parse)?,
-            instance: args.take_key("instance").map(|name| InstanceId::new(name.to_owned())).or(client.instance.clone()),
+            instance: args
+                .take_key("instance")
+                .map(|name| InstanceId::new(name.to_owned()))
+                .or(client.instance.clone()),
             topics: args.take_key("topics").map(split_list),
             pattern: args.take_key("pattern").map(str::to_owned),
             assignor: args.take_key("assignor").map(str::to_owned),
@@ -222,16 +236,26 @@ impl ScriptRunner {
         let id = args.next_pos().unwrap().to_owned();
         let client = self.clients.get(&id).cloned().unwrap_or_default();
         let epoch = if args.next_pos() == Some("for-a-while") { -2 } else { -1 };
-        let response = self.harness.heartbeat(&ConsumerGroupHeartbeatRequest { epoch, ..Self::request(&id, &client) });
+        let response = self
+            .harness
+            .heartbeat(&ConsumerGroupHeartbeatRequest { epoch, ..Self::request(&id, &client) });
         self.handle_response(&id, response, true);
     }
 
-    fn handle_response(&mut self, id: &str, response: Result<ConsumerGroupHeartbeatResponse, ErrorCode>, is_lost: bool) {
+    fn handle_response(
+        &mut self,
+        id: &str,
+        response: Result<ConsumerGroupHeartbeatResponse, ErrorCode>,
+        is_lost: bool,
+    ) {
         self.print_facts();
         let text = match &response {
             Err(code) => code.name().to_owned(),
             Ok(response) => {
-                let assigned = response.assignment.as_ref().map(|assigned| format!(": {}", self.names(assigned)));
+                let assigned = response
+                    .assignment
+                    .as_ref()
+                    .map(|assigned| format!(": {}", self.names(assigned)));
                 format!("epoch {}{}", response.epoch, assigned.unwrap_or_default())
             }
         };
@@ -252,13 +276,24 @@ impl ScriptRunner {
     fn fact(&self, fact: &GroupFact) -> String {
         match fact {
             GroupFact::MemberJoined { member, .. } => {
-                let instance = member.instance.as_ref().map(|name| format!(" as {name}")).unwrap_or_default();
+                let instance =
+                    member.instance.as_ref().map(|name| format!(" as {name}")).unwrap_or_default();
                 format!("{} joins{instance}, wants {}", member.member, member.topics.join(" "))
             }
-            GroupFact::MemberLeft { member, why: reason, .. } => format!("{member} is out: {reason:?}"),
+            GroupFact::MemberLeft { member, why: reason, .. } => {
+                format!("{member} is out: {reason:?}")
+            }
             GroupFact::AssignmentDecided { assignment, .. } => {
-                let assignments = assignment.members.iter().map(|(id, assigned)| format!("{id} {}", self.names(assigned)));
-                format!("plan e{} ({}): {}", assignment.epoch, assignment.assignor, assignments.collect::<Vec<_>>().join(" | "))
+                let assignments = assignment
+                    .members
+                    .iter()
+                    .map(|(id, assigned)| format!("{id} {}", self.names(assigned)));
+                format!(
+                    "plan e{} ({}): {}",
+                    assignment.epoch,
+                    assignment.assignor,
+                    assignments.collect::<Vec<_>>().join(" | ")
+                )
             }
             GroupFact::MemberReconciled { member, epoch, owned, .. } => {
                 format!("{member} is at e{epoch}, holds {}", self.names(owned))
@@ -268,7 +303,8 @@ impl ScriptRunner {
         }
     }
 
-    /// Prints how the last command changed the group, and asserts that a replay yields the same group.
+    /// Prints how the last command changed the group, and asserts that a replay yields the same
+    /// group.
     fn print_changes(&mut self) {
         self.print_facts();
         assert_eq!(self.harness.replay_log(), self.harness.group, "replay makes the same group");
@@ -278,22 +314,44 @@ impl ScriptRunner {
             writeln!(self.output, "group e{} {:?}", now.0, now.1).unwrap();
         }
         if let Some(classic) = self.harness.downgraded.take() {
-            let assignments = classic.members.iter().map(|member| format!("{} {}", member.member, self.names(&member.assignment)));
+            let assignments = classic
+                .members
+                .iter()
+                .map(|member| format!("{} {}", member.member, self.names(&member.assignment)));
             let assignments = assignments.collect::<Vec<_>>().join(" | ");
             let rebalances = if classic.rebalances { ", to rebalance" } else { "" };
-            writeln!(self.output, "classic g{} ({}): {assignments}{rebalances}", classic.generation, classic.protocol).unwrap();
+            writeln!(
+                self.output,
+                "classic g{} ({}): {assignments}{rebalances}",
+                classic.generation, classic.protocol
+            )
+            .unwrap();
         }
     }
 
     fn state(&mut self) -> Outcome<()> {
         let group = &self.harness.group;
-        writeln!(self.output, "group e{} {:?}, plan e{}", group.epoch(), group.state(), group.target_epoch())?;
+        writeln!(
+            self.output,
+            "group e{} {:?}, plan e{}",
+            group.epoch(),
+            group.state(),
+            group.target_epoch()
+        )?;
         let mut lines = Vec::new();
         for (id, member) in group.members() {
             let current = &member.current;
-            let revoking =
-                if current.revoking.is_empty() { String::new() } else { format!(", gives back {}", self.names(&current.revoking)) };
-            lines.push(format!("{id} e{} {:?}: {}{revoking}", current.epoch, current.state, self.names(&current.assigned)));
+            let revoking = if current.revoking.is_empty() {
+                String::new()
+            } else {
+                format!(", gives back {}", self.names(&current.revoking))
+            };
+            lines.push(format!(
+                "{id} e{} {:?}: {}{revoking}",
+                current.epoch,
+                current.state,
+                self.names(&current.assigned)
+            ));
         }
         lines.iter().try_for_each(|line| writeln!(self.output, "{line}"))?;
         Ok(())
@@ -303,8 +361,12 @@ impl ScriptRunner {
         let described = self.harness.group.describe(self.harness.environment());
         assert_eq!(described.kind, GroupKind::Consumer);
         writeln!(self.output, "{:?} e{} {}", described.state, described.epoch, described.assignor)?;
-        for DescribedMember { member, instance, epoch, topics, assignment, target, .. } in described.members {
-            let names = |list: &[NamedPartition]| list.iter().map(|name| format!(" {name}")).collect::<String>();
+        for DescribedMember { member, instance, epoch, topics, assignment, target, .. } in
+            described.members
+        {
+            let names = |list: &[NamedPartition]| {
+                list.iter().map(|name| format!(" {name}")).collect::<String>()
+            };
             let instance = instance.map(|name| format!(" ({name})")).unwrap_or_default();
             let topics = topics.join(",");
             writeln!(
@@ -324,8 +386,12 @@ impl ScriptRunner {
         let member = MemberId::new(id.clone());
         let checked = if is_commit {
             {
-                let held: Vec<_> =
-                    self.harness.group.members().get(&member).map_or(Vec::new(), |member| member.current.held().collect());
+                let held: Vec<_> = self
+                    .harness
+                    .group
+                    .members()
+                    .get(&member)
+                    .map_or(Vec::new(), |member| member.current.held().collect());
                 self.harness.group.check_commit(&member, epoch, held.into_iter())
             }
         } else {

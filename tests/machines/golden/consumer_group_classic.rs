@@ -1,5 +1,5 @@
-//! Script commands for classic members of a group that uses the consumer protocol, and for the classic group that existed before
-//! the upgrade.
+//! Script commands for classic members of a group that uses the consumer protocol, and for the
+//! classic group that existed before the upgrade.
 
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -8,7 +8,9 @@ use goldenscript::ArgumentConsumer;
 use tribunal::coordinator::group::consumer::{ClassicHandover, HandoverMember};
 use tribunal::error::ErrorCode;
 use tribunal::event::{InstanceId, MemberId};
-use tribunal::protocol::{HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest, Subscription, SyncGroupRequest};
+use tribunal::protocol::{
+    HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest, Subscription, SyncGroupRequest,
+};
 use tribunal::time::Duration;
 
 use super::{Client, ScriptRunner, split_list};
@@ -22,7 +24,10 @@ impl ScriptRunner {
         let owned = self.partitions(args.take_key("owned"))?;
         let subscription = Subscription {
             topics: args.take_key("topics").map_or(client.topics, split_list),
-            owned: owned.iter().filter_map(|partition| self.harness.topics.named(*partition)).collect(),
+            owned: owned
+                .iter()
+                .filter_map(|partition| self.harness.topics.named(*partition))
+                .collect(),
             generation: args.take_key("generation").map_or(Ok(client.epoch), str::parse)?,
             rack: None,
         };
@@ -32,7 +37,9 @@ impl ScriptRunner {
             member: MemberId::new(member.to_owned()),
             instance: args.take_key("instance").map(|name| InstanceId::new(name.to_owned())),
             client: Arc::new("c".to_owned()),
-            session_timeout: Duration::from_millis(args.take_key("session").unwrap_or("10000").parse()?),
+            session_timeout: Duration::from_millis(
+                args.take_key("session").unwrap_or("10000").parse()?,
+            ),
             rebalance_timeout: Duration::from_secs(60),
             protocols: protocols.map(|name| (name.to_owned(), subscription.clone())).collect(),
         };
@@ -45,7 +52,10 @@ impl ScriptRunner {
             Err(code) => writeln!(self.output, "{name} ← {}", code.name())?,
             Ok(response) => {
                 let id = response.member.to_string();
-                let text = response.error.map_or_else(|| format!("generation {}", response.generation), |code| code.name().into());
+                let text = response.error.map_or_else(
+                    || format!("generation {}", response.generation),
+                    |code| code.name().into(),
+                );
                 writeln!(self.output, "{name} ← {id}: {text}")?;
                 let client = self.clients.entry(id).or_default();
                 client.topics = subscription.topics;
@@ -74,7 +84,12 @@ impl ScriptRunner {
             Err(code) => code.name().to_owned(),
             Ok(response) => match response.error {
                 Some(code) => code.name().to_owned(),
-                None => response.assignment.iter().map(ToString::to_string).collect::<Vec<_>>().join(" "),
+                None => response
+                    .assignment
+                    .iter()
+                    .map(ToString::to_string)
+                    .collect::<Vec<_>>()
+                    .join(" "),
             },
         };
         writeln!(self.output, "{id} ← {}", if text.is_empty() { "nothing" } else { &text })?;
@@ -102,16 +117,22 @@ impl ScriptRunner {
     pub(super) fn classic_leave(&mut self, args: &mut ArgumentConsumer<'_>) -> Outcome<()> {
         let mut members = Vec::new();
         while let Some(arg) = args.next_pos() {
-            let (id, instance) = arg.split_once('/').map_or((arg, None), |(id, instance)| (id, Some(instance)));
+            let (id, instance) =
+                arg.split_once('/').map_or((arg, None), |(id, instance)| (id, Some(instance)));
             let id = if id == "any" { "" } else { id };
-            members.push((MemberId::new(id.to_owned()), instance.map(|name| InstanceId::new(name.to_owned()))));
+            members.push((
+                MemberId::new(id.to_owned()),
+                instance.map(|name| InstanceId::new(name.to_owned())),
+            ));
         }
         let request = LeaveGroupRequest { group: Arc::new("g1".to_owned()), members };
         let decision = self.harness.group.classic_leave(&request, self.harness.environment());
         let response = self.harness.apply(decision);
         self.print_facts();
         for ((_, error), (id, instance)) in response.members.iter().zip(&request.members) {
-            let name = instance.as_ref().map_or_else(|| id.to_string(), |instance| format!("{id}/{instance}"));
+            let name = instance
+                .as_ref()
+                .map_or_else(|| id.to_string(), |instance| format!("{id}/{instance}"));
             writeln!(self.output, "{name} ← {}", error.map_or("gone", ErrorCode::name))?;
         }
         Ok(())
@@ -122,7 +143,8 @@ impl ScriptRunner {
         let mut members = Vec::new();
         while let Some((id, assigned)) = args.next_key() {
             let assignment = self.partitions(Some(assigned))?;
-            let topics: Vec<String> = self.harness.topics.all().map(|(name, ..)| name.to_owned()).collect();
+            let topics: Vec<String> =
+                self.harness.topics.all().map(|(name, ..)| name.to_owned()).collect();
             let client = Client { epoch: generation, topics: topics.clone(), ..Client::default() };
             self.clients.insert(id.to_owned(), client);
             members.push(HandoverMember {
@@ -131,11 +153,19 @@ impl ScriptRunner {
                 client: Arc::new("c".to_owned()),
                 session_timeout: Duration::from_secs(10),
                 rebalance_timeout: Duration::from_secs(60),
-                protocols: vec![("range".to_owned(), Subscription { topics, ..Subscription::default() })],
+                protocols: vec![(
+                    "range".to_owned(),
+                    Subscription { topics, ..Subscription::default() },
+                )],
                 assignment,
             });
         }
-        self.classic = Some(ClassicHandover { generation, protocol: "range".to_owned(), members, rebalances: false });
+        self.classic = Some(ClassicHandover {
+            generation,
+            protocol: "range".to_owned(),
+            members,
+            rebalances: false,
+        });
         Ok(())
     }
 }

@@ -1,4 +1,5 @@
-//! Builds the broker and admin requests that golden scripts send to a controller, and formats the responses.
+//! Builds the broker and admin requests that golden scripts send to a controller, and formats the
+//! responses.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,13 +8,16 @@ use goldenscript::ArgumentConsumer;
 use tribunal::config::Variants;
 use tribunal::controller::image::MetadataImage;
 use tribunal::ids::{
-    BrokerEpoch, BrokerId, Incarnation, LeaderEpoch, Offset, PartitionEpoch, PartitionIndex, ProcessId, TopicId, TopicPartition,
+    BrokerEpoch, BrokerId, Incarnation, LeaderEpoch, Offset, PartitionEpoch, PartitionIndex,
+    ProcessId, TopicId, TopicPartition,
 };
 use tribunal::protocol::{
-    AllocateProducerIdsRequest, AlterPartitionItem, AlterPartitionReassignmentsRequest, AlterPartitionRequest,
-    BrokerHeartbeatRequest, BrokerRegistrationRequest, ConfigChange, ConfigResource, CreatePartitionsRequest, CreateTopicsRequest,
-    DeleteTopicsRequest, ElectLeadersRequest, ElectionType, IncrementalAlterConfigsRequest, IsrMember, ItemResults, MorePartitions,
-    NamedPartition, NewTopic, Reassignment, Request, Response, UpdateFeaturesRequest,
+    AllocateProducerIdsRequest, AlterPartitionItem, AlterPartitionReassignmentsRequest,
+    AlterPartitionRequest, BrokerHeartbeatRequest, BrokerRegistrationRequest, ConfigChange,
+    ConfigResource, CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest,
+    ElectLeadersRequest, ElectionType, IncrementalAlterConfigsRequest, IsrMember, ItemResults,
+    MorePartitions, NamedPartition, NewTopic, Reassignment, Request, Response,
+    UpdateFeaturesRequest,
 };
 use tribunal::time::Duration;
 
@@ -27,14 +31,22 @@ pub struct ControllerView<'a> {
 }
 
 /// Returns a command's request and its sender, or `None` if the command is not recognized.
-pub fn request(name: &str, args: &mut ArgumentConsumer<'_>, view: &ControllerView<'_>) -> Outcome<Option<(ProcessId, Request)>> {
+pub fn request(
+    name: &str,
+    args: &mut ArgumentConsumer<'_>,
+    view: &ControllerView<'_>,
+) -> Outcome<Option<(ProcessId, Request)>> {
     if let Some((broker, request)) = broker_request(name, args, view)? {
         return Ok(Some((ProcessId::Broker(broker), request)));
     }
     Ok(admin_request(name, args)?.map(|request| (ProcessId::Client(1), request)))
 }
 
-fn broker_request(name: &str, args: &mut ArgumentConsumer<'_>, view: &ControllerView<'_>) -> Outcome<Option<(BrokerId, Request)>> {
+fn broker_request(
+    name: &str,
+    args: &mut ArgumentConsumer<'_>,
+    view: &ControllerView<'_>,
+) -> Outcome<Option<(BrokerId, Request)>> {
     Ok(Some(match name {
         "register" => {
             let broker = broker(args.next_pos().ok_or("which broker?")?)?;
@@ -45,7 +57,11 @@ fn broker_request(name: &str, args: &mut ArgumentConsumer<'_>, view: &Controller
                 None => None,
             };
             let rack = args.take_key("rack").map(|rack| Arc::new(rack.to_owned()));
-            (broker, BrokerRegistrationRequest { broker, incarnation, previous_broker_epoch, rack }.into())
+            (
+                broker,
+                BrokerRegistrationRequest { broker, incarnation, previous_broker_epoch, rack }
+                    .into(),
+            )
         }
         "heartbeat" => {
             let broker = broker(args.next_pos().ok_or("whose heartbeat?")?)?;
@@ -58,23 +74,42 @@ fn broker_request(name: &str, args: &mut ArgumentConsumer<'_>, view: &Controller
         }
         "producer_ids" => {
             let broker = broker(args.next_pos().ok_or("for whom?")?)?;
-            (broker, AllocateProducerIdsRequest { broker, broker_epoch: resolve_epoch(broker, args, view)? }.into())
+            (
+                broker,
+                AllocateProducerIdsRequest {
+                    broker,
+                    broker_epoch: resolve_epoch(broker, args, view)?,
+                }
+                .into(),
+            )
         }
         _ => return Ok(None),
     }))
 }
 
-/// Returns the broker epoch that the command specifies, or else the epoch from the broker's registration.
-fn resolve_epoch(broker: BrokerId, args: &mut ArgumentConsumer<'_>, view: &ControllerView<'_>) -> Outcome<BrokerEpoch> {
+/// Returns the broker epoch that the command specifies, or else the epoch from the broker's
+/// registration.
+fn resolve_epoch(
+    broker: BrokerId,
+    args: &mut ArgumentConsumer<'_>,
+    view: &ControllerView<'_>,
+) -> Outcome<BrokerEpoch> {
     let registered = view.epochs.get(&broker).copied().unwrap_or_default();
     Ok(args.take_key("broker-epoch").map(str::parse).transpose()?.map_or(registered, BrokerEpoch))
 }
 
-fn heartbeat(broker: BrokerId, args: &mut ArgumentConsumer<'_>, view: &ControllerView<'_>) -> Outcome<BrokerHeartbeatRequest> {
+fn heartbeat(
+    broker: BrokerId,
+    args: &mut ArgumentConsumer<'_>,
+    view: &ControllerView<'_>,
+) -> Outcome<BrokerHeartbeatRequest> {
     let epoch = resolve_epoch(broker, args, view)?;
-    let current_metadata_offset = args.take_key("applied").map(str::parse).transpose()?.map_or(view.image.end(), Offset);
-    let offline = args.take_key("offline").unwrap_or_default().split(',').filter(|name| !name.is_empty());
-    let offline_replicas = offline.map(|name| resolve_partition(view.image, name)).collect::<Outcome<Vec<_>>>()?;
+    let current_metadata_offset =
+        args.take_key("applied").map(str::parse).transpose()?.map_or(view.image.end(), Offset);
+    let offline =
+        args.take_key("offline").unwrap_or_default().split(',').filter(|name| !name.is_empty());
+    let offline_replicas =
+        offline.map(|name| resolve_partition(view.image, name)).collect::<Outcome<Vec<_>>>()?;
     let (mut want_fence, mut want_shut_down) = (false, false);
     while let Some(arg) = args.next_pos() {
         match arg {
@@ -83,7 +118,14 @@ fn heartbeat(broker: BrokerId, args: &mut ArgumentConsumer<'_>, view: &Controlle
             other => return Err(format!("unknown word {other}").into()),
         }
     }
-    Ok(BrokerHeartbeatRequest { broker, epoch, current_metadata_offset, want_fence, want_shut_down, offline_replicas })
+    Ok(BrokerHeartbeatRequest {
+        broker,
+        epoch,
+        current_metadata_offset,
+        want_fence,
+        want_shut_down,
+        offline_replicas,
+    })
 }
 
 fn alter(
@@ -94,13 +136,17 @@ fn alter(
 ) -> Outcome<AlterPartitionRequest> {
     let partition = resolve_partition(view.image, partition)?;
     let facts = view.image.partition(partition).cloned();
-    let (epoch, version) = facts.map_or((LeaderEpoch(0), PartitionEpoch(0)), |facts| (facts.epoch, facts.partition_epoch));
+    let (epoch, version) = facts
+        .map_or((LeaderEpoch(0), PartitionEpoch(0)), |facts| (facts.epoch, facts.partition_epoch));
     let number = |text: &str| text.parse::<u32>();
-    let leader_epoch = args.take_key("leader-epoch").map(number).transpose()?.map_or(epoch, LeaderEpoch);
-    let partition_epoch = args.take_key("partition-epoch").map(number).transpose()?.map_or(version, PartitionEpoch);
+    let leader_epoch =
+        args.take_key("leader-epoch").map(number).transpose()?.map_or(epoch, LeaderEpoch);
+    let partition_epoch =
+        args.take_key("partition-epoch").map(number).transpose()?.map_or(version, PartitionEpoch);
     let broker_epoch = resolve_epoch(leader, args, view)?;
     let member = |text: &str| -> Outcome<IsrMember> {
-        let (id, epoch) = text.split_once('@').map_or((text, None), |(id, epoch)| (id, Some(epoch)));
+        let (id, epoch) =
+            text.split_once('@').map_or((text, None), |(id, epoch)| (id, Some(epoch)));
         let broker_epoch = epoch.map(str::parse).transpose()?.map(BrokerEpoch);
         Ok(IsrMember { broker: broker(id)?, broker_epoch })
     };
@@ -121,7 +167,9 @@ fn create(args: &mut ArgumentConsumer<'_>) -> Outcome<CreateTopicsRequest> {
     let replication_factor = args.take_key("replicas").map_or(Ok(1), str::parse)?;
     let assignment_arg = args.take_key("assignment").unwrap_or_default();
     let lists = assignment_arg.split(';').filter(|list| !list.is_empty());
-    let assignment = lists.map(|list| list.split(',').map(broker).collect()).collect::<Outcome<Vec<Vec<BrokerId>>>>()?;
+    let assignment = lists
+        .map(|list| list.split(',').map(broker).collect())
+        .collect::<Outcome<Vec<Vec<BrokerId>>>>()?;
     let mut config = Vec::new();
     while let Some((key, value)) = args.next_key() {
         config.push((key.to_owned(), value.to_owned()));
@@ -129,7 +177,13 @@ fn create(args: &mut ArgumentConsumer<'_>) -> Outcome<CreateTopicsRequest> {
     let mut topics = Vec::new();
     while let Some(name) = args.next_pos() {
         let (assignment, config) = (assignment.clone(), config.clone());
-        topics.push(NewTopic { name: name.to_owned(), partitions, replication_factor, assignment, config });
+        topics.push(NewTopic {
+            name: name.to_owned(),
+            partitions,
+            replication_factor,
+            assignment,
+            config,
+        });
     }
     Ok(CreateTopicsRequest { topics, timeout })
 }
@@ -137,11 +191,15 @@ fn create(args: &mut ArgumentConsumer<'_>) -> Outcome<CreateTopicsRequest> {
 fn admin_request(name: &str, args: &mut ArgumentConsumer<'_>) -> Outcome<Option<Request>> {
     Ok(Some(match name {
         "create" => create(args)?.into(),
-        "delete" => DeleteTopicsRequest { topics: remaining_args(args), timeout: parse_timeout(args)? }.into(),
+        "delete" => {
+            DeleteTopicsRequest { topics: remaining_args(args), timeout: parse_timeout(args)? }
+                .into()
+        }
         "add_partitions" => {
             let count = args.take_key("to").ok_or("how many?")?.parse()?;
             let assignment = parse_assignments(args.take_key("assignment").unwrap_or_default())?;
-            let new_partitions = |topic| MorePartitions { topic, count, assignment: assignment.clone() };
+            let new_partitions =
+                |topic| MorePartitions { topic, count, assignment: assignment.clone() };
             CreatePartitionsRequest {
                 topics: remaining_args(args).into_iter().map(new_partitions).collect(),
                 timeout: parse_timeout(args)?,
@@ -149,11 +207,16 @@ fn admin_request(name: &str, args: &mut ArgumentConsumer<'_>) -> Outcome<Option<
             .into()
         }
         "reassign" | "cancel" => {
-            let to = args.take_key("to").map(|text| text.split(',').filter(|id| !id.is_empty()).map(broker).collect());
+            let to = args
+                .take_key("to")
+                .map(|text| text.split(',').filter(|id| !id.is_empty()).map(broker).collect());
             let replicas: Option<Vec<BrokerId>> = to.transpose()?;
             let mut partitions = Vec::new();
             while let Some(name) = args.next_pos() {
-                partitions.push(Reassignment { partition: parse_partition(name)?, replicas: replicas.clone() });
+                partitions.push(Reassignment {
+                    partition: parse_partition(name)?,
+                    replicas: replicas.clone(),
+                });
             }
             AlterPartitionReassignmentsRequest { partitions, timeout: parse_timeout(args)? }.into()
         }
@@ -165,14 +228,27 @@ fn admin_request(name: &str, args: &mut ArgumentConsumer<'_>) -> Outcome<Option<
             };
             let names = remaining_args(args);
             let is_all = names.iter().any(|name| name == "all");
-            let named = names.iter().filter(|_| !is_all).map(|name| parse_partition(name)).collect::<Outcome<Vec<_>>>()?;
-            ElectLeadersRequest { kind, partitions: (!is_all).then_some(named), timeout: parse_timeout(args)? }.into()
+            let named = names
+                .iter()
+                .filter(|_| !is_all)
+                .map(|name| parse_partition(name))
+                .collect::<Outcome<Vec<_>>>()?;
+            ElectLeadersRequest {
+                kind,
+                partitions: (!is_all).then_some(named),
+                timeout: parse_timeout(args)?,
+            }
+            .into()
         }
         "set" | "unset" => {
             let resource = resource(args.next_pos().ok_or("whose?")?)?;
             let mut changes = Vec::new();
             while let Some((key, value)) = args.next_key() {
-                changes.push(ConfigChange { resource: resource.clone(), key: key.to_owned(), value: Some(value.to_owned()) });
+                changes.push(ConfigChange {
+                    resource: resource.clone(),
+                    key: key.to_owned(),
+                    value: Some(value.to_owned()),
+                });
             }
             for key in remaining_args(args) {
                 changes.push(ConfigChange { resource: resource.clone(), key, value: None });
@@ -249,7 +325,10 @@ fn parse_partition(name: &str) -> Outcome<NamedPartition> {
 }
 
 fn parse_assignments(text: &str) -> Outcome<Vec<Vec<BrokerId>>> {
-    text.split(';').filter(|list| !list.is_empty()).map(|list| list.split(',').map(broker).collect()).collect()
+    text.split(';')
+        .filter(|list| !list.is_empty())
+        .map(|list| list.split(',').map(broker).collect())
+        .collect()
 }
 
 /// Resolves a partition name. An unknown topic maps to an ID that no controller knows.

@@ -1,4 +1,5 @@
-//! Group commands in cluster scripts, which send member requests manually and locate the coordinator.
+//! Group commands in cluster scripts, which send member requests manually and locate the
+//! coordinator.
 
 #![allow(clippy::unwrap_used, reason = "a test may fail loudly")]
 
@@ -8,12 +9,16 @@ use std::sync::Arc;
 
 use goldenscript::ArgumentConsumer;
 use tribunal::event::{GroupId, MemberId};
-use tribunal::ids::{BrokerId, CorrelationId, LeaderEpoch, Offset, PartitionIndex, ProcessId, TopicPartition};
+use tribunal::ids::{
+    BrokerId, CorrelationId, LeaderEpoch, Offset, PartitionIndex, ProcessId, TopicPartition,
+};
 use tribunal::protocol::{
-    ConsumerGroupDescribeRequest, ConsumerGroupHeartbeatRequest, CoordinatorType, CreateTopicsRequest, DeleteGroupsRequest,
-    DescribeGroupsRequest, FetchRequest, FindCoordinatorRequest, HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest,
-    ListGroupsRequest, MemberEpoch, NamedPartition, NewTopic, OffsetCommitRequest, OffsetDeleteRequest, OffsetFetchRequest,
-    OffsetToCommit, Request, Response, Subscription, SyncGroupRequest,
+    ConsumerGroupDescribeRequest, ConsumerGroupHeartbeatRequest, CoordinatorType,
+    CreateTopicsRequest, DeleteGroupsRequest, DescribeGroupsRequest, FetchRequest,
+    FindCoordinatorRequest, HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest,
+    ListGroupsRequest, MemberEpoch, NamedPartition, NewTopic, OffsetCommitRequest,
+    OffsetDeleteRequest, OffsetFetchRequest, OffsetToCommit, Request, Response, Subscription,
+    SyncGroupRequest,
 };
 use tribunal::time::Duration;
 use tribunal_tests::fixtures::{fetch_from, fetch_request};
@@ -23,7 +28,8 @@ use crate::golden::groups_client::Client;
 use crate::golden::groups_print as words;
 use crate::golden::scripts::{Outcome, remaining_args};
 
-/// The group members that the script stands in for, and the group that the current command applies to.
+/// The group members that the script stands in for, and the group that the current command applies
+/// to.
 pub struct Groups {
     /// The default recipient for requests that do not name a server.
     pub coordinator: ProcessId,
@@ -36,7 +42,12 @@ pub struct Groups {
 impl Default for Groups {
     fn default() -> Self {
         let coordinator = ProcessId::Broker(BrokerId(1));
-        Self { coordinator, group: GroupId::default(), clients: BTreeMap::new(), log_printed_to: Offset::ZERO }
+        Self {
+            coordinator,
+            group: GroupId::default(),
+            clients: BTreeMap::new(),
+            log_printed_to: Offset::ZERO,
+        }
     }
 }
 
@@ -71,7 +82,8 @@ impl Groups {
             "join" => self.join(member_name, args)?.into(),
             "sync" => self.sync(member_name, args)?.into(),
             "beat" => {
-                let Client { id, generation, instance, .. } = self.with_overrides(member_name, args)?;
+                let Client { id, generation, instance, .. } =
+                    self.with_overrides(member_name, args)?;
                 HeartbeatRequest { group, generation, member: id, instance }.into()
             }
             "leave" => {
@@ -80,19 +92,35 @@ impl Groups {
             }
             "remove" => {
                 let names = std::iter::once(member_name.to_owned()).chain(remaining_args(args));
-                let members = names.map(|name| (MemberId::default(), Some(Arc::new(name)))).collect();
+                let members =
+                    names.map(|name| (MemberId::default(), Some(Arc::new(name)))).collect();
                 LeaveGroupRequest { group, members }.into()
             }
             "live" => self.consumer_heartbeat(member_name, args, id_of)?.into(),
-            "depart" => ConsumerGroupHeartbeatRequest { epoch: -1, ..self.consumer_heartbeat(member_name, args, id_of)? }.into(),
+            "depart" => ConsumerGroupHeartbeatRequest {
+                epoch: -1,
+                ..self.consumer_heartbeat(member_name, args, id_of)?
+            }
+            .into(),
             "commit" => self.commit(member_name, args)?.into(),
             "fetch_offsets" | "fetch_offsets_as" => {
-                let as_member = if name == "fetch_offsets_as" { Some(self.with_overrides(member_name, args)?) } else { None };
-                let first = as_member.is_none().then(|| member_name.to_owned()).filter(|token| !token.is_empty());
-                let partitions: Vec<NamedPartition> =
-                    first.into_iter().chain(remaining_args(args)).map(|token| parse_partition(&token)).collect();
+                let as_member = if name == "fetch_offsets_as" {
+                    Some(self.with_overrides(member_name, args)?)
+                } else {
+                    None
+                };
+                let first = as_member
+                    .is_none()
+                    .then(|| member_name.to_owned())
+                    .filter(|token| !token.is_empty());
+                let partitions: Vec<NamedPartition> = first
+                    .into_iter()
+                    .chain(remaining_args(args))
+                    .map(|token| parse_partition(&token))
+                    .collect();
                 let partitions = Some(partitions).filter(|partitions| !partitions.is_empty());
-                let member = as_member.map(|client| MemberEpoch { member: client.id, epoch: client.generation });
+                let member = as_member
+                    .map(|client| MemberEpoch { member: client.id, epoch: client.generation });
                 OffsetFetchRequest { group, member, partitions, require_stable: false }.into()
             }
             "delete_offsets" => {
@@ -103,7 +131,9 @@ impl Groups {
                 OffsetDeleteRequest { group, partitions }.into()
             }
             "describe_group" => DescribeGroupsRequest { groups: vec![group] }.into(),
-            "describe_consumer_group" => ConsumerGroupDescribeRequest { groups: vec![group] }.into(),
+            "describe_consumer_group" => {
+                ConsumerGroupDescribeRequest { groups: vec![group] }.into()
+            }
             "list_groups" => ListGroupsRequest.into(),
             "delete_group" => DeleteGroupsRequest { groups: vec![group] }.into(),
             name => return Err(format!("no command {name}").into()),
@@ -111,13 +141,22 @@ impl Groups {
     }
 
     /// Returns a member's state with the command's overrides applied.
-    fn with_overrides(&mut self, member_name: &str, args: &mut ArgumentConsumer<'_>) -> Outcome<Client> {
+    fn with_overrides(
+        &mut self,
+        member_name: &str,
+        args: &mut ArgumentConsumer<'_>,
+    ) -> Outcome<Client> {
         self.clients.entry(member_name.to_owned()).or_insert_with(Client::new).with_overrides(args)
     }
 
-    pub fn join(&mut self, member_name: &str, args: &mut ArgumentConsumer<'_>) -> Outcome<JoinGroupRequest> {
+    pub fn join(
+        &mut self,
+        member_name: &str,
+        args: &mut ArgumentConsumer<'_>,
+    ) -> Outcome<JoinGroupRequest> {
         let client = self.with_overrides(member_name, args)?;
-        let subscription = Subscription { topics: client.topics, generation: -1, ..Subscription::default() };
+        let subscription =
+            Subscription { topics: client.topics, generation: -1, ..Subscription::default() };
         Ok(JoinGroupRequest {
             group: self.group.clone(),
             member: client.id,
@@ -125,20 +164,38 @@ impl Groups {
             client: Arc::new(member_name.to_owned()),
             session_timeout: client.session,
             rebalance_timeout: client.rebalance_timeout,
-            protocols: client.protocols.into_iter().map(|name| (name, subscription.clone())).collect(),
+            protocols: client
+                .protocols
+                .into_iter()
+                .map(|name| (name, subscription.clone()))
+                .collect(),
         })
     }
 
-    fn sync(&mut self, member_name: &str, args: &mut ArgumentConsumer<'_>) -> Outcome<SyncGroupRequest> {
+    fn sync(
+        &mut self,
+        member_name: &str,
+        args: &mut ArgumentConsumer<'_>,
+    ) -> Outcome<SyncGroupRequest> {
         let client = self.with_overrides(member_name, args)?;
         let protocol = args.take_key("protocol").map(str::to_owned);
         let mut assignments = Vec::new();
         while let Some((name, assigned)) = args.next_key() {
-            let member = self.clients.get(name).map_or_else(|| MemberId::new(name.to_owned()), |client| client.id.clone());
+            let member = self
+                .clients
+                .get(name)
+                .map_or_else(|| MemberId::new(name.to_owned()), |client| client.id.clone());
             assignments.push((member, parse_partitions(assigned)));
         }
         let (group, generation) = (self.group.clone(), client.generation);
-        Ok(SyncGroupRequest { group, generation, member: client.id, instance: client.instance, protocol, assignments })
+        Ok(SyncGroupRequest {
+            group,
+            generation,
+            member: client.id,
+            instance: client.instance,
+            protocol,
+            assignments,
+        })
     }
 
     fn consumer_heartbeat(
@@ -147,11 +204,15 @@ impl Groups {
         args: &mut ArgumentConsumer<'_>,
         id_of: &dyn Fn(NamedPartition) -> TopicPartition,
     ) -> Outcome<ConsumerGroupHeartbeatRequest> {
-        let topics = args.take_key("topics").map(|topics| topics.split('/').map(str::to_owned).collect());
-        let owned: Option<Vec<_>> = args.take_key("owned").map(|owned| parse_partitions(owned).into_iter().map(id_of).collect());
+        let topics =
+            args.take_key("topics").map(|topics| topics.split('/').map(str::to_owned).collect());
+        let owned: Option<Vec<_>> = args
+            .take_key("owned")
+            .map(|owned| parse_partitions(owned).into_iter().map(id_of).collect());
         let client = self.with_overrides(member_name, args)?;
         let is_joining = client.generation <= 0;
-        let member = if client.id.is_empty() { MemberId::new(member_name.to_owned()) } else { client.id };
+        let member =
+            if client.id.is_empty() { MemberId::new(member_name.to_owned()) } else { client.id };
         Ok(ConsumerGroupHeartbeatRequest {
             group: self.group.clone(),
             member,
@@ -167,9 +228,16 @@ impl Groups {
         })
     }
 
-    fn commit(&mut self, member_name: &str, args: &mut ArgumentConsumer<'_>) -> Outcome<OffsetCommitRequest> {
-        let client =
-            if member_name == "nobody" { Client::new().with_overrides(args)? } else { self.with_overrides(member_name, args)? };
+    fn commit(
+        &mut self,
+        member_name: &str,
+        args: &mut ArgumentConsumer<'_>,
+    ) -> Outcome<OffsetCommitRequest> {
+        let client = if member_name == "nobody" {
+            Client::new().with_overrides(args)?
+        } else {
+            self.with_overrides(member_name, args)?
+        };
         let metadata = args.take_key("note").unwrap_or_default().to_owned();
         let mut partitions = Vec::new();
         while let Some((partition, offset)) = args.next_key() {
@@ -178,22 +246,44 @@ impl Groups {
                 None => (offset, None),
             };
             let (partition, offset) = (parse_partition(partition), Offset(offset.parse()?));
-            partitions.push(OffsetToCommit { partition, offset, leader_epoch, metadata: metadata.clone() });
+            partitions.push(OffsetToCommit {
+                partition,
+                offset,
+                leader_epoch,
+                metadata: metadata.clone(),
+            });
         }
         let (group, epoch) = (self.group.clone(), client.generation);
-        Ok(OffsetCommitRequest { group, epoch, member: client.id, instance: client.instance, partitions })
+        Ok(OffsetCommitRequest {
+            group,
+            epoch,
+            member: client.id,
+            instance: client.instance,
+            partitions,
+        })
     }
 }
 
 impl World {
     /// Creates the topics that the groups consume, and finds the coordinator.
     pub fn set_up_groups(&mut self) -> Outcome<()> {
-        let brokers = self.cluster.nodes().filter(|(process, _)| matches!(process, ProcessId::Broker(_))).count();
+        let brokers = self
+            .cluster
+            .nodes()
+            .filter(|(process, _)| matches!(process, ProcessId::Broker(_)))
+            .count();
         let replication_factor = u16::try_from(brokers)?;
         for (name, partitions) in [("orders", 4), ("bills", 2)] {
             let (assignment, config) = (Vec::new(), Vec::new());
-            let topic = NewTopic { name: name.to_owned(), partitions, replication_factor, assignment, config };
-            let request = CreateTopicsRequest { topics: vec![topic], timeout: Duration::from_secs(3) };
+            let topic = NewTopic {
+                name: name.to_owned(),
+                partitions,
+                replication_factor,
+                assignment,
+                config,
+            };
+            let request =
+                CreateTopicsRequest { topics: vec![topic], timeout: Duration::from_secs(3) };
             self.request_silently(ProcessId::Broker(BrokerId(1)), request.into());
         }
         self.find_coordinator();
@@ -209,7 +299,10 @@ impl World {
         };
         let server = self.cluster.nodes().find_map(is_broker_up).expect("a broker is up");
         for _ in 0..50 {
-            let request = FindCoordinatorRequest { of: CoordinatorType::Group, groups: vec![self.groups.group.clone()] };
+            let request = FindCoordinatorRequest {
+                of: CoordinatorType::Group,
+                groups: vec![self.groups.group.clone()],
+            };
             let correlation = self.request_silently(server, request.into());
             if let Some(Response::FindCoordinator(found)) = self.cluster.response(correlation)
                 && let Some((_, Ok(leader))) = found.coordinators.first()
@@ -239,7 +332,8 @@ impl World {
         let Some(Response::Fetch(fetched)) = self.cluster.response(correlation) else {
             return Err("the log was not fetched".into());
         };
-        let batches = fetched.partitions.iter().flat_map(|reply| reply.batches.iter().cloned()).collect();
+        let batches =
+            fetched.partitions.iter().flat_map(|reply| reply.batches.iter().cloned()).collect();
         let (lines, end) = words::records(batches, from)?;
         self.output.push_str(&lines);
         self.groups.log_printed_to = end;
@@ -248,11 +342,17 @@ impl World {
 }
 
 fn parse_partitions(text: &str) -> Vec<NamedPartition> {
-    text.split('/').filter(|token| !token.is_empty() && *token != "none").map(parse_partition).collect()
+    text.split('/')
+        .filter(|token| !token.is_empty() && *token != "none")
+        .map(parse_partition)
+        .collect()
 }
 
 /// Parses a partition, where `2` refers to the `orders` topic and `bills-1` names another topic.
 pub fn parse_partition(token: &str) -> NamedPartition {
     let (topic, index) = token.rsplit_once('-').unwrap_or(("orders", token));
-    NamedPartition { topic: topic.to_owned(), partition: PartitionIndex(index.parse().expect("a partition's number")) }
+    NamedPartition {
+        topic: topic.to_owned(),
+        partition: PartitionIndex(index.parse().expect("a partition's number")),
+    }
 }

@@ -48,10 +48,12 @@ impl Client {
         }
     }
 
-    /// Applies a command's arguments to the group member. Changes to the member's settings persist, but overrides of the member ID
-    /// and generation apply only to the current request.
+    /// Applies a command's arguments to the group member. Changes to the member's settings persist,
+    /// but overrides of the member ID and generation apply only to the current request.
     pub fn with_overrides(&mut self, args: &mut ArgumentConsumer<'_>) -> Outcome<Self> {
-        let split_list = |list: &str| list.split('/').filter(|token| !token.is_empty()).map(str::to_owned).collect();
+        let split_list = |list: &str| {
+            list.split('/').filter(|token| !token.is_empty()).map(str::to_owned).collect()
+        };
         if let Some(instance) = args.take_key("instance") {
             self.instance = Some(Arc::new(instance.to_owned()));
         }

@@ -1,5 +1,5 @@
-//! Runs golden scripts for one replica's log on one disk. The scripts cover writes, reads, retention, compaction, and recovery
-//! after disk failures.
+//! Runs golden scripts for one replica's log on one disk. The scripts cover writes, reads,
+//! retention, compaction, and recovery after disk failures.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -11,15 +11,17 @@ use tribunal::error::StorageError;
 use tribunal::event::{DiskFault, FaultIndex, TruncationReason};
 use tribunal::files::{DirectoryPath, FileName, FilePath};
 use tribunal::ids::{
-    BrokerId, LeaderEpoch, LogDirectory, Offset, PartitionIndex, ProducerEpoch, ProducerId, ProducerIdentity, Sequence, TopicId,
-    TopicPartition,
+    BrokerId, LeaderEpoch, LogDirectory, Offset, PartitionIndex, ProducerEpoch, ProducerId,
+    ProducerIdentity, Sequence, TopicId, TopicPartition,
 };
 use tribunal::log::{
-    CleanerRules, Cleaning, LoadError, LoadState, LogLocation, PartitionLog, Progress, RetentionView, TransactionEnd, checkpoint,
-    finish_deletion,
+    CleanerRules, Cleaning, LoadError, LoadState, LogLocation, PartitionLog, Progress,
+    RetentionView, TransactionEnd, checkpoint, finish_deletion,
 };
 use tribunal::record::control::ControlRecord;
-use tribunal::record::{BatchBuilder, BatchHeader, Compression, RecordBatch, encode, restamp, stamp_producer};
+use tribunal::record::{
+    BatchBuilder, BatchHeader, Compression, RecordBatch, encode, restamp, stamp_producer,
+};
 use tribunal::sim::disk::{DiskRule, PowerLossModel, RuleScope};
 use tribunal::time::{Duration, Timestamp};
 
@@ -28,7 +30,8 @@ use crate::golden::scripts::{Outcome, run_all};
 use tribunal_tests::fixtures::CLEANER_RULES;
 use tribunal_tests::{Harness, TestDisk, empty_disk};
 
-pub const PARTITION: TopicPartition = TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
+pub const PARTITION: TopicPartition =
+    TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
 const ROOT: DirectoryPath = DirectoryPath::Root(LogDirectory::FIRST);
 
 #[derive(goldenscript::Command)]
@@ -200,7 +203,8 @@ pub struct Runner {
 }
 
 impl Runner {
-    /// Creates a runner. Scripts about deleting records set `shows_writes` to false to hide the write events.
+    /// Creates a runner. Scripts about deleting records set `shows_writes` to false to hide the
+    /// write events.
     pub fn new(shows_writes: bool) -> Self {
         Self {
             harness: Harness::new(),
@@ -222,7 +226,8 @@ impl Runner {
         operation: impl FnOnce(&mut PartitionLog, &mut Context<'_>) -> Result<T, E>,
     ) -> Outcome<Option<T>> {
         let log = self.log.as_mut().ok_or("there is no log")?;
-        let (result, failures) = self.harness.with_context(|cx| (operation(log, cx), cx.take_disk_failures()));
+        let (result, failures) =
+            self.harness.with_context(|cx| (operation(log, cx), cx.take_disk_failures()));
         for (directory, fault) in failures {
             writeln!(out, "directory {} failed: {fault}", directory.0)?;
         }
@@ -235,12 +240,19 @@ impl Runner {
     /// Reads the checkpoint files, as a broker does at startup.
     fn read_checkpoints(&mut self, high_watermark: u64, was_clean: bool) -> LoadState {
         let mut offset = |name| {
-            let found = checkpoint::read(ROOT.file(name), &mut self.harness.disk).unwrap_or_default();
+            let found =
+                checkpoint::read(ROOT.file(name), &mut self.harness.disk).unwrap_or_default();
             found.first().map_or(Offset::ZERO, |(_, offset)| *offset)
         };
         let recovery_point = offset(FileName::RecoveryPointCheckpoint);
         let log_start = offset(FileName::LogStartCheckpoint);
-        LoadState { high_watermark: Offset(high_watermark), recovery_point, log_start, cleaned: None, was_clean }
+        LoadState {
+            high_watermark: Offset(high_watermark),
+            recovery_point,
+            log_start,
+            cleaned: None,
+            was_clean,
+        }
     }
 
     fn start(&mut self, checkpoints: LoadState, out: &mut String) -> Outcome<()> {
@@ -250,7 +262,8 @@ impl Runner {
             writeln!(out, "there is no log")?;
             return Ok(());
         }
-        match self.harness.with_context(|cx| PartitionLog::load(location, config, checkpoints, cx)) {
+        match self.harness.with_context(|cx| PartitionLog::load(location, config, checkpoints, cx))
+        {
             Ok(log) => self.log = Some(log),
             Err(LoadError::Refused(_)) => {} // the event already reports the reason
             Err(LoadError::Failed(fault)) => writeln!(out, "failed: {fault}")?,
@@ -261,7 +274,10 @@ impl Runner {
     fn configure(&mut self, settings: &BTreeMap<String, String>) -> Outcome<()> {
         for (key, value) in settings {
             match key.as_str() {
-                "folder-sync" => self.location.folder_sync = if value == "off" { Switch::Off } else { Switch::On },
+                "folder-sync" => {
+                    self.location.folder_sync =
+                        if value == "off" { Switch::Off } else { Switch::On }
+                }
                 key => self.config.set(key, value)?,
             }
         }
@@ -269,10 +285,17 @@ impl Runner {
     }
 
     /// Builds a producer batch from the script's record arguments.
-    fn batch(&self, record_args: &[String], first: Option<i64>, bytes: Option<usize>) -> Outcome<Bytes> {
+    fn batch(
+        &self,
+        record_args: &[String],
+        first: Option<i64>,
+        bytes: Option<usize>,
+    ) -> Outcome<Bytes> {
         let mut builder: Option<BatchBuilder> = None;
         for (nth, arg) in record_args.iter().enumerate() {
-            let (record, time) = arg.split_once('@').map_or((arg.as_str(), None), |(record, time)| (record, Some(time)));
+            let (record, time) = arg
+                .split_once('@')
+                .map_or((arg.as_str(), None), |(record, time)| (record, Some(time)));
             let time = match (time, first) {
                 (Some("none"), _) => Timestamp::NONE,
                 (Some(ms), _) => run_timestamp(ms.parse()?),
@@ -280,16 +303,27 @@ impl Runner {
                 (None, None) => self.harness.wall_clock,
             };
             let (key, value) = record.split_once('/').unwrap_or((record, record));
-            let value = bytes.filter(|_| nth == 0).map_or(value.as_bytes().to_vec(), |bytes| vec![b'v'; bytes]);
-            let (key, value) = ((key != "_").then_some(key.as_bytes()), (value != b"-").then_some(value.as_slice()));
+            let value = bytes
+                .filter(|_| nth == 0)
+                .map_or(value.as_bytes().to_vec(), |bytes| vec![b'v'; bytes]);
+            let (key, value) = (
+                (key != "_").then_some(key.as_bytes()),
+                (value != b"-").then_some(value.as_slice()),
+            );
             builder.get_or_insert_with(|| BatchBuilder::new(time)).append(time, key, value, &[]);
         }
         Ok(builder.ok_or("a batch has records")?.build())
     }
 
     fn read(&mut self, out: &mut String) -> Outcome<Vec<RecordBatch>> {
-        let read = self.with_log(out, |log, cx| log.read(log.start_offset(), Offset(u64::MAX), u32::MAX, cx))?;
-        Ok(read.unwrap_or_default().into_iter().map(RecordBatch::decode).collect::<Result<_, StorageError>>()?)
+        let read = self.with_log(out, |log, cx| {
+            log.read(log.start_offset(), Offset(u64::MAX), u32::MAX, cx)
+        })?;
+        Ok(read
+            .unwrap_or_default()
+            .into_iter()
+            .map(RecordBatch::decode)
+            .collect::<Result<_, StorageError>>()?)
     }
 
     fn state(&mut self) -> Outcome<BTreeMap<String, String>> {
@@ -305,20 +339,25 @@ impl Runner {
         Ok(state)
     }
 
-    /// Simulates a crash after each disk operation in turn, and prints the files and the recovery result. Consecutive crash points
-    /// with the same result share one line.
+    /// Simulates a crash after each disk operation in turn, and prints the files and the recovery
+    /// result. Consecutive crash points with the same result share one line.
     fn crash_at_each_operation(&mut self, power: bool, out: &mut String) -> Outcome<()> {
         let (disk, log) = (self.harness.disk.clone(), self.log()?.clone());
         let (before, end) = (self.state()?, log.end_offset());
         let fail_after = |runner: &mut Self, effects: u32| -> Outcome<(String, String)> {
             (runner.harness.disk, runner.log) = (disk.clone(), Some(log.clone()));
             let mut crashing_log = log.clone();
-            runner.harness.run_until_killed(effects, |cx| clean(&mut crashing_log, CLEANER_RULES, Offset(u64::MAX), cx));
+            runner.harness.run_until_killed(effects, |cx| {
+                clean(&mut crashing_log, CLEANER_RULES, Offset(u64::MAX), cx)
+            });
             if power {
                 runner.harness.disk.lose_power_keeping(|_| 0);
             }
             let (found, mut events) = (segments(&runner.harness.disk), String::new());
-            runner.start(LoadState { log_start: log.start_offset(), ..LoadState::default() }, &mut events)?;
+            runner.start(
+                LoadState { log_start: log.start_offset(), ..LoadState::default() },
+                &mut events,
+            )?;
             write_facts(runner.harness.facts(), false, &mut events)?;
             assert_eq!(runner.state()?, before, "after {effects} effects");
             assert_eq!(runner.log()?.end_offset(), end, "after {effects} effects");
@@ -338,13 +377,27 @@ impl Runner {
             }
         }
         for (from, to, (found, events)) in runs {
-            let to = if (&found, &events) == (&last.0, &last.1) { "the end".to_owned() } else { to.to_string() };
-            write!(out, "after {from} to {to}:\n{found}  {}\n", events.trim_end().replace('\n', "\n  "))?;
+            let to = if (&found, &events) == (&last.0, &last.1) {
+                "the end".to_owned()
+            } else {
+                to.to_string()
+            };
+            write!(
+                out,
+                "after {from} to {to}:\n{found}  {}\n",
+                events.trim_end().replace('\n', "\n  ")
+            )?;
         }
         Ok(())
     }
 
-    fn add_fault(&mut self, kind: &str, times: Option<u32>, file: Option<&str>, random_value: u64) -> Outcome<()> {
+    fn add_fault(
+        &mut self,
+        kind: &str,
+        times: Option<u32>,
+        file: Option<&str>,
+        random_value: u64,
+    ) -> Outcome<()> {
         let kind = match kind {
             "write-fails" => DiskFault::WriteFailed,
             "read-fails" => DiskFault::ReadFailed,
@@ -373,14 +426,19 @@ impl Runner {
     }
 
     fn copy(&mut self, from: u64, out: &mut String) -> Outcome<()> {
-        let read = self.with_log(out, |log, cx| log.read(Offset(from), Offset(u64::MAX), u32::MAX, cx))?;
+        let read =
+            self.with_log(out, |log, cx| log.read(Offset(from), Offset(u64::MAX), u32::MAX, cx))?;
         let Some(batches) = read else { return Ok(()) };
         let mut follower = Harness::new();
         let config = self.config.clone();
         let mut copy = follower.with_context(|cx| PartitionLog::create(PARTITION, config, cx))?;
-        follower.with_context(|cx| copy.restart_at(Offset(from), cx)).map_err(|fault| fault.to_string())?;
-        let rejected = follower.with_context(|cx| copy.append_as_follower(&batches, BrokerId(1), cx)).err();
-        let rejected = rejected.map_or(String::new(), |code| format!(" and refused the next: {code}"));
+        follower
+            .with_context(|cx| copy.restart_at(Offset(from), cx))
+            .map_err(|fault| fault.to_string())?;
+        let rejected =
+            follower.with_context(|cx| copy.append_as_follower(&batches, BrokerId(1), cx)).err();
+        let rejected =
+            rejected.map_or(String::new(), |code| format!(" and refused the next: {code}"));
         writeln!(out, "b2 holds all below {}{rejected}", copy.end_offset())?;
         Ok(())
     }
@@ -391,7 +449,9 @@ impl Runner {
             Command::Create(settings) => {
                 self.configure(settings)?;
                 let (location, config) = (self.location, self.config.clone());
-                self.log = Some(self.harness.with_context(|cx| PartitionLog::create(location, config, cx))?);
+                self.log = Some(
+                    self.harness.with_context(|cx| PartitionLog::create(location, config, cx))?,
+                );
             }
             Command::Configure(settings) => {
                 self.configure(settings)?;
@@ -399,13 +459,30 @@ impl Runner {
                 self.log()?.set_config(config);
             }
             Command::Clock(ms) => self.harness.wall_clock = run_timestamp(*ms),
-            Command::Append { words, epoch, time, bytes, producer, transactional, packed, spoil } => {
+            Command::Append {
+                words,
+                epoch,
+                time,
+                bytes,
+                producer,
+                transactional,
+                packed,
+                spoil,
+            } => {
                 let batch = self.batch(words, *time, *bytes)?;
                 let batch = rewrite_batch(&batch, producer.as_deref(), packed.as_deref())?;
-                let producer = RecordBatch::decode(batch.clone())?.header.producer().filter(|_| *transactional);
-                let batch = producer.map_or_else(|| batch.clone(), |producer| stamp_producer(&batch, producer, true));
+                let producer = RecordBatch::decode(batch.clone())?
+                    .header
+                    .producer()
+                    .filter(|_| *transactional);
+                let batch = producer.map_or_else(
+                    || batch.clone(),
+                    |producer| stamp_producer(&batch, producer, true),
+                );
                 let batch = corrupt_batch(batch, spoil.as_deref())?;
-                let appended = self.with_log(out, |log, cx| log.append_as_leader(&batch, LeaderEpoch(*epoch), cx))?;
+                let appended = self.with_log(out, |log, cx| {
+                    log.append_as_leader(&batch, LeaderEpoch(*epoch), cx)
+                })?;
                 if let Some(time) = appended.and_then(|appended| appended.log_append_time) {
                     writeln!(out, "log append time {}", since_start(time))?;
                 }
@@ -413,7 +490,10 @@ impl Runner {
             Command::Marker { producer, commits, coordinator, newer } => {
                 let (id, epoch) = producer.split_once("@e").unwrap_or((producer, "0"));
                 let end = TransactionEnd {
-                    producer: ProducerIdentity { id: ProducerId(id.parse()?), epoch: ProducerEpoch(epoch.parse()?) },
+                    producer: ProducerIdentity {
+                        id: ProducerId(id.parse()?),
+                        epoch: ProducerEpoch(epoch.parse()?),
+                    },
                     is_commit: commits == "commit",
                     coordinator_epoch: *coordinator,
                     is_epoch_newer: *newer,
@@ -426,13 +506,19 @@ impl Runner {
                 let batches = [corrupt_batch(sent, spoil.then_some("value"))?];
                 self.with_log(out, |log, cx| log.append_as_follower(&batches, BrokerId(2), cx))?;
             }
-            Command::StartEpoch(epoch) => drop(self.with_log(out, |log, cx| log.start_epoch(LeaderEpoch(*epoch), cx))?),
+            Command::StartEpoch(epoch) => {
+                drop(self.with_log(out, |log, cx| log.start_epoch(LeaderEpoch(*epoch), cx))?)
+            }
             Command::Truncate(to) => {
                 let reason = TruncationReason::DivergingEpoch;
                 self.with_log(out, |log, cx| log.truncate_to(Offset(*to), reason, cx))?;
             }
-            Command::RestartAt(at) => drop(self.with_log(out, |log, cx| log.restart_at(Offset(*at), cx))?),
-            Command::DeleteRecords(to) => drop(self.with_log(out, |log, cx| log.advance_start(Offset(*to), cx))?),
+            Command::RestartAt(at) => {
+                drop(self.with_log(out, |log, cx| log.restart_at(Offset(*at), cx))?)
+            }
+            Command::DeleteRecords(to) => {
+                drop(self.with_log(out, |log, cx| log.advance_start(Offset(*to), cx))?)
+            }
             Command::Flush => drop(self.with_log(out, PartitionLog::flush)?),
             Command::FlushClosed => drop(self.with_log(out, PartitionLog::flush_closed)?),
             _ => self.remove(command, out)?,
@@ -446,7 +532,9 @@ impl Runner {
             Command::Retain { high_watermark, by_file } => {
                 let high_watermark = high_watermark.map_or(self.log()?.end_offset(), Offset);
                 let view = RetentionView { high_watermark, by_record_time: switch(!by_file) };
-                if self.with_log(out, |log, cx| log.delete_expired_segments(view, cx))? == Some(false) {
+                if self.with_log(out, |log, cx| log.delete_expired_segments(view, cx))?
+                    == Some(false)
+                {
                     writeln!(out, "nothing is due")?;
                 }
             }
@@ -455,11 +543,21 @@ impl Runner {
                     map_keys: map_keys.unwrap_or(CLEANER_RULES.map_keys),
                     partial_map: switch(!whole_segments),
                     keeps_epochs: switch(*keeps_epochs),
-                    tombstone_clock: if *by_file { TombstoneClock::SegmentMtime } else { TombstoneClock::BatchHorizon },
+                    tombstone_clock: if *by_file {
+                        TombstoneClock::SegmentMtime
+                    } else {
+                        TombstoneClock::BatchHorizon
+                    },
                     ..CLEANER_RULES
                 };
                 let high_watermark = high_watermark.map_or(self.log()?.end_offset(), Offset);
-                if self.with_log(out, |log, cx| Ok::<_, StorageError>(clean(log, rules, high_watermark, cx)))?.flatten().is_none() {
+                if self
+                    .with_log(out, |log, cx| {
+                        Ok::<_, StorageError>(clean(log, rules, high_watermark, cx))
+                    })?
+                    .flatten()
+                    .is_none()
+                {
                     writeln!(out, "nothing is worth cleaning")?;
                 }
             }
@@ -486,9 +584,20 @@ impl Runner {
         match command {
             Command::Checkpoint => {
                 let log = self.log.as_ref().ok_or("there is no log")?;
-                let (flushed, start) = ([(PARTITION, log.flushed_offset())], [(PARTITION, log.start_offset())]);
-                checkpoint::write(ROOT.file(FileName::RecoveryPointCheckpoint), &flushed, Switch::On, disk)?;
-                checkpoint::write(ROOT.file(FileName::LogStartCheckpoint), &start, Switch::On, disk)?;
+                let (flushed, start) =
+                    ([(PARTITION, log.flushed_offset())], [(PARTITION, log.start_offset())]);
+                checkpoint::write(
+                    ROOT.file(FileName::RecoveryPointCheckpoint),
+                    &flushed,
+                    Switch::On,
+                    disk,
+                )?;
+                checkpoint::write(
+                    ROOT.file(FileName::LogStartCheckpoint),
+                    &start,
+                    Switch::On,
+                    disk,
+                )?;
             }
             Command::Crash { high_watermark } => {
                 let checkpoints = self.read_checkpoints(*high_watermark, false);
@@ -500,22 +609,30 @@ impl Runner {
                 self.start(checkpoints, out)?;
             }
             Command::PowerOff { keep, torn, names } => {
-                for loss in disk.lose_power(&mut SurvivingData { keep: *keep, torn: *torn, names: *names }) {
+                for loss in
+                    disk.lose_power(&mut SurvivingData { keep: *keep, torn: *torn, names: *names })
+                {
                     writeln!(out, "lost {} bytes of {}", loss.bytes, loss.file)?;
                 }
                 let checkpoints = self.read_checkpoints(0, false);
                 self.start(checkpoints, out)?;
             }
-            Command::Fault { kind, times, file, luck } => self.add_fault(kind, *times, file.as_deref(), *luck)?,
+            Command::Fault { kind, times, file, luck } => {
+                self.add_fault(kind, *times, file.as_deref(), *luck)?
+            }
             Command::Heal => {
                 disk.remove_rule(FaultIndex(0));
                 disk.set_capacity(None);
             }
             Command::NewDisk => *disk = empty_disk(),
             Command::Room(bytes) => disk.set_capacity(Some(disk.bytes() + bytes)),
-            Command::Damage { file, at } => disk.change(disk.find(file)?, |bytes| bytes[*at] ^= 0xff),
+            Command::Damage { file, at } => {
+                disk.change(disk.find(file)?, |bytes| bytes[*at] ^= 0xff)
+            }
             Command::Rewrite { file, text } => {
-                disk.change(disk.find(file)?, |bytes| *bytes = text.replace("\\n", "\n").into_bytes());
+                disk.change(disk.find(file)?, |bytes| {
+                    *bytes = text.replace("\\n", "\n").into_bytes()
+                });
             }
             Command::Lose { file } => drop(disk.lose_file(disk.find(file)?)),
             Command::Misname { from, to } => {
@@ -534,7 +651,8 @@ impl Runner {
         match command {
             Command::Read { from, end, max_bytes } => {
                 let from = from.map_or(self.log()?.start_offset(), Offset);
-                let (end, max_bytes) = (Offset(end.unwrap_or(u64::MAX)), max_bytes.unwrap_or(u32::MAX));
+                let (end, max_bytes) =
+                    (Offset(end.unwrap_or(u64::MAX)), max_bytes.unwrap_or(u32::MAX));
                 let read = self.with_log(out, |log, cx| log.read(from, end, max_bytes, cx))?;
                 if read.as_ref().is_some_and(Vec::is_empty) {
                     writeln!(out, "nothing")?;
@@ -548,22 +666,33 @@ impl Runner {
             }
             Command::Copy(from) => self.copy(*from, out)?,
             Command::State => {
-                let state: Vec<String> = self.state()?.iter().map(|(key, value)| format!("{key}/{value}")).collect();
+                let state: Vec<String> =
+                    self.state()?.iter().map(|(key, value)| format!("{key}/{value}")).collect();
                 writeln!(out, "{}", state.join(" "))?;
             }
-            Command::Since(ms) => match self.with_log(out, |log, cx| log.offset_for_timestamp(run_timestamp(*ms), cx))?.flatten() {
-                Some((offset, time, epoch)) => writeln!(out, "offset {offset}, {}, {epoch}", since_start(time))?,
+            Command::Since(ms) => match self
+                .with_log(out, |log, cx| log.offset_for_timestamp(run_timestamp(*ms), cx))?
+                .flatten()
+            {
+                Some((offset, time, epoch)) => {
+                    writeln!(out, "offset {offset}, {}, {epoch}", since_start(time))?
+                }
                 None => writeln!(out, "none")?,
             },
-            Command::EndOfEpoch(epoch) => match self.log()?.end_offset_for_epoch(LeaderEpoch(*epoch)) {
-                Some((epoch, end)) => writeln!(out, "{epoch} ends at {end}")?,
-                None => writeln!(out, "unknown")?,
-            },
+            Command::EndOfEpoch(epoch) => {
+                match self.log()?.end_offset_for_epoch(LeaderEpoch(*epoch)) {
+                    Some((epoch, end)) => writeln!(out, "{epoch} ends at {end}")?,
+                    None => writeln!(out, "unknown")?,
+                }
+            }
             Command::Stable(high_watermark) => {
                 let log = self.log()?;
                 let stable = log.last_stable_offset(Offset(*high_watermark));
                 let aborted = log.aborted_transactions(log.start_offset(), stable);
-                let aborted: Vec<String> = aborted.iter().map(|(producer, first)| format!("{producer} from {first}")).collect();
+                let aborted: Vec<String> = aborted
+                    .iter()
+                    .map(|(producer, first)| format!("{producer} from {first}"))
+                    .collect();
                 writeln!(out, "stable up to {stable}, aborted [{}]", aborted.join(", "))?;
             }
             Command::Show { file } => {
@@ -587,8 +716,8 @@ fn switch(is_on: bool) -> Switch {
     if is_on { Switch::On } else { Switch::Off }
 }
 
-/// Adds idempotent producer fields to a batch, or compresses it. `producer` holds the producer ID, epoch and first sequence number,
-/// as in `7`, `7/3` or `7@e1/0`.
+/// Adds idempotent producer fields to a batch, or compresses it. `producer` holds the producer ID,
+/// epoch and first sequence number, as in `7`, `7/3` or `7@e1/0`.
 fn rewrite_batch(batch: &Bytes, producer: Option<&str>, codec: Option<&str>) -> Outcome<Bytes> {
     let compression = match codec {
         None if producer.is_none() => return Ok(batch.clone()),
@@ -598,7 +727,8 @@ fn rewrite_batch(batch: &Bytes, producer: Option<&str>, codec: Option<&str>) -> 
         Some(other) => return Err(format!("packed={other}?").into()),
     };
     let RecordBatch { header, records, .. } = RecordBatch::decode(batch.clone())?;
-    let (identity, sequence) = producer.map_or(("", "0"), |text| text.split_once('/').unwrap_or((text, "0")));
+    let (identity, sequence) =
+        producer.map_or(("", "0"), |text| text.split_once('/').unwrap_or((text, "0")));
     let (id, epoch) = identity.split_once("@e").unwrap_or((identity, "0"));
     let (epoch, sequence) = (epoch.parse()?, sequence.parse()?);
     let header = BatchHeader {
@@ -620,7 +750,9 @@ fn corrupt_batch(batch: Bytes, corruption: Option<&str>) -> Outcome<Bytes> {
         Some("count") => bytes[60] += 1,
         Some("cut-short") => bytes.truncate(65),
         Some("record") => bytes[61] ^= 4, // the length field of the first record
-        Some("control") => return Ok(ControlRecord::Commit { coordinator_epoch: 0 }.batch(Timestamp::RUN_START)),
+        Some("control") => {
+            return Ok(ControlRecord::Commit { coordinator_epoch: 0 }.batch(Timestamp::RUN_START));
+        }
         Some(other) => return Err(format!("spoil={other}?").into()),
     }
     if matches!(corruption, Some("count" | "record")) {
@@ -630,7 +762,12 @@ fn corrupt_batch(batch: Bytes, corruption: Option<&str>) -> Outcome<Bytes> {
     Ok(Bytes::from(bytes))
 }
 
-fn clean(log: &mut PartitionLog, rules: CleanerRules, high_watermark: Offset, cx: &mut Context<'_>) -> Option<Progress> {
+fn clean(
+    log: &mut PartitionLog,
+    rules: CleanerRules,
+    high_watermark: Offset,
+    cx: &mut Context<'_>,
+) -> Option<Progress> {
     let plan = log.cleaning_candidate(high_watermark.min(log.end_offset()), cx.wall(), cx)?;
     let mut cleaning = Cleaning::begin(plan, rules, log, cx);
     loop {

@@ -1,8 +1,12 @@
-//! Golden scripts, each of which pairs a sequence of commands with the expected output. `golden/README.md` lists the commands.
-//! Scripts that send requests to brokers and controllers share the `cluster` runner, while scripts that call one component directly
-//! have their own runners.
+//! Golden scripts, each of which pairs a sequence of commands with the expected output.
+//! `golden/README.md` lists the commands. Scripts that send requests to brokers and controllers
+//! share the `cluster` runner, while scripts that call one component directly have their own
+//! runners.
 
-#![allow(clippy::indexing_slicing, reason = "a test that panics has failed, which is what it is for")]
+#![allow(
+    clippy::indexing_slicing,
+    reason = "a test that panics has failed, which is what it is for"
+)]
 
 mod client;
 mod cluster;

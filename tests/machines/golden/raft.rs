@@ -1,5 +1,5 @@
-//! Runs golden scripts for the metadata quorum. Messages stay queued until the script delivers or drops them, and each server's
-//! clock only advances when the script advances it.
+//! Runs golden scripts for the metadata quorum. Messages stay queued until the script delivers or
+//! drops them, and each server's clock only advances when the script advances it.
 
 use std::fmt::Write as _;
 
@@ -9,7 +9,8 @@ use tribunal::event::{Fact, LogFact, QuorumRole, RaftFact, VoterSetFacts};
 use tribunal::files::{FileName, FilePath};
 use tribunal::ids::{DirectoryId, LeaderEpoch, ProcessId, TopicPartition, VoterKey};
 use tribunal::protocol::{
-    AddRaftVoterRequest, DescribeQuorumRequest, RemoveRaftVoterRequest, Request, Response, UpdateRaftVoterRequest, VoteRequest,
+    AddRaftVoterRequest, DescribeQuorumRequest, RemoveRaftVoterRequest, Request, Response,
+    UpdateRaftVoterRequest, VoteRequest,
 };
 use tribunal::raft::RaftNode;
 use tribunal::sim::disk::SimDisk;
@@ -40,7 +41,8 @@ impl Runner {
             }
         }
         for response in std::mem::take(&mut self.quorum.responses) {
-            writeln!(out, "  {} answers: {}", response.from, format_response(&response.response)).expect("a String takes all");
+            writeln!(out, "  {} answers: {}", response.from, format_response(&response.response))
+                .expect("a String takes all");
         }
         for (node, reason) in self.quorum.halts.iter_mut().flat_map(std::mem::take) {
             writeln!(out, "{node}: HALTED: {reason}").expect("a String takes all");
@@ -65,8 +67,9 @@ impl Runner {
         Ok(())
     }
 
-    /// Handles the `deliver` command. Without arguments, the command delivers all queued messages and any messages that they
-    /// trigger. `deliver k1 k2` delivers only the messages from k1 to k2.
+    /// Handles the `deliver` command. Without arguments, the command delivers all queued messages
+    /// and any messages that they trigger. `deliver k1 k2` delivers only the messages from k1 to
+    /// k2.
     fn deliver(&mut self, args: &mut ArgumentConsumer<'_>) -> Outcome<()> {
         let Some((from, to)) = link(args)? else {
             self.quorum.deliver_all();
@@ -79,7 +82,10 @@ impl Runner {
     }
 
     fn take_messages(&mut self, from: ProcessId, to: ProcessId) -> Vec<Envelope> {
-        self.quorum.in_flight.extract_if(.., |envelope| envelope.from == from && envelope.to == to).collect()
+        self.quorum
+            .in_flight
+            .extract_if(.., |envelope| envelope.from == from && envelope.to == to)
+            .collect()
     }
 
     /// Handles `elapse k1 100ms` and `elapse k1 to-deadline`, which advance one server's clock.
@@ -93,8 +99,8 @@ impl Runner {
         Ok(())
     }
 
-    /// Handles `damage k1 log 117` and `damage k1 snapshot 60`, which flip one bit at the given byte position in the server's
-    /// newest log or snapshot file.
+    /// Handles `damage k1 log 117` and `damage k1 snapshot 60`, which flip one bit at the given
+    /// byte position in the server's newest log or snapshot file.
     fn damage(&mut self, args: &mut ArgumentConsumer<'_>) -> Outcome<()> {
         let node = parse_process(args.next_pos())?;
         let is_log = args.next_pos().ok_or("the log or the snapshot?")? == "log";
@@ -105,7 +111,13 @@ impl Runner {
             FileName::Snapshot(..) => !is_log,
             _ => false,
         };
-        let newest = disk.list_all().into_iter().map(|(path, _)| path).filter(is_target).max().ok_or("there is none")?;
+        let newest = disk
+            .list_all()
+            .into_iter()
+            .map(|(path, _)| path)
+            .filter(is_target)
+            .max()
+            .ok_or("there is none")?;
         disk.change(newest, |bytes| bytes[at] ^= 1);
         Ok(())
     }
@@ -114,13 +126,19 @@ impl Runner {
         let key = voter_key(args.next_pos().ok_or("whom?")?)?;
         Ok(match args.take_key("how") {
             Some("remove") => RemoveRaftVoterRequest { voter: key }.into(),
-            Some("update") => UpdateRaftVoterRequest { voter: key, current_leader_epoch: self.epoch() }.into(),
+            Some("update") => {
+                UpdateRaftVoterRequest { voter: key, current_leader_epoch: self.epoch() }.into()
+            }
             _ => AddRaftVoterRequest { voter: key }.into(),
         })
     }
 
     fn epoch(&self) -> LeaderEpoch {
-        self.quorum.leader().and_then(|leader| self.quorum.raft(leader)).map(RaftNode::epoch).unwrap_or_default()
+        self.quorum
+            .leader()
+            .and_then(|leader| self.quorum.raft(leader))
+            .map(RaftNode::epoch)
+            .unwrap_or_default()
     }
 
     /// Formats each server's role, log and high watermark.
@@ -132,7 +150,8 @@ impl Runner {
                 continue;
             };
             let leader = raft.leader().map_or(String::new(), |leader| format!(" of {leader}"));
-            let applied: Vec<&str> = applied.iter().filter_map(|(_, record)| std::str::from_utf8(record).ok()).collect();
+            let applied: Vec<&str> =
+                applied.iter().filter_map(|(_, record)| std::str::from_utf8(record).ok()).collect();
             writeln!(
                 out,
                 "{node}: {:?}{leader} in {}, log {}..{}, committed {}, applied [{}]",
@@ -200,7 +219,9 @@ impl goldenscript::Runner for Runner {
                 self.quorum.with_raft(node, RaftNode::resign);
             }
             "snapshot" => {
-                Self::servers(&mut args)?.into_iter().for_each(|node| self.quorum.with_node(node, RaftServer::write_snapshot));
+                Self::servers(&mut args)?
+                    .into_iter()
+                    .for_each(|node| self.quorum.with_node(node, RaftServer::write_snapshot));
             }
             "show" => return Ok(self.format_state()),
             other => return Err(format!("unknown command {other}").into()),
@@ -212,8 +233,12 @@ impl goldenscript::Runner for Runner {
 
 /// Parses a voter such as `k4`, or `k4/d2` to include its directory ID.
 fn voter_key(text: &str) -> Outcome<VoterKey> {
-    let (name, directory) = text.split_once("/d").map_or((text, None), |(name, directory)| (name, Some(directory)));
-    Ok(VoterKey { voter: parse_process(Some(name))?, directory: directory.map(str::parse).transpose()?.map(DirectoryId) })
+    let (name, directory) =
+        text.split_once("/d").map_or((text, None), |(name, directory)| (name, Some(directory)));
+    Ok(VoterKey {
+        voter: parse_process(Some(name))?,
+        directory: directory.map(str::parse).transpose()?.map(DirectoryId),
+    })
 }
 
 fn link(args: &mut ArgumentConsumer<'_>) -> Outcome<Option<(ProcessId, ProcessId)>> {
@@ -222,7 +247,9 @@ fn link(args: &mut ArgumentConsumer<'_>) -> Outcome<Option<(ProcessId, ProcessId
 }
 
 fn format_voter(voter: VoterKey) -> String {
-    voter.directory.map_or(voter.voter.to_string(), |directory| format!("{}/{directory}", voter.voter))
+    voter
+        .directory
+        .map_or(voter.voter.to_string(), |directory| format!("{}/{directory}", voter.voter))
 }
 
 fn format_voters(facts: &VoterSetFacts) -> String {
@@ -239,17 +266,34 @@ fn event_line(fact: &Fact) -> Option<String> {
         },
         Fact::Raft(RaftFact::QuorumLeaderElected { epoch }) => format!("ELECTED in {epoch}"),
         Fact::Raft(RaftFact::MetadataCommitted { end, .. }) => format!("committed to {end}"),
-        Fact::Raft(RaftFact::VoteCast { epoch, candidate }) => format!("votes for {} in {epoch}", format_voter(*candidate)),
-        Fact::Raft(RaftFact::VoteRefused { epoch, candidate, pre_vote }) => {
-            format!("refuses {candidate} its {} in {epoch}", if *pre_vote { "pre-vote" } else { "vote" })
+        Fact::Raft(RaftFact::VoteCast { epoch, candidate }) => {
+            format!("votes for {} in {epoch}", format_voter(*candidate))
         }
-        Fact::Raft(RaftFact::QuorumLeaderResigned { epoch, why: reason }) => format!("RESIGNS {epoch}: {reason:?}"),
+        Fact::Raft(RaftFact::VoteRefused { epoch, candidate, pre_vote }) => {
+            format!(
+                "refuses {candidate} its {} in {epoch}",
+                if *pre_vote { "pre-vote" } else { "vote" }
+            )
+        }
+        Fact::Raft(RaftFact::QuorumLeaderResigned { epoch, why: reason }) => {
+            format!("RESIGNS {epoch}: {reason:?}")
+        }
         Fact::Raft(RaftFact::VotersChanged { voters }) => format_voters(voters),
-        Fact::Raft(RaftFact::SnapshotTaken { end, epoch, .. }) => format!("snapshot of all below {end}, {epoch}"),
-        Fact::Raft(RaftFact::SnapshotInstalled { end, epoch, from }) => format!("installs {from}'s snapshot below {end}, {epoch}"),
-        Fact::Raft(RaftFact::VoterCaughtUp { voter }) => format!("{} has caught up", format_voter(*voter)),
-        Fact::Log(LogFact::LogTruncated { partition: TopicPartition::METADATA, from, to, .. }) => format!("cuts {to}..{from}"),
-        Fact::Log(LogFact::LogStartAdvanced { old, new, .. }) => format!("log start {old} -> {new}"),
+        Fact::Raft(RaftFact::SnapshotTaken { end, epoch, .. }) => {
+            format!("snapshot of all below {end}, {epoch}")
+        }
+        Fact::Raft(RaftFact::SnapshotInstalled { end, epoch, from }) => {
+            format!("installs {from}'s snapshot below {end}, {epoch}")
+        }
+        Fact::Raft(RaftFact::VoterCaughtUp { voter }) => {
+            format!("{} has caught up", format_voter(*voter))
+        }
+        Fact::Log(LogFact::LogTruncated {
+            partition: TopicPartition::METADATA, from, to, ..
+        }) => format!("cuts {to}..{from}"),
+        Fact::Log(LogFact::LogStartAdvanced { old, new, .. }) => {
+            format!("log start {old} -> {new}")
+        }
         Fact::Log(LogFact::RecordsReplicated { batch, .. }) => {
             format!("replicates {}..={} of {}", batch.base, batch.last, batch.leader_epoch)
         }
@@ -261,12 +305,22 @@ fn format_response(response: &Response) -> String {
     match response {
         Response::DescribeQuorum(reply) => {
             let format_replica = |replica: &tribunal::protocol::QuorumReplica| {
-                format!("{}{} at {}", format_voter(replica.replica), if replica.is_voter { "" } else { " (observer)" }, replica.end)
+                format!(
+                    "{}{} at {}",
+                    format_voter(replica.replica),
+                    if replica.is_voter { "" } else { " (observer)" },
+                    replica.end
+                )
             };
             let replicas: Vec<String> = reply.replicas.iter().map(format_replica).collect();
             let leader = reply.leader.map_or("no broker".to_owned(), |leader| leader.to_string());
             let error = reply.error.map_or(String::new(), |code| format!("{code}, "));
-            format!("{error}{leader} leads {}, high watermark {}, {}", reply.epoch, reply.high_watermark, replicas.join(", "))
+            format!(
+                "{error}{leader} leads {}, high watermark {}, {}",
+                reply.epoch,
+                reply.high_watermark,
+                replicas.join(", ")
+            )
         }
         other => other.facts().error.map_or_else(|| "done".to_owned(), |code| code.to_string()),
     }
@@ -275,17 +329,27 @@ fn format_response(response: &Response) -> String {
 fn format_envelope(envelope: &Envelope) -> String {
     let description = match &envelope.message {
         Message::Disconnected { .. } | Message::Unconnected { .. } => "reset".to_owned(),
-        Message::Request { request: Request::Vote(VoteRequest { epoch, pre_vote, .. }), .. } => {
+        Message::Request {
+            request: Request::Vote(VoteRequest { epoch, pre_vote, .. }), ..
+        } => {
             format!("{} {epoch}", if *pre_vote { "pre-vote" } else { "vote" })
         }
         Message::Request { request, .. } => format!("{:?}", request.api()),
         Message::Response { response: Response::Vote(vote), .. } => {
             let vote_result = if vote.granted { "granted" } else { "refused" };
-            format!("{vote_result} in {}{}", vote.epoch, vote.error.map_or(String::new(), |code| format!(", {code}")))
+            format!(
+                "{vote_result} in {}{}",
+                vote.epoch,
+                vote.error.map_or(String::new(), |code| format!(", {code}"))
+            )
         }
         Message::Response { response, .. } => {
             let facts = response.facts();
-            format!("{:?} answered{}", facts.api, facts.error.map_or(String::new(), |code| format!(": {code}")))
+            format!(
+                "{:?} answered{}",
+                facts.api,
+                facts.error.map_or(String::new(), |code| format!(": {code}"))
+            )
         }
     };
     let nth = envelope.connection.0;

@@ -1,5 +1,6 @@
-//! Runs golden scripts for replication with up to three replicas of one partition. The script decides which replica leads, which
-//! replica fetches, and how the controller responds. The replicas only learn what a command passes to them.
+//! Runs golden scripts for replication with up to three replicas of one partition. The script
+//! decides which replica leads, which replica fetches, and how the controller responds. The
+//! replicas only learn what a command passes to them.
 
 #![allow(clippy::unwrap_used, reason = "a test may fail loudly")]
 
@@ -15,12 +16,14 @@ use tribunal::context::{Context, Outbox, StepInfo};
 use tribunal::error::ErrorCode;
 use tribunal::event::{Acks, Event, PartitionFacts};
 use tribunal::ids::{
-    BrokerEpoch, BrokerId, BrokerSet, Incarnation, LeaderEpoch, Offset, PartitionEpoch, PartitionIndex, ProcessId, TopicId,
-    TopicPartition,
+    BrokerEpoch, BrokerId, BrokerSet, Incarnation, LeaderEpoch, Offset, PartitionEpoch,
+    PartitionIndex, ProcessId, TopicId, TopicPartition,
 };
 use tribunal::log::PartitionLog;
 use tribunal::protocol::{AlteredState, FetchPartition, ReplicaState};
-use tribunal::replica::{FetchOrigin, LeaderOffsets, Membership, Partition, Proposal, Registration, ReplicaSetup, Rules};
+use tribunal::replica::{
+    FetchOrigin, LeaderOffsets, Membership, Partition, Proposal, Registration, ReplicaSetup, Rules,
+};
 use tribunal::sim::disk::SimDisk;
 use tribunal::time::{CausalContext, Duration, Instant, Timestamp};
 
@@ -32,7 +35,8 @@ mod replica_queries;
 use print::format_fact;
 use tribunal_tests::fixtures::batch_of_one;
 
-const PARTITION: TopicPartition = TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
+const PARTITION: TopicPartition =
+    TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
 /// The brokers and the committed partition state.
 struct ScriptRunner {
     brokers: BTreeMap<BrokerId, BrokerNode>,
@@ -85,20 +89,29 @@ impl goldenscript::Runner for ScriptRunner {
             "delete" => {
                 let to = args.take_key("to").map(str::parse).transpose()?.map(Offset);
                 let broker_id = parse_broker(args.next_pos())?;
-                let deleted = self.with_broker(broker_id, |node, _, cx| node.replica.delete_records(to, cx));
-                let text = deleted.map_or_else(|code| code.name().to_owned(), |until| format!("deletes all below {until}"));
+                let deleted =
+                    self.with_broker(broker_id, |node, _, cx| node.replica.delete_records(to, cx));
+                let text = deleted.map_or_else(
+                    |code| code.name().to_owned(),
+                    |until| format!("deletes all below {until}"),
+                );
                 writeln!(self.output, "{broker_id}: {text}")?;
             }
             "rack" => {
                 let broker_id = parse_broker(args.next_pos())?;
-                self.members.set_rack(broker_id, args.next_pos().map(|rack| Arc::new(rack.to_owned())));
+                self.members
+                    .set_rack(broker_id, args.next_pos().map(|rack| Arc::new(rack.to_owned())));
             }
             "resign" => {
                 let broker_id = parse_broker(args.next_pos())?;
                 self.with_broker(broker_id, |node, _, cx| node.replica.resign(None, cx));
             }
             "reassign" => {
-                let replicas = args.next_pos().unwrap_or("").split('-').map(|number| Ok(BrokerId(number.parse()?)));
+                let replicas = args
+                    .next_pos()
+                    .unwrap_or("")
+                    .split('-')
+                    .map(|number| Ok(BrokerId(number.parse()?)));
                 self.facts.replicas = replicas.collect::<Outcome<_>>()?;
             }
             "metadata" => {
@@ -118,15 +131,20 @@ impl goldenscript::Runner for ScriptRunner {
                 self.fetch(broker_id, epoch, args.next_pos() == Some("lost"))?;
             }
             "check" => self.check(parse_broker(args.next_pos())?),
-            "controller" => self.controller(parse_broker(args.next_pos())?, args.next_pos().unwrap_or("accept"))?,
+            "controller" => self
+                .controller(parse_broker(args.next_pos())?, args.next_pos().unwrap_or("accept"))?,
             "register" => {
-                let (broker_id, epoch) = (parse_broker(args.next_pos())?, BrokerEpoch(args.next_pos().unwrap_or("0").parse()?));
+                let (broker_id, epoch) = (
+                    parse_broker(args.next_pos())?,
+                    BrokerEpoch(args.next_pos().unwrap_or("0").parse()?),
+                );
                 let fenced = args.next_pos() == Some("fenced");
                 self.members.set(broker_id, Registration { epoch, fenced });
             }
             "renew" => {
                 let broker_id = parse_broker(args.next_pos())?;
-                self.brokers.get_mut(&broker_id).unwrap().epoch = BrokerEpoch(args.next_pos().unwrap_or("0").parse()?);
+                self.brokers.get_mut(&broker_id).unwrap().epoch =
+                    BrokerEpoch(args.next_pos().unwrap_or("0").parse()?);
             }
             "restart" => {
                 let checkpoint = Offset(args.take_key("hw").unwrap_or("0").parse()?);
@@ -168,7 +186,9 @@ impl ScriptRunner {
             let (broker_id, epoch) = (BrokerId(number), BrokerEpoch(10 + u64::from(number)));
             let mut disk = SimDisk::default();
             let config = self.config.clone();
-            let (log, _) = with_context(broker_id, self.now, &mut disk, |cx| PartitionLog::create(PARTITION, config, cx).unwrap());
+            let (log, _) = with_context(broker_id, self.now, &mut disk, |cx| {
+                PartitionLog::create(PARTITION, config, cx).unwrap()
+            });
             let replica = Partition::new(self.setup(broker_id), log, Offset::ZERO);
             self.members.set(broker_id, Registration { epoch, fenced: false });
             self.brokers.insert(broker_id, BrokerNode { disk, replica, epoch, proposal: None });
@@ -189,7 +209,8 @@ impl ScriptRunner {
         let mut node = self.brokers.remove(&broker_id).unwrap();
         let mut disk = std::mem::take(&mut node.disk);
         let members = self.members.clone();
-        let (result, events) = with_context(broker_id, self.now, &mut disk, |cx| operation(&mut node, &members, cx));
+        let (result, events) =
+            with_context(broker_id, self.now, &mut disk, |cx| operation(&mut node, &members, cx));
         node.disk = disk;
         self.brokers.insert(broker_id, node);
         for event in events {
@@ -200,7 +221,13 @@ impl ScriptRunner {
         result
     }
 
-    fn metadata(&mut self, leader: &str, isr: Option<BrokerSet>, to: Option<BrokerSet>, is_repeat: bool) -> Outcome<()> {
+    fn metadata(
+        &mut self,
+        leader: &str,
+        isr: Option<BrokerSet>,
+        to: Option<BrokerSet>,
+        is_repeat: bool,
+    ) -> Outcome<()> {
         let leader = if leader == "none" { None } else { Some(parse_broker(Some(leader))?) };
         let is_first = self.facts.isr.is_empty();
         if !is_first {
@@ -226,22 +253,36 @@ impl ScriptRunner {
 
     fn produce(&mut self, broker_id: BrokerId, value: &str, acks: Acks) {
         let batch = batch_of_one(value);
-        let appended = self.with_broker(broker_id, |node, members, cx| node.replica.append(&batch, acks, members, cx));
+        let appended = self.with_broker(broker_id, |node, members, cx| {
+            node.replica.append(&batch, acks, members, cx)
+        });
         if let Err(code) = appended {
             writeln!(self.output, "{broker_id}: {}", code.name()).unwrap();
         }
     }
 
     /// Sends a follower's fetch to the broker that the follower considers the leader.
-    fn fetch(&mut self, broker_id: BrokerId, epoch: Option<LeaderEpoch>, is_lost: bool) -> Outcome<()> {
+    fn fetch(
+        &mut self,
+        broker_id: BrokerId,
+        epoch: Option<LeaderEpoch>,
+        is_lost: bool,
+    ) -> Outcome<()> {
         let node = &self.brokers[&broker_id];
         let leader = node.replica.followed_leader().ok_or("it follows no leader")?;
         let (fetch_offset, last_fetched_epoch) = node.replica.fetch_position();
-        let item =
-            fetch_partition(fetch_offset, epoch.or(node.replica.epoch()), last_fetched_epoch, node.replica.log().start_offset());
+        let item = fetch_partition(
+            fetch_offset,
+            epoch.or(node.replica.epoch()),
+            last_fetched_epoch,
+            node.replica.log().start_offset(),
+        );
         let from = ReplicaState { broker: broker_id, epoch: Some(node.epoch), directory: None };
         let requested = last_fetched_epoch.map_or("no epoch".to_owned(), |epoch| epoch.to_string());
-        writeln!(self.output, "{broker_id} → {leader}: fetch from {fetch_offset}, last {requested}")?;
+        writeln!(
+            self.output,
+            "{broker_id} → {leader}: fetch from {fetch_offset}, last {requested}"
+        )?;
         let found = self.with_broker(leader, |node, members, cx| {
             let found = node.replica.read(&item, FetchOrigin::Replica, 1 << 20, cx)?;
             if found.diverging.is_none() {
@@ -256,22 +297,33 @@ impl ScriptRunner {
             Ok(found) => {
                 match found.diverging {
                     Some(shared) => {
-                        writeln!(self.output, "{leader} → {broker_id}: {} ends at {}{lost}", shared.epoch, shared.end_offset)?;
+                        writeln!(
+                            self.output,
+                            "{leader} → {broker_id}: {} ends at {}{lost}",
+                            shared.epoch, shared.end_offset
+                        )?;
                     }
                     None => {
                         let (count, high_watermark) = (found.batches.len(), found.high_watermark);
-                        writeln!(self.output, "{leader} → {broker_id}: {count} batches, HW {high_watermark}{lost}")?;
+                        writeln!(
+                            self.output,
+                            "{leader} → {broker_id}: {count} batches, HW {high_watermark}{lost}"
+                        )?;
                     }
                 }
                 if !is_lost {
-                    let leader_offsets = LeaderOffsets { high_watermark: found.high_watermark, log_start: found.log_start_offset };
-                    let applied = self.with_broker(broker_id, |node, _, cx| match found.diverging {
-                        Some(shared) => {
-                            node.replica.truncate_to_divergence(shared, cx);
-                            Ok(None)
-                        }
-                        None => node.replica.append_fetched(&found.batches, leader_offsets, cx),
-                    });
+                    let leader_offsets = LeaderOffsets {
+                        high_watermark: found.high_watermark,
+                        log_start: found.log_start_offset,
+                    };
+                    let applied =
+                        self.with_broker(broker_id, |node, _, cx| match found.diverging {
+                            Some(shared) => {
+                                node.replica.truncate_to_divergence(shared, cx);
+                                Ok(None)
+                            }
+                            None => node.replica.append_fetched(&found.batches, leader_offsets, cx),
+                        });
                     if let Err(code) = applied {
                         writeln!(self.output, "{broker_id}: refuses that: {}", code.name())?;
                     }
@@ -281,8 +333,8 @@ impl ScriptRunner {
         Ok(())
     }
 
-    /// Truncates a follower's log using the older replication protocol, in which the follower queries one leader epoch at a time
-    /// until it can start fetching.
+    /// Truncates a follower's log using the older replication protocol, in which the follower
+    /// queries one leader epoch at a time until it can start fetching.
     fn truncate_by_epoch(&mut self, broker_id: BrokerId) -> Outcome<()> {
         loop {
             let replica = &self.brokers[&broker_id].replica;
@@ -292,9 +344,13 @@ impl ScriptRunner {
                 return Ok(());
             };
             let end = self.brokers[&leader].replica.end_of_epoch(requested);
-            let text = end.map_or("unknown".to_owned(), |end| format!("{} ends at {}", end.epoch, end.end_offset));
+            let text = end.map_or("unknown".to_owned(), |end| {
+                format!("{} ends at {}", end.epoch, end.end_offset)
+            });
             writeln!(self.output, "{broker_id} → {leader}: where does {requested} end? {text}")?;
-            if self.with_broker(broker_id, |node, _, cx| node.replica.truncate_to_end_of_epoch(end, cx)) {
+            if self.with_broker(broker_id, |node, _, cx| {
+                node.replica.truncate_to_end_of_epoch(end, cx)
+            }) {
                 return Ok(());
             }
         }
@@ -307,17 +363,25 @@ impl ScriptRunner {
     }
 
     fn controller(&mut self, broker_id: BrokerId, response: &str) -> Outcome<()> {
-        let proposal = self.brokers.get_mut(&broker_id).unwrap().proposal.take().ok_or("nothing was proposed")?;
+        let proposal = self
+            .brokers
+            .get_mut(&broker_id)
+            .unwrap()
+            .proposal
+            .take()
+            .ok_or("nothing was proposed")?;
         let result = if response == "accept" {
             self.facts.partition_epoch = proposal.partition_epoch.next();
             self.facts.isr = proposal.isr;
-            let PartitionFacts { leader, epoch: leader_epoch, isr, partition_epoch, .. } = self.facts.clone();
+            let PartitionFacts { leader, epoch: leader_epoch, isr, partition_epoch, .. } =
+                self.facts.clone();
             Ok(AlteredState { leader, leader_epoch, isr, partition_epoch })
         } else {
             Err(parse_error_code(response)?)
         };
-        let handled =
-            self.with_broker(broker_id, |node, members, cx| node.replica.handle_proposal_response(&proposal, result, members, cx));
+        let handled = self.with_broker(broker_id, |node, members, cx| {
+            node.replica.handle_proposal_response(&proposal, result, members, cx)
+        });
         if handled.retry {
             writeln!(self.output, "{broker_id}: sends it again")?;
             self.brokers.get_mut(&broker_id).unwrap().proposal = Some(proposal);

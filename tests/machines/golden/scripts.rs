@@ -13,20 +13,30 @@ use crate::golden::commands::{DurationArg, Process};
 /// The result of a command. An invalid command fails the script with an error message.
 pub type Outcome<T> = Result<T, Box<dyn Error>>;
 
-/// Runs every script in a subdirectory of `tests/machines/golden` with a fresh runner, and lists all failures.
+/// Runs every script in a subdirectory of `tests/machines/golden` with a fresh runner, and lists
+/// all failures.
 pub fn run_all<R: goldenscript::Runner>(directory: &str, runner: impl Fn() -> R) {
-    let files = std::fs::read_dir(format!("machines/golden/{directory}")).expect("the folder of scripts is there");
-    let name = |file: std::io::Result<std::fs::DirEntry>| file.expect("readable").file_name().to_string_lossy().into_owned();
+    let files = std::fs::read_dir(format!("machines/golden/{directory}"))
+        .expect("the folder of scripts is there");
+    let name = |file: std::io::Result<std::fs::DirEntry>| {
+        file.expect("readable").file_name().to_string_lossy().into_owned()
+    };
     let mut scripts: Vec<String> = files.map(name).collect();
     scripts.sort();
     assert!(!scripts.is_empty(), "the scripts of {directory} are found");
     // A script panics if its output differs, so catch the panic and run the remaining scripts.
     let run = |name: &String| {
-        let run = || goldenscript::run(&mut runner(), format!("machines/golden/{directory}/{name}"));
-        catch_unwind(AssertUnwindSafe(run))
-            .map_or_else(|_| Some("another output, see above".to_owned()), |result| Some(result.err()?.to_string()))
+        let run =
+            || goldenscript::run(&mut runner(), format!("machines/golden/{directory}/{name}"));
+        catch_unwind(AssertUnwindSafe(run)).map_or_else(
+            |_| Some("another output, see above".to_owned()),
+            |result| Some(result.err()?.to_string()),
+        )
     };
-    let failed: Vec<String> = scripts.iter().filter_map(|name| Some(format!("{directory}/{name}: {}", run(name)?))).collect();
+    let failed: Vec<String> = scripts
+        .iter()
+        .filter_map(|name| Some(format!("{directory}/{name}: {}", run(name)?)))
+        .collect();
     assert!(failed.is_empty(), "{}", failed.join("\n"));
 }
 
@@ -55,32 +65,54 @@ pub fn remaining_args(args: &mut ArgumentConsumer<'_>) -> Vec<String> {
 
 /// Parses an error code from its Kafka name.
 pub fn parse_error_code(name: &str) -> Outcome<ErrorCode> {
-    Ok(*ErrorCode::ALL.iter().find(|code| code.name() == name).ok_or_else(|| format!("no such code: {name}"))?)
+    Ok(*ErrorCode::ALL
+        .iter()
+        .find(|code| code.name() == name)
+        .ok_or_else(|| format!("no such code: {name}"))?)
 }
 
-/// The README must document every command that the scripts use, either in the section for the script's directory or in the shared
-/// section.
+/// The README must document every command that the scripts use, either in the section for the
+/// script's directory or in the shared section.
 #[test]
 fn readme_documents_every_command() {
     let page = std::fs::read_to_string("machines/golden/README.md").expect("the page is there");
-    let sections: Vec<(&str, &str)> = page.split("\n## ").skip(1).filter_map(|section| section.split_once('\n')).collect();
+    let sections: Vec<(&str, &str)> =
+        page.split("\n## ").skip(1).filter_map(|section| section.split_once('\n')).collect();
     let mut missing = std::collections::BTreeSet::new();
-    for directory in
-        std::fs::read_dir("machines/golden").expect("the scripts are there").flatten().filter(|entry| entry.path().is_dir())
+    for directory in std::fs::read_dir("machines/golden")
+        .expect("the scripts are there")
+        .flatten()
+        .filter(|entry| entry.path().is_dir())
     {
         let name = directory.file_name().to_string_lossy().into_owned();
-        let applies = |heading: &str| heading.split(", ").any(|part| part == name) || heading == "Shared commands";
-        let text: String = sections.iter().filter(|(heading, _)| applies(heading)).map(|(_, text)| *text).collect();
+        let applies = |heading: &str| {
+            heading.split(", ").any(|part| part == name) || heading == "Shared commands"
+        };
+        let text: String = sections
+            .iter()
+            .filter(|(heading, _)| applies(heading))
+            .map(|(_, text)| *text)
+            .collect();
         for script in std::fs::read_dir(directory.path()).expect("a folder of scripts").flatten() {
             let script = std::fs::read_to_string(script.path()).expect("a script");
-            let blocks = script.split("\n---\n").map(|block| block.rsplit("\n\n").next().unwrap_or(block));
+            let blocks =
+                script.split("\n---\n").map(|block| block.rsplit("\n\n").next().unwrap_or(block));
             // The last part of a script is expected output and is not followed by a command.
             let mut commands: Vec<&str> = blocks.flat_map(str::lines).collect();
-            let after =
-                script.rsplit("\n---\n").next().map_or(0, |last| last.rsplit("\n\n").next().unwrap_or(last).lines().count());
+            let after = script
+                .rsplit("\n---\n")
+                .next()
+                .map_or(0, |last| last.rsplit("\n\n").next().unwrap_or(last).lines().count());
             commands.truncate(commands.len() - after);
-            for line in commands.into_iter().filter(|line| !line.is_empty() && !line.starts_with('#')) {
-                let token = line.trim_start_matches("[uncommitted]").trim_start_matches('!').split(' ').next().unwrap_or_default();
+            for line in
+                commands.into_iter().filter(|line| !line.is_empty() && !line.starts_with('#'))
+            {
+                let token = line
+                    .trim_start_matches("[uncommitted]")
+                    .trim_start_matches('!')
+                    .split(' ')
+                    .next()
+                    .unwrap_or_default();
                 if !text.contains(&format!("`{token} ")) && !text.contains(&format!("`{token}`")) {
                     missing.insert(format!("{name}: {token}"));
                 }

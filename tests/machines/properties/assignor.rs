@@ -1,6 +1,7 @@
-//! Property tests for the coordinator's assignors. Every subscribed partition is assigned to exactly one subscriber. The `uniform`
-//! assignor is optimally balanced, and moves the fewest partitions needed to reach that balance (verified by brute force for
-//! small groups). The `range` assignor is balanced within each topic.
+//! Property tests for the coordinator's assignors. Every subscribed partition is assigned to
+//! exactly one subscriber. The `uniform` assignor is optimally balanced, and moves the fewest
+//! partitions needed to reach that balance (verified by brute force for small groups). The `range`
+//! assignor is balanced within each topic.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +13,8 @@ use tribunal_model::sorted::SortedMap;
 
 use tribunal_tests::cases;
 
-/// A test group, defined by each topic's partition count, each member's subscriptions, and each partition's previous owner.
+/// A test group, defined by each topic's partition count, each member's subscriptions, and each
+/// partition's previous owner.
 #[derive(Clone, Debug)]
 struct Case {
     partitions: Vec<u32>,
@@ -22,8 +24,14 @@ struct Case {
 
 fn groups(members: usize, topics: usize, partitions: u32) -> impl Strategy<Value = Case> {
     let partitions = prop::collection::vec(1..=partitions, 1..=topics);
-    let subscriptions = prop::collection::vec(prop::collection::vec(prop::bool::weighted(0.7), topics), 1..=members);
-    let previous_owners = prop::collection::vec(prop::option::weighted(0.8, any::<prop::sample::Index>()), topics * 8);
+    let subscriptions = prop::collection::vec(
+        prop::collection::vec(prop::bool::weighted(0.7), topics),
+        1..=members,
+    );
+    let previous_owners = prop::collection::vec(
+        prop::option::weighted(0.8, any::<prop::sample::Index>()),
+        topics * 8,
+    );
     (partitions, subscriptions, previous_owners, any::<bool>()).prop_map(
         |(partitions, mut subscriptions, previous_owners, is_homogeneous)| {
             if is_homogeneous {
@@ -35,16 +43,24 @@ fn groups(members: usize, topics: usize, partitions: u32) -> impl Strategy<Value
 }
 
 fn spec(case: &Case) -> AssignmentSpec {
-    let topics: SortedMap<TopicId, u32> = (1..).map(TopicId).zip(case.partitions.iter().copied()).collect();
+    let topics: SortedMap<TopicId, u32> =
+        (1..).map(TopicId).zip(case.partitions.iter().copied()).collect();
     let mut members: Vec<MemberSpec> = (0..)
         .zip(&case.subscriptions)
         .map(|(index, subscriptions): (u32, _)| MemberSpec {
             member: MemberId::new(format!("c{index}")),
-            topics: topics.keys().zip(subscriptions).filter(|(_, subscribed)| **subscribed).map(|(topic, _)| *topic).collect(),
+            topics: topics
+                .keys()
+                .zip(subscriptions)
+                .filter(|(_, subscribed)| **subscribed)
+                .map(|(topic, _)| *topic)
+                .collect(),
             owned: Vec::new(),
         })
         .collect();
-    let all = topics.iter().flat_map(|(topic, count)| (0..*count).map(|index| TopicPartition::new(*topic, PartitionIndex(index))));
+    let all = topics.iter().flat_map(|(topic, count)| {
+        (0..*count).map(|index| TopicPartition::new(*topic, PartitionIndex(index)))
+    });
     for (partition, previous_owner) in all.zip(&case.previous_owners) {
         if let Some(previous_owner) = previous_owner {
             let index = previous_owner.index(members.len());
@@ -54,28 +70,42 @@ fn spec(case: &Case) -> AssignmentSpec {
     AssignmentSpec { members, topics }
 }
 
-/// Asserts that each subscribed partition is assigned to exactly one of its subscribers, and that each member's partitions are
-/// sorted.
+/// Asserts that each subscribed partition is assigned to exactly one of its subscribers, and that
+/// each member's partitions are sorted.
 fn assert_valid(spec: &AssignmentSpec, assignment: &[Vec<TopicPartition>]) {
     assert_eq!(assignment.len(), spec.members.len());
     let mut all_assigned = BTreeSet::new();
     for (member, assigned) in spec.members.iter().zip(assignment) {
         assert!(assigned.is_sorted());
         for partition in assigned {
-            assert!(member.topics.contains(&partition.topic), "{partition} goes to one who wants it");
+            assert!(
+                member.topics.contains(&partition.topic),
+                "{partition} goes to one who wants it"
+            );
             assert!(all_assigned.insert(*partition), "{partition} goes to one only");
         }
     }
-    assert_eq!(all_assigned.len(), subscribed_partitions(spec).len(), "every wanted partition is read");
+    assert_eq!(
+        all_assigned.len(),
+        subscribed_partitions(spec).len(),
+        "every wanted partition is read"
+    );
 }
 
 fn subscribed_partitions(spec: &AssignmentSpec) -> Vec<TopicPartition> {
-    let topics = spec.topics.iter().filter(|(topic, _)| spec.members.iter().any(|member| member.topics.contains(topic)));
-    topics.flat_map(|(topic, count)| (0..*count).map(|index| TopicPartition::new(*topic, PartitionIndex(index)))).collect()
+    let topics = spec
+        .topics
+        .iter()
+        .filter(|(topic, _)| spec.members.iter().any(|member| member.topics.contains(topic)));
+    topics
+        .flat_map(|(topic, count)| {
+            (0..*count).map(|index| TopicPartition::new(*topic, PartitionIndex(index)))
+        })
+        .collect()
 }
 
-/// Returns the sum of the squared per-member partition counts, and the number of partitions taken from members that still subscribe
-/// to them.
+/// Returns the sum of the squared per-member partition counts, and the number of partitions taken
+/// from members that still subscribe to them.
 fn cost(spec: &AssignmentSpec, assignment: &[Vec<TopicPartition>]) -> (usize, usize) {
     let squares = assignment.iter().map(|assigned| assigned.len() * assigned.len()).sum();
     let moved = spec.members.iter().zip(assignment).map(|(member, assigned)| {
@@ -86,7 +116,11 @@ fn cost(spec: &AssignmentSpec, assignment: &[Vec<TopicPartition>]) -> (usize, us
 }
 
 /// Returns the minimum cost over all possible assignments.
-fn min_cost(spec: &AssignmentSpec, left: &[TopicPartition], assignment: &mut Vec<Vec<TopicPartition>>) -> (usize, usize) {
+fn min_cost(
+    spec: &AssignmentSpec,
+    left: &[TopicPartition],
+    assignment: &mut Vec<Vec<TopicPartition>>,
+) -> (usize, usize) {
     let Some((next, rest)) = left.split_first() else { return cost(spec, assignment) };
     let mut best = (usize::MAX, usize::MAX);
     for index in 0..assignment.len() {
@@ -124,7 +158,11 @@ proptest! {
             for (member, assigned) in spec.members.iter_mut().zip(assignment) {
                 member.owned = assigned;
             }
-            assert_eq!(assignor.assign(&spec), all_assigned, "a plan that is made anew for the same group is the same");
+            assert_eq!(
+                assignor.assign(&spec),
+                all_assigned,
+                "a plan that is made anew for the same group is the same"
+            );
         }
     }
 
@@ -134,8 +172,14 @@ proptest! {
         let assignment = Assignor::Range.assign(&spec);
         assert_valid(&spec, &assignment);
         for topic in spec.topics.keys() {
-            let readers = spec.members.iter().zip(&assignment).filter(|(member, _)| member.topics.contains(topic));
-            let loads = readers.map(|(_, assigned)| assigned.iter().filter(|partition| partition.topic == *topic).count());
+            let readers = spec.members.iter()
+                .zip(&assignment)
+                .filter(|(member, _)| member.topics.contains(topic));
+            let loads = readers.map(
+                |(_, assigned)| assigned.iter()
+                    .filter(|partition| partition.topic == *topic)
+                    .count()
+            );
             let loads: Vec<usize> = loads.collect();
             assert!(loads.iter().max().unwrap_or(&0) - loads.iter().min().unwrap_or(&0) <= 1);
         }
@@ -153,5 +197,8 @@ fn assigns_large_heterogeneous_group_within_bound() {
     let spec = AssignmentSpec { members: members.collect(), topics };
     let assignment = Assignor::Uniform.assign(&spec);
     assert_valid(&spec, &assignment);
-    assert!(assignment.iter().all(|assigned| assigned.len() == 10), "2,000 partitions among 200 members");
+    assert!(
+        assignment.iter().all(|assigned| assigned.len() == 10),
+        "2,000 partitions among 200 members"
+    );
 }

@@ -1,8 +1,11 @@
-//! The part of the environment that the producer's and the consumer's property tests share: three scripted brokers.
+//! The part of the environment that the producer's and the consumer's property tests share: three
+//! scripted brokers.
 
 use tribunal::context::{Effect, Input, Message, Payload};
 use tribunal::event::Purpose;
-use tribunal::ids::{BrokerId, BrokerSet, CorrelationId, LeaderEpoch, PartitionIndex, ProcessId, TopicId};
+use tribunal::ids::{
+    BrokerId, BrokerSet, CorrelationId, LeaderEpoch, PartitionIndex, ProcessId, TopicId,
+};
 use tribunal::protocol::{MetadataPartition, MetadataResponse, MetadataTopic, Request, Response};
 
 /// A request that a broker has not responded to yet.
@@ -13,12 +16,17 @@ pub struct PendingRequest {
 }
 
 impl PendingRequest {
-    /// Returns the request that an effect sends, or else the server whose connection the effect closes.
+    /// Returns the request that an effect sends, or else the server whose connection the effect
+    /// closes.
     pub fn from_effect(effect: Effect) -> Result<Self, ProcessId> {
         match effect {
             Effect::Send(sent) => {
-                let Payload::Request { correlation, request, .. } = sent.payload else { unreachable!("clients send no responses") };
-                let ProcessId::Broker(to) = sent.to else { unreachable!("clients talk to brokers") };
+                let Payload::Request { correlation, request, .. } = sent.payload else {
+                    unreachable!("clients send no responses")
+                };
+                let ProcessId::Broker(to) = sent.to else {
+                    unreachable!("clients talk to brokers")
+                };
                 Ok(Self { to, correlation, request })
             }
             Effect::Close { server, .. } => Err(server),
@@ -32,7 +40,8 @@ impl PendingRequest {
     }
 }
 
-/// Builds the metadata of the topic `orders` from the leader and the leader epoch of each partition.
+/// Builds the metadata of the topic `orders` from the leader and the leader epoch of each
+/// partition.
 pub fn metadata(leaders: impl Iterator<Item = (BrokerId, u32)>) -> Response {
     let brokers: BrokerSet = (1..=3).map(BrokerId).collect();
     let partition = |(number, (leader, epoch))| MetadataPartition {

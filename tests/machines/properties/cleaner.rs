@@ -1,4 +1,5 @@
-//! Tests the cleaner's guarantee that a consumer starting at any offset reaches the same final state as without compaction.
+//! Tests the cleaner's guarantee that a consumer starting at any offset reaches the same final
+//! state as without compaction.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +8,10 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use tribunal::config::TopicConfig;
 use tribunal::context::Context;
-use tribunal::ids::{LeaderEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence, TopicId, TopicPartition};
+use tribunal::ids::{
+    LeaderEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence, TopicId,
+    TopicPartition,
+};
 use tribunal::log::{CleanerRules, Cleaning, LoadState, PartitionLog, Progress};
 use tribunal::record::{BatchBuilder, BatchHeader, Compression, RecordBatch, encode};
 use tribunal::time::Timestamp;
@@ -15,13 +19,14 @@ use tribunal::time::Timestamp;
 use tribunal_tests::fixtures::{CLEANER_RULES, topic_config};
 use tribunal_tests::{Harness, cases};
 
-const PARTITION: TopicPartition = TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
+const PARTITION: TopicPartition =
+    TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
 const DELETE_RETENTION_MS: i64 = 1_000;
 
 #[derive(Clone, Debug)]
 enum Op {
-    /// Appends a batch. Each record has a key and a tombstone flag, and the batch may be compressed or come from an idempotent
-    /// producer.
+    /// Appends a batch. Each record has a key and a tombstone flag, and the batch may be compressed
+    /// or come from an idempotent producer.
     Append {
         records: Vec<(u8, bool)>,
         is_compressed: bool,
@@ -33,7 +38,8 @@ enum Op {
         high_watermark: u8,
     },
     Crash,
-    /// Kills the broker process after this many disk operations of a cleaner pass, and then restarts the process.
+    /// Kills the broker process after this many disk operations of a cleaner pass, and then
+    /// restarts the process.
     KilledCleaning(u32),
     DeleteRecords(u8),
 }
@@ -42,9 +48,14 @@ fn op() -> impl Strategy<Value = Op> {
     let records = vec((0..6u8, prop::bool::weighted(0.2)), 1..5);
     prop_oneof![
         12 => (records, prop::bool::weighted(0.2), prop::bool::weighted(0.2))
-            .prop_map(|(records, is_compressed, is_idempotent)| Op::Append { records, is_compressed, is_idempotent }),
+            .prop_map(
+                |(records, is_compressed, is_idempotent)| Op::Append {
+                    records, is_compressed, is_idempotent
+                }
+            ),
         2 => (0..1_500u16).prop_map(Op::Wait),
-        3 => (1..12u64, any::<u8>()).prop_map(|(map_keys, high_watermark)| Op::Clean { map_keys, high_watermark }),
+        3 => (1..12u64, any::<u8>())
+            .prop_map(|(map_keys, high_watermark)| Op::Clean { map_keys, high_watermark }),
         1 => Just(Op::Crash),
         2 => (0..60u32).prop_map(Op::KilledCleaning),
         1 => any::<u8>().prop_map(Op::DeleteRecords),
@@ -74,7 +85,9 @@ impl Trial {
             ("index.interval.bytes", "80"),
         ]);
         let mut harness = Harness::new();
-        let log = harness.with_context(|cx| PartitionLog::create(PARTITION, config.clone(), cx)).expect("the disk is sound");
+        let log = harness
+            .with_context(|cx| PartitionLog::create(PARTITION, config.clone(), cx))
+            .expect("the disk is sound");
         Self { harness, log, config, written: 0, rows: Vec::new(), sequence: 0 }
     }
 
@@ -83,7 +96,8 @@ impl Trial {
         let mut builder = BatchBuilder::new(wall);
         for (key, is_tombstone) in records {
             self.written += 1;
-            let (key, value) = (Bytes::from(format!("k{key}")), Bytes::from(self.written.to_string()));
+            let (key, value) =
+                (Bytes::from(format!("k{key}")), Bytes::from(self.written.to_string()));
             builder.append(wall, Some(&key), (!is_tombstone).then_some(&value), &[]);
             self.rows.push((key, (!is_tombstone).then_some(value)));
         }
@@ -101,18 +115,28 @@ impl Trial {
         }
         let batch = encode(&header, &plain.records);
         let log = &mut self.log;
-        self.harness.with_context(|cx| log.append_as_leader(&batch, LeaderEpoch(0), cx)).expect("a good batch");
+        self.harness
+            .with_context(|cx| log.append_as_leader(&batch, LeaderEpoch(0), cx))
+            .expect("a good batch");
         self.harness.with_context(|cx| log.flush(cx)).expect("the disk is sound");
     }
 
     fn restart(&mut self) {
-        let (config, checkpoints) = (self.config.clone(), LoadState { log_start: self.log.start_offset(), ..LoadState::default() });
-        self.log = self.harness.with_context(|cx| PartitionLog::load(PARTITION, config, checkpoints, cx)).expect("it can be read");
+        let (config, checkpoints) = (
+            self.config.clone(),
+            LoadState { log_start: self.log.start_offset(), ..LoadState::default() },
+        );
+        self.log = self
+            .harness
+            .with_context(|cx| PartitionLog::load(PARTITION, config, checkpoints, cx))
+            .expect("it can be read");
     }
 
     fn apply(&mut self, op: &Op) {
         match op {
-            Op::Append { records, is_compressed, is_idempotent } => self.append(records, *is_compressed, *is_idempotent),
+            Op::Append { records, is_compressed, is_idempotent } => {
+                self.append(records, *is_compressed, *is_idempotent)
+            }
             Op::Wait(ms) => self.harness.wall_clock.0 += i64::from(*ms),
             Op::Clean { map_keys, high_watermark } => {
                 let end = self.log.end_offset();
@@ -123,14 +147,17 @@ impl Trial {
             Op::Crash => self.restart(),
             Op::KilledCleaning(effects) => {
                 let (mut crashing_log, end) = (self.log.clone(), self.log.end_offset());
-                self.harness.run_until_killed(*effects, |cx| clean(&mut crashing_log, 1_000, end, cx));
+                self.harness
+                    .run_until_killed(*effects, |cx| clean(&mut crashing_log, 1_000, end, cx));
                 self.restart();
             }
             Op::DeleteRecords(fraction) => {
                 let (start, end) = (self.log.start_offset().0, self.log.end_offset().0);
                 let to = Offset(start + (end - start) * u64::from(*fraction) / 1_024);
                 let log = &mut self.log;
-                self.harness.with_context(|cx| log.advance_start(to, cx)).expect("the disk is sound");
+                self.harness
+                    .with_context(|cx| log.advance_start(to, cx))
+                    .expect("the disk is sound");
             }
         }
     }
@@ -138,10 +165,15 @@ impl Trial {
     /// Returns all readable records, indexed by offset.
     fn read(&mut self) -> BTreeMap<u64, (Bytes, Option<Bytes>)> {
         let log = &self.log;
-        let read =
-            self.harness.with_context(|cx| log.read(log.start_offset(), Offset(u64::MAX), u32::MAX, cx)).expect("it is all there");
-        let records = read.into_iter().flat_map(|bytes| RecordBatch::decode(bytes).expect("sound").records);
-        records.map(|record| (record.offset.0, (record.key.expect("all have one"), record.value))).collect()
+        let read = self
+            .harness
+            .with_context(|cx| log.read(log.start_offset(), Offset(u64::MAX), u32::MAX, cx))
+            .expect("it is all there");
+        let records =
+            read.into_iter().flat_map(|bytes| RecordBatch::decode(bytes).expect("sound").records);
+        records
+            .map(|record| (record.offset.0, (record.key.expect("all have one"), record.value)))
+            .collect()
     }
 
     fn check(&mut self) -> Result<(), TestCaseError> {
@@ -150,7 +182,11 @@ impl Trial {
         let found = self.read();
         for (offset, record) in &found {
             let written = usize::try_from(*offset).ok().and_then(|offset| self.rows.get(offset));
-            prop_assert!(*offset < start || written == Some(record), "offset {} is what was written there", offset);
+            prop_assert!(
+                *offset < start || written == Some(record),
+                "offset {} is what was written there",
+                offset
+            );
         }
         for from in start..=self.log.end_offset().0 {
             let all = self.rows.iter().skip(usize::try_from(from).expect("small"));
@@ -191,8 +227,9 @@ proptest! {
         }
     }
 
-    /// A consumer is guaranteed to see a tombstone if it reads within `delete.retention.ms` after the cleaner first processes that
-    /// tombstone. The cleaner removes a tombstone sooner only if a newer record has the same key.
+    /// A consumer is guaranteed to see a tombstone if it reads within `delete.retention.ms` after
+    /// the cleaner first processes that tombstone. The cleaner removes a tombstone sooner only if a
+    /// newer record has the same key.
     #[test]
     fn tombstone_stays_readable_for_delete_retention_ms(ops in vec(op(), 1..60)) {
         let mut trial = Trial::new();
@@ -202,12 +239,19 @@ proptest! {
             trial.apply(op);
             let (after, now) = (trial.read(), trial.harness.wall_clock.0 - Timestamp::RUN_START.0);
             let start = trial.log.start_offset().0;
-            for (offset, (key, _)) in before.iter().filter(|(offset, (_, value))| value.is_none() && **offset >= start) {
+            for (offset, (key, _)) in before.iter()
+                .filter(|(offset, (_, value))| value.is_none() && **offset >= start) {
                 let is_superseded = before.range(offset + 1..).any(|(_, (other, _))| other == key);
                 let is_cleaning = matches!(op, Op::Clean { .. } | Op::KilledCleaning(_));
                 if !after.contains_key(offset) && !is_superseded {
                     let first = since.get(offset).copied();
-                    prop_assert!(first.is_some_and(|first| now >= first + DELETE_RETENTION_MS), "{} at {}, {:?}", offset, now, first);
+                    prop_assert!(
+                        first.is_some_and(|first| now >= first + DELETE_RETENTION_MS),
+                        "{} at {}, {:?}",
+                        offset,
+                        now,
+                        first
+                    );
                 }
                 if is_cleaning {
                     since.entry(*offset).or_insert(now);

@@ -1,5 +1,6 @@
-//! Property tests for the consumer under errors, connection failures and leader changes. As long as no leader loses records that it
-//! has exposed, the application receives every record from its starting offset exactly once and in order.
+//! Property tests for the consumer under errors, connection failures and leader changes. As long as
+//! no leader loses records that it has exposed, the application receives every record from its
+//! starting offset exactly once and in order.
 
 use std::sync::Arc;
 
@@ -14,8 +15,8 @@ use tribunal::error::ErrorCode;
 use tribunal::event::{ClientFact, Fact, Purpose};
 use tribunal::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, ProcessId};
 use tribunal::protocol::{
-    EndOffset, FetchPartition, FetchResponse, FetchedPartition, ListOffsetsResponse, ListedOffset, OffsetForLeaderEpochResponse,
-    Request, Response,
+    EndOffset, FetchPartition, FetchResponse, FetchedPartition, ListOffsetsResponse, ListedOffset,
+    OffsetForLeaderEpochResponse, Request, Response,
 };
 use tribunal::record::{BatchBuilder, restamp};
 use tribunal::time::{Duration, Instant, Timestamp};
@@ -56,7 +57,8 @@ fn actions() -> impl Strategy<Value = Vec<Action>> {
         Just(ErrorCode::UnknownServerError),
     ];
     let action = prop_oneof![
-        4 => (0..PARTITIONS, 1_u32..6).prop_map(|(partition, records)| Action::Append { partition, records }),
+        4 => (0..PARTITIONS, 1_u32..6)
+            .prop_map(|(partition, records)| Action::Append { partition, records }),
         1 => (0..PARTITIONS).prop_map(|partition| Action::Elect { partition }),
         8 => Just(Action::Respond),
         2 => codes.prop_map(Action::Reject),
@@ -87,7 +89,12 @@ impl Log {
         }
         let (base, epoch) = (Offset(self.end), LeaderEpoch(self.epoch));
         self.end += u64::from(records);
-        self.batches.push((base, Offset(self.end - 1), epoch, restamp(&builder.build(), base, epoch, None)));
+        self.batches.push((
+            base,
+            Offset(self.end - 1),
+            epoch,
+            restamp(&builder.build(), base, epoch, None),
+        ));
     }
 
     fn epoch_end(&self, requested: LeaderEpoch) -> (LeaderEpoch, Offset) {
@@ -107,10 +114,15 @@ struct World {
 
 impl World {
     fn new(seed: u64, max_poll_records: u32) -> Self {
-        let config =
-            ConsumerConfig { request_timeout: Duration::from_millis(150), max_poll_records, ..ConsumerConfig::of(Profile::Fast) };
+        let config = ConsumerConfig {
+            request_timeout: Duration::from_millis(150),
+            max_poll_records,
+            ..ConsumerConfig::of(Profile::Fast)
+        };
         let bootstrap = vec![BrokerId(1), BrokerId(2), BrokerId(3)];
-        let assign = (0..PARTITIONS).map(|partition| ("orders".to_owned(), PartitionIndex(partition))).collect();
+        let assign = (0..PARTITIONS)
+            .map(|partition| ("orders".to_owned(), PartitionIndex(partition)))
+            .collect();
         let setup = ConsumerSetup {
             fails_on: None,
             share: None,
@@ -148,14 +160,19 @@ impl World {
             Action::Reset { broker } => {
                 let broker = BrokerId(*broker);
                 self.pending.retain(|pending| pending.to != broker);
-                self.step(Input::Message(Message::Disconnected { from: ProcessId::Broker(broker), purpose: Purpose::Client }));
+                self.step(Input::Message(Message::Disconnected {
+                    from: ProcessId::Broker(broker),
+                    purpose: Purpose::Client,
+                }));
             }
             Action::Wait { ms } => self.wait(Duration::from_millis(*ms)),
         }
     }
 
     fn log(&mut self, partition: u32) -> &mut Log {
-        self.logs.get_mut(usize::try_from(partition).expect("a few")).expect("a partition of the topic")
+        self.logs
+            .get_mut(usize::try_from(partition).expect("a few"))
+            .expect("a partition of the topic")
     }
 
     fn wait(&mut self, span: Duration) {
@@ -174,10 +191,15 @@ impl World {
         }
         let pending = self.pending.remove(0);
         let response: Response = match &pending.request {
-            Request::Metadata(_) => metadata((0..).zip(&self.logs).map(|(number, log)| (log.leader(number), log.epoch))),
+            Request::Metadata(_) => {
+                metadata((0..).zip(&self.logs).map(|(number, log)| (log.leader(number), log.epoch)))
+            }
             Request::Fetch(request) => {
-                let partitions =
-                    request.partitions.iter().map(|item| self.serve_fetch(pending.to, item, rejection, is_corrupt)).collect();
+                let partitions = request
+                    .partitions
+                    .iter()
+                    .map(|item| self.serve_fetch(pending.to, item, rejection, is_corrupt))
+                    .collect();
                 FetchResponse { error: None, partitions }.into()
             }
             Request::ListOffsets(request) => {
@@ -188,12 +210,14 @@ impl World {
                     timestamp: None,
                     leader_epoch: None,
                 };
-                ListOffsetsResponse { partitions: request.partitions.iter().map(listed).collect() }.into()
+                ListOffsetsResponse { partitions: request.partitions.iter().map(listed).collect() }
+                    .into()
             }
             Request::OffsetForLeaderEpoch(request) => {
                 let mut partitions = Vec::new();
                 for item in &request.partitions {
-                    let (epoch, end) = self.log(item.partition.partition.0).epoch_end(item.leader_epoch);
+                    let (epoch, end) =
+                        self.log(item.partition.partition.0).epoch_end(item.leader_epoch);
                     let is_ok = rejection.is_none();
                     partitions.push(EndOffset {
                         partition: item.partition,
@@ -219,14 +243,18 @@ impl World {
     ) -> FetchedPartition {
         let partition = item.partition.partition.0;
         let log = self.log(partition);
-        let is_fenced = log.leader(partition) != to || item.current_leader_epoch != Some(LeaderEpoch(log.epoch));
+        let is_fenced = log.leader(partition) != to
+            || item.current_leader_epoch != Some(LeaderEpoch(log.epoch));
         if let Some(code) = rejection.or(is_fenced.then_some(ErrorCode::FencedLeaderEpoch)) {
             return FetchedPartition::from_error(item.partition, code, None);
         }
-        let mut fetched = FetchedPartition::from_error(item.partition, ErrorCode::InvalidRequest, None);
+        let mut fetched =
+            FetchedPartition::from_error(item.partition, ErrorCode::InvalidRequest, None);
         fetched.error = None;
         fetched.high_watermark = Offset(log.end);
-        if let Some((_, _, _, batch)) = log.batches.iter().find(|(_, last, _, _)| *last >= item.fetch_offset) {
+        if let Some((_, _, _, batch)) =
+            log.batches.iter().find(|(_, last, _, _)| *last >= item.fetch_offset)
+        {
             let mut bytes = batch.to_vec();
             if let Some(last) = bytes.last_mut().filter(|_| is_corrupt) {
                 *last ^= 1;
@@ -237,29 +265,40 @@ impl World {
     }
 
     fn step(&mut self, input: Input) {
-        let out = client_harness::step_client(&mut self.consumer, input, self.now, &mut self.choices);
+        let out =
+            client_harness::step_client(&mut self.consumer, input, self.now, &mut self.choices);
         for (event, _) in out.events {
             if let Fact::Client(ClientFact::PollReturned { poll }) = event.fact {
                 let index = usize::try_from(poll.partition.partition.0).expect("a few");
                 let consumed = self.consumed.get_mut(index).expect("a partition of the topic");
                 consumed.extend(poll.records.iter().map(|record| record.offset.0));
-                assert_eq!(Some(poll.position.0), consumed.last().map(|last| last + 1), "the position is after the last record");
+                assert_eq!(
+                    Some(poll.position.0),
+                    consumed.last().map(|last| last + 1),
+                    "the position is after the last record"
+                );
             }
         }
         for effect in out.effects {
             match PendingRequest::from_effect(effect) {
                 Ok(pending) => self.pending.push(pending),
-                Err(closed) => self.pending.retain(|pending| ProcessId::Broker(pending.to) != closed),
+                Err(closed) => {
+                    self.pending.retain(|pending| ProcessId::Broker(pending.to) != closed)
+                }
             }
         }
     }
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 300, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(
+        ProptestConfig { cases: 300, failure_persistence: None, ..ProptestConfig::default() }
+    )]
 
     #[test]
-    fn every_record_is_read_once_and_in_order(actions in actions(), seed in any::<u64>(), most in 1_u32..5) {
+    fn every_record_is_read_once_and_in_order(
+        actions in actions(), seed in any::<u64>(), most in 1_u32..5
+    ) {
         let mut world = World::new(seed, most);
         for action in &actions {
             world.apply(action);

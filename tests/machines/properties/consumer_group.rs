@@ -1,8 +1,10 @@
-//! Property tests for groups that use the consumer protocol (KIP-848). Members join, leave, go silent, return, change subscriptions
-//! and miss responses, while the coordinator moves and topics change.
+//! Property tests for groups that use the consumer protocol (KIP-848). Members join, leave, go
+//! silent, return, change subscriptions and miss responses, while the coordinator moves and topics
+//! change.
 //!
-//! Every step asserts that no partition has two owners, that epochs only increase, and that replaying the written records rebuilds
-//! the same group. Once the changes stop, the group must converge.
+//! Every step asserts that no partition has two owners, that epochs only increase, and that
+//! replaying the written records rebuilds the same group. Once the changes stop, the group must
+//! converge.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -23,7 +25,8 @@ const TOPICS: [&str; 3] = ["orders", "orders-eu", "payments"];
 
 #[derive(Clone, Copy, Debug)]
 enum Action {
-    /// Sends a heartbeat, joining the group if necessary. If `adopts` is true, the member adopts its assignment first.
+    /// Sends a heartbeat, joining the group if necessary. If `adopts` is true, the member adopts
+    /// its assignment first.
     Heartbeat {
         client: usize,
         adopts: bool,
@@ -66,15 +69,23 @@ fn actions() -> impl Strategy<Value = Action> {
         12 => (client(), prop::bool::weighted(0.7), rarely())
             .prop_map(|(client, adopts, is_lost)| Action::Heartbeat { client, adopts, is_lost }),
         2 => (client(), 0..4_usize, prop::option::of(any::<bool>()))
-            .prop_map(|(client, subscription, assignor)| Action::Subscribe { client, subscription, assignor }),
+            .prop_map(
+                |(client, subscription, assignor)| Action::Subscribe {
+                    client, subscription, assignor
+                }
+            ),
         1 => (client(), any::<bool>(), rarely())
-            .prop_map(|(client, is_temporary, is_lost)| Action::Leave { client, is_temporary, is_lost }),
+            .prop_map(
+                |(client, is_temporary, is_lost)| Action::Leave { client, is_temporary, is_lost }
+            ),
         1 => client().prop_map(|client| Action::Crash { client }),
         3 => prop_oneof![Just(500), Just(9_000), Just(30_000)].prop_map(|ms| Action::Wait { ms }),
-        1 => (0..TOPICS.len(), 1..6_u32).prop_map(|(topic, partitions)| Action::Topic { topic, partitions }),
+        1 => (0..TOPICS.len(), 1..6_u32)
+            .prop_map(|(topic, partitions)| Action::Topic { topic, partitions }),
         1 => (0..TOPICS.len()).prop_map(|topic| Action::DeleteTopic { topic }),
         1 => Just(Action::FailOver),
-        1 => (client(), -3..12_i32).prop_map(|(client, epoch)| Action::StrayHeartbeat { client, epoch }),
+        1 => (client(), -3..12_i32)
+            .prop_map(|(client, epoch)| Action::StrayHeartbeat { client, epoch }),
     ]
 }
 
@@ -108,7 +119,8 @@ impl World {
             topics: vec!["orders".to_owned()],
             ..Client::default()
         });
-        let mut world = Self { harness: GroupHarness::new(), clients: clients.collect(), next_topic: 0 };
+        let mut world =
+            Self { harness: GroupHarness::new(), clients: clients.collect(), next_topic: 0 };
         world.topic(0, 4);
         world
     }
@@ -116,7 +128,9 @@ impl World {
     fn topic(&mut self, topic: usize, partitions: u32) {
         let name = TOPICS[topic];
         match self.harness.topics.topic(name) {
-            Some((id, before)) if before < partitions => self.harness.topics.put(name, id, partitions),
+            Some((id, before)) if before < partitions => {
+                self.harness.topics.put(name, id, partitions)
+            }
             Some(_) => {}
             None => {
                 self.next_topic += 1;
@@ -158,11 +172,17 @@ impl World {
         self.handle_response(index, response, is_lost);
     }
 
-    fn handle_response(&mut self, index: usize, response: Result<ConsumerGroupHeartbeatResponse, ErrorCode>, is_lost: bool) {
+    fn handle_response(
+        &mut self,
+        index: usize,
+        response: Result<ConsumerGroupHeartbeatResponse, ErrorCode>,
+        is_lost: bool,
+    ) {
         let client = &mut self.clients[index];
         if is_lost {
-            // The member has already reported which partitions it owns. Until the next response arrives, it must not take any more
-            // partitions, even those assigned in the previous response.
+            // The member has already reported which partitions it owns. Until the next response
+            // arrives, it must not take any more partitions, even those assigned in the previous
+            // response.
             let Client { assigned, owned, .. } = client;
             assigned.retain(|partition| owned.contains(partition));
             client.sends_full_request = true;
@@ -170,14 +190,21 @@ impl World {
         }
         match response {
             Ok(response) => {
-                assert!(response.epoch >= client.epoch, "an answer never has an epoch below the member's own");
+                assert!(
+                    response.epoch >= client.epoch,
+                    "an answer never has an epoch below the member's own"
+                );
                 client.epoch = response.epoch;
                 client.sends_full_request = false;
                 if let Some(new_assignment) = response.assignment {
                     client.assigned = new_assignment.into_iter().collect();
                 }
             }
-            Err(ErrorCode::FencedMemberEpoch | ErrorCode::UnknownMemberId | ErrorCode::UnreleasedInstanceId) => {
+            Err(
+                ErrorCode::FencedMemberEpoch
+                | ErrorCode::UnknownMemberId
+                | ErrorCode::UnreleasedInstanceId,
+            ) => {
                 client.epoch = 0;
                 client.owned.clear();
                 client.assigned.clear();
@@ -188,8 +215,16 @@ impl World {
     }
 
     fn restart(&mut self, index: usize) {
-        let Client { incarnation, instance, topics, pattern, assignor, .. } = self.clients[index].clone();
-        self.clients[index] = Client { incarnation: incarnation + 1, instance, topics, pattern, assignor, ..Client::default() };
+        let Client { incarnation, instance, topics, pattern, assignor, .. } =
+            self.clients[index].clone();
+        self.clients[index] = Client {
+            incarnation: incarnation + 1,
+            instance,
+            topics,
+            pattern,
+            assignor,
+            ..Client::default()
+        };
     }
 
     fn leave(&mut self, index: usize, is_temporary: bool, is_lost: bool) {
@@ -197,7 +232,11 @@ impl World {
         if client.epoch == 0 {
             return;
         }
-        let epoch = if is_temporary && client.instance.is_some() { LEAVE_GROUP_STATIC_MEMBER_EPOCH } else { -1 };
+        let epoch = if is_temporary && client.instance.is_some() {
+            LEAVE_GROUP_STATIC_MEMBER_EPOCH
+        } else {
+            -1
+        };
         let request = ConsumerGroupHeartbeatRequest { epoch, ..self.request(index) };
         if !is_lost {
             let _ = self.harness.heartbeat(&request);
@@ -207,7 +246,8 @@ impl World {
 
     fn subscribe(&mut self, index: usize, subscription: usize, assignor: Option<bool>) {
         let client = &mut self.clients[index];
-        client.assignor = assignor.map(|is_range| if is_range { "range" } else { "uniform" }.to_owned());
+        client.assignor =
+            assignor.map(|is_range| if is_range { "range" } else { "uniform" }.to_owned());
         client.sends_full_request = true;
         (client.topics, client.pattern) = match subscription {
             0 => (vec!["orders".to_owned()], None),
@@ -219,9 +259,15 @@ impl World {
 
     fn apply(&mut self, action: Action) {
         match action {
-            Action::Heartbeat { client, adopts, is_lost } => self.heartbeat(client, adopts, is_lost),
-            Action::Subscribe { client, subscription, assignor } => self.subscribe(client, subscription, assignor),
-            Action::Leave { client, is_temporary, is_lost } => self.leave(client, is_temporary, is_lost),
+            Action::Heartbeat { client, adopts, is_lost } => {
+                self.heartbeat(client, adopts, is_lost)
+            }
+            Action::Subscribe { client, subscription, assignor } => {
+                self.subscribe(client, subscription, assignor)
+            }
+            Action::Leave { client, is_temporary, is_lost } => {
+                self.leave(client, is_temporary, is_lost)
+            }
             Action::Crash { client } => self.restart(client),
             Action::Wait { ms } => self.harness.advance(Duration::from_millis(ms)),
             Action::Topic { topic, partitions } => self.topic(topic, partitions),
@@ -235,7 +281,10 @@ impl World {
                 let client_epoch = self.clients[client].epoch;
                 if epoch > client_epoch {
                     let request = ConsumerGroupHeartbeatRequest { epoch, ..self.request(client) };
-                    assert!(self.harness.heartbeat(&request).is_err() || self.is_behind(client), "{epoch} was never given to it");
+                    assert!(
+                        self.harness.heartbeat(&request).is_err() || self.is_behind(client),
+                        "{epoch} was never given to it"
+                    );
                 }
             }
         }
@@ -249,19 +298,25 @@ impl World {
         member.is_some_and(|member| member.current.epoch > client.epoch)
     }
 
-    /// Asserts that the coordinator reserves the partitions that a member is reading, for as long as the member is in the group.
+    /// Asserts that the coordinator reserves the partitions that a member is reading, for as long
+    /// as the member is in the group.
     fn check(&self) {
         for (index, client) in self.clients.iter().enumerate() {
             let id = Self::id(index, client);
             if self.harness.group.members().contains_key(&id) {
                 for partition in &client.owned {
-                    assert_eq!(self.harness.group.holder(*partition), Some(&id), "{id} reads {partition}");
+                    assert_eq!(
+                        self.harness.group.holder(*partition),
+                        Some(&id),
+                        "{id} reads {partition}"
+                    );
                 }
             }
         }
     }
 
-    /// Runs without faults until all members have returned, reported their owned partitions, and adopted their assignments.
+    /// Runs without faults until all members have returned, reported their owned partitions, and
+    /// adopted their assignments.
     fn settle(&mut self) {
         for _ in 0..40 {
             for index in 0..CLIENTS {
@@ -275,7 +330,8 @@ impl World {
         assert_eq!(group.members().len(), CLIENTS);
         let mut read = BTreeSet::new();
         for (index, client) in self.clients.iter().enumerate() {
-            let target: BTreeSet<_> = group.target(&Self::id(index, client)).iter().copied().collect();
+            let target: BTreeSet<_> =
+                group.target(&Self::id(index, client)).iter().copied().collect();
             assert_eq!(client.owned, target, "everybody reads what is planned");
             read.extend(target);
         }
@@ -294,7 +350,9 @@ proptest! {
     #![proptest_config(cases(150))]
 
     #[test]
-    fn group_converges_and_no_partition_has_two_owners(actions in prop::collection::vec(actions(), 1..80)) {
+    fn group_converges_and_no_partition_has_two_owners(
+        actions in prop::collection::vec(actions(), 1..80)
+    ) {
         let mut world = World::new();
         for action in actions {
             world.apply(action);
@@ -333,7 +391,9 @@ fn group_of_200_members_converges() {
         harness.advance(Duration::from_secs(5));
         if harness.group.state() == GroupState::Stable {
             assert!(round <= 4, "a storm is over after {round} rounds of heartbeats");
-            assert!(harness.group.members().values().all(|member| member.current.assigned.len() == 2));
+            assert!(
+                harness.group.members().values().all(|member| member.current.assigned.len() == 2)
+            );
             return;
         }
     }

@@ -1,5 +1,5 @@
-//! Compares a partition log with a reference model (a simple list of records) under appends, truncations, crashes and power
-//! failures.
+//! Compares a partition log with a reference model (a simple list of records) under appends,
+//! truncations, crashes and power failures.
 
 use bytes::Bytes;
 use proptest::collection::vec;
@@ -17,7 +17,8 @@ use tribunal::time::Timestamp;
 use tribunal_tests::fixtures::topic_config;
 use tribunal_tests::{Harness, TestDisk, cases};
 
-const PARTITION: TopicPartition = TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
+const PARTITION: TopicPartition =
+    TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
 
 #[derive(Clone, Debug)]
 enum Op {
@@ -44,7 +45,8 @@ fn op() -> impl Strategy<Value = Op> {
     let values = || vec(any::<u8>(), 1..5);
     let plain = prop_oneof![
         6 => (values(), -50..50i64).prop_map(|(values, skew)| Op::AppendAsLeader { values, skew }),
-        4 => (values(), 1..4u8).prop_map(|(values, batches)| Op::AppendAsFollower { values, batches }),
+        4 => (values(), 1..4u8)
+            .prop_map(|(values, batches)| Op::AppendAsFollower { values, batches }),
         2 => Just(Op::StartEpoch),
         2 => any::<Index>().prop_map(Op::Truncate),
         1 => (0..40u8).prop_map(Op::RestartAt),
@@ -80,11 +82,20 @@ impl Model {
         self.start + self.rows.len() as u64
     }
 
-    /// Truncates the reference model at `end`, the offset that the real log returned. That offset must be a batch boundary.
+    /// Truncates the reference model at `end`, the offset that the real log returned. That offset
+    /// must be a batch boundary.
     fn truncate(&mut self, end: Offset) {
-        assert!(end.0 >= self.start && end.0 <= self.end(), "{end} of {}..{}", self.start, self.end());
+        assert!(
+            end.0 >= self.start && end.0 <= self.end(),
+            "{end} of {}..{}",
+            self.start,
+            self.end()
+        );
         self.rows.truncate(usize::try_from(end.0 - self.start).expect("small"));
-        assert!(self.rows.last().is_none_or(|row| row.ends_batch), "a batch is cut whole or not at all");
+        assert!(
+            self.rows.last().is_none_or(|row| row.ends_batch),
+            "a batch is cut whole or not at all"
+        );
     }
 }
 
@@ -98,9 +109,15 @@ struct Trial {
 
 impl Trial {
     fn new() -> Self {
-        let config = topic_config(&[("segment.bytes", "900"), ("index.interval.bytes", "150"), ("segment.ms", "60000")]);
+        let config = topic_config(&[
+            ("segment.bytes", "900"),
+            ("index.interval.bytes", "150"),
+            ("segment.ms", "60000"),
+        ]);
         let mut harness: Harness = Harness::new();
-        let log = harness.with_context(|cx| PartitionLog::create(PARTITION, config.clone(), cx)).expect("the disk is sound");
+        let log = harness
+            .with_context(|cx| PartitionLog::create(PARTITION, config.clone(), cx))
+            .expect("the disk is sound");
         Self { harness, log, model: Model::default(), epoch: LeaderEpoch(0), config }
     }
 
@@ -134,7 +151,9 @@ impl Trial {
                 let batch = self.batch(values, *skew);
                 Self::expect(&mut after, &batch, epoch);
                 self.with_log(killed, |log, cx| {
-                    log.append_as_leader(&batch, epoch, cx).map(|_| ()).map_err(|code| code.to_string())
+                    log.append_as_leader(&batch, epoch, cx)
+                        .map(|_| ())
+                        .map_err(|code| code.to_string())
                 });
             }
             Op::AppendAsFollower { values, batches } => {
@@ -146,17 +165,23 @@ impl Trial {
                     fetched.push(restamp(&batch, next, epoch, None));
                     next = next.plus(values.len() as u64);
                 }
-                self.with_log(killed, |log, cx| log.append_as_follower(&fetched, BrokerId(2), cx).map_err(|code| code.to_string()));
+                self.with_log(killed, |log, cx| {
+                    log.append_as_follower(&fetched, BrokerId(2), cx)
+                        .map_err(|code| code.to_string())
+                });
             }
             Op::StartEpoch => {
                 self.epoch = self.epoch.next();
                 let epoch = self.epoch;
-                self.with_log(killed, |log, cx| log.start_epoch(epoch, cx).map_err(|fault| fault.to_string()));
+                self.with_log(killed, |log, cx| {
+                    log.start_epoch(epoch, cx).map_err(|fault| fault.to_string())
+                });
             }
             Op::Truncate(to) => {
                 let to = Offset(after.start + to.index(after.rows.len() + 1) as u64);
                 self.with_log(killed, |log, cx| {
-                    log.truncate_to(to, TruncationReason::DivergingEpoch, cx).map_err(|fault| fault.to_string())
+                    log.truncate_to(to, TruncationReason::DivergingEpoch, cx)
+                        .map_err(|fault| fault.to_string())
                 });
                 assert!(self.log.end_offset() <= to);
                 after.truncate(self.log.end_offset());
@@ -164,34 +189,57 @@ impl Trial {
             Op::RestartAt(at) => {
                 let at = after.end() + u64::from(*at);
                 after = Model { start: at, rows: Vec::new() };
-                self.with_log(killed, |log, cx| log.restart_at(Offset(at), cx).map_err(|fault| fault.to_string()));
+                self.with_log(killed, |log, cx| {
+                    log.restart_at(Offset(at), cx).map_err(|fault| fault.to_string())
+                });
             }
-            Op::Flush => self.with_log(killed, |log, cx| log.flush(cx).map_err(|fault| fault.to_string())),
-            Op::Crash | Op::CleanRestart | Op::PowerFailure(_) | Op::Killed(..) => unreachable!("not operations on a log"),
+            Op::Flush => {
+                self.with_log(killed, |log, cx| log.flush(cx).map_err(|fault| fault.to_string()))
+            }
+            Op::Crash | Op::CleanRestart | Op::PowerFailure(_) | Op::Killed(..) => {
+                unreachable!("not operations on a log")
+            }
         }
         after
     }
 
-    fn with_log(&mut self, killed: Option<u32>, operation: impl FnOnce(&mut PartitionLog, &mut Context<'_>) -> Result<(), String>) {
+    fn with_log(
+        &mut self,
+        killed: Option<u32>,
+        operation: impl FnOnce(&mut PartitionLog, &mut Context<'_>) -> Result<(), String>,
+    ) {
         let log = &mut self.log;
         match killed {
-            None => self.harness.with_context(|cx| operation(log, cx)).expect("the disk is sound and the input is good"),
+            None => self
+                .harness
+                .with_context(|cx| operation(log, cx))
+                .expect("the disk is sound and the input is good"),
             Some(effects) => self.harness.run_until_killed(effects, |cx| operation(log, cx)),
         }
     }
 
     fn recover(&mut self, was_clean: bool) {
         let (config, watermark) = (self.config.clone(), Offset(7));
-        let recovered = self.harness.with_context(|cx| PartitionLog::recover(PARTITION, config, watermark, was_clean, cx));
+        let recovered = self
+            .harness
+            .with_context(|cx| PartitionLog::recover(PARTITION, config, watermark, was_clean, cx));
         self.log = recovered.expect("the disk is sound");
         let facts = self.harness.facts();
-        let last_recovery = facts
-            .iter()
-            .rev()
-            .find_map(|fact| if let Fact::Log(LogFact::LogRecovered { recovery }) = fact { Some(recovery) } else { None });
+        let last_recovery = facts.iter().rev().find_map(|fact| {
+            if let Fact::Log(LogFact::LogRecovered { recovery }) = fact {
+                Some(recovery)
+            } else {
+                None
+            }
+        });
         let recovery = last_recovery.unwrap_or_else(|| panic!("{facts:?}"));
-        assert_eq!((recovery.start, recovery.end), (self.log.start_offset(), self.log.end_offset()));
-        assert!(recovery.high_watermark >= recovery.start && recovery.high_watermark <= recovery.end);
+        assert_eq!(
+            (recovery.start, recovery.end),
+            (self.log.start_offset(), self.log.end_offset())
+        );
+        assert!(
+            recovery.high_watermark >= recovery.start && recovery.high_watermark <= recovery.end
+        );
     }
 
     fn step(&mut self, op: &Op) {
@@ -205,7 +253,11 @@ impl Trial {
                 let flushed = self.log.flushed_offset();
                 let mut random_values = random_values.iter().cycle();
                 self.harness.disk.lose_power_keeping(|unsynced| {
-                    random_values.next().expect("there is some").index(usize::try_from(unsynced).expect("small") + 1) as u64
+                    random_values
+                        .next()
+                        .expect("there is some")
+                        .index(usize::try_from(unsynced).expect("small") + 1)
+                        as u64
                 });
                 self.recover(false);
                 self.assert_flushed_survives(flushed);
@@ -214,11 +266,17 @@ impl Trial {
                 let before = self.model.clone();
                 let after = self.apply(op, Some(*effects));
                 self.recover(false);
-                // No matter where the operation was interrupted, the log must be a prefix of either its old or its new contents.
-                let is_new = self.log.start_offset().0 == after.start && after.end() >= before.end();
+                // No matter where the operation was interrupted, the log must be a prefix of either
+                // its old or its new contents.
+                let is_new =
+                    self.log.start_offset().0 == after.start && after.end() >= before.end();
                 self.model = if is_new { after } else { before };
                 if self.log.start_offset().0 != self.model.start {
-                    assert_eq!(self.log.end_offset(), Offset(0), "the process died between the old log and the new one");
+                    assert_eq!(
+                        self.log.end_offset(),
+                        Offset(0),
+                        "the process died between the old log and the new one"
+                    );
                     self.model = Model::default();
                 }
                 self.model.truncate(self.log.end_offset());
@@ -237,9 +295,18 @@ impl Trial {
 
     fn assert_flushed_survives(&mut self, flushed: Offset) {
         if self.log.start_offset().0 == self.model.start {
-            assert!(self.log.end_offset() >= flushed, "{} was flushed, {} is left", flushed, self.log.end_offset());
+            assert!(
+                self.log.end_offset() >= flushed,
+                "{} was flushed, {} is left",
+                flushed,
+                self.log.end_offset()
+            );
         } else {
-            assert_eq!((flushed.0, self.log.end_offset().0), (self.model.start, 0), "only a log never synced is lost whole");
+            assert_eq!(
+                (flushed.0, self.log.end_offset().0),
+                (self.model.start, 0),
+                "only a log never synced is lost whole"
+            );
             self.model = Model::default();
         }
         self.model.truncate(self.log.end_offset());
@@ -249,9 +316,12 @@ impl Trial {
     fn assert_matches_model(&mut self) {
         let (log, model) = (&self.log, &self.model);
         assert_eq!((log.start_offset().0, log.end_offset().0), (model.start, model.end()));
-        let batches =
-            self.harness.with_context(|cx| log.read(log.start_offset(), log.end_offset(), u32::MAX, cx)).expect("in range");
-        let decoded: Vec<RecordBatch> = batches.into_iter().map(|bytes| RecordBatch::decode(bytes).expect("sound")).collect();
+        let batches = self
+            .harness
+            .with_context(|cx| log.read(log.start_offset(), log.end_offset(), u32::MAX, cx))
+            .expect("in range");
+        let decoded: Vec<RecordBatch> =
+            batches.into_iter().map(|bytes| RecordBatch::decode(bytes).expect("sound")).collect();
         let mut read = Vec::new();
         for batch in &decoded {
             read.extend(batch.records.iter().map(|record| Row {
@@ -265,19 +335,38 @@ impl Trial {
         for (index, row) in model.rows.iter().enumerate() {
             let offset = Offset(model.start + index as u64);
             assert_eq!(log.epochs().epoch_at(offset), Some(row.epoch), "the epoch of {offset}");
-            let first = self.harness.with_context(|cx| log.read(offset, log.end_offset(), 1, cx)).expect("in range");
+            let first = self
+                .harness
+                .with_context(|cx| log.read(offset, log.end_offset(), 1, cx))
+                .expect("in range");
             let header = RecordBatch::decode(first[0].clone()).expect("sound").header;
-            assert!(first.len() == 1 && header.base_offset <= offset && offset <= header.last_offset(), "{offset}: {header:?}");
-            let since = self.harness.with_context(|cx| log.offset_for_timestamp(row.timestamp, cx)).expect("sound");
-            let expected_index = model.rows.iter().position(|other| other.timestamp >= row.timestamp).expect("at least this one");
-            assert_eq!(since.map(|(offset, ..)| offset.0), Some(model.start + expected_index as u64), "since {:?}", row.timestamp);
+            assert!(
+                first.len() == 1 && header.base_offset <= offset && offset <= header.last_offset(),
+                "{offset}: {header:?}"
+            );
+            let since = self
+                .harness
+                .with_context(|cx| log.offset_for_timestamp(row.timestamp, cx))
+                .expect("sound");
+            let expected_index = model
+                .rows
+                .iter()
+                .position(|other| other.timestamp >= row.timestamp)
+                .expect("at least this one");
+            assert_eq!(
+                since.map(|(offset, ..)| offset.0),
+                Some(model.start + expected_index as u64),
+                "since {:?}",
+                row.timestamp
+            );
         }
         let stored: usize = decoded.iter().map(|batch| batch.bytes.len()).sum();
         assert_eq!(log.size_bytes(), stored as u64);
     }
 }
 
-/// Asserts that a recovered log's index agrees with a scan of the log, so that a second recovery changes nothing.
+/// Asserts that a recovered log's index agrees with a scan of the log, so that a second recovery
+/// changes nothing.
 fn assert_recovery_is_stable(trial: &mut Trial) {
     trial.recover(false);
     let recovered_disk = trial.harness.disk.clone();
@@ -303,7 +392,11 @@ proptest! {
 
     #[test]
     fn recovers_prefix_after_any_corruption(
-        ops in vec((vec(any::<u8>(), 1..5), -50..50i64).prop_map(|(values, skew)| Op::AppendAsLeader { values, skew }), 1..30),
+        ops in vec(
+            (vec(any::<u8>(), 1..5), -50..50i64)
+                .prop_map(|(values, skew)| Op::AppendAsLeader { values, skew }),
+            1..30
+        ),
         damage in vec((any::<Index>(), any::<Index>(), any::<u8>()), 1..4),
     ) {
         let mut trial = Trial::new();
@@ -311,20 +404,32 @@ proptest! {
             trial.step(op);
         }
         for (file, at, byte) in damage {
-            let files: Vec<_> = trial.harness.disk.list_all().into_iter().filter(|(_, length)| *length > 0).collect();
+            let files: Vec<_> = trial.harness.disk.list_all()
+                .into_iter()
+                .filter(|(_, length)| *length > 0)
+                .collect();
             let (path, length) = *file.get(&files);
             trial.harness.disk.change(path, |bytes| bytes[at.index(length)] = byte);
         }
         let config = trial.config.clone();
         let before = trial.harness.disk.clone();
-        let recovered = trial.harness.with_context(|cx| PartitionLog::recover(PARTITION, config, Offset(7), false, cx));
+        let recovered = trial.harness.with_context(
+            |cx| PartitionLog::recover(PARTITION, config, Offset(7), false, cx)
+        );
         let log = match recovered {
             Ok(log) => log,
             Err(reason) => {
-                // The checksum does not cover the base offset, so a valid batch can disagree with its segment's file name.
-                prop_assert!(reason.to_string().contains("unexpectedly starts at offset"), "{reason}");
+                // The checksum does not cover the base offset, so a valid batch can disagree with
+                // its segment's file name.
+                prop_assert!(
+                    reason.to_string().contains("unexpectedly starts at offset"),
+                    "{reason}"
+                );
                 let segments = |disk: &SimDisk| -> Vec<_> {
-                    disk.list_all().into_iter().filter(|(path, _)| path.name.segment_base().is_some()).collect()
+                    disk.list_all()
+                        .into_iter()
+                        .filter(|(path, _)| path.name.segment_base().is_some())
+                        .collect()
                 };
                 prop_assert_eq!(segments(&before), segments(&trial.harness.disk));
                 return Ok(());
@@ -332,7 +437,9 @@ proptest! {
         };
         let (start, end) = (log.start_offset(), log.end_offset());
         prop_assert_eq!(start, Offset(0));
-        let batches = trial.harness.with_context(|cx| log.read(start, end, u32::MAX, cx)).expect("in range");
+        let batches = trial.harness.with_context(
+            |cx| log.read(start, end, u32::MAX, cx)
+        ).expect("in range");
         prop_assert!(batches.into_iter().all(|bytes| RecordBatch::decode(bytes).is_ok()));
     }
 }

@@ -1,4 +1,5 @@
-//! Property tests for the metadata log. Despite lost messages and crashes, every broker sees a growing prefix of a single history.
+//! Property tests for the metadata log. Despite lost messages and crashes, every broker sees a
+//! growing prefix of a single history.
 
 use bytes::Bytes;
 use proptest::prelude::{Strategy, any, prop, prop_oneof, proptest};
@@ -9,9 +10,12 @@ use tribunal::controller::image::MetadataImage;
 use tribunal::controller::records::MetadataRecord;
 use tribunal::error::ErrorCode;
 use tribunal::event::{ConnectionNumber, Fact, LogFact, Purpose};
-use tribunal::ids::{BrokerId, CorrelationId, Incarnation, LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
+use tribunal::ids::{
+    BrokerId, CorrelationId, Incarnation, LeaderEpoch, Offset, ProcessId, Step, TopicPartition,
+};
 use tribunal::protocol::{
-    BrokerRegistrationRequest, DivergingEpoch, FetchResponse, FetchedPartition, LeaderIdAndEpoch, Request, Response,
+    BrokerRegistrationRequest, DivergingEpoch, FetchResponse, FetchedPartition, LeaderIdAndEpoch,
+    Request, Response,
 };
 use tribunal::raft::{CommittedMetadata, Observer, ObserverSetup, RaftNode, RaftSetup};
 use tribunal::record::{BatchBuilder, restamp};
@@ -35,12 +39,17 @@ enum Action {
 
 fn actions() -> impl Strategy<Value = Action> {
     prop_oneof![
-        4 => (5..60_u16, any::<u32>()).prop_map(|(broker, incarnation)| Action::Write { broker, incarnation }),
+        4 => (5..60_u16, any::<u32>())
+            .prop_map(|(broker, incarnation)| Action::Write { broker, incarnation }),
         4 => (0..150_u64).prop_map(|ms| Action::Wait { ms }),
         2 => (1..4_u32).prop_map(|messages| Action::DropMessages { messages }),
         1 => (prop::option::of(0..6_u32), any::<bool>())
-            .prop_map(|(after_effects, power_loss)| Action::CrashLeader { after_effects, power_loss }),
-        1 => (0..2_usize, any::<bool>()).prop_map(|(observer_index, power_loss)| Action::CrashObserver { observer_index, power_loss }),
+            .prop_map(
+                |(after_effects, power_loss)| Action::CrashLeader { after_effects, power_loss }
+            ),
+        1 => (0..2_usize, any::<bool>()).prop_map(
+            |(observer_index, power_loss)| Action::CrashObserver { observer_index, power_loss }
+        ),
     ]
 }
 
@@ -87,10 +96,15 @@ impl Cluster {
         for effect in effects {
             let Effect::Send(sent) = effect else { continue };
             let Payload::Response { reply_to, response } = sent.payload else { continue };
-            let follower = self.observers.iter().position(|follower| follower.connection == reply_to.connection);
+            let follower = self
+                .observers
+                .iter()
+                .position(|follower| follower.connection == reply_to.connection);
             let Some(observer_index) = follower.filter(|_| !self.is_lost()) else { continue };
             let correlation = reply_to.correlation;
-            self.step_observer(observer_index, |observer, cx| observer.handle_response(LEADER, correlation, response, cx));
+            self.step_observer(observer_index, |observer, cx| {
+                observer.handle_response(LEADER, correlation, response, cx)
+            });
         }
     }
 
@@ -100,7 +114,11 @@ impl Cluster {
         is_lost
     }
 
-    fn step_observer(&mut self, observer_index: usize, operation: impl FnOnce(&mut Observer, &mut tribunal::context::Context<'_>)) {
+    fn step_observer(
+        &mut self,
+        observer_index: usize,
+        operation: impl FnOnce(&mut Observer, &mut tribunal::context::Context<'_>),
+    ) {
         let follower = &mut self.observers[observer_index];
         follower.server.with_context(operation);
         let new = follower.server.with_context(Observer::drain_committed);
@@ -115,13 +133,18 @@ impl Cluster {
         for effect in effects {
             match effect {
                 Effect::Send(sent) => {
-                    let Payload::Request { purpose, correlation, request } = sent.payload else { continue };
+                    let Payload::Request { purpose, correlation, request } = sent.payload else {
+                        continue;
+                    };
                     if !self.is_lost() {
                         self.deliver(observer_index, purpose, correlation, request);
                     }
                 }
                 Effect::Close { .. } => self.reconnect(observer_index),
-                Effect::Disconnect { .. } | Effect::RefuseLogin { .. } | Effect::Mute { .. } | Effect::Watch(_) => {
+                Effect::Disconnect { .. }
+                | Effect::RefuseLogin { .. }
+                | Effect::Mute { .. }
+                | Effect::Watch(_) => {
                     panic!("the quorum answers every request")
                 }
                 Effect::Halt { why: reason } => panic!("{reason}"),
@@ -131,8 +154,15 @@ impl Cluster {
         }
     }
 
-    fn deliver(&mut self, observer_index: usize, purpose: Purpose, correlation: CorrelationId, request: Request) {
-        let client = ProcessId::Broker(BrokerId(u16::try_from(observer_index + 1).expect("two of them")));
+    fn deliver(
+        &mut self,
+        observer_index: usize,
+        purpose: Purpose,
+        correlation: CorrelationId,
+        request: Request,
+    ) {
+        let client =
+            ProcessId::Broker(BrokerId(u16::try_from(observer_index + 1).expect("two of them")));
         let connection = self.observers[observer_index].connection;
         let reply_to = ReplyTo { client, connection, purpose, correlation, origin: Step::NONE };
         self.step_leader(Input::Message(Message::Request { from: client, reply_to, request }));
@@ -147,7 +177,11 @@ impl Cluster {
         let end = self.leader.now.plus(span);
         loop {
             let observer_deadline = |follower: &Follower| follower.server.machine.next_deadline();
-            let deadlines = self.observers.iter().map(observer_deadline).chain([self.leader.machine.next_deadline()]);
+            let deadlines = self
+                .observers
+                .iter()
+                .map(observer_deadline)
+                .chain([self.leader.machine.next_deadline()]);
             let Some(now) = deadlines.flatten().min().filter(|due| *due <= end) else { break };
             self.set_clocks(now.max(self.leader.now));
             self.step_leader(Input::Deadline);
@@ -167,11 +201,15 @@ impl Cluster {
 
     fn apply(&mut self, action: &Action) {
         match *action {
-            Action::Write { broker, incarnation } => self.write(BrokerId(broker), Incarnation(incarnation)),
+            Action::Write { broker, incarnation } => {
+                self.write(BrokerId(broker), Incarnation(incarnation))
+            }
             Action::Wait { ms } => self.advance(Duration::from_millis(ms)),
             Action::DropMessages { messages } => self.messages_to_drop = messages,
             Action::CrashLeader { after_effects, power_loss } => {
-                if let (Some(effects), Some(due)) = (after_effects, self.leader.machine.next_deadline()) {
+                if let (Some(effects), Some(due)) =
+                    (after_effects, self.leader.machine.next_deadline())
+                {
                     self.leader.kill_after(Some(effects));
                     self.set_clocks(due.max(self.leader.now));
                     self.step_leader(Input::Deadline);
@@ -183,15 +221,24 @@ impl Cluster {
                 self.leader.machine = controller();
                 self.step_leader(Input::Started);
             }
-            Action::CrashObserver { observer_index, power_loss } => self.restart_observer(observer_index, power_loss),
+            Action::CrashObserver { observer_index, power_loss } => {
+                self.restart_observer(observer_index, power_loss)
+            }
         }
     }
 
     fn write(&mut self, broker: BrokerId, incarnation: Incarnation) {
         let client = ProcessId::Broker(broker);
-        let (connection, purpose, correlation) = (ConnectionNumber(0), Purpose::Heartbeat, CorrelationId(0));
+        let (connection, purpose, correlation) =
+            (ConnectionNumber(0), Purpose::Heartbeat, CorrelationId(0));
         let reply_to = ReplyTo { client, connection, purpose, correlation, origin: Step::NONE };
-        let request = BrokerRegistrationRequest { broker, incarnation, previous_broker_epoch: None, rack: None }.into();
+        let request = BrokerRegistrationRequest {
+            broker,
+            incarnation,
+            previous_broker_epoch: None,
+            rack: None,
+        }
+        .into();
         self.step_leader(Input::Message(Message::Request { from: client, reply_to, request }));
     }
 
@@ -208,7 +255,11 @@ impl Cluster {
 }
 
 fn observer(id: u16) -> Observer {
-    Observer::new(ObserverSetup { me: BrokerId(id), voters: vec![LEADER], config: BrokerConfig::of(Profile::Fast) })
+    Observer::new(ObserverSetup {
+        me: BrokerId(id),
+        voters: vec![LEADER],
+        config: BrokerConfig::of(Profile::Fast),
+    })
 }
 
 fn build_image(records: &[(Offset, Bytes)]) -> MetadataImage {
@@ -247,18 +298,27 @@ fn batch(base: u64, count: u64, epoch: u32) -> Bytes {
 }
 
 fn fetched_partition(batches: Vec<Bytes>, high_watermark: u64) -> FetchedPartition {
-    let empty = FetchedPartition::from_error(TopicPartition::METADATA, ErrorCode::InvalidRequest, None);
+    let empty =
+        FetchedPartition::from_error(TopicPartition::METADATA, ErrorCode::InvalidRequest, None);
     FetchedPartition { error: None, high_watermark: Offset(high_watermark), batches, ..empty }
 }
 
 /// Responds to the pending fetch and returns the offset of the next fetch.
-fn respond(server: &mut Server<Observer>, correlation: u32, item: FetchedPartition) -> Option<Offset> {
+fn respond(
+    server: &mut Server<Observer>,
+    correlation: u32,
+    item: FetchedPartition,
+) -> Option<Offset> {
     let response = Response::Fetch(FetchResponse { error: None, partitions: vec![item] });
-    server.with_context(|observer, cx| observer.handle_response(LEADER, CorrelationId(correlation), response, cx));
+    server.with_context(|observer, cx| {
+        observer.handle_response(LEADER, CorrelationId(correlation), response, cx)
+    });
     let (_, effects) = server.take_output();
     effects.into_iter().find_map(|effect| match effect {
         Effect::Send(sent) => match sent.payload {
-            Payload::Request { request: Request::Fetch(request), .. } => request.partitions.first().map(|item| item.fetch_offset),
+            Payload::Request { request: Request::Fetch(request), .. } => {
+                request.partitions.first().map(|item| item.fetch_offset)
+            }
             _ => None,
         },
         Effect::Close { .. }
@@ -277,16 +337,33 @@ fn observer_truncates_only_uncommitted_records() {
     let mut server = Server::new(ProcessId::Broker(BrokerId(1)), observer(1));
     server.with_context(Observer::start);
     let current_leader = LeaderIdAndEpoch { leader: BrokerId(3001), epoch: LeaderEpoch(3) };
-    let rejection = FetchedPartition::from_error(TopicPartition::METADATA, ErrorCode::FencedLeaderEpoch, Some(current_leader));
+    let rejection = FetchedPartition::from_error(
+        TopicPartition::METADATA,
+        ErrorCode::FencedLeaderEpoch,
+        Some(current_leader),
+    );
     assert_eq!(respond(&mut server, 0, rejection), Some(Offset(0)));
     let tail = vec![batch(0, 2, 3), batch(2, 2, 3), batch(4, 1, 3)];
     assert_eq!(respond(&mut server, 1, fetched_partition(tail, 2)), Some(Offset(5)));
     assert_eq!(server.with_context(Observer::drain_committed).records.len(), 2);
 
     let diverging_epoch = Some(DivergingEpoch { epoch: LeaderEpoch(3), end_offset: Offset(4) });
-    assert_eq!(respond(&mut server, 2, FetchedPartition { diverging_epoch, ..fetched_partition(Vec::new(), 2) }), Some(Offset(4)));
-    assert_eq!(respond(&mut server, 3, fetched_partition(vec![batch(4, 3, 4)], 7)), Some(Offset(7)));
-    assert_eq!(server.with_context(Observer::drain_committed).records.last().map(|(offset, _)| *offset), Some(Offset(6)));
+    assert_eq!(
+        respond(
+            &mut server,
+            2,
+            FetchedPartition { diverging_epoch, ..fetched_partition(Vec::new(), 2) }
+        ),
+        Some(Offset(4))
+    );
+    assert_eq!(
+        respond(&mut server, 3, fetched_partition(vec![batch(4, 3, 4)], 7)),
+        Some(Offset(7))
+    );
+    assert_eq!(
+        server.with_context(Observer::drain_committed).records.last().map(|(offset, _)| *offset),
+        Some(Offset(6))
+    );
 }
 
 #[test]
@@ -297,7 +374,9 @@ fn observer_halts_instead_of_truncating_committed() {
     let diverging_epoch = Some(DivergingEpoch { epoch: LeaderEpoch(1), end_offset: Offset(2) });
     let item = FetchedPartition { diverging_epoch, ..fetched_partition(Vec::new(), 4) };
     let response = Response::Fetch(FetchResponse { error: None, partitions: vec![item] });
-    server.with_context(|observer, cx| observer.handle_response(LEADER, CorrelationId(1), response, cx));
+    server.with_context(|observer, cx| {
+        observer.handle_response(LEADER, CorrelationId(1), response, cx)
+    });
     let (_, effects) = server.take_output();
     assert!(matches!(effects.as_slice(), [Effect::Halt { .. }]), "{effects:?}");
 }
@@ -312,7 +391,10 @@ fn timed_out_fetch_is_retried_with_backoff() {
         server.now = server.machine.next_deadline().expect("it waits for the answer");
         server.with_context(Observer::handle_deadline);
         let (_, effects) = server.take_output();
-        assert!(matches!(effects.as_slice(), [Effect::Close { server: LEADER, purpose: Purpose::MetadataFetcher }]));
+        assert!(matches!(
+            effects.as_slice(),
+            [Effect::Close { server: LEADER, purpose: Purpose::MetadataFetcher }]
+        ));
         let retry = server.machine.next_deadline().expect("it tries again");
         waits.push(retry.since(server.now));
         server.now = retry;
@@ -325,11 +407,20 @@ fn timed_out_fetch_is_retried_with_backoff() {
 fn observer_emits_records_replicated_event_for_fetched_batch() {
     let mut server = Server::new(ProcessId::Broker(BrokerId(1)), observer(1));
     server.with_context(Observer::start);
-    let response = Response::Fetch(FetchResponse { error: None, partitions: vec![fetched_partition(vec![batch(0, 1, 1)], 1)] });
-    server.with_context(|observer, cx| observer.handle_response(LEADER, CorrelationId(0), response, cx));
+    let response = Response::Fetch(FetchResponse {
+        error: None,
+        partitions: vec![fetched_partition(vec![batch(0, 1, 1)], 1)],
+    });
+    server.with_context(|observer, cx| {
+        observer.handle_response(LEADER, CorrelationId(0), response, cx)
+    });
     let (events, _) = server.take_output();
-    let is_replicated =
-        |fact: &Fact| matches!(fact, Fact::Log(LogFact::RecordsReplicated { partition: TopicPartition::METADATA, .. }));
+    let is_replicated = |fact: &Fact| {
+        matches!(
+            fact,
+            Fact::Log(LogFact::RecordsReplicated { partition: TopicPartition::METADATA, .. })
+        )
+    };
     assert_eq!(events.iter().filter(|event| is_replicated(&event.fact)).count(), 1);
 }
 
@@ -356,7 +447,12 @@ fn next_request(server: &mut Server<Observer>) -> Option<(CorrelationId, Request
 fn lagging_observer_fetches_snapshot_in_chunks() {
     let mut config = BrokerConfig::of(Profile::Fast);
     config.quorum_fetch_snapshot_max_bytes = 100;
-    let setup = RaftSetup { me: LEADER, voters: vec![LEADER], config: config.clone(), variants: Variants::default() };
+    let setup = RaftSetup {
+        me: LEADER,
+        voters: vec![LEADER],
+        config: config.clone(),
+        variants: Variants::default(),
+    };
     let mut leader = Server::new(LEADER, RaftNode::new(setup));
     leader.with_context(RaftNode::start);
     for text in [b"one", b"two"] {
@@ -364,10 +460,17 @@ fn lagging_observer_fetches_snapshot_in_chunks() {
         leader.advance(Duration::from_millis(2));
         leader.with_context(RaftNode::handle_deadline);
         let end = leader.machine.committed();
-        leader.with_context(|raft, cx| raft.write_snapshot(end, vec![Bytes::from_static(text)], cx));
+        leader
+            .with_context(|raft, cx| raft.write_snapshot(end, vec![Bytes::from_static(text)], cx));
     }
     leader.take_output();
-    let machine = || Observer::new(ObserverSetup { me: BrokerId(1), voters: vec![LEADER], config: config.clone() });
+    let machine = || {
+        Observer::new(ObserverSetup {
+            me: BrokerId(1),
+            voters: vec![LEADER],
+            config: config.clone(),
+        })
+    };
     let mut server = Server::new(ProcessId::Broker(BrokerId(1)), machine());
     server.with_context(Observer::start);
 
@@ -376,12 +479,20 @@ fn lagging_observer_fetches_snapshot_in_chunks() {
         let Some((correlation, request)) = next_request(&mut server) else { break };
         chunks += u32::from(matches!(request, Request::FetchSnapshot(_)));
         let (connection, purpose) = (ConnectionNumber(1), Purpose::MetadataFetcher);
-        let reply_to = ReplyTo { client: ProcessId::Broker(BrokerId(1)), connection, purpose, correlation, origin: Step::NONE };
+        let reply_to = ReplyTo {
+            client: ProcessId::Broker(BrokerId(1)),
+            connection,
+            purpose,
+            correlation,
+            origin: Step::NONE,
+        };
         leader.with_context(|raft, cx| raft.handle_request(reply_to.client, reply_to, request, cx));
         for effect in leader.take_output().1 {
             let Effect::Send(sent) = effect else { continue };
             let Payload::Response { response, .. } = sent.payload else { continue };
-            server.with_context(|observer, cx| observer.handle_response(LEADER, correlation, response, cx));
+            server.with_context(|observer, cx| {
+                observer.handle_response(LEADER, correlation, response, cx)
+            });
         }
     }
     assert!(chunks > 2, "{chunks} pieces");
@@ -389,7 +500,8 @@ fn lagging_observer_fetches_snapshot_in_chunks() {
     assert_eq!(drained.snapshot, Some((Offset(3), vec![Bytes::from_static(b"two")])));
     assert_eq!(drained.records, Vec::new());
 
-    // The observer restarts from the snapshot on its disk, and reports the snapshot's state once a leader has confirmed it.
+    // The observer restarts from the snapshot on its disk, and reports the snapshot's state once a
+    // leader has confirmed it.
     server.disk.lose_power_keeping(|_| 0);
     server.machine = machine();
     server.with_context(Observer::start);

@@ -1,6 +1,9 @@
 //! Property tests, which check invariants against random inputs. Each file tests one module.
 
-#![allow(clippy::indexing_slicing, reason = "a test that panics has failed, which is what it is for")]
+#![allow(
+    clippy::indexing_slicing,
+    reason = "a test that panics has failed, which is what it is for"
+)]
 
 mod assignor;
 mod brokers;

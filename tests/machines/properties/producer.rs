@@ -1,8 +1,10 @@
 //! Property tests for the producer under arbitrary broker responses and timing.
 //!
 //! * Every send completes exactly once, within the sum of `max.block.ms` and `delivery.timeout.ms`.
-//! * If a send fails, its record is not in the log. If a send is acknowledged, its record is in the log.
-//! * With `max.in.flight.requests.per.connection=1`, records are never reordered within a partition.
+//! * If a send fails, its record is not in the log. If a send is acknowledged, its record is in the
+//!   log.
+//! * With `max.in.flight.requests.per.connection=1`, records are never reordered within a
+//!   partition.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -33,10 +35,11 @@ enum Action {
     Send { size: usize, key: Option<u8> },
     /// Time passes.
     Wait { ms: u64 },
-    /// The oldest pending request gets a response. For a Produce request, the `Answer` determines how the broker handles the
-    /// request.
+    /// The oldest pending request gets a response. For a Produce request, the `Answer` determines
+    /// how the broker handles the request.
     Respond(BrokerBehavior),
-    /// The connection to a broker is reset. Its pending requests may or may not have been processed.
+    /// The connection to a broker is reset. Its pending requests may or may not have been
+    /// processed.
     Reset { broker: u16, were_served: bool },
     /// The partition leaders change.
     Elect,
@@ -58,7 +61,8 @@ fn actions() -> impl Strategy<Value = Vec<Action>> {
         Just(ErrorCode::CorruptMessage),
         Just(ErrorCode::UnknownTopicOrPartition),
     ];
-    // With acks=all, a deposed leader returns NOT_LEADER_OR_FOLLOWER for records that it has already appended.
+    // With acks=all, a deposed leader returns NOT_LEADER_OR_FOLLOWER for records that it has
+    // already appended.
     let after_append = prop_oneof![
         Just(ErrorCode::NotEnoughReplicasAfterAppend),
         Just(ErrorCode::RequestTimedOut),
@@ -72,10 +76,12 @@ fn actions() -> impl Strategy<Value = Vec<Action>> {
         1 => after_append.prop_map(BrokerBehavior::AppendAndReject),
     ];
     let action = prop_oneof![
-        6 => (1_usize..150, proptest::option::of(0_u8..4)).prop_map(|(size, key)| Action::Send { size, key }),
+        6 => (1_usize..150, proptest::option::of(0_u8..4))
+            .prop_map(|(size, key)| Action::Send { size, key }),
         3 => (0_u64..400).prop_map(|ms| Action::Wait { ms }),
         6 => behavior.prop_map(Action::Respond),
-        1 => (1_u16..4, any::<bool>()).prop_map(|(broker, were_served)| Action::Reset { broker, were_served }),
+        1 => (1_u16..4, any::<bool>())
+            .prop_map(|(broker, were_served)| Action::Reset { broker, were_served }),
         1 => Just(Action::Elect),
     ];
     proptest::collection::vec(action, 1..120)
@@ -97,7 +103,8 @@ struct World {
     leader_epoch: u32,
     sends: u32,
     outcomes: BTreeMap<u32, Vec<SendOutcome>>,
-    /// The records in each partition's log, identified by send number, in log order and including duplicates.
+    /// The records in each partition's log, identified by send number, in log order and including
+    /// duplicates.
     logs: BTreeMap<PartitionIndex, Vec<u32>>,
     acks: Acks,
 }
@@ -148,14 +155,18 @@ impl World {
             Action::Respond(behavior) => self.respond(*behavior),
             Action::Reset { broker, were_served } => {
                 let broker = BrokerId(*broker);
-                let (dropped, remaining) =
-                    std::mem::take(&mut self.pending).into_iter().partition(|pending: &PendingRequest| pending.to == broker);
+                let (dropped, remaining) = std::mem::take(&mut self.pending)
+                    .into_iter()
+                    .partition(|pending: &PendingRequest| pending.to == broker);
                 self.pending = remaining;
                 let served: Vec<PendingRequest> = dropped;
                 for pending in served.iter().filter(|_| *were_served) {
                     self.append(&pending.request);
                 }
-                self.step(Input::Message(Message::Disconnected { from: ProcessId::Broker(broker), purpose: Purpose::Client }));
+                self.step(Input::Message(Message::Disconnected {
+                    from: ProcessId::Broker(broker),
+                    purpose: Purpose::Client,
+                }));
             }
             Action::Elect => self.leader_epoch += 1,
         }
@@ -174,11 +185,17 @@ impl World {
     fn append(&mut self, request: &Request) {
         if let Request::Produce(request) = request {
             for item in &request.partitions {
-                let batch = RecordBatch::decode(item.batch.clone()).expect("producers build whole batches");
+                let batch =
+                    RecordBatch::decode(item.batch.clone()).expect("producers build whole batches");
                 let log = self.logs.entry(item.partition.partition).or_default();
                 for record in batch.records {
                     let value = record.value.expect("every record here has a value");
-                    log.push(u32::from_be_bytes(value.get(..4).and_then(|head| head.try_into().ok()).expect("a numbered value")));
+                    log.push(u32::from_be_bytes(
+                        value
+                            .get(..4)
+                            .and_then(|head| head.try_into().ok())
+                            .expect("a numbered value"),
+                    ));
                 }
             }
         }
@@ -191,7 +208,12 @@ impl World {
         let pending = self.pending.remove(0);
         let response: Response = match &pending.request {
             Request::Metadata(_) => {
-                let leader = |partition| BrokerId(u16::try_from((partition + self.leader_epoch) % 3 + 1).expect("three brokers"));
+                let leader = |partition| {
+                    BrokerId(
+                        u16::try_from((partition + self.leader_epoch) % 3 + 1)
+                            .expect("three brokers"),
+                    )
+                };
                 metadata((0..PARTITIONS).map(|partition| (leader(partition), self.leader_epoch)))
             }
             Request::Produce(produce) => {
@@ -206,7 +228,8 @@ impl World {
     }
 
     fn step(&mut self, input: Input) {
-        let out = client_harness::step_client(&mut self.producer, input, self.now, &mut self.choices);
+        let out =
+            client_harness::step_client(&mut self.producer, input, self.now, &mut self.choices);
         for (event, _) in out.events {
             let Fact::Client(fact) = event.fact else { continue };
             let (send, outcome) = match fact {
@@ -220,7 +243,10 @@ impl World {
         }
         for effect in out.effects {
             match PendingRequest::from_effect(effect) {
-                Ok(pending) if self.acks != Acks::None || matches!(pending.request, Request::Metadata(_)) => {
+                Ok(pending)
+                    if self.acks != Acks::None
+                        || matches!(pending.request, Request::Metadata(_)) =>
+                {
                     self.pending.push(pending);
                 }
                 Ok(_) => {}
@@ -229,8 +255,8 @@ impl World {
         }
     }
 
-    /// Processes the requests that were pending when the producer closed a connection. The producer must assume that the broker may
-    /// have processed those requests.
+    /// Processes the requests that were pending when the producer closed a connection. The producer
+    /// must assume that the broker may have processed those requests.
     fn close(&mut self, server: ProcessId) {
         let mut remaining = Vec::new();
         for pending in std::mem::take(&mut self.pending) {
@@ -256,7 +282,9 @@ fn produce_response(request: &ProduceRequest, behavior: BrokerBehavior) -> Produ
         log_start_offset: Offset::ZERO,
         current_leader: None,
     };
-    ProduceResponse { partitions: request.partitions.iter().map(|item| part(item.partition)).collect() }
+    ProduceResponse {
+        partitions: request.partitions.iter().map(|item| part(item.partition)).collect(),
+    }
 }
 
 fn config(max_in_flight: u32, acks: Acks, partitioner: Partitioner) -> ProducerConfig {
@@ -276,7 +304,9 @@ fn config(max_in_flight: u32, acks: Acks, partitioner: Partitioner) -> ProducerC
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 400, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(
+        ProptestConfig { cases: 400, failure_persistence: None, ..ProptestConfig::default() }
+    )]
 
     #[test]
     fn every_send_completes_once_with_correct_result(
@@ -286,20 +316,31 @@ proptest! {
         let partitioner = if turns { Partitioner::RoundRobin } else { Partitioner::Default };
         let mut world = World::new(config(max_in_flight, acks, partitioner), seed);
         for action in &actions {
-            // Only an acks=all request can fail with NOT_LEADER_OR_FOLLOWER after the leader has appended its records.
-            let is_impossible = !all && matches!(action, Action::Respond(BrokerBehavior::AppendAndReject(ErrorCode::NotLeaderOrFollower)));
+            // Only an acks=all request can fail with NOT_LEADER_OR_FOLLOWER after the leader has
+            // appended its records.
+            let is_impossible = !all && matches!(
+                action,
+                Action::Respond(BrokerBehavior::AppendAndReject(ErrorCode::NotLeaderOrFollower))
+            );
             if !is_impossible {
                 world.apply(action);
             }
         }
         world.wait(Duration::from_millis(3_000));
-        let stored: std::collections::BTreeSet<u32> = world.logs.values().flatten().copied().collect();
+        let stored: std::collections::BTreeSet<u32> = world.logs.values()
+            .flatten()
+            .copied()
+            .collect();
         for send in 1..=world.sends {
             let outcomes = world.outcomes.get(&send).cloned().unwrap_or_default();
             prop_assert_eq!(outcomes.len(), 1, "send {} ended {:?}", send, outcomes);
             match outcomes.first() {
-                Some(SendOutcome::Acknowledged) => prop_assert!(stored.contains(&send), "send {} is nowhere", send),
-                Some(SendOutcome::Failed | SendOutcome::Rejected) => prop_assert!(!stored.contains(&send), "send {} is stored", send),
+                Some(SendOutcome::Acknowledged) => prop_assert!(
+                    stored.contains(&send), "send {} is nowhere", send
+                ),
+                Some(SendOutcome::Failed | SendOutcome::Rejected) => prop_assert!(
+                    !stored.contains(&send), "send {} is stored", send
+                ),
                 Some(SendOutcome::Unknown) | None => {}
             }
         }
@@ -325,7 +366,10 @@ proptest! {
         for send in 1..=world.sends {
             let outcomes = world.outcomes.get(&send).cloned().unwrap_or_default();
             prop_assert_eq!(outcomes.len(), 1, "send {} ended {:?}", send, outcomes);
-            prop_assert!(outcomes.first() != Some(&SendOutcome::Unknown), "no answer is requested, so none is missing");
+            prop_assert!(
+                outcomes.first() != Some(&SendOutcome::Unknown),
+                "no answer is requested, so none is missing"
+            );
         }
     }
 }

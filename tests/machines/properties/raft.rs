@@ -1,5 +1,6 @@
-//! Property tests for the metadata quorum under elections, crashes, power failures, network partitions and voter changes. Like
-//! Kafka's `RaftEventSimulationTest`, the tests take random steps and check the invariants after each step.
+//! Property tests for the metadata quorum under elections, crashes, power failures, network
+//! partitions and voter changes. Like Kafka's `RaftEventSimulationTest`, the tests take random
+//! steps and check the invariants after each step.
 
 use std::collections::BTreeMap;
 
@@ -49,9 +50,11 @@ fn actions() -> impl Strategy<Value = Action> {
     prop_oneof![
         8 => (1..250_u64).prop_map(|ms| Action::Run { ms }),
         6 => (1..5_u8).prop_map(|records| Action::Append { records }),
-        3 => (node.clone(), any::<bool>()).prop_map(|(node, power_loss)| Action::Kill { node, power_loss }),
+        3 => (node.clone(), any::<bool>())
+            .prop_map(|(node, power_loss)| Action::Kill { node, power_loss }),
         4 => node.clone().prop_map(|node| Action::Start { node }),
-        3 => (node.clone(), node.clone()).prop_map(|(first, second)| Action::PartitionLink { first, second }),
+        3 => (node.clone(), node.clone())
+            .prop_map(|(first, second)| Action::PartitionLink { first, second }),
         2 => prop::strategy::Just(Action::Heal),
         3 => (0..8_usize, 0..8_usize).prop_map(|(lost, first)| Action::Shuffle { lost, first }),
         2 => (node.clone(), 1..200_u64).prop_map(|(node, ms)| Action::Elapse { node, ms }),
@@ -114,23 +117,29 @@ impl MonotonicHighWatermark {
                 continue;
             };
             let before = self.0.insert(node, raft.committed()).unwrap_or_default();
-            assert!(before <= raft.committed(), "{node} went back from {before} to {}", raft.committed());
+            assert!(
+                before <= raft.committed(),
+                "{node} went back from {before} to {}",
+                raft.committed()
+            );
         }
     }
 }
 
-/// Committed records are stored on the disks of a majority of the voters, according to the leader's voter set at the time of the
-/// commit.
+/// Committed records are stored on the disks of a majority of the voters, according to the leader's
+/// voter set at the time of the commit.
 #[derive(Default)]
 struct MajorityReachedHighWatermark {
     voters: BTreeMap<ProcessId, Vec<VoterKey>>,
-    /// Each server's log end offset when it was last seen alive. Everything below that offset is synced.
+    /// Each server's log end offset when it was last seen alive. Everything below that offset is
+    /// synced.
     ends: BTreeMap<ProcessId, Offset>,
 }
 
 impl MajorityReachedHighWatermark {
     fn verify(&mut self, quorum: &mut Quorum) {
-        let alive = quorum.nodes().filter_map(|(node, server)| Some((node, server?.raft.end_offset())));
+        let alive =
+            quorum.nodes().filter_map(|(node, server)| Some((node, server?.raft.end_offset())));
         self.ends.extend(alive);
         for event in &quorum.events {
             match &event.fact {
@@ -139,9 +148,15 @@ impl MajorityReachedHighWatermark {
                 }
                 Fact::Raft(RaftFact::MetadataCommitted { end, .. }) => {
                     let voters = &self.voters[&event.process];
-                    let has_record = |key: &&VoterKey| self.ends.get(&key.voter).is_some_and(|log_end| log_end >= end);
+                    let has_record = |key: &&VoterKey| {
+                        self.ends.get(&key.voter).is_some_and(|log_end| log_end >= end)
+                    };
                     let holders = voters.iter().filter(has_record).count();
-                    assert!(holders > voters.len() / 2, "{end} was committed on {holders} of {}", voters.len());
+                    assert!(
+                        holders > voters.len() / 2,
+                        "{end} was committed on {holders} of {}",
+                        voters.len()
+                    );
                 }
                 _ => {}
             }
@@ -156,7 +171,11 @@ struct SingleLeader(BTreeMap<LeaderEpoch, ProcessId>);
 impl SingleLeader {
     fn verify(&mut self, quorum: &Quorum) {
         for (node, server) in quorum.nodes() {
-            let Some(raft) = server.map(|server| &server.raft).filter(|raft| raft.role() == QuorumRole::Leader) else { continue };
+            let Some(raft) =
+                server.map(|server| &server.raft).filter(|raft| raft.role() == QuorumRole::Leader)
+            else {
+                continue;
+            };
             let leader = *self.0.entry(raft.epoch()).or_insert(node);
             assert_eq!(leader, node, "two lead {}", raft.epoch());
         }
@@ -175,7 +194,12 @@ impl ConsistentCommittedData {
                 assert_eq!(recorded, record, "{node} applied another record at {offset}");
             }
             let below = self.0.range(..server.applied_end).count();
-            assert_eq!(server.applied.len(), below, "{node} missed a record below {}", server.applied_end);
+            assert_eq!(
+                server.applied.len(),
+                below,
+                "{node} missed a record below {}",
+                server.applied_end
+            );
         }
     }
 }
@@ -185,11 +209,22 @@ struct SnapshotAtLogStart;
 
 impl SnapshotAtLogStart {
     fn verify(quorum: &mut Quorum) {
-        let starts: Vec<_> = quorum.nodes().filter_map(|(node, server)| Some((node, server?.raft.start_offset()))).collect();
+        let starts: Vec<_> = quorum
+            .nodes()
+            .filter_map(|(node, server)| Some((node, server?.raft.start_offset())))
+            .collect();
         for (node, start) in starts {
-            let names = quorum.disk(node).list(DirectoryPath::Log(tribunal::ids::LogDirectory::FIRST, TopicPartition::METADATA));
-            let has_snapshot = names.iter().any(|name| matches!(name, FileName::Snapshot(end, _) if *end == start));
-            assert!(start == Offset::ZERO || has_snapshot, "the log of {node} begins at {start}, where no snapshot ends");
+            let names = quorum.disk(node).list(DirectoryPath::Log(
+                tribunal::ids::LogDirectory::FIRST,
+                TopicPartition::METADATA,
+            ));
+            let has_snapshot = names
+                .iter()
+                .any(|name| matches!(name, FileName::Snapshot(end, _) if *end == start));
+            assert!(
+                start == Offset::ZERO || has_snapshot,
+                "the log of {node} begins at {start}, where no snapshot ends"
+            );
         }
     }
 }
@@ -238,8 +273,13 @@ impl TestRun {
             }
             Action::Append { records } => {
                 for number in 1..=5 {
-                    let texts: Vec<String> = (0..records).map(|nth| format!("{number}/{}/{nth}", self.written)).collect();
-                    quorum.append(server(number), &texts.iter().map(String::as_str).collect::<Vec<_>>());
+                    let texts: Vec<String> = (0..records)
+                        .map(|nth| format!("{number}/{}/{nth}", self.written))
+                        .collect();
+                    quorum.append(
+                        server(number),
+                        &texts.iter().map(String::as_str).collect::<Vec<_>>(),
+                    );
                     self.written += 1;
                 }
             }
@@ -248,9 +288,13 @@ impl TestRun {
                 quorum.disk(server(node)).lose_power_keeping(|_| 0);
             }
             Action::Kill { node, power_loss: false } => quorum.kill(server(node), true),
-            Action::Start { node } if quorum.raft(server(node)).is_none() => quorum.start(server(node)),
+            Action::Start { node } if quorum.raft(server(node)).is_none() => {
+                quorum.start(server(node))
+            }
             Action::Start { .. } => {}
-            Action::PartitionLink { first, second } => quorum.partition_link(server(first), server(second)),
+            Action::PartitionLink { first, second } => {
+                quorum.partition_link(server(first), server(second))
+            }
             Action::Heal => quorum.heal(),
             Action::Shuffle { lost, first } => {
                 if !quorum.in_flight.is_empty() {
@@ -270,13 +314,19 @@ impl TestRun {
             }
             Action::Reconfigure { node, add } => {
                 let voter = VoterKey { voter: server(node), directory: None };
-                // Never remove the leader of a two-voter quorum. If that leader crashed before replicating its own removal, it
-                // could no longer be a candidate. The other voter would still need the old leader's vote to win an election.
+                // Never remove the leader of a two-voter quorum. If that leader crashed before
+                // replicating its own removal, it could no longer be a candidate. The other voter
+                // would still need the old leader's vote to win an election.
                 let is_allowed = |leader: &ProcessId| {
-                    add || voter.voter != *leader || quorum.raft(*leader).is_some_and(|raft| raft.voters().len() > 2)
+                    add || voter.voter != *leader
+                        || quorum.raft(*leader).is_some_and(|raft| raft.voters().len() > 2)
                 };
                 if let Some(leader) = quorum.leader().filter(is_allowed) {
-                    let request = if add { AddRaftVoterRequest { voter }.into() } else { RemoveRaftVoterRequest { voter }.into() };
+                    let request = if add {
+                        AddRaftVoterRequest { voter }.into()
+                    } else {
+                        RemoveRaftVoterRequest { voter }.into()
+                    };
                     quorum.send_request_now(leader, request);
                 }
             }
@@ -284,7 +334,8 @@ impl TestRun {
         self.invariants.verify(&mut self.quorum);
     }
 
-    /// Heals all faults and asserts that one leader emerges and that all servers agree on every committed record.
+    /// Heals all faults and asserts that one leader emerges and that all servers agree on every
+    /// committed record.
     fn heal_and_verify(&mut self) {
         self.quorum.heal();
         for number in 1..=5 {
@@ -304,7 +355,10 @@ impl TestRun {
         for (node, server) in self.quorum.nodes() {
             let server = server.expect("all are up");
             assert_eq!(server.applied_end, end, "{node} has not caught up");
-            assert_eq!(server.applied.last().map(|(_, record)| record.as_ref()), Some(b"last".as_slice()));
+            assert_eq!(
+                server.applied.last().map(|(_, record)| record.as_ref()),
+                Some(b"last".as_slice())
+            );
         }
     }
 }
@@ -326,7 +380,8 @@ proptest! {
     }
 }
 
-/// Guards against vacuous tests by checking that the generated cases, taken together, trigger every kind of failure.
+/// Guards against vacuous tests by checking that the generated cases, taken together, trigger every
+/// kind of failure.
 #[test]
 fn generated_cases_cover_every_quorum_event() {
     let mut runner = TestRunner::new(cases(1));

@@ -17,7 +17,8 @@ fn bytes(limit: usize) -> impl Strategy<Value = Vec<u8>> {
 }
 
 fn record() -> impl Strategy<Value = NewRecord> {
-    let time = prop_oneof![0..2_000_000_000_000i64, Just(-1), 1_767_225_600_000..1_767_225_700_000i64];
+    let time =
+        prop_oneof![0..2_000_000_000_000i64, Just(-1), 1_767_225_600_000..1_767_225_700_000i64];
     let headers = vec(("[a-z]{0,9}", option::of(bytes(9).prop_map(Bytes::from))), 0..3);
     (time, option::of(bytes(20)), option::of(bytes(200)), headers)
 }
@@ -26,7 +27,8 @@ fn batch() -> impl Strategy<Value = (Vec<NewRecord>, Bytes)> {
     vec(record(), 1..9).prop_map(|records| {
         let mut builder = BatchBuilder::new(Timestamp(records[0].0));
         for (time, key, value, headers) in &records {
-            let predicted_size = builder.size_with(Timestamp(*time), key.as_deref(), value.as_deref(), headers);
+            let predicted_size =
+                builder.size_with(Timestamp(*time), key.as_deref(), value.as_deref(), headers);
             builder.append(Timestamp(*time), key.as_deref(), value.as_deref(), headers);
             assert_eq!(builder.estimated_size(), predicted_size);
         }
@@ -52,12 +54,16 @@ proptest! {
     fn batch_round_trips((records, bytes) in batch()) {
         let batch = RecordBatch::decode(bytes.clone()).expect("it was just built");
         prop_assert_eq!(batch.records.len(), records.len());
-        for (index, (read, (time, key, value, headers))) in batch.records.iter().zip(&records).enumerate() {
+        for (index, (read, (time, key, value, headers))) in batch.records.iter()
+            .zip(&records)
+            .enumerate() {
             prop_assert_eq!(read.offset, Offset(index as u64));
             prop_assert_eq!(read.timestamp, Timestamp(*time));
             prop_assert_eq!(read.key.as_deref(), key.as_deref());
             prop_assert_eq!(read.value.as_deref(), value.as_deref());
-            let wanted: Vec<_> = headers.iter().map(|(key, value)| (Bytes::from(key.clone()), value.clone())).collect();
+            let wanted: Vec<_> = headers.iter()
+                .map(|(key, value)| (Bytes::from(key.clone()), value.clone()))
+                .collect();
             prop_assert_eq!(&read.headers, &wanted);
         }
         prop_assert_eq!(encode(&batch.header, &batch.records), bytes);
@@ -80,7 +86,10 @@ proptest! {
         for (old, new) in before.records.iter().zip(&after.records) {
             prop_assert_eq!(new.offset, Offset(base + old.offset.0));
             prop_assert_eq!(new.timestamp, append_time.map_or(old.timestamp, Timestamp));
-            prop_assert_eq!((&new.key, &new.value, &new.headers), (&old.key, &old.value, &old.headers));
+            prop_assert_eq!(
+                (&new.key, &new.value, &new.headers),
+                (&old.key, &old.value, &old.headers)
+            );
         }
         if append_time.is_none() {
             prop_assert_eq!(&stamped[16..], &bytes[16..], "magic, checksum and all it covers");
@@ -88,11 +97,14 @@ proptest! {
     }
 
     #[test]
-    fn rejects_batch_with_one_corrupt_byte((_, bytes) in batch(), at in any::<prop::sample::Index>(), bit in 0..8u8) {
+    fn rejects_batch_with_one_corrupt_byte(
+        (_, bytes) in batch(), at in any::<prop::sample::Index>(), bit in 0..8u8
+    ) {
         let mut damaged = bytes.to_vec();
         let at = at.index(damaged.len());
         damaged[at] ^= 1 << bit;
-        let is_stamped_part = at < 8 || (12..16).contains(&at); // the leader sets these fields without updating the checksum
+        // the leader sets these fields without updating the checksum
+        let is_stamped_part = at < 8 || (12..16).contains(&at);
         prop_assert!(is_stamped_part || RecordBatch::decode(Bytes::from(damaged)).is_err());
     }
 
@@ -113,7 +125,9 @@ proptest! {
         recompute_crc(&mut damaged);
         if let Ok(batch) = RecordBatch::decode(Bytes::from(damaged)) {
             prop_assert_eq!(batch.facts().records.len(), batch.records.len());
-            prop_assert!(batch.records.iter().all(|record| record.offset <= batch.header.last_offset()));
+            prop_assert!(
+                batch.records.iter().all(|record| record.offset <= batch.header.last_offset())
+            );
         }
     }
 

@@ -1,5 +1,5 @@
-//! Tests log recovery after a power failure at any point, on a disk that may lose any unsynced data. The recovered log must be a
-//! prefix of the original log and contain all synced data.
+//! Tests log recovery after a power failure at any point, on a disk that may lose any unsynced
+//! data. The recovered log must be a prefix of the original log and contain all synced data.
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -16,7 +16,8 @@ use tribunal::sim::disk::PowerLossModel;
 use tribunal_tests::fixtures::topic_config;
 use tribunal_tests::{Harness, cases};
 
-const PARTITION: TopicPartition = TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
+const PARTITION: TopicPartition =
+    TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
 const ROOT: DirectoryPath = DirectoryPath::Root(LogDirectory::FIRST);
 
 #[derive(Clone, Debug)]
@@ -33,7 +34,8 @@ enum Op {
     Crash,
     /// A power failure, with the random numbers that determine which unsynced data is lost.
     PowerFailure(Vec<u32>),
-    /// The process is killed after this many disk operations of an append, and then the power fails.
+    /// The process is killed after this many disk operations of an append, and then the power
+    /// fails.
     KillThenPowerFailure(u32, Vec<u32>),
     /// An index or the leader epoch file is missing when the process restarts.
     LoseDerivedFile(Index),
@@ -42,7 +44,8 @@ enum Op {
 fn op() -> impl Strategy<Value = Op> {
     let random_values = || vec(any::<u32>(), 1..30);
     prop_oneof![
-        12 => (0..700_usize, any::<bool>()).prop_map(|(bytes, is_new_epoch)| Op::Append { bytes, is_new_epoch }),
+        12 => (0..700_usize, any::<bool>())
+            .prop_map(|(bytes, is_new_epoch)| Op::Append { bytes, is_new_epoch }),
         2 => any::<Index>().prop_map(Op::Truncate),
         1 => any::<Index>().prop_map(Op::StartAt),
         3 => Just(Op::Flush),
@@ -50,7 +53,8 @@ fn op() -> impl Strategy<Value = Op> {
         3 => Just(Op::Checkpoint),
         1 => Just(Op::Crash),
         3 => random_values().prop_map(Op::PowerFailure),
-        1 => (0..9_u32, random_values()).prop_map(|(effects, random_values)| Op::KillThenPowerFailure(effects, random_values)),
+        1 => (0..9_u32, random_values())
+            .prop_map(|(effects, random_values)| Op::KillThenPowerFailure(effects, random_values)),
         1 => any::<Index>().prop_map(Op::LoseDerivedFile),
     ]
 }
@@ -92,7 +96,9 @@ impl Trial {
     fn new() -> Self {
         let config = topic_config(&[("segment.bytes", "1500"), ("index.interval.bytes", "100")]);
         let mut harness = Harness::new();
-        let log = harness.with_context(|cx| PartitionLog::create(PARTITION, config.clone(), cx)).expect("the disk is sound");
+        let log = harness
+            .with_context(|cx| PartitionLog::create(PARTITION, config.clone(), cx))
+            .expect("the disk is sound");
         Self { harness, log, config, epoch: LeaderEpoch(0), batches: Vec::new() }
     }
 
@@ -112,9 +118,13 @@ impl Trial {
     }
 
     fn read_all(&mut self) -> Vec<(Offset, Vec<u8>)> {
-        let read = self.with_log(|log, cx| log.read(log.start_offset(), log.end_offset(), u32::MAX, cx));
+        let read =
+            self.with_log(|log, cx| log.read(log.start_offset(), log.end_offset(), u32::MAX, cx));
         let to_entry = |bytes: bytes::Bytes| {
-            let base = RecordBatch::decode(bytes.clone()).expect("what a start kept is sound").header.base_offset;
+            let base = RecordBatch::decode(bytes.clone())
+                .expect("what a start kept is sound")
+                .header
+                .base_offset;
             (base, bytes.to_vec())
         };
         read.into_iter().map(to_entry).collect()
@@ -122,22 +132,29 @@ impl Trial {
 
     fn checkpoints(&mut self) -> LoadState {
         let mut offset = |name| {
-            let found = checkpoint::read(ROOT.file(name), &mut self.harness.disk).expect("it is whole");
+            let found =
+                checkpoint::read(ROOT.file(name), &mut self.harness.disk).expect("it is whole");
             found.first().map_or(Offset::ZERO, |(_, offset)| *offset)
         };
         let recovery_point = offset(FileName::RecoveryPointCheckpoint);
-        LoadState { recovery_point, log_start: offset(FileName::LogStartCheckpoint), ..LoadState::default() }
+        LoadState {
+            recovery_point,
+            log_start: offset(FileName::LogStartCheckpoint),
+            ..LoadState::default()
+        }
     }
 
     /// Restarts the log and asserts that only unflushed data is missing.
     fn recover(&mut self, flushed: Offset) {
         let (config, checkpoints) = (self.config.clone(), self.checkpoints());
-        let loaded = self.harness.with_context(|cx| PartitionLog::load(PARTITION, config, checkpoints, cx));
+        let loaded =
+            self.harness.with_context(|cx| PartitionLog::load(PARTITION, config, checkpoints, cx));
         self.log = loaded.expect("no power failure makes a log that is to be refused");
         let end = self.log.end_offset();
         assert!(end >= flushed, "all below {flushed} was flushed, and the log ends at {end}");
         let start = self.log.start_offset();
-        let before: Vec<_> = self.batches.iter().filter(|(base, _)| *base >= start).cloned().collect();
+        let before: Vec<_> =
+            self.batches.iter().filter(|(base, _)| *base >= start).cloned().collect();
         let after = self.read_all();
         let after: Vec<_> = after.into_iter().filter(|(base, _)| *base >= start).collect();
         assert!(before.starts_with(&after), "what came back is a prefix of what was there");
@@ -146,7 +163,8 @@ impl Trial {
             self.checkpoint(); // a real broker also writes a checkpoint here
         }
         for (base, bytes) in &after {
-            let epoch = RecordBatch::decode(bytes.clone().into()).expect("sound").header.leader_epoch;
+            let epoch =
+                RecordBatch::decode(bytes.clone().into()).expect("sound").header.leader_epoch;
             assert_eq!(self.log.epochs().epoch_at(*base), epoch, "the epoch of {base}");
         }
     }
@@ -154,8 +172,10 @@ impl Trial {
     fn lose_power(&mut self, random_values: &[u32]) {
         let flushed = self.log.flushed_offset();
         self.harness.disk.lose_power(&mut CyclicRandom(random_values.iter().cycle()));
-        // If a log's directory entry was never synced, the whole log is lost, including its start offset.
-        let is_gone = !DiskView::folders(&self.harness.disk).contains(&DirectoryPath::Log(LogDirectory::FIRST, PARTITION));
+        // If a log's directory entry was never synced, the whole log is lost, including its start
+        // offset.
+        let is_gone = !DiskView::folders(&self.harness.disk)
+            .contains(&DirectoryPath::Log(LogDirectory::FIRST, PARTITION));
         if is_gone && flushed == Offset::ZERO {
             self.batches.clear();
         }
@@ -170,22 +190,31 @@ impl Trial {
                 }
                 let (batch, epoch) = (self.batch(*bytes), self.epoch);
                 let appended = self.with_log(|log, cx| log.append_as_leader(&batch, epoch, cx));
-                let read = self.with_log(|log, cx| log.read(appended.base, Offset(u64::MAX), u32::MAX, cx));
+                let read = self
+                    .with_log(|log, cx| log.read(appended.base, Offset(u64::MAX), u32::MAX, cx));
                 self.batches.push((appended.base, read[0].to_vec()));
             }
             Op::Truncate(index) => {
                 let (start, end) = (self.log.start_offset(), self.log.end_offset());
-                let to = Offset(start.0 + index.index(usize::try_from(end.0 - start.0).expect("small") + 1) as u64);
+                let to = Offset(
+                    start.0
+                        + index.index(usize::try_from(end.0 - start.0).expect("small") + 1) as u64,
+                );
                 self.with_log(|log, cx| log.truncate_to(to, TruncationReason::DivergingEpoch, cx));
-                self.checkpoint(); // like a real broker, checkpoint so that the recovery point does not cover new records
+                // like a real broker, checkpoint so that the recovery point does not cover new
+                // records
+                self.checkpoint();
                 let end = self.log.end_offset();
                 self.batches.retain(|(base, _)| *base < end);
             }
             Op::StartAt(index) => {
                 let (start, end) = (self.log.start_offset(), self.log.end_offset());
-                let to = Offset(start.0 + index.index(usize::try_from(end.0 - start.0).expect("small") + 1) as u64);
-                // A new log start offset only has to survive a crash once clients can see it, so the test persists the offset
-                // immediately.
+                let to = Offset(
+                    start.0
+                        + index.index(usize::try_from(end.0 - start.0).expect("small") + 1) as u64,
+                );
+                // A new log start offset only has to survive a crash once clients can see it, so
+                // the test persists the offset immediately.
                 self.with_log(PartitionLog::flush);
                 self.with_log(|log, cx| log.advance_start(to, cx));
                 self.checkpoint();
@@ -203,7 +232,11 @@ impl Trial {
                 });
                 // The batch may or may not have been written, and both outcomes are valid.
                 let base = self.batches.last().map_or(Offset::ZERO, |(_, bytes)| {
-                    RecordBatch::decode(bytes.clone().into()).expect("sound").header.last_offset().next()
+                    RecordBatch::decode(bytes.clone().into())
+                        .expect("sound")
+                        .header
+                        .last_offset()
+                        .next()
                 });
                 let base = base.max(self.log.start_offset());
                 self.batches.push((base, restamp(&batch, base, epoch, None).to_vec()));
@@ -225,8 +258,11 @@ impl Trial {
     fn checkpoint(&mut self) {
         let (flushed, start) = (self.log.flushed_offset(), self.log.start_offset());
         let disk = &mut self.harness.disk;
-        for (name, offset) in [(FileName::RecoveryPointCheckpoint, flushed), (FileName::LogStartCheckpoint, start)] {
-            checkpoint::write(ROOT.file(name), &[(PARTITION, offset)], Switch::On, disk).expect("the disk is sound");
+        for (name, offset) in
+            [(FileName::RecoveryPointCheckpoint, flushed), (FileName::LogStartCheckpoint, start)]
+        {
+            checkpoint::write(ROOT.file(name), &[(PARTITION, offset)], Switch::On, disk)
+                .expect("the disk is sound");
         }
     }
 }

@@ -1,5 +1,5 @@
-//! Compares the sorted map with `BTreeMap`. The same calls must return the same results and leave the same entries in the same
-//! order.
+//! Compares the sorted map with `BTreeMap`. The same calls must return the same results and leave
+//! the same entries in the same order.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -58,14 +58,18 @@ proptest! {
         let (mut map, mut model) = (SortedMap::new(), BTreeMap::new());
         for call in calls {
             match call {
-                Call::Insert(key, value) => prop_assert_eq!(map.insert(key, value), model.insert(key, value)),
+                Call::Insert(key, value) => prop_assert_eq!(
+                    map.insert(key, value), model.insert(key, value)
+                ),
                 Call::Fill(key, count) => {
                     let entries = (key..key + count).map(|key| (key, 1));
                     map.extend(entries.clone());
                     model.extend(entries);
                 }
                 Call::Remove(key) => prop_assert_eq!(map.remove(&key), model.remove(&key)),
-                Call::Entry(key) => prop_assert_eq!(map.entry(key).or_insert(7), model.entry(key).or_insert(7)),
+                Call::Entry(key) => prop_assert_eq!(
+                    map.entry(key).or_insert(7), model.entry(key).or_insert(7)
+                ),
                 Call::Change(key) => prop_assert_eq!(map.get_mut(&key), model.get_mut(&key)),
                 Call::Retain(part) => {
                     map.retain(|key, _| key % part != 0);
@@ -96,10 +100,14 @@ proptest! {
     #![proptest_config(cases(200))]
 
     #[test]
-    fn stable_sort_matches_the_standard_sort(mut pairs in prop::collection::vec((0..8_u8, any::<u8>()), 0..60)) {
+    fn stable_sort_matches_the_standard_sort(
+        mut pairs in prop::collection::vec((0..8_u8, any::<u8>()), 0..60)
+    ) {
         let mut expected = pairs.clone();
         expected.sort_by_key(|(key, _)| *key);
-        tribunal_model::sorted::StableSort::stable_sort_by_key(pairs.as_mut_slice(), |(key, _)| *key);
+        tribunal_model::sorted::StableSort::stable_sort_by_key(
+            pairs.as_mut_slice(), |(key, _)| *key
+        );
         prop_assert_eq!(pairs, expected);
     }
 }

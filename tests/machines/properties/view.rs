@@ -1,4 +1,5 @@
-//! Tests that the cluster state reconstructed from the trace (the `View`) matches every replica's actual log and role.
+//! Tests that the cluster state reconstructed from the trace (the `View`) matches every replica's
+//! actual log and role.
 
 use proptest::prelude::*;
 use tribunal::event::Event;
@@ -21,18 +22,29 @@ fn assert_view_matches(view: &View, session: &Session, brokers: u16) {
     for broker in (1..=brokers).map(BrokerId) {
         let Some(node) = session.world().node(ProcessId::Broker(broker)) else { continue };
         for partition in node.broker().expect("b1, b2 … are brokers").partitions().iter() {
-            let in_view = view.partition(partition.partition()).and_then(|in_view| in_view.replica(broker));
-            let in_view = in_view.unwrap_or_else(|| panic!("{broker} has {}, and the view does not", partition.partition()));
-            let name = format!("{} on {broker} at {}", partition.partition(), session.world().now());
+            let in_view =
+                view.partition(partition.partition()).and_then(|in_view| in_view.replica(broker));
+            let in_view = in_view.unwrap_or_else(|| {
+                panic!("{broker} has {}, and the view does not", partition.partition())
+            });
+            let name =
+                format!("{} on {broker} at {}", partition.partition(), session.world().now());
             assert_eq!(in_view.end, partition.log().end_offset(), "log end of {name}");
             assert_eq!(in_view.start, partition.log().start_offset(), "log start of {name}");
-            assert_eq!(in_view.high_watermark, partition.high_watermark(), "high watermark of {name}");
+            assert_eq!(
+                in_view.high_watermark,
+                partition.high_watermark(),
+                "high watermark of {name}"
+            );
             match (&in_view.role, partition.role()) {
-                (Role::Leader { epoch }, replica::Role::Leader(_)) | (Role::Follower { epoch, .. }, replica::Role::Follower(_)) => {
+                (Role::Leader { epoch }, replica::Role::Leader(_))
+                | (Role::Follower { epoch, .. }, replica::Role::Follower(_)) => {
                     assert_eq!(Some(*epoch), partition.epoch(), "leader epoch of {name}");
                 }
                 (Role::None, replica::Role::Idle) | (Role::Offline, replica::Role::Offline) => {}
-                (in_view, actual_role) => panic!("{name} is {actual_role:?}, and the view says {in_view:?}"),
+                (in_view, actual_role) => {
+                    panic!("{name} is {actual_role:?}, and the view says {in_view:?}")
+                }
             }
         }
     }
@@ -42,7 +54,10 @@ proptest! {
     #![proptest_config(cases(12))]
 
     #[test]
-    fn reconstructed_view_matches_actual_state(seed in 0_u64..1_000_000, stops in prop::collection::vec(0_u64..60_000_000, 1..12)) {
+    fn reconstructed_view_matches_actual_state(
+        seed in 0_u64..1_000_000,
+        stops in prop::collection::vec(0_u64..60_000_000, 1..12)
+    ) {
         let scenario = chaos_scenario();
         let mut session = Session::new(&scenario, &RunOptions::from_seed(seed));
         let mut view = View::new();

@@ -10,14 +10,21 @@ fn random_faults_leave_majority_of_voters_running_unless_there_is_only_one() {
         for unavailable in 0..=tolerated {
             let mut scenario = scenario();
             scenario.cluster.voters = voters;
-            let paused = (1..=unavailable).map(|voter| Target::Process(ProcessId::Controller(voter))).collect();
+            let paused = (1..=unavailable)
+                .map(|voter| Target::Process(ProcessId::Controller(voter)))
+                .collect();
             scenario.faults.push(fault(5_000, FaultAction::Pause { targets: paused }, None));
             let mut sim = SimHarness::new(&scenario);
             sim.run_until(10_000);
-            let eligible_targets =
-                (1..=voters).filter(|voter| sim.world.may_inject(ProcessId::Controller(*voter), ChaosKind::Pause));
+            let eligible_targets = (1..=voters).filter(|voter| {
+                sim.world.may_inject(ProcessId::Controller(*voter), ChaosKind::Pause)
+            });
             let left = if unavailable < tolerated { voters - unavailable } else { 0 };
-            assert_eq!(eligible_targets.count(), usize::from(left), "{unavailable} of {voters} are paused");
+            assert_eq!(
+                eligible_targets.count(),
+                usize::from(left),
+                "{unavailable} of {voters} are paused"
+            );
         }
     }
 }

@@ -2,10 +2,15 @@
 
 use bytes::Bytes;
 
-use super::{B1, P1, SimHarness, count, count_closed, crash, deliveries, drops, fault, held_messages, partition_link, scenario};
+use super::{
+    B1, P1, SimHarness, count, count_closed, crash, deliveries, drops, fault, held_messages,
+    partition_link, scenario,
+};
 use tribunal::choice::{ChoiceKind, Pin, Randomness, Subject};
 use tribunal::context::Disk;
-use tribunal::event::{ApiKey, CloseReason, CrashKind, DropReason, Event, Fact, NetworkFact, WorldFact};
+use tribunal::event::{
+    ApiKey, CloseReason, CrashKind, DropReason, Event, Fact, NetworkFact, WorldFact,
+};
 use tribunal::files::{FileName, FilePath};
 use tribunal::ids::{Offset, ProcessId};
 use tribunal::scenario::{FaultAction, FaultSpec, Target};
@@ -17,11 +22,13 @@ fn connection_delivers_in_order_1us_apart() {
     sim.run_until(10_000);
     let sent = [sim.send_one_way(P1, B1), sim.send_one_way(P1, B1), sim.send_one_way(P1, B1)];
     let events = sim.run_until(20_000);
-    // The second and third messages wait while the broker handles the first, because handling a message takes 5 µs.
+    // The second and third messages wait while the broker handles the first, because handling a
+    // message takes 5 µs.
     assert_eq!(deliveries(&events), [(11_000, sent[0]), (11_005, sent[1]), (11_010, sent[2])]);
 }
 
-/// Kafka's socket server does not read the next request on a connection until it has responded to the current one.
+/// Kafka's socket server does not read the next request on a connection until it has responded to
+/// the current one.
 #[test]
 fn server_reads_next_request_after_responding() {
     let mut sim = SimHarness::new(&scenario());
@@ -51,14 +58,18 @@ fn lost_message_is_retransmitted_after_rtt_plus_200ms() {
     sim.run_until(10_010);
     let lost = sim.send_one_way(P1, B1);
     let events = sim.run_until(300_000);
-    assert_eq!(held_messages(&events), [(lost, DropReason::Loss)], "what was in flight before the loss arrives in time");
+    assert_eq!(
+        held_messages(&events),
+        [(lost, DropReason::Loss)],
+        "what was in flight before the loss arrives in time"
+    );
     assert_eq!(deliveries(&events), [(11_000, first), (10_010 + 202_000 + 1_000, lost)]);
     let effects = sim.world.fault_effects();
     assert_eq!((effects[0].effect.held, effects[0].effect.dropped), (1, 0));
 }
 
-/// When a later message arrives, the receiver detects that an earlier message is missing, so the sender retransmits without waiting
-/// for its timer.
+/// When a later message arrives, the receiver detects that an earlier message is missing, so the
+/// sender retransmits without waiting for its timer.
 #[test]
 fn later_message_triggers_fast_retransmit() {
     let mut sim = SimHarness::new(&scenario());
@@ -71,11 +82,15 @@ fn later_message_triggers_fast_retransmit() {
     let mut events = sim.run_until(20_000);
     let following = sim.send_one_way(P1, B1);
     events.extend(sim.run_until(300_000));
-    assert_eq!(held_messages(&events), [(lost, DropReason::Loss), (following, DropReason::Silenced)]);
+    assert_eq!(
+        held_messages(&events),
+        [(lost, DropReason::Loss), (following, DropReason::Silenced)]
+    );
     assert_eq!(deliveries(&events), [(23_000, lost), (25_000, following)]);
 }
 
-/// Retransmissions back off exponentially, occurring 0.2, 0.4, 0.8, 1.6 and 3.2 s after the first attempt.
+/// Retransmissions back off exponentially, occurring 0.2, 0.4, 0.8, 1.6 and 3.2 s after the first
+/// attempt.
 #[test]
 fn message_is_retransmitted_after_partition_heals() {
     let mut scenario = scenario();
@@ -93,7 +108,11 @@ fn message_is_retransmitted_after_partition_heals() {
     let retransmit_at = 11_000 + 16 * 202_000;
     assert_eq!(
         deliveries(&events),
-        [(retransmit_at + 1_000, in_flight), (retransmit_at + 3_000, during), (retransmit_at + 3_005, after)]
+        [
+            (retransmit_at + 1_000, in_flight),
+            (retransmit_at + 3_000, during),
+            (retransmit_at + 3_005, after)
+        ]
     );
     assert!(drops(&events).is_empty());
 }
@@ -102,7 +121,11 @@ fn message_is_retransmitted_after_partition_heals() {
 fn one_way_partition_stalls_both_directions() {
     let mut scenario = scenario();
     scenario.duration = Duration::from_secs(20);
-    let one_way = FaultAction::Cut { from: vec![Target::Process(B1)], to: vec![Target::Process(P1)], one_way: true };
+    let one_way = FaultAction::Cut {
+        from: vec![Target::Process(B1)],
+        to: vec![Target::Process(P1)],
+        one_way: true,
+    };
     scenario.faults = vec![fault(10_000, one_way, Some(1_000_000))];
     let mut sim = SimHarness::new(&scenario);
     sim.run_until(5_000);
@@ -114,14 +137,18 @@ fn one_way_partition_stalls_both_directions() {
     events.extend(sim.run_until(500_000));
     let late = sim.send_one_way(P1, B1);
     events.extend(sim.run_until(5_000_000));
-    // The first message is not delivered twice. Retransmitting that message after 8 × 202 ms only triggers a TCP acknowledgment.
+    // The first message is not delivered twice. Retransmitting that message after 8 × 202 ms only
+    // triggers a TCP acknowledgment.
     let retransmit_at = 20_000 + 8 * 202_000;
-    assert_eq!(deliveries(&events), [(21_000, first), (101_000, in_time), (retransmit_at + 3_000, late)]);
+    assert_eq!(
+        deliveries(&events),
+        [(21_000, first), (101_000, in_time), (retransmit_at + 3_000, late)]
+    );
     assert_eq!(held_messages(&events), [(late, DropReason::Silenced)]);
 }
 
-/// Kafka clients close a connection when a response times out, but the operating system keeps sending the data already written to
-/// it.
+/// Kafka clients close a connection when a response times out, but the operating system keeps
+/// sending the data already written to it.
 #[test]
 fn closed_connection_delivers_requests_but_no_responses() {
     let mut scenario = scenario();
@@ -135,11 +162,19 @@ fn closed_connection_delivers_requests_but_no_responses() {
     sim.run_until(1_000_000);
     sim.close(P1, B1);
     let events = sim.run_until(5_000_000);
-    assert_eq!(deliveries(&events).iter().map(|(_, sent)| *sent).collect::<Vec<_>>(), [late[0]], "{first_sent} came before");
+    assert_eq!(
+        deliveries(&events).iter().map(|(_, sent)| *sent).collect::<Vec<_>>(),
+        [late[0]],
+        "{first_sent} came before"
+    );
     let response = sim.respond(B1, P1, 1);
     let events = sim.run_until(6_000_000);
     assert_eq!(drops(&events), [(response, DropReason::Closed)]);
-    assert_eq!(deliveries(&events).first().map(|(_, sent)| *sent), Some(late[1]), "one after the other, as on an open connection");
+    assert_eq!(
+        deliveries(&events).first().map(|(_, sent)| *sent),
+        Some(late[1]),
+        "one after the other, as on an open connection"
+    );
 }
 
 #[test]
@@ -157,8 +192,8 @@ fn closed_connection_stops_retransmitting_after_60s() {
     assert_eq!(drops(&sim.run_until(110_000_000)), [(lost, DropReason::Cut)]);
 }
 
-/// A client attempts to connect at 0, 1, 2, 3, 4, 5, 7 and 11.3 s. The client times out after `socket.connection.setup.timeout.ms`,
-/// which is one second in this test's configuration.
+/// A client attempts to connect at 0, 1, 2, 3, 4, 5, 7 and 11.3 s. The client times out after
+/// `socket.connection.setup.timeout.ms`, which is one second in this test's configuration.
 #[test]
 fn connects_at_next_attempt_after_partition_heals() {
     for (duration, arrives) in [(900_000, true), (5_000_000, false)] {
@@ -174,7 +209,10 @@ fn connects_at_next_attempt_after_partition_heals() {
         if arrives {
             assert_eq!(deliveries(&events), [(10_000 + 1_000_000 + 1_000, sent)]);
         } else {
-            assert_eq!((deliveries(&events).len(), count_closed(&events, CloseReason::SetupTimedOut)), (0, 1));
+            assert_eq!(
+                (deliveries(&events).len(), count_closed(&events, CloseReason::SetupTimedOut)),
+                (0, 1)
+            );
             assert_eq!(drops(&events), [(sent, DropReason::Cut)]);
         }
     }
@@ -193,10 +231,15 @@ fn crash_resets_connections_but_power_loss_does_not() {
         assert_eq!(count_closed(&events, CloseReason::Reset), resets, "{kind:?}");
         let refused = sim.send(P1, B1);
         let events = sim.run_until(110_000);
-        // A machine without power cannot refuse the message, so the message is retransmitted until the machine is back.
+        // A machine without power cannot refuse the message, so the message is retransmitted until
+        // the machine is back.
         let lost = if kind == CrashKind::Power { held_messages(&events) } else { drops(&events) };
         assert_eq!(lost, [(refused, DropReason::DeadPeer)]);
-        assert_eq!(count_closed(&events, CloseReason::Reset), resets, "a machine without power sends no reset");
+        assert_eq!(
+            count_closed(&events, CloseReason::Reset),
+            resets,
+            "a machine without power sends no reset"
+        );
         sim.run_until(150_000);
         if kind == CrashKind::Power {
             sim.send(P1, B1);
@@ -207,7 +250,10 @@ fn crash_resets_connections_but_power_loss_does_not() {
             );
         }
         let after_restart = sim.send(P1, B1);
-        assert_eq!(deliveries(&sim.run_until(170_000)).first().map(|(_, sent)| *sent), Some(after_restart));
+        assert_eq!(
+            deliveries(&sim.run_until(170_000)).first().map(|(_, sent)| *sent),
+            Some(after_restart)
+        );
     }
 }
 
@@ -229,8 +275,12 @@ fn drops_response_to_closed_connection_or_dead_client() {
 #[test]
 fn duplicated_request_uses_another_connection() {
     let mut scenario = scenario();
-    let duplicate =
-        FaultAction::Duplicate { from: vec![Target::Process(P1)], to: vec![Target::Process(B1)], ppm: 1_000_000, only: None };
+    let duplicate = FaultAction::Duplicate {
+        from: vec![Target::Process(P1)],
+        to: vec![Target::Process(B1)],
+        ppm: 1_000_000,
+        only: None,
+    };
     scenario.faults = vec![fault(5_000, duplicate, None)];
     let mut sim = SimHarness::new(&scenario);
     sim.run_until(10_000);
@@ -248,8 +298,12 @@ fn duplicated_request_uses_another_connection() {
 #[test]
 fn delay_blocks_later_messages_on_connection() {
     let mut scenario = scenario();
-    let slow =
-        FaultAction::Delay { from: vec![Target::Process(P1)], to: vec![Target::Process(B1)], by: Duration(5_000), only: None };
+    let slow = FaultAction::Delay {
+        from: vec![Target::Process(P1)],
+        to: vec![Target::Process(B1)],
+        by: Duration(5_000),
+        only: None,
+    };
     scenario.faults = vec![fault(10_000, slow, Some(100))];
     let mut sim = SimHarness::new(&scenario);
     sim.run_until(10_000);
@@ -275,7 +329,11 @@ fn scenario_can_drop_specific_message_without_network_fault() {
 #[test]
 fn paused_process_receives_messages_on_resume() {
     let mut scenario = scenario();
-    scenario.faults = vec![fault(10_500, FaultAction::Pause { targets: vec![Target::Process(B1)] }, Some(10_000))];
+    scenario.faults = vec![fault(
+        10_500,
+        FaultAction::Pause { targets: vec![Target::Process(B1)] },
+        Some(10_000),
+    )];
     let mut sim = SimHarness::new(&scenario);
     sim.run_until(10_000);
     let sent = [sim.send_one_way(P1, B1), sim.send_one_way(P1, B1)];
@@ -292,7 +350,9 @@ fn power_failure_drops_unsynced_data_at_restart() {
     sim.run_until(10_000);
     let file = FilePath::root(FileName::Segment(Offset(0)));
     sim.world.disk_mut(B1).append(file, Bytes::from_static(b"unsynced")).expect("there is room");
-    let lost = |events: &[Event]| count(events, |fact| matches!(fact, Fact::World(WorldFact::DiskLost { bytes: 8, .. })));
+    let lost = |events: &[Event]| {
+        count(events, |fact| matches!(fact, Fact::World(WorldFact::DiskLost { bytes: 8, .. })))
+    };
     assert_eq!(lost(&sim.run_until(25_000)), 0);
     assert_eq!(lost(&sim.run_until(40_000)), 1);
     assert_eq!(sim.world.fault_effects()[0].effect.bytes_lost, 8);

@@ -1,4 +1,5 @@
-//! Tests the simulator. The `messages` module uses state machines that do nothing, and the `runs` module runs complete scenarios.
+//! Tests the simulator. The `messages` module uses state machines that do nothing, and the `runs`
+//! module runs complete scenarios.
 #![allow(clippy::indexing_slicing, reason = "a test that finds nothing there fails, as it should")]
 
 mod bounds;
@@ -10,10 +11,14 @@ use tribunal::client::admin::AdminSetup;
 use tribunal::client::producer::ProducerSetup;
 use tribunal::config::{ProducerConfig, Profile, Variants};
 use tribunal::context::{Effect, Outgoing, Payload, ReplyTo};
-use tribunal::event::{Acks, CloseReason, ConnectionNumber, CrashKind, DropReason, Event, Fact, NetworkFact, Purpose};
+use tribunal::event::{
+    Acks, CloseReason, ConnectionNumber, CrashKind, DropReason, Event, Fact, NetworkFact, Purpose,
+};
 use tribunal::ids::{BrokerId, BrokerSet, CorrelationId, ProcessId, Step};
 use tribunal::protocol::{MetadataRequest, MetadataResponse, ProduceRequest, Request};
-use tribunal::scenario::{DiskSpec, FaultAction, FaultSpec, NetworkSpec, ProducerSpec, Scenario, Target, When};
+use tribunal::scenario::{
+    DiskSpec, FaultAction, FaultSpec, NetworkSpec, ProducerSpec, Scenario, Target, When,
+};
 use tribunal::sim::world::World;
 use tribunal::time::{Duration, Instant};
 
@@ -21,9 +26,10 @@ const B1: ProcessId = ProcessId::Broker(BrokerId(1));
 const B2: ProcessId = ProcessId::Broker(BrokerId(2));
 const P1: ProcessId = ProcessId::Client(1);
 const BASE: &str = "name = 'test'\nduration = '2s'\nprofile = 'fast'\n\
-    cluster = { brokers = 3, config = { 'auto.create.topics.enable' = true } }";
+                    cluster = { brokers = 3, config = { 'auto.create.topics.enable' = true } }";
 
-/// Builds a scenario with three brokers, one controller, a producer and an admin client, in which every message takes exactly 1 ms.
+/// Builds a scenario with three brokers, one controller, a producer and an admin client, in which
+/// every message takes exactly 1 ms.
 pub(super) fn scenario() -> Scenario {
     let millisecond = Distribution::Range { low: 1_000, high: 1_000, quiet: 1_000 };
     let fast = Distribution::Range { low: 10, high: 10, quiet: 10 };
@@ -51,7 +57,13 @@ pub(super) fn scenario() -> Scenario {
         network: NetworkSpec { latency: millisecond, between: Vec::new() },
         disk: DiskSpec { write: fast, read: fast, sync: fast },
         admin,
-        producers: vec![ProducerSpec { setup: producer, start: Instant::ZERO, sends: Vec::new(), calls: Vec::new(), load: None }],
+        producers: vec![ProducerSpec {
+            setup: producer,
+            start: Instant::ZERO,
+            sends: Vec::new(),
+            calls: Vec::new(),
+            load: None,
+        }],
         ..tribunal_tests::parse_valid(BASE)
     }
 }
@@ -59,11 +71,21 @@ pub(super) fn scenario() -> Scenario {
 /// Builds a scripted fault.
 pub(super) fn fault(at_us: u64, action: FaultAction, duration_us: Option<u64>) -> FaultSpec {
     let text = format!("{} {action:?}", Instant(at_us));
-    FaultSpec { when: When::At(Instant(at_us)), action, lasts: duration_us.map(Duration), text, line: 1 }
+    FaultSpec {
+        when: When::At(Instant(at_us)),
+        action,
+        lasts: duration_us.map(Duration),
+        text,
+        line: 1,
+    }
 }
 
 fn partition_link(at_us: u64, from: ProcessId, to: ProcessId, duration_us: u64) -> FaultSpec {
-    let action = FaultAction::Cut { from: vec![Target::Process(from)], to: vec![Target::Process(to)], one_way: false };
+    let action = FaultAction::Cut {
+        from: vec![Target::Process(from)],
+        to: vec![Target::Process(to)],
+        one_way: false,
+    };
     fault(at_us, action, Some(duration_us))
 }
 
@@ -92,7 +114,8 @@ impl SimHarness {
         events.into_iter().map(|(event, _)| event).collect()
     }
 
-    /// Sends a request directly, without calling a state machine, and returns the step number that identifies the message.
+    /// Sends a request directly, without calling a state machine, and returns the step number that
+    /// identifies the message.
     fn send(&mut self, from: ProcessId, to: ProcessId) -> Step {
         self.request(from, to, Request::Metadata(MetadataRequest::default()))
     }
@@ -112,7 +135,11 @@ impl SimHarness {
     fn request(&mut self, from: ProcessId, to: ProcessId, request: Request) -> Step {
         self.correlation += 1;
         let sent = Step(1_000_000 + self.correlation);
-        let payload = Payload::Request { purpose: Purpose::Client, correlation: CorrelationId(self.correlation), request };
+        let payload = Payload::Request {
+            purpose: Purpose::Client,
+            correlation: CorrelationId(self.correlation),
+            request,
+        };
         self.world.act(from, vec![Effect::Send(Outgoing { sent, origin: sent, to, payload })]);
         sent
     }
@@ -135,7 +162,10 @@ impl SimHarness {
             origin: Step::NONE,
         };
         let payload = Payload::Response { reply_to, response: response.into() };
-        self.world.act(server, vec![Effect::Send(Outgoing { sent, origin: Step::NONE, to: client, payload })]);
+        self.world.act(
+            server,
+            vec![Effect::Send(Outgoing { sent, origin: Step::NONE, to: client, payload })],
+        );
         sent
     }
 }
@@ -150,7 +180,9 @@ fn deliveries(events: &[Event]) -> Vec<(u64, Step)> {
 
 fn drops(events: &[Event]) -> Vec<(Step, DropReason)> {
     let facts = events.iter().filter_map(|event| match &event.fact {
-        Fact::Network(NetworkFact::MessageDropped { sent, why: reason, .. }) => Some((*sent, *reason)),
+        Fact::Network(NetworkFact::MessageDropped { sent, why: reason, .. }) => {
+            Some((*sent, *reason))
+        }
         _ => None,
     });
     facts.collect()
@@ -169,5 +201,10 @@ fn count(events: &[Event], predicate: impl Fn(&Fact) -> bool) -> usize {
 }
 
 fn count_closed(events: &[Event], expected: CloseReason) -> usize {
-    count(events, |fact| matches!(fact, Fact::Network(NetworkFact::ConnectionClosed { why: reason, .. }) if *reason == expected))
+    count(events, |fact| {
+        matches!(
+            fact,
+            Fact::Network(NetworkFact::ConnectionClosed { why: reason, .. }) if *reason == expected
+        )
+    })
 }

@@ -1,4 +1,5 @@
-//! Tests that a simulation run is identical on every simulator backend, and after the simulation is forked or cloned.
+//! Tests that a simulation run is identical on every simulator backend, and after the simulation is
+//! forked or cloned.
 
 use bytes::Bytes;
 use xxhash_rust::xxh64::Xxh64;
@@ -67,8 +68,13 @@ fn every_simulation_runtime_produces_same_trace() {
     for seed in 0..4 {
         let (plain, summary) = hash_of(&scenario, &RunOptions::from_seed(seed));
         assert!(summary.faults.len() > 30, "a storm has many faults");
-        for (host, madsim_seed) in [(HostKind::Inline, 0), (HostKind::Nodes, 0), (HostKind::Nodes, 77)] {
-            let (second, host_hash) = hash_of(&scenario, &RunOptions { host, madsim_seed, ..RunOptions::from_seed(seed) });
+        for (host, madsim_seed) in
+            [(HostKind::Inline, 0), (HostKind::Nodes, 0), (HostKind::Nodes, 77)]
+        {
+            let (second, host_hash) = hash_of(
+                &scenario,
+                &RunOptions { host, madsim_seed, ..RunOptions::from_seed(seed) },
+            );
             assert_eq!(
                 (second, host_hash.turns, host_hash.faults),
                 (plain, summary.turns, summary.faults.clone()),
@@ -76,7 +82,10 @@ fn every_simulation_runtime_produces_same_trace() {
             );
         }
     }
-    assert_ne!(hash_of(&scenario, &RunOptions::from_seed(0)).0, hash_of(&scenario, &RunOptions::from_seed(1)).0);
+    assert_ne!(
+        hash_of(&scenario, &RunOptions::from_seed(0)).0,
+        hash_of(&scenario, &RunOptions::from_seed(1)).0
+    );
 }
 
 #[test]
@@ -117,25 +126,37 @@ fn every_fault_emits_start_and_end_events() {
     for event in &events {
         match &event.fact {
             Fact::Fault(FaultFact::FaultStruck { fault, target }) => open.push((*fault, *target)),
-            Fact::Fault(FaultFact::FaultHealed { fault, .. }) => open.retain(|(injected, _)| injected != fault),
+            Fact::Fault(FaultFact::FaultHealed { fault, .. }) => {
+                open.retain(|(injected, _)| injected != fault)
+            }
             _ => {}
         }
     }
-    // A broker may still be down at the end of the run only if it lost data or lost its disk. Such a broker does not restart until
-    // the controller has fenced it.
+    // A broker may still be down at the end of the run only if it lost data or lost its disk. Such
+    // a broker does not restart until the controller has fenced it.
     for (fault, target) in open {
-        let is_from_process = |event: &&Event| Some(event.process) == target && matches!(event.fact, Fact::World(_));
+        let is_from_process =
+            |event: &&Event| Some(event.process) == target && matches!(event.fact, Fact::World(_));
         let last = events.iter().rev().find(is_from_process).map(|event| event.fact.clone());
-        let waits =
-            matches!(last, Some(Fact::World(WorldFact::ProcessCrashed { kind: CrashKind::Power | CrashKind::DiskReplaced, .. })));
+        let waits = matches!(
+            last,
+            Some(Fact::World(WorldFact::ProcessCrashed {
+                kind: CrashKind::Power | CrashKind::DiskReplaced,
+                ..
+            }))
+        );
         assert!(waits, "fault {} on {target:?} never ended: {last:?}", fault.0);
     }
-    let link_failures = count(&events, |fact| matches!(fact, Fact::Fault(FaultFact::LinkCut { .. })));
+    let link_failures =
+        count(&events, |fact| matches!(fact, Fact::Fault(FaultFact::LinkCut { .. })));
     let healed = count(&events, |fact| matches!(fact, Fact::Fault(FaultFact::LinkHealed { .. })));
     assert_eq!(link_failures, healed);
     let steps = events.iter().zip(0..).all(|(event, step)| event.step == Step(step));
     assert!(steps, "steps are dense from 0");
-    assert!(matches!(events.last().map(|event| &event.fact), Some(Fact::World(WorldFact::RunEnded { .. }))));
+    assert!(matches!(
+        events.last().map(|event| &event.fact),
+        Some(Fact::World(WorldFact::RunEnded { .. }))
+    ));
 }
 
 #[test]
@@ -146,7 +167,13 @@ fn clock_skew_emits_event_and_skewed_clock_reads_are_counted() {
     scenario.faults = vec![fault(10_000, jump, None)];
     let mut sim = SimHarness::new(&scenario);
     let events = sim.run_until(10_000);
-    assert_eq!(count(&events, |fact| matches!(fact, Fact::World(WorldFact::ClockSet { offset_us: 7_200_000_000, .. }))), 1);
+    assert_eq!(
+        count(&events, |fact| matches!(
+            fact,
+            Fact::World(WorldFact::ClockSet { offset_us: 7_200_000_000, .. })
+        )),
+        1
+    );
     sim.send(P1, B1);
     sim.run_until(20_000);
     assert_eq!(sim.world.fault_effects()[0].effect.readings_skewed, 1);
@@ -155,9 +182,16 @@ fn clock_skew_emits_event_and_skewed_clock_reads_are_counted() {
 #[test]
 fn scripted_sends_reach_producer_in_their_order() {
     let mut scenario = scenario();
-    let record = |value: &'static str| NewRecord { value: Some(Bytes::from_static(value.as_bytes())), ..NewRecord::default() };
+    let record = |value: &'static str| NewRecord {
+        value: Some(Bytes::from_static(value.as_bytes())),
+        ..NewRecord::default()
+    };
     scenario.producers.iter_mut().for_each(|producer| {
-        producer.sends = vec![(Instant(1_000), record("1")), (Instant(1_000), record("2")), (Instant(0), record("0"))];
+        producer.sends = vec![
+            (Instant(1_000), record("1")),
+            (Instant(1_000), record("2")),
+            (Instant(0), record("0")),
+        ];
     });
     let mut sim = SimHarness::new(&scenario);
     sim.run_until(2_000_000);

@@ -19,14 +19,21 @@ fn no_id() -> Result<ProducerId, ErrorCode> {
 
 fn open() -> Transaction {
     let partition = TopicPartition::new(TopicId(1), PartitionIndex(0));
-    Transaction::new(ProducerId(7), TIMEOUT, NOW).with_partitions(&[partition], NOW).expect("it is new")
+    Transaction::new(ProducerId(7), TIMEOUT, NOW)
+        .with_partitions(&[partition], NOW)
+        .expect("it is new")
 }
 
 fn identity(epoch: u16) -> ProducerIdentity {
     ProducerIdentity { id: ProducerId(7), epoch: ProducerEpoch(epoch) }
 }
 
-fn end(transaction: &Transaction, epoch: u16, is_commit: bool, rules: TransactionRules) -> Result<Transaction, ErrorCode> {
+fn end(
+    transaction: &Transaction,
+    epoch: u16,
+    is_commit: bool,
+    rules: TransactionRules,
+) -> Result<Transaction, ErrorCode> {
     match transaction.end(identity(epoch), is_commit, rules, no_id, NOW)? {
         EndDecision::Prepare(prepared) => Ok(*prepared),
         EndDecision::AlreadyEnded(_) => Ok(transaction.clone()),
@@ -41,27 +48,37 @@ fn late_end_txn_does_not_affect_next_transaction_in_v2() {
     assert_eq!(end(&first, 0, true, version_2), Ok(first.clone()), "the same request again");
     let second = first.with_partitions(&open().facts.partitions, NOW).expect("a new transaction");
     assert_eq!(end(&second, 0, true, version_2), Err(ErrorCode::ProducerFenced));
-    let old_rules = end(&open(), 0, true, TransactionRules::Kip98).expect("it is open").completed(NOW);
-    let second = old_rules.with_partitions(&open().facts.partitions, NOW).expect("a new transaction");
+    let old_rules =
+        end(&open(), 0, true, TransactionRules::Kip98).expect("it is open").completed(NOW);
+    let second =
+        old_rules.with_partitions(&open().facts.partitions, NOW).expect("a new transaction");
     assert!(end(&second, 0, true, TransactionRules::Kip98).is_ok(), "nothing tells the two apart");
 }
 
 #[test]
 fn new_instance_fences_old_one() {
-    let ended = end(&open(), 0, true, TransactionRules::Version2).expect("it is open").completed(NOW);
+    let ended =
+        end(&open(), 0, true, TransactionRules::Version2).expect("it is open").completed(NOW);
     let request = InitProducerIdRequest { transactional_id: None, timeout: TIMEOUT, present: None };
     let next = ended.init(&request, no_id, NOW).expect("no transaction is open");
     assert_eq!(next.producer(), identity(2));
     let old = InitProducerIdRequest { present: Some(identity(1)), ..request };
     assert_eq!(next.init(&old, no_id, NOW), Err(ErrorCode::ProducerFenced));
     let repeated = ended.init(&old, no_id, NOW).expect("the present epoch");
-    assert_eq!(repeated.init(&old, no_id, NOW).expect("its answer was lost").producer(), identity(2));
+    assert_eq!(
+        repeated.init(&old, no_id, NOW).expect("its answer was lost").producer(),
+        identity(2)
+    );
 }
 
 #[test]
 fn timeout_fences_producer() {
-    // Transaction version 2 mistakes a late commit for a retry of the abort that ended the transaction (KAFKA-20785).
-    let cases = [(TransactionRules::Kip98, ErrorCode::ProducerFenced), (TransactionRules::Version2, ErrorCode::InvalidTxnState)];
+    // Transaction version 2 mistakes a late commit for a retry of the abort that ended the
+    // transaction (KAFKA-20785).
+    let cases = [
+        (TransactionRules::Kip98, ErrorCode::ProducerFenced),
+        (TransactionRules::Version2, ErrorCode::InvalidTxnState),
+    ];
     for (rules, code) in cases {
         let aborted = open().fenced(rules, NOW);
         assert_eq!(aborted.facts.state, TransactionState::PrepareAbort);
@@ -75,15 +92,24 @@ fn abort_at_maximum_producer_epoch_allocates_new_producer_id() {
     let mut last = open();
     last.facts.producer = identity(32766);
     assert_eq!(last.fence(version_2, no_id, NOW), Err(ErrorCode::CoordinatorLoadInProgress));
-    let aborted = last.fence(version_2, || Ok(ProducerId(8)), NOW).expect("an ID is available").completed(NOW);
+    let aborted = last
+        .fence(version_2, || Ok(ProducerId(8)), NOW)
+        .expect("an ID is available")
+        .completed(NOW);
     assert_eq!(aborted.producer(), ProducerIdentity { id: ProducerId(8), epoch: ProducerEpoch(0) });
-    assert_eq!(open().fence(version_2, no_id, NOW), Ok(open().fenced(version_2, NOW)), "earlier epochs need no new ID");
+    assert_eq!(
+        open().fence(version_2, no_id, NOW),
+        Ok(open().fenced(version_2, NOW)),
+        "earlier epochs need no new ID"
+    );
 }
 
 #[test]
 fn rejects_commit_without_transaction() {
     let empty = Transaction::new(ProducerId(7), TIMEOUT, NOW);
-    for rules in [TransactionRules::Kip98, TransactionRules::Verification, TransactionRules::Version2] {
+    for rules in
+        [TransactionRules::Kip98, TransactionRules::Verification, TransactionRules::Version2]
+    {
         assert_eq!(end(&empty, 0, true, rules), Err(ErrorCode::InvalidTxnState));
     }
     assert!(end(&empty, 0, false, TransactionRules::Version2).is_ok());

@@ -21,7 +21,10 @@ fn decodes_group_record_keys() {
     assert_eq!(format_key(&GroupKey::Classic(group.clone()), 14), "g1");
     assert_eq!(format_key(&GroupKey::TargetEpoch(group.clone()), 14), "g1 target");
     let member = Arc::new("c1-b1.1.1".to_owned());
-    assert_eq!(format_key(&GroupKey::Current(group.clone(), Arc::clone(&member)), 24), "g1 c1-b1.1.1 current");
+    assert_eq!(
+        format_key(&GroupKey::Current(group.clone(), Arc::clone(&member)), 24),
+        "g1 c1-b1.1.1 current"
+    );
     assert_eq!(format_key(&GroupKey::Current(group, member), 14), "g1 c1-b1.1.1");
 }
 
@@ -30,7 +33,10 @@ fn prints_other_keys_unchanged() {
     assert_eq!(KeyEncoding::for_partition("__consumer_offsets-0").format_key(b"alice", 6), "alice");
     assert_eq!(KeyEncoding::for_partition("orders-0").format_key(b"alice", 6), "alice");
     let key = GroupKey::Classic(GroupId::new("g1".to_owned())).encode();
-    assert!(KeyEncoding::for_partition("orders-0").format_key(&key, 60).starts_with("0200"), "only one topic holds groups");
+    assert!(
+        KeyEncoding::for_partition("orders-0").format_key(&key, 60).starts_with("0200"),
+        "only one topic holds groups"
+    );
 }
 
 #[test]

@@ -25,7 +25,11 @@ fn events_of(scenario: &Scenario, end: Instant) -> Vec<Event> {
 }
 
 fn record(key: &str, value: &str) -> RecordOptions {
-    RecordOptions { key: Some(key.to_owned()), value: Some(value.to_owned()), ..RecordOptions::default() }
+    RecordOptions {
+        key: Some(key.to_owned()),
+        value: Some(value.to_owned()),
+        ..RecordOptions::default()
+    }
 }
 
 fn consumer_options(from: &str) -> ConsumerOptions {
@@ -41,32 +45,45 @@ fn consumer_options(from: &str) -> ConsumerOptions {
 fn replaying_saved_session_produces_same_events() {
     let mut live = Live::start(11);
     let mut live_events = Vec::new();
-    let created = live.run_admin_command("create-topic payments partitions=3 replication-factor=3").expect("it is a command");
+    let created = live
+        .run_admin_command("create-topic payments partitions=3 replication-factor=3")
+        .expect("it is a command");
     assert_eq!(created.code, None);
-    for (key, value) in [("Alice", "Made a payment of $200 to \"Bob\""), ("Bob", "\\ and # and '''")] {
+    for (key, value) in
+        [("Alice", "Made a payment of $200 to \"Bob\""), ("Bob", "\\ and # and '''")]
+    {
         let sent = live.send("payments", &record(key, value)).expect("it is a record");
         assert!(matches!(sent, SendOutcome::Acknowledged(_, Some(_))), "{sent:?}");
     }
-    let (id, process) = live.start_consumer(&consumer_options("\"beginning\"")).expect("it is a reader");
+    let (id, process) =
+        live.start_consumer(&consumer_options("\"beginning\"")).expect("it is a reader");
     live.run_for(Duration::from_millis(500), |event| {
         live_events.push(event.clone());
         false
     });
     live.stop_consumer(&id, process, false).expect("it can be stopped");
     live.fault("crash = \"b1\"", None).expect("it is a fault");
-    let link_fault = live.fault("cut = [\"b2\", \"b3\"]", Some("heal-after")).expect("it is a fault").number;
+    let link_fault =
+        live.fault("cut = [\"b2\", \"b3\"]", Some("heal-after")).expect("it is a fault").number;
     live.wait(Duration::from_secs(2));
     live.end_fault(link_fault);
     live.fault("restart = \"b1\"", None).expect("it is a fault");
-    let group = ConsumerOptions { group: Some("g1".to_owned()), from: None, ..consumer_options("") };
+    let group =
+        ConsumerOptions { group: Some("g1".to_owned()), from: None, ..consumer_options("") };
     let (id, process) = live.start_consumer(&group).expect("it is a reader");
     live.wait(Duration::from_secs(3));
     live.stop_consumer(&id, process, true).expect("it can be stopped");
     let replayed = events_of(&saved_scenario(&live), live.now());
     let first = live_events.first().expect("a consumer emits events");
-    let repeated = replayed.get(first.step.0 as usize..first.step.0 as usize + live_events.len()).expect("it went so far");
+    let repeated = replayed
+        .get(first.step.0 as usize..first.step.0 as usize + live_events.len())
+        .expect("it went so far");
     assert_eq!(repeated, live_events);
-    assert_eq!(replayed.last().map(|event| event.step.next()), Some(live.next_step()), "and as many of them");
+    assert_eq!(
+        replayed.last().map(|event| event.step.next()),
+        Some(live.next_step()),
+        "and as many of them"
+    );
 }
 
 #[test]
@@ -87,7 +104,10 @@ fn producing_auto_creates_topic() {
     assert!(matches!(sent, SendOutcome::Acknowledged(_, Some(Offset::ZERO))), "{sent:?}");
     live.run_admin_command("create-partitions payments 2").expect("it is a command");
     let text = RecordOptions { partition: Some(1), ..record("Bob", "2") };
-    assert!(matches!(live.send("payments", &text), Ok(SendOutcome::Acknowledged(_, Some(Offset::ZERO)))));
+    assert!(matches!(
+        live.send("payments", &text),
+        Ok(SendOutcome::Acknowledged(_, Some(Offset::ZERO)))
+    ));
     let replayed = events_of(&saved_scenario(&live), live.now());
     assert_eq!(replayed.last().map(|event| event.step.next()), Some(live.next_step()));
 }
@@ -95,7 +115,8 @@ fn producing_auto_creates_topic() {
 #[test]
 fn admin_command_returns_its_responses() {
     let mut live = Live::start(1);
-    live.run_admin_command("create-topic payments partitions=3 replication-factor=3").expect("it is a command");
+    live.run_admin_command("create-topic payments partitions=3 replication-factor=3")
+        .expect("it is a command");
     let response = live.run_admin_command("describe-topic payments").expect("it is a command");
     let partitions = response.responses.iter().find_map(|response| match response {
         Response::Metadata(metadata) => metadata.topics.first().map(|topic| topic.partitions.len()),
@@ -111,14 +132,22 @@ fn canceled_command_does_not_affect_next() {
     let mut live = Live::start(3);
     let stop = Arc::new(AtomicBool::new(false));
     live.set_interrupt_flag(Arc::clone(&stop));
-    live.run_admin_command("create-topic payments partitions=3 replication-factor=3").expect("it is a command");
+    live.run_admin_command("create-topic payments partitions=3 replication-factor=3")
+        .expect("it is a command");
     stop.store(true, Ordering::Relaxed);
-    assert_eq!(live.run_admin_command("describe-topic nothing").expect("it is a command").code, Some(ErrorCode::RequestTimedOut));
-    let (id, process) = live.start_consumer(&consumer_options("\"beginning\"")).expect("it is a reader");
+    assert_eq!(
+        live.run_admin_command("describe-topic nothing").expect("it is a command").code,
+        Some(ErrorCode::RequestTimedOut)
+    );
+    let (id, process) =
+        live.start_consumer(&consumer_options("\"beginning\"")).expect("it is a reader");
     live.stop_consumer(&id, process, false).expect("it stops after it has started");
     stop.store(false, Ordering::Relaxed);
     let response = live.run_admin_command("describe-topic payments").expect("it is a command");
-    assert_eq!(response.code, None, "this is the response to this command and not to the one before");
+    assert_eq!(
+        response.code, None,
+        "this is the response to this command and not to the one before"
+    );
     let replayed = events_of(&saved_scenario(&live), live.now());
     assert_eq!(replayed.last().map(|event| event.step.next()), Some(live.next_step()));
 }
@@ -126,7 +155,8 @@ fn canceled_command_does_not_affect_next() {
 #[test]
 fn fault_whose_target_matches_no_process_is_not_saved() {
     let mut live = Live::start(3);
-    live.run_admin_command("create-topic payments partitions=1 replication-factor=1").expect("it is a command");
+    live.run_admin_command("create-topic payments partitions=1 replication-factor=1")
+        .expect("it is a command");
     live.fault("crash = [\"b1\", \"b2\", \"b3\"]", None).expect("it is a fault");
     live.wait(Duration::from_secs(12));
     let text = live.save();
@@ -138,7 +168,13 @@ fn fault_whose_target_matches_no_process_is_not_saved() {
 fn rejects_record_too_large_for_scenario() {
     let mut live = Live::start(3);
     let large = RecordOptions { value: Some("x".repeat(17 << 20)), ..RecordOptions::default() };
-    assert!(live.send("payments", &large).is_err_and(|error| error.message.contains("maximum scenario size of 16 MiB")));
-    assert!(matches!(live.send("payments", &record("Alice", "1")), Ok(SendOutcome::Acknowledged(..))), "the next one is taken");
+    assert!(
+        live.send("payments", &large)
+            .is_err_and(|error| error.message.contains("maximum scenario size of 16 MiB"))
+    );
+    assert!(
+        matches!(live.send("payments", &record("Alice", "1")), Ok(SendOutcome::Acknowledged(..))),
+        "the next one is taken"
+    );
     saved_scenario(&live);
 }

@@ -1,4 +1,5 @@
-//! Tests that a session file with an external client either replays the same events or fails with a clear error.
+//! Tests that a session file with an external client either replays the same events or fails with a
+//! clear error.
 
 #![allow(clippy::indexing_slicing, reason = "a test may panic")]
 
@@ -12,15 +13,17 @@ use tribunal::ids::{CorrelationId, ProcessId, TopicId, TopicPartition};
 use tribunal::live::external_clients::{ExchangeStatus, Gateway};
 use tribunal::live::replay::{Replay, SessionError, SessionFile, is_session_file};
 use tribunal::live::{ClusterDefinition, Live, RecordingExtent};
-use tribunal::protocol::{ListOffsetsPartition, ListOffsetsRequest, OffsetSpec, ProducePartition, ProduceRequest, Request};
+use tribunal::protocol::{
+    ListOffsetsPartition, ListOffsetsRequest, OffsetSpec, ProducePartition, ProduceRequest, Request,
+};
 use tribunal::record::BatchBuilder;
 use tribunal::sim::world::World;
 use tribunal::time::{Duration, Instant, Timestamp};
 use tribunal::trace::TraceError;
 use xxhash_rust::xxh64::xxh64;
 
-/// An application that writes a record to the first topic every 100 ms. The application's clock jumps straight to the time of the
-/// next record.
+/// An application that writes a record to the first topic every 100 ms. The application's clock
+/// jumps straight to the time of the next record.
 #[derive(Default)]
 struct Application {
     process: Option<ProcessId>,
@@ -31,11 +34,19 @@ struct Application {
 
 impl Gateway for Application {
     fn exchange(&mut self, world: &mut World, until: Instant) -> ExchangeStatus {
-        if world.take_arrivals().iter().any(|(_, message)| matches!(message, tribunal::context::Message::Disconnected { .. })) {
+        if world
+            .take_arrivals()
+            .iter()
+            .any(|(_, message)| matches!(message, tribunal::context::Message::Disconnected { .. }))
+        {
             self.connection = None;
         }
         let Some(process) = self.process else {
-            return ExchangeStatus { until: world.now(), newcomers: vec!["shop".to_owned()], is_called: false };
+            return ExchangeStatus {
+                until: world.now(),
+                newcomers: vec!["shop".to_owned()],
+                is_called: false,
+            };
         };
         // If the simulator's queue is empty, simulated time has to be advanced explicitly.
         let now = self.next.min(until);
@@ -45,14 +56,23 @@ impl Gateway for Application {
         if self.next <= world.now() {
             self.next = world.now().plus(Duration::from_millis(100));
             self.sent += 1;
-            let connection =
-                *self.connection.get_or_insert_with(|| world.connect(process, ProcessId::Broker(tribunal::BrokerId(1))));
+            let connection = *self.connection.get_or_insert_with(|| {
+                world.connect(process, ProcessId::Broker(tribunal::BrokerId(1)))
+            });
             let mut batch = BatchBuilder::new(Timestamp::RUN_START);
             batch.append(Timestamp::RUN_START, None, Some(b"order"), &[]);
-            let partitions = vec![ProducePartition { partition: TopicPartition::default(), batch: batch.build() }];
+            let partitions = vec![ProducePartition {
+                partition: TopicPartition::default(),
+                batch: batch.build(),
+            }];
             let timeout = Duration::from_secs(1);
-            let request =
-                ProduceRequest { transactional_id: None, adds_own_partitions: false, acks: Acks::Leader, timeout, partitions };
+            let request = ProduceRequest {
+                transactional_id: None,
+                adds_own_partitions: false,
+                acks: Acks::Leader,
+                timeout,
+                partitions,
+            };
             world.send_on(connection, CorrelationId(self.sent), request.into());
         }
         ExchangeStatus { until: until.min(self.next), newcomers: Vec::new(), is_called: false }
@@ -69,7 +89,8 @@ impl Gateway for Application {
     }
 }
 
-/// Saves a session that includes a crash and a network partition, and returns the file's path and event count.
+/// Saves a session that includes a crash and a network partition, and returns the file's path and
+/// event count.
 fn record_session(name: &str) -> (PathBuf, u32) {
     let path = std::env::temp_dir().join(format!("tribunal-{name}-{}.session", std::process::id()));
     let mut live = Live::start_cluster(7, ClusterDefinition::default()).expect("it is a cluster");
@@ -77,7 +98,8 @@ fn record_session(name: &str) -> (PathBuf, u32) {
     live.open(Box::new(Application::default()));
     live.run_admin_command("create-topic orders replication-factor=3").expect("it is a command");
     live.wait(Duration::from_millis(500));
-    let link_fault = live.fault("cut = [\"b1\", \"b2\"]", Some("heal-after")).expect("it is a fault").number;
+    let link_fault =
+        live.fault("cut = [\"b1\", \"b2\"]", Some("heal-after")).expect("it is a fault").number;
     live.wait(Duration::from_millis(300));
     live.end_fault(link_fault);
     live.fault("crash = \"b1\"", None).expect("it is a fault");
@@ -91,9 +113,16 @@ fn record_session(name: &str) -> (PathBuf, u32) {
 fn session_file_replays_same_events() {
     let (path, events) = record_session("same");
     assert!(is_session_file(&path));
-    let Replay { trace, difference } = SessionFile::read(&path).and_then(|session| session.replay()).expect("it is a session");
-    assert_eq!((difference, trace.last().map(|step| step.0)), (None, Some(events)), "RunEnded comes behind them");
-    let sent = trace.events.iter().filter(|event| event.fact.name() == "ConnectionOpened" && event.process == ProcessId::Client(2));
+    let Replay { trace, difference } =
+        SessionFile::read(&path).and_then(|session| session.replay()).expect("it is a session");
+    assert_eq!(
+        (difference, trace.last().map(|step| step.0)),
+        (None, Some(events)),
+        "RunEnded comes behind them"
+    );
+    let sent = trace.events.iter().filter(|event| {
+        event.fact.name() == "ConnectionOpened" && event.process == ProcessId::Client(2)
+    });
     assert!(sent.count() >= 1);
     assert_eq!(trace.names().process(ProcessId::Client(2)), "shop");
     fs::remove_file(path).expect("it is there");
@@ -102,7 +131,9 @@ fn session_file_replays_same_events() {
 #[test]
 fn version_1_session_file_still_replays_identically() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("compatibility/format-1.session");
-    let replay = SessionFile::read(&path).and_then(|session| session.replay()).expect("the file is a session");
+    let replay = SessionFile::read(&path)
+        .and_then(|session| session.replay())
+        .expect("the file is a session");
     assert_eq!(replay.difference, None);
     assert!(replay.trace.events.iter().any(|event| event.fact.name() == "TopicCreated"));
 }
@@ -115,9 +146,13 @@ fn with_checksum(head: &[u8], body: &[u8]) -> Vec<u8> {
 #[test]
 fn stored_events_do_not_depend_on_replay() {
     let (path, _) = record_session("stored");
-    let replayed = SessionFile::read(&path).and_then(|session| session.replay()).expect("the file is a session").trace;
+    let replayed = SessionFile::read(&path)
+        .and_then(|session| session.replay())
+        .expect("the file is a session")
+        .trace;
 
-    // Another seed has the same effect as another simulator revision. The seed follows two tags and the scenario's text.
+    // Another seed has the same effect as another simulator revision. The seed follows two tags and
+    // the scenario's text.
     let bytes = fs::read(&path).expect("the file was written");
     let mut rest = &bytes[12..bytes.len() - 8];
     String::take(&mut rest).expect("the version of the program");
@@ -128,9 +163,12 @@ fn stored_events_do_not_depend_on_replay() {
 
     let session = SessionFile::read(&path).expect("the checksum is valid");
     assert!(session.replay().expect("the inputs are valid").difference.is_some());
-    let stored = session.stored_trace().expect("the events are valid").expect("the file stores events");
+    let stored =
+        session.stored_trace().expect("the events are valid").expect("the file stores events");
     assert_eq!((&stored.events, stored.hash), (&replayed.events, replayed.hash));
-    assert!(stored.events.iter().all(|event| stored.source(event.step) == replayed.source(event.step)));
+    assert!(
+        stored.events.iter().all(|event| stored.source(event.step) == replayed.source(event.step))
+    );
     fs::remove_file(path).expect("the file exists");
 }
 
@@ -168,7 +206,10 @@ fn rejects_invalid_session_file() {
         let session = read(&with_checksum(head, &changed)).expect("the checksum is right");
         assert_ne!(session.stored_trace(), Ok(None));
         let replay = session.replay();
-        assert!(replay.is_err() || replay.is_ok_and(|replay| replay.trace.events.len() > 1), "{value} at {index}");
+        assert!(
+            replay.is_err() || replay.is_ok_and(|replay| replay.trace.events.len() > 1),
+            "{value} at {index}"
+        );
     }
     let hostile = [&[0, 8][..], &u64::MAX.to_le_bytes()].concat();
     for body in [&[][..], &[9], &hostile, &body[..body.len() / 2]] {
@@ -181,7 +222,8 @@ fn rejects_invalid_session_file() {
 #[test]
 fn list_offsets_request_round_trips() {
     let time = Timestamp(5);
-    let (partition, current_leader_epoch) = (TopicPartition::new(TopicId(3), tribunal::ids::PartitionIndex(4)), None);
+    let (partition, current_leader_epoch) =
+        (TopicPartition::new(TopicId(3), tribunal::ids::PartitionIndex(4)), None);
     let specs = [
         OffsetSpec::Earliest,
         OffsetSpec::Latest,
@@ -191,7 +233,8 @@ fn list_offsets_request_round_trips() {
         OffsetSpec::StableTimestamp(time),
         OffsetSpec::MaxTimestamp,
     ];
-    let partitions = specs.map(|spec| ListOffsetsPartition { partition, current_leader_epoch, spec }).to_vec();
+    let partitions =
+        specs.map(|spec| ListOffsetsPartition { partition, current_leader_epoch, spec }).to_vec();
     let request = Request::from(ListOffsetsRequest { partitions });
     let mut bytes = Vec::new();
     request.put(&mut bytes);

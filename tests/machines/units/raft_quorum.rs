@@ -61,7 +61,11 @@ fn election_is_decided_by_majority() {
                     (false, true) => Election::Open,
                     (false, false) => Election::Lost,
                 };
-                assert_eq!(election(voters, granted, rejected), expected, "{voters}: {granted} to {rejected}");
+                assert_eq!(
+                    election(voters, granted, rejected),
+                    expected,
+                    "{voters}: {granted} to {rejected}"
+                );
             }
         }
     }
@@ -69,8 +73,14 @@ fn election_is_decided_by_majority() {
 
 #[test]
 fn leader_and_required_followers_form_majority() {
-    assert_eq!((1..=7).map(|voters| followers_needed(voters, true)).collect::<Vec<_>>(), [0, 1, 1, 2, 2, 3, 3]);
-    assert_eq!((1..=4).map(|voters| followers_needed(voters, false)).collect::<Vec<_>>(), [1, 2, 2, 3]);
+    assert_eq!(
+        (1..=7).map(|voters| followers_needed(voters, true)).collect::<Vec<_>>(),
+        [0, 1, 1, 2, 2, 3, 3]
+    );
+    assert_eq!(
+        (1..=4).map(|voters| followers_needed(voters, false)).collect::<Vec<_>>(),
+        [1, 2, 2, 3]
+    );
 }
 
 #[test]
@@ -84,7 +94,9 @@ fn log_with_higher_last_epoch_is_more_up_to_date_than_longer_log() {
 
 #[test]
 fn successors_have_staggered_election_backoff() {
-    let waits = |count| -> Vec<u64> { (0..count).map(|index| successor_backoff(index, count, Duration(1_000)).0).collect() };
+    let waits = |count| -> Vec<u64> {
+        (0..count).map(|index| successor_backoff(index, count, Duration(1_000)).0).collect()
+    };
     assert_eq!(waits(1), [0]);
     assert_eq!(waits(2), [0, 500]);
     assert_eq!(waits(4), [0, 125, 250, 500]);

@@ -7,7 +7,10 @@ use tribunal::record::RecordBatch;
 
 #[test]
 fn control_batch_round_trips() {
-    let voters = vec![ControlVoter { id: 3001, directory: Some(1) }, ControlVoter { id: 3002, directory: None }];
+    let voters = vec![
+        ControlVoter { id: 3001, directory: Some(1) },
+        ControlVoter { id: 3002, directory: None },
+    ];
     let header = ControlRecord::SnapshotHeader { last_contained_log_timestamp: 7 };
     for record in [header, ControlRecord::SnapshotFooter, ControlRecord::Voters { voters }] {
         let batch = RecordBatch::decode(record.batch(Timestamp::RUN_START)).expect("a whole batch");

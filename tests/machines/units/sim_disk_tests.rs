@@ -10,8 +10,14 @@ use tribunal::time::Duration;
 
 use tribunal::ids::{LogDirectory, Offset, PartitionIndex, TopicId, TopicPartition};
 
-const SEGMENT: FilePath = FilePath { folder: DirectoryPath::Root(LogDirectory::FIRST), name: FileName::Segment(Offset(0)) };
-const CHECKPOINT: FilePath = FilePath { folder: DirectoryPath::Root(LogDirectory::FIRST), name: FileName::HighWatermarkCheckpoint };
+const SEGMENT: FilePath = FilePath {
+    folder: DirectoryPath::Root(LogDirectory::FIRST),
+    name: FileName::Segment(Offset(0)),
+};
+const CHECKPOINT: FilePath = FilePath {
+    folder: DirectoryPath::Root(LogDirectory::FIRST),
+    name: FileName::HighWatermarkCheckpoint,
+};
 
 const LOG: DirectoryPath = DirectoryPath::Log(LogDirectory(1), ORDERS);
 const ORDERS: TopicPartition = TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
@@ -69,9 +75,15 @@ fn power_failure_keeps_synced_prefix_and_may_tear_batch() {
     let mut torn = disk.clone();
     assert_eq!(disk.lose_power(&mut worst_case()), [Loss { file: SEGMENT, bytes: 6 }]);
     assert_eq!(content(&mut disk, SEGMENT), Some(bytes("synced")));
-    assert_eq!(torn.lose_power(&mut ScriptedPowerLoss { half: true, ..worst_case() }), [Loss { file: SEGMENT, bytes: 3 }]);
+    assert_eq!(
+        torn.lose_power(&mut ScriptedPowerLoss { half: true, ..worst_case() }),
+        [Loss { file: SEGMENT, bytes: 3 }]
+    );
     assert_eq!(content(&mut torn, SEGMENT), Some(bytes("syncedcac")));
-    assert!(torn.lose_power(&mut worst_case()).is_empty(), "what survived one failure is on the device");
+    assert!(
+        torn.lose_power(&mut worst_case()).is_empty(),
+        "what survived one failure is on the device"
+    );
 }
 
 #[test]
@@ -135,7 +147,10 @@ fn directory_is_durable_after_parent_sync() {
     disk.sync_folder(LOG).expect("the folder is there");
     let mut intact = disk.clone();
     assert_eq!(disk.lose_power(&mut worst_case()), [Loss { file, bytes: 6 }]);
-    assert!(Disk::folders(&mut disk).is_empty(), "its entry in the directory above was not durable");
+    assert!(
+        Disk::folders(&mut disk).is_empty(),
+        "its entry in the directory above was not durable"
+    );
     intact.sync_folder(DirectoryPath::Root(LogDirectory(1))).expect("the folder is there");
     assert!(intact.lose_power(&mut worst_case()).is_empty());
     assert_eq!(content(&mut intact, file), Some(bytes("synced")));
@@ -178,11 +193,17 @@ fn one_time_write_fault_stores_partial_data_and_next_write_succeeds() {
     let mut disk = SimDisk::default();
     disk.add_rule(DiskRule { left: Some(1), luck: 99, ..rule(DiskFault::WriteFailed) });
     assert_eq!(disk.append(SEGMENT, bytes("abcdefgh")), Err(StorageError::Io(SEGMENT.to_string())));
-    let stored = content(&mut disk, SEGMENT).expect("a part of it may be empty, but the file is made");
+    let stored =
+        content(&mut disk, SEGMENT).expect("a part of it may be empty, but the file is made");
     assert!(bytes("abcdefg").starts_with(&stored), "{stored:?}");
     assert_eq!(
         disk.take_faulted(),
-        [FaultedCall { file: SEGMENT, fault: DiskFault::WriteFailed, rule: FaultIndex(3), corrupted_at: None }]
+        [FaultedCall {
+            file: SEGMENT,
+            fault: DiskFault::WriteFailed,
+            rule: FaultIndex(3),
+            corrupted_at: None
+        }]
     );
     write(&mut disk, SEGMENT, "again");
     assert!(disk.take_faulted().is_empty());
@@ -209,7 +230,10 @@ fn reports_failed_and_short_reads() {
     disk.add_rule(DiskRule { left: Some(1), ..rule(DiskFault::ReadFailed) });
     disk.add_rule(DiskRule { left: Some(1), ..rule(DiskFault::ShortRead) });
     assert_eq!(disk.read(SEGMENT, 0, 3), Err(StorageError::Io(SEGMENT.to_string())));
-    assert_eq!(disk.read(SEGMENT, 0, 3), Err(StorageError::ShortRead { file: SEGMENT.to_string(), at: 0, wanted: 3 }));
+    assert_eq!(
+        disk.read(SEGMENT, 0, 3),
+        Err(StorageError::ShortRead { file: SEGMENT.to_string(), at: 0, wanted: 3 })
+    );
     assert_eq!(disk.read(SEGMENT, 0, 3), Ok(bytes("abc")));
 }
 
@@ -219,10 +243,18 @@ fn bit_rot_persists_until_overwritten() {
     write(&mut disk, SEGMENT, "abc");
     disk.add_rule(DiskRule { left: Some(1), luck: 5, ..rule(DiskFault::BitRot) });
     let corrupted = disk.read(SEGMENT, 0, 3).expect("it reads");
-    let flipped: u32 = corrupted.iter().zip(b"abc").map(|(actual, original)| (actual ^ original).count_ones()).sum();
+    let flipped: u32 = corrupted
+        .iter()
+        .zip(b"abc")
+        .map(|(actual, original)| (actual ^ original).count_ones())
+        .sum();
     assert_eq!(flipped, 1);
     assert_eq!(disk.read(SEGMENT, 0, 3), Ok(corrupted.clone()));
-    let at = disk.take_faulted().first().and_then(|faulted| faulted.corrupted_at).expect("it says where");
+    let at = disk
+        .take_faulted()
+        .first()
+        .and_then(|faulted| faulted.corrupted_at)
+        .expect("it says where");
     let position = usize::try_from(at).expect("small");
     assert_ne!(corrupted.get(position), b"abc".get(position));
     disk.truncate(SEGMENT, 0).expect("the file is there");
@@ -238,7 +270,11 @@ fn later_sync_does_not_persist_data_whose_sync_failed() {
         disk.sync(SEGMENT).expect("nothing is wrong yet");
         disk.sync_folder(SEGMENT.folder).expect("the folder is there");
         write(&mut disk, SEGMENT, "new");
-        disk.add_rule(DiskRule { left: Some(1), luck: random_value, ..rule(DiskFault::SyncFailed) });
+        disk.add_rule(DiskRule {
+            left: Some(1),
+            luck: random_value,
+            ..rule(DiskFault::SyncFailed)
+        });
         assert_eq!(disk.sync(SEGMENT), Err(StorageError::Io(SEGMENT.to_string())));
         let cached = content(&mut disk, SEGMENT).expect("it is there");
         assert!(cached == bytes("oldnew") || cached == bytes("old"), "{cached:?}");
@@ -255,7 +291,10 @@ fn faulty_fsync_makes_nothing_durable() {
     disk.add_rule(rule(DiskFault::SyncLied));
     disk.sync(SEGMENT).expect("so it says");
     disk.sync_folder(SEGMENT.folder).expect("so it says");
-    assert_eq!((disk.not_durable(SEGMENT).first(), disk.is_entry_durable(SEGMENT)), (Some(&(0..3)), false));
+    assert_eq!(
+        (disk.not_durable(SEGMENT).first(), disk.is_entry_durable(SEGMENT)),
+        (Some(&(0..3)), false)
+    );
     assert_eq!(disk.take_faulted().len(), 2);
     disk.lose_power(&mut worst_case());
     assert_eq!(content(&mut disk, SEGMENT), None);
@@ -276,7 +315,11 @@ fn misdirected_write_leaves_zeros_at_target() {
     let (segment, checkpoint) = (content(&mut disk, SEGMENT), content(&mut disk, CHECKPOINT));
     let landed = [Some(bytes("XYZdefgh\0\0\0")), Some(bytes("abcdefgh\0\0\0"))].contains(&segment);
     assert!(landed, "{segment:?}");
-    assert_ne!(segment == Some(bytes("abcdefgh\0\0\0")), checkpoint == Some(bytes("checkpoint")), "one of the two was hit");
+    assert_ne!(
+        segment == Some(bytes("abcdefgh\0\0\0")),
+        checkpoint == Some(bytes("checkpoint")),
+        "one of the two was hit"
+    );
     assert_eq!(disk.take_faulted().len(), 2, "where it is missing, and where it is");
 }
 
@@ -330,7 +373,10 @@ fn file_loss_is_permanent() {
     write(&mut disk, CHECKPOINT, "abc");
     assert_eq!(disk.lose_file(CHECKPOINT), Some(3));
     assert_eq!((disk.lose_file(CHECKPOINT), disk.bytes()), (None, 0));
-    assert!(disk.lose_power(&mut ScriptedPowerLoss { entries: true, directories: true, half: true }).is_empty());
+    assert!(
+        disk.lose_power(&mut ScriptedPowerLoss { entries: true, directories: true, half: true })
+            .is_empty()
+    );
 }
 
 #[test]
@@ -351,11 +397,19 @@ fn unsynced_directory_rename_is_undone() {
     assert_eq!(Disk::folders(&mut synced), [deleted]);
 }
 
-/// The simulator protects the last replica that can become leader by repairing its disk, so a repaired disk must show no damage.
+/// The simulator protects the last replica that can become leader by repairing its disk, so a
+/// repaired disk must show no damage.
 #[test]
 fn repair_restores_data_after_any_fault() {
-    let faults = [DiskFault::BitRot, DiskFault::MisdirectedWrite, DiskFault::SyncFailed, DiskFault::SyncLied];
-    for (fault, random_value) in faults.into_iter().flat_map(|fault| (0..20).map(move |random_value| (fault, random_value))) {
+    let faults = [
+        DiskFault::BitRot,
+        DiskFault::MisdirectedWrite,
+        DiskFault::SyncFailed,
+        DiskFault::SyncLied,
+    ];
+    for (fault, random_value) in
+        faults.into_iter().flat_map(|fault| (0..20).map(move |random_value| (fault, random_value)))
+    {
         let mut disk = SimDisk::default();
         write(&mut disk, SEGMENT, "first ");
         write(&mut disk, CHECKPOINT, "checkpoint");
@@ -363,12 +417,20 @@ fn repair_restores_data_after_any_fault() {
         disk.add_rule(DiskRule { luck: random_value, ..rule(fault) });
         write(&mut disk, SEGMENT, "second ");
         let _ = disk.sync(SEGMENT);
-        let _ = (content(&mut disk, SEGMENT), content(&mut disk, CHECKPOINT), disk.sync_folder(SEGMENT.folder));
+        let _ = (
+            content(&mut disk, SEGMENT),
+            content(&mut disk, CHECKPOINT),
+            disk.sync_folder(SEGMENT.folder),
+        );
         disk.remove_rule(FaultIndex(3));
         disk.restore();
         for _ in 0..2 {
             let found = (content(&mut disk, SEGMENT), content(&mut disk, CHECKPOINT));
-            assert_eq!(found, (Some(bytes("first second ")), Some(bytes("checkpoint"))), "{fault:?} with luck {random_value}");
+            assert_eq!(
+                found,
+                (Some(bytes("first second ")), Some(bytes("checkpoint"))),
+                "{fault:?} with luck {random_value}"
+            );
             assert_eq!(disk.lose_power(&mut worst_case()), [], "all of it is durable");
         }
         assert_eq!(disk.bytes(), 23);
@@ -388,15 +450,19 @@ fn repair_keeps_later_writes() {
     assert_eq!(content(&mut disk, SEGMENT), Some(bytes("xyz")));
 }
 
-/// Repairing a disk does not restore data lost in a power failure, because the restarted server has already continued without that
-/// data.
+/// Repairing a disk does not restore data lost in a power failure, because the restarted server has
+/// already continued without that data.
 #[test]
 fn repair_does_not_restore_data_after_power_failure() {
     for random_value in 0..20 {
         let mut disk = SimDisk::default();
         write(&mut disk, SEGMENT, "abc");
         disk.sync_folder(SEGMENT.folder).expect("nothing is wrong yet");
-        disk.add_rule(DiskRule { luck: random_value, left: Some(1), ..rule(DiskFault::SyncFailed) });
+        disk.add_rule(DiskRule {
+            luck: random_value,
+            left: Some(1),
+            ..rule(DiskFault::SyncFailed)
+        });
         assert!(disk.sync(SEGMENT).is_err());
         disk.lose_power(&mut worst_case());
         let left = content(&mut disk, SEGMENT);

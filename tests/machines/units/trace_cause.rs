@@ -19,7 +19,9 @@ fn causal_chains_go_backward_and_terminate() {
 #[test]
 fn message_delivery_event_links_to_send_event_as_its_cause() {
     let events = &traces::LOST_RECORD.events;
-    let arrival = traces::first(events, |event| matches!(event.fact, Fact::Network(NetworkFact::MessageDelivered { .. })));
+    let arrival = traces::first(events, |event| {
+        matches!(event.fact, Fact::Network(NetworkFact::MessageDelivered { .. }))
+    });
     let sent = cause_of(arrival).and_then(|step| event_at(events, step)).expect("it was sent");
     assert!(matches!(sent.fact, Fact::Network(NetworkFact::MessageSent { .. })));
     assert!(effects_of(events, sent.step).any(|event| event.step == arrival.step));

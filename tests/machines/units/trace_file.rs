@@ -19,7 +19,11 @@ use tribunal_tests::traces;
 
 fn write_trace() -> (Trace, Vec<u8>, PathBuf) {
     let trace = traces::LOST_RECORD.clone();
-    let directory = std::env::temp_dir().join(format!("tribunal-trace-{}-{:?}", std::process::id(), std::thread::current().id()));
+    let directory = std::env::temp_dir().join(format!(
+        "tribunal-trace-{}-{:?}",
+        std::process::id(),
+        std::thread::current().id()
+    ));
     fs::create_dir_all(&directory).expect("a temporary folder can be made");
     let path = directory.join("run.trace");
     trace.write(&path).expect("it can be written");
@@ -60,7 +64,10 @@ fn each_kind_of_invalid_file_has_distinct_error() {
     let read = |bytes: &[u8]| Trace::from_bytes(bytes, "x.trace").expect_err("it is wrong");
     assert!(matches!(Trace::read(&directory), Err(TraceError::Unreadable { .. })), "a directory");
     assert!(matches!(Trace::read(&directory.join("absent")), Err(TraceError::Unreadable { .. })));
-    assert!(matches!(trace.write(&directory.join("no/such/folder.trace")), Err(TraceError::Unwritable { .. })));
+    assert!(matches!(
+        trace.write(&directory.join("no/such/folder.trace")),
+        Err(TraceError::Unwritable { .. })
+    ));
     assert!(matches!(read(b""), TraceError::NotATrace { .. }));
     assert!(matches!(read(b"name = \"lost-ack\""), TraceError::NotATrace { .. }));
     for end in 8..bytes.len() {
@@ -83,7 +90,8 @@ fn each_kind_of_invalid_file_has_distinct_error() {
 fn trace_without_end_event_is_rejected_as_unfinished() {
     let mut trace = traces::LOST_RECORD.clone();
     trace.events.pop();
-    let path = std::env::temp_dir().join(format!("tribunal-unfinished-{}.trace", std::process::id()));
+    let path =
+        std::env::temp_dir().join(format!("tribunal-unfinished-{}.trace", std::process::id()));
     trace.write(&path).expect("it can be written");
     assert!(matches!(Trace::read(&path), Err(TraceError::Unfinished { .. })));
     fs::remove_file(path).expect("it is there");
@@ -93,7 +101,10 @@ proptest! {
     #![proptest_config(tribunal_tests::cases(128))]
 
     #[test]
-    fn arbitrary_bytes_are_rejected_without_panic(bytes in proptest::collection::vec(any::<u8>(), 0..400), sealed in any::<bool>()) {
+    fn arbitrary_bytes_are_rejected_without_panic(
+        bytes in proptest::collection::vec(any::<u8>(), 0..400),
+        sealed in any::<bool>()
+    ) {
         let mut file = b"TRIBUNAL".to_vec();
         if sealed {
             FORMAT.put(&mut file);

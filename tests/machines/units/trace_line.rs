@@ -23,11 +23,17 @@ fn every_event_formats_as_one_line() {
 fn key_events_describe_quorum_change() {
     let events = &traces::NETWORK_SPLIT.events;
     let names = Names::from_events(events);
-    let key_events = events.iter().filter(|event| event.is_key_event() && matches!(event.fact, Fact::Raft(_)));
-    let texts: Vec<String> = key_events.map(|event| format!("{} {}", event.process, event.text(&names, events).words)).collect();
-    let record = traces::last(events, |event| matches!(event.fact, Fact::Raft(RaftFact::VotersChanged { .. })));
+    let key_events =
+        events.iter().filter(|event| event.is_key_event() && matches!(event.fact, Fact::Raft(_)));
+    let texts: Vec<String> = key_events
+        .map(|event| format!("{} {}", event.process, event.text(&names, events).words))
+        .collect();
+    let record = traces::last(events, |event| {
+        matches!(event.fact, Fact::Raft(RaftFact::VotersChanged { .. }))
+    });
     let Fact::Raft(RaftFact::VotersChanged { voters }) = &record.fact else { unreachable!() };
-    let uses_two = |voter: &str| format!("{voter} adopts the voter set k2, k3 from offset {}", voters.offset);
+    let uses_two =
+        |voter: &str| format!("{voter} adopts the voter set k2, k3 from offset {}", voters.offset);
     assert_eq!(
         texts,
         [
@@ -62,7 +68,9 @@ fn key_events_describe_quorum_change() {
 #[test]
 fn line_shows_time_process_symbol_text_and_cause() {
     let events = &traces::LOST_RECORD.events;
-    let advanced = traces::first(events, |event| matches!(event.fact, Fact::Replica(ReplicaFact::HighWatermarkAdvanced { .. })));
+    let advanced = traces::first(events, |event| {
+        matches!(event.fact, Fact::Replica(ReplicaFact::HighWatermarkAdvanced { .. }))
+    });
     let line = line(advanced, &Names::from_events(events), events);
     assert!(line.contains("b1   · advances the high watermark of orders-0 from 0 to 1"), "{line}");
     assert!(line.contains("because"), "{line}");

@@ -22,7 +22,8 @@ fn seeds(plan: &Plan, stop_at: u64) -> Vec<u64> {
 fn every_seed_is_in_one_shard_and_runs_once() {
     let plan = Plan { seeds: 10..31, jobs: 3, shard: Shard::WHOLE };
     assert_eq!(seeds(&plan, u64::MAX), (10..31).collect::<Vec<_>>());
-    let shard_seeds = (0..4).flat_map(|index| seeds(&Plan { shard: Shard { index, of: 4 }, ..plan.clone() }, u64::MAX));
+    let shard_seeds = (0..4)
+        .flat_map(|index| seeds(&Plan { shard: Shard { index, of: 4 }, ..plan.clone() }, u64::MAX));
     let mut all = shard_seeds.collect::<Vec<_>>();
     all.sort_unstable();
     assert_eq!(all, (10..31).collect::<Vec<_>>());

@@ -8,7 +8,8 @@ use tribunal::scenario::ScenarioError;
 use tribunal::time::Duration;
 
 fn read(body: &str) -> Result<Scenario, ScenarioError> {
-    let head = "name = \"input\"\nduration = \"5s\"\n[cluster]\nbrokers = 1\n[[topics]]\nname = \"orders\"\n";
+    let head = "name = \"input\"\nduration = \"5s\"\n[cluster]\nbrokers = 1\n[[topics]]\n\
+                name = \"orders\"\n";
     Scenario::read(&format!("{head}{body}"), "input.toml")
 }
 
@@ -19,11 +20,16 @@ fn parse_error(body: &str) -> String {
 #[test]
 fn values_of_more_than_64_kib_are_sent_and_read() {
     let scenario = read(
-        "[[producers]]\nid = \"p1\"\ntopic = \"orders\"\nload = { from = \"1s\", until = \"2s\", rate = 5, value-bytes = 70000 }\n\
-         [[consumers]]\nid = \"c1\"\nassign = [\"orders-0\"]\nfrom = \"beginning\"\n",
+        "[[producers]]\nid = \"p1\"\ntopic = \"orders\"\n\
+         load = { from = \"1s\", until = \"2s\", rate = 5, value-bytes = 70000 }\n[[consumers]]\n\
+         id = \"c1\"\nassign = [\"orders-0\"]\nfrom = \"beginning\"\n",
     );
     let outcome = run(&scenario.expect("it is valid"), 1);
-    assert!(outcome.counts.acked > 0 && outcome.counts.reads == outcome.counts.acked, "{:?}", outcome.counts);
+    assert!(
+        outcome.counts.acked > 0 && outcome.counts.reads == outcome.counts.acked,
+        "{:?}",
+        outcome.counts
+    );
 }
 
 #[test]
@@ -37,11 +43,16 @@ fn comments_line_endings_and_bom_do_not_change_hash() {
 
 #[test]
 fn rejects_scenarios_beyond_limits() {
-    let topics: String = (0..6).map(|number| format!("[[topics]]\nname = \"t{number}\"\npartitions = 10000\n")).collect();
+    let topics: String = (0..6)
+        .map(|number| format!("[[topics]]\nname = \"t{number}\"\npartitions = 10000\n"))
+        .collect();
     assert!(parse_error(&topics).contains("60001 partitions"), "{}", parse_error(&topics));
-    let chaos = "[chaos]\nuntil = \"4s\"\nevery = \"100us\"\nlasts = [\"1ms\", \"2ms\"]\nkinds = [\"delay\"]\n";
+    let chaos = "[chaos]\nuntil = \"4s\"\nevery = \"100us\"\nlasts = [\"1ms\", \"2ms\"]\n\
+                 kinds = [\"delay\"]\n";
     assert!(parse_error(chaos).contains("40000 faults"), "{}", parse_error(chaos));
-    let load = |keys: &str| format!("[[producers]]\nid = \"p1\"\ntopic = \"orders\"\nload = {{ {keys} }}\n");
+    let load = |keys: &str| {
+        format!("[[producers]]\nid = \"p1\"\ntopic = \"orders\"\nload = {{ {keys} }}\n")
+    };
     assert!(read(&load("rate = 200000")).is_ok());
     assert!(parse_error(&load("rate = 200001")).contains("at most 200000 records per second"));
     assert!(parse_error(&load("rate = 10000, value-bytes = 1000000")).contains("MiB"));
@@ -51,15 +62,25 @@ fn rejects_scenarios_beyond_limits() {
 #[test]
 fn warns_if_topic_is_named_like_partition_of_another_topic() {
     let scenario = read("[[topics]]\nname = \"orders-0\"\n").expect("Kafka takes both");
-    assert!(scenario.notes.iter().any(|note| note.contains("`orders-0` is both a topic name and partition 0 of `orders`")));
-    assert_eq!(read("[[topics]]\nname = \"orders-7\"\n").expect("it is valid").notes, Vec::<String>::new());
+    assert!(
+        scenario.notes.iter().any(
+            |note| note.contains("`orders-0` is both a topic name and partition 0 of `orders`")
+        )
+    );
+    assert_eq!(
+        read("[[topics]]\nname = \"orders-7\"\n").expect("it is valid").notes,
+        Vec::<String>::new()
+    );
 }
 
 #[test]
 fn topic_that_was_not_created_gives_warning() {
     let scenario = read("[[faults]]\nat = \"1ms\"\ncrash = \"k1\"\n").expect("it is valid");
     let warnings = run(&scenario, 1).warnings;
-    assert!(warnings.iter().any(|warning| warning.contains("`orders` was never created")), "{warnings:?}");
+    assert!(
+        warnings.iter().any(|warning| warning.contains("`orders` was never created")),
+        "{warnings:?}"
+    );
 }
 
 fn healthy_scenario() -> Scenario {
@@ -69,9 +90,10 @@ fn healthy_scenario() -> Scenario {
 #[test]
 fn verdict_uses_command_line_name_of_scenario() {
     let one_log = Scenario::embedded("one-log").and_then(Result::ok).expect("a lesson");
-    for (scenario, command) in
-        [(one_log, "tribunal run one-log --seed 0x2"), (healthy_scenario(), "tribunal run calm.toml --seed 0x2")]
-    {
+    for (scenario, command) in [
+        (one_log, "tribunal run one-log --seed 0x2"),
+        (healthy_scenario(), "tribunal run calm.toml --seed 0x2"),
+    ] {
         let outcome = run(&scenario, 2);
         let verdict = outcome.verdict(outcome.check("converges").expect("a check")).to_string();
         assert!(verdict.contains(&format!("{command} --fingerprint ")), "{verdict}");
@@ -96,5 +118,8 @@ fn event_check_stops_at_first_violation() {
 fn event_check_is_not_exercised_without_events() {
     let outcome = Trial::new(&healthy_scenario()).keep_trace(false).run(1);
     assert!(outcome.events().is_empty());
-    assert_eq!(outcome.check_events("short", |_| Err("there was an event".to_owned())).status, Status::NotExercised);
+    assert_eq!(
+        outcome.check_events("short", |_| Err("there was an event".to_owned())).status,
+        Status::NotExercised
+    );
 }

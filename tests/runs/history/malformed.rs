@@ -1,5 +1,5 @@
-//! Tests that a malformed history is rejected promptly with the line number of the error, and that the operations before the error
-//! are kept.
+//! Tests that a malformed history is rejected promptly with the line number of the error, and that
+//! the operations before the error are kept.
 
 use std::io::{self, Read};
 
@@ -7,13 +7,16 @@ use tribunal::history::{CheckerOptions, History, evaluate};
 
 use super::{edn, read};
 
-const GOOD: &str =
-    "{:process 0, :type :invoke, :f :send, :value [[:send 0 1]]}\n{:process 0, :type :ok, :f :send, :value [[:send 0 [0 1]]]}\n";
+const GOOD: &str = "{:process 0, :type :invoke, :f :send, :value [[:send 0 1]]}\n\
+                    {:process 0, :type :ok, :f :send, :value [[:send 0 [0 1]]]}\n";
 
 #[test]
 fn parser_reports_line_of_error_and_keeps_earlier_operations() {
     let cases = [
-        ("{:process 0, :type :ok, :f :poll, :value [[:poll {}]]}", "process 0 completes an operation that it never invoked"),
+        (
+            "{:process 0, :type :ok, :f :poll, :value [[:poll {}]]}",
+            "process 0 completes an operation that it never invoked",
+        ),
         (
             "{:process 1, :type :invoke, :f :poll}{:process 1, :type :ok, :f :send}",
             "process 1 completes :send, but it invoked :poll on line 3",
@@ -31,20 +34,40 @@ fn parser_reports_line_of_error_and_keeps_earlier_operations() {
             "{:process 0, :type :invoke, :f :send, :value [[:sned 0 1]]}",
             "expected [:send key value] or [:poll {key [[offset value] …]}]",
         ),
-        ("{:process 0, :type :invoke, :f :poll, :value [[:poll {0 [7]}]]}", "expected a polled record of the form [offset value]"),
-        ("{:process 0, :type :invoke, :f :poll, :value [[:poll {0 [[:a 7]]}]]}", "an offset must be a number or nil"),
-        ("{:process 0, :type ", "unexpected end of file: expected `}` to close the bracket opened on line 3"),
-        ("{:process 0, :value [1 2}", "unexpected `}`: expected `]` to close the bracket opened on line 3"),
+        (
+            "{:process 0, :type :invoke, :f :poll, :value [[:poll {0 [7]}]]}",
+            "expected a polled record of the form [offset value]",
+        ),
+        (
+            "{:process 0, :type :invoke, :f :poll, :value [[:poll {0 [[:a 7]]}]]}",
+            "an offset must be a number or nil",
+        ),
+        (
+            "{:process 0, :type ",
+            "unexpected end of file: expected `}` to close the bracket opened on line 3",
+        ),
+        (
+            "{:process 0, :value [1 2}",
+            "unexpected `}`: expected `]` to close the bracket opened on line 3",
+        ),
         ("]", "unexpected `]`: there is no open bracket to close"),
         ("{:error \"no end", "unterminated string"),
         ("#_", "expected a form after `#_`"),
-        ("name = \"a scenario\"", "expected an operation, such as {:process 0, :type :invoke, :f :poll, :value [[:poll]]}"),
+        (
+            "name = \"a scenario\"",
+            "expected an operation, such as {:process 0, :type :invoke, :f :poll, :value \
+             [[:poll]]}",
+        ),
     ];
     for (line, message) in cases {
         let read = read(&format!("{GOOD}{line}"));
         let error = read.error.unwrap_or_else(|| panic!("{line} is read"));
         assert_eq!((error.line, error.message.as_str()), (3, message), "{line}");
-        assert_eq!(read.history.operations.first().map(|operation| operation.line), Some(2), "{line}");
+        assert_eq!(
+            read.history.operations.first().map(|operation| operation.line),
+            Some(2),
+            "{line}"
+        );
     }
 }
 
@@ -100,15 +123,22 @@ fn stops_at_unterminated_string_or_io_error() {
 #[test]
 fn parses_alternative_edn_forms() {
     let plain = edn(&["0 ok txn [[:send 0 [0 1]] [:poll {0 [[3 4]]}]]"]);
-    let tagged = plain.replace("{:process", "#jepsen.history.Op{:exception {:via [{:type \"}\" :at \\}}]}, :latency 1.5, :process");
+    let tagged = plain.replace(
+        "{:process",
+        "#jepsen.history.Op{:exception {:via [{:type \"}\" :at \\}}]}, :latency 1.5, :process",
+    );
     let in_vector = format!("; all of them\n[{plain}]");
-    let with_nemesis = plain.clone() + "{:process :nemesis, :type :info, :f :start, :value [:isolated {\"n1\" #{\"n2\"}}]}";
+    let with_nemesis = plain.clone()
+        + "{:process :nemesis, :type :info, :f :start, :value [:isolated {\"n1\" #{\"n2\"}}]}";
     let expected = read(&plain).history.operations;
     assert_eq!(expected.len(), 1);
     for text in [tagged, with_nemesis] {
         assert_eq!(read(&text).history.operations, expected, "{text}");
     }
-    assert_eq!(read(&in_vector).history.operations.first().map(|operation| &operation.actions), Some(&expected[0].actions));
+    assert_eq!(
+        read(&in_vector).history.operations.first().map(|operation| &operation.actions),
+        Some(&expected[0].actions)
+    );
 }
 
 #[test]

@@ -1,7 +1,10 @@
-//! Tests histories in Jepsen's format. The tests cover which anomalies the checker finds, which input the parser rejects, and
-//! whether the results agree with a run's own checks.
+//! Tests histories in Jepsen's format. The tests cover which anomalies the checker finds, which
+//! input the parser rejects, and whether the results agree with a run's own checks.
 
-#![allow(clippy::indexing_slicing, reason = "a test that panics has failed, which is what it is for")]
+#![allow(
+    clippy::indexing_slicing,
+    reason = "a test that panics has failed, which is what it is for"
+)]
 
 mod anomalies;
 mod malformed;
@@ -9,8 +12,8 @@ mod recorded;
 
 use tribunal::history::{CheckerOptions, CheckerResult, History, ParsedHistory, evaluate};
 
-/// Builds a history from one line per operation, in the form `process type function value` followed by any other map entries. Each
-/// operation completes before the next is invoked.
+/// Builds a history from one line per operation, in the form `process type function value` followed
+/// by any other map entries. Each operation completes before the next is invoked.
 fn edn(operations: &[&str]) -> String {
     let mut text = String::new();
     for operation in operations {
@@ -18,7 +21,8 @@ fn edn(operations: &[&str]) -> String {
         let mut part = || parts.next().expect("four parts");
         let (process, outcome, function, value) = (part(), part(), part(), part());
         text += &format!("{{:process {process}, :type :invoke, :f :{function}, :value nil}}\n");
-        text += &format!("{{:process {process}, :type :{outcome}, :f :{function}, :value {value}}}\n");
+        text +=
+            &format!("{{:process {process}, :type :{outcome}, :f :{function}, :value {value}}}\n");
     }
     text
 }
@@ -37,8 +41,12 @@ fn analyze(text: &str, options: CheckerOptions) -> CheckerResult {
 fn list_anomalies(analysis: &CheckerResult) -> Vec<String> {
     let text = |anomaly: &tribunal::history::Anomaly| match &anomaly.standing {
         tribunal::history::Severity::Bad => format!("{} {}", anomaly.name, anomaly.count),
-        tribunal::history::Severity::Allowed(_) => format!("{} {} allowed", anomaly.name, anomaly.count),
-        tribunal::history::Severity::NotPromised(_) => format!("{} {} not promised", anomaly.name, anomaly.count),
+        tribunal::history::Severity::Allowed(_) => {
+            format!("{} {} allowed", anomaly.name, anomaly.count)
+        }
+        tribunal::history::Severity::NotPromised(_) => {
+            format!("{} {} not promised", anomaly.name, anomaly.count)
+        }
     };
     analysis.anomalies.iter().map(text).collect()
 }

@@ -1,4 +1,5 @@
-//! Tests that analyzing a simulated run's Jepsen-format history gives the same results as the run's own checks.
+//! Tests that analyzing a simulated run's Jepsen-format history gives the same results as the run's
+//! own checks.
 
 use tribunal::Scenario;
 use tribunal::history::{CheckerOptions, CheckerResult, History, Validity, evaluate, record};
@@ -8,7 +9,8 @@ use super::list_anomalies;
 
 /// Returns an embedded scenario's history after a round trip through its text format.
 fn history(scenario_name: &str) -> History {
-    let (name, text) = embedded(scenario_name).unwrap_or_else(|| panic!("{scenario_name} is built in"));
+    let (name, text) =
+        embedded(scenario_name).unwrap_or_else(|| panic!("{scenario_name} is built in"));
     let scenario = Scenario::read(text, name).unwrap_or_else(|error| panic!("{error}"));
     let outcome = tribunal::run(&scenario, scenario.seed);
     let recorded = record(outcome.events(), &scenario.guarantees());
@@ -20,11 +22,26 @@ fn history(scenario_name: &str) -> History {
         history
             .operations
             .iter()
-            .map(|operation| (operation.process, operation.function, operation.outcome, operation.actions.clone()))
+            .map(|operation| {
+                (
+                    operation.process,
+                    operation.function,
+                    operation.outcome,
+                    operation.actions.clone(),
+                )
+            })
             .collect()
     };
-    assert_eq!(summarize(&read.history), summarize(&recorded), "{scenario_name}: what is written is what is read");
-    assert_eq!((&read.history.removed, &read.history.unpromised), (&recorded.removed, &recorded.unpromised), "{scenario_name}");
+    assert_eq!(
+        summarize(&read.history),
+        summarize(&recorded),
+        "{scenario_name}: what is written is what is read"
+    );
+    assert_eq!(
+        (&read.history.removed, &read.history.unpromised),
+        (&recorded.removed, &recorded.unpromised),
+        "{scenario_name}"
+    );
     read.history
 }
 
@@ -51,15 +68,27 @@ fn losses_duplicates_and_dirty_reads_get_jepsen_names() {
         );
     }
     let duplicates = list_anomalies(&analyze("p1-retry-twice"));
-    assert_eq!(duplicates.first().map(String::as_str), Some("duplicate 1"), "the others follow from it: {duplicates:?}");
+    assert_eq!(
+        duplicates.first().map(String::as_str),
+        Some("duplicate 1"),
+        "the others follow from it: {duplicates:?}"
+    );
 }
 
 #[test]
 fn history_of_correct_run_is_reported_as_valid() {
-    // These scenarios cover groups, aborted transactions, compaction, and retention with a slow consumer.
-    for scenario_name in ["03-commit-crash", "13-transfers", "12-late-reader", "s15-retention-passes-reader"] {
+    // These scenarios cover groups, aborted transactions, compaction, and retention with a slow
+    // consumer.
+    for scenario_name in
+        ["03-commit-crash", "13-transfers", "12-late-reader", "s15-retention-passes-reader"]
+    {
         let analysis = analyze(scenario_name);
-        assert_eq!(analysis.validity, Validity::Valid, "{scenario_name}: {:#?}", analysis.anomalies);
+        assert_eq!(
+            analysis.validity,
+            Validity::Valid,
+            "{scenario_name}: {:#?}",
+            analysis.anomalies
+        );
         assert!(analysis.counts.acknowledged > 0 && analysis.counts.read > 0, "{scenario_name}");
     }
 }
@@ -67,6 +96,9 @@ fn history_of_correct_run_is_reported_as_valid() {
 #[test]
 fn retry_is_allowed_to_be_stored_twice_without_idempotence() {
     let analysis = analyze("04-retry");
-    assert_eq!(list_anomalies(&analysis), ["int-nonmonotonic-send 1 not promised", "duplicate 3 not promised"]);
+    assert_eq!(
+        list_anomalies(&analysis),
+        ["int-nonmonotonic-send 1 not promised", "duplicate 3 not promised"]
+    );
     assert_eq!(analysis.validity, Validity::Valid);
 }

@@ -1,10 +1,13 @@
-//! Runs generated scenarios with and without skipping, and compares what they store, delete and expire.
+//! Runs generated scenarios with and without skipping, and compares what they store, delete and
+//! expire.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
-use tribunal::event::{ClientFact, Fact, GroupFact, LogFact, Names, ShareFact, TransactionFact, is_internal};
+use tribunal::event::{
+    ClientFact, Fact, GroupFact, LogFact, Names, ShareFact, TransactionFact, is_internal,
+};
 use tribunal::trial::Outcome;
 use tribunal_tests::{run_text, sample};
 
@@ -23,12 +26,18 @@ impl Generator {
         let kind = self.pick(&[
             "assign = ['t-0'], from = 'beginning'",
             "group = 'a', topics = ['t'], config = { 'auto.offset.reset' = 'earliest' }",
-            "group = 'b', topics = ['t'], config = { 'auto.offset.reset' = 'earliest' }, processing = { commit = 'each' }",
-            "group = 'c', topics = ['t'], config = { 'auto.offset.reset' = 'earliest', 'group.protocol' = 'consumer' }",
-            "group = 'd', topics = ['t'], config = { 'isolation.level' = 'read_committed' }, processing = { per-record = '70s' }",
+            "group = 'b', topics = ['t'], config = { 'auto.offset.reset' = 'earliest' }, \
+             processing = { commit = 'each' }",
+            "group = 'c', topics = ['t'], config = { 'auto.offset.reset' = 'earliest', \
+             'group.protocol' = 'consumer' }",
+            "group = 'd', topics = ['t'], config = { 'isolation.level' = 'read_committed' }, \
+             processing = { per-record = '70s' }",
             "share-group = 'e', topics = ['t']",
         ]);
-        format!("{{ id = 'c{id}', start = '{}s', {kind} }}", self.number(0, 1) * self.number(1, 1_200))
+        format!(
+            "{{ id = 'c{id}', start = '{}s', {kind} }}",
+            self.number(0, 1) * self.number(1, 1_200)
+        )
     }
 
     fn fault(&mut self, earliest: u64) -> String {
@@ -50,18 +59,29 @@ impl Generator {
     }
 
     fn scenario(&mut self) -> String {
-        let mut times: Vec<u64> = (0..self.number(1, 8)).map(|_| self.number(10_000, 1_700_000)).collect();
+        let mut times: Vec<u64> =
+            (0..self.number(1, 8)).map(|_| self.number(10_000, 1_700_000)).collect();
         times.sort_unstable();
-        let sends: Vec<String> =
-            times.iter().map(|at| format!("{{ at = '{at}ms', key = 'k{}', value = '{at}' }}", self.number(0, 2))).collect();
+        let sends: Vec<String> = times
+            .iter()
+            .map(|at| {
+                format!("{{ at = '{at}ms', key = 'k{}', value = '{at}' }}", self.number(0, 2))
+            })
+            .collect();
         let consumers: Vec<String> = (1..=self.number(1, 2)).map(|id| self.consumer(id)).collect();
-        let mut faults: Vec<String> = (0..self.number(0, 2)).map(|index| self.fault(100 + index * 850)).collect();
+        let mut faults: Vec<String> =
+            (0..self.number(0, 2)).map(|index| self.fault(100 + index * 850)).collect();
         if faults.len() < 2 && self.number(0, 2) > 0 {
-            faults.push(format!("{{ at = '{}s', crash = 'c1', restart-after = '10min' }}", self.number(1_250, 1_500)));
+            faults.push(format!(
+                "{{ at = '{}s', crash = 'c1', restart-after = '10min' }}",
+                self.number(1_250, 1_500)
+            ));
         }
-        let [producer_expiry, id_expiry, retention, segment] = [(); 4].map(|()| self.number(60_000, 900_000));
+        let [producer_expiry, id_expiry, retention, segment] =
+            [(); 4].map(|()| self.number(60_000, 900_000));
         let (offsets_retention, check_interval) = (self.number(1, 8), self.number(30_000, 300_000));
-        let (partitions, lag) = (self.number(1, 2), self.number(0, 1) * self.number(1_000, 400_000));
+        let (partitions, lag) =
+            (self.number(1, 2), self.number(0, 1) * self.number(1_000, 400_000));
         let controllers = self.pick(&["1", "1", "3", "3, combined = true"]);
         let policy = self.pick(&["delete", "compact", "compact,delete"]);
         let producer = self.pick(&[
@@ -69,8 +89,12 @@ impl Generator {
             "config = { acks = 1 }",
             "config = { 'transactional.id' = 'x' }, transactions = { every = '30s' }",
         ]);
-        let (sends, consumers, faults, drift) =
-            (sends.join(", "), consumers.join(", "), faults.join(", "), self.pick(&["0", "0", "150"]));
+        let (sends, consumers, faults, drift) = (
+            sends.join(", "),
+            consumers.join(", "),
+            faults.join(", "),
+            self.pick(&["0", "0", "150"]),
+        );
         format!(
             "name = 'generated'
             edition = 3
@@ -81,18 +105,21 @@ impl Generator {
             consumers = [{consumers}]
             faults = [{faults}]
             cluster = {{ brokers = 3, controllers = {controllers}, config = {{ \
-                'offsets.topic.num.partitions' = 2, 'transaction.state.log.num.partitions' = 2, \
-                'share.coordinator.state.topic.num.partitions' = 2, 'offsets.retention.minutes' = {offsets_retention}, \
-                'offsets.retention.check.interval.ms' = {check_interval}, 'producer.id.expiration.ms' = {producer_expiry}, \
-                'transactional.id.expiration.ms' = {id_expiry}, \
-                'transaction.remove.expired.transaction.cleanup.interval.ms' = {check_interval} }} }}
-            topics = [{{ name = 't', partitions = {partitions}, replication-factor = 3, config = {{ 'cleanup.policy' = '{policy}', \
-                'retention.ms' = {retention}, 'segment.ms' = {segment}, 'min.compaction.lag.ms' = {lag} }} }}]"
+             'offsets.topic.num.partitions' = 2, 'transaction.state.log.num.partitions' = 2, \
+             'share.coordinator.state.topic.num.partitions' = 2, 'offsets.retention.minutes' = \
+             {offsets_retention}, 'offsets.retention.check.interval.ms' = {check_interval}, \
+             'producer.id.expiration.ms' = {producer_expiry}, 'transactional.id.expiration.ms' = \
+             {id_expiry}, 'transaction.remove.expired.transaction.cleanup.interval.ms' = \
+             {check_interval} }} }}
+            topics = [{{ name = 't', partitions = {partitions}, replication-factor = 3, config = \
+             {{ 'cleanup.policy' = '{policy}', 'retention.ms' = {retention}, 'segment.ms' = \
+             {segment}, 'min.compaction.lag.ms' = {lag} }} }}]"
         )
     }
 }
 
-/// Returns the records, deletions and expiries of a run, each with the seconds at which it happened.
+/// Returns the records, deletions and expiries of a run, each with the seconds at which it
+/// happened.
 fn observations(outcome: &Outcome) -> BTreeMap<String, Vec<u64>> {
     let (mut names, mut found) = (Names::default(), BTreeMap::<_, Vec<_>>::new());
     for event in outcome.events() {
@@ -109,18 +136,25 @@ fn observations(outcome: &Outcome) -> BTreeMap<String, Vec<u64>> {
             Fact::Log(LogFact::SegmentDeleted { segment }) => {
                 (Some(&segment.partition), format!("deleted {server} {}", segment.base))
             }
-            Fact::Log(LogFact::SegmentRolled { partition, base }) => (Some(partition), format!("rolled {server} {base}")),
+            Fact::Log(LogFact::SegmentRolled { partition, base }) => {
+                (Some(partition), format!("rolled {server} {base}"))
+            }
             Fact::Log(LogFact::SegmentCleaned { cleaned }) => {
                 (Some(&cleaned.partition), format!("cleaned {server} {:?}", cleaned.dropped))
             }
-            Fact::Log(LogFact::ProducersForgotten { partition, .. }) => (Some(partition), format!("producer-expired {server}")),
+            Fact::Log(LogFact::ProducersForgotten { partition, .. }) => {
+                (Some(partition), format!("producer-expired {server}"))
+            }
             Fact::Group(GroupFact::OffsetExpired { group, partition, offset }) => {
                 (Some(partition), format!("offset-expired {group} {offset}"))
             }
-            Fact::Group(GroupFact::MemberLeft { group, why, .. }) => (None, format!("left {group} {why:?}")),
-            Fact::Transaction(TransactionFact::TransactionalIdExpired { .. } | TransactionFact::TransactionTimedOut { .. }) => {
-                (None, event.fact.name().to_owned())
+            Fact::Group(GroupFact::MemberLeft { group, why, .. }) => {
+                (None, format!("left {group} {why:?}"))
             }
+            Fact::Transaction(
+                TransactionFact::TransactionalIdExpired { .. }
+                | TransactionFact::TransactionTimedOut { .. },
+            ) => (None, event.fact.name().to_owned()),
             _ => continue,
         };
         if partition.is_none_or(|partition| !is_internal(&names.topic(partition.topic))) {
@@ -135,28 +169,47 @@ fn skipping_changes_no_record_deletion_expiry_or_verdict() {
     let (mut differences, mut kinds) = (Vec::new(), BTreeSet::new());
     for case in sample(0..200, 12) {
         let text = Generator(ChaCha8Rng::seed_from_u64(case)).scenario();
-        let (skipped, full) = (run_text(&text, 1), run_text(&format!("skip-idle = false\n{text}"), 1));
-        assert!(super::skipped_seconds(&skipped) > 60 && super::skipped_seconds(&full) == 0, "{text}");
+        let (skipped, full) =
+            (run_text(&text, 1), run_text(&format!("skip-idle = false\n{text}"), 1));
+        assert!(
+            super::skipped_seconds(&skipped) > 60 && super::skipped_seconds(&full) == 0,
+            "{text}"
+        );
         let (left, right) = (observations(&skipped), observations(&full));
         kinds.extend(left.keys().filter_map(|key| key.split(' ').next().map(str::to_owned)));
-        // Heartbeats and fetches have another phase after a skip, which moves a failover by a few seconds. A deletion that
-        // becomes due within milliseconds of a cleaner pass can move to the next pass.
+        // Heartbeats and fetches have another phase after a skip, which moves a failover by a few
+        // seconds. A deletion that becomes due within milliseconds of a cleaner pass can move to
+        // the next pass.
         let is_same = |key: &&String| {
             left.get(*key).zip(right.get(*key)).is_some_and(|(left, right)| {
-                left.len() == right.len() && left.iter().zip(right).all(|(left, right)| left.abs_diff(*right) <= 16)
+                left.len() == right.len()
+                    && left.iter().zip(right).all(|(left, right)| left.abs_diff(*right) <= 16)
             })
         };
         let different = left.keys().chain(right.keys()).find(|key| !is_same(key));
         let verdict = |outcome: &Outcome| {
-            (outcome.verdict.status(), outcome.checks.iter().map(|check| check.step.is_some()).collect::<Vec<_>>())
+            (
+                outcome.verdict.status(),
+                outcome.checks.iter().map(|check| check.step.is_some()).collect::<Vec<_>>(),
+            )
         };
         if different.is_some() || verdict(&skipped) != verdict(&full) {
-            differences.push(format!("case {case}: {:?}\n{text}", different.map(|key| (key, left.get(key), right.get(key)))));
+            differences.push(format!(
+                "case {case}: {:?}\n{text}",
+                different.map(|key| (key, left.get(key), right.get(key)))
+            ));
         }
     }
     assert!(differences.is_empty(), "{}", differences.join("\n"));
-    for kind in ["acknowledged", "processed", "deleted", "cleaned", "producer-expired", "offset-expired", "TransactionalIdExpired"]
-    {
+    for kind in [
+        "acknowledged",
+        "processed",
+        "deleted",
+        "cleaned",
+        "producer-expired",
+        "offset-expired",
+        "TransactionalIdExpired",
+    ] {
         assert!(kinds.contains(kind), "no scenario covers `{kind}`");
     }
 }

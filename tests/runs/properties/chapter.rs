@@ -17,9 +17,11 @@ pub fn shop(configure: fn(ProducerBuilder) -> ProducerBuilder) -> Scenario {
 }
 
 pub fn durable(shop: &Scenario) -> Trial<'_> {
-    Trial::new(shop).at_end("durable", |run| match run.acknowledged("orders").find(|record| run.times_stored(record) == 0) {
-        Some(record) => Err(format!("{record:?} was lost")),
-        None => Ok(()),
+    Trial::new(shop).at_end("durable", |run| {
+        match run.acknowledged("orders").find(|record| run.times_stored(record) == 0) {
+            Some(record) => Err(format!("{record:?} was lost")),
+            None => Ok(()),
+        }
     })
 }
 // ANCHOR_END: durability
@@ -48,7 +50,10 @@ fn isolated_leader_loses_records_only_if_it_crashes() -> Result<(), TestFailure>
         cluster.heal(cut);
         cluster.settle();
         let run = cluster.state();
-        assert_eq!(run.acknowledged("orders").any(|record| run.times_stored(record) == 0), loses_records);
+        assert_eq!(
+            run.acknowledged("orders").any(|record| run.times_stored(record) == 0),
+            loses_records
+        );
         cluster.finish()?;
     }
     Ok(())
@@ -57,15 +62,27 @@ fn isolated_leader_loses_records_only_if_it_crashes() -> Result<(), TestFailure>
 
 #[test]
 fn false_properties_have_the_counterexamples_of_the_chapter() {
-    let (unreplicated, retrying) = (shop(|till| till.acks(Acks::Leader)), shop(|till| till.acks(Acks::All).idempotence(false)));
+    let (unreplicated, retrying) = (
+        shop(|till| till.acks(Acks::Leader)),
+        shop(|till| till.acks(Acks::All).idempotence(false)),
+    );
     for trial in [durable(&unreplicated), ordered(&retrying)] {
-        let failure =
-            trial.save_regressions(false).check_random(&FaultModel::default().overlap(1)).expect_err("the property is false");
-        let file = format!("{}/data/counterexamples/{}.toml", env!("CARGO_MANIFEST_DIR"), failure.failure().check);
+        let failure = trial
+            .save_regressions(false)
+            .check_random(&FaultModel::default().overlap(1))
+            .expect_err("the property is false");
+        let file = format!(
+            "{}/data/counterexamples/{}.toml",
+            env!("CARGO_MANIFEST_DIR"),
+            failure.failure().check
+        );
         if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
             std::fs::write(&file, &failure.scenario().text).expect("the directory exists");
         }
-        assert_eq!(failure.scenario().text, std::fs::read_to_string(file).expect("the file exists"));
+        assert_eq!(
+            failure.scenario().text,
+            std::fs::read_to_string(file).expect("the file exists")
+        );
     }
 }
 
@@ -73,7 +90,9 @@ fn false_properties_have_the_counterexamples_of_the_chapter() {
 fn corrected_configuration_passes() -> Result<(), TestFailure> {
     let corrected = shop(|till| till.acks(Acks::All).idempotence(true));
     for trial in [durable(&corrected), ordered(&corrected)] {
-        trial.cases(if tribunal_tests::is_thorough() { 200 } else { 20 }).check_random(&FaultModel::default())?;
+        trial
+            .cases(if tribunal_tests::is_thorough() { 200 } else { 20 })
+            .check_random(&FaultModel::default())?;
     }
     Ok(())
 }

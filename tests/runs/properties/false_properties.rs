@@ -1,4 +1,5 @@
-//! Tests that the strategy for a fault model refutes eight false properties within 50 cases, but not their true twins.
+//! Tests that the strategy for a fault model refutes eight false properties within 50 cases, but
+//! not their true twins.
 
 use std::collections::BTreeMap;
 
@@ -8,8 +9,8 @@ use proptest::test_runner::TestRunner;
 use tribunal::ids::Digest;
 use tribunal::testing::{self, TestFailure};
 use tribunal::{
-    BrokerId, ClientFact, CustomCheck, Event, Fact, FaultModel, LogFact, Offset, RunState, Scenario, ScenarioBuilder,
-    TopicPartition,
+    BrokerId, ClientFact, CustomCheck, Event, Fact, FaultModel, LogFact, Offset, RunState,
+    Scenario, ScenarioBuilder, TopicPartition,
 };
 
 type Settings<'a> = &'a [(&'a str, &'a str)];
@@ -18,16 +19,23 @@ type Property = (Scenario, fn(&Scenario) -> Result<(), TestFailure>);
 fn shop(partitions: u32, topic: Settings, producer: Settings) -> ScenarioBuilder {
     Scenario::builder("shop")
         .topic("orders", |t| {
-            topic
-                .iter()
-                .fold(t.partitions(partitions).replication_factor(3).config("min.insync.replicas", 2), |t, (k, v)| t.config(k, v))
+            topic.iter().fold(
+                t.partitions(partitions).replication_factor(3).config("min.insync.replicas", 2),
+                |t, (k, v)| t.config(k, v),
+            )
         })
-        .producer("till", "orders", |p| producer.iter().fold(p.records_per_second(20), |p, (k, v)| p.config(k, v)))
+        .producer("till", "orders", |p| {
+            producer.iter().fold(p.records_per_second(20), |p, (k, v)| p.config(k, v))
+        })
 }
 
 fn with_consumer(shop: ScenarioBuilder, id: &str, keys: &str) -> ScenarioBuilder {
     shop.consumer(id, |c| {
-        c.group("g").subscribe(["orders"]).config("auto.offset.reset", "earliest").config("session.timeout.ms", 1000).toml(keys)
+        c.group("g")
+            .subscribe(["orders"])
+            .config("auto.offset.reset", "earliest")
+            .config("session.timeout.ms", 1000)
+            .toml(keys)
     })
 }
 
@@ -41,7 +49,10 @@ impl CustomCheck for KeyOrder {
     }
     fn after(&mut self, event: &Event, _: RunState<'_>) -> Result<(), String> {
         if let Fact::Client(ClientFact::SendInvoked { record, .. }) = &event.fact {
-            self.0.insert(record.digest, (record.key.as_deref().unwrap_or_default().to_vec(), self.0.len()));
+            self.0.insert(
+                record.digest,
+                (record.key.as_deref().unwrap_or_default().to_vec(), self.0.len()),
+            );
         }
         Ok(())
     }
@@ -49,13 +60,17 @@ impl CustomCheck for KeyOrder {
         let mut latest = BTreeMap::new();
         for partition in state.partitions() {
             for offset in 0..state.committed_end(partition).0 {
-                let Some((key, nth)) = state.committed(partition, Offset(offset)).and_then(|record| self.0.remove(&record.digest))
+                let Some((key, nth)) = state
+                    .committed(partition, Offset(offset))
+                    .and_then(|record| self.0.remove(&record.digest))
                 else {
                     continue;
                 };
                 self.1 += 1;
                 if let Some(before) = latest.insert(key, nth).filter(|before| *before > nth) {
-                    return Err(format!("send {nth} is at offset {offset}, after send {before} of the same key"));
+                    return Err(format!(
+                        "send {nth} is at offset {offset}, after send {before} of the same key"
+                    ));
                 }
             }
         }
@@ -81,10 +96,15 @@ impl CustomCheck for ReadBeforeDeleted {
                 *read = poll.position.max(*read);
                 self.1 += 1;
             }
-            Fact::Log(LogFact::SegmentDeleted { segment }) if state.names().topic(segment.partition.topic) == "orders" => {
+            Fact::Log(LogFact::SegmentDeleted { segment })
+                if state.names().topic(segment.partition.topic) == "orders" =>
+            {
                 self.1 += 1;
                 if self.0.get(&segment.partition).is_none_or(|read| *read < segment.end) {
-                    return Err(format!("unread records below offset {} were deleted", segment.end));
+                    return Err(format!(
+                        "unread records below offset {} were deleted",
+                        segment.end
+                    ));
                 }
             }
             _ => {}
@@ -105,10 +125,19 @@ impl CustomCheck for TwoCopies {
         "two-copies"
     }
     fn after(&mut self, event: &Event, state: RunState<'_>) -> Result<(), String> {
-        let Fact::Client(ClientFact::SendAcknowledged { partition, offset: Some(offset), .. }) = &event.fact else { return Ok(()) };
+        let Fact::Client(ClientFact::SendAcknowledged { partition, offset: Some(offset), .. }) =
+            &event.fact
+        else {
+            return Ok(());
+        };
         self.0 += 1;
-        let copies = (1..=3).filter(|id| state.log_end(BrokerId(*id), *partition) > Some(*offset)).count();
-        if copies >= 2 { Ok(()) } else { Err(format!("offset {offset} was acknowledged with {copies} copies")) }
+        let copies =
+            (1..=3).filter(|id| state.log_end(BrokerId(*id), *partition) > Some(*offset)).count();
+        if copies >= 2 {
+            Ok(())
+        } else {
+            Err(format!("offset {offset} was acknowledged with {copies} copies"))
+        }
     }
     fn cases(&self) -> u64 {
         self.0
@@ -120,35 +149,54 @@ fn property(name: &str, holds: bool) -> Property {
     let built_in: fn(&Scenario) -> _ = |s| testing::check_seeds(s, 0..2);
     let idempotence = [("enable.idempotence", pick("true", "false"))];
     let (builder, check): (_, fn(&Scenario) -> _) = match name {
-        "order" => (shop(1, &[], &idempotence), |s| testing::check_seeds_with(s, 0..2, KeyOrder::default)),
-        "durable" => (shop(1, &[], &[("acks", pick("all", "1"))]).must_hold("any-ack-durable"), built_in),
+        "order" => {
+            (shop(1, &[], &idempotence), |s| testing::check_seeds_with(s, 0..2, KeyOrder::default))
+        }
+        "durable" => {
+            (shop(1, &[], &[("acks", pick("all", "1"))]).must_hold("any-ack-durable"), built_in)
+        }
         "once" => (shop(1, &[], &idempotence).must_hold("no-duplicates"), built_in),
         "rebalance" => {
-            let keys =
-                format!("processing = {{ per-record = '5ms', commit = '{}', promise = 'at-least-once' }}", pick("after", "before"));
+            let keys = format!(
+                "processing = {{ per-record = '5ms', commit = '{}', promise = 'at-least-once' }}",
+                pick("after", "before")
+            );
             (
-                with_consumer(with_consumer(shop(2, &[], &[]), "c1", &keys), "c2", &format!("start = '3s'\n{keys}"))
-                    .must_hold("processed-at-least-once"),
+                with_consumer(
+                    with_consumer(shop(2, &[], &[]), "c1", &keys),
+                    "c2",
+                    &format!("start = '3s'\n{keys}"),
+                )
+                .must_hold("processed-at-least-once"),
                 built_in,
             )
         }
         "retention" => {
-            let shop = shop(1, &[("retention.ms", pick("9000", "2000")), ("segment.ms", "300")], &[]);
+            let shop =
+                shop(1, &[("retention.ms", pick("9000", "2000")), ("segment.ms", "300")], &[]);
             let shop = shop.server_config("log.retention.check.interval.ms", 200);
-            (with_consumer(shop, "c1", ""), |s| testing::check_seeds_with(s, 0..2, ReadBeforeDeleted::default))
+            (with_consumer(shop, "c1", ""), |s| {
+                testing::check_seeds_with(s, 0..2, ReadBeforeDeleted::default)
+            })
         }
-        "copies" => {
-            (shop(1, &[("min.insync.replicas", pick("2", "1"))], &[]), |s| testing::check_seeds_with(s, 0..2, TwoCopies::default))
-        }
+        "copies" => (shop(1, &[("min.insync.replicas", pick("2", "1"))], &[]), |s| {
+            testing::check_seeds_with(s, 0..2, TwoCopies::default)
+        }),
         // Durability is also false with these settings.
         "unclean" => (
-            shop(1, &[("min.insync.replicas", "1"), ("unclean.leader.election.enable", "true")], &[]).must_hold("any-ack-durable"),
+            shop(
+                1,
+                &[("min.insync.replicas", "1"), ("unclean.leader.election.enable", "true")],
+                &[],
+            )
+            .must_hold("any-ack-durable"),
             built_in,
         ),
         "one_replica" => {
-            let shop = Scenario::builder("shop")
-                .topic("orders", |t| t)
-                .producer("till", "orders", |p| p.config("acks", 1).records_per_second(20));
+            let shop =
+                Scenario::builder("shop")
+                    .topic("orders", |t| t)
+                    .producer("till", "orders", |p| p.config("acks", 1).records_per_second(20));
             (shop.must_hold("any-ack-durable"), built_in)
         }
         _ => unreachable!(),
@@ -158,11 +206,14 @@ fn property(name: &str, holds: bool) -> Property {
 
 fn first_failure(name: &str, holds: bool, cases: u32) -> Option<(u32, TestFailure)> {
     let (base, check) = property(name, holds);
-    let (strategy, mut runner) = (testing::faults_in(&base, &FaultModel::default()), TestRunner::new(testing::config(1)));
+    let (strategy, mut runner) =
+        (testing::faults_in(&base, &FaultModel::default()), TestRunner::new(testing::config(1)));
     (1..=cases).find_map(|case| {
-        let scenario = strategy.new_tree(&mut runner).expect("the strategy has no filter").current();
-        let faults =
-            scenario.faults.iter().filter(|fault| !matches!(fault.action, tribunal::scenario::FaultAction::Restart { .. }));
+        let scenario =
+            strategy.new_tree(&mut runner).expect("the strategy has no filter").current();
+        let faults = scenario.faults.iter().filter(|fault| {
+            !matches!(fault.action, tribunal::scenario::FaultAction::Restart { .. })
+        });
         assert!((1..=2).contains(&faults.count()), "{scenario:?}");
         Some((case, check(&scenario).err()?))
     })
@@ -170,8 +221,14 @@ fn first_failure(name: &str, holds: bool, cases: u32) -> Option<(u32, TestFailur
 
 #[test]
 fn refutes_false_properties_within_50_cases() {
-    let names = ["order", "durable", "once", "rebalance", "retention", "copies", "unclean", "one_replica"];
-    let refuted = names.map(|name| (name, first_failure(name, false, 50).map(|(case, failure)| (case, failure.failure().check))));
+    let names =
+        ["order", "durable", "once", "rebalance", "retention", "copies", "unclean", "one_replica"];
+    let refuted = names.map(|name| {
+        (
+            name,
+            first_failure(name, false, 50).map(|(case, failure)| (case, failure.failure().check)),
+        )
+    });
     println!("{refuted:?}");
     assert!(refuted.iter().all(|(_, refutation)| refutation.is_some()));
 }

@@ -7,6 +7,7 @@ mod requirements;
 mod state_machine;
 
 fn panic_message<T>(test: impl FnOnce() -> T) -> String {
-    let panic = std::panic::catch_unwind(std::panic::AssertUnwindSafe(test)).err().expect("the test fails");
+    let panic =
+        std::panic::catch_unwind(std::panic::AssertUnwindSafe(test)).err().expect("the test fails");
     panic.downcast::<String>().map(|message| *message).unwrap_or_default()
 }

@@ -25,7 +25,11 @@ impl ReferenceStateMachine for SentValues {
     }
 
     fn transitions(_: &Vec<String>) -> BoxedStrategy<Action> {
-        prop_oneof![2 => "[ab]".prop_map(Action::Send), 1 => (1..=3_u16).prop_map(|id| Action::Crash(BrokerId(id)))].boxed()
+        prop_oneof![
+            2 => "[ab]".prop_map(Action::Send),
+            1 => (1..=3_u16).prop_map(|id| Action::Crash(BrokerId(id)))
+        ]
+        .boxed()
     }
 
     fn apply(mut values: Vec<String>, action: &Action) -> Vec<String> {
@@ -43,17 +47,25 @@ impl StateMachineTest for LogMatchesModel {
     type Reference = SentValues;
 
     fn init_test(_: &Vec<String>) -> Simulation<'static> {
-        let shop =
-            Scenario::builder("shop").topic("orders", |topic| topic.replication_factor(3)).producer("till", "orders", |till| till);
+        let shop = Scenario::builder("shop")
+            .topic("orders", |topic| topic.replication_factor(3))
+            .producer("till", "orders", |till| till);
         let mut cluster = Simulation::new(&shop.build().expect("the scenario is valid"), 1);
         cluster.advance(Duration::from_secs(1));
         cluster
     }
 
-    fn apply(mut cluster: Simulation<'static>, _: &Vec<String>, action: Action) -> Simulation<'static> {
+    fn apply(
+        mut cluster: Simulation<'static>,
+        _: &Vec<String>,
+        action: Action,
+    ) -> Simulation<'static> {
         match action {
             Action::Send(value) => cluster.send("till", "bob", &value),
-            Action::Crash(id) => _ = cluster.inject(|fault| fault.crash(&broker(id)).restart_after(Duration::from_secs(1))),
+            Action::Crash(id) => {
+                _ = cluster
+                    .inject(|fault| fault.crash(&broker(id)).restart_after(Duration::from_secs(1)))
+            }
         }
         cluster.advance(Duration::from_millis(8));
         cluster

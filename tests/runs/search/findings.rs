@@ -7,10 +7,15 @@ use tribunal_tests::run_text;
 
 use super::saved_scenario;
 
-/// Runs a scenario that must violate no check, and returns the known bugs and pitfalls that the run hit.
+/// Runs a scenario that must violate no check, and returns the known bugs and pitfalls that the run
+/// hit.
 fn known_bugs(scenario: &Scenario, seed: u64) -> Vec<KnownKafkaBug> {
     let outcome = Trial::new(scenario).keep_trace(false).run(seed);
-    let violated: Vec<_> = outcome.checks.iter().filter(|check| check.decides && check.status == Status::Violated).collect();
+    let violated: Vec<_> = outcome
+        .checks
+        .iter()
+        .filter(|check| check.decides && check.status == Status::Violated)
+        .collect();
     assert!(violated.is_empty(), "{} with seed {seed}: {violated:?}", scenario.name);
     outcome.checks.iter().filter_map(|check| check.known).collect()
 }
@@ -26,8 +31,9 @@ fn ownership_conflict_after_late_join_request_is_reported_as_known_kafka_bug() {
     assert_eq!(known_bugs(&saved_scenario("groups"), 4_000_077), [KnownKafkaBug::LateJoin]);
 }
 
-/// Broker 2 is an eligible leader replica, and its heartbeats are waiting at the paused controller. The controller will therefore
-/// unfence and elect the broker before it learns of the unclean shutdown.
+/// Broker 2 is an eligible leader replica, and its heartbeats are waiting at the paused controller.
+/// The controller will therefore unfence and elect the broker before it learns of the unclean
+/// shutdown.
 #[test]
 fn restart_after_data_loss_is_delayed_until_pending_heartbeat_is_processed() {
     let run = |is_bounded: bool| {
@@ -47,16 +53,21 @@ fn restart_after_data_loss_is_delayed_until_pending_heartbeat_is_processed() {
         );
         run_text(&text, 1)
     };
-    let last =
-        |outcome: &Outcome, name: &str| outcome.events().iter().rfind(|event| event.fact.name() == name).map(|event| event.at);
+    let last = |outcome: &Outcome, name: &str| {
+        outcome.events().iter().rfind(|event| event.fact.name() == name).map(|event| event.at)
+    };
     let (unbounded, bounded) = (run(false), run(true));
     let resumed = Some(Instant(5_900_000));
-    assert_eq!((last(&unbounded, "ProcessStarted"), last(&unbounded, "FaultSpared")), (Some(Instant(5_600_000)), None));
+    assert_eq!(
+        (last(&unbounded, "ProcessStarted"), last(&unbounded, "FaultSpared")),
+        (Some(Instant(5_600_000)), None)
+    );
     assert!(last(&bounded, "ProcessStarted") > resumed && last(&bounded, "FaultSpared") > resumed);
     assert_eq!(bounded.lost_records, 0);
 }
 
-/// The controller appends the record that unfences broker 1 shortly after the heartbeat, and commits it only after two elections.
+/// The controller appends the record that unfences broker 1 shortly after the heartbeat, and
+/// commits it only after two elections.
 #[test]
 fn restart_after_data_loss_is_delayed_until_unfence_record_is_committed() {
     assert_eq!(known_bugs(&saved_scenario("operators"), 0x6a_d168), []);
@@ -64,7 +75,10 @@ fn restart_after_data_loss_is_delayed_until_unfence_record_is_committed() {
 
 #[test]
 fn run_that_skips_recovery_period_does_not_report_unconfirmed_data_loss() {
-    let outcome = Trial::new(&saved_scenario("quorum-short-tail")).keep_trace(false).with_client_summary().run(0x6a_d12a);
+    let outcome = Trial::new(&saved_scenario("quorum-short-tail"))
+        .keep_trace(false)
+        .with_client_summary()
+        .run(0x6a_d12a);
     assert!(outcome.verdict.skips_tail);
     assert_eq!((outcome.lost_records, outcome.verdict.failures), (0, Vec::new()));
 }
@@ -77,7 +91,10 @@ fn offset_reset_can_take_effect_although_its_coordinator_crashed() {
 
 #[test]
 fn transaction_blocked_by_leaderless_partition_is_reported_as_known_kafka_bug() {
-    assert_eq!(known_bugs(&saved_scenario("admin-actions"), 0x6a_d169), [KnownKafkaBug::NoEligibleLeader; 2]);
+    assert_eq!(
+        known_bugs(&saved_scenario("admin-actions"), 0x6a_d169),
+        [KnownKafkaBug::NoEligibleLeader; 2]
+    );
 }
 
 #[test]
@@ -88,7 +105,10 @@ fn conclusion_counts_every_run_that_violated_check() {
         batch.add_failure(failure, tribunal::FailureKind::Violation(kind.to_owned()));
         batch.seeds += 1;
     }
-    assert_eq!(tribunal::Verdict::from_batch(&batch).conclusion(), "FAILED: 2 runs violated the check converges");
+    assert_eq!(
+        tribunal::Verdict::from_batch(&batch).conclusion(),
+        "FAILED: 2 runs violated the check converges"
+    );
 }
 
 #[test]

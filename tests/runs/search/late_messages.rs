@@ -9,12 +9,15 @@ use tribunal_tests::run_text;
 
 use super::embedded;
 
-/// Returns the APIs for which a broker's request arrived after a request that was sent at least one second later.
+/// Returns the APIs for which a broker's request arrived after a request that was sent at least one
+/// second later.
 fn overtaken_requests(events: &[Event]) -> Vec<ApiKey> {
     let (mut requests, mut newest, mut overtaken) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
     for event in events {
         match (&event.fact, event.process) {
-            (Fact::Network(NetworkFact::MessageSent { message, .. }), ProcessId::Broker(_)) if !message.is_response => {
+            (Fact::Network(NetworkFact::MessageSent { message, .. }), ProcessId::Broker(_))
+                if !message.is_response =>
+            {
                 requests.insert(event.step, (message.api, event.at));
             }
             (Fact::Network(NetworkFact::MessageDelivered { sent, from, .. }), receiver) => {
@@ -29,7 +32,8 @@ fn overtaken_requests(events: &[Event]) -> Vec<ApiKey> {
     overtaken
 }
 
-/// Returns the APIs of the membership requests whose sender owned a partition that another member had taken over on arrival.
+/// Returns the APIs of the membership requests whose sender owned a partition that another member
+/// had taken over on arrival.
 fn stale_claims(events: &[Event]) -> Vec<ApiKey> {
     let mut owned: BTreeMap<ProcessId, BTreeSet<(&str, TopicPartition)>> = BTreeMap::new();
     let (mut newest_owners, mut claims, mut stale) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
@@ -42,7 +46,10 @@ fn stale_claims(events: &[Event]) -> Vec<ApiKey> {
                     newest_owners.insert((group.as_str(), *partition), event.process);
                 }
             }
-            Fact::Client(ClientFact::PartitionsRevoked { partitions, .. } | ClientFact::PartitionsLost { partitions, .. }) => {
+            Fact::Client(
+                ClientFact::PartitionsRevoked { partitions, .. }
+                | ClientFact::PartitionsLost { partitions, .. },
+            ) => {
                 owned.retain(|(_, partition)| !partitions.contains(partition));
             }
             Fact::World(fact) if fact.is_end_of_process() => owned.clear(),
@@ -53,7 +60,12 @@ fn stale_claims(events: &[Event]) -> Vec<ApiKey> {
             }
             Fact::Network(NetworkFact::MessageDelivered { sent, from, .. }) => {
                 let Some((api, claimed)) = claims.remove(sent) else { continue };
-                stale.extend(claimed.iter().any(|partition| newest_owners.get(partition) != Some(from)).then_some(api));
+                stale.extend(
+                    claimed
+                        .iter()
+                        .any(|partition| newest_owners.get(partition) != Some(from))
+                        .then_some(api),
+                );
             }
             _ => {}
         }
@@ -61,8 +73,14 @@ fn stale_claims(events: &[Event]) -> Vec<ApiKey> {
     stale
 }
 
-/// Checks that `find` returns all of the `expected` APIs within a few seeds, and no API if both options are disabled.
-fn assert_caused(option: &str, other: &str, find: fn(&[Event]) -> Vec<ApiKey>, expected: &[ApiKey]) {
+/// Checks that `find` returns all of the `expected` APIs within a few seeds, and no API if both
+/// options are disabled.
+fn assert_caused(
+    option: &str,
+    other: &str,
+    find: fn(&[Event]) -> Vec<ApiKey>,
+    expected: &[ApiKey],
+) {
     let text = embedded("late-messages").text.replace(&format!("{other} = true"), "");
     assert_eq!(find(run_text(&text.replace(&format!("{option} = true"), ""), 1).events()), []);
     let mut missing = expected.to_vec();
@@ -78,13 +96,23 @@ fn assert_caused(option: &str, other: &str, find: fn(&[Event]) -> Vec<ApiKey>, e
 
 #[test]
 fn late_requests_arrive_after_later_requests() {
-    let apis = [ApiKey::Fetch, ApiKey::AlterPartition, ApiKey::AddPartitionsToTxn, ApiKey::WriteTxnMarkers];
+    let apis = [
+        ApiKey::Fetch,
+        ApiKey::AlterPartition,
+        ApiKey::AddPartitionsToTxn,
+        ApiKey::WriteTxnMarkers,
+    ];
     assert_caused("late-requests", "stale-members", overtaken_requests, &apis);
 }
 
 #[test]
 fn stale_members_claim_partitions_of_other_members() {
-    assert_caused("stale-members", "late-requests", stale_claims, &[ApiKey::JoinGroup, ApiKey::ConsumerGroupHeartbeat]);
+    assert_caused(
+        "stale-members",
+        "late-requests",
+        stale_claims,
+        &[ApiKey::JoinGroup, ApiKey::ConsumerGroupHeartbeat],
+    );
 }
 
 #[test]

@@ -29,7 +29,8 @@ topics = ["orders"]
 config = { "auto.offset.reset" = "earliest", "metadata.max.age.ms" = 3000 }
 "#;
 
-/// Returns the text of [`CLUSTER`] with a `[chaos]` table that has the given keys and lasts from 2 s to 10 s.
+/// Returns the text of [`CLUSTER`] with a `[chaos]` table that has the given keys and lasts from 2
+/// s to 10 s.
 fn chaos_text(keys: &str) -> String {
     format!("{CLUSTER}[chaos]\nfrom = \"2s\"\nuntil = \"10s\"\n{keys}\n")
 }
@@ -42,7 +43,8 @@ fn embedded(name: &str) -> Scenario {
     Scenario::embedded(name).expect("the scenario is built in").expect("the scenario is valid")
 }
 
-/// Returns a scenario in `tests/data/search`. Unlike the built-in scenarios, these files never change.
+/// Returns a scenario in `tests/data/search`. Unlike the built-in scenarios, these files never
+/// change.
 fn saved_scenario(name: &str) -> Scenario {
     let path = format!("{}/data/search/{name}.toml", env!("CARGO_MANIFEST_DIR"));
     parse_valid(&std::fs::read_to_string(path).expect("the file exists"))

@@ -1,4 +1,5 @@
-//! Tests the random operator actions, and the epochs and sequence numbers that start near their limits.
+//! Tests the random operator actions, and the epochs and sequence numbers that start near their
+//! limits.
 
 use std::collections::BTreeSet;
 
@@ -9,11 +10,18 @@ use tribunal_tests::run_text;
 use super::{count, with_chaos};
 
 fn run_with(kind: &str, every: &str) -> Outcome {
-    Trial::new(&with_chaos(&format!("every = \"{every}\"\nlasts = [\"1s\", \"2s\"]\nkinds = [\"{kind}\"]"))).run(1)
+    Trial::new(&with_chaos(&format!(
+        "every = \"{every}\"\nlasts = [\"1s\", \"2s\"]\nkinds = [\"{kind}\"]"
+    )))
+    .run(1)
 }
 
 fn assert_no_violation(outcome: &Outcome) {
-    let violated: Vec<_> = outcome.checks.iter().filter(|check| check.decides && check.status == Status::Violated).collect();
+    let violated: Vec<_> = outcome
+        .checks
+        .iter()
+        .filter(|check| check.decides && check.status == Status::Violated)
+        .collect();
     assert!(violated.is_empty(), "{violated:?}");
 }
 
@@ -29,7 +37,10 @@ fn each_operator_action_changes_cluster() {
         ("change-protocol", &["MemberReconciled"]),
     ] {
         let outcome = run_with(kind, "2s");
-        assert!(events.iter().all(|event| count(&outcome, event) > count(&baseline, event)), "{kind} caused no {events:?}");
+        assert!(
+            events.iter().all(|event| count(&outcome, event) > count(&baseline, event)),
+            "{kind} caused no {events:?}"
+        );
         assert_no_violation(&outcome);
     }
 }
@@ -38,11 +49,15 @@ fn each_operator_action_changes_cluster() {
 fn random_offset_reset_rewinds_group() {
     let has_rewound = |outcome: &Outcome| {
         let commits = outcome.events().iter().filter_map(|event| match &event.fact {
-            Fact::Group(GroupFact::OffsetCommitted { partition, offset, .. }) => Some((*partition, *offset)),
+            Fact::Group(GroupFact::OffsetCommitted { partition, offset, .. }) => {
+                Some((*partition, *offset))
+            }
             _ => None,
         });
         let commits: Vec<_> = commits.collect();
-        commits.iter().enumerate().any(|(at, now)| commits.iter().take(at).any(|earlier| earlier.0 == now.0 && earlier.1 > now.1))
+        commits.iter().enumerate().any(|(at, now)| {
+            commits.iter().take(at).any(|earlier| earlier.0 == now.0 && earlier.1 > now.1)
+        })
     };
     let outcome = run_with("reset-offsets", "3s");
     assert!(has_rewound(&outcome) && !has_rewound(&run_with("client-close", "3s")));
@@ -61,7 +76,9 @@ fn sequence_numbers_wrap_around() {
         1,
     );
     let sequences = outcome.events().iter().filter_map(|event| match &event.fact {
-        Fact::Log(LogFact::RecordsAppended { batch, .. }) => Some(i64::from(batch.producer?.base_sequence.0)),
+        Fact::Log(LogFact::RecordsAppended { batch, .. }) => {
+            Some(i64::from(batch.producer?.base_sequence.0))
+        }
         _ => None,
     });
     assert_eq!(sequences.collect::<Vec<_>>(), [2_147_483_646, 2_147_483_647, 0, 1]);

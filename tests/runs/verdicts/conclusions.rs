@@ -27,10 +27,16 @@ fn unrelated_addition_does_not_hide_violation() {
 #[test]
 fn stuck_group_fails_whatever_the_other_group_is_called() {
     for other in ["a-group", "zz-group"] {
-        let verdict = run(&parse_valid(&text_of("stuck-behind-known-bug").replace("a-group", other))).verdict;
+        let verdict =
+            run(&parse_valid(&text_of("stuck-behind-known-bug").replace("a-group", other))).verdict;
         let groups = |is_excused: bool| -> Vec<&str> {
-            let matching = verdict.violations.iter().filter(|violation| violation.excuse.is_some() == is_excused);
-            matching.filter_map(|violation| Some(violation.subject.group.as_ref()?.as_str())).collect()
+            let matching = verdict
+                .violations
+                .iter()
+                .filter(|violation| violation.excuse.is_some() == is_excused);
+            matching
+                .filter_map(|violation| Some(violation.subject.group.as_ref()?.as_str()))
+                .collect()
         };
         assert_eq!((groups(false), groups(true)), (vec!["z-group"], vec![other]));
     }
@@ -40,7 +46,8 @@ fn stuck_group_fails_whatever_the_other_group_is_called() {
 fn last_line_counts_and_names_excused_violations() {
     assert_eq!(
         conclusion(&text_of("wrong-bug-named")),
-        "PASSED: nothing failed in wrong-bug; 1 violation was excused: converges (known in Kafka: found/downgrade-loses-one)"
+        "PASSED: nothing failed in wrong-bug; 1 violation was excused: converges (known in Kafka: \
+         found/downgrade-loses-one)"
     );
 }
 
@@ -53,16 +60,30 @@ fn strict_verdict_fails_for_known_bug() {
 
 #[test]
 fn last_line_never_starts_with_passed_after_loss() {
-    assert!(conclusion(&text_of("06-lost-ack")).starts_with("AS EXPECTED: 1 acknowledged record was lost"));
+    assert!(
+        conclusion(&text_of("06-lost-ack"))
+            .starts_with("AS EXPECTED: 1 acknowledged record was lost")
+    );
     let verdict = run(&unexpecting("06-lost-ack")).verdict;
-    assert!(verdict.is_passed() && verdict.conclusion().starts_with("LOSS ALLOWED: 1 acknowledged record was lost"), "{verdict}");
+    assert!(
+        verdict.is_passed()
+            && verdict.conclusion().starts_with("LOSS ALLOWED: 1 acknowledged record was lost"),
+        "{verdict}"
+    );
 }
 
 #[test]
 fn last_line_names_violations_under_changed_settings() {
     let setting = ("producer.p1.linger.ms".to_owned(), "6".to_owned());
-    let verdict = run(&parse_valid(&text_of("loss-control")).with_settings(&[setting]).expect("the setting is valid")).verdict;
-    assert!(verdict.conclusion().starts_with("NO VERDICT") && verdict.conclusion().contains("acks-all-durable"), "{verdict}");
+    let verdict = run(&parse_valid(&text_of("loss-control"))
+        .with_settings(&[setting])
+        .expect("the setting is valid"))
+    .verdict;
+    assert!(
+        verdict.conclusion().starts_with("NO VERDICT")
+            && verdict.conclusion().contains("acks-all-durable"),
+        "{verdict}"
+    );
     assert!(verdict.strict().conclusion().starts_with("FAILED"));
 }
 
@@ -76,9 +97,15 @@ fn valid_scenarios_pass() {
 #[test]
 fn run_that_ends_before_its_deadline_names_the_timeout() {
     let short = conclusion(&text_of("slow-join"));
-    assert!(short.starts_with("NO VERDICT") && short.contains("too short to decide, because max.poll.interval.ms"), "{short}");
+    assert!(
+        short.starts_with("NO VERDICT")
+            && short.contains("too short to decide, because max.poll.interval.ms"),
+        "{short}"
+    );
     assert!(conclusion(&text_of("slow-join").replace("21s", "60s")).starts_with("PASSED"));
-    assert!(conclusion(&format!("heal-time = \"14s\"\n{}", text_of("slow-join"))).starts_with("FAILED"));
+    assert!(
+        conclusion(&format!("heal-time = \"14s\"\n{}", text_of("slow-join"))).starts_with("FAILED")
+    );
 }
 
 #[test]
@@ -88,10 +115,16 @@ fn attempts_to_hide_a_violation_still_fail() {
     assert!(!files.is_empty());
     for file in files {
         let text = std::fs::read_to_string(&file).expect("the file is readable");
-        let checks = text.lines().next().and_then(|line| line.strip_prefix("# fails: ")).expect("the first line lists the checks");
+        let checks = text
+            .lines()
+            .next()
+            .and_then(|line| line.strip_prefix("# fails: "))
+            .expect("the first line lists the checks");
         let verdict = run(&parse_valid(&text)).verdict;
         assert!(
-            checks.split(' ').all(|check| verdict.failures.iter().any(|failure| failure.check == check)),
+            checks
+                .split(' ')
+                .all(|check| verdict.failures.iter().any(|failure| failure.check == check)),
             "{file:?}: {verdict}"
         );
     }

@@ -1,5 +1,6 @@
-//! Tests that an excuse needs all of its evidence. Each near miss is a run with an excused violation in which one precondition has been
-//! removed or moved to another subject. The violation remains, and it must then fail.
+//! Tests that an excuse needs all of its evidence. Each near miss is a run with an excused
+//! violation in which one precondition has been removed or moved to another subject. The violation
+//! remains, and it must then fail.
 
 use std::sync::Arc;
 
@@ -7,8 +8,8 @@ use tribunal::Duration;
 use tribunal::check::{ExcuseReason, KnownKafkaBug};
 use tribunal::error::ErrorCode;
 use tribunal::event::{
-    ApiKey, ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, GroupState, NetworkFact, RaftFact, ShareFact,
-    TransactionFact, TransactionState,
+    ApiKey, ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, GroupState, NetworkFact,
+    RaftFact, ShareFact, TransactionFact, TransactionState,
 };
 use tribunal::ids::{LeaderEpoch, Offset};
 use tribunal::{Scenario, WorldFact};
@@ -18,14 +19,22 @@ use super::{failed_checks, run, text_of, unexpecting, violations_after};
 use tribunal::event::LogFact;
 
 #[track_caller]
-fn assert_near_miss_fails(scenario: &Scenario, reason: ExcuseReason, edit: impl FnMut(&mut Event) -> bool) {
+fn assert_near_miss_fails(
+    scenario: &Scenario,
+    reason: ExcuseReason,
+    edit: impl FnMut(&mut Event) -> bool,
+) {
     let outcome = run(scenario);
     let excused = outcome.verdict.excused().into_iter().find(|(other, _)| *other == reason);
-    let (_, excused) = excused.unwrap_or_else(|| panic!("nothing is excused by {reason:?}: {}", outcome.verdict));
+    let (_, excused) =
+        excused.unwrap_or_else(|| panic!("nothing is excused by {reason:?}: {}", outcome.verdict));
     let check = excused.first().expect("a reason has a violation").check;
     assert!(!failed_checks(&outcome).contains(&check), "{reason:?}: {}", outcome.verdict);
     let after = violations_after(scenario.checks(), &outcome, edit);
-    assert!(after.iter().any(|violation| violation.check == check && violation.excuse.is_none()), "{reason:?}: {after:?}");
+    assert!(
+        after.iter().any(|violation| violation.check == check && violation.excuse.is_none()),
+        "{reason:?}: {after:?}"
+    );
 }
 
 /// Removes one precondition of `bug` from an event. Returns false to omit the event.
@@ -35,21 +44,33 @@ fn remove_precondition(bug: KnownKafkaBug, event: &mut Event) -> bool {
     let seconds = event.at.0 / 1_000_000;
     match (bug, &mut event.fact) {
         // The static member that rejoins is not the one that revoked the partition.
-        (Bug::HalfAssigned, Fact::Group(GroupFact::MemberJoined { member, .. })) if seconds > 15 => {
+        (Bug::HalfAssigned, Fact::Group(GroupFact::MemberJoined { member, .. }))
+            if seconds > 15 =>
+        {
             Arc::make_mut(member).instance = Some(other());
         }
         // The members still overlap long after the topic was recreated.
         (Bug::TwoOwners, _) if seconds >= 21 => event.at = event.at.plus(Duration::from_secs(20)),
         // The group never reached this offset in the deleted topic.
-        (Bug::SkippedAtFirst, Fact::Client(ClientFact::PollReturned { .. } | ClientFact::CommitInvoked { .. })) => {
+        (
+            Bug::SkippedAtFirst,
+            Fact::Client(ClientFact::PollReturned { .. } | ClientFact::CommitInvoked { .. }),
+        ) => {
             return seconds > 20;
         }
         // The producer has no earlier records in flight.
-        (Bug::AnyFirstSequence, Fact::Client(ClientFact::SendInvoked { .. })) => return seconds != 10,
+        (Bug::AnyFirstSequence, Fact::Client(ClientFact::SendInvoked { .. })) => {
+            return seconds != 10;
+        }
         // The broker stored an ordinary retry twice.
-        (Bug::StoredTwice, Fact::Client(ClientFact::SendRetried { code, .. })) => *code = ErrorCode::RequestTimedOut,
+        (Bug::StoredTwice, Fact::Client(ClientFact::SendRetried { code, .. })) => {
+            *code = ErrorCode::RequestTimedOut
+        }
         // The transactions stay incomplete after the coordinator has resent the markers.
-        (Bug::UnansweredMarkers, Fact::Transaction(TransactionFact::TransactionChanged { now, .. })) => {
+        (
+            Bug::UnansweredMarkers,
+            Fact::Transaction(TransactionFact::TransactionChanged { now, .. }),
+        ) => {
             return now.state.is_prepared() || now.state == TransactionState::Ongoing;
         }
         (Bug::NoEligibleLeader, Fact::Controller(ControllerFact::ConfigChanged { change })) => {
@@ -58,24 +79,41 @@ fn remove_precondition(bug: KnownKafkaBug, event: &mut Event) -> bool {
         // No batch expired, so the producer had no reason to reuse a sequence number.
         (Bug::ReusedSequence, Fact::Client(ClientFact::SendUnknown { .. })) => return false,
         // The request belongs to the current rebalance.
-        (Bug::LateJoin, Fact::Network(NetworkFact::MessageSent { message, .. })) if message.api == ApiKey::JoinGroup => {
+        (Bug::LateJoin, Fact::Network(NetworkFact::MessageSent { message, .. }))
+            if message.api == ApiKey::JoinGroup =>
+        {
             event.trail.origin = event.step;
         }
         // The client revoked the partition while it was still waiting for its commit.
-        (Bug::CommitAfterHandover, Fact::Network(NetworkFact::ConnectionClosed { .. })) => return false,
+        (Bug::CommitAfterHandover, Fact::Network(NetworkFact::ConnectionClosed { .. })) => {
+            return false;
+        }
         // The response came from the current coordinator.
-        (Bug::FormerCoordinator, Fact::Transaction(TransactionFact::TransactionsLoaded { epoch, .. }))
-        | (Bug::StaleOffset, Fact::Group(GroupFact::CoordinatorLoaded { epoch, .. })) => return *epoch == LeaderEpoch::ZERO,
+        (
+            Bug::FormerCoordinator,
+            Fact::Transaction(TransactionFact::TransactionsLoaded { epoch, .. }),
+        )
+        | (Bug::StaleOffset, Fact::Group(GroupFact::CoordinatorLoaded { epoch, .. })) => {
+            return *epoch == LeaderEpoch::ZERO;
+        }
         // The first coordinator never started the rebalance.
         (Bug::LostDowngradeRebalance, Fact::Group(GroupFact::GroupStateChanged { state, .. })) => {
             return *state != GroupState::PreparingRebalance;
         }
         // The removal was committed.
-        (Bug::RemovedLeader, Fact::Raft(RaftFact::VotersChanged { voters })) => Arc::make_mut(voters).offset = Offset::ZERO,
+        (Bug::RemovedLeader, Fact::Raft(RaftFact::VotersChanged { voters })) => {
+            Arc::make_mut(voters).offset = Offset::ZERO
+        }
         (Bug::StaleShareWrite, Fact::Share(ShareFact::ShareStartOffsetMovedBack { group, .. }))
-        | (Bug::LateShareInitialization, Fact::Share(ShareFact::ShareStateInitialized { group, .. })) => *group = other(),
+        | (
+            Bug::LateShareInitialization,
+            Fact::Share(ShareFact::ShareStateInitialized { group, .. }),
+        ) => *group = other(),
         // The leader had no reason to stop waiting for the replica.
-        (Bug::LateIsrChange, Fact::Controller(ControllerFact::AlterPartitionRefused { code, .. })) => {
+        (
+            Bug::LateIsrChange,
+            Fact::Controller(ControllerFact::AlterPartitionRefused { code, .. }),
+        ) => {
             *code = ErrorCode::RequestTimedOut;
         }
         _ => {}
@@ -118,8 +156,7 @@ fn two_replicas(topic_config: &str, producer_config: &str, faults: &str) -> Scen
     ))
 }
 
-const UNCLEAN_FAULTS: &str =
-    r#"{ at = "2s", crash = "b2", restart-after = "5s" }, { at = "5s", crash = "b1", restart-after = "6s" }"#;
+const UNCLEAN_FAULTS: &str = r#"{ at = "2s", crash = "b2", restart-after = "5s" }, { at = "5s", crash = "b1", restart-after = "6s" }"#;
 
 #[test]
 fn unclean_election_fails_unless_its_own_topic_allows_it() {
@@ -134,8 +171,10 @@ fn unclean_election_fails_unless_its_own_topic_allows_it() {
 
 #[test]
 fn unclean_election_does_not_excuse_a_later_loss() {
-    let faults = format!(r#"{UNCLEAN_FAULTS}, {{ at = "20s", crash = "b2", restart-after = "3s" }}"#);
-    // b1 rejoins the ISR without the records that were written after the unclean election, and is then elected cleanly.
+    let faults =
+        format!(r#"{UNCLEAN_FAULTS}, {{ at = "20s", crash = "b2", restart-after = "3s" }}"#);
+    // b1 rejoins the ISR without the records that were written after the unclean election, and is
+    // then elected cleanly.
     assert_near_miss_fails(
         &two_replicas(r#""unclean.leader.election.enable" = true"#, "", &faults),
         ExcuseReason::UncleanElection,
@@ -145,116 +184,169 @@ fn unclean_election_does_not_excuse_a_later_loss() {
 
 #[test]
 fn setting_without_an_unclean_election_excuses_nothing() {
-    let text = text_of("loss-control")
-        .replace(r#""min.insync.replicas" = 2"#, r#""min.insync.replicas" = 2, "unclean.leader.election.enable" = true"#);
+    let text = text_of("loss-control").replace(
+        r#""min.insync.replicas" = 2"#,
+        r#""min.insync.replicas" = 2, "unclean.leader.election.enable" = true"#,
+    );
     assert!(failed_checks(&run(&parse_valid(&text))).contains(&"acks-all-durable"));
 }
 
 #[test]
 fn loss_after_power_failures_needs_unclean_shutdowns() {
-    let scenario = two_replicas("", "", r#"{ at = "3s", power-off = ["b1", "b2"], restart-after = "3s" }"#);
-    assert_near_miss_fails(&scenario, ExcuseReason::UncleanShutdowns, |event| event.fact.name() != "UncleanShutdownFound");
+    let scenario =
+        two_replicas("", "", r#"{ at = "3s", power-off = ["b1", "b2"], restart-after = "3s" }"#);
+    assert_near_miss_fails(&scenario, ExcuseReason::UncleanShutdowns, |event| {
+        event.fact.name() != "UncleanShutdownFound"
+    });
 }
 
 #[test]
 fn loss_fails_unless_min_insync_replicas_disks_were_lost() {
-    let mut scenario =
-        two_replicas(r#""min.insync.replicas" = 2"#, "", r#"{ at = "3s", replace-disk = ["b1", "b2"], restart-after = "3s" }"#);
-    scenario = scenario.with_settings(&[("elr".to_owned(), "off".to_owned())]).expect("the variant exists");
+    let mut scenario = two_replicas(
+        r#""min.insync.replicas" = 2"#,
+        "",
+        r#"{ at = "3s", replace-disk = ["b1", "b2"], restart-after = "3s" }"#,
+    );
+    scenario = scenario
+        .with_settings(&[("elr".to_owned(), "off".to_owned())])
+        .expect("the variant exists");
     assert_near_miss_fails(&scenario, ExcuseReason::LostDisks, |event| {
-        let is_disk_loss = matches!(event.fact, Fact::World(WorldFact::DiskReplaced { .. } | WorldFact::ProcessCrashed { .. }));
+        let is_disk_loss = matches!(
+            event.fact,
+            Fact::World(WorldFact::DiskReplaced { .. } | WorldFact::ProcessCrashed { .. })
+        );
         !(is_disk_loss && event.process.to_string() == "b1")
     });
 }
 
 #[test]
 fn duplicate_fails_unless_that_record_was_resent() {
-    let lost_responses = r#"{ at = "3s", loss = { from = "b1", to = "shop", percent = 100 }, heal-after = "4s" }"#;
-    assert_near_miss_fails(&two_replicas("", r#""enable.idempotence" = false"#, lost_responses), ExcuseReason::Retry, |event| {
-        if let Fact::Client(ClientFact::SendRetried { first, .. }) = &mut event.fact {
-            first.0 = 1;
-        }
-        true
-    });
+    let lost_responses =
+        r#"{ at = "3s", loss = { from = "b1", to = "shop", percent = 100 }, heal-after = "4s" }"#;
+    assert_near_miss_fails(
+        &two_replicas("", r#""enable.idempotence" = false"#, lost_responses),
+        ExcuseReason::Retry,
+        |event| {
+            if let Fact::Client(ClientFact::SendRetried { first, .. }) = &mut event.fact {
+                first.0 = 1;
+            }
+            true
+        },
+    );
 }
 
 #[test]
 fn stall_fails_unless_a_fault_still_affects_it() {
-    let slow_follower = r#"{ at = "3s", delay = { from = "b2", to = "b1", by = "60s" }, heal = "never" }"#;
-    assert_near_miss_fails(&two_replicas("", "", slow_follower), ExcuseReason::ActiveFault, |event| {
-        !matches!(event.fact, Fact::Fault(FaultFact::FaultStruck { .. }))
-    });
+    let slow_follower =
+        r#"{ at = "3s", delay = { from = "b2", to = "b1", by = "60s" }, heal = "never" }"#;
+    assert_near_miss_fails(
+        &two_replicas("", "", slow_follower),
+        ExcuseReason::ActiveFault,
+        |event| !matches!(event.fact, Fact::Fault(FaultFact::FaultStruck { .. })),
+    );
 }
 
 #[test]
 fn stale_offset_fails_unless_the_loss_of_the_commit_is_excused() {
-    assert_near_miss_fails(&unexpecting("c11-coordinator-forgot"), ExcuseReason::LostState, |event| {
-        event.fact.name() != "UncleanShutdownFound"
-    });
+    assert_near_miss_fails(
+        &unexpecting("c11-coordinator-forgot"),
+        ExcuseReason::LostState,
+        |event| event.fact.name() != "UncleanShutdownFound",
+    );
 }
 
 #[test]
 fn duplicate_in_new_epoch_fails_unless_a_batch_expired() {
-    assert_near_miss_fails(&unexpecting("excused/new-producer-epoch"), ExcuseReason::NewProducerEpoch, |event| {
-        !matches!(event.fact, Fact::Client(ClientFact::SendUnknown { .. }))
-    });
+    assert_near_miss_fails(
+        &unexpecting("excused/new-producer-epoch"),
+        ExcuseReason::NewProducerEpoch,
+        |event| !matches!(event.fact, Fact::Client(ClientFact::SendUnknown { .. })),
+    );
 }
 
 #[test]
 fn duplicate_fails_while_the_first_copy_is_retained() {
     let mut appended = None;
-    assert_near_miss_fails(&unexpecting("excused/removed-producer-state"), ExcuseReason::RemovedProducerState, |event| {
-        match &event.fact {
-            Fact::Log(LogFact::RecordsAppended { .. }) if event.process.to_string() == "b1" => appended = Some(event.fact.clone()),
-            Fact::Log(LogFact::LogStartAdvanced { .. }) if event.process.to_string() == "b1" => return false,
-            // b2 stores the first copy instead of skipping it.
-            Fact::Log(LogFact::LogStartAdvanced { .. }) => return appended.take().map(|fact| event.fact = fact).is_some(),
-            _ => {}
-        }
-        true
-    });
+    assert_near_miss_fails(
+        &unexpecting("excused/removed-producer-state"),
+        ExcuseReason::RemovedProducerState,
+        |event| {
+            match &event.fact {
+                Fact::Log(LogFact::RecordsAppended { .. }) if event.process.to_string() == "b1" => {
+                    appended = Some(event.fact.clone())
+                }
+                Fact::Log(LogFact::LogStartAdvanced { .. })
+                    if event.process.to_string() == "b1" =>
+                {
+                    return false;
+                }
+                // b2 stores the first copy instead of skipping it.
+                Fact::Log(LogFact::LogStartAdvanced { .. }) => {
+                    return appended.take().map(|fact| event.fact = fact).is_some();
+                }
+                _ => {}
+            }
+            true
+        },
+    );
 }
 
 #[test]
 fn reordering_fails_unless_the_record_was_queued_for_the_deleted_topic() {
     let mut original = None;
-    assert_near_miss_fails(&unexpecting("excused/recreated-topic"), ExcuseReason::RecreatedTopic, |event| {
-        match &event.fact {
-            Fact::Client(ClientFact::SendInvoked { send, acks, record, .. }) if send.0 == 2 => {
-                original = Some((*acks, Arc::clone(record)));
+    assert_near_miss_fails(
+        &unexpecting("excused/recreated-topic"),
+        ExcuseReason::RecreatedTopic,
+        |event| {
+            match &event.fact {
+                Fact::Client(ClientFact::SendInvoked { send, acks, record, .. }) if send.0 == 2 => {
+                    original = Some((*acks, Arc::clone(record)));
+                }
+                Fact::Client(ClientFact::SendMoved { to, send, .. }) => {
+                    let (acks, record) = original.clone().expect("the record was sent");
+                    event.fact = Fact::Client(ClientFact::SendInvoked {
+                        partition: *to,
+                        send: *send,
+                        acks,
+                        record,
+                    });
+                }
+                Fact::Client(ClientFact::SendRetried { .. }) => return false,
+                _ => {}
             }
-            Fact::Client(ClientFact::SendMoved { to, send, .. }) => {
-                let (acks, record) = original.clone().expect("the record was sent");
-                event.fact = Fact::Client(ClientFact::SendInvoked { partition: *to, send: *send, acks, record });
-            }
-            Fact::Client(ClientFact::SendRetried { .. }) => return false,
-            _ => {}
-        }
-        true
-    });
+            true
+        },
+    );
 }
 
 #[test]
 fn reprocessing_fails_unless_the_older_commit_was_retransmitted() {
-    assert_near_miss_fails(&unexpecting("excused/late-commit"), ExcuseReason::LateCommit, |event| {
-        !matches!(event.fact, Fact::Network(NetworkFact::MessageHeld { .. }))
-    });
+    assert_near_miss_fails(
+        &unexpecting("excused/late-commit"),
+        ExcuseReason::LateCommit,
+        |event| !matches!(event.fact, Fact::Network(NetworkFact::MessageHeld { .. })),
+    );
 }
 
 #[test]
 fn second_share_reset_fails_without_a_new_leader() {
-    assert_near_miss_fails(&unexpecting("excused/repeated-offset-reset"), ExcuseReason::RepeatedReset, |event| {
-        if let Fact::Share(ShareFact::SharePartitionLoaded { group, partition, start, .. }) = &event.fact
-            && *start > Offset::ZERO
-        {
-            event.fact = Fact::Share(ShareFact::ShareStartOffsetAdvanced {
-                group: group.clone(),
-                partition: *partition,
-                offset: *start,
-                is_log_start: false,
-            });
-            event.process = tribunal::ids::ProcessId::Broker(tribunal::ids::BrokerId(1));
-        }
-        true
-    });
+    assert_near_miss_fails(
+        &unexpecting("excused/repeated-offset-reset"),
+        ExcuseReason::RepeatedReset,
+        |event| {
+            if let Fact::Share(ShareFact::SharePartitionLoaded { group, partition, start, .. }) =
+                &event.fact
+                && *start > Offset::ZERO
+            {
+                event.fact = Fact::Share(ShareFact::ShareStartOffsetAdvanced {
+                    group: group.clone(),
+                    partition: *partition,
+                    offset: *start,
+                    is_log_start: false,
+                });
+                event.process = tribunal::ids::ProcessId::Broker(tribunal::ids::BrokerId(1));
+            }
+            true
+        },
+    );
 }

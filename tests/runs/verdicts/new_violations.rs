@@ -1,9 +1,12 @@
-//! Tests the checks of transactions, coordinators and compaction by planting errors in the events of a correct run.
+//! Tests the checks of transactions, coordinators and compaction by planting errors in the events
+//! of a correct run.
 
 use std::sync::Arc;
 
 use tribunal::check::{Checks, Guarantees};
-use tribunal::event::{CleaningReason, ClientFact, Event, Fact, LogFact, PositionReason, ReplicaFact};
+use tribunal::event::{
+    CleaningReason, ClientFact, Event, Fact, LogFact, PositionReason, ReplicaFact,
+};
 use tribunal::ids::Offset;
 use tribunal_tests::parse_valid;
 
@@ -39,8 +42,16 @@ fn assert_detects(check: &str, kind: &str, edit: impl FnMut(&mut Event) -> bool)
     let scenario = parse_valid(PIPELINE);
     let outcome = run(&scenario);
     assert_eq!(outcome.verdict.violations, []);
-    let violations = violations_after(Checks::new(Guarantees { skips_tail: true, ..scenario.guarantees() }), &outcome, edit);
-    let found: Vec<_> = violations.iter().filter(|it| it.excuse.is_none()).map(|it| (it.check, it.kind.0)).collect();
+    let violations = violations_after(
+        Checks::new(Guarantees { skips_tail: true, ..scenario.guarantees() }),
+        &outcome,
+        edit,
+    );
+    let found: Vec<_> = violations
+        .iter()
+        .filter(|it| it.excuse.is_none())
+        .map(|it| (it.check, it.kind.0))
+        .collect();
     assert!(found.contains(&(check, kind)), "{found:?}");
 }
 
@@ -64,7 +75,12 @@ fn missing_output_is_detected_when_its_transaction_completes() {
 fn fetched_offset_is_checked_with_one_replica() {
     for (kind, wrong) in [("stale-offset", Offset(1)), ("uncommitted-offset", Offset(999))] {
         assert_detects_change("fetched-offset", kind, |fact| {
-            if let Fact::Client(ClientFact::PositionSet { offset, why: PositionReason::Committed, .. }) = fact {
+            if let Fact::Client(ClientFact::PositionSet {
+                offset,
+                why: PositionReason::Committed,
+                ..
+            }) = fact
+            {
                 *offset = wrong;
             }
         });
@@ -75,7 +91,10 @@ fn fetched_offset_is_checked_with_one_replica() {
 fn cleaner_must_not_remove_committed_record_as_aborted() {
     assert_detects_change("compaction-contract", "removed-as-aborted", |fact| {
         if let Fact::Log(LogFact::SegmentCleaned { cleaned }) = fact {
-            Arc::make_mut(cleaned).dropped.iter_mut().for_each(|(_, reason)| *reason = CleaningReason::Aborted);
+            Arc::make_mut(cleaned)
+                .dropped
+                .iter_mut()
+                .for_each(|(_, reason)| *reason = CleaningReason::Aborted);
         }
     });
 }

@@ -1,8 +1,9 @@
 //! Tests that additions, renamings and reorderings never hide a failure.
 //!
-//! A change can shift the timing of a run so that the damage no longer happens. The damage counts as still present if the checks detect
-//! the violation at all, or if the original clients, topics and groups have the same [`outcomes`] as before. The second condition does
-//! not depend on the checks, so it also reveals a check that has stopped looking.
+//! A change can shift the timing of a run so that the damage no longer happens. The damage counts
+//! as still present if the checks detect the violation at all, or if the original clients, topics
+//! and groups have the same [`outcomes`] as before. The second condition does not depend on the
+//! checks, so it also reveals a check that has stopped looking.
 
 #[path = "../../../benches/support/bugs.rs"]
 mod bugs;
@@ -40,13 +41,19 @@ const OUTCOMES: &[&str] = &[
     "RecordsAppended",
 ];
 
-/// Counts the outcomes for each server and for the clients, ignoring internal topics and everything that was added.
+/// Counts the outcomes for each server and for the clients, ignoring internal topics and everything
+/// that was added.
 fn outcomes(outcome: &Outcome) -> BTreeMap<(String, &'static str), usize> {
     let mut counts = BTreeMap::new();
     for event in outcome.events().iter().filter(|event| OUTCOMES.contains(&event.fact.name())) {
         let text = line(event, &outcome.verdict.names, &[]);
         if !["extra", "__", "metadata"].iter().any(|word| text.contains(word)) {
-            *counts.entry((outcome.verdict.names.process(event.process).into_owned(), event.fact.name())).or_default() += 1;
+            *counts
+                .entry((
+                    outcome.verdict.names.process(event.process).into_owned(),
+                    event.fact.name(),
+                ))
+                .or_default() += 1;
         }
     }
     counts
@@ -72,18 +79,31 @@ impl FailingRun {
         let seed = seed.unwrap_or(scenario.seed);
         let outcome = run(&scenario, bug, seed);
         let checks = failed_checks(&outcome);
-        (!checks.is_empty()).then(|| Self { tables, scenario, bug, seed, checks, outcomes: outcomes(&outcome) })
+        (!checks.is_empty()).then(|| Self {
+            tables,
+            scenario,
+            bug,
+            seed,
+            checks,
+            outcomes: outcomes(&outcome),
+        })
     }
 }
 
 fn failing_runs() -> Vec<FailingRun> {
     let exhibits = MUSEUM.iter().chain(FOUND).copied();
-    let controls = ["loss-control", "hanging-control", "stuck-control", "zombie-control"].map(text_of);
+    let controls =
+        ["loss-control", "hanging-control", "stuck-control", "zombie-control"].map(text_of);
     let texts = sample(exhibits, 3).map(|(_, text)| text.to_owned()).chain(controls);
-    let mut runs: Vec<FailingRun> = texts.filter_map(|text| FailingRun::new(&text, None, None)).collect();
+    let mut runs: Vec<FailingRun> =
+        texts.filter_map(|text| FailingRun::new(&text, None, None)).collect();
     for bug in sample(BUGS.iter().filter(|bug| matches!(bug.cause, Cause::Planted(_))), 5) {
         let mut attempts = (0..200).zip(bug.scenarios.iter().cycle());
-        runs.push(attempts.find_map(|(seed, name)| FailingRun::new(&text_of(name), Some(bug), Some(seed))).expect(bug.name));
+        runs.push(
+            attempts
+                .find_map(|(seed, name)| FailingRun::new(&text_of(name), Some(bug), Some(seed)))
+                .expect(bug.name),
+        );
     }
     runs
 }
@@ -92,17 +112,24 @@ fn failing_runs() -> Vec<FailingRun> {
 fn addition(random: &mut Random, scenario: &Scenario, number: u64) -> String {
     let name = format!("{}-extra{number}", random.pick(&["a", "z"]));
     let end = scenario.duration.as_millis();
-    let (at, brokers) = (random.between(end / 10, end * 9 / 10), u64::from(scenario.cluster.initial_brokers()));
+    let (at, brokers) =
+        (random.between(end / 10, end * 9 / 10), u64::from(scenario.cluster.initial_brokers()));
     let (broker, config) = (random.between(1, brokers), random.settings(TOPIC_SETTINGS).join(", "));
-    let topic = format!("topics = [{{ name = '{name}', assignment = [[{broker}]], config = {{ {config} }} }}]\n");
-    let sends: Vec<String> =
-        (1..20).map(|part| format!("{{ at = '{}ms', key = 'k', value = '{part}' }}", end * part / 20)).collect();
+    let topic = format!(
+        "topics = [{{ name = '{name}', assignment = [[{broker}]], config = {{ {config} }} }}]\n"
+    );
+    let sends: Vec<String> = (1..20)
+        .map(|part| format!("{{ at = '{}ms', key = 'k', value = '{part}' }}", end * part / 20))
+        .collect();
     let acks = random.pick(&["0", "1", "all"]);
     let producer = format!(
-        "producers = [{{ id = '{name}', topic = '{name}', config = {{ acks = '{acks}' }}, send = [{}] }}]\n",
+        "producers = [{{ id = '{name}', topic = '{name}', config = {{ acks = '{acks}' }}, send = \
+         [{}] }}]\n",
         sends.join(", ")
     );
-    let group = random.pick(&["group = 'NAME'", "group = 'NAME', instance = 'one'", "share-group = 'NAME'"]).replace("NAME", &name);
+    let group = random
+        .pick(&["group = 'NAME'", "group = 'NAME', instance = 'one'", "share-group = 'NAME'"])
+        .replace("NAME", &name);
     let consumer = format!("consumers = [{{ id = '{name}', topics = ['{name}'], {group} }}]\n");
     let fault = |action: &str| format!("faults = [{{ at = '{at}ms', {action} }}]");
     let admin = |command: &str, at: u64| format!("{{ at = '{at}ms', do = '{command}' }}");
@@ -112,13 +139,24 @@ fn addition(random: &mut Random, scenario: &Scenario, number: u64) -> String {
         2 => topic + &consumer + &fault(&format!("crash = '{name}', restart-after = '100ms'")),
         3 => topic + &consumer + &fault(&format!("pause = '{name}', heal = 'never'")),
         4 => topic + &producer + &fault(&format!("cut = ['{name}', 'b{broker}'], heal = 'never'")),
-        5 => topic + &producer + &fault(&format!("loss = {{ from = '{name}', to = 'b{broker}', percent = 50 }}, heal = 'never'")),
-        6 => fault(&format!("delay = {{ from = 'b{broker}', to = 'controllers', by = '1ms' }}, heal = 'never'")),
+        5 => {
+            topic
+                + &producer
+                + &fault(&format!(
+                    "loss = {{ from = '{name}', to = 'b{broker}', percent = 50 }}, heal = 'never'"
+                ))
+        }
+        6 => fault(&format!(
+            "delay = {{ from = 'b{broker}', to = 'controllers', by = '1ms' }}, heal = 'never'"
+        )),
         7 => fault(&format!("clock-jump = {{ process = 'b{broker}', by = '1ms' }}")),
         8 => format!(
             "{topic}admin = [{}]",
             admin(
-                &format!("set topic {name} {}", random.pick(&["unclean.leader.election.enable=true", "min.insync.replicas=1"])),
+                &format!(
+                    "set topic {name} {}",
+                    random.pick(&["unclean.leader.election.enable=true", "min.insync.replicas=1"])
+                ),
                 at
             )
         ),
@@ -135,15 +173,23 @@ fn addition(random: &mut Random, scenario: &Scenario, number: u64) -> String {
 }
 
 fn list<'a>(tables: &'a mut Table, key: &str) -> &'a mut Vec<Value> {
-    tables.entry(key).or_insert_with(|| Value::Array(Vec::new())).as_array_mut().expect("the key holds a list")
+    tables
+        .entry(key)
+        .or_insert_with(|| Value::Array(Vec::new()))
+        .as_array_mut()
+        .expect("the key holds a list")
 }
 
 fn add(tables: &mut Table, addition: &str) {
     let addition: Table = addition.parse().expect("the addition is valid TOML");
-    // The first user enables authorization, so the existing clients need a user that may do everything.
+    // The first user enables authorization, so the existing clients need a user that may do
+    // everything.
     if addition.contains_key("users") && !tables.contains_key("users") {
-        list(tables, "users")
-            .push("{ name = 'root', acls = ['all topic *', 'all group *', 'all transactional-id *'] }".parse().expect("valid"));
+        list(tables, "users").push(
+            "{ name = 'root', acls = ['all topic *', 'all group *', 'all transactional-id *'] }"
+                .parse()
+                .expect("valid"),
+        );
     }
     for (key, items) in addition {
         list(tables, &key).extend(items.as_array().into_iter().flatten().cloned());
@@ -162,10 +208,13 @@ fn add(tables: &mut Table, addition: &str) {
 fn rename(value: &mut Value, old: &str, new: &str) {
     match value {
         Value::String(text) => {
-            let is_boundary = |neighbor: Option<char>| neighbor.is_none_or(|ch| !ch.is_alphanumeric());
+            let is_boundary =
+                |neighbor: Option<char>| neighbor.is_none_or(|ch| !ch.is_alphanumeric());
             let starts: Vec<usize> = text.rmatch_indices(old).map(|(start, _)| start).collect();
             for start in starts {
-                if is_boundary(text[..start].chars().next_back()) && is_boundary(text[start + old.len()..].chars().next()) {
+                if is_boundary(text[..start].chars().next_back())
+                    && is_boundary(text[start + old.len()..].chars().next())
+                {
                     text.replace_range(start..start + old.len(), new);
                 }
             }
@@ -179,14 +228,21 @@ fn rename(value: &mut Value, old: &str, new: &str) {
 fn change(random: &mut Random, original: &FailingRun) -> String {
     let (mut tables, scenario) = (original.tables.clone(), &original.scenario);
     for number in 0..random.between(1, 3) {
-        let groups = scenario.consumers.iter().filter_map(|consumer| consumer.setup.config.group_id.as_deref());
-        let names: Vec<&String> = groups.chain(scenario.topics.iter().map(|topic| &topic.name)).collect();
+        let groups = scenario
+            .consumers
+            .iter()
+            .filter_map(|consumer| consumer.setup.config.group_id.as_deref());
+        let names: Vec<&String> =
+            groups.chain(scenario.topics.iter().map(|topic| &topic.name)).collect();
         match random.between(0, 7) {
             0 if !names.is_empty() => {
                 let (old, prefix) = (random.pick(&names), random.pick(&["aa", "zz"]));
-                tables.iter_mut().for_each(|(_, value)| rename(value, old, &format!("{prefix}{old}")));
+                tables
+                    .iter_mut()
+                    .for_each(|(_, value)| rename(value, old, &format!("{prefix}{old}")));
             }
-            1 => list(&mut tables, random.pick(&["topics", "producers", "consumers", "faults"])).reverse(),
+            1 => list(&mut tables, random.pick(&["topics", "producers", "consumers", "faults"]))
+                .reverse(),
             _ => add(&mut tables, &addition(random, scenario, number)),
         }
     }
@@ -201,13 +257,19 @@ fn unrelated_changes_never_hide_a_failure() {
         let mut random = Random(case);
         let original = random.pick(&originals.iter().collect::<Vec<_>>());
         // An old Kafka release may lack a feature that the change uses.
-        let mut candidates = (0..20).map(|_| Scenario::read(&change(&mut random, original), "changed.toml"));
-        let changed = candidates.find_map(|parsed| parsed.inspect_err(|_| invalid += 1).ok()).expect("a change is valid");
+        let mut candidates =
+            (0..20).map(|_| Scenario::read(&change(&mut random, original), "changed.toml"));
+        let changed = candidates
+            .find_map(|parsed| parsed.inspect_err(|_| invalid += 1).ok())
+            .expect("a change is valid");
         let outcome = run(&changed, original.bug, original.seed);
         let is_excused = |check: &str| {
-            let mut violations = outcome.verdict.violations.iter().filter(|violation| violation.check == check);
-            // Under random faults, a changed run can have other violations, which may have an excuse.
-            original.bug.is_none() && violations.any(|violation| !violation.detail.contains("extra"))
+            let mut violations =
+                outcome.verdict.violations.iter().filter(|violation| violation.check == check);
+            // Under random faults, a changed run can have other violations, which may have an
+            // excuse.
+            original.bug.is_none()
+                && violations.any(|violation| !violation.detail.contains("extra"))
         };
         let failed = failed_checks(&outcome);
         match original.checks.iter().find(|check| !failed.contains(check)) {
@@ -220,7 +282,14 @@ fn unrelated_changes_never_hide_a_failure() {
         }
     }
     let total = cases.count();
-    println!("# {} failing runs, {total} changes: {reported} still failed, {} were hidden", originals.len(), hidden.len());
+    println!(
+        "# {} failing runs, {total} changes: {reported} still failed, {} were hidden",
+        originals.len(),
+        hidden.len()
+    );
     assert!(hidden.is_empty(), "{hidden:#?}");
-    assert!(reported * 4 > total * 3 && invalid * 10 < total, "{reported} changes kept the damage, and {invalid} were invalid");
+    assert!(
+        reported * 4 > total * 3 && invalid * 10 < total,
+        "{reported} changes kept the damage, and {invalid} were invalid"
+    );
 }

@@ -1,4 +1,5 @@
-//! Tests that random valid scenarios with the current Kafka behavior violate no check and almost always have a verdict.
+//! Tests that random valid scenarios with the current Kafka behavior violate no check and almost
+//! always have a verdict.
 
 use std::fmt::Write as _;
 
@@ -45,7 +46,8 @@ impl Generator {
         let mut random = Random(case);
         let (brokers, is_combined) = (random.pick(&[1, 2, 3, 3, 3, 4, 5]), random.one_in(4));
         let controllers = if random.one_in(3) && brokers >= 3 { 3 } else { 1 };
-        let dedicated = (1..=controllers).filter(|_| !is_combined).map(|number| format!("k{number}"));
+        let dedicated =
+            (1..=controllers).filter(|_| !is_combined).map(|number| format!("k{number}"));
         let servers = (1..=brokers).map(|number| format!("b{number}")).chain(dedicated).collect();
         let mut config = random.settings(BROKER_SETTINGS);
         // A restarted broker cannot register until its previous session has expired.
@@ -55,16 +57,20 @@ impl Generator {
         }
         let mut text = format!(
             "name = 'valid'\nedition = 2\nprofile = 'fast'\nseed = {case}\nduration = '{}s'\n\
-             cluster = {{ brokers = {brokers}, controllers = {controllers}, combined = {is_combined}, config = {{ {} }} }}\n\
+             cluster = {{ brokers = {brokers}, controllers = {controllers}, combined = \
+             {is_combined}, config = {{ {} }} }}\n\
              expect = {{ violated = [], allow = ['skipped', 'unused', 'idle', 'leaderless'] }}\n",
             random.between(40, 70),
             config.join(", ")
         );
-        let mut generator = Self { random, brokers, servers, clients: Vec::new(), topics: Vec::new() };
+        let mut generator =
+            Self { random, brokers, servers, clients: Vec::new(), topics: Vec::new() };
         let mut list = |key: &str, least: u64, most: u64, item: fn(&mut Self, u64) -> String| {
-            let items: Vec<String> =
-                (0..generator.random.between(least, most)).map(|number| item(&mut generator, number)).collect();
-            let fixed = if key == "topics" { "{ name = 'output', replication-factor = 1 },\n" } else { "" };
+            let items: Vec<String> = (0..generator.random.between(least, most))
+                .map(|number| item(&mut generator, number))
+                .collect();
+            let fixed =
+                if key == "topics" { "{ name = 'output', replication-factor = 1 },\n" } else { "" };
             let items: String = items.iter().flat_map(|item| ["{ ", item, " },\n"]).collect();
             writeln!(text, "{key} = [\n{items}{fixed}]").expect("writing to a string cannot fail");
         };
@@ -78,24 +84,43 @@ impl Generator {
 
     fn topic(&mut self, number: u64) -> String {
         self.topics.push(format!("t{number}"));
-        let (partitions, replicas) = (self.random.between(1, 3), self.random.pick(&[1, 2, 3, 3]).min(self.brokers));
+        let (partitions, replicas) =
+            (self.random.between(1, 3), self.random.pick(&[1, 2, 3, 3]).min(self.brokers));
         let config = self.random.settings(TOPIC_SETTINGS).join(", ");
-        format!("name = 't{number}', partitions = {partitions}, replication-factor = {replicas}, config = {{ {config} }}")
+        format!(
+            "name = 't{number}', partitions = {partitions}, replication-factor = {replicas}, \
+             config = {{ {config} }}"
+        )
     }
 
     fn producer(&mut self, number: u64) -> String {
         self.clients.push(format!("p{number}"));
         let mut config = self.random.settings(PRODUCER_SETTINGS);
         let is_transactional = self.random.one_in(4);
-        let mode = self.random.pick(&["acks = 'all'", "acks = 'all'", "acks = '1'", "acks = '0'", "'enable.idempotence' = false"]);
-        config.push(if is_transactional { format!("'transactional.id' = 'p{number}'") } else { mode.to_owned() });
+        let mode = self.random.pick(&[
+            "acks = 'all'",
+            "acks = 'all'",
+            "acks = '1'",
+            "acks = '0'",
+            "'enable.idempotence' = false",
+        ]);
+        config.push(if is_transactional {
+            format!("'transactional.id' = 'p{number}'")
+        } else {
+            mode.to_owned()
+        });
         format!(
-            "id = 'p{number}', topic = '{}', config = {{ {} }}, load = {{ from = '1s', until = '{}s', rate = {}, keys = 8 }}{}",
+            "id = 'p{number}', topic = '{}', config = {{ {} }}, load = {{ from = '1s', until = \
+             '{}s', rate = {}, keys = 8 }}{}",
             self.random.pick(&self.topics),
             config.join(", "),
             self.random.pick(&[8, 12, 35]),
             self.random.between(2, 12),
-            if is_transactional { ", transactions = { every = '700ms', abort-every = 3 }" } else { "" }
+            if is_transactional {
+                ", transactions = { every = '700ms', abort-every = 3 }"
+            } else {
+                ""
+            }
         )
     }
 
@@ -109,10 +134,16 @@ impl Generator {
         ));
         if self.random.one_in(6) {
             self.clients.push(format!("c{number}"));
-            return format!("id = 'c{number}', assign = ['{topic}-0'], from = 'beginning', config = {{ {} }}", config.join(", "));
+            return format!(
+                "id = 'c{number}', assign = ['{topic}-0'], from = 'beginning', config = {{ {} }}",
+                config.join(", ")
+            );
         }
         self.clients.extend([format!("c{number}-1"), format!("c{number}-2")]);
-        let common = format!("id = 'c{number}', count = {}, start = '{start}s', topics = ['{topic}']", self.random.between(2, 3));
+        let common = format!(
+            "id = 'c{number}', count = {}, start = '{start}s', topics = ['{topic}']",
+            self.random.between(2, 3)
+        );
         if self.random.one_in(5) {
             let config = format!(
                 "'share.isolation.level' = '{isolation}', 'share.auto.offset.reset' = '{}'",
@@ -128,17 +159,33 @@ impl Generator {
         ];
         config.push(self.random.pick(&protocols).to_owned());
         format!(
-            "{common}, group = 'g{number}', config = {{ {} }}, processing = {{ per-record = '{}ms', commit = {} }}{}",
+            "{common}, group = 'g{number}', config = {{ {} }}, processing = {{ per-record = \
+             '{}ms', commit = {} }}{}",
             config.join(", "),
             self.random.pick(&[1, 1, 20]),
-            self.random.pick(&["'auto'", "'after'", "'before'", "'each'", "'transaction', writes = { topic = 'output' }"]),
-            if self.random.one_in(4) { format!(", instance = 'static{number}'") } else { String::new() }
+            self.random.pick(&[
+                "'auto'",
+                "'after'",
+                "'before'",
+                "'each'",
+                "'transaction', writes = { topic = 'output' }"
+            ]),
+            if self.random.one_in(4) {
+                format!(", instance = 'static{number}'")
+            } else {
+                String::new()
+            }
         )
     }
 
     fn fault(&mut self, _number: u64) -> String {
         let broker = format!("b{}", self.random.between(1, self.brokers));
-        let others: Vec<&String> = self.servers.iter().chain(&self.clients).filter(|process| **process != broker).collect();
+        let others: Vec<&String> = self
+            .servers
+            .iter()
+            .chain(&self.clients)
+            .filter(|process| **process != broker)
+            .collect();
         let other = self.random.pick(&others);
         let (process, peer) = self.random.pick(&[(&broker, other), (other, &broker)]);
         let link = format!("from = '{process}', to = '{peer}'");
@@ -148,8 +195,14 @@ impl Generator {
             3 => (format!("power-off = '{broker}'"), "restart"),
             4 => (format!("pause = '{process}'"), "resume"),
             5 | 6 => (format!("cut = ['{process}', '{peer}']"), "heal"),
-            7 => (format!("loss = {{ {link}, percent = {} }}", self.random.pick(&[5, 40, 100])), "heal"),
-            8 => (format!("delay = {{ {link}, by = '{}ms' }}", self.random.pick(&[1, 300, 5000])), "heal"),
+            7 => (
+                format!("loss = {{ {link}, percent = {} }}", self.random.pick(&[5, 40, 100])),
+                "heal",
+            ),
+            8 => (
+                format!("delay = {{ {link}, by = '{}ms' }}", self.random.pick(&[1, 300, 5000])),
+                "heal",
+            ),
             9 => (format!("duplicate = {{ {link}, percent = 10 }}"), "heal"),
             _ => {
                 return format!(
@@ -160,7 +213,11 @@ impl Generator {
         };
         let lasts = self.random.pick(&[100, 500, 1000, 2000, 5000, 5000, 20000]);
         let never = if ending == "restart" { "" } else { ", heal = 'never'" };
-        let ending = if self.random.one_in(20) { never.to_owned() } else { format!(", {ending}-after = '{lasts}ms'") };
+        let ending = if self.random.one_in(20) {
+            never.to_owned()
+        } else {
+            format!(", {ending}-after = '{lasts}ms'")
+        };
         format!("at = '{}ms', {action}{ending}", self.random.between(1500, 9000))
     }
 
@@ -176,9 +233,10 @@ impl Generator {
     }
 }
 
-/// The failures that describe real damage when a log loses committed records. For example, a log that loses a marker has a hanging
-/// transaction, and a coordinator that loses a producer epoch fences the producer and writes markers that the leaders reject. A
-/// share coordinator that loses the initialization of a share partition rejects every later read of its state.
+/// The failures that describe real damage when a log loses committed records. For example, a log
+/// that loses a marker has a hanging transaction, and a coordinator that loses a producer epoch
+/// fences the producer and writes markers that the leaders reject. A share coordinator that loses
+/// the initialization of a share partition rejects every later read of its state.
 const EFFECTS_OF_LOSS: &[&str] = &[
     "acks-all-durable",
     "atomic-transactions",
@@ -190,19 +248,26 @@ const EFFECTS_OF_LOSS: &[&str] = &[
     "share-completes",
 ];
 
-/// Returns whether a run fails only for the effects of a loss, such as the power failure of a partition's only replica.
+/// Returns whether a run fails only for the effects of a loss, such as the power failure of a
+/// partition's only replica.
 fn is_damaged_by_loss(outcome: &Outcome) -> bool {
     let verdict = &outcome.verdict;
-    let has_loss =
-        verdict.violations.iter().any(|violation| violation.check == "leader-completeness" && violation.excuse.is_some());
+    let has_loss = verdict
+        .violations
+        .iter()
+        .any(|violation| violation.check == "leader-completeness" && violation.excuse.is_some());
     has_loss && verdict.failures.iter().all(|failure| EFFECTS_OF_LOSS.contains(&failure.check))
 }
 
-/// Returns whether a broker stopped for good before the share state topic was created, which then cannot get enough replicas.
+/// Returns whether a broker stopped for good before the share state topic was created, which then
+/// cannot get enough replicas.
 fn lacks_broker_for_share_state(scenario: &tribunal::Scenario, outcome: &Outcome) -> bool {
-    let is_unavailable = outcome.account.as_ref().is_some_and(|summary| summary.missing_share_state.is_some());
+    let is_unavailable =
+        outcome.account.as_ref().is_some_and(|summary| summary.missing_share_state.is_some());
     let has_permanent_fault = scenario.faults.iter().any(|fault| fault.lasts.is_none());
-    is_unavailable && has_permanent_fault && outcome.verdict.failures.iter().all(|failure| failure.check == "share-completes")
+    is_unavailable
+        && has_permanent_fault
+        && outcome.verdict.failures.iter().all(|failure| failure.check == "share-completes")
 }
 
 #[test]
@@ -216,11 +281,16 @@ fn valid_scenarios_raise_no_false_alarm() {
         let failure = outcome.verdict.failures.first().map(|failure| &failure.detail);
         match outcome.verdict.status() {
             VerdictStatus::Passed => continue,
-            VerdictStatus::Failed if is_damaged_by_loss(&outcome) || lacks_broker_for_share_state(&scenario, &outcome) => {
+            VerdictStatus::Failed
+                if is_damaged_by_loss(&outcome)
+                    || lacks_broker_for_share_state(&scenario, &outcome) =>
+            {
                 damaged += 1;
                 continue;
             }
-            VerdictStatus::Failed => alarms.push(format!("case {case} fails {:?}: {failure:?}", failed_checks(&outcome))),
+            VerdictStatus::Failed => {
+                alarms.push(format!("case {case} fails {:?}: {failure:?}", failed_checks(&outcome)))
+            }
             _ => undecided.push(format!("case {case} has {}", outcome.verdict.conclusion())),
         }
         println!("# case {case}\n{text}");
@@ -236,7 +306,8 @@ fn valid_scenarios_raise_no_false_alarm() {
     assert!(undecided.len() <= (total * 3 / 100).max(3));
 }
 
-/// These cases have a truncation below the log start offset, duplicated requests with acks=0 and a lost JoinGroup request.
+/// These cases have a truncation below the log start offset, duplicated requests with acks=0 and a
+/// lost JoinGroup request.
 #[test]
 fn rare_valid_scenarios_fail_only_without_their_evidence() {
     let is_evidence = |event: &Event| match &event.fact {
@@ -250,7 +321,9 @@ fn rare_valid_scenarios_fail_only_without_their_evidence() {
         assert!(failed_checks(&outcome).is_empty(), "case {case}: {}", outcome.verdict);
         let violations = violations_after(scenario.checks(), &outcome, |event| !is_evidence(event));
         assert!(
-            violations.iter().any(|violation| violation.excuse.is_none() && violation.check != "any-ack-durable"),
+            violations.iter().any(
+                |violation| violation.excuse.is_none() && violation.check != "any-ack-durable"
+            ),
             "case {case}"
         );
     }
@@ -260,7 +333,10 @@ fn rare_valid_scenarios_fail_only_without_their_evidence() {
 fn missing_share_state_is_damage_only_after_permanent_fault() {
     let scenario = parse_valid(&Generator::scenario(779));
     let outcome = Trial::new(&scenario).keep_trace(false).with_client_summary().run(779);
-    assert!(outcome.verdict.status() == VerdictStatus::Failed && lacks_broker_for_share_state(&scenario, &outcome));
+    assert!(
+        outcome.verdict.status() == VerdictStatus::Failed
+            && lacks_broker_for_share_state(&scenario, &outcome)
+    );
     let mut healed = scenario;
     healed.faults.retain(|fault| fault.lasts.is_some());
     assert!(!lacks_broker_for_share_state(&healed, &outcome));

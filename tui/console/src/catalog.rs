@@ -17,7 +17,8 @@ New to Kafka? Start here:
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Choice {
     pub name: String,
-    /// The scenario's description. The scenario list shows only the first sentence of the description.
+    /// The scenario's description. The scenario list shows only the first sentence of the
+    /// description.
     pub story: String,
 }
 
@@ -34,7 +35,10 @@ pub fn groups() -> Vec<ScenarioCategory> {
     let group = |name, about, scenarios: &[(&str, &str)]| ScenarioCategory {
         name,
         about,
-        choices: scenarios.iter().map(|(name, text)| Choice { name: (*name).to_owned(), story: description(name, text) }).collect(),
+        choices: scenarios
+            .iter()
+            .map(|(name, text)| Choice { name: (*name).to_owned(), story: description(name, text) })
+            .collect(),
     };
     vec![
         group("Lessons", "one run for each chapter of the book", LESSONS),
@@ -48,12 +52,17 @@ fn description(name: &str, text: &str) -> String {
     Scenario::read(text, name).map(|scenario| scenario.story).unwrap_or_default()
 }
 
-/// Returns the line that describes a built-in scenario in a list: the lesson's title, if it has one, and the first sentence of its
-/// description.
+/// Returns the line that describes a built-in scenario in a list: the lesson's title, if it has
+/// one, and the first sentence of its description.
 #[must_use]
 pub fn summary(choice: &Choice) -> String {
     static TITLES: LazyLock<BTreeMap<&str, String>> = LazyLock::new(|| {
-        LESSONS.iter().filter_map(|(name, text)| Some((*name, Scenario::read(text, name).ok()?.lesson().title))).collect()
+        LESSONS
+            .iter()
+            .filter_map(|(name, text)| {
+                Some((*name, Scenario::read(text, name).ok()?.lesson().title))
+            })
+            .collect()
     });
     match TITLES.get(choice.name.as_str()).filter(|title| !title.is_empty()) {
         Some(title) => format!("{title}: {}", first_sentence(&choice.story)),
@@ -67,7 +76,8 @@ pub fn first_sentence(text: &str) -> &str {
     text.split_inclusive(". ").next().unwrap_or(text).trim_end()
 }
 
-/// The current and former names of chapters that are not the names of scenarios, each with the first scenario that the chapter shows.
+/// The current and former names of chapters that are not the names of scenarios, each with the
+/// first scenario that the chapter shows.
 const CHAPTER_SCENARIOS: &[(&str, &str)] = &[
     ("01-topics-and-offsets", "01-one-log"),
     ("02-keys-and-partitions", "02-grow"),
@@ -97,17 +107,25 @@ const CHAPTER_SCENARIOS: &[(&str, &str)] = &[
     ("21-regions", "21-three-regions"),
 ];
 
-/// Returns the full name and the text of a built-in scenario. `name` can also be the name of a chapter of the book.
+/// Returns the full name and the text of a built-in scenario. `name` can also be the name of a
+/// chapter of the book.
 #[must_use]
 pub fn builtin(name: &str) -> Option<(&'static str, &'static str)> {
-    scenario::embedded(CHAPTER_SCENARIOS.iter().find(|(chapter, _)| *chapter == name).map_or(name, |(_, scenario)| scenario))
+    scenario::embedded(
+        CHAPTER_SCENARIOS
+            .iter()
+            .find(|(chapter, _)| *chapter == name)
+            .map_or(name, |(_, scenario)| scenario),
+    )
 }
 
 /// Returns a hint such as `did you mean …?` for a name that matches no embedded scenario.
 #[must_use]
 pub fn suggestion(name: &str) -> String {
-    let names = || scenario::builtin_scenarios().chain(MUSEUM.iter().copied()).map(|(name, _)| name);
-    // Suggest a name without its prefix only if that short name can be opened, which is not the case for museum scenarios.
+    let names =
+        || scenario::builtin_scenarios().chain(MUSEUM.iter().copied()).map(|(name, _)| name);
+    // Suggest a name without its prefix only if that short name can be opened, which is not the
+    // case for museum scenarios.
     let short_names = || {
         names()
             .filter_map(|name| name.split_once('-'))
@@ -115,7 +133,9 @@ pub fn suggestion(name: &str) -> String {
             .filter(|short_names| scenario::embedded(short_names).is_some())
     };
     // Matching a whole word in a name is more reliable than matching a few letters.
-    let word_match = short_names().chain(names()).find(|candidate| candidate.split('-').any(|word| word == name));
+    let word_match = short_names()
+        .chain(names())
+        .find(|candidate| candidate.split('-').any(|word| word == name));
     match word_match.or_else(|| nearest(name, names().chain(short_names()))) {
         Some(closest) => format!("did you mean `{closest}`?"),
         None => format!("available scenarios: {}", names().collect::<Vec<_>>().join(", ")),

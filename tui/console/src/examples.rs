@@ -1,4 +1,5 @@
-//! `tribunal book --files` writes the files that the book's commands use, for readers who do not have the repository.
+//! `tribunal book --files` writes the files that the book's commands use, for readers who do not
+//! have the repository.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -16,24 +17,27 @@ pub fn write(directory: &Path) -> Result<ExitVerdict, Problem> {
     let mut written = 0;
     for (name, bytes) in FILES {
         let path = directory.join(name);
-        let is_new = write_new(&path, bytes).map_err(|error| Problem::new(format!("cannot write {}: {error}", display(&path))))?;
+        let is_new = write_new(&path, bytes)
+            .map_err(|error| Problem::new(format!("cannot write {}: {error}", display(&path))))?;
         written += usize::from(is_new);
     }
     let skipped = FILES.len() - written;
     output::line(&format!(
-        "The book's example files are in {}: {written} written, {skipped} already present and left unchanged.",
+        "The book's example files are in {}: {written} written, {skipped} already present and \
+         left unchanged.",
         display(directory)
     ))?;
     Ok(ExitVerdict::Met)
 }
 
-/// Creates the file and returns `true`, or returns `false` if it already exists. An existing file is never overwritten, because the
-/// reader may have edited it.
+/// Creates the file and returns `true`, or returns `false` if it already exists. An existing file
+/// is never overwritten, because the reader may have edited it.
 fn write_new(path: &Path, bytes: &[u8]) -> io::Result<bool> {
     path.parent().map_or(Ok(()), fs::create_dir_all)?;
     match File::create_new(path) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(false),
-        // Remove a partially written file, so that the next invocation does not mistake it for a file that the reader edited.
+        // Remove a partially written file, so that the next invocation does not mistake it for a
+        // file that the reader edited.
         file => file?.write_all(bytes).map(|()| true).inspect_err(|_| drop(fs::remove_file(path))),
     }
 }

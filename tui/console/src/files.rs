@@ -10,8 +10,8 @@ pub use tribunal_core::escape::quoted;
 
 pub use paths::{CommandPaths, OutputKind, PathError, keep_copy};
 
-/// Replaces a file atomically by first writing to a temporary file in the same directory. If an error occurs, the old file is
-/// unchanged. A session file is never replaced.
+/// Replaces a file atomically by first writing to a temporary file in the same directory. If an
+/// error occurs, the old file is unchanged. A session file is never replaced.
 pub fn replace(file: &Path, text: &str) -> io::Result<()> {
     if tribunal_core::live::replay::is_session_file(file) {
         return Err(io::Error::other("the file is a recorded session"));
@@ -40,22 +40,31 @@ pub fn replace(file: &Path, text: &str) -> io::Result<()> {
     })
 }
 
-/// Creates `NAME.toml` in the current directory and returns the file name. If that file exists, the function tries `NAME-2.toml`,
-/// `NAME-3.toml` and so on.
+/// Creates `NAME.toml` in the current directory and returns the file name. If that file exists, the
+/// function tries `NAME-2.toml`, `NAME-3.toml` and so on.
 pub fn create(name: &str, text: &str) -> io::Result<String> {
     create_unless(name, text, |_| false)
 }
 
 /// Like [`create`], but returns an existing file if it already contains `text`.
 pub fn create_or_reuse(name: &str, text: &str) -> io::Result<String> {
-    create_unless(name, text, |file| file.is_file() && fs::read_to_string(file).is_ok_and(|existing| existing == text))
+    create_unless(name, text, |file| {
+        file.is_file() && fs::read_to_string(file).is_ok_and(|existing| existing == text)
+    })
 }
 
-fn create_unless(name: &str, text: &str, is_reusable: impl Fn(&Path) -> bool) -> io::Result<String> {
+fn create_unless(
+    name: &str,
+    text: &str,
+    is_reusable: impl Fn(&Path) -> bool,
+) -> io::Result<String> {
     for number in 1..1_000_u32 {
-        let file = if number == 1 { format!("{name}.toml") } else { format!("{name}-{number}.toml") };
+        let file =
+            if number == 1 { format!("{name}.toml") } else { format!("{name}-{number}.toml") };
         match File::create_new(&file) {
-            Ok(mut new) => return new.write_all(text.as_bytes()).and_then(|()| new.sync_all()).map(|()| file),
+            Ok(mut new) => {
+                return new.write_all(text.as_bytes()).and_then(|()| new.sync_all()).map(|()| file);
+            }
             Err(_) if is_reusable(Path::new(&file)) => return Ok(file),
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
             Err(error) => return Err(error),
@@ -64,8 +73,8 @@ fn create_unless(name: &str, text: &str, is_reusable: impl Fn(&Path) -> bool) ->
     Err(io::Error::from(io::ErrorKind::AlreadyExists))
 }
 
-/// Returns a temporary path that is unique to this process. The path is in the same directory as `file`, because a file cannot be
-/// renamed across file systems.
+/// Returns a temporary path that is unique to this process. The path is in the same directory as
+/// `file`, because a file cannot be renamed across file systems.
 fn temp_path(file: &Path) -> PathBuf {
     file.with_file_name(format!(".tribunal-{}.tmp", std::process::id()))
 }

@@ -20,30 +20,50 @@ use crate::source::{RecordedRun, ScenarioOptions};
 
 #[derive(Args, Clone, Debug, Default)]
 pub struct FingerprintOption {
-    /// Report whether the run differs from the run with this fingerprint. Tribunal adds this option to the replay commands that it
-    /// prints.
+    /// Report whether the run differs from the run with this fingerprint. Tribunal adds this option
+    /// to the replay commands that it prints.
     #[arg(long)]
     fingerprint: Option<Fingerprint>,
 }
 
 impl FingerprintOption {
     /// Compares a run with the fingerprint. Returns `None` if there is nothing to report.
-    pub fn compare(&self, options: &ScenarioOptions, scenario: &Scenario, run: (&Outcome, RunDigest)) -> Option<ReplayNotice> {
+    pub fn compare(
+        &self,
+        options: &ScenarioOptions,
+        scenario: &Scenario,
+        run: (&Outcome, RunDigest),
+    ) -> Option<ReplayNotice> {
         let expected = self.fingerprint.as_ref()?;
         let arguments = options.changes.as_arguments(&options.changes.settings);
-        let search = search_command(&RerunCommand { scenario: options.scenario.clone(), arguments }, scenario, expected);
+        let search = search_command(
+            &RerunCommand { scenario: options.scenario.clone(), arguments },
+            scenario,
+            expected,
+        );
         ReplayNotice::new(expected, scenario, run, search)
     }
 
     /// Like [`FingerprintOption::compare`], but also prints the notice to standard error.
-    pub fn verify(&self, options: &ScenarioOptions, run: &RecordedRun) -> Result<Option<ReplayNotice>, Problem> {
+    pub fn verify(
+        &self,
+        options: &ScenarioOptions,
+        run: &RecordedRun,
+    ) -> Result<Option<ReplayNotice>, Problem> {
         if self.fingerprint.is_none() {
             return Ok(None);
         }
         let outcome = run.outcome.as_ref().ok_or_else(|| {
-            Problem::with_help("--fingerprint applies only to a scenario", "remove the option to open a trace or a session")
+            Problem::with_help(
+                "--fingerprint applies only to a scenario",
+                "remove the option to open a trace or a session",
+            )
         })?;
-        let notice = self.compare(options, &run.scenario, (outcome, RunDigest::from_events(&run.trace.events)));
+        let notice = self.compare(
+            options,
+            &run.scenario,
+            (outcome, RunDigest::from_events(&run.trace.events)),
+        );
         Ok(notice.inspect(ReplayNotice::note))
     }
 
@@ -51,7 +71,9 @@ impl FingerprintOption {
     pub fn run_and_verify(&self, options: &ScenarioOptions) -> Result<(), Problem> {
         if self.fingerprint.is_some() {
             let scenario = options.read()?;
-            let (outcome, digest) = Trial::new(&scenario).keep_trace(false).run_with_digest(options.seed.unwrap_or(scenario.seed));
+            let (outcome, digest) = Trial::new(&scenario)
+                .keep_trace(false)
+                .run_with_digest(options.seed.unwrap_or(scenario.seed));
             if let Some(notice) = self.compare(options, &scenario, (&outcome, digest)) {
                 notice.note();
             }
@@ -75,18 +97,20 @@ pub fn search_command(rerun: &RerunCommand, scenario: &Scenario, original: &Fing
     let mut arguments = rerun.arguments.clone();
     if scenario.luck == Randomness::None {
         // Without randomness, every seed would produce the same run.
-        arguments = arguments.replace(" --randomness none", "").replace(" --luck none", "") + " --randomness seeded";
+        arguments = arguments.replace(" --randomness none", "").replace(" --luck none", "")
+            + " --randomness seeded";
     }
     let goal = named_failure(original).map(|name| format!(" --find {name}")).unwrap_or_default();
     format!("tribunal explore {}{arguments}{goal}", quoted(&rerun.scenario))
 }
 
-/// Runs the scenario that `file` contains, and returns its outcome and the command that opens the run. The command's fingerprint
-/// names `check` if the run fails it.
+/// Runs the scenario that `file` contains, and returns its outcome and the command that opens the
+/// run. The command's fingerprint names `check` if the run fails it.
 pub fn watch_command(file: &str, scenario: &Scenario, check: Option<&str>) -> (Outcome, String) {
     let (outcome, digest) = Trial::new(scenario).keep_trace(false).run_with_digest(scenario.seed);
     let failed = check.filter(|check| outcome.failure_detail(check).is_some());
-    let fingerprint = Fingerprint::new(scenario_digest(scenario), scenario.seed, digest).with_check(failed);
+    let fingerprint =
+        Fingerprint::new(scenario_digest(scenario), scenario.seed, digest).with_check(failed);
     (outcome, fingerprint.append_to(&format!("tribunal watch {}", quoted(file))))
 }
 
@@ -104,22 +128,32 @@ pub struct ReplayNotice {
 }
 
 impl ReplayNotice {
-    /// Returns `None` if the replay matches the fingerprint. `search` is the command that searches for the original failure.
+    /// Returns `None` if the replay matches the fingerprint. `search` is the command that searches
+    /// for the original failure.
     pub fn new(
         expected: &Fingerprint,
         scenario: &Scenario,
         (outcome, digest): (&Outcome, RunDigest),
         search: String,
     ) -> Option<Self> {
-        let is_other_scenario = scenario_digest(scenario).with_seed(outcome.seed) != expected.scenario;
-        let failure = named_failure(expected).map(|name| (name, outcome.failure_detail(name).is_some()));
+        let is_other_scenario =
+            scenario_digest(scenario).with_seed(outcome.seed) != expected.scenario;
+        let failure =
+            named_failure(expected).map(|name| (name, outcome.failure_detail(name).is_some()));
         let differs = match (failure, expected.run.matches(digest)) {
             (Some((_, false)), _) | (_, Some(false)) => Some(true),
             (_, None) if is_other_scenario || expected.revision != Some(REVISION) => None,
             _ if is_other_scenario => Some(false),
             _ => return None,
         };
-        Some(Self { seed: outcome.seed, differs, is_other_scenario, original_revision: expected.revision, failure, search })
+        Some(Self {
+            seed: outcome.seed,
+            differs,
+            is_other_scenario,
+            original_revision: expected.revision,
+            failure,
+            search,
+        })
     }
 
     /// Returns whether the replay is known to differ from the original run.
@@ -152,11 +186,13 @@ impl ReplayNotice {
                 Some(revision) => format!("Simulator revision {revision}"),
                 None => "An earlier simulator revision".to_owned(),
             };
-            causes.push(format!("{original} produced the original run, and this is revision {REVISION}."));
+            causes.push(format!(
+                "{original} produced the original run, and this is revision {REVISION}."
+            ));
         }
         if causes.is_empty() {
-            return "The scenario and the simulator revision are the same, so the fingerprint is mistyped or comes from a build of \
-                    Tribunal with different behavior or checks."
+            return "The scenario and the simulator revision are the same, so the fingerprint is \
+                    mistyped or comes from a build of Tribunal with different behavior or checks."
                 .to_owned();
         }
         causes.join(" ")
@@ -167,7 +203,9 @@ impl ReplayNotice {
     }
 
     fn search_lines(&self) -> Option<String> {
-        (self.differs != Some(false)).then(|| format!("  To search for the same failure:\n  {}", output::escape_line(&self.search)))
+        (self.differs != Some(false)).then(|| {
+            format!("  To search for the same failure:\n  {}", output::escape_line(&self.search))
+        })
     }
 
     pub fn print(&self) -> Result<(), Problem> {

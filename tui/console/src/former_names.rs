@@ -1,4 +1,5 @@
-//! The former names of renamed methods and constants, kept so that existing programs still compile. Do not use them in new code.
+//! The former names of renamed methods and constants, kept so that existing programs still compile.
+//! Do not use them in new code.
 
 #[cfg(not(target_family = "wasm"))]
 #[doc(hidden)]
@@ -27,7 +28,10 @@ impl crate::museum::exhibit::ExhibitRun {
 #[cfg(not(target_family = "wasm"))]
 #[doc(hidden)]
 impl<'s> crate::run::region_latency::RegionLatencies<'s> {
-    pub fn of(geography: &'s tribunal_core::scenario::Geography, trace: Option<&tribunal_core::trace::Trace>) -> Option<Self> {
+    pub fn of(
+        geography: &'s tribunal_core::scenario::Geography,
+        trace: Option<&tribunal_core::trace::Trace>,
+    ) -> Option<Self> {
         Self::from_trace(geography, trace)
     }
 

@@ -1,5 +1,5 @@
-//! Histories in Jepsen's EDN format. `run --history` writes the history of a run, and `check` evaluates a history from any Kafka
-//! cluster.
+//! Histories in Jepsen's EDN format. `run --history` writes the history of a run, and `check`
+//! evaluates a history from any Kafka cluster.
 
 use std::fs::File;
 use std::path::Path;
@@ -11,7 +11,8 @@ use tribunal_core::check::Guarantees;
 use tribunal_core::event::Event;
 use tribunal_core::event::counted;
 use tribunal_core::history::{
-    self, Anomaly, CheckerOptions, CheckerResult, History, HistoryError, ParsedHistory, Severity, Validity,
+    self, Anomaly, CheckerOptions, CheckerResult, History, HistoryError, ParsedHistory, Severity,
+    Validity,
 };
 
 use crate::problem::{ExitVerdict, Problem};
@@ -31,7 +32,10 @@ pub fn is_history(path: &Path) -> bool {
 
 /// Checks a history. If the file is malformed, the operations before the error are still checked.
 pub fn check(path: &Path, options: CheckerOptions, as_json: bool) -> Result<ExitVerdict, Problem> {
-    let open = || File::open(path).map_err(|error| Problem::new(format!("cannot read {}: {error}", path.display())));
+    let open = || {
+        File::open(path)
+            .map_err(|error| Problem::new(format!("cannot read {}: {error}", path.display())))
+    };
     let ParsedHistory { history, error } = match source::built_in(path) {
         Some(bytes) => History::read(bytes),
         None => History::read(open()?),
@@ -45,13 +49,20 @@ pub fn check(path: &Path, options: CheckerOptions, as_json: bool) -> Result<Exit
     match error {
         Some(error) => {
             let help = "only the operations before this line were checked";
-            Err(Problem::with_help(format!("{}:{}: {}", path.display(), error.line, error.message), help))
+            Err(Problem::with_help(
+                format!("{}:{}: {}", path.display(), error.line, error.message),
+                help,
+            ))
         }
         None => Ok((&Verdict::from_history(&evaluation)).into()),
     }
 }
 
-fn print(history: &History, evaluation: &CheckerResult, error: Option<&HistoryError>) -> Result<(), Problem> {
+fn print(
+    history: &History,
+    evaluation: &CheckerResult,
+    error: Option<&HistoryError>,
+) -> Result<(), Problem> {
     for Anomaly { name, sentence, standing: status, count, examples } in &evaluation.anomalies {
         let (label, reason) = status_label(status);
         output::line(&format!("{label:<14} {name}: {sentence}"))?;
@@ -68,13 +79,18 @@ fn print(history: &History, evaluation: &CheckerResult, error: Option<&HistoryEr
     }
     let mut kinds: Vec<_> = evaluation.untested_kinds().collect();
     while let Some(needs) = kinds.first().map(|kind| kind.needs) {
-        let names: Vec<&str> = kinds.iter().filter(|kind| kind.needs == needs).map(|kind| kind.name).collect();
-        output::line(&format!("{:<14} {}: the history has no {needs}", "not tested", names.join(", ")))?;
+        let names: Vec<&str> =
+            kinds.iter().filter(|kind| kind.needs == needs).map(|kind| kind.name).collect();
+        output::line(&format!(
+            "{:<14} {}: the history has no {needs}",
+            "not tested",
+            names.join(", ")
+        ))?;
         kinds.retain(|kind| kind.needs != needs);
     }
     if evaluation.may_be_false_alarm(history) {
-        let text = "note: records that were removed by retention or compaction look like skipped or lost records, because the \
-         history does not identify the removed records";
+        let text = "note: records that were removed by retention or compaction look like skipped \
+                    or lost records, because the history does not identify the removed records";
         output::line(text)?;
     }
     let counts = &evaluation.counts;
@@ -88,7 +104,9 @@ fn print(history: &History, evaluation: &CheckerResult, error: Option<&HistoryEr
         counts.read,
     );
     output::line(&match evaluation.validity {
-        Validity::Valid | Validity::Invalid => format!("{} · {summary}", Verdict::from_history(evaluation).conclusion()),
+        Validity::Valid | Validity::Invalid => {
+            format!("{} · {summary}", Verdict::from_history(evaluation).conclusion())
+        }
         Validity::Untested(reason) => format!("NOT TESTED: {reason} · {summary}"),
     })
 }
@@ -104,7 +122,11 @@ fn status_label(status: &Severity) -> (&'static str, Option<&str>) {
 fn evaluation_json(path: &Path, evaluation: &CheckerResult, error: Option<&HistoryError>) -> Value {
     let anomalies = evaluation.anomalies.iter().map(|anomaly| {
         let (label, reason) = status_label(&anomaly.standing);
-        let status = if matches!(anomaly.standing, Severity::NotPromised(_)) { "not-promised" } else { label };
+        let status = if matches!(anomaly.standing, Severity::NotPromised(_)) {
+            "not-promised"
+        } else {
+            label
+        };
         json!({
             "name": anomaly.name,
             "sentence": anomaly.sentence,

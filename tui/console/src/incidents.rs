@@ -1,4 +1,5 @@
-//! Selects the incident that explains a failure. A run with random faults has many incidents, and most of them fail no check.
+//! Selects the incident that explains a failure. A run with random faults has many incidents, and
+//! most of them fail no check.
 
 use tribunal_core::trial::diagnosis::{Diagnosis, Incident, IncidentKind};
 
@@ -6,7 +7,9 @@ use tribunal_core::trial::diagnosis::{Diagnosis, Incident, IncidentKind};
 #[must_use]
 pub fn for_check<'a>(diagnosis: &'a Diagnosis, check: &str) -> Option<&'a Incident> {
     let kind = match check {
-        "acks-all-durable" | "any-ack-durable" | "committed-kept" | "leader-completeness" => Some(IncidentKind::Lost),
+        "acks-all-durable" | "any-ack-durable" | "committed-kept" | "leader-completeness" => {
+            Some(IncidentKind::Lost)
+        }
         "no-poll-skip" | "processed-at-least-once" | "skipped" => Some(IncidentKind::Skipped),
         "no-duplicates" => Some(IncidentKind::Duplicated),
         "offset-order" => Some(IncidentKind::Reordered),
@@ -14,5 +17,8 @@ pub fn for_check<'a>(diagnosis: &'a Diagnosis, check: &str) -> Option<&'a Incide
         "leaderless" => Some(IncidentKind::NoLeader),
         _ => None,
     };
-    diagnosis.incidents.iter().find(|incident| incident.check == Some(check) || Some(incident.kind) == kind)
+    diagnosis
+        .incidents
+        .iter()
+        .find(|incident| incident.check == Some(check) || Some(incident.kind) == kind)
 }

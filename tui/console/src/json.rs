@@ -1,4 +1,5 @@
-//! The JSON objects that `run`, `explore` and `check` print. Other programs depend on the keys of these objects.
+//! The JSON objects that `run`, `explore` and `check` print. Other programs depend on the keys of
+//! these objects.
 
 use serde_json::{Map, Value, json};
 use tribunal_core::Verdict;
@@ -13,8 +14,12 @@ pub use tribunal_serve::json::{client_summary_json, incident_json};
 use crate::verdict;
 
 pub fn run_json(scenario: &Scenario, outcome: &Outcome, wall_us: u64) -> Value {
-    let faults: Vec<_> =
-        outcome.summary.faults.iter().map(|fault| json!({ "fault": fault.text, "effect": fault.effect.to_string() })).collect();
+    let faults: Vec<_> = outcome
+        .summary
+        .faults
+        .iter()
+        .map(|fault| json!({ "fault": fault.text, "effect": fault.effect.to_string() }))
+        .collect();
     json!({
         "scenario": scenario.name,
         "seed": outcome.seed,
@@ -88,13 +93,14 @@ fn idle_times_json(times: &[IdleTime]) -> Value {
 }
 
 pub fn counts_json(counts: &Counts) -> Value {
-    let map: Map<String, Value> = counts.iter().map(|(name, count)| (name.to_owned(), json!(count))).collect();
+    let map: Map<String, Value> =
+        counts.iter().map(|(name, count)| (name.to_owned(), json!(count))).collect();
     Value::Object(map)
 }
 
 // These former names remain available for existing programs.
 #[doc(hidden)]
 pub use self::{
-    TraceEvaluation as TraceJudgement, checks_json as of_checks, client_summary_json as of_account, counts_json as of_counts,
-    run_json as of_run, trace_json as of_trace,
+    TraceEvaluation as TraceJudgement, checks_json as of_checks, client_summary_json as of_account,
+    counts_json as of_counts, run_json as of_run, trace_json as of_trace,
 };

@@ -1,6 +1,7 @@
 //! Recognizes the trace of a run in which a student's program was the broker.
 //!
-//! Such a run cannot be simulated again, and Tribunal's checks do not apply to it. The trace instead ends with the lab's own finding.
+//! Such a run cannot be simulated again, and Tribunal's checks do not apply to it. The trace
+//! instead ends with the lab's own finding.
 
 use tribunal_core::event::{Fact, WorldFact};
 use tribunal_core::ids::Step;
@@ -14,7 +15,8 @@ pub fn version() -> String {
     format!("{PROGRAM}{MARKER}")
 }
 
-/// Returns the step and the description of a lab's finding, or `None` if the trace is not that of a lab.
+/// Returns the step and the description of a lab's finding, or `None` if the trace is not that of a
+/// lab.
 #[must_use]
 pub fn finding(trace: &Trace) -> Option<(Step, &str)> {
     trace.run().filter(|run| run.version.ends_with(MARKER))?;

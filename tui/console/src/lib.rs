@@ -4,7 +4,8 @@
 //! * `output` and `problem` print lines and errors, and [`files`] checks and writes output files.
 //! * `run`, `search` and `museum` contain the reports of the commands with those subjects.
 //!
-//! This crate is a part of the program. Only the items that `tribunal-tui` re-exports are a stable API.
+//! This crate is a part of the program. Only the items that `tribunal-tui` re-exports are a stable
+//! API.
 
 pub mod catalog;
 #[cfg(not(target_family = "wasm"))]

@@ -2,8 +2,9 @@
 
 use tribunal_core::trace::keys::is_printable;
 
-/// Escapes the content of an element. A character that XML cannot represent, or that reverses the direction of the following text,
-/// is replaced with U+FFFD, so the number of characters on the screen does not change.
+/// Escapes the content of an element. A character that XML cannot represent, or that reverses the
+/// direction of the following text, is replaced with U+FFFD, so the number of characters on the
+/// screen does not change.
 pub fn content(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for ch in text.chars() {
@@ -19,7 +20,8 @@ pub fn content(text: &str) -> String {
     escaped
 }
 
-/// Like [`content`], but also escapes double quotes, so the result can be used as the value of an attribute.
+/// Like [`content`], but also escapes double quotes, so the result can be used as the value of an
+/// attribute.
 pub fn attribute(text: &str) -> String {
     content(text).replace('"', "&quot;")
 }

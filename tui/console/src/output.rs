@@ -14,18 +14,20 @@ static DISCARDS_OUTPUT: AtomicBool = AtomicBool::new(false);
 /// Whether any output has been discarded.
 static IS_CLOSED: AtomicBool = AtomicBool::new(false);
 
-/// Makes the command continue after its output pipe is closed, so that it writes its files and exits with the status of its
-/// verdict.
+/// Makes the command continue after its output pipe is closed, so that it writes its files and
+/// exits with the status of its verdict.
 pub fn continue_after_closed_pipe() {
     DISCARDS_OUTPUT.store(true, Ordering::Relaxed);
 }
 
-/// Returns whether output has been discarded because the pipe is closed. A command should then start no further runs.
+/// Returns whether output has been discarded because the pipe is closed. A command should then
+/// start no further runs.
 pub fn is_closed() -> bool {
     IS_CLOSED.load(Ordering::Relaxed)
 }
 
-/// Converts the result of a write to standard output. Every write by a command that has a verdict must pass through this function.
+/// Converts the result of a write to standard output. Every write by a command that has a verdict
+/// must pass through this function.
 pub fn check_write(result: io::Result<()>) -> Result<(), Problem> {
     match result.map_err(Problem::from) {
         Err(Problem::ClosedPipe) if DISCARDS_OUTPUT.load(Ordering::Relaxed) => {
@@ -36,13 +38,14 @@ pub fn check_write(result: io::Result<()>) -> Result<(), Problem> {
     }
 }
 
-/// Returns the verdict of a command that stopped early because its output pipe was closed. A failure is final, but a command that
-/// has not failed yet has no verdict.
+/// Returns the verdict of a command that stopped early because its output pipe was closed. A
+/// failure is final, but a command that has not failed yet has no verdict.
 pub fn early_exit_verdict(has_failed: bool) -> Result<ExitVerdict, Problem> {
     if has_failed { Ok(ExitVerdict::NotMet) } else { Err(Problem::ClosedPipe) }
 }
 
-/// Prints a note to standard error. Unlike `eprintln!`, this function does not panic if standard error is closed.
+/// Prints a note to standard error. Unlike `eprintln!`, this function does not panic if standard
+/// error is closed.
 pub fn note(text: &str) {
     let _ = writeln!(io::stderr(), "{}", shown(text));
 }
@@ -58,7 +61,8 @@ pub fn line(text: &str) -> Result<(), Problem> {
     check_write(writeln!(out, "{}", shown(text.trim_end())).and_then(|()| out.flush()))
 }
 
-/// Escapes control characters and line breaks, so that a record key cannot imitate a line of the verdict.
+/// Escapes control characters and line breaks, so that a record key cannot imitate a line of the
+/// verdict.
 pub fn escape_line(text: &str) -> Cow<'_, str> {
     one_line(text)
 }

@@ -13,7 +13,8 @@ pub enum RunPosition {
     Time(Instant),
 }
 
-/// Parses a position such as `412`, `#412`, `1.284s`, `1284ms` or `1284000us`. Returns `None` if the text is not a step or a time.
+/// Parses a position such as `412`, `#412`, `1.284s`, `1284ms` or `1284000us`. Returns `None` if
+/// the text is not a step or a time.
 #[must_use]
 pub fn read_position(text: &str) -> Option<RunPosition> {
     let text = text.trim();
@@ -21,7 +22,13 @@ pub fn read_position(text: &str) -> Option<RunPosition> {
     let unit = text.get(number.len()..)?;
     let scale: u64 = match unit {
         "" if number.contains('.') => 1_000_000,
-        "" => return number.trim_start_matches('#').parse().ok().map(|step| RunPosition::Step(Step(step))),
+        "" => {
+            return number
+                .trim_start_matches('#')
+                .parse()
+                .ok()
+                .map(|step| RunPosition::Step(Step(step)));
+        }
         "us" => 1,
         "ms" => 1_000,
         "s" => 1_000_000,
@@ -40,17 +47,25 @@ pub fn read_position(text: &str) -> Option<RunPosition> {
     Some(RunPosition::Time(Instant(us)))
 }
 
-/// Resolves a position to a step. A time resolves to the last event that satisfies `predicate` and occurs no later than that time.
-/// Returns an error message if the text is invalid or the step does not exist.
+/// Resolves a position to a step. A time resolves to the last event that satisfies `predicate` and
+/// occurs no later than that time. Returns an error message if the text is invalid or the step does
+/// not exist.
 pub fn find_step(trace: &Trace, text: &str, predicate: fn(&Event) -> bool) -> Result<Step, String> {
     let last = trace.last().ok_or("the trace contains no events")?;
     let time = match read_position(text) {
         Some(RunPosition::Step(step)) if step <= last => return Ok(step),
-        Some(RunPosition::Step(step)) => return Err(format!("there is no step {}: the last step is {}", step.0, last.0)),
+        Some(RunPosition::Step(step)) => {
+            return Err(format!("there is no step {}: the last step is {}", step.0, last.0));
+        }
         Some(RunPosition::Time(time)) => time,
-        None => return Err(format!("`{text}` is not a step or a time: expected a value such as 412 or 1.284s")),
+        None => {
+            return Err(format!(
+                "`{text}` is not a step or a time: expected a value such as 412 or 1.284s"
+            ));
+        }
     };
-    // Times are printed in whole milliseconds, so a printed time covers every event up to the end of that millisecond.
+    // Times are printed in whole milliseconds, so a printed time covers every event up to the end
+    // of that millisecond.
     let end = Instant(time.0 / 1_000 * 1_000).plus(Duration::from_millis(1));
     let found = trace.events.iter().rev().find(|event| event.at < end && predicate(event));
     Ok(found.map_or(Step(0), |event| event.step))
@@ -64,8 +79,13 @@ pub fn read_time(text: &str) -> Result<Instant, String> {
     }
 }
 
-/// Returns the records that match a reference such as `orders-0@1` or `key=Bob`, which may use a key's former name.
-pub fn find_records(trace: &Trace, names: &Names, text: &str) -> Result<Vec<RecordId>, RecordError> {
+/// Returns the records that match a reference such as `orders-0@1` or `key=Bob`, which may use a
+/// key's former name.
+pub fn find_records(
+    trace: &Trace,
+    names: &Names,
+    text: &str,
+) -> Result<Vec<RecordId>, RecordError> {
     record_history::find(&trace.events, names, text).or_else(|error| {
         let renamed = trace.run().and_then(|run| renamed_record(run, text)).ok_or(error)?;
         record_history::find(&trace.events, names, &renamed)

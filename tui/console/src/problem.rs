@@ -1,4 +1,5 @@
-//! The exit status of a command, and the errors caused by invalid input, which make the program exit with status 2.
+//! The exit status of a command, and the errors caused by invalid input, which make the program
+//! exit with status 2.
 
 use std::io::Write as _;
 use std::ops::Range;
@@ -47,8 +48,9 @@ pub enum Problem {
     },
     /// All errors of one scenario file.
     Several(Vec<Self>),
-    /// The process that reads the output has closed the pipe, as in `tribunal run … | head`. No message is printed. A command
-    /// that only prints text exits with status 0, and any other command exits with status 141.
+    /// The process that reads the output has closed the pipe, as in `tribunal run … | head`. No
+    /// message is printed. A command that only prints text exits with status 0, and any other
+    /// command exits with status 141.
     ClosedPipe,
 }
 
@@ -68,8 +70,12 @@ impl Problem {
 
     fn report(&self) -> String {
         let (message, help) = match self {
-            Self::Scenario { message, help, .. } | Self::Other { message, help } => (message.as_str(), help),
-            Self::Several(problems) => return problems.iter().map(Self::report).collect::<Vec<_>>().join("\n\n"),
+            Self::Scenario { message, help, .. } | Self::Other { message, help } => {
+                (message.as_str(), help)
+            }
+            Self::Several(problems) => {
+                return problems.iter().map(Self::report).collect::<Vec<_>>().join("\n\n");
+            }
             Self::ClosedPipe => ("standard output was closed", &None),
         };
         let mut report = Group::with_title(Level::ERROR.primary_title(wrap_lines(message)));
@@ -87,9 +93,14 @@ impl Problem {
 impl From<ScenarioError> for Problem {
     fn from(error: ScenarioError) -> Self {
         let all = Scenario::errors(&error.source_text, &error.file);
-        // If the error is in an option such as `--set`, its text is not a scenario, and so the list starts with another error.
+        // If the error is in an option such as `--set`, its text is not a scenario, and so the list
+        // starts with another error.
         let is_in_file = all.len() > 1 && all.first() == Some(&error);
-        if is_in_file { Self::Several(all.into_iter().map(Self::with_location).collect()) } else { Self::with_location(error) }
+        if is_in_file {
+            Self::Several(all.into_iter().map(Self::with_location).collect())
+        } else {
+            Self::with_location(error)
+        }
     }
 }
 
@@ -97,7 +108,10 @@ impl Problem {
     fn with_location(error: ScenarioError) -> Self {
         let location = format!("{}:{}:{}", error.file, error.line, error.column);
         if error.source_text.is_empty() {
-            return Self::Other { message: format!("{}: {}", error.file, error.message), help: error.help };
+            return Self::Other {
+                message: format!("{}: {}", error.file, error.message),
+                help: error.help,
+            };
         }
         let (start, end) = error.span;
         // Replace each byte of a control character with `?`, because the span is measured in bytes.
@@ -145,7 +159,11 @@ impl From<SetupError> for Problem {
 
 impl From<std::io::Error> for Problem {
     fn from(error: std::io::Error) -> Self {
-        if error.kind() == std::io::ErrorKind::BrokenPipe { Self::ClosedPipe } else { Self::new(error.to_string()) }
+        if error.kind() == std::io::ErrorKind::BrokenPipe {
+            Self::ClosedPipe
+        } else {
+            Self::new(error.to_string())
+        }
     }
 }
 

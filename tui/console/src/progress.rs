@@ -14,13 +14,15 @@ impl ProgressBar {
         Self { is_shown: is_enabled && std::io::stderr().is_terminal() }
     }
 
-    /// Draws the bar, followed by a text such as `3/12 runs`, where `label` is the part after the numbers.
+    /// Draws the bar, followed by a text such as `3/12 runs`, where `label` is the part after the
+    /// numbers.
     pub fn show(&self, done: u64, total: u64, label: &str) {
         if !self.is_shown {
             return;
         }
         let filled = done.saturating_mul(WIDTH) / total.max(1);
-        let bar: String = (0..WIDTH).map(|column| if column < filled { '█' } else { '·' }).collect();
+        let bar: String =
+            (0..WIDTH).map(|column| if column < filled { '█' } else { '·' }).collect();
         let mut out = std::io::stderr().lock();
         let _ = write!(out, "\r{bar} {done}/{total} {label} \x1b[K");
         let _ = out.flush();

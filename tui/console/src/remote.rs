@@ -1,4 +1,5 @@
-//! The channel between a served cluster and the view of `tribunal serve --watch`, which runs on a separate thread.
+//! The channel between a served cluster and the view of `tribunal serve --watch`, which runs on a
+//! separate thread.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
@@ -60,7 +61,8 @@ impl RemoteSender {
         (Self { updates, backlog: Arc::clone(&backlog) }, RemoteReceiver(receiver, backlog))
     }
 
-    /// Sends an update. Returns `false` if the view has closed or has fallen more than [`BACKLOG_MAX`] events behind.
+    /// Sends an update. Returns `false` if the view has closed or has fallen more than
+    /// [`BACKLOG_MAX`] events behind.
     pub fn send(&self, update: RemoteUpdate) -> bool {
         let count = if let RemoteUpdate::Events(events, _) = &update { events.len() } else { 0 };
         let backlog = self.backlog.fetch_add(count, Ordering::Relaxed);
@@ -76,7 +78,13 @@ impl Remote {
         started: (Instant, Timestamp),
         commands: impl Fn(RemoteCommand) + Send + Sync + 'static,
     ) -> Self {
-        Self { address, started, updates: Arc::new(Mutex::new(updates.0)), backlog: updates.1, commands: Arc::new(commands) }
+        Self {
+            address,
+            started,
+            updates: Arc::new(Mutex::new(updates.0)),
+            backlog: updates.1,
+            commands: Arc::new(commands),
+        }
     }
 
     /// Returns the next update without waiting for one.

@@ -37,10 +37,12 @@ pub struct ScenarioOptions {
 /// The command-line options that modify a scenario.
 #[derive(Args, Debug, Clone, Default)]
 pub struct Changes {
-    /// Override a setting, such as `producer.p1.acks=all`, `topic.orders.min.insync.replicas=2` or `truncation=high-watermark`.
+    /// Override a setting, such as `producer.p1.acks=all`, `topic.orders.min.insync.replicas=2` or
+    /// `truncation=high-watermark`.
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = setting)]
     pub settings: Vec<(String, String)>,
-    /// Add a fault in the syntax of `[[faults]]`, such as `at = "1.2s", crash = "leader(orders-0)"`.
+    /// Add a fault in the syntax of `[[faults]]`, such as
+    /// `at = "1.2s", crash = "leader(orders-0)"`.
     #[arg(long = "fault", value_parser = fault, value_name = "FAULT")]
     pub faults: Vec<String>,
     /// Pin the outcome of a random choice, such as `loss b2->b3 fetch-response #17 = drop`.
@@ -55,7 +57,8 @@ pub struct Changes {
 pub enum RandomnessArg {
     /// Derive random choices from the seed.
     Seeded,
-    /// Always choose the harmless outcome of each random choice, such as delivering a message instead of dropping it.
+    /// Always choose the harmless outcome of each random choice, such as delivering a message
+    /// instead of dropping it.
     None,
 }
 
@@ -80,22 +83,34 @@ impl From<RandomnessArg> for Randomness {
 impl ScenarioOptions {
     /// Returns the command that reproduces the run with `seed` and `settings`.
     pub fn command(&self, seed: u64, settings: &[(String, String)]) -> String {
-        format!("tribunal run {} --seed {seed:#x}{}", quoted(&self.scenario), self.changes.as_arguments(settings))
+        format!(
+            "tribunal run {} --seed {seed:#x}{}",
+            quoted(&self.scenario),
+            self.changes.as_arguments(settings)
+        )
     }
 
-    /// Returns the command that repeats this run with `settings`. The command includes `--seed` only if the user passed that
-    /// option.
+    /// Returns the command that repeats this run with `settings`. The command includes `--seed`
+    /// only if the user passed that option.
     pub fn command_as_typed(&self, settings: &[(String, String)]) -> String {
         match self.seed {
             Some(seed) => self.command(seed, settings),
-            None => format!("tribunal run {}{}", quoted(&self.scenario), self.changes.as_arguments(settings)),
+            None => format!(
+                "tribunal run {}{}",
+                quoted(&self.scenario),
+                self.changes.as_arguments(settings)
+            ),
         }
     }
 
     /// Returns the command that opens this run in the terminal UI.
     pub fn watch_command(&self) -> String {
         let seed = self.seed.map_or_else(String::new, |seed| format!(" --seed {seed:#x}"));
-        format!("tribunal watch {}{seed}{}", quoted(&self.scenario), self.changes.as_arguments(&self.changes.settings))
+        format!(
+            "tribunal watch {}{seed}{}",
+            quoted(&self.scenario),
+            self.changes.as_arguments(&self.changes.settings)
+        )
     }
 
     pub fn read(&self) -> Result<Scenario, Problem> {
@@ -106,7 +121,10 @@ impl ScenarioOptions {
 impl Changes {
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.settings.is_empty() && self.faults.is_empty() && self.choices.is_empty() && self.luck.is_none()
+        self.settings.is_empty()
+            && self.faults.is_empty()
+            && self.choices.is_empty()
+            && self.luck.is_none()
     }
 
     pub fn apply(&self, mut scenario: Scenario) -> Result<Scenario, Problem> {
@@ -125,7 +143,8 @@ impl Changes {
         Ok(scenario)
     }
 
-    /// Formats these changes as command-line arguments, using `settings` in place of the stored settings.
+    /// Formats these changes as command-line arguments, using `settings` in place of the stored
+    /// settings.
     pub fn as_arguments(&self, settings: &[(String, String)]) -> String {
         let mut text = String::new();
         for (key, value) in settings {
@@ -154,10 +173,15 @@ pub fn find(name: &str) -> Result<Scenario, Problem> {
 pub fn find_file(name: &str) -> Result<ScenarioFile, Problem> {
     if is_trace(Path::new(name)) {
         if is_session_file(Path::new(name)) {
-            let help = "use `tribunal replay` to rerun a session; `watch`, `explain` and `check` also accept sessions";
-            return Err(Problem::with_help(format!("{name} is a recorded session, not a scenario"), help));
+            let help = "use `tribunal replay` to rerun a session; `watch`, `explain` and `check` \
+                        also accept sessions";
+            return Err(Problem::with_help(
+                format!("{name} is a recorded session, not a scenario"),
+                help,
+            ));
         }
-        let help = "use `watch`, `explain` or `check` to read a trace; `run` and `explore` require a scenario";
+        let help = "use `watch`, `explain` or `check` to read a trace; `run` and `explore` \
+                    require a scenario";
         return Err(Problem::with_help(format!("{name} is a trace, not a scenario"), help));
     }
     if Path::new(name).exists() {
@@ -169,7 +193,10 @@ pub fn find_file(name: &str) -> Result<ScenarioFile, Problem> {
     if name.contains('/') || name.ends_with(".toml") {
         return Ok(ScenarioFile::load(Path::new(name))?);
     }
-    Err(Problem::with_help(format!("there is no scenario or file named `{name}`"), suggestion(name)))
+    Err(Problem::with_help(
+        format!("there is no scenario or file named `{name}`"),
+        suggestion(name),
+    ))
 }
 
 pub fn kind_name(kind: ScenarioKind) -> &'static str {
@@ -193,14 +220,16 @@ pub struct RecordedRun {
     pub outcome: Option<Outcome>,
 }
 
-/// Runs a scenario or reads a trace file. If the options change the seed or the scenario of a trace, the scenario is rerun.
+/// Runs a scenario or reads a trace file. If the options change the seed or the scenario of a
+/// trace, the scenario is rerun.
 pub fn record(options: &ScenarioOptions) -> Result<RecordedRun, Problem> {
     let path = Path::new(&options.scenario);
     if is_trace(path) {
         let RecordedRun { trace, scenario, outcome } = open_trace(path)?;
         if options.seed.is_some() || !options.changes.is_empty() {
             reject_lab_trace(&trace)?;
-            let seed = options.seed.or_else(|| trace.run().map(|run| run.seed)).unwrap_or(scenario.seed);
+            let seed =
+                options.seed.or_else(|| trace.run().map(|run| run.seed)).unwrap_or(scenario.seed);
             return Ok(record_scenario(options.changes.apply(scenario)?, seed));
         }
         return Ok(RecordedRun { trace, scenario, outcome });
@@ -210,11 +239,18 @@ pub fn record(options: &ScenarioOptions) -> Result<RecordedRun, Problem> {
     Ok(record_scenario(scenario, seed))
 }
 
-/// Returns an error if a student's program was the broker in a trace, because such a run can only be viewed.
+/// Returns an error if a student's program was the broker in a trace, because such a run can only
+/// be viewed.
 pub fn reject_lab_trace(trace: &Trace) -> Result<(), Problem> {
     let Some((_, finding)) = crate::lab_trace::finding(trace) else { return Ok(()) };
-    let message = format!("the trace shows a failed lab program, so only `tribunal learn check` can run it again: {finding}");
-    Err(Problem::with_help(output::shown(&message), "to view the run, use `tribunal watch` without options that change it"))
+    let message = format!(
+        "the trace shows a failed lab program, so only `tribunal learn check` can run it again: \
+         {finding}"
+    );
+    Err(Problem::with_help(
+        output::shown(&message),
+        "to view the run, use `tribunal watch` without options that change it",
+    ))
 }
 
 /// Loads a run from a trace file.
@@ -223,7 +259,8 @@ pub fn open_trace(path: &Path) -> Result<RecordedRun, Problem> {
     Ok(RecordedRun { scenario: scenario_from_trace(&trace)?, trace, outcome: None })
 }
 
-/// Loads a scenario by name, from a file or from a trace. If the scenario comes from a trace, also returns the trace's seed.
+/// Loads a scenario by name, from a file or from a trace. If the scenario comes from a trace, also
+/// returns the trace's seed.
 pub fn find_with_seed(name: &str) -> Result<(Scenario, Option<u64>), Problem> {
     let path = Path::new(name);
     if is_trace(path) {
@@ -234,15 +271,18 @@ pub fn find_with_seed(name: &str) -> Result<(Scenario, Option<u64>), Problem> {
     Ok((find(name)?, None))
 }
 
-/// Returns a copy of the options with the command-line settings, faults and pinned choices removed. Returns `None` if there is
-/// nothing to remove.
+/// Returns a copy of the options with the command-line settings, faults and pinned choices removed.
+/// Returns `None` if there is nothing to remove.
 pub fn without_overrides(options: &ScenarioOptions) -> Option<ScenarioOptions> {
     let Changes { settings, faults, choices, .. } = &options.changes;
     if settings.is_empty() && faults.is_empty() && choices.is_empty() {
         return None;
     }
     let randomness = options.changes.luck;
-    Some(ScenarioOptions { changes: Changes { luck: randomness, ..Changes::default() }, ..options.clone() })
+    Some(ScenarioOptions {
+        changes: Changes { luck: randomness, ..Changes::default() },
+        ..options.clone()
+    })
 }
 
 /// Runs a scenario and keeps its trace.
@@ -265,11 +305,15 @@ impl Divergence {
         let (mut requests, mut records) = (0_u64, 0_u64);
         for input in self.session.inputs() {
             requests += u64::from(matches!(input, WorldInput::Send { .. }));
-            records += u64::from(matches!(input, WorldInput::Tell { fact: Fact::Client(ClientFact::SendInvoked { .. }), .. }));
+            records += u64::from(matches!(
+                input,
+                WorldInput::Tell { fact: Fact::Client(ClientFact::SendInvoked { .. }), .. }
+            ));
         }
         format!(
-            "This session stores no events, and its replay differs from step {} onward. The replay includes the {} and {} that the \
-             clients sent, with the recorded result of each send. After that step, the times and the cluster's events come from this \
+            "This session stores no events, and its replay differs from step {} onward. The \
+             replay includes the {} and {} that the clients sent, with the recorded result of \
+             each send. After that step, the times and the cluster's events come from this \
              version (`tribunal replay` shows the first difference).",
             self.step.0,
             counted(requests, "request"),
@@ -287,7 +331,8 @@ pub fn read_trace(path: &Path) -> Result<Trace, Problem> {
     Ok(trace)
 }
 
-/// Like [`read_trace`], but returns a divergence instead of printing it. Only a session without stored events can diverge.
+/// Like [`read_trace`], but returns a divergence instead of printing it. Only a session without
+/// stored events can diverge.
 pub fn read_recording(path: &Path) -> Result<(Trace, Option<Divergence>), Problem> {
     if is_session_file(path) {
         let failed = |error| session_problem(path, &error);
@@ -298,12 +343,15 @@ pub fn read_recording(path: &Path) -> Result<(Trace, Option<Divergence>), Proble
         let Replay { trace, difference } = session.replay().map_err(failed)?;
         return Ok((trace, difference.map(|step| Divergence { step, session })));
     }
-    let trace = built_in(path).map_or_else(|| Trace::read(path), |bytes| Trace::from_file_bytes(bytes, &path.to_string_lossy()));
+    let trace = built_in(path).map_or_else(
+        || Trace::read(path),
+        |bytes| Trace::from_file_bytes(bytes, &path.to_string_lossy()),
+    );
     let trace = trace.map_err(|error| Problem::new(error.to_string()))?;
     if trace.version() != PROGRAM || trace.revision().is_some_and(|recorded| recorded != REVISION) {
         output::note(&format!(
-            "{}: the trace was written by version {}, but this is version {}, so its scenario may now produce a \
-             different run",
+            "{}: the trace was written by version {}, but this is version {}, so its scenario may \
+             now produce a different run",
             path.display(),
             revision::describe(&trace.written_by),
             revision::describe_current()
@@ -317,18 +365,24 @@ fn is_trace(path: &Path) -> bool {
     if built_in(path).is_some() {
         return path.starts_with("book/src/traces");
     }
-    path.is_file() && (is_session_file(path) || !matches!(Trace::read(path), Err(TraceError::NotATrace { .. })))
+    path.is_file()
+        && (is_session_file(path)
+            || !matches!(Trace::read(path), Err(TraceError::NotATrace { .. })))
 }
 
-/// Returns the embedded copy of a file, given its path in the repository. This lets the book's commands work outside the
-/// repository. A file on disk takes precedence.
+/// Returns the embedded copy of a file, given its path in the repository. This lets the book's
+/// commands work outside the repository. A file on disk takes precedence.
 pub fn built_in(path: &Path) -> Option<&'static [u8]> {
-    scenario::BOOK_FILES.iter().find(|(name, _)| Path::new(name) == path && !path.exists()).map(|(_, bytes)| *bytes)
+    scenario::BOOK_FILES
+        .iter()
+        .find(|(name, _)| Path::new(name) == path && !path.exists())
+        .map(|(_, bytes)| *bytes)
 }
 
 /// Returns the scenario stored in the first event of a trace.
 pub fn scenario_from_trace(trace: &Trace) -> Result<Scenario, Problem> {
-    let run = trace.run().ok_or_else(|| Problem::new("the trace does not begin with RunStarted"))?;
+    let run =
+        trace.run().ok_or_else(|| Problem::new("the trace does not begin with RunStarted"))?;
     Ok(Scenario::from_run(run)?)
 }
 
@@ -343,11 +397,14 @@ pub fn seed(text: &str) -> Result<u64, String> {
 
 /// Parses a range of seeds written as `A..B`, which excludes `B`.
 pub fn seeds(text: &str) -> Result<std::ops::Range<u64>, String> {
-    let (from, to) =
-        text.split_once("..").ok_or_else(|| format!("invalid seed range `{text}`: expected A..B, where B is excluded"))?;
+    let (from, to) = text.split_once("..").ok_or_else(|| {
+        format!("invalid seed range `{text}`: expected A..B, where B is excluded")
+    })?;
     let range = seed(from)?..seed(to)?;
     if range.is_empty() {
-        Err(format!("the range `{text}` is empty: in A..B, B is excluded and must be greater than A"))
+        Err(format!(
+            "the range `{text}` is empty: in A..B, B is excluded and must be greater than A"
+        ))
     } else {
         Ok(range)
     }
@@ -355,38 +412,49 @@ pub fn seeds(text: &str) -> Result<std::ops::Range<u64>, String> {
 
 /// Parses a shard written as `I/N`, where `I` is zero-based.
 pub fn shard(text: &str) -> Result<Shard, String> {
-    let invalid = || format!("invalid shard `{text}`: expected I/N, where I is between 0 and N - 1");
+    let invalid =
+        || format!("invalid shard `{text}`: expected I/N, where I is between 0 and N - 1");
     let (index, shard_count) = text.split_once('/').ok_or_else(invalid)?;
-    let (index, shard_count) = (index.parse().map_err(|_| invalid())?, shard_count.parse().map_err(|_| invalid())?);
+    let (index, shard_count) =
+        (index.parse().map_err(|_| invalid())?, shard_count.parse().map_err(|_| invalid())?);
     if index < shard_count { Ok(Shard { index, of: shard_count }) } else { Err(invalid()) }
 }
 
 /// Parses the argument of `--set`.
 pub fn setting(text: &str) -> Result<(String, String), String> {
-    let (key, value) = text.split_once('=').ok_or_else(|| format!("invalid setting `{text}`: expected KEY=VALUE"))?;
+    let (key, value) = text
+        .split_once('=')
+        .ok_or_else(|| format!("invalid setting `{text}`: expected KEY=VALUE"))?;
     // Settings are repeated in reports and in results files.
     let value = if known::is_password(key.trim()) { known::HIDDEN } else { value.trim() };
     Ok((key.trim().to_owned(), value.to_owned()))
 }
 
-/// Hides the passwords in the argument of `--fault`, which is repeated in reports and in results files.
+/// Hides the passwords in the argument of `--fault`, which is repeated in reports and in results
+/// files.
 fn fault(text: &str) -> Result<String, std::convert::Infallible> {
     let hidden = scenario::without_passwords(format!("fault = {{{text}}}"));
-    Ok(hidden.strip_prefix("fault = {").and_then(|keys| keys.strip_suffix('}')).unwrap_or(text).to_owned())
+    Ok(hidden
+        .strip_prefix("fault = {")
+        .and_then(|keys| keys.strip_suffix('}'))
+        .unwrap_or(text)
+        .to_owned())
 }
 
 /// Returns the records that match the argument of `--follow`.
 pub fn records(trace: &Trace, names: &Names, text: &str) -> Result<Vec<RecordId>, Problem> {
-    crate::position::find_records(trace, names, text).map_err(|error| Problem::new(format!("`--follow {text}`: {error}")))
+    crate::position::find_records(trace, names, text)
+        .map_err(|error| Problem::new(format!("`--follow {text}`: {error}")))
 }
 
-/// Resolves a step number (`412` or `#412`) or a time (`1.284s`). A time resolves to the last key event whose displayed timestamp
-/// is no later than that time.
+/// Resolves a step number (`412` or `#412`) or a time (`1.284s`). A time resolves to the last key
+/// event whose displayed timestamp is no later than that time.
 pub fn resolve_step(trace: &Trace, text: &str) -> Result<Step, Problem> {
     find_step(trace, text, Event::is_key_event).map_err(Problem::new)
 }
 
-/// Like [`resolve_step`], but a time selects the last event of any kind, because a disk's contents can also change between key events.
+/// Like [`resolve_step`], but a time selects the last event of any kind, because a disk's contents
+/// can also change between key events.
 pub fn resolve_exact_step(trace: &Trace, text: &str) -> Result<Step, Problem> {
     find_step(trace, text, |_| true).map_err(Problem::new)
 }
@@ -402,7 +470,10 @@ pub fn replay_session(path: &Path) -> Result<(SessionFile, Replay), Problem> {
 fn session_problem(path: &Path, error: &SessionError) -> Problem {
     let message = format!("{}: {error}", path.display());
     match error {
-        SessionError::OtherKind => Problem::with_help(message, "record a session by passing --session to `serve` or `test`"),
+        SessionError::OtherKind => Problem::with_help(
+            message,
+            "record a session by passing --session to `serve` or `test`",
+        ),
         _ => Problem::new(message),
     }
 }
@@ -412,14 +483,20 @@ pub fn saved_session(file: &Path, recorded: RecordingExtent) -> String {
     let file = output::shown(&file.display().to_string()).into_owned();
     let part = match recorded {
         RecordingExtent::Whole => String::new(),
-        RecordingExtent::Until(end) => format!(" (only up to {end}, because the full session is too long to replay)"),
+        RecordingExtent::Until(end) => {
+            format!(" (only up to {end}, because the full session is too long to replay)")
+        }
     };
-    format!("Saved the session to {file}{part}. Replay it with `tribunal replay`, or view it with `tribunal watch`.")
+    format!(
+        "Saved the session to {file}{part}. Replay it with `tribunal replay`, or view it with \
+         `tribunal watch`."
+    )
 }
 
 // These former names remain available for existing programs.
 #[doc(hidden)]
 pub use self::{
-    RandomnessArg as Fortune, kind_name as kind_word, resolve_exact_step as exact_step_of, resolve_step as step_of,
-    scenario_from_trace as scenario_of, without_overrides as without_additions,
+    RandomnessArg as Fortune, kind_name as kind_word, resolve_exact_step as exact_step_of,
+    resolve_step as step_of, scenario_from_trace as scenario_of,
+    without_overrides as without_additions,
 };

@@ -1,6 +1,10 @@
 //! Measures wall-clock time, for reporting the program's speed.
 
-#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "wall-clock measurements do not affect any run")]
+#![allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "wall-clock measurements do not affect any run"
+)]
 
 use std::time::Instant;
 

@@ -1,6 +1,7 @@
 //! Wraps text, and estimates how long it takes to read.
 
-/// A caption is shown for at least `BASE_READING_MS` milliseconds plus `READING_MS_PER_CHAR` milliseconds per character.
+/// A caption is shown for at least `BASE_READING_MS` milliseconds plus `READING_MS_PER_CHAR`
+/// milliseconds per character.
 const BASE_READING_MS: i64 = 500;
 const READING_MS_PER_CHAR: i64 = 50;
 

@@ -6,11 +6,15 @@ pub use tribunal_serve::json::of_verdict as json;
 use crate::output::{self, escape_line};
 use crate::problem::Problem;
 
-/// Returns the failures that a report must show before anything else. The report lists the violated checks further down, so the
-/// first of them comes first only if the exit status does not reveal it.
+/// Returns the failures that a report must show before anything else. The report lists the violated
+/// checks further down, so the first of them comes first only if the exit status does not reveal
+/// it.
 pub fn leading_problems(verdict: &Verdict) -> impl Iterator<Item = String> {
-    let violation = verdict.failures.iter().find(|failure| failure.is_violated_check() && !failure.is_binding);
-    let leading = violation.into_iter().chain(verdict.failures.iter().filter(|failure| !failure.is_violated_check()));
+    let violation =
+        verdict.failures.iter().find(|failure| failure.is_violated_check() && !failure.is_binding);
+    let leading = violation
+        .into_iter()
+        .chain(verdict.failures.iter().filter(|failure| !failure.is_violated_check()));
     leading.map(|failure| match failure.is_violated_check() {
         true => format!("{}: {}", failure.summary, escape_line(&failure.detail)),
         false if failure.subject.is_empty() => escape_line(&failure.summary).into_owned(),
@@ -24,6 +28,11 @@ pub fn print_problems(verdict: &Verdict) -> Result<(), Problem> {
 
 /// Prints the warnings and the parts that were not tested.
 pub fn print_notes(verdict: &Verdict) -> Result<(), Problem> {
-    verdict.all_warnings().try_for_each(|warning| output::line(&format!("warning: {}", escape_line(warning))))?;
-    verdict.not_tested.iter().try_for_each(|part| output::line(&format!("Not tested: {}", escape_line(part))))
+    verdict
+        .all_warnings()
+        .try_for_each(|warning| output::line(&format!("warning: {}", escape_line(warning))))?;
+    verdict
+        .not_tested
+        .iter()
+        .try_for_each(|part| output::line(&format!("Not tested: {}", escape_line(part))))
 }

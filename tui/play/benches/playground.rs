@@ -1,5 +1,10 @@
-//! Measures the playground in a long session with 20 records per second: `cargo bench -p tribunal-play`.
-#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a benchmark reads the wall clock")]
+//! Measures the playground in a long session with 20 records per second:
+//! `cargo bench -p tribunal-play`.
+#![allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "a benchmark reads the wall clock"
+)]
 
 use std::hint::black_box;
 use std::time::{Duration, Instant};
@@ -18,7 +23,11 @@ fn timed(screen: &mut PlayScreen, message: Message) -> Duration {
     screen.playground.update(message);
     black_box(screen.frame(Rect::new(0, 0, 120, 36)));
     let elapsed = started.elapsed();
-    assert!(!matches!(screen.playground.display().notice, Some((Severity::Bad, _))), "{:?}", screen.playground.display().notice);
+    assert!(
+        !matches!(screen.playground.display().notice, Some((Severity::Bad, _))),
+        "{:?}",
+        screen.playground.display().notice
+    );
     elapsed
 }
 
@@ -35,12 +44,19 @@ fn play_until(screen: &mut PlayScreen, seconds: u64) {
 fn report(label: &str, mut times: Vec<Duration>) {
     times.sort_unstable();
     let at = |index: usize| times.get(index).copied().unwrap_or_default();
-    println!("{label}: median {:.1?}, slowest {:.1?} of {}", at(times.len() / 2), at(times.len() - 1), times.len());
+    println!(
+        "{label}: median {:.1?}, slowest {:.1?} of {}",
+        at(times.len() / 2),
+        at(times.len() - 1),
+        times.len()
+    );
 }
 
 fn main() {
     let mut screen = PlayScreen::new(Playground::default());
-    [Message::Act(Action::StartLoad(20)), Message::Faster, Message::Faster].into_iter().for_each(|it| screen.playground.update(it));
+    [Message::Act(Action::StartLoad(20)), Message::Faster, Message::Faster]
+        .into_iter()
+        .for_each(|it| screen.playground.update(it));
     play_until(&mut screen, 30 * 60);
     let messages = [
         Message::Send,
@@ -64,6 +80,9 @@ fn main() {
     report("a frame of playback", frames);
     play_until(&mut screen, 60 * 60);
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).map_or("unknown on this system", str::trim);
+    let peak = status
+        .lines()
+        .find_map(|line| line.strip_prefix("VmHWM:"))
+        .map_or("unknown on this system", str::trim);
     println!("peak memory after one hour: {peak} ({:?})", screen.playground.display().totals);
 }

@@ -76,8 +76,9 @@ pub struct Display {
 impl Playground {
     /// Returns the checks that the run has violated up to the cursor.
     pub(crate) fn violations(&self) -> impl Iterator<Item = &CheckResult> {
-        let is_violated =
-            |check: &&CheckResult| check.status == Status::Violated && check.step.is_some_and(|at| at <= self.cursor.step);
+        let is_violated = |check: &&CheckResult| {
+            check.status == Status::Violated && check.step.is_some_and(|at| at <= self.cursor.step)
+        };
         self.session().into_iter().flat_map(Session::results).filter(is_violated)
     }
 
@@ -90,15 +91,22 @@ impl Playground {
             (totals.skipped, "skipped"),
             (totals.failed, "failed"),
         ];
-        let problems =
-            problems.into_iter().filter(|(count, _)| *count > 0).map(|(count, label)| (format!("{count} {label}"), Severity::Bad));
+        let problems = problems
+            .into_iter()
+            .filter(|(count, _)| *count > 0)
+            .map(|(count, label)| (format!("{count} {label}"), Severity::Bad));
         let checks = self.session().and_then(|_| match self.violations().count() {
-            // If every replica's disk is erased, a record is lost although no guarantee applies. That must not look like a pass.
+            // If every replica's disk is erased, a record is lost although no guarantee applies.
+            // That must not look like a pass.
             0 if totals.lost > 0 => None,
             0 => Some(("no check violated".to_owned(), Severity::Good)),
             count => Some((format!("{} violated", counted(count, "check")), Severity::Bad)),
         });
-        [(format!("{} acknowledged", totals.acknowledged), Severity::Plain)].into_iter().chain(problems).chain(checks).collect()
+        [(format!("{} acknowledged", totals.acknowledged), Severity::Plain)]
+            .into_iter()
+            .chain(problems)
+            .chain(checks)
+            .collect()
     }
 
     fn captions(&self) -> Vec<Caption> {
@@ -106,29 +114,51 @@ impl Playground {
             let is_bad = step.kind == StepKind::Loss || step.is_duplicate();
             (step.at, text.to_owned(), if is_bad { Severity::Bad } else { Severity::Plain })
         });
-        let actions =
-            self.session().into_iter().flat_map(|session| session.actions_until(self.cursor.now).iter().rev().take(CAPTIONS));
-        let notes = actions.filter(|it| !it.note.is_empty()).map(|it| (it.at, it.note.clone(), Severity::Plain));
+        let actions = self
+            .session()
+            .into_iter()
+            .flat_map(|session| session.actions_until(self.cursor.now).iter().rev().take(CAPTIONS));
+        let notes = actions
+            .filter(|it| !it.note.is_empty())
+            .map(|it| (it.at, it.note.clone(), Severity::Plain));
         let mut all: Vec<_> = steps.chain(notes).collect();
         all.sort_by_key(|(at, ..)| std::cmp::Reverse(*at));
         // A producer that retries would fill the list with one sentence.
         all.dedup_by(|(_, earlier, _), (_, later, _)| earlier == later);
         if all.is_empty() {
             let text = match &self.source {
-                Source::Simulated(_) => "The cluster is running. Send a record, add a consumer or crash a broker.".to_owned(),
-                Source::Served(served) => format!("Connect a client with bootstrap.servers={}", served.address()),
+                Source::Simulated(_) => "The cluster is running. Send a record, add a consumer or \
+                                         crash a broker."
+                    .to_owned(),
+                Source::Served(served) => {
+                    format!("Connect a client with bootstrap.servers={}", served.address())
+                }
             };
             all.push((self.start(), text, Severity::Plain));
         }
-        all.into_iter().take(CAPTIONS).map(|(at, text, severity)| Caption { at: at.to_string(), text, mood: severity }).collect()
+        all.into_iter()
+            .take(CAPTIONS)
+            .map(|(at, text, severity)| Caption { at: at.to_string(), text, mood: severity })
+            .collect()
     }
 
     fn timeline_markers(&self) -> Vec<TimelineMarker> {
         let actions = self.session().into_iter().flat_map(Session::actions);
-        let actions = actions.map(|it| TimelineMarker { ms: it.at.0 / 1_000, label: it.action.label(), mood: Severity::Plain });
-        let losses = self.flow().steps().filter(|(step, _)| step.kind == StepKind::Loss && step.at <= self.end());
+        let actions = actions.map(|it| TimelineMarker {
+            ms: it.at.0 / 1_000,
+            label: it.action.label(),
+            mood: Severity::Plain,
+        });
+        let losses = self
+            .flow()
+            .steps()
+            .filter(|(step, _)| step.kind == StepKind::Loss && step.at <= self.end());
         actions
-            .chain(losses.map(|(step, text)| TimelineMarker { ms: step.at.0 / 1_000, label: text.to_owned(), mood: Severity::Bad }))
+            .chain(losses.map(|(step, text)| TimelineMarker {
+                ms: step.at.0 / 1_000,
+                label: text.to_owned(),
+                mood: Severity::Bad,
+            }))
             .collect()
     }
 
@@ -142,8 +172,12 @@ impl Playground {
             (_, None) => format!("playing {}", self.cursor.speed()),
         };
         let title = match &self.source {
-            Source::Served(served) => served.address().split(',').next().unwrap_or_default().to_owned(),
-            Source::Simulated(_) if self.origin.is_empty() || self.origin == "playground" => "Playground".to_owned(),
+            Source::Served(served) => {
+                served.address().split(',').next().unwrap_or_default().to_owned()
+            }
+            Source::Simulated(_) if self.origin.is_empty() || self.origin == "playground" => {
+                "Playground".to_owned()
+            }
             Source::Simulated(_) => format!("Playground: {}", self.origin),
         };
         let last = self.session().and_then(|session| session.actions_until(self.cursor.now).last());
@@ -156,7 +190,11 @@ impl Playground {
             captions: self.captions(),
             action: last.map(|last| (last.action.label(), last.kafka_equivalent.clone())),
             notice: self.notice.clone(),
-            challenge: self.progress.current.and_then(|index| CHALLENGES.get(index)).map(|it| (it.goal, it.hint)),
+            challenge: self
+                .progress
+                .current
+                .and_then(|index| CHALLENGES.get(index))
+                .map(|it| (it.goal, it.hint)),
             why: if self.shows_explanation { self.explanation() } else { Vec::new() },
             menu: self.menu.as_ref().and_then(|id| self.menu(id)),
             asks_key: self.key_prompt.clone(),
@@ -168,30 +206,48 @@ impl Playground {
     }
 
     fn visible_partitions(&self) -> impl Iterator<Item = &PartitionView> {
-        let is_visible =
-            |it: &&PartitionView| it.committed.is_some() && !is_internal(&self.flow().names().topic(it.partition.topic));
-        self.cursor.view.partitions().filter(|it| it.partition != TopicPartition::METADATA).filter(is_visible)
+        let is_visible = |it: &&PartitionView| {
+            it.committed.is_some() && !is_internal(&self.flow().names().topic(it.partition.topic))
+        };
+        self.cursor
+            .view
+            .partitions()
+            .filter(|it| it.partition != TopicPartition::METADATA)
+            .filter(is_visible)
     }
 
     pub(crate) fn select(&mut self, is_next: bool) {
         let count = self.visible_partitions().count().max(1);
-        self.selected = Some(self.selected.map_or(0, |index| (index + if is_next { 1 } else { count - 1 }) % count));
+        self.selected = Some(
+            self.selected.map_or(0, |index| (index + if is_next { 1 } else { count - 1 }) % count),
+        );
     }
 
     /// Returns the first partition with a replica that is down or cut off, or whose ISR has shrunk.
     fn unhealthy_partition(&self) -> Option<TopicPartition> {
         let view = &self.cursor.view;
         let is_broken = |process: ProcessId| {
-            let is_partitioned = view.partitioned_peers(process).iter().any(|peer| !matches!(peer, ProcessId::Client(_)));
-            is_partitioned || view.process(process).is_some_and(|process_view| process_view.state != ProcessState::Up)
+            let is_partitioned = view
+                .partitioned_peers(process)
+                .iter()
+                .any(|peer| !matches!(peer, ProcessId::Client(_)));
+            is_partitioned
+                || view
+                    .process(process)
+                    .is_some_and(|process_view| process_view.state != ProcessState::Up)
         };
         let severity = |partition: &&PartitionView| {
-            let replicas = || partition.committed.iter().flat_map(|metadata| &metadata.replicas).copied();
+            let replicas =
+                || partition.committed.iter().flat_map(|metadata| &metadata.replicas).copied();
             let has_loss = self.flow().has_loss(partition.partition, view);
-            let is_leader_broken = partition.leader_id().is_none_or(|leader| is_broken(ProcessId::Broker(leader)));
-            let is_behind = replicas().any(|broker| is_broken(ProcessId::Broker(broker)) || !partition.is_in_sync(broker));
-            let unreachable_followers =
-                partition.leader_id().map_or(0, |leader| view.partitioned_peers(ProcessId::Broker(leader)).len());
+            let is_leader_broken =
+                partition.leader_id().is_none_or(|leader| is_broken(ProcessId::Broker(leader)));
+            let is_behind = replicas().any(|broker| {
+                is_broken(ProcessId::Broker(broker)) || !partition.is_in_sync(broker)
+            });
+            let unreachable_followers = partition
+                .leader_id()
+                .map_or(0, |leader| view.partitioned_peers(ProcessId::Broker(leader)).len());
             (is_behind || is_leader_broken).then_some((
                 has_loss,
                 is_leader_broken,
@@ -199,18 +255,25 @@ impl Playground {
                 std::cmp::Reverse(partition.partition),
             ))
         };
-        self.visible_partitions().filter_map(|partition| severity(&partition)).max().map(|(.., partition)| partition.0)
+        self.visible_partitions()
+            .filter_map(|partition| severity(&partition))
+            .max()
+            .map(|(.., partition)| partition.0)
     }
 
     pub(crate) fn has_replicas(&self) -> bool {
         self.shows_replicas.unwrap_or_else(|| self.unhealthy_partition().is_some())
     }
 
-    /// Returns the diagram for a grid of the given size, and how far its records have traveled in thousandths of their way.
+    /// Returns the diagram for a grid of the given size, and how far its records have traveled in
+    /// thousandths of their way.
     #[must_use]
     pub fn diagram(&self, (columns, rows): (i32, i32)) -> (FlowFrame, Option<i64>) {
         let options = FlowOptions { columns, rows, ..self.flow_options() };
-        (self.flow().frame(&self.cursor.view, self.cursor.step, &options), self.cursor.animation_progress())
+        (
+            self.flow().frame(&self.cursor.view, self.cursor.step, &options),
+            self.cursor.animation_progress(),
+        )
     }
 
     /// Returns the run at the cursor.
@@ -234,7 +297,10 @@ impl Playground {
     /// Returns the partition and the layers that the diagram must show.
     #[must_use]
     pub fn flow_options(&self) -> FlowOptions {
-        let selected = self.selected.and_then(|index| self.visible_partitions().nth(index)).map(|it| it.partition);
+        let selected = self
+            .selected
+            .and_then(|index| self.visible_partitions().nth(index))
+            .map(|it| it.partition);
         FlowOptions {
             selected: selected.or_else(|| self.unhealthy_partition()),
             toggled: self.has_replicas().then_some(Layer::Replicas).into_iter().collect(),
@@ -243,10 +309,15 @@ impl Playground {
         }
     }
 
-    /// Returns the name and the menu of a process in the diagram, unless the user has removed the process.
+    /// Returns the name and the menu of a process in the diagram, unless the user has removed the
+    /// process.
     #[must_use]
     pub fn menu_of(&self, process: ProcessId) -> Option<(String, MenuId)> {
-        let name = self.cluster_state().participants().find(|participant| participant.process == process)?.name;
+        let name = self
+            .cluster_state()
+            .participants()
+            .find(|participant| participant.process == process)?
+            .name;
         Some((name.clone(), MenuId::Process(name)))
     }
 }

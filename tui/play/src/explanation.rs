@@ -1,4 +1,5 @@
-//! Explains the latest step with the rule that Kafka followed and the chain of events that led to the step.
+//! Explains the latest step with the rule that Kafka followed and the chain of events that led to
+//! the step.
 
 use tribunal_core::event::keys::one_line;
 use tribunal_core::event::{Event, Fact, FaultFact, NetworkFact, event_at};
@@ -14,7 +15,8 @@ use crate::playground::Playground;
 const CAUSES_MAX: usize = 6;
 
 impl Playground {
-    /// Returns the latest step that is worth explaining. A periodic offset commit counts only while the cursor is on it.
+    /// Returns the latest step that is worth explaining. A periodic offset commit counts only while
+    /// the cursor is on it.
     pub(crate) fn explained_step(&self) -> Option<(&FlowStep, &str)> {
         self.past_steps().find(|(step, _)| match step.kind {
             StepKind::Summary => false,
@@ -36,15 +38,26 @@ impl Playground {
         match self.explained_step() {
             None => lines.push("Nothing has happened yet.".to_owned()),
             Some((step, caption)) => {
-                lines.extend(rules::for_step(step, events).into_iter().chain([caption]).map(str::to_owned));
-                let chain = step.events.first().map(|first| cause::causal_chain(events, *first)).unwrap_or_default();
+                lines.extend(
+                    rules::for_step(step, events).into_iter().chain([caption]).map(str::to_owned),
+                );
+                let chain = step
+                    .events
+                    .first()
+                    .map(|first| cause::causal_chain(events, *first))
+                    .unwrap_or_default();
                 let is_routine = |event: &&Event| {
                     matches!(
                         event.fact,
-                        Fact::Network(NetworkFact::MessageDelivered { .. }) | Fact::Fault(FaultFact::FaultStruck { .. })
+                        Fact::Network(NetworkFact::MessageDelivered { .. })
+                            | Fact::Fault(FaultFact::FaultStruck { .. })
                     )
                 };
-                let causes = chain.into_iter().skip(1).filter_map(|step| event_at(events, step)).filter(|event| !is_routine(event));
+                let causes = chain
+                    .into_iter()
+                    .skip(1)
+                    .filter_map(|step| event_at(events, step))
+                    .filter(|event| !is_routine(event));
                 for event in causes.take(CAUSES_MAX) {
                     let subject = if event.process == ProcessId::World {
                         String::new()
@@ -52,16 +65,20 @@ impl Playground {
                         format!("{} ", names.process(event.process))
                     };
                     lines.push(
-                        one_line(format!("Cause at {}: {subject}{}.", event.at, event_text(event, names, events).words))
-                            .into_owned(),
+                        one_line(format!(
+                            "Cause at {}: {subject}{}.",
+                            event.at,
+                            event_text(event, names, events).words
+                        ))
+                        .into_owned(),
                     );
                 }
             }
         }
-        lines.extend(
-            self.violations()
-                .map(|check| one_line(format!("The check {} is violated: {}.", check.name, check.detail)).into_owned()),
-        );
+        lines.extend(self.violations().map(|check| {
+            one_line(format!("The check {} is violated: {}.", check.name, check.detail))
+                .into_owned()
+        }));
         lines
     }
 }

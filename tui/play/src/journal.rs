@@ -1,4 +1,5 @@
-//! Stores a session as the list of its actions. Unlike a saved scenario, a restored session keeps its challenges and can be undone.
+//! Stores a session as the list of its actions. Unlike a saved scenario, a restored session keeps
+//! its challenges and can be undone.
 
 use std::collections::BTreeSet;
 
@@ -32,26 +33,35 @@ impl Playground {
         }
     }
 
-    /// Repeats the actions of a journal in a new session from the same scenario. The session is then paused where the journal ends.
+    /// Repeats the actions of a journal in a new session from the same scenario. The session is
+    /// then paused where the journal ends.
     ///
     /// # Errors
     ///
-    /// Returns an error if an action is not possible, which happens if the journal is damaged or belongs to another scenario.
+    /// Returns an error if an action is not possible, which happens if the journal is damaged or
+    /// belongs to another scenario.
     pub fn restore(&mut self, journal: &Journal) -> Result<(), String> {
-        self.progress.solved = journal.solved.iter().copied().filter(|index| *index < CHALLENGES.len()).collect();
+        self.progress.solved =
+            journal.solved.iter().copied().filter(|index| *index < CHALLENGES.len()).collect();
         self.progress.current = journal.challenge.filter(|index| *index < CHALLENGES.len());
         if journal.actions.is_empty() {
             return Ok(());
         }
         for (at, action) in &journal.actions {
             self.move_to(Instant(at.saturating_sub(1)).max(self.cursor.now));
-            let (actions, at) = self.with_action(action).map_err(|reason| format!("{}: {reason}", action.label()))?;
+            let (actions, at) = self
+                .with_action(action)
+                .map_err(|reason| format!("{}: {reason}", action.label()))?;
             self.replace_actions(actions)?;
             self.move_to(at);
         }
         self.restart_at(Instant(journal.now));
         self.cursor.is_playing = false;
-        self.pin(Severity::Plain, "Your session has been restored, and it is paused. \"Start over\" is under More.".to_owned());
+        self.pin(
+            Severity::Plain,
+            "Your session has been restored, and it is paused. \"Start over\" is under More."
+                .to_owned(),
+        );
         Ok(())
     }
 }

@@ -7,16 +7,18 @@
 //!                        Plan ──▶ Session
 //! ```
 //!
-//! * `action` and `setting` define what the user can do, and `menu` lists what is possible in a `cluster_state`.
+//! * `action` and `setting` define what the user can do, and `menu` lists what is possible in a
+//!   `cluster_state`.
 //! * `plan` is the scenario that results from the actions so far, and `edit` adds an action to it.
 //! * `session` runs the plan and keeps checkpoints. `remote` takes its place for a served cluster.
-//! * `playground` handles the messages of both front ends. `playback` moves its cursor, and `challenge` grades the run.
+//! * `playground` handles the messages of both front ends. `playback` moves its cursor, and
+//!   `challenge` grades the run.
 //! * `journal` stores a session as its actions, from which a browser restores it.
 //! * `waiting` finds the times that playback passes quickly.
 //! * `display` and `explanation` produce what both front ends show.
 //!
-//! Invariant: the scenario that [`Playground::save`] returns produces the same events as the session, apart from the first event,
-//! which contains the scenario's text.
+//! Invariant: the scenario that [`Playground::save`] returns produces the same events as the
+//! session, apart from the first event, which contains the scenario's text.
 //!
 //! This crate is a part of the program and has no stable API.
 

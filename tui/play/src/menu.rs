@@ -1,6 +1,7 @@
 //! The menus, which list every action that is possible at the cursor.
 //!
-//! Invariant: the playground accepts an action only if a menu offers it, apart from the key of a record, which is free.
+//! Invariant: the playground accepts an action only if a menu offers it, apart from the key of a
+//! record, which is free.
 
 use serde::{Deserialize, Serialize};
 use tribunal_core::client::partitioner::partition_of_key;
@@ -17,10 +18,12 @@ use crate::plan::LOAD;
 use crate::playground::{Message, Playground};
 use crate::setting::Setting;
 
-/// The keys that the menus offer. Each of the first partitions gets the first key that hashes to it.
+/// The keys that the menus offer. Each of the first partitions gets the first key that hashes to
+/// it.
 const KEYS: [&str; 24] = [
-    "Alice", "Bob", "Carol", "Dave", "Erin", "Frank", "Grace", "Heidi", "Ivan", "Judy", "Ken", "Lena", "Mia", "Nick", "Olga",
-    "Pat", "Quinn", "Rosa", "Sam", "Tina", "Uma", "Vic", "Wendy", "Yuri",
+    "Alice", "Bob", "Carol", "Dave", "Erin", "Frank", "Grace", "Heidi", "Ivan", "Judy", "Ken",
+    "Lena", "Mia", "Nick", "Olga", "Pat", "Quinn", "Rosa", "Sam", "Tina", "Uma", "Vic", "Wendy",
+    "Yuri",
 ];
 /// The number of partitions for which a menu offers a key.
 const KEYS_OFFERED: usize = 4;
@@ -66,7 +69,13 @@ pub struct Choice {
 
 impl Choice {
     fn new(label: impl Into<String>, detail: &str, message: Message) -> Self {
-        Self { label: label.into(), note: String::new(), detail: detail.to_owned(), message, is_marked: false }
+        Self {
+            label: label.into(),
+            note: String::new(),
+            detail: detail.to_owned(),
+            message,
+            is_marked: false,
+        }
     }
 
     fn with_note(self, note: impl Into<String>) -> Self {
@@ -80,8 +89,11 @@ impl ClusterState<'_> {
     }
 
     fn submenu(&self, participant: &Participant) -> Choice {
-        let led_partitions = self.partitions().filter(|it| it.leader_id().map(ProcessId::Broker) == Some(participant.process));
-        let led_partitions: Vec<String> = led_partitions.map(|it| it.partition.partition.to_string()).collect();
+        let led_partitions = self
+            .partitions()
+            .filter(|it| it.leader_id().map(ProcessId::Broker) == Some(participant.process));
+        let led_partitions: Vec<String> =
+            led_partitions.map(|it| it.partition.partition.to_string()).collect();
         let role = match participant.process {
             ProcessId::Controller(_) => "controller".to_owned(),
             _ if led_partitions.len() > 4 => format!("leads {} partitions", led_partitions.len()),
@@ -93,15 +105,22 @@ impl ClusterState<'_> {
             ),
         };
         let state = match participant.state {
-            ProcessState::Up if !self.view.partitioned_peers(participant.process).is_empty() => "has cut links",
+            ProcessState::Up if !self.view.partitioned_peers(participant.process).is_empty() => {
+                "has cut links"
+            }
             ProcessState::Up => "",
             ProcessState::Paused => "paused",
             _ => "down",
         };
-        let notes: Vec<&str> = [role.as_str(), state].into_iter().filter(|note| !note.is_empty()).collect();
+        let notes: Vec<&str> =
+            [role.as_str(), state].into_iter().filter(|note| !note.is_empty()).collect();
         let detail = format!("Crash, pause, cut off or restart {}.", participant.name);
-        Choice::new(&participant.name, &detail, Message::Open(MenuId::Process(participant.name.clone())))
-            .with_note(notes.join(", "))
+        Choice::new(
+            &participant.name,
+            &detail,
+            Message::Open(MenuId::Process(participant.name.clone())),
+        )
+        .with_note(notes.join(", "))
     }
 
     fn submenus(&self, is_match: impl Fn(&Participant) -> bool) -> Vec<Choice> {
@@ -110,13 +129,17 @@ impl ClusterState<'_> {
 
     /// Returns the producer that sends a record unless the user chooses another one.
     pub fn default_producer(&self) -> Option<String> {
-        let running = self.producers().filter(|it| it.name != LOAD && self.state(it.process) == ProcessState::Up);
+        let running = self
+            .producers()
+            .filter(|it| it.name != LOAD && self.state(it.process) == ProcessState::Up);
         running.map(|producer| producer.name.clone()).next()
     }
 
     /// Returns a key for the next record, so that consecutive records have different keys.
     pub fn next_key(&self) -> &'static str {
-        let sent = self.plan.map_or(0, |plan| plan.scenario.producers.iter().map(|it| it.sends.len()).sum());
+        let sent = self
+            .plan
+            .map_or(0, |plan| plan.scenario.producers.iter().map(|it| it.sends.len()).sum());
         KEYS.get(sent % 6).copied().unwrap_or_default()
     }
 
@@ -124,29 +147,42 @@ impl ClusterState<'_> {
         let count = u32::try_from(self.partitions().count()).unwrap_or(1);
         let send = |partition: &tribunal_core::trace::view::PartitionView| {
             let index = partition.partition.partition;
-            let key = KEYS.into_iter().find(|key| partition_of_key(key.as_bytes(), count) == index)?;
-            let leader = partition.leader_id().map_or_else(|| "no leader".to_owned(), |leader| format!("leader {leader}"));
-            let choice = self.action_choice(Action::Send { producer: producer.to_owned(), key: key.to_owned() });
+            let key =
+                KEYS.into_iter().find(|key| partition_of_key(key.as_bytes(), count) == index)?;
+            let leader = partition
+                .leader_id()
+                .map_or_else(|| "no leader".to_owned(), |leader| format!("leader {leader}"));
+            let choice = self
+                .action_choice(Action::Send { producer: producer.to_owned(), key: key.to_owned() });
             Some(choice.with_note(format!("partition {index}, {leader}")))
         };
-        let detail = Action::Send { producer: String::new(), key: "KEY".to_owned() }.kafka_equivalent(self);
+        let detail =
+            Action::Send { producer: String::new(), key: "KEY".to_owned() }.kafka_equivalent(self);
         let other = Choice::new("Send another key", &detail, Message::AskKey(producer.to_owned()));
         self.partitions().filter_map(send).take(KEYS_OFFERED).chain([other]).collect()
     }
 
-    /// Returns a producer's transaction calls, followed by tombstones for the keys that were sent last.
+    /// Returns a producer's transaction calls, followed by tombstones for the keys that were sent
+    /// last.
     fn transaction_and_tombstone_choices(&self, producer: &str) -> Vec<Choice> {
         let name = || producer.to_owned();
         let mut actions = match self.transaction_phase(producer) {
             Phase::Scripted => Vec::new(),
-            Phase::Open => vec![Action::CommitTransaction(name()), Action::AbortTransaction(name())],
-            Phase::NotTransactional | Phase::Ready | Phase::Expired => vec![Action::BeginTransaction(name())],
+            Phase::Open => {
+                vec![Action::CommitTransaction(name()), Action::AbortTransaction(name())]
+            }
+            Phase::NotTransactional | Phase::Ready | Phase::Expired => {
+                vec![Action::BeginTransaction(name())]
+            }
         };
         let producers = self.plan.iter().flat_map(|plan| &plan.scenario.producers);
-        let mut sends: Vec<_> = producers.flat_map(|it| &it.sends).filter(|(at, _)| *at <= self.now).collect();
+        let mut sends: Vec<_> =
+            producers.flat_map(|it| &it.sends).filter(|(at, _)| *at <= self.now).collect();
         sends.sort_by_key(|(at, _)| *at);
         let limit = actions.len() + if self.is_compacted() { KEYS_OFFERED } else { 1 };
-        for key in sends.iter().rev().filter_map(|(_, record)| str::from_utf8(record.key.as_deref()?).ok()) {
+        for key in
+            sends.iter().rev().filter_map(|(_, record)| str::from_utf8(record.key.as_deref()?).ok())
+        {
             let tombstone = Action::SendTombstone { producer: name(), key: key.to_owned() };
             if one_line(key) == key && !actions.contains(&tombstone) {
                 actions.push(tombstone);
@@ -163,8 +199,11 @@ impl ClusterState<'_> {
     }
 
     fn process_choices(&self, participant: &Participant) -> Vec<Choice> {
-        let (name, is_client) = (|| participant.name.clone(), matches!(participant.process, ProcessId::Client(_)));
-        let is_producer = self.producers().any(|producer| producer.name == participant.name && participant.name != LOAD);
+        let (name, is_client) =
+            (|| participant.name.clone(), matches!(participant.process, ProcessId::Client(_)));
+        let is_producer = self
+            .producers()
+            .any(|producer| producer.name == participant.name && participant.name != LOAD);
         let mut choices = Vec::new();
         if is_producer && participant.state == ProcessState::Up {
             choices.extend(self.send_choices(&participant.name));
@@ -180,24 +219,40 @@ impl ClusterState<'_> {
         };
         let unreachable_peers = self.partitioned_from(&participant.name);
         actions.extend((!unreachable_peers.is_empty()).then(|| Action::Heal(name())));
-        let peers: Vec<Participant> =
-            self.servers().filter(|peer| peer.name != participant.name && !unreachable_peers.contains(&peer.name)).collect();
+        let peers: Vec<Participant> = self
+            .servers()
+            .filter(|peer| peer.name != participant.name && !unreachable_peers.contains(&peer.name))
+            .collect();
         let is_broker = |peer: &&Participant| matches!(peer.process, ProcessId::Broker(_));
-        let brokers: Vec<String> = peers.iter().filter(is_broker).map(|peer| peer.name.clone()).collect();
+        let brokers: Vec<String> =
+            peers.iter().filter(is_broker).map(|peer| peer.name.clone()).collect();
         let mut sides: Vec<Vec<String>> = vec![brokers.clone()];
         sides.extend((!is_client).then(|| peers.iter().map(|peer| peer.name.clone()).collect()));
         sides.extend(brokers.into_iter().take(6).map(|broker| vec![broker]));
         sides.dedup();
-        actions.extend(sides.into_iter().filter(|peers| !peers.is_empty()).map(|peers| Action::Cut { process: name(), peers }));
+        actions.extend(
+            sides
+                .into_iter()
+                .filter(|peers| !peers.is_empty())
+                .map(|peers| Action::Cut { process: name(), peers }),
+        );
         if !is_external {
-            let is_ahead = self.view.process(participant.process).is_some_and(|process_view| process_view.clock_offset_us > 0);
-            actions.push(Action::SkewClock { process: name(), seconds: if is_ahead { -SKEW_SECONDS } else { SKEW_SECONDS } });
+            let is_ahead = self
+                .view
+                .process(participant.process)
+                .is_some_and(|process_view| process_view.clock_offset_us > 0);
+            actions.push(Action::SkewClock {
+                process: name(),
+                seconds: if is_ahead { -SKEW_SECONDS } else { SKEW_SECONDS },
+            });
         }
         actions.extend(
-            (matches!(participant.process, ProcessId::Broker(_)) && participant.is_running()).then(|| Action::ReplaceDisk(name())),
+            (matches!(participant.process, ProcessId::Broker(_)) && participant.is_running())
+                .then(|| Action::ReplaceDisk(name())),
         );
         actions.extend(
-            (self.plan.is_some() && !matches!(participant.process, ProcessId::Controller(_))).then(|| Action::Remove(name())),
+            (self.plan.is_some() && !matches!(participant.process, ProcessId::Controller(_)))
+                .then(|| Action::Remove(name())),
         );
         choices.extend(actions.into_iter().map(|action| self.action_choice(action)));
         choices
@@ -206,12 +261,21 @@ impl ClusterState<'_> {
     /// Returns the title and the choices of a menu that acts on the cluster.
     fn cluster_menu(&self, id: &MenuId) -> Option<(String, Vec<Choice>)> {
         let is_client = |it: &Participant| matches!(it.process, ProcessId::Client(_));
-        let to_choices =
-            |actions: Vec<Action>| actions.into_iter().filter(|_| self.plan.is_some()).map(|it| self.action_choice(it)).collect();
+        let to_choices = |actions: Vec<Action>| {
+            actions
+                .into_iter()
+                .filter(|_| self.plan.is_some())
+                .map(|it| self.action_choice(it))
+                .collect()
+        };
         let (title, parts): (&str, Vec<Vec<Choice>>) = match id {
-            MenuId::Brokers => {
-                ("Brokers", vec![self.submenus(|it| !is_client(it)), to_choices(vec![Action::AddBroker, Action::Spread])])
-            }
+            MenuId::Brokers => (
+                "Brokers",
+                vec![
+                    self.submenus(|it| !is_client(it)),
+                    to_choices(vec![Action::AddBroker, Action::Spread]),
+                ],
+            ),
             MenuId::Applications => ("Applications", vec![self.submenus(is_client)]),
             MenuId::Process(name) => {
                 let participant = self.find(name)?;
@@ -221,31 +285,65 @@ impl ClusterState<'_> {
             }
             _ if self.plan.is_none() => return None,
             MenuId::Producers => {
-                let loads = RATES.into_iter().map(Action::StartLoad).chain(self.has_load().then_some(Action::StopLoad));
-                let sends = self.default_producer().map(|producer| self.send_choices(&producer)).unwrap_or_default();
-                let calls = self.default_producer().map(|it| self.transaction_and_tombstone_choices(&it)).unwrap_or_default();
-                let producers = self.submenus(|it| self.producers().any(|producer| producer.name == it.name));
-                ("Producers", vec![sends, calls, to_choices(loads.chain([Action::AddProducer]).collect()), producers])
+                let loads = RATES
+                    .into_iter()
+                    .map(Action::StartLoad)
+                    .chain(self.has_load().then_some(Action::StopLoad));
+                let sends = self
+                    .default_producer()
+                    .map(|producer| self.send_choices(&producer))
+                    .unwrap_or_default();
+                let calls = self
+                    .default_producer()
+                    .map(|it| self.transaction_and_tombstone_choices(&it))
+                    .unwrap_or_default();
+                let producers =
+                    self.submenus(|it| self.producers().any(|producer| producer.name == it.name));
+                (
+                    "Producers",
+                    vec![
+                        sends,
+                        calls,
+                        to_choices(loads.chain([Action::AddProducer]).collect()),
+                        producers,
+                    ],
+                )
             }
-            MenuId::Topic => ("Topic", vec![to_choices(vec![Action::AddPartition, Action::RemovePartition])]),
+            MenuId::Topic => {
+                ("Topic", vec![to_choices(vec![Action::AddPartition, Action::RemovePartition])])
+            }
             MenuId::Consumers => {
                 let groups = || self.groups().into_iter().map(str::to_owned);
-                let share = groups().all(|group| !self.is_share_group(&group)).then_some(Action::AddShareGroup);
-                let added = groups().map(Action::AddConsumer).chain([Action::AddGroup]).chain(share);
+                let share = groups()
+                    .all(|group| !self.is_share_group(&group))
+                    .then_some(Action::AddShareGroup);
+                let added =
+                    groups().map(Action::AddConsumer).chain([Action::AddGroup]).chain(share);
                 let actions = added.chain(groups().map(Action::RemoveGroup));
                 let member = |it: &crate::plan::Instance| {
                     let choice = self.submenu(&self.find(&it.name)?);
-                    let notes: Vec<&str> =
-                        it.group.as_deref().into_iter().chain(Some(choice.note.as_str()).filter(|it| !it.is_empty())).collect();
+                    let notes: Vec<&str> = it
+                        .group
+                        .as_deref()
+                        .into_iter()
+                        .chain(Some(choice.note.as_str()).filter(|it| !it.is_empty()))
+                        .collect();
                     Some(choice.clone().with_note(notes.join(", ")))
                 };
-                ("Consumers", vec![to_choices(actions.collect()), self.consumers().filter_map(member).collect()])
+                (
+                    "Consumers",
+                    vec![
+                        to_choices(actions.collect()),
+                        self.consumers().filter_map(member).collect(),
+                    ],
+                )
             }
             MenuId::Settings => {
                 let choice = |setting: Setting| {
                     let value = self.setting(setting);
                     let detail = Action::Set(setting, value.clone()).kafka_equivalent(self);
-                    Choice::new(setting.name(), &detail, Message::Open(MenuId::Setting(setting))).with_note(value)
+                    Choice::new(setting.name(), &detail, Message::Open(MenuId::Setting(setting)))
+                        .with_note(value)
                 };
                 ("Settings", vec![Setting::OFFERED.iter().copied().map(choice).collect()])
             }
@@ -253,7 +351,9 @@ impl ClusterState<'_> {
                 let choice = |(value, note): &(&str, &str)| Choice {
                     label: (*value).to_owned(),
                     is_marked: self.setting(*setting) == *value,
-                    ..self.action_choice(Action::Set(*setting, (*value).to_owned())).with_note(*note)
+                    ..self
+                        .action_choice(Action::Set(*setting, (*value).to_owned()))
+                        .with_note(*note)
                 };
                 (setting.name(), vec![setting.values().iter().map(choice).collect()])
             }
@@ -264,19 +364,28 @@ impl ClusterState<'_> {
 
     /// Returns every action that a menu offers.
     pub fn available_actions(&self) -> Vec<Action> {
-        let columns = [MenuId::Producers, MenuId::Topic, MenuId::Consumers, MenuId::Brokers].into_iter();
+        let columns =
+            [MenuId::Producers, MenuId::Topic, MenuId::Consumers, MenuId::Brokers].into_iter();
         let menus = columns
             .chain(Setting::OFFERED.iter().copied().map(MenuId::Setting))
             .chain(self.participants().map(|it| MenuId::Process(it.name)));
-        let choices = menus.filter_map(|id| self.cluster_menu(&id)).flat_map(|(_, choices)| choices);
-        choices.filter_map(|choice| if let Message::Act(action) = choice.message { Some(action) } else { None }).collect()
+        let choices =
+            menus.filter_map(|id| self.cluster_menu(&id)).flat_map(|(_, choices)| choices);
+        choices
+            .filter_map(
+                |choice| {
+                    if let Message::Act(action) = choice.message { Some(action) } else { None }
+                },
+            )
+            .collect()
     }
 
     pub fn is_available(&self, action: &Action) -> bool {
         self.available_actions().iter().any(|available| match (available, action) {
             (
                 Action::Send { producer, .. },
-                Action::Send { producer: requested, .. } | Action::SendTombstone { producer: requested, .. },
+                Action::Send { producer: requested, .. }
+                | Action::SendTombstone { producer: requested, .. },
             ) => producer == requested,
             _ => available == action,
         })
@@ -286,16 +395,27 @@ impl ClusterState<'_> {
     pub fn shortcut(&self, column: &MenuId, adds: bool) -> Option<Action> {
         match (column, adds) {
             (MenuId::Producers, true) => Some(Action::AddProducer),
-            (MenuId::Producers, false) => self.producers().rfind(|it| it.name != LOAD).map(|it| Action::Remove(it.name.clone())),
+            (MenuId::Producers, false) => self
+                .producers()
+                .rfind(|it| it.name != LOAD)
+                .map(|it| Action::Remove(it.name.clone())),
             (MenuId::Topic, true) => Some(Action::AddPartition),
             (MenuId::Topic, false) => Some(Action::RemovePartition),
-            (MenuId::Consumers, true) => {
-                Some(self.groups().last().map_or(Action::AddGroup, |it| Action::AddConsumer((*it).to_owned())))
+            (MenuId::Consumers, true) => Some(
+                self.groups()
+                    .last()
+                    .map_or(Action::AddGroup, |it| Action::AddConsumer((*it).to_owned())),
+            ),
+            (MenuId::Consumers, false) => {
+                self.consumers().last().map(|it| Action::Remove(it.name.clone()))
             }
-            (MenuId::Consumers, false) => self.consumers().last().map(|it| Action::Remove(it.name.clone())),
             (MenuId::Brokers, true) => Some(Action::AddBroker),
-            (MenuId::Brokers, false) => self.brokers().last().map(|broker| Action::Remove(broker.to_string())),
-            (MenuId::Settings | MenuId::Challenges | MenuId::More, true) => self.shortcut(&MenuId::Consumers, true),
+            (MenuId::Brokers, false) => {
+                self.brokers().last().map(|broker| Action::Remove(broker.to_string()))
+            }
+            (MenuId::Settings | MenuId::Challenges | MenuId::More, true) => {
+                self.shortcut(&MenuId::Consumers, true)
+            }
             (MenuId::Process(name), false) => Some(Action::Remove(name.clone())),
             _ => None,
         }
@@ -310,7 +430,13 @@ impl Playground {
             return vec![MenuId::Brokers, MenuId::Applications];
         }
         let challenges = self.has_challenges.then_some(MenuId::Challenges);
-        let columns = [MenuId::Producers, MenuId::Topic, MenuId::Consumers, MenuId::Brokers, MenuId::Settings];
+        let columns = [
+            MenuId::Producers,
+            MenuId::Topic,
+            MenuId::Consumers,
+            MenuId::Brokers,
+            MenuId::Settings,
+        ];
         columns.into_iter().chain(challenges).chain([MenuId::More]).collect()
     }
 
@@ -331,7 +457,10 @@ impl Playground {
     #[must_use]
     pub fn clients(&self) -> (Vec<String>, Vec<String>) {
         let cluster = self.cluster_state();
-        let producers = cluster.producers().filter(|producer| producer.name != LOAD).map(|producer| producer.name.clone());
+        let producers = cluster
+            .producers()
+            .filter(|producer| producer.name != LOAD)
+            .map(|producer| producer.name.clone());
         (producers.collect(), cluster.consumers().map(|consumer| consumer.name.clone()).collect())
     }
 
@@ -345,7 +474,8 @@ impl Playground {
                     is_marked: self.progress.solved.contains(&index),
                     ..Choice::new(
                         challenge.goal,
-                        "Starts this challenge. If you get stuck, this menu then offers the solution.",
+                        "Starts this challenge. If you get stuck, this menu then offers the \
+                         solution.",
                         Message::Challenge(index),
                     )
                 };
@@ -356,10 +486,14 @@ impl Playground {
                         Message::Solution(index),
                     )
                 });
-                ("Challenges".to_owned(), CHALLENGES.iter().enumerate().map(choice).chain(solution).collect())
+                (
+                    "Challenges".to_owned(),
+                    CHALLENGES.iter().enumerate().map(choice).chain(solution).collect(),
+                )
             }
             MenuId::More if self.session().is_some() => {
-                let replay = "Starts again with the current settings, and repeats all other actions at the same intervals.";
+                let replay = "Starts again with the current settings, and repeats all other \
+                              actions at the same intervals.";
                 let choices = vec![
                     Choice::new("Replay my actions with these settings", replay, Message::Replay),
                     Choice::new(
@@ -368,7 +502,11 @@ impl Playground {
                         Message::Replicas,
                     ),
                     Choice::new("Save as a scenario", save, Message::Save),
-                    Choice::new("Start over", "Removes all actions. Undo brings them back.", Message::Reset),
+                    Choice::new(
+                        "Start over",
+                        "Removes all actions. Undo brings them back.",
+                        Message::Reset,
+                    ),
                     Choice::new(
                         "Wait a day",
                         "Skips idle time, so that records and committed offsets can expire.",
@@ -380,7 +518,11 @@ impl Playground {
             MenuId::Quit => {
                 let choices = vec![
                     Choice::new("Save and quit", save, Message::SaveAndQuit),
-                    Choice::new("Quit without saving", "Your actions are discarded.", Message::Discard),
+                    Choice::new(
+                        "Quit without saving",
+                        "Your actions are discarded.",
+                        Message::Discard,
+                    ),
                     Choice::new("Keep playing", "", Message::Close),
                 ];
                 ("Save this session?".to_owned(), choices)

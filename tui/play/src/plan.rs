@@ -1,8 +1,9 @@
 //! The scenario that results from the actions so far.
 //!
-//! A Kafka client reads its settings when it starts, and a client in a scenario has one set of settings. A change of settings
-//! therefore replaces a client with a new *instance*. The instances of `c1` are called `c1`, `c1-v2` and so on in the scenario, but
-//! the playground displays all of them as `c1`.
+//! A Kafka client reads its settings when it starts, and a client in a scenario has one set of
+//! settings. A change of settings therefore replaces a client with a new *instance*. The instances
+//! of `c1` are called `c1`, `c1-v2` and so on in the scenario, but the playground displays all of
+//! them as `c1`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -27,8 +28,10 @@ pub(crate) const LOAD: &str = "load";
 const RATE_MAX: u64 = 1_000;
 const RECORDS_MAX: u64 = 200_000;
 const PARTITIONS_MAX: u32 = 200;
-/// The keys that describe or evaluate the original run, and that are therefore wrong after any action.
-const DROPPED_KEYS: [&str; 8] = ["kind", "story", "fixed-by", "sources", "expect", "rules", "guide", "lesson"];
+/// The keys that describe or evaluate the original run, and that are therefore wrong after any
+/// action.
+const DROPPED_KEYS: [&str; 8] =
+    ["kind", "story", "fixed-by", "sources", "expect", "rules", "guide", "lesson"];
 
 #[derive(Clone, Debug)]
 pub(crate) struct Instance {
@@ -58,10 +61,12 @@ pub(crate) struct Plan {
     pub instances: Vec<Instance>,
     /// The values of the settings that clients read when they start.
     pub client_settings: BTreeMap<Setting, String>,
-    /// The partition count that the user has requested, which the controller may not have committed yet.
+    /// The partition count that the user has requested, which the controller may not have committed
+    /// yet.
     pub partitions: usize,
     pub removed_brokers: BrokerSet,
-    /// The number of spare brokers that a saved scenario needs, and the number that the session has.
+    /// The number of spare brokers that a saved scenario needs, and the number that the session
+    /// has.
     pub used_spares: u16,
     spares: u16,
     /// The duration of the scenario from which the session started.
@@ -77,17 +82,27 @@ pub(crate) fn time_value(at: Instant) -> Literal {
 }
 
 pub(crate) fn error_text(error: &ScenarioError) -> String {
-    error.help.as_ref().map_or_else(|| error.message.clone(), |help| format!("{} ({help})", error.message))
+    error
+        .help
+        .as_ref()
+        .map_or_else(|| error.message.clone(), |help| format!("{} ({help})", error.message))
 }
 
 impl Plan {
-    /// Creates the plan without any action. Returns an error if the playground cannot run the scenario.
+    /// Creates the plan without any action. Returns an error if the playground cannot run the
+    /// scenario.
     pub fn from_scenario(original: &Scenario, seed: u64) -> Result<Self, String> {
         let scenario = original.for_seed(seed).into_owned();
         check(&scenario)?;
-        let topic =
-            scenario.producers.iter().map(|producer| &producer.setup.topic).chain(scenario.topics.iter().map(|it| &it.name));
-        let topic = topic.into_iter().find(|name| scenario.topics.iter().any(|topic| topic.name == **name)).cloned();
+        let topic = scenario
+            .producers
+            .iter()
+            .map(|producer| &producer.setup.topic)
+            .chain(scenario.topics.iter().map(|it| &it.name));
+        let topic = topic
+            .into_iter()
+            .find(|name| scenario.topics.iter().any(|topic| topic.name == **name))
+            .cloned();
         let mut values = original.document_with_settings().map_err(|error| error_text(&error))?;
         values.retain(|key| !DROPPED_KEYS.contains(&key));
         values.set("name", "playground");
@@ -96,12 +111,16 @@ impl Plan {
         // A spare broker would need a rack or a region, and a rolling restart would start it.
         let is_fixed = !cluster.racks.is_empty()
             || !scenario.geography.regions.is_empty()
-            || scenario
-                .faults
-                .iter()
-                .any(|fault| matches!(fault.action, FaultAction::RollingRestart { .. } | FaultAction::Upgrade { .. }));
-        // With Kafka's timeouts, the default cluster needs four seconds to elect a controller and to form its group.
-        let is_slow_to_start = original.name == "playground" && values.string("profile") == Some("kafka");
+            || scenario.faults.iter().any(|fault| {
+                matches!(
+                    fault.action,
+                    FaultAction::RollingRestart { .. } | FaultAction::Upgrade { .. }
+                )
+            });
+        // With Kafka's timeouts, the default cluster needs four seconds to elect a controller and
+        // to form its group.
+        let is_slow_to_start =
+            original.name == "playground" && values.string("profile") == Some("kafka");
         let mut plan = Self {
             values,
             seed,
@@ -111,7 +130,8 @@ impl Plan {
             partitions: 0,
             removed_brokers: BrokerSet::EMPTY,
             used_spares,
-            spares: used_spares + if is_fixed { 0 } else { BROKERS_MAX.saturating_sub(cluster.brokers) },
+            spares: used_spares
+                + if is_fixed { 0 } else { BROKERS_MAX.saturating_sub(cluster.brokers) },
             duration: scenario.duration,
             setup_end: Instant(if is_slow_to_start { 5_000_000 } else { 1_000_000 }),
             scenario: Arc::new(scenario),
@@ -144,8 +164,10 @@ impl Plan {
         for index in 0..values.tables("producers").count() {
             values.edit_table_at("producers", index, |producer| {
                 producer.edit_existing_table("load", |load| {
-                    let from =
-                        load.string("from").and_then(|from| tribunal_core::scenario::read_time(from).ok()).unwrap_or_default();
+                    let from = load
+                        .string("from")
+                        .and_then(|from| tribunal_core::scenario::read_time(from).ok())
+                        .unwrap_or_default();
                     let until = Instant::ZERO.plus(from).plus(BUSY_TIME_MAX);
                     if until < end {
                         load.set_default("until", time_value(until));
@@ -154,37 +176,56 @@ impl Plan {
             });
         }
         if spares > 0 {
-            values.edit_existing_table("cluster", |cluster| cluster.set("spare-brokers", i64::from(spares)));
+            values.edit_existing_table("cluster", |cluster| {
+                cluster.set("spare-brokers", i64::from(spares))
+            });
         }
-        Scenario::from_document(&values, self.seed, "playground.toml").map_err(|error| error_text(&error))
+        Scenario::from_document(&values, self.seed, "playground.toml")
+            .map_err(|error| error_text(&error))
     }
 
     /// Returns the time at which the session ends at the latest.
     pub fn time_max(&self) -> Instant {
-        Instant::ZERO.plus(if self.scenario.skips_idle_time() { TOTAL_TIME_MAX } else { BUSY_TIME_MAX })
+        Instant::ZERO.plus(if self.scenario.skips_idle_time() {
+            TOTAL_TIME_MAX
+        } else {
+            BUSY_TIME_MAX
+        })
     }
 
-    /// Returns the time from which the run is shown. Everything earlier is the setup of the cluster.
+    /// Returns the time from which the run is shown. Everything earlier is the setup of the
+    /// cluster.
     pub fn start_time(&self) -> Instant {
-        let sends = self.scenario.producers.iter().flat_map(|producer| &producer.sends).map(|(at, _)| *at);
+        let sends =
+            self.scenario.producers.iter().flat_map(|producer| &producer.sends).map(|(at, _)| *at);
         let faults = self.scenario.faults.iter().filter_map(|fault| fault.when.time());
-        let first = sends.chain(faults).fold(self.setup_end.plus(Duration::from_millis(50)), Instant::min);
+        let first =
+            sends.chain(faults).fold(self.setup_end.plus(Duration::from_millis(50)), Instant::min);
         Instant(first.0.saturating_sub(50_000).max(1_000))
     }
 
     /// Returns the displayed name of each instance that has a different name in the scenario.
     pub fn aliases(&self) -> BTreeMap<String, String> {
-        self.instances.iter().filter(|it| it.id != it.name).map(|it| (it.id.clone(), it.name.clone())).collect()
+        self.instances
+            .iter()
+            .filter(|it| it.id != it.name)
+            .map(|it| (it.id.clone(), it.name.clone()))
+            .collect()
     }
 
     /// Returns the instances that the user has neither removed nor replaced by the time `now`.
     pub fn current(&self, now: Instant) -> impl DoubleEndedIterator<Item = &Instance> + Clone {
-        self.instances.iter().filter(move |instance| instance.retired.is_none_or(|retired| retired > now))
+        self.instances
+            .iter()
+            .filter(move |instance| instance.retired.is_none_or(|retired| retired > now))
     }
 
     /// Returns the ID and the load of each producer that has a load.
     pub fn loads(&self) -> impl Iterator<Item = (String, Load)> {
-        self.scenario.producers.iter().filter_map(|producer| Some((producer.setup.name.clone(), producer.load?)))
+        self.scenario
+            .producers
+            .iter()
+            .filter_map(|producer| Some((producer.setup.name.clone(), producer.load?)))
     }
 
     /// Edits the table of the client with the given ID, if `list` has such a table.
@@ -197,56 +238,98 @@ impl Plan {
 
     /// Sets `from` or `until` in a producer's load.
     pub fn change_load(&mut self, id: &str, key: &str, at: Instant) {
-        self.edit_client("producers", id, |producer| producer.edit_existing_table("load", |load| load.set(key, time_value(at))));
+        self.edit_client("producers", id, |producer| {
+            producer.edit_existing_table("load", |load| load.set(key, time_value(at)))
+        });
     }
 }
 
 fn check(scenario: &Scenario) -> Result<(), String> {
     let loads = || scenario.producers.iter().filter_map(|producer| producer.load);
     let rate: u64 = loads().map(|load| u64::from(load.rate)).sum();
-    let records: u64 = loads().map(|load| u64::from(load.rate) * load.until.since(load.from).as_millis() / 1_000).sum();
+    let records: u64 = loads()
+        .map(|load| u64::from(load.rate) * load.until.since(load.from).as_millis() / 1_000)
+        .sum();
     let partitions: u32 = scenario.topics.iter().map(|topic| topic.partitions).sum();
     let is_placeholder = |it: &tribunal_core::scenario::ConsumerSpec| {
-        it.setup.config.group_id.is_none() && it.setup.share.is_none() && it.setup.assign.is_empty() && it.commands.is_empty()
+        it.setup.config.group_id.is_none()
+            && it.setup.share.is_none()
+            && it.setup.assign.is_empty()
+            && it.commands.is_empty()
     };
     Err(match () {
-        () if scenario.chaos.is_some() => {
-            "the playground cannot run [chaos], because a new client would change the earlier random faults; `tribunal shrink` \
-             turns the random faults of a failing run into scripted ones"
-                .to_owned()
-        }
-        () if scenario.consumers.iter().any(is_placeholder) => {
-            "the playground cannot continue a session with external clients; use `tribunal serve --watch`".to_owned()
-        }
-        () if rate > RATE_MAX => format!("the scenario sends {rate} records per second, but the playground's limit is {RATE_MAX}"),
-        () if records > RECORDS_MAX => format!("the scenario sends {records} records, but the playground's limit is {RECORDS_MAX}"),
+        () if scenario.chaos.is_some() => "the playground cannot run [chaos], because a new \
+                                           client would change the earlier random faults; \
+                                           `tribunal shrink` turns the random faults of a failing \
+                                           run into scripted ones"
+            .to_owned(),
+        () if scenario.consumers.iter().any(is_placeholder) => "the playground cannot continue a \
+                                                                session with external clients; \
+                                                                use `tribunal serve --watch`"
+            .to_owned(),
+        () if rate > RATE_MAX => format!(
+            "the scenario sends {rate} records per second, but the playground's limit is \
+             {RATE_MAX}"
+        ),
+        () if records > RECORDS_MAX => format!(
+            "the scenario sends {records} records, but the playground's limit is {RECORDS_MAX}"
+        ),
         () if partitions > PARTITIONS_MAX => {
-            format!("the scenario has {partitions} partitions, but the playground's limit is {PARTITIONS_MAX}")
+            format!(
+                "the scenario has {partitions} partitions, but the playground's limit is \
+                 {PARTITIONS_MAX}"
+            )
         }
         () => return Ok(()),
     })
 }
 
-/// Lists a scenario's clients. If the scenario is a saved session, its instances get their displayed names back.
+/// Lists a scenario's clients. If the scenario is a saved session, its instances get their
+/// displayed names back.
 fn instances(scenario: &Scenario) -> Vec<Instance> {
     let instance = |id: &String, process, list, start| {
         let (name, table) = (id.clone(), id.clone());
-        Instance { name, id: id.clone(), process, list, table, group: None, is_share_consumer: false, start, retired: None }
+        Instance {
+            name,
+            id: id.clone(),
+            process,
+            list,
+            table,
+            group: None,
+            is_share_consumer: false,
+            start,
+            retired: None,
+        }
     };
     let producers = scenario.producers.iter().map(|it| Instance {
-        retired: it.load.map(|load| load.until).filter(|_| it.setup.name.split("-v").next() == Some(LOAD)),
+        retired: it
+            .load
+            .map(|load| load.until)
+            .filter(|_| it.setup.name.split("-v").next() == Some(LOAD)),
         ..instance(&it.setup.name, it.setup.process, "producers", it.start)
     });
     let consumers = scenario.consumers.iter().map(|it| Instance {
         table: it.crew.clone().unwrap_or_else(|| it.setup.name.clone()),
-        group: it.setup.share.as_ref().map(|share| &share.group).or(it.setup.config.group_id.as_ref()).map(ToString::to_string),
+        group: it
+            .setup
+            .share
+            .as_ref()
+            .map(|share| &share.group)
+            .or(it.setup.config.group_id.as_ref())
+            .map(ToString::to_string),
         is_share_consumer: it.setup.share.is_some(),
         ..instance(&it.setup.name, it.setup.process, "consumers", it.start)
     });
     let mut all: Vec<Instance> = Vec::new();
     for mut instance in producers.chain(consumers) {
-        let name = instance.id.rsplit_once("-v").filter(|(_, version)| version.parse::<u16>().is_ok()).map(|(name, _)| name);
-        let is_predecessor = |existing: &&mut Instance| Some(existing.name.as_str()) == name && existing.start < instance.start;
+        let name = instance
+            .id
+            .rsplit_once("-v")
+            .filter(|(_, version)| version.parse::<u16>().is_ok())
+            .map(|(name, _)| name);
+        let is_predecessor = |existing: &&mut Instance| {
+            Some(existing.name.as_str()) == name && existing.start < instance.start
+        };
         if let Some(earlier) = all.iter_mut().rev().find(is_predecessor) {
             earlier.retired.get_or_insert(instance.start);
             instance.name.clone_from(&earlier.name);
@@ -263,15 +346,22 @@ fn client_settings(scenario: &Scenario) -> BTreeMap<Setting, String> {
         Some(Acks::Leader) => "1",
         Some(Acks::All) | None => "all",
     };
-    let member = scenario.consumers.iter().map(|consumer| &consumer.setup).rfind(|setup| setup.config.group_id.is_some());
+    let member = scenario
+        .consumers
+        .iter()
+        .map(|consumer| &consumer.setup)
+        .rfind(|setup| setup.config.group_id.is_some());
     let assignor = member.and_then(|setup| match setup.config.group_protocol {
         GroupProtocol::Consumer => Some(KIP_848.to_owned()),
-        GroupProtocol::Classic => setup.config.assignment_strategy.text().split(',').next().map(str::to_owned),
+        GroupProtocol::Classic => {
+            setup.config.assignment_strategy.text().split(',').next().map(str::to_owned)
+        }
     });
     let time = member.map_or(Duration::from_millis(1), |setup| setup.application.per_record);
     let assignor = assignor.unwrap_or_else(|| "range".to_owned());
     let consumer = scenario.consumers.iter().rfind(|it| it.setup.share.is_none());
-    let isolation = consumer.map_or_else(|| "read_uncommitted".to_owned(), |it| it.setup.config.isolation_level.text());
+    let isolation = consumer
+        .map_or_else(|| "read_uncommitted".to_owned(), |it| it.setup.config.isolation_level.text());
     [
         (Setting::Acks, acks.to_owned()),
         (Setting::Assignor, assignor),

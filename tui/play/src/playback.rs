@@ -1,7 +1,8 @@
 //! Moves the cursor through the run.
 //!
-//! Simulated time follows the wall clock, with three exceptions. Playback stops for a moment at each step, slows down around an
-//! election or a rebalance, and speeds up while the cluster waits for a timer.
+//! Simulated time follows the wall clock, with three exceptions. Playback stops for a moment at
+//! each step, slows down around an election or a rebalance, and speeds up while the cluster waits
+//! for a timer.
 
 use tribunal_core::ids::Step;
 use tribunal_core::time::{Duration, Instant};
@@ -25,7 +26,8 @@ const OTHER_PAUSE: Duration = Duration::from_millis(1_800);
 const ANIMATION_TIME: Duration = Duration::from_millis(450);
 /// The time after an action within which its first effect is shown immediately.
 const EFFECT_WINDOW: Duration = Duration::from_millis(100);
-/// The time for which a step forward searches for the next step. The time covers a session timeout and a transaction timeout.
+/// The time for which a step forward searches for the next step. The time covers a session timeout
+/// and a transaction timeout.
 const STEP_SEARCH_WINDOW: Duration = Duration::from_secs(75);
 /// The time by which a step back moves if there is no earlier step.
 const REWIND_TIME: Duration = Duration::from_secs(8);
@@ -36,8 +38,8 @@ const DAY: Duration = Duration::from_secs(86_400);
 /// The time that a wait simulates at most, not counting idle time that is skipped.
 const WAIT_BUDGET: Duration = Duration::from_secs(600);
 
-pub(crate) const TIME_IS_UP: &str =
-    "A session ends after two busy hours or 28 days. You can still save it, rewind it or start over.";
+pub(crate) const TIME_IS_UP: &str = "A session ends after two busy hours or 28 days. You can \
+                                     still save it, rewind it or start over.";
 
 #[derive(Clone, Debug)]
 pub(crate) struct Cursor {
@@ -45,12 +47,14 @@ pub(crate) struct Cursor {
     /// The step that the diagram shows, and the cluster at that step.
     pub step: Step,
     pub view: View,
-    /// The earliest time that the cursor visits, and the latest time that it has visited since the last change.
+    /// The earliest time that the cursor visits, and the latest time that it has visited since the
+    /// last change.
     pub start_time: Instant,
     pub furthest: Instant,
     pub is_playing: bool,
     speed: usize,
-    /// The wall-clock time for which playback has stopped at this step, and the time after which it continues.
+    /// The wall-clock time for which playback has stopped at this step, and the time after which it
+    /// continues.
     pause: (Duration, Duration),
 }
 
@@ -70,7 +74,11 @@ impl Cursor {
     }
 
     pub fn change_speed(&mut self, is_faster: bool) {
-        self.speed = if is_faster { (self.speed + 1).min(SPEEDS.len() - 1) } else { self.speed.saturating_sub(1) };
+        self.speed = if is_faster {
+            (self.speed + 1).min(SPEEDS.len() - 1)
+        } else {
+            self.speed.saturating_sub(1)
+        };
     }
 
     fn speed_quarters(&self) -> u64 {
@@ -119,10 +127,14 @@ impl Playground {
         if self.cluster_state().has_load() {
             return Err("Stop the load first. Only an idle cluster can wait a day.".to_owned());
         }
-        let Source::Simulated(session) = &mut self.source else { return Err("A served cluster runs in real time.".to_owned()) };
+        let Source::Simulated(session) = &mut self.source else {
+            return Err("A served cluster runs in real time.".to_owned());
+        };
         let start = self.cursor.now;
         if !session.plan_at(start).scenario.skips_idle_time() {
-            return Err("Only a scenario of edition 3 that skips idle time can wait a day.".to_owned());
+            return Err(
+                "Only a scenario of edition 3 that skips idle time can wait a day.".to_owned()
+            );
         }
         let end = session.simulate_to(start.plus(DAY), WAIT_BUDGET).max(start);
         let is_over = session.is_over(end);
@@ -131,7 +143,10 @@ impl Playground {
             DAY => self.notify(Severity::Plain, "A day has passed."),
             _ if is_over => return Err(TIME_IS_UP.to_owned()),
             waited => {
-                return Err(format!("Only {} passed, because a fault or a client keeps the cluster busy.", waited.approximate()));
+                return Err(format!(
+                    "Only {} passed, because a fault or a client keeps the cluster busy.",
+                    waited.approximate()
+                ));
             }
         }
         Ok(())
@@ -150,8 +165,14 @@ impl Playground {
 
     fn show(&mut self, now: Instant, (step, visible): (Step, Step)) {
         if let Some(view) = self.flow().view_at(visible) {
-            self.cursor =
-                Cursor { now, step, view, furthest: self.cursor.furthest.max(now), pause: Default::default(), ..self.cursor };
+            self.cursor = Cursor {
+                now,
+                step,
+                view,
+                furthest: self.cursor.furthest.max(now),
+                pause: Default::default(),
+                ..self.cursor
+            };
         }
     }
 
@@ -164,7 +185,11 @@ impl Playground {
     /// Moves to the first effect of the action at the time `at`.
     pub(crate) fn show_action(&mut self, at: Instant) {
         self.simulate_to(at);
-        let first = self.flow().steps().map(|(step, _)| step).find(|step| step.at >= at && step.at <= at.plus(EFFECT_WINDOW));
+        let first = self
+            .flow()
+            .steps()
+            .map(|(step, _)| step)
+            .find(|step| step.at >= at && step.at <= at.plus(EFFECT_WINDOW));
         match first.cloned() {
             Some(step) => self.pause_at(&step),
             None => self.move_to(at),
@@ -173,7 +198,12 @@ impl Playground {
     }
 
     fn next_step(&self, until: Instant) -> Option<FlowStep> {
-        let later = self.flow().steps().rev().map(|(step, _)| step).take_while(|step| step.step > self.cursor.step);
+        let later = self
+            .flow()
+            .steps()
+            .rev()
+            .map(|(step, _)| step)
+            .take_while(|step| step.step > self.cursor.step);
         later.last().filter(|step| step.at <= until && step.kind != StepKind::Opening).cloned()
     }
 
@@ -190,13 +220,19 @@ impl Playground {
     fn pause_at(&mut self, step: &FlowStep) {
         self.move_to_step(step);
         let captions: Vec<&str> = self.past_steps().take(4).map(|(_, caption)| caption).collect();
-        let is_repeated = captions.split_first().is_some_and(|(caption, earlier)| earlier.contains(caption));
-        let is_same_kind = self.past_steps().skip(1).take(3).any(|(earlier, _)| earlier.kind == step.kind);
+        let is_repeated =
+            captions.split_first().is_some_and(|(caption, earlier)| earlier.contains(caption));
+        let is_same_kind =
+            self.past_steps().skip(1).take(3).any(|(earlier, _)| earlier.kind == step.kind);
         let length = match step.kind {
             StepKind::Summary | StepKind::Commit => Duration::ZERO,
-            StepKind::Retry | StepKind::SendError if is_same_kind && self.is_fast_forwarding() => Duration::ZERO,
+            StepKind::Retry | StepKind::SendError if is_same_kind && self.is_fast_forwarding() => {
+                Duration::ZERO
+            }
             _ if is_repeated => Duration::ZERO,
-            kind if kind.is_traffic() || matches!(kind, StepKind::Retry | StepKind::Retention | StepKind::SendError) => {
+            kind if kind.is_traffic()
+                || matches!(kind, StepKind::Retry | StepKind::Retention | StepKind::SendError) =>
+            {
                 RECORD_PAUSE
             }
             _ => OTHER_PAUSE,
@@ -207,18 +243,31 @@ impl Playground {
     /// Returns what slows playback at the cursor, if anything.
     pub(crate) fn slowdown(&self) -> Option<&'static str> {
         let (now, soon) = (self.cursor.now, self.cursor.now.plus(LOOKAHEAD));
-        let steps = self.session()?.flow().steps().rev().map(|(step, _)| step).skip_while(|step| step.at > soon);
-        steps.take_while(|step| now.since(step.at) <= EFFECT_WINDOW).find_map(|step| match step.kind {
-            StepKind::Election | StepKind::Controller => Some("an election"),
-            StepKind::Join | StepKind::Leave | StepKind::Revoke | StepKind::Assign => Some("a rebalance"),
-            _ => None,
+        let steps = self
+            .session()?
+            .flow()
+            .steps()
+            .rev()
+            .map(|(step, _)| step)
+            .skip_while(|step| step.at > soon);
+        steps.take_while(|step| now.since(step.at) <= EFFECT_WINDOW).find_map(|step| {
+            match step.kind {
+                StepKind::Election | StepKind::Controller => Some("an election"),
+                StepKind::Join | StepKind::Leave | StepKind::Revoke | StepKind::Assign => {
+                    Some("a rebalance")
+                }
+                _ => None,
+            }
         })
     }
 
-    /// Returns whether time passes, which it does not while the user reads a menu or an explanation.
+    /// Returns whether time passes, which it does not while the user reads a menu or an
+    /// explanation.
     pub(crate) fn is_running(&self) -> bool {
         let is_reading = self.menu.is_some() || self.key_prompt.is_some();
-        self.cursor.is_playing && !self.shows_explanation && (!is_reading || self.session().is_none())
+        self.cursor.is_playing
+            && !self.shows_explanation
+            && (!is_reading || self.session().is_none())
     }
 
     /// Lets wall-clock time pass.
@@ -242,16 +291,25 @@ impl Playground {
             self.cursor.pause.0 = waited.plus(scaled);
             return;
         }
-        let span = Duration(scaled.0 * self.speedup().unwrap_or(1) / if self.slowdown().is_some() { SLOWDOWN } else { 1 });
+        let span = Duration(
+            scaled.0 * self.speedup().unwrap_or(1)
+                / if self.slowdown().is_some() { SLOWDOWN } else { 1 },
+        );
         let target = self.simulate_to(self.cursor.now.plus(span.min(FRAME_ADVANCE_MAX)));
         match self.next_step(target).filter(|_| scaled < OTHER_PAUSE) {
             Some(step) => self.pause_at(&step),
             None => self.move_to(target),
         }
         let failure = self.session().and_then(|session| session.failure());
-        let failure = failure
-            .map(|reason| format!("The simulator has a bug and has stopped: {reason}. Please save this session and report it."));
-        if let Some(text) = failure.or_else(|| self.session()?.is_over(self.cursor.now).then(|| TIME_IS_UP.to_owned())) {
+        let failure = failure.map(|reason| {
+            format!(
+                "The simulator has a bug and has stopped: {reason}. Please save this session and \
+                 report it."
+            )
+        });
+        if let Some(text) = failure
+            .or_else(|| self.session()?.is_over(self.cursor.now).then(|| TIME_IS_UP.to_owned()))
+        {
             self.cursor.is_playing = false;
             self.notify(Severity::Bad, text);
         }
@@ -268,24 +326,35 @@ impl Playground {
         }
         let next = now.plus(Duration::from_secs(1));
         self.move_to(if self.session().is_some() { next } else { next.min(self.end()) });
-        let text = if self.session().is_some() { "Nothing happens in the next minute." } else { "There is no later step yet." };
+        let text = if self.session().is_some() {
+            "Nothing happens in the next minute."
+        } else {
+            "There is no later step yet."
+        };
         self.notify(Severity::Plain, text);
     }
 
     pub(crate) fn step_back(&mut self) {
         self.cursor.is_playing = false;
-        let previous = self.past_steps().map(|(step, _)| step).find(|step| step.step < self.cursor.step && step.at >= self.start());
+        let previous = self
+            .past_steps()
+            .map(|(step, _)| step)
+            .find(|step| step.step < self.cursor.step && step.at >= self.start());
         match previous.cloned() {
             Some(step) => self.move_to_step(&step),
             None => self.move_to(Instant(self.cursor.now.0.saturating_sub(REWIND_TIME.0))),
         }
     }
 
-    /// Opens or closes the explanation of the latest step. The cursor returns to that step if its causes are no longer at hand.
+    /// Opens or closes the explanation of the latest step. The cursor returns to that step if its
+    /// causes are no longer at hand.
     pub(crate) fn explain(&mut self, opens: bool) {
         self.shows_explanation = opens;
         let latest = self.explained_step().map(|(step, _)| step);
-        if let Some(step) = latest.filter(|step| opens && self.cursor.now.since(step.at) > Duration::from_secs(5)).cloned() {
+        if let Some(step) = latest
+            .filter(|step| opens && self.cursor.now.since(step.at) > Duration::from_secs(5))
+            .cloned()
+        {
             let (now, furthest) = (self.cursor.now, self.cursor.furthest);
             self.move_to_step(&step);
             (self.cursor.furthest, self.cursor.is_playing) = (furthest.max(now), false);

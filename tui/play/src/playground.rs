@@ -21,8 +21,8 @@ use crate::session::{AppliedAction, Session};
 use crate::setting::Setting;
 
 const DEFAULT: &str = include_str!("../playground.toml");
-const WELCOME: &str =
-    "Welcome! The shop writes orders, and the warehouse reads them. Send a record, add a consumer or crash a broker.";
+const WELCOME: &str = "Welcome! The shop writes orders, and the warehouse reads them. Send a \
+                       record, add a consumer or crash a broker.";
 const ACTIONS_MAX: usize = 300;
 const UNDO_MAX: usize = 1_000;
 /// The time that a replay leaves after each setting, and before the first other action.
@@ -45,7 +45,8 @@ pub enum Message {
     /// Asks for a key that this producer should send.
     AskKey(String),
     Open(MenuId),
-    /// Closes the menu, the key prompt and the explanation. If none of them is open, dismisses the notice.
+    /// Closes the menu, the key prompt and the explanation. If none of them is open, dismisses the
+    /// notice.
     Close,
     PlayOrPause,
     Faster,
@@ -106,9 +107,11 @@ pub struct Playground {
     history: Vec<(Vec<Arc<AppliedAction>>, Instant)>,
     /// The last action at the time when the session was saved.
     saved: Option<Arc<AppliedAction>>,
-    /// The name of the scenario from which the session started, or an empty string for the default cluster.
+    /// The name of the scenario from which the session started, or an empty string for the default
+    /// cluster.
     pub(crate) origin: String,
-    /// The challenges assume the default cluster. Another scenario might solve them without any action.
+    /// The challenges assume the default cluster. Another scenario might solve them without any
+    /// action.
     pub(crate) has_challenges: bool,
     pub(crate) progress: Progress,
     pub(crate) menu: Option<MenuId>,
@@ -119,7 +122,8 @@ pub struct Playground {
     pub(crate) shows_replicas: Option<bool>,
     pub(crate) selected: Option<usize>,
     pub(crate) notice: Option<(Severity, String)>,
-    /// The notice that stays until the user dismisses it or changes the run. Another notice covers it only until the next input.
+    /// The notice that stays until the user dismisses it or changes the run. Another notice covers
+    /// it only until the next input.
     pinned: Option<(Severity, String)>,
     effect: Option<Effect>,
 }
@@ -132,27 +136,38 @@ impl fmt::Debug for Playground {
 
 impl Default for Playground {
     fn default() -> Self {
-        let scenario = Scenario::read(DEFAULT, "playground.toml").expect("a test reads the default scenario");
-        let mut playground = Self::from_scenario(&scenario, scenario.seed, None).expect("a test starts the default scenario");
+        let scenario =
+            Scenario::read(DEFAULT, "playground.toml").expect("a test reads the default scenario");
+        let mut playground = Self::from_scenario(&scenario, scenario.seed, None)
+            .expect("a test starts the default scenario");
         playground.pin(Severity::Plain, WELCOME.to_owned());
         Self { has_challenges: true, origin: String::new(), ..playground }
     }
 }
 
 impl Playground {
-    /// Starts from a scenario. If `at` is given, the playground is paused at that time. Returns an error if the scenario is beyond
-    /// the playground's limits.
-    pub fn from_scenario(scenario: &Scenario, seed: u64, at: Option<Instant>) -> Result<Self, String> {
+    /// Starts from a scenario. If `at` is given, the playground is paused at that time. Returns an
+    /// error if the scenario is beyond the playground's limits.
+    pub fn from_scenario(
+        scenario: &Scenario,
+        seed: u64,
+        at: Option<Instant>,
+    ) -> Result<Self, String> {
         let mut plan = Plan::from_scenario(scenario, seed)?;
         plan.setup_end = plan.setup_end.min(at.unwrap_or(plan.setup_end).max(Instant(1_000_000)));
-        let too_late =
-            || Err("the playground covers only two simulated hours of a run, not counting idle time that is skipped".to_owned());
+        let too_late = || {
+            Err("the playground covers only two simulated hours of a run, not counting idle time \
+                 that is skipped"
+                .to_owned())
+        };
         if at.is_some_and(|at| at >= plan.time_max()) {
             return too_late();
         }
         let start_time = plan.start_time();
-        let mut playground =
-            Self { origin: scenario.name.clone(), ..Self::new(Source::Simulated(Box::new(Session::new(plan))), start_time) };
+        let mut playground = Self {
+            origin: scenario.name.clone(),
+            ..Self::new(Source::Simulated(Box::new(Session::new(plan))), start_time)
+        };
         playground.cursor.is_playing = at.is_none();
         playground.move_to(at.unwrap_or(start_time));
         if at.is_some_and(|at| playground.now() < at) {
@@ -200,7 +215,12 @@ impl Playground {
 
     pub(crate) fn cluster_state(&self) -> ClusterState<'_> {
         let Cursor { view, now, .. } = &self.cursor;
-        ClusterState { flow: self.flow(), view, plan: self.session().map(|session| session.plan_at(*now)), now: *now }
+        ClusterState {
+            flow: self.flow(),
+            view,
+            plan: self.session().map(|session| session.plan_at(*now)),
+            now: *now,
+        }
     }
 
     /// Returns the simulated time at the cursor.
@@ -209,7 +229,8 @@ impl Playground {
         self.cursor.now
     }
 
-    /// Shows a message until the user's next input. A success stays until the user dismisses it or changes the run.
+    /// Shows a message until the user's next input. A success stays until the user dismisses it or
+    /// changes the run.
     pub fn notify(&mut self, severity: Severity, text: impl Into<String>) {
         self.notice = Some((severity, text.into()));
         if severity == Severity::Good {
@@ -225,9 +246,19 @@ impl Playground {
 
     fn dismisses_notice(&self, message: &Message) -> bool {
         match message {
-            Message::Close => self.menu.is_none() && self.key_prompt.is_none() && !self.shows_explanation,
-            Message::Act(_) | Message::Send | Message::Load | Message::Add(_) | Message::Remove(_) => true,
-            Message::Undo | Message::Replay | Message::Reset | Message::WaitADay | Message::Challenge(_) => true,
+            Message::Close => {
+                self.menu.is_none() && self.key_prompt.is_none() && !self.shows_explanation
+            }
+            Message::Act(_)
+            | Message::Send
+            | Message::Load
+            | Message::Add(_)
+            | Message::Remove(_) => true,
+            Message::Undo
+            | Message::Replay
+            | Message::Reset
+            | Message::WaitADay
+            | Message::Challenge(_) => true,
             _ => false,
         }
     }
@@ -244,7 +275,8 @@ impl Playground {
             }
             (self.notice, self.key_prompt, self.menu) = (self.pinned.clone(), None, None);
         }
-        let explains = matches!(message, Message::Passed(_) | Message::Back | Message::Forward) && self.shows_explanation;
+        let explains = matches!(message, Message::Passed(_) | Message::Back | Message::Forward)
+            && self.shows_explanation;
         let was_explaining = std::mem::replace(&mut self.shows_explanation, explains);
         if let Err(reason) = self.handle(message, was_explaining) {
             self.notify(Severity::Bad, reason);
@@ -260,13 +292,23 @@ impl Playground {
                 let producer = now.default_producer().ok_or("No producer is running.")?;
                 self.act(&Action::Send { producer, key: now.next_key().to_owned() })?;
             }
-            Message::Load => self.act(&if now.has_load() { Action::StopLoad } else { Action::StartLoad(5) })?,
-            Message::Add(column) => self.act(&now.shortcut(&column, true).ok_or("Nothing can be added here.")?)?,
-            Message::Remove(column) => self.act(&now.shortcut(&column, false).ok_or("There is nothing to remove here.")?)?,
+            Message::Load => {
+                self.act(&if now.has_load() { Action::StopLoad } else { Action::StartLoad(5) })?
+            }
+            Message::Add(column) => {
+                self.act(&now.shortcut(&column, true).ok_or("Nothing can be added here.")?)?
+            }
+            Message::Remove(column) => {
+                self.act(&now.shortcut(&column, false).ok_or("There is nothing to remove here.")?)?
+            }
             Message::AskKey(producer) => self.key_prompt = Some(producer),
-            Message::Open(id) => self.menu = Some(self.menu(&id).ok_or("That menu is not available now.")?.id),
+            Message::Open(id) => {
+                self.menu = Some(self.menu(&id).ok_or("That menu is not available now.")?.id)
+            }
             Message::Close => {}
-            Message::PlayOrPause => self.cursor.is_playing = was_explaining || !self.cursor.is_playing,
+            Message::PlayOrPause => {
+                self.cursor.is_playing = was_explaining || !self.cursor.is_playing
+            }
             Message::Faster => self.cursor.change_speed(true),
             Message::Slower => self.cursor.change_speed(false),
             Message::Back => self.step_back(),
@@ -298,22 +340,30 @@ impl Playground {
         if let Source::Served(served) = &self.source {
             self.check_available(action)?;
             served.perform(action, &self.cluster_state());
-            self.notify(Severity::Plain, format!("{}: {}", action.label(), action.kafka_equivalent(&self.cluster_state())));
+            self.notify(
+                Severity::Plain,
+                format!("{}: {}", action.label(), action.kafka_equivalent(&self.cluster_state())),
+            );
             self.cursor.is_playing = true;
             return Ok(());
         }
         let (actions, at) = self.with_action(action)?;
-        let dropped = self.session().map_or(0, |session| session.actions().len() + 1 - actions.len());
+        let dropped =
+            self.session().map_or(0, |session| session.actions().len() + 1 - actions.len());
         self.replace_actions(actions)?;
         self.show_action(at);
         if dropped > 0 {
             let actions = tribunal_core::event::counted(dropped, "later action");
             self.notify(
                 Severity::Plain,
-                format!("The run now continues differently, without {actions}. Undo restores the previous run."),
+                format!(
+                    "The run now continues differently, without {actions}. Undo restores the \
+                     previous run."
+                ),
             );
         } else if matches!(action, Action::Set(..)) && self.loss_time().is_some() {
-            let text = "A setting cannot bring back a lost record. To test it, choose \"Replay my actions\" under More.";
+            let text = "A setting cannot bring back a lost record. To test it, choose \"Replay my \
+                        actions\" under More.";
             self.notify(Severity::Plain, text);
         }
         Ok(())
@@ -327,13 +377,20 @@ impl Playground {
         }
     }
 
-    /// Returns the actions up to the cursor followed by `action`, and the time at which that action takes effect.
-    pub(crate) fn with_action(&self, action: &Action) -> Result<(Vec<Arc<AppliedAction>>, Instant), String> {
+    /// Returns the actions up to the cursor followed by `action`, and the time at which that action
+    /// takes effect.
+    pub(crate) fn with_action(
+        &self,
+        action: &Action,
+    ) -> Result<(Vec<Arc<AppliedAction>>, Instant), String> {
         let (session, now) = (self.session().ok_or(NO_REWIND)?, self.cluster_state());
         self.check_available(action)?;
         let mut actions = session.actions_until(now.now).to_vec();
         if actions.len() >= ACTIONS_MAX {
-            return Err(format!("A session has at most {ACTIONS_MAX} actions. Save it, and start a new session from the file."));
+            return Err(format!(
+                "A session has at most {ACTIONS_MAX} actions. Save it, and start a new session \
+                 from the file."
+            ));
         }
         if session.is_over(now.now.plus(Duration::from_secs(1))) {
             return Err(crate::playback::TIME_IS_UP.to_owned());
@@ -351,7 +408,10 @@ impl Playground {
     }
 
     /// Replaces the actions in a way that can be undone.
-    pub(crate) fn replace_actions(&mut self, actions: Vec<Arc<AppliedAction>>) -> Result<(), String> {
+    pub(crate) fn replace_actions(
+        &mut self,
+        actions: Vec<Arc<AppliedAction>>,
+    ) -> Result<(), String> {
         let before = self.session().ok_or(NO_REWIND)?.actions().to_vec();
         self.history.drain(..self.history.len().saturating_sub(UNDO_MAX - 1));
         self.history.push((before, self.cursor.now));
@@ -366,28 +426,46 @@ impl Playground {
     }
 
     fn undo(&mut self) -> Result<(), String> {
-        let last = self.session().ok_or(NO_REWIND)?.actions().last().map(|last| (last.action.label(), last.at));
+        let last = self
+            .session()
+            .ok_or(NO_REWIND)?
+            .actions()
+            .last()
+            .map(|last| (last.action.label(), last.at));
         let (actions, now) = self.history.pop().ok_or("There is nothing to undo.")?;
         self.set_actions(actions);
         self.restart_at(now);
         self.cursor.is_playing = false;
-        let description =
-            last.filter(|(_, at)| at.since(now) <= Duration::from_millis(1) && *at > now).map(|(label, _)| format!(": {label}"));
-        self.notify(Severity::Plain, format!("Undone{}. The run is paused at that point.", description.unwrap_or_default()));
+        let description = last
+            .filter(|(_, at)| at.since(now) <= Duration::from_millis(1) && *at > now)
+            .map(|(label, _)| format!(": {label}"));
+        self.notify(
+            Severity::Plain,
+            format!("Undone{}. The run is paused at that point.", description.unwrap_or_default()),
+        );
         Ok(())
     }
 
-    /// Starts again with the current settings, and repeats the other actions up to the cursor. If those actions have lost a
-    /// record, playback starts shortly before the loss, so that the user does not have to wait through earlier idle time.
+    /// Starts again with the current settings, and repeats the other actions up to the cursor. If
+    /// those actions have lost a record, playback starts shortly before the loss, so that the user
+    /// does not have to wait through earlier idle time.
     fn replay(&mut self) -> Result<(), String> {
         let (session, now) = (self.session().ok_or(NO_REWIND)?, self.cluster_state());
-        let done = session.actions_until(now.now).iter().filter(|it| !matches!(it.action, Action::Set(..)));
+        let done = session
+            .actions_until(now.now)
+            .iter()
+            .filter(|it| !matches!(it.action, Action::Set(..)));
         let done: Vec<(Instant, Action)> = done.map(|it| (it.at, it.action.clone())).collect();
-        let (first, _) = *done.first().ok_or("There is nothing to replay yet. Change the cluster first.")?;
-        let settings: Vec<_> = Setting::OFFERED.iter().map(|setting| (*setting, now.setting(*setting))).collect();
+        let (first, _) =
+            *done.first().ok_or("There is nothing to replay yet. Change the cluster first.")?;
+        let settings: Vec<_> =
+            Setting::OFFERED.iter().map(|setting| (*setting, now.setting(*setting))).collect();
         let loss = self.loss_time();
-        let playback_start =
-            loss.and_then(|loss| start_of_burst(done.iter().map(|(at, _)| *at).filter(|at| *at <= loss))).unwrap_or(first);
+        let playback_start = loss
+            .and_then(|loss| {
+                start_of_burst(done.iter().map(|(at, _)| *at).filter(|at| *at <= loss))
+            })
+            .unwrap_or(first);
         self.replace_actions(Vec::new())?;
         self.restart_at(self.cursor.start_time);
         let mut rejected = Vec::new();
@@ -404,19 +482,32 @@ impl Playground {
                 self.move_to(self.cursor.now.plus(SETTING_TIME));
             }
         }
-        let shift = Duration::from_millis(self.cursor.now.plus(Duration::from_millis(1)).since(first).0.div_ceil(1_000));
+        let shift = Duration::from_millis(
+            self.cursor.now.plus(Duration::from_millis(1)).since(first).0.div_ceil(1_000),
+        );
         for (at, action) in done {
             self.move_to(Instant(at.plus(shift).0 - 1).max(self.cursor.now));
             repeat(self, action);
         }
         let last = self.session().and_then(|session| session.actions().last().cloned());
-        self.progress.replayed =
-            loss.zip(last).filter(|_| rejected.is_empty()).map(|(loss, last)| Replayed::new(loss.plus(shift), last));
+        self.progress.replayed = loss
+            .zip(last)
+            .filter(|_| rejected.is_empty())
+            .map(|(loss, last)| Replayed::new(loss.plus(shift), last));
         self.restart_at(Instant(playback_start.plus(shift).0.saturating_sub(200_000)));
         self.cursor.is_playing = true;
         match rejected.as_slice() {
-            [] => self.notify(Severity::Plain, "Your actions are being replayed with the current settings."),
-            _ => self.notify(Severity::Bad, format!("The replay leaves out what is no longer possible: {}.", rejected.join("; "))),
+            [] => self.notify(
+                Severity::Plain,
+                "Your actions are being replayed with the current settings.",
+            ),
+            _ => self.notify(
+                Severity::Bad,
+                format!(
+                    "The replay leaves out what is no longer possible: {}.",
+                    rejected.join("; ")
+                ),
+            ),
         }
         Ok(())
     }
@@ -432,15 +523,17 @@ impl Playground {
         last.is_some_and(|last| self.saved.as_ref().is_none_or(|saved| !Arc::ptr_eq(saved, last)))
     }
 
-    /// Returns the session as a scenario file. Call [`Playground::mark_saved`] when the file has been stored.
+    /// Returns the session as a scenario file. Call [`Playground::mark_saved`] when the file has
+    /// been stored.
     pub fn save(&self) -> Result<SavedSession, String> {
-        let session = self.session().ok_or("To record a served cluster, start it with --session FILE.")?;
+        let session =
+            self.session().ok_or("To record a served cluster, start it with --session FILE.")?;
         let scenario = session.to_saved_scenario()?;
-        // A scripted fault that targets a role or a region can also match a client that the user added later. Only a replay finds
-        // that out, which takes too long to do without need.
+        // A scripted fault that targets a role or a region can also match a client that the user
+        // added later. Only a replay finds that out, which takes too long to do without need.
         let is_exact = self.has_challenges || session.is_reproduced_by(&scenario);
-        let warning =
-            "The file does not replay this session exactly, because a scripted fault also affects a client that you added.";
+        let warning = "The file does not replay this session exactly, because a scripted fault \
+                       also affects a client that you added.";
         Ok(SavedSession { text: scenario.text, warning: (!is_exact).then_some(warning) })
     }
 

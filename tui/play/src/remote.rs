@@ -7,7 +7,8 @@ use tribunal_screen::flow::LiveFlow;
 use crate::action::Action;
 use crate::cluster_state::ClusterState;
 
-/// The maximum number of updates that one frame takes, so that the keys stay responsive under a heavy load.
+/// The maximum number of updates that one frame takes, so that the keys stay responsive under a
+/// heavy load.
 const UPDATES_PER_FRAME: usize = 8;
 
 #[derive(Clone)]
@@ -55,7 +56,9 @@ impl ServedCluster {
             Action::Pause(name) => line(format!("pause {name}")),
             Action::Resume(name) => line(format!("resume {name}")),
             Action::Cut { process, peers } => line(format!("cut {process} {}", peers.join(","))),
-            Action::Heal(name) => line(format!("heal {name} {}", cluster.partitioned_from(name).join(","))),
+            Action::Heal(name) => {
+                line(format!("heal {name} {}", cluster.partitioned_from(name).join(",")))
+            }
             Action::SkewClock { process, seconds } => line(format!("skew {process} {seconds}s")),
             // The menus of a served cluster offer only faults.
             _ => return,

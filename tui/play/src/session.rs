@@ -1,9 +1,11 @@
 //! Runs a plan and its later versions, and goes back in time by restoring a checkpoint.
 //!
-//! The simulation runs slightly ahead of the cursor, because a caption depends on what happens next. An action discards that future:
-//! the session restores the last checkpoint before the action and runs on from there.
+//! The simulation runs slightly ahead of the cursor, because a caption depends on what happens
+//! next. An action discards that future: the session restores the last checkpoint before the action
+//! and runs on from there.
 //!
-//! Invariant: the state at a time depends only on the actions up to that time, whichever way the session has reached it.
+//! Invariant: the state at a time depends only on the actions up to that time, whichever way the
+//! session has reached it.
 
 use std::panic::Location;
 use std::sync::Arc;
@@ -21,12 +23,14 @@ use crate::plan::{BUSY_TIME_MAX, Plan};
 
 /// The simulated time in one batch of events. Checkpoints are taken between batches.
 const BATCH: Duration = Duration::from_millis(250);
-/// The time after the cursor for which the steps must be known, so that playback can slow down before them.
+/// The time after the cursor for which the steps must be known, so that playback can slow down
+/// before them.
 pub(crate) const LOOKAHEAD: Duration = Duration::from_millis(500);
 /// The time before the cursor for which events must be available to explain a step.
 const LOOKBEHIND: Duration = Duration::from_secs(2);
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(2);
-/// The number of checkpoints in a small and in a large session. The checks keep about 700 bytes for each record in every checkpoint.
+/// The number of checkpoints in a small and in a large session. The checks keep about 700 bytes for
+/// each record in every checkpoint.
 const CHECKPOINTS_MAX: (usize, usize) = (16, 5);
 /// The number of acknowledged records from which a session is large.
 const MANY_RECORDS: u64 = 15_000;
@@ -63,16 +67,21 @@ pub(crate) struct Session {
     head: SimulationState,
     /// The checkpoints in time order. The first one is at the start of the run.
     checkpoints: Vec<SimulationState>,
-    /// The time of the last change, and the time of the checkpoint before it. That checkpoint is kept so that undo is fast.
+    /// The time of the last change, and the time of the checkpoint before it. That checkpoint is
+    /// kept so that undo is fast.
     changed: (Instant, Instant),
     /// The results of the checks, and the time up to which they have seen the run.
     results: (Vec<CheckResult>, Option<Instant>),
 }
 
-/// Hashes an event. The first event contains the scenario's text, which every action changes, so a placeholder stands for it.
+/// Hashes an event. The first event contains the scenario's text, which every action changes, so a
+/// placeholder stands for it.
 fn record(recorder: &mut Recorder, event: &Event) {
     match event.step.0 {
-        0 => recorder.observe(&Event { fact: WorldFact::RunEnded { turns: 0 }.into(), ..event.clone() }, Location::caller()),
+        0 => recorder.observe(
+            &Event { fact: WorldFact::RunEnded { turns: 0 }.into(), ..event.clone() },
+            Location::caller(),
+        ),
         _ => recorder.observe(event, Location::caller()),
     }
 }
@@ -101,11 +110,14 @@ impl SimulationState {
         });
     }
 
-    /// Simulates one batch. While idle time is skipped, the batch extends to the next event, but not beyond `target`.
+    /// Simulates one batch. While idle time is skipped, the batch extends to the next event, but
+    /// not beyond `target`.
     fn advance(&mut self, actions: &[Arc<AppliedAction>], target: Instant) {
         let (mut end, mut batch) = (self.at.plus(BATCH), Vec::new());
         let limit = actions.get(self.applied_actions).map_or(target, |next| next.at.min(target));
-        while end < limit && self.world.idle_since().is_some_and(|since| end.since(since) > LOOKBEHIND) {
+        while end < limit
+            && self.world.idle_since().is_some_and(|since| end.since(since) > LOOKBEHIND)
+        {
             self.run(end, &mut batch);
             if !batch.is_empty() {
                 break;
@@ -118,7 +130,9 @@ impl SimulationState {
             self.run(Instant(at.0 - 1), &mut batch);
             self.world.adopt(&plan.scenario, plan.seed);
             let mut names = self.checks.names().clone();
-            plan.instances.iter().for_each(|instance| names.set_process(instance.process, instance.name.clone()));
+            plan.instances
+                .iter()
+                .for_each(|instance| names.set_process(instance.process, instance.name.clone()));
             self.checks.reconfigure(plan.scenario.guarantees(), names);
             self.checks.set_tolerances(plan.scenario.tolerances());
             self.flow.set_scenario(Arc::clone(&plan.scenario), plan.aliases());
@@ -137,7 +151,8 @@ impl Session {
     pub fn new(base: Plan) -> Self {
         let mut flow = LiveFlow::new(base.start_time());
         flow.set_scenario(Arc::clone(&base.scenario), base.aliases());
-        let (world, checks) = (World::new(&base.scenario, base.seed, &[], true), base.scenario.checks());
+        let (world, checks) =
+            (World::new(&base.scenario, base.seed, &[], true), base.scenario.checks());
         let head = SimulationState {
             at: Instant::ZERO,
             busy: Duration::ZERO,
@@ -166,7 +181,9 @@ impl Session {
     }
 
     pub fn actions_until(&self, time: Instant) -> &[Arc<AppliedAction>] {
-        self.actions.get(..self.actions.partition_point(|action| action.at <= time)).unwrap_or_default()
+        self.actions
+            .get(..self.actions.partition_point(|action| action.at <= time))
+            .unwrap_or_default()
     }
 
     pub fn plan_at(&self, time: Instant) -> &Plan {
@@ -184,8 +201,16 @@ impl Session {
 
     /// Replaces the actions, and discards everything that was simulated after the first difference.
     pub fn set_actions(&mut self, actions: Vec<Arc<AppliedAction>>) {
-        let common_prefix = self.actions.iter().zip(&actions).take_while(|(old, new)| Arc::ptr_eq(old, new)).count();
-        let changed = [&self.actions, &actions].into_iter().filter_map(|list| Some(list.get(common_prefix)?.at)).min();
+        let common_prefix = self
+            .actions
+            .iter()
+            .zip(&actions)
+            .take_while(|(old, new)| Arc::ptr_eq(old, new))
+            .count();
+        let changed = [&self.actions, &actions]
+            .into_iter()
+            .filter_map(|list| Some(list.get(common_prefix)?.at))
+            .min();
         self.actions = actions;
         let Some(changed) = changed else { return };
         self.checkpoints.retain(|checkpoint| checkpoint.at < changed);
@@ -196,22 +221,30 @@ impl Session {
         }
     }
 
-    /// Simulates or restores whatever is needed to show the run at `time`. Returns an earlier time if the session ends first, or
-    /// if more than `budget` would have to be simulated without skipping.
+    /// Simulates or restores whatever is needed to show the run at `time`. Returns an earlier time
+    /// if the session ends first, or if more than `budget` would have to be simulated without
+    /// skipping.
     pub fn simulate_to(&mut self, time: Instant, budget: Duration) -> Instant {
         let time = time.min(self.base.time_max());
         let target = time.plus(LOOKAHEAD).plus(LiveFlow::DELAY);
         let retained_from = self.head.flow.retained_from();
         let is_evicted = retained_from > Instant::ZERO && time < retained_from.plus(LOOKBEHIND);
-        if let Some(nearest) = self.checkpoints.iter().rfind(|it| it.at <= time).filter(|it| is_evicted || it.at > self.head.at) {
+        if let Some(nearest) = self
+            .checkpoints
+            .iter()
+            .rfind(|it| it.at <= time)
+            .filter(|it| is_evicted || it.at > self.head.at)
+        {
             self.head = nearest.clone();
         }
         let margin = target.since(time);
         let busy_max = self.head.busy.plus(budget).min(BUSY_TIME_MAX).plus(margin);
         while self.head.at < target && self.head.busy < busy_max {
             self.head.advance(&self.actions, target);
-            // A long jump needs only a few checkpoints on its way, and the frame after an action should not wait for one.
-            let is_fast_forward = self.head.at.since(self.changed.0) < LOOKAHEAD.plus(LiveFlow::DELAY).plus(LOOKAHEAD);
+            // A long jump needs only a few checkpoints on its way, and the frame after an action
+            // should not wait for one.
+            let is_fast_forward = self.head.at.since(self.changed.0)
+                < LOOKAHEAD.plus(LiveFlow::DELAY).plus(LOOKAHEAD);
             let interval = Duration(CHECKPOINT_INTERVAL.0 * if is_fast_forward { 3 } else { 1 });
             self.maybe_checkpoint(interval.max(Duration(target.since(self.head.at).0 / 2)));
         }
@@ -223,40 +256,65 @@ impl Session {
 
     /// Returns whether the session has ended by `time`.
     pub fn is_over(&self, time: Instant) -> bool {
-        time >= self.base.time_max() || self.head.busy >= BUSY_TIME_MAX.plus(self.head.at.since(time))
+        time >= self.base.time_max()
+            || self.head.busy >= BUSY_TIME_MAX.plus(self.head.at.since(time))
     }
 
-    /// Takes a checkpoint if the previous one is at least `interval` old. Checkpoints get sparser with their distance from it.
+    /// Takes a checkpoint if the previous one is at least `interval` old. Checkpoints get sparser
+    /// with their distance from it.
     fn maybe_checkpoint(&mut self, interval: Duration) {
         let now = self.head.at;
-        let Some(previous) = self.checkpoints.iter().map(|checkpoint| checkpoint.at).rfind(|at| *at <= now) else { return };
+        let Some(previous) =
+            self.checkpoints.iter().map(|checkpoint| checkpoint.at).rfind(|at| *at <= now)
+        else {
+            return;
+        };
         if now.since(previous) < interval {
             return;
         }
-        let max = if self.head.checks.counts().acked < MANY_RECORDS { CHECKPOINTS_MAX.0 } else { CHECKPOINTS_MAX.1 };
+        let max = if self.head.checks.counts().acked < MANY_RECORDS {
+            CHECKPOINTS_MAX.0
+        } else {
+            CHECKPOINTS_MAX.1
+        };
         while self.checkpoints.len() >= max {
-            // Removing a checkpoint leaves a gap, which matters less the further it is from the current time.
+            // Removing a checkpoint leaves a gap, which matters less the further it is from the
+            // current time.
             let score = |(index, window): (usize, &[SimulationState])| {
                 let [earlier, this, later] = window else { return None };
                 let gap = later.at.since(earlier.at).0 * 1_000 / this.at.0.abs_diff(now.0).max(1);
                 (this.at != previous && this.at != self.changed.1).then_some((gap, index + 1))
             };
-            let Some((_, index)) = self.checkpoints.windows(3).enumerate().filter_map(score).min() else { break };
+            let Some((_, index)) = self.checkpoints.windows(3).enumerate().filter_map(score).min()
+            else {
+                break;
+            };
             self.checkpoints.remove(index);
         }
-        self.checkpoints.insert(self.checkpoints.partition_point(|checkpoint| checkpoint.at <= now), self.head.clone());
+        self.checkpoints.insert(
+            self.checkpoints.partition_point(|checkpoint| checkpoint.at <= now),
+            self.head.clone(),
+        );
     }
 
-    /// Returns the session as a scenario that includes everything that was simulated, and some time after the last action.
+    /// Returns the session as a scenario that includes everything that was simulated, and some time
+    /// after the last action.
     pub fn to_saved_scenario(&self) -> Result<Scenario, String> {
-        let end = self.actions.last().map_or(Instant::ZERO, |last| last.at.plus(Duration::from_secs(5))).max(self.head.at);
+        let end = self
+            .actions
+            .last()
+            .map_or(Instant::ZERO, |last| last.at.plus(Duration::from_secs(5)))
+            .max(self.head.at);
         self.plan_at(end).to_saved_scenario(Instant((end.0 / 1_000_000 + 1) * 1_000_000))
     }
 
-    /// Runs a scenario from the start, and returns whether it produces the events that the session has simulated.
+    /// Runs a scenario from the start, and returns whether it produces the events that the session
+    /// has simulated.
     pub fn is_reproduced_by(&self, scenario: &Scenario) -> bool {
         let mut recorder = Recorder::new(false);
-        run(&mut World::new(scenario, scenario.seed, &[], true), self.head.at, &mut |event| record(&mut recorder, event));
+        run(&mut World::new(scenario, scenario.seed, &[], true), self.head.at, &mut |event| {
+            record(&mut recorder, event)
+        });
         recorder.hash() == self.head.recorder.hash()
     }
 }

@@ -36,7 +36,8 @@ impl Setting {
         Self::IsolationLevel,
     ];
 
-    /// The first seven entries of [`Setting::OFFERED`]. Existing programs depend on the length of this array.
+    /// The first seven entries of [`Setting::OFFERED`]. Existing programs depend on the length of
+    /// this array.
     #[doc(hidden)]
     pub const ALL: [Self; 7] = [
         Self::Acks,
@@ -66,17 +67,33 @@ impl Setting {
     /// Returns the values that the menus offer, each with a short explanation.
     pub(crate) fn values(self) -> &'static [(&'static str, &'static str)] {
         match self {
-            Self::Acks => &[("0", "wait for no replica"), ("1", "wait for the leader"), ("all", "wait for all in-sync replicas")],
+            Self::Acks => &[
+                ("0", "wait for no replica"),
+                ("1", "wait for the leader"),
+                ("all", "wait for all in-sync replicas"),
+            ],
             Self::ReplicationFactor => &[("1", ""), ("2", ""), ("3", ""), ("4", ""), ("5", "")],
             Self::MinInsyncReplicas => &[("1", ""), ("2", ""), ("3", "")],
-            Self::UncleanElection => &[("false", "elect only in-sync replicas"), ("true", "elect any replica")],
-            Self::Retention => &[("10000", "10 seconds"), ("60000", "1 minute"), ("604800000", "7 days")],
-            Self::Assignor => {
-                &[("range", "eager"), ("roundrobin", "eager"), ("cooperative-sticky", ""), (KIP_848, "assigned by the broker")]
+            Self::UncleanElection => {
+                &[("false", "elect only in-sync replicas"), ("true", "elect any replica")]
             }
+            Self::Retention => {
+                &[("10000", "10 seconds"), ("60000", "1 minute"), ("604800000", "7 days")]
+            }
+            Self::Assignor => &[
+                ("range", "eager"),
+                ("roundrobin", "eager"),
+                ("cooperative-sticky", ""),
+                (KIP_848, "assigned by the broker"),
+            ],
             Self::ProcessingTime => &[("1ms", "fast"), ("200ms", "slow"), ("1s", "very slow")],
-            Self::CleanupPolicy => &[("delete", "delete old segments"), (COMPACT, "keep each key's latest record")],
-            Self::IsolationLevel => &[("read_uncommitted", "read every record"), ("read_committed", "only committed transactions")],
+            Self::CleanupPolicy => {
+                &[("delete", "delete old segments"), (COMPACT, "keep each key's latest record")]
+            }
+            Self::IsolationLevel => &[
+                ("read_uncommitted", "read every record"),
+                ("read_committed", "only committed transactions"),
+            ],
         }
     }
 }

@@ -1,4 +1,5 @@
-//! The former names of renamed methods and constants, kept so that existing programs still compile. Do not use them in new code.
+//! The former names of renamed methods and constants, kept so that existing programs still compile.
+//! Do not use them in new code.
 
 use crate::flow::LiveFlow;
 use crate::panes::canvas::Pane;
@@ -167,7 +168,11 @@ impl Evaluation {
 
 #[doc(hidden)]
 impl RunResult {
-    pub fn of(recording: &Recording, client_summary: Option<&ClientSummary>, duplicates: u64) -> Self {
+    pub fn of(
+        recording: &Recording,
+        client_summary: Option<&ClientSummary>,
+        duplicates: u64,
+    ) -> Self {
         Self::new(recording, client_summary, duplicates)
     }
 }

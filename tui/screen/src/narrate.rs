@@ -1,5 +1,6 @@
-//! Prints a run as plain text for `watch --narrate`. The output is the run's guide with its questions and answers, or the key
-//! events if the run has no guide. Narration needs no terminal, color or cursor positioning.
+//! Prints a run as plain text for `watch --narrate`. The output is the run's guide with its
+//! questions and answers, or the key events if the run has no guide. Narration needs no terminal,
+//! color or cursor positioning.
 
 use std::io::{self, BufRead, Write};
 
@@ -32,8 +33,14 @@ struct PlainNarrator<'a, O> {
     narrated_to: Option<Step>,
 }
 
-/// Writes the narration to `out` and reads one answer per line from `answers`. Returns an error if reading or writing fails.
-pub fn narrate(recording: &Recording, mut answers: impl BufRead, out: impl Write, ascii: bool) -> io::Result<Score> {
+/// Writes the narration to `out` and reads one answer per line from `answers`. Returns an error if
+/// reading or writing fails.
+pub fn narrate(
+    recording: &Recording,
+    mut answers: impl BufRead,
+    out: impl Write,
+    ascii: bool,
+) -> io::Result<Score> {
     let mut narrator = PlainNarrator { recording, out, ascii, narrated_to: None };
     let guide = &recording.guide;
     let mut score = Score { questions: guide.questions().count(), ..Score::default() };
@@ -52,16 +59,26 @@ pub fn narrate(recording: &Recording, mut answers: impl BufRead, out: impl Write
             None => score.skipped += 1,
         }
     }
-    narrator.print_until(recording.last(), if guide.moments.is_empty() { fold::LINES } else { LINES_BETWEEN })?;
+    narrator.print_until(
+        recording.last(),
+        if guide.moments.is_empty() { fold::LINES } else { LINES_BETWEEN },
+    )?;
     narrator.end(score)?;
     Ok(score)
 }
 
 impl<O: Write> PlainNarrator<'_, O> {
-    /// Writes a line, replacing control characters so that a scenario's text cannot send them to a terminal.
+    /// Writes a line, replacing control characters so that a scenario's text cannot send them to a
+    /// terminal.
     fn line(&mut self, text: &str) -> io::Result<()> {
-        let safe: String =
-            text.chars().map(|letter| if tribunal_core::trace::keys::is_printable(letter) { letter } else { '?' }).collect();
+        let safe: String = text
+            .chars()
+            .map(
+                |letter| {
+                    if tribunal_core::trace::keys::is_printable(letter) { letter } else { '?' }
+                },
+            )
+            .collect();
         writeln!(self.out, "{}", plain_symbols(&safe, self.ascii).trim_end())
     }
 
@@ -70,7 +87,8 @@ impl<O: Write> PlainNarrator<'_, O> {
         self.line(&format!("{name}: {}", self.recording.about))?;
         if guide.questions().next().is_some() {
             self.line(
-                "Answer each question with a letter or a value. Enter ? to repeat the question, or an empty line to skip it.",
+                "Answer each question with a letter or a value. Enter ? to repeat the question, \
+                 or an empty line to skip it.",
             )?;
         }
         for note in &guide.notes {
@@ -82,13 +100,27 @@ impl<O: Write> PlainNarrator<'_, O> {
     /// Prints the events between the last printed step and `until`.
     fn print_until(&mut self, until: Step, lines: usize) -> io::Result<()> {
         let recording = self.recording;
-        let violations: Vec<Step> = recording.violated_checks().map(|(step, _)| step).filter(|step| *step <= until).collect();
-        let parts = fold::fold_between(recording.events(), &recording.names, &violations, lines, self.narrated_to, until);
+        let violations: Vec<Step> = recording
+            .violated_checks()
+            .map(|(step, _)| step)
+            .filter(|step| *step <= until)
+            .collect();
+        let parts = fold::fold_between(
+            recording.events(),
+            &recording.names,
+            &violations,
+            lines,
+            self.narrated_to,
+            until,
+        );
         for part in parts {
             match part {
                 Part::Shown(step) => self.event(step)?,
                 Part::Folded(folded) => {
-                    let at = recording.trace.event(folded.first).map_or_else(String::new, |event| format!("{} ", event.at));
+                    let at = recording
+                        .trace
+                        .event(folded.first)
+                        .map_or_else(String::new, |event| format!("{} ", event.at));
                     self.line(&format!("{at}{}", folded.text))?;
                 }
             }
@@ -125,7 +157,8 @@ impl<O: Write> PlainNarrator<'_, O> {
         self.out.flush()
     }
 
-    /// Reads lines until it gets a valid answer. Returns whether the answer is correct, or `None` if the question is skipped.
+    /// Reads lines until it gets a valid answer. Returns whether the answer is correct, or `None`
+    /// if the question is skipped.
     fn read_answer(
         &mut self,
         question: &Question,
@@ -148,7 +181,8 @@ impl<O: Write> PlainNarrator<'_, O> {
             let Some(reply) = question.grade(line) else {
                 let last = question.lettered_choices().last().map_or('a', |(letter, _)| letter);
                 self.line(&format!(
-                    "Invalid answer. Enter a letter from a to {last} or one of the values, or enter ? to repeat the question."
+                    "Invalid answer. Enter a letter from a to {last} or one of the values, or \
+                     enter ? to repeat the question."
                 ))?;
                 self.out.flush()?;
                 continue;
@@ -162,8 +196,11 @@ impl<O: Write> PlainNarrator<'_, O> {
                 self.event(*step)?;
             }
             if !question.settings_to_try.is_empty() {
-                let settings: String =
-                    question.settings_to_try.iter().map(|(key, value)| format!(" --set {key}={value}")).collect();
+                let settings: String = question
+                    .settings_to_try
+                    .iter()
+                    .map(|(key, value)| format!(" --set {key}={value}"))
+                    .collect();
                 self.line(&format!("For a different result, try{settings}"))?;
             }
             self.line("")?;
@@ -174,21 +211,31 @@ impl<O: Write> PlainNarrator<'_, O> {
     fn end(&mut self, score: Score) -> io::Result<()> {
         self.line("")?;
         let recording = self.recording;
-        let violated: Vec<&str> = recording.violated_checks().map(|(_, finding)| finding.name.as_str()).collect();
+        let violated: Vec<&str> =
+            recording.violated_checks().map(|(_, finding)| finding.name.as_str()).collect();
         match violated.as_slice() {
             [] => self.line("End of the run. No check was violated.")?,
-            names => self.line(&format!("End of the run. Violated checks: {}.", names.join(", ")))?,
+            names => {
+                self.line(&format!("End of the run. Violated checks: {}.", names.join(", ")))?
+            }
         }
         if score.questions > 0 {
-            let skipped = if score.skipped > 0 { format!(", {} skipped", score.skipped) } else { String::new() };
-            self.line(&format!("{} of {} answered correctly{skipped}.", score.right, score.questions))?;
+            let skipped = if score.skipped > 0 {
+                format!(", {} skipped", score.skipped)
+            } else {
+                String::new()
+            };
+            self.line(&format!(
+                "{} of {} answered correctly{skipped}.",
+                score.right, score.questions
+            ))?;
         }
         self.out.flush()
     }
 }
 
-/// Reads the next line, truncating it if it is too long. Returns an empty string at the end of the input. Invalid UTF-8 is replaced
-/// with U+FFFD.
+/// Reads the next line, truncating it if it is too long. Returns an empty string at the end of the
+/// input. Invalid UTF-8 is replaced with U+FFFD.
 fn read_line(input: &mut impl BufRead) -> io::Result<String> {
     let mut line = Vec::new();
     loop {
@@ -219,14 +266,18 @@ mod tests {
         let scenario = Scenario::read(text, "told.toml").unwrap_or_else(|error| panic!("{error}"));
         let recording = crate::screen::tests::record(scenario);
         let mut out = Vec::new();
-        let score = narrate(&recording, answers, &mut out, true).expect("writing to a Vec cannot fail");
+        let score =
+            narrate(&recording, answers, &mut out, true).expect("writing to a Vec cannot fail");
         (score, String::from_utf8(out).expect("it is text"))
     }
 
-    const TEXT: &str = "name = \"told\"\nstory = \"A \\u001b[31mred\\u001b[0m story.\"\nduration = \"2s\"\n[cluster]\nbrokers = 1\n\
-        [[topics]]\nname = \"orders\"\n[[producers]]\nid = \"p1\"\ntopic = \"orders\"\nsend = [{ at = \"1s\", value = \"1\" }]\n";
-    const GUIDE: &str = "[[guide]]\nat = \"0.9s\"\ntext = \"Caf\u{e9} \u{2192} \\u001b[2J\"\nask = \"log end of orders-0\"\n\
-        [[guide]]\nat = \"1.5s\"\ntext = \"Later.\"\nask = \"leader of orders-0\"\n";
+    const TEXT: &str = "name = \"told\"\nstory = \"A \\u001b[31mred\\u001b[0m story.\"\n\
+                        duration = \"2s\"\n[cluster]\nbrokers = 1\n[[topics]]\n\
+                        name = \"orders\"\n[[producers]]\nid = \"p1\"\ntopic = \"orders\"\n\
+                        send = [{ at = \"1s\", value = \"1\" }]\n";
+    const GUIDE: &str = "[[guide]]\nat = \"0.9s\"\ntext = \"Caf\u{e9} \u{2192} \\u001b[2J\"\n\
+                         ask = \"log end of orders-0\"\n[[guide]]\nat = \"1.5s\"\n\
+                         text = \"Later.\"\nask = \"leader of orders-0\"\n";
 
     #[test]
     fn invalid_answer_repeats_prompt_and_eof_skips_question() {
@@ -235,8 +286,14 @@ mod tests {
         assert_eq!(score, Score { questions: 2, right: 1, skipped: 1 });
         assert_eq!(text.matches("Invalid answer").count(), 2, "{text}");
         assert_eq!(text.matches("Question 1 of 2").count(), 2, "{text}");
-        assert!(text.contains("Correct. At the end of the run, the log end offset of orders-0 is 1."), "{text}");
-        assert!(text.contains("b1: appends offset 0 to orders-0") && text.contains("Skipped."), "{text}");
+        assert!(
+            text.contains("Correct. At the end of the run, the log end offset of orders-0 is 1."),
+            "{text}"
+        );
+        assert!(
+            text.contains("b1: appends offset 0 to orders-0") && text.contains("Skipped."),
+            "{text}"
+        );
         assert!(text.ends_with("1 of 2 answered correctly, 1 skipped.\n"), "{text}");
         assert!(text.is_ascii() && !text.contains('\x1b'), "{text}");
     }

@@ -19,7 +19,12 @@ struct LineHelper(Completer);
 impl completion::Completer for LineHelper {
     type Candidate = String;
 
-    fn complete(&self, line: &str, pos: usize, _: &Context<'_>) -> rustyline::Result<(usize, Vec<String>)> {
+    fn complete(
+        &self,
+        line: &str,
+        pos: usize,
+        _: &Context<'_>,
+    ) -> rustyline::Result<(usize, Vec<String>)> {
         Ok(self.0.complete(line.get(..pos).unwrap_or(line)))
     }
 }
@@ -76,7 +81,8 @@ impl LineEditor {
         }
     }
 
-    /// Appends the new lines to the history file. Errors are ignored, because at worst some history is lost.
+    /// Appends the new lines to the history file. Errors are ignored, because at worst some history
+    /// is lost.
     fn save_history(&mut self) {
         let Some(file) = &self.history else { return };
         if file.parent().is_none_or(|directory| std::fs::create_dir_all(directory).is_ok()) {
@@ -85,16 +91,22 @@ impl LineEditor {
     }
 }
 
-/// Returns whether a line must be kept out of the history file. `password=` also covers SCRAM credentials.
+/// Returns whether a line must be kept out of the history file. `password=` also covers SCRAM
+/// credentials.
 fn may_contain_password(line: &str) -> bool {
-    line.contains("password=") || tribunal_core::config::known::PASSWORDS.iter().any(|key| line.contains(key))
+    line.contains("password=")
+        || tribunal_core::config::known::PASSWORDS.iter().any(|key| line.contains(key))
 }
 
-/// Returns the path of the history file in the user's state directory, which is `$XDG_STATE_HOME`, `%LOCALAPPDATA%` on Windows, or
-/// `~/.local/state`.
-#[allow(clippy::disallowed_methods, reason = "the paths of the user's directories come from the environment")]
+/// Returns the path of the history file in the user's state directory, which is `$XDG_STATE_HOME`,
+/// `%LOCALAPPDATA%` on Windows, or `~/.local/state`.
+#[allow(
+    clippy::disallowed_methods,
+    reason = "the paths of the user's directories come from the environment"
+)]
 fn history_file() -> Option<PathBuf> {
-    let directory = |name: &str| std::env::var_os(name).filter(|path| !path.is_empty()).map(PathBuf::from);
+    let directory =
+        |name: &str| std::env::var_os(name).filter(|path| !path.is_empty()).map(PathBuf::from);
     let state = directory("XDG_STATE_HOME").or_else(|| directory("LOCALAPPDATA"));
     let state = state.or_else(|| Some(directory("HOME")?.join(".local").join("state")))?;
     Some(state.join("tribunal").join("shell-history"))

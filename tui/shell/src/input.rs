@@ -9,11 +9,11 @@ use crate::prompt::PromptSession;
 
 use crate::edit::{EditResult, LineEditor};
 
-/// The maximum length of a line, in bytes. The limit equals the maximum size of a scenario file, because a session could not be
-/// saved if it produced a larger record.
+/// The maximum length of a line, in bytes. The limit equals the maximum size of a scenario file,
+/// because a session could not be saved if it produced a larger record.
 pub const LINE_MAX: u64 = 16 << 20;
-/// The maximum number of bytes to skip in an overlong line. Beyond this limit, the input is treated as binary data, such as a disk
-/// image.
+/// The maximum number of bytes to skip in an overlong line. Beyond this limit, the input is treated
+/// as binary data, such as a disk image.
 const SKIP_MAX: u64 = 1 << 30;
 
 pub enum ShellInput {
@@ -70,7 +70,9 @@ impl ShellInput {
                 if pasted.is_empty() {
                     let edited = editor.read(&session.prompt(), session.completer());
                     match edited.map_err(|error| Problem::new(error.to_string()))? {
-                        EditResult::Line(line) => pasted.extend(line.split('\n').map(str::to_owned)),
+                        EditResult::Line(line) => {
+                            pasted.extend(line.split('\n').map(str::to_owned))
+                        }
                         EditResult::Cancelled => return Ok(NextLine::Cancelled),
                         EditResult::End => return Ok(NextLine::End),
                     }
@@ -130,7 +132,8 @@ fn skip_line(pipe: &mut StdinLock<'_>) -> Result<(), Problem> {
     Err(Problem::new("the input does not appear to be text: a line is longer than 1 GiB"))
 }
 
-/// Decodes a line as UTF-8. The Unix or Windows line ending is removed, as is a byte order mark on the first line.
+/// Decodes a line as UTF-8. The Unix or Windows line ending is removed, as is a byte order mark on
+/// the first line.
 fn decode(bytes: Vec<u8>, is_first: bool) -> NextLine {
     if bytes.is_empty() {
         return NextLine::End;
@@ -141,7 +144,9 @@ fn decode(bytes: Vec<u8>, is_first: bool) -> NextLine {
     };
     let line = line.strip_suffix('\n').unwrap_or(&line);
     let line = line.strip_suffix('\r').unwrap_or(line);
-    NextLine::Line(if is_first { line.strip_prefix('\u{feff}').unwrap_or(line) } else { line }.to_owned())
+    NextLine::Line(
+        if is_first { line.strip_prefix('\u{feff}').unwrap_or(line) } else { line }.to_owned(),
+    )
 }
 
 #[cfg(test)]
@@ -152,7 +157,11 @@ mod tests {
     fn strips_line_endings_and_bom() {
         let line = |text: &str| NextLine::Line(text.to_owned());
         assert_eq!(decode("\u{feff}status\r\n".into(), true), line("status"));
-        assert_eq!(decode("\u{feff}a".into(), false), line("\u{feff}a"), "after the first line it is text");
+        assert_eq!(
+            decode("\u{feff}a".into(), false),
+            line("\u{feff}a"),
+            "after the first line it is text"
+        );
         assert_eq!(decode("a\r\r\n".into(), false), line("a\r"));
         assert_eq!(decode(vec![b'a', 0xff, b'\n'], false), NextLine::NotText(1));
         assert_eq!(decode(Vec::new(), false), NextLine::End);

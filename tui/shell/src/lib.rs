@@ -1,10 +1,12 @@
 //! The shell, which controls a simulated cluster with text commands.
 //!
 //! * [`prompt`] parses and executes the commands, and `input` and `edit` read them.
-//! * `served` connects the shell and the control port to a served cluster, and `pair` runs two such clusters.
+//! * `served` connects the shell and the control port to a served cluster, and `pair` runs two such
+//!   clusters.
 //! * `test` is the command line of `tribunal test`, whose runner is in `tribunal-serve`.
 //!
-//! This crate is a part of the program. Only the items that `tribunal-tui` re-exports are a stable API.
+//! This crate is a part of the program. Only the items that `tribunal-tui` re-exports are a stable
+//! API.
 
 pub mod dump;
 #[cfg(not(target_family = "wasm"))]

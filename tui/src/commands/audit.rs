@@ -23,8 +23,9 @@ use super::import::ClusterOverrides;
 
 /// Find out whether a configuration can lose data.
 ///
-/// The audit adds a load to your cluster and injects nine kinds of failure. It reports lost and duplicate records and how long
-/// writes and reads stop. Each problem comes with a command that replays it, and with a fix that was verified by running again.
+/// The audit adds a load to your cluster and injects nine kinds of failure. It reports lost and
+/// duplicate records and how long writes and reads stop. Each problem comes with a command that
+/// replays it, and with a fix that was verified by running again.
 #[derive(Args, Debug)]
 pub(crate) struct Audit {
     /// The files that `tribunal import` accepts, or one scenario.
@@ -32,27 +33,40 @@ pub(crate) struct Audit {
     files: Vec<PathBuf>,
     #[command(flatten)]
     facts: ClusterOverrides,
-    /// Override a setting, as in `tribunal run`. The name `*` selects all topics, producers or consumers, as in
-    /// `producer.*.acks=all`. The keys `brokers`, `controllers` and `racks` resize the cluster, and `storage` is persistent or ephemeral.
+    /// Override a setting, as in `tribunal run`. The name `*` selects all topics, producers or
+    /// consumers, as in `producer.*.acks=all`. The keys `brokers`, `controllers` and `racks` resize
+    /// the cluster, and `storage` is persistent or ephemeral.
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = source::setting)]
     settings: Vec<(String, String)>,
     /// Test only these failures.
-    #[arg(long, value_name = "FAILURE", value_delimiter = ',', value_parser = failure(Failure::rows().collect()))]
+    #[arg(
+        long,
+        value_name = "FAILURE",
+        value_delimiter = ',',
+        value_parser = failure(Failure::rows().collect())
+    )]
     only: Vec<Failure>,
     /// Do not test these failures.
-    #[arg(long, value_name = "FAILURE", value_delimiter = ',', value_parser = failure(Failure::rows().collect()))]
+    #[arg(
+        long,
+        value_name = "FAILURE",
+        value_delimiter = ',',
+        value_parser = failure(Failure::rows().collect())
+    )]
     skip: Vec<Failure>,
-    /// The number of runs for each failure. Defaults to 12, or more if that is needed to hit every topic, rack and coordinator.
+    /// The number of runs for each failure. Defaults to 12, or more if that is needed to hit every
+    /// topic, rack and coordinator.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(3..=10_000))]
     runs: Option<u64>,
     /// The longest pause in writes or reads that is not a problem. Defaults to 20s.
     #[arg(long, value_name = "TIME", value_parser = stall)]
     max_stall: Option<Duration>,
-    /// Exit with status 1 if any run has one of these problems, if the cluster cannot work or does not recover, or if the audit is
-    /// incomplete.
+    /// Exit with status 1 if any run has one of these problems, if the cluster cannot work or does
+    /// not recover, or if the audit is incomplete.
     #[arg(long, value_name = "PROBLEM", value_delimiter = ',')]
     fail_on: Vec<FailOn>,
-    /// Declare that an item under "Not understood" does not affect the result, so that the audit can be complete.
+    /// Declare that an item under "Not understood" does not affect the result, so that the audit
+    /// can be complete.
     #[arg(long, value_name = "ITEM")]
     accept: Vec<String>,
     /// Skip the search for fixes, which takes most of the time. The verdict is the same.
@@ -68,7 +82,12 @@ pub(crate) struct Audit {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     jobs: Option<u16>,
     /// Show one run of this failure instead of the audit.
-    #[arg(long, value_name = "FAILURE", value_parser = failure(Failure::rows().chain([Failure::None]).collect()), conflicts_with_all = ["only", "skip", "fail_on", "json", "markdown"])]
+    #[arg(
+        long,
+        value_name = "FAILURE",
+        value_parser = failure(Failure::rows().chain([Failure::None]).collect()),
+        conflicts_with_all = ["only", "skip", "fail_on", "json", "markdown"]
+    )]
     replay: Option<Failure>,
     /// The seed of the run to replay. Defaults to 0.
     #[arg(long, requires = "replay", value_parser = clap::value_parser!(u32))]
@@ -111,25 +130,27 @@ impl FailOn {
 
 fn failure(all: Vec<Failure>) -> impl TypedValueParser<Value = Failure> {
     let names = PossibleValuesParser::new(all.iter().map(|failure| failure.name()));
-    names.map(move |name| all.iter().copied().find(|failure| failure.name() == name).unwrap_or(Failure::None))
+    names.map(move |name| {
+        all.iter().copied().find(|failure| failure.name() == name).unwrap_or(Failure::None)
+    })
 }
 
 fn stall(text: &str) -> Result<Duration, String> {
-    let time = humantime::parse_duration(text).map_err(|_| "expected a time such as 20s or 1min")?;
+    let time =
+        humantime::parse_duration(text).map_err(|_| "expected a time such as 20s or 1min")?;
     u64::try_from(time.as_micros()).map(Duration).map_err(|_| "the time is too long".to_owned())
 }
 
 fn write(path: &Path, text: &str) -> Result<(), Problem> {
-    files::replace(path, text).map_err(|error| Problem::new(format!("cannot write {}: {error}", path.display())))
+    files::replace(path, text)
+        .map_err(|error| Problem::new(format!("cannot write {}: {error}", path.display())))
 }
 
 impl Audit {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
-        CommandPaths::reading(&self.files).writing("--markdown", &self.markdown, OutputKind::Text)?.writing(
-            "--save",
-            &self.save,
-            OutputKind::Text,
-        )?;
+        CommandPaths::reading(&self.files)
+            .writing("--markdown", &self.markdown, OutputKind::Text)?
+            .writing("--save", &self.save, OutputKind::Text)?;
         let (mut subject, mut assumptions) = self.read()?;
         for item in &self.accept {
             subject.accept(item);
@@ -137,15 +158,24 @@ impl Audit {
         if let Some(failure) = self.replay {
             return self.replay(&subject, failure);
         }
-        let is_selected = |failure: &Failure| (self.only.is_empty() || self.only.contains(failure)) && !self.skip.contains(failure);
-        let (failures, omitted): (Vec<Failure>, Vec<Failure>) = Failure::rows().partition(is_selected);
+        let is_selected = |failure: &Failure| {
+            (self.only.is_empty() || self.only.contains(failure)) && !self.skip.contains(failure)
+        };
+        let (failures, omitted): (Vec<Failure>, Vec<Failure>) =
+            Failure::rows().partition(is_selected);
         if failures.is_empty() {
-            return Err(Problem::with_help("--only and --skip leave no failure to test", "remove one of the options"));
+            return Err(Problem::with_help(
+                "--only and --skip leave no failure to test",
+                "remove one of the options",
+            ));
         }
         assumptions.extend_from_slice(subject.assumptions());
         if !omitted.is_empty() {
             let names: Vec<&str> = omitted.into_iter().map(Failure::name).collect();
-            assumptions.push(format!("These failures do not happen, because the options exclude them: {}.", names.join(", ")));
+            assumptions.push(format!(
+                "These failures do not happen, because the options exclude them: {}.",
+                names.join(", ")
+            ));
         }
         let options = AuditOptions {
             failures,
@@ -156,13 +186,18 @@ impl Audit {
         };
         let bar = ProgressBar::new(true);
         let run = if self.no_fixes { audit_without_fixes } else { audit };
-        let result = run(&subject, &options, &mut |stage, done, total| bar.show(done, total, stage));
-        bar.clear();
         let result =
-            result?.counting_overlapping(self.fail_on.contains(&FailOn::Overlapping) || self.only.contains(&Failure::Overlapping));
-        let forbidden: Vec<Damage> = self.fail_on.iter().flat_map(|problem| problem.damages()).copied().collect();
+            run(&subject, &options, &mut |stage, done, total| bar.show(done, total, stage));
+        bar.clear();
+        let result = result?.counting_overlapping(
+            self.fail_on.contains(&FailOn::Overlapping)
+                || self.only.contains(&Failure::Overlapping),
+        );
+        let forbidden: Vec<Damage> =
+            self.fail_on.iter().flat_map(|problem| problem.damages()).copied().collect();
         let has_passed = (!forbidden.is_empty()).then(|| result.passes(&forbidden));
-        let report = Report { audit: &result, command: self.command(), assumed: assumptions, has_passed };
+        let report =
+            Report { audit: &result, command: self.command(), assumed: assumptions, has_passed };
         output::print(&if self.json { format!("{}\n", report.json()) } else { report.text() })?;
         if let Some(path) = &self.markdown {
             write(path, &report.markdown())?;
@@ -173,14 +208,19 @@ impl Audit {
     /// Returns the subject of the audit, and what its import assumed.
     fn read(&self) -> Result<(Subject, Vec<String>), Problem> {
         match self.files.as_slice() {
-            [file] if is_scenario(file) && !self.facts.as_arguments().is_empty() => Err(Problem::with_help(
-                "--brokers, --kafka and --var do not apply to a scenario",
-                "use --set brokers=N or --set kafka=RELEASE",
-            )),
-            [file] if is_scenario(file) => Ok((Subject::new(&source::find(&file.to_string_lossy())?)?, Vec::new())),
+            [file] if is_scenario(file) && !self.facts.as_arguments().is_empty() => {
+                Err(Problem::with_help(
+                    "--brokers, --kafka and --var do not apply to a scenario",
+                    "use --set brokers=N or --set kafka=RELEASE",
+                ))
+            }
+            [file] if is_scenario(file) => {
+                Ok((Subject::new(&source::find(&file.to_string_lossy())?)?, Vec::new()))
+            }
             files => {
                 let imported = import(files, &self.facts.options())?;
-                let subject = Subject::new(&Scenario::read(&imported.text, "imported")?)?.with_import_notes(&imported.notes);
+                let subject = Subject::new(&Scenario::read(&imported.text, "imported")?)?
+                    .with_import_notes(&imported.notes);
                 Ok((subject, imported.notes.assumptions().to_vec()))
             }
         }
@@ -188,11 +228,20 @@ impl Audit {
 
     /// Returns the command that repeats this audit's inputs.
     fn command(&self) -> String {
-        let files: String = self.files.iter().map(|file| format!(" {}", quoted(&file.to_string_lossy()))).collect();
+        let files: String =
+            self.files.iter().map(|file| format!(" {}", quoted(&file.to_string_lossy()))).collect();
         let runs = self.runs.map(|runs| format!(" --runs {runs}")).unwrap_or_default();
-        let stall = self.max_stall.map(|time| format!(" --max-stall {}ms", time.as_millis())).unwrap_or_default();
-        let accepted: String = self.accept.iter().map(|item| format!(" --accept {}", quoted(item))).collect();
-        format!("tribunal audit{files}{}{}{accepted}{runs}{stall}", self.facts.as_arguments(), as_options(&self.settings))
+        let stall = self
+            .max_stall
+            .map(|time| format!(" --max-stall {}ms", time.as_millis()))
+            .unwrap_or_default();
+        let accepted: String =
+            self.accept.iter().map(|item| format!(" --accept {}", quoted(item))).collect();
+        format!(
+            "tribunal audit{files}{}{}{accepted}{runs}{stall}",
+            self.facts.as_arguments(),
+            as_options(&self.settings)
+        )
     }
 
     fn replay(&self, subject: &Subject, failure: Failure) -> Result<ExitVerdict, Problem> {
@@ -203,12 +252,26 @@ impl Audit {
         let digest = RunDigest::from_events(&run.trace.events);
         if let Some(outcome) = &run.outcome {
             if let Some(expected) = &self.fingerprint {
-                let only = if failure == Failure::None { String::new() } else { format!(" --only {}", failure.name()) };
-                let notice = ReplayNotice::new(expected, &run.scenario, (outcome, digest), self.command() + &only);
+                let only = if failure == Failure::None {
+                    String::new()
+                } else {
+                    format!(" --only {}", failure.name())
+                };
+                let notice = ReplayNotice::new(
+                    expected,
+                    &run.scenario,
+                    (outcome, digest),
+                    self.command() + &only,
+                );
                 notice.iter().try_for_each(ReplayNotice::print)?;
             }
-            RunReport { scenario: &run.scenario, outcome, command: command.clone(), printer: Printer::stdout() }
-                .print_short(&run.trace, false)?;
+            RunReport {
+                scenario: &run.scenario,
+                outcome,
+                command: command.clone(),
+                printer: Printer::stdout(),
+            }
+            .print_short(&run.trace, false)?;
         }
         let next = match &self.save {
             Some(path) => {
@@ -217,7 +280,9 @@ impl Audit {
                 let fingerprint = Fingerprint::new(scenario_digest(&run.scenario), seed, digest);
                 format!("Step through this run with: {}", fingerprint.append_to(&watch))
             }
-            None => "To step through this run, add --save run.toml and then use: tribunal watch run.toml".to_owned(),
+            None => "To step through this run, add --save run.toml and then use: tribunal watch \
+                     run.toml"
+                .to_owned(),
         };
         output::print(&format!("\n{}\n", output::escape_line(&next)))
     }

@@ -1,4 +1,5 @@
-//! `tribunal book` prints a page of the book as plain text, searches or lists the pages, or opens them in a browser.
+//! `tribunal book` prints a page of the book as plain text, searches or lists the pages, or opens
+//! them in a browser.
 
 use std::io::{IsTerminal as _, Write as _};
 use std::path::{Path, PathBuf};
@@ -22,8 +23,8 @@ const OTHER_MATCHES: usize = 4;
 /// Read or search the book, or open it in a browser.
 #[derive(Args, Debug)]
 pub(crate) struct Book {
-    /// A page (such as `installation`, `6` or `r1`), a section (such as `checks#deadlines`) or words to search for. If omitted, the
-    /// pages are listed.
+    /// A page (such as `installation`, `6` or `r1`), a section (such as `checks#deadlines`) or
+    /// words to search for. If omitted, the pages are listed.
     words: Vec<String>,
     /// List the matches even if the words name a page.
     #[arg(long, requires = "words", conflicts_with_all = ["open", "html"])]
@@ -31,17 +32,19 @@ pub(crate) struct Book {
     /// Also print the answers to the page's questions.
     #[arg(long)]
     answers: bool,
-    /// Open the book in a browser, at the given page or the best match if there is one. No network access is required.
+    /// Open the book in a browser, at the given page or the best match if there is one. No network
+    /// access is required.
     #[arg(long)]
     open: bool,
     /// Write the book as HTML to this directory, which is created if necessary.
     #[arg(long, value_name = "DIRECTORY", conflicts_with = "open")]
     html: Option<PathBuf>,
-    /// With --html, link the book's commands to the simulator's web page at this address. A relative address, such as
-    /// ../index.html, is resolved from the output directory.
+    /// With --html, link the book's commands to the simulator's web page at this address. A
+    /// relative address, such as ../index.html, is resolved from the output directory.
     #[arg(long, value_name = "ADDRESS", requires = "html")]
     page: Option<String>,
-    /// Write the programs, scenarios and traces that the book's commands use to this directory. Existing files are not overwritten.
+    /// Write the programs, scenarios and traces that the book's commands use to this directory.
+    /// Existing files are not overwritten.
     #[arg(long, value_name = "DIRECTORY", conflicts_with_all = ["words", "open", "html"])]
     files: Option<PathBuf>,
 }
@@ -53,7 +56,9 @@ impl Book {
         }
         let query = self.words.join(" ");
         if query.len() > QUERY_MAX {
-            return Err(Problem::new(format!("the search has more than {QUERY_MAX} bytes; use a few words")));
+            return Err(Problem::new(format!(
+                "the search has more than {QUERY_MAX} bytes; use a few words"
+            )));
         }
         let address = query.split_whitespace().collect::<Vec<_>>().join("-").to_lowercase();
         match book::locate(&query).or_else(|| book::locate(&address)).filter(|_| !self.search) {
@@ -63,9 +68,12 @@ impl Book {
         }
     }
 
-    /// Writes or serves the site with `first` as its first page. Returns `None` if the options ask for text.
+    /// Writes or serves the site with `first` as its first page. Returns `None` if the options ask
+    /// for text.
     fn open_site(&self, first: &str) -> Option<Result<ExitVerdict, Problem>> {
-        let Some(directory) = &self.html else { return self.open.then(|| tribunal_site::server::book(first)) };
+        let Some(directory) = &self.html else {
+            return self.open.then(|| tribunal_site::server::book(first));
+        };
         let path = directory.join(first.split('#').next().unwrap_or(first));
         Some(
             write_site(directory, self.page.as_deref())
@@ -74,26 +82,44 @@ impl Book {
     }
 
     /// Shows a page or one of its sections. In a terminal, `footer` follows the text.
-    fn open_page(&self, name: &str, anchor: Option<&str>, footer: &str) -> Result<ExitVerdict, Problem> {
+    fn open_page(
+        &self,
+        name: &str,
+        anchor: Option<&str>,
+        footer: &str,
+    ) -> Result<ExitVerdict, Problem> {
         let markdown = book::page(name).map_or("", |(_, markdown)| markdown);
-        let section = anchor.and_then(|anchor| Some((anchor, markdown.get(section_range(markdown, anchor)?)?)));
+        let section = anchor
+            .and_then(|anchor| Some((anchor, markdown.get(section_range(markdown, anchor)?)?)));
         let fragment = section.map(|(anchor, _)| format!("#{anchor}")).unwrap_or_default();
         self.open_site(&format!("{}{fragment}", site::path_of(name))).unwrap_or_else(|| {
             let render = if self.answers { plain::plain_with_answers } else { plain::plain };
             match section {
-                Some((_, text)) => show(&format!("{}\nThe whole page: tribunal book {}\n", render(text), book::short_name(name))),
+                Some((_, text)) => show(&format!(
+                    "{}\nThe whole page: tribunal book {}\n",
+                    render(text),
+                    book::short_name(name)
+                )),
                 None => show(&(render(markdown) + footer)),
             }
         })
     }
 
-    /// Opens the best match if its title has all words of the query, and otherwise lists the matches.
+    /// Opens the best match if its title has all words of the query, and otherwise lists the
+    /// matches.
     fn find(&self, query: &str) -> Result<ExitVerdict, Problem> {
         let index = Index::of_book();
         let found = index.search(query);
-        let is_misspelled_name = !query.contains(' ') && !index.has_words(query) && suggestion(query).is_some() && !self.search;
-        let Some((best, others)) = found.split_first().filter(|_| !is_misspelled_name) else { return Err(unknown(query)) };
-        let list = |sections: &[&Section]| sections.iter().map(|section| describe(&index, section, query)).collect::<String>();
+        let is_misspelled_name = !query.contains(' ')
+            && !index.has_words(query)
+            && suggestion(query).is_some()
+            && !self.search;
+        let Some((best, others)) = found.split_first().filter(|_| !is_misspelled_name) else {
+            return Err(unknown(query));
+        };
+        let list = |sections: &[&Section]| {
+            sections.iter().map(|section| describe(&index, section, query)).collect::<String>()
+        };
         if self.open || self.html.is_some() {
             self.open_page(best.page, best.fragment().strip_prefix('#'), "")
         } else if !self.search && index.is_title(best.page, query) {
@@ -101,7 +127,11 @@ impl Book {
             self.open_page(
                 best.page,
                 None,
-                &if others.is_empty() { String::new() } else { format!("\nOther matches:\n{}", list(others)) },
+                &if others.is_empty() {
+                    String::new()
+                } else {
+                    format!("\nOther matches:\n{}", list(others))
+                },
             )
         } else {
             show(list(&found).trim_start())
@@ -113,28 +143,39 @@ impl Book {
 fn describe(index: &Index, section: &Section, query: &str) -> String {
     let separator = if section.heading.is_empty() { "" } else { " › " };
     let excerpt = plain::wrapped(&index.excerpt(section, query), "  ", "  ", plain::WIDTH);
-    let command = format!("  tribunal book {}{}", book::short_name(section.page), section.fragment());
-    let lines = [format!("\n{}{separator}{}", site::title_of(section.page), section.heading)].into_iter().chain(excerpt);
+    let command =
+        format!("  tribunal book {}{}", book::short_name(section.page), section.fragment());
+    let lines = [format!("\n{}{separator}{}", site::title_of(section.page), section.heading)]
+        .into_iter()
+        .chain(excerpt);
     lines.chain([command]).filter(|line| !line.trim().is_empty()).map(|line| line + "\n").collect()
 }
 
 fn write_site(directory: &Path, page: Option<&str>) -> Result<(), Problem> {
     for file in site::files(site::SiteExtras { page, script: None }) {
         let path = directory.join(&file.path);
-        let written = path.parent().map_or(Ok(()), std::fs::create_dir_all).and_then(|()| files::replace(&path, &file.text));
-        written.map_err(|error| Problem::new(format!("cannot write {}: {error}", quoted(&path.display().to_string()))))?;
+        let written = path
+            .parent()
+            .map_or(Ok(()), std::fs::create_dir_all)
+            .and_then(|()| files::replace(&path, &file.text));
+        written.map_err(|error| {
+            Problem::new(format!("cannot write {}: {error}", quoted(&path.display().to_string())))
+        })?;
     }
     Ok(())
 }
 
 fn contents() -> String {
     let mut list = format!(
-        "The Tribunal book. To read a page or to search, run a command such as `tribunal book 6` or\n`tribunal book consumer lag`.\n\n{GETTING_STARTED}\n\n"
+        "The Tribunal book. To read a page or to search, run a command such as `tribunal book 6` \
+         or\n`tribunal book consumer lag`.\n\n{GETTING_STARTED}\n\n"
     );
     for entry in book::contents() {
         match entry {
             Entry::Part(title) => list = format!("{}\n\n{title}\n", list.trim_end()),
-            Entry::Page(name, title) => list += &format!("  {:<31} {title}\n", book::short_name(name)),
+            Entry::Page(name, title) => {
+                list += &format!("  {:<31} {title}\n", book::short_name(name))
+            }
         }
     }
     list
@@ -142,32 +183,56 @@ fn contents() -> String {
 
 /// Returns the name of a page that is close to a misspelled name.
 fn suggestion(name: &str) -> Option<&'static str> {
-    let names = PAGES.iter().map(|(name, _)| *name).chain(book::redirects().map(|moved| moved.old)).map(book::short_name);
+    let names = PAGES
+        .iter()
+        .map(|(name, _)| *name)
+        .chain(book::redirects().map(|moved| moved.old))
+        .map(book::short_name);
     let names: Vec<&str> = names.collect();
-    // Also compare the names without their numbers, because `lost-akc` is close to `lost-ack` but not to `06-lost-ack`.
+    // Also compare the names without their numbers, because `lost-akc` is close to `lost-ack` but
+    // not to `06-lost-ack`.
     let unnumbered = names.iter().filter_map(|name| name.split_once('-')).map(|(_, rest)| rest);
-    nearest(name, names.iter().copied().chain(unnumbered.filter(|name| book::resolve(name).is_some())))
+    nearest(
+        name,
+        names.iter().copied().chain(unnumbered.filter(|name| book::resolve(name).is_some())),
+    )
 }
 
 fn unknown(query: &str) -> Problem {
     let message = format!("no page of the book matches `{}`", output::shown(query));
     match suggestion(query) {
-        Some(name) => Problem::with_help(message, format!("did you mean `{name}`? Run `tribunal book` to list the pages")),
-        None => Problem::with_help(message, "try other words, or run `tribunal book` to list the pages"),
+        Some(name) => Problem::with_help(
+            message,
+            format!("did you mean `{name}`? Run `tribunal book` to list the pages"),
+        ),
+        None => {
+            Problem::with_help(message, "try other words, or run `tribunal book` to list the pages")
+        }
     }
 }
 
 /// Prints `text`, using `$PAGER` if that variable is set and standard output is a terminal.
 fn show(text: &str) -> Result<ExitVerdict, Problem> {
-    if std::io::stdout().is_terminal() && page(text) { Ok(ExitVerdict::Met) } else { output::print(text) }
+    if std::io::stdout().is_terminal() && page(text) {
+        Ok(ExitVerdict::Met)
+    } else {
+        output::print(text)
+    }
 }
 
-/// Shows `text` in the user's pager. Returns `false` if no pager could be started, in which case the caller prints the text.
-#[allow(clippy::disallowed_methods, reason = "the user configures the pager through the environment")]
+/// Shows `text` in the user's pager. Returns `false` if no pager could be started, in which case
+/// the caller prints the text.
+#[allow(
+    clippy::disallowed_methods,
+    reason = "the user configures the pager through the environment"
+)]
 fn page(text: &str) -> bool {
-    let pager = std::env::var("PAGER").ok().and_then(|pager| shlex::split(&pager)).unwrap_or_default();
+    let pager =
+        std::env::var("PAGER").ok().and_then(|pager| shlex::split(&pager)).unwrap_or_default();
     let Some((program, arguments)) = pager.split_first() else { return false };
-    let Ok(mut pager) = Command::new(program).args(arguments).stdin(Stdio::piped()).spawn() else { return false };
+    let Ok(mut pager) = Command::new(program).args(arguments).stdin(Stdio::piped()).spawn() else {
+        return false;
+    };
     if let Some(mut input) = pager.stdin.take() {
         // The user may quit the pager before it has read all of the text.
         let _ = input.write_all(text.as_bytes());

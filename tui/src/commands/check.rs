@@ -1,4 +1,5 @@
-//! `tribunal check` checks a saved trace with the same code as a live run, or checks a history in Jepsen's format.
+//! `tribunal check` checks a saved trace with the same code as a live run, or checks a history in
+//! Jepsen's format.
 
 use std::path::PathBuf;
 
@@ -13,13 +14,14 @@ use tribunal_core::trial::diagnosis::Diagnosis;
 /// Check a saved trace or a history from Jepsen's Kafka tests.
 #[derive(Args, Debug)]
 pub(crate) struct CheckTrace {
-    /// The trace file. A file whose name ends in `.edn` is read as a Jepsen history, which may come from any Kafka cluster.
+    /// The trace file. A file whose name ends in `.edn` is read as a Jepsen history, which may come
+    /// from any Kafka cluster.
     trace: PathBuf,
     /// Print the result as a JSON object.
     #[arg(long)]
     json: bool,
-    /// When checking a history, infer write-write dependencies from the order of the records in each partition (Jepsen's
-    /// `:ww-deps`).
+    /// When checking a history, infer write-write dependencies from the order of the records in
+    /// each partition (Jepsen's `:ww-deps`).
     #[arg(long)]
     ww_deps: bool,
 }
@@ -27,7 +29,11 @@ pub(crate) struct CheckTrace {
 impl CheckTrace {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
         if history::is_history(&self.trace) {
-            return history::check(&self.trace, CheckerOptions { write_order: self.ww_deps }, self.json);
+            return history::check(
+                &self.trace,
+                CheckerOptions { write_order: self.ww_deps },
+                self.json,
+            );
         }
         if self.ww_deps {
             return Err(Problem::with_help(
@@ -42,13 +48,21 @@ impl CheckTrace {
         if let Some(divergence) = &divergence {
             verdict.add_divergence(divergence.step, divergence.session.recorded_events());
         }
-        let diagnosis = Diagnosis::from_evaluation(&scenario, &trace, (&verdict, &checks, &client_summary));
+        let diagnosis =
+            Diagnosis::from_evaluation(&scenario, &trace, (&verdict, &checks, &client_summary));
         if self.json {
-            let evaluation =
-                json::TraceEvaluation { scenario: &scenario, checks: &checks, verdict: &verdict, account: &client_summary };
+            let evaluation = json::TraceEvaluation {
+                scenario: &scenario,
+                checks: &checks,
+                verdict: &verdict,
+                account: &client_summary,
+            };
             let mut result = json::trace_json(&trace, &evaluation);
             if let Some(keys) = result.as_object_mut() {
-                keys.insert("diagnosis".to_owned(), tribunal_serve::json::diagnosis_json(&diagnosis));
+                keys.insert(
+                    "diagnosis".to_owned(),
+                    tribunal_serve::json::diagnosis_json(&diagnosis),
+                );
             }
             output::line(&result.to_string())?;
             return Ok((&verdict).into());
@@ -59,14 +73,23 @@ impl CheckTrace {
         }
         for check in &checks {
             let at = check.step.map(|step| format!(" at step {}", step.0)).unwrap_or_default();
-            output::line(&format!("{:<14} {}{at} {}", check.label(), check.name, output::escape_line(&check.detail)))?;
+            output::line(&format!(
+                "{:<14} {}{at} {}",
+                check.label(),
+                check.name,
+                output::escape_line(&check.detail)
+            ))?;
         }
         output::line(&client_summary.to_string())?;
         if !diagnosis.incidents.is_empty() {
             output::line(&diagnosis.paragraphs())?;
         }
         verdict::print_notes(&verdict)?;
-        output::line(&format!("{} ({})", verdict.conclusion(), counted(trace.events.len(), "event")))?;
+        output::line(&format!(
+            "{} ({})",
+            verdict.conclusion(),
+            counted(trace.events.len(), "event")
+        ))?;
         Ok((&verdict).into())
     }
 }

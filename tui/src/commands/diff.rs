@@ -25,7 +25,8 @@ impl Diff {
     }
 }
 
-/// Prints the differences between the inputs of the two runs, followed by the first event that differs.
+/// Prints the differences between the inputs of the two runs, followed by the first event that
+/// differs.
 pub(crate) fn print(left: &Trace, right: &Trace) -> Result<ExitVerdict, Problem> {
     let inputs = differing_inputs(left, right);
     for input in &inputs {
@@ -37,9 +38,14 @@ pub(crate) fn print(left: &Trace, right: &Trace) -> Result<ExitVerdict, Problem>
         return Ok(if inputs.is_empty() { ExitVerdict::Met } else { ExitVerdict::NotMet });
     };
     output::line(&format!("the traces first differ at step {}:", difference.step.0))?;
-    for (name, trace, event) in [("left ", left, difference.left), ("right", right, difference.right)] {
+    for (name, trace, event) in
+        [("left ", left, difference.left), ("right", right, difference.right)]
+    {
         match event {
-            Some(event) => output::line(&format!("  {name} {}", line(event, &trace.names(), &trace.events).trim()))?,
+            Some(event) => output::line(&format!(
+                "  {name} {}",
+                line(event, &trace.names(), &trace.events).trim()
+            ))?,
             None => output::line(&format!("  {name} (end of trace)"))?,
         }
     }

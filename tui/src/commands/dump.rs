@@ -1,10 +1,11 @@
 //! `tribunal dump` prints the files on a server's disk at a given step, like `kafka-dump-log.sh`.
 //!
-//! The command reruns the scenario until the end of the simulator turn that contains the step. The disk of a stopped process can
-//! also be dumped.
+//! The command reruns the scenario until the end of the simulator turn that contains the step. The
+//! disk of a stopped process can also be dumped.
 //!
-//! Kafka differs: `kafka-dump-log.sh` prints individual files. This command prints the entire directory of a log and the
-//! checkpoints. The output also shows which bytes have not been synced, which a tool outside the simulation cannot know.
+//! Kafka differs: `kafka-dump-log.sh` prints individual files. This command prints the entire
+//! directory of a log and the checkpoints. The output also shows which bytes have not been synced,
+//! which a tool outside the simulation cannot know.
 
 use clap::Args;
 use tribunal_console::fingerprint::FingerprintOption;
@@ -26,12 +27,12 @@ pub(crate) struct Dump {
     options: ScenarioOptions,
     #[command(flatten)]
     fingerprint: FingerprintOption,
-    /// The step (`412`) or time (`1.284s`) at which to read the disk. The dump shows the disk after the process has finished
-    /// handling the input of that step.
+    /// The step (`412`) or time (`1.284s`) at which to read the disk. The dump shows the disk after
+    /// the process has finished handling the input of that step.
     #[arg(long, value_name = "STEP|TIME")]
     at: String,
-    /// The log and the server, such as `orders-0@b2` or `__cluster_metadata-0@k1`. A server name alone, such as `b2`, lists all of
-    /// its files.
+    /// The log and the server, such as `orders-0@b2` or `__cluster_metadata-0@k1`. A server name
+    /// alone, such as `b2`, lists all of its files.
     #[arg(long, value_name = "LOG@SERVER")]
     log: String,
 }
@@ -59,7 +60,12 @@ impl Dump {
         let at = recorded.trace.event(step).map_or(Instant::ZERO, |event| event.at);
         let found = ServerState { world: world_at(&recorded, seed, step), server, names, step, at };
         let text = match log {
-            Some(log) => print::log(&found.heading(), &self.find(log, &found)?, &found.directory_of(log), &found.names),
+            Some(log) => print::log(
+                &found.heading(),
+                &self.find(log, &found)?,
+                &found.directory_of(log),
+                &found.names,
+            ),
             None => print::disk(&found.heading(), server, found.disk(), &found.names),
         };
         output::print(&text)
@@ -86,9 +92,13 @@ impl Dump {
         };
         let missing = |reason: String| Problem::with_help(reason, help.clone());
         let partition = partition_named(log, &state.names);
-        let partition = partition.ok_or_else(|| missing(format!("at step {}, partition `{log}` does not exist", state.step.0)))?;
+        let partition = partition.ok_or_else(|| {
+            missing(format!("at step {}, partition `{log}` does not exist", state.step.0))
+        })?;
         let server = state.names.process(state.server).into_owned();
-        dump::dump_log(partition, disk).ok_or_else(|| missing(format!("at step {}, {server} has no log for {log}", state.step.0)))
+        dump::dump_log(partition, disk).ok_or_else(|| {
+            missing(format!("at step {}, {server} has no log for {log}", state.step.0))
+        })
     }
 }
 
@@ -106,52 +116,65 @@ impl ServerState {
     fn directory_of(&self, log: &str) -> Vec<dump::DirectoryDump> {
         let partition = partition_named(log, &self.names);
         let disk = self.disk();
-        let all = dump::directories(disk).into_iter().map(|directory| dump::dump_directory(directory, disk));
+        let all = dump::directories(disk)
+            .into_iter()
+            .map(|directory| dump::dump_directory(directory, disk));
         all.filter(|directory| directory.logs.iter().any(|log| Some(*log) == partition)).collect()
     }
 }
 
-/// Runs the scenario until the simulator has finished handling the input that produced `step`. Prints a note if the run diverges
-/// from the recorded run.
+/// Runs the scenario until the simulator has finished handling the input that produced `step`.
+/// Prints a note if the run diverges from the recorded run.
 fn world_at(recorded: &RecordedRun, seed: u64, step: Step) -> World {
     let mut world = World::new(&recorded.scenario, seed, &[], true);
     let mut difference = None;
     while world.next_step() <= step {
         let Some(mut turn) = world.begin() else { break };
-        // The target step may be an event that the simulator itself emitted before it delivered the next input to a process.
+        // The target step may be an event that the simulator itself emitted before it delivered the
+        // next input to a process.
         if world.next_step() > step {
             break;
         }
         world.step(&mut turn);
         world.end(turn);
         world.drain(&mut |event, _| {
-            // Ignore the first event, because it contains the scenario text, which may have been extended since the run started.
-            if difference.is_none() && event.step > Step(0) && recorded.trace.event(event.step) != Some(event) {
+            // Ignore the first event, because it contains the scenario text, which may have been
+            // extended since the run started.
+            if difference.is_none()
+                && event.step > Step(0)
+                && recorded.trace.event(event.step) != Some(event)
+            {
                 difference = Some(event.step);
             }
         });
     }
     if let Some(step) = difference {
         output::note(&format!(
-            "note: this dump comes from a rerun of the scenario that omits the requests of external clients. The rerun \
-             differs from the recorded run from step {} onward",
+            "note: this dump comes from a rerun of the scenario that omits the requests of \
+             external clients. The rerun differs from the recorded run from step {} onward",
             step.0
         ));
     }
     world
 }
 
-/// Looks up a server by name. Returns an error if no such process exists or if the process has no disk.
+/// Looks up a server by name. Returns an error if no such process exists or if the process has no
+/// disk.
 fn server_named(name: &str, names: &Names) -> Result<ProcessId, Problem> {
     let is_server = |id: ProcessId| matches!(id, ProcessId::Broker(_) | ProcessId::Controller(_));
-    let servers: Vec<_> = names.processes().filter(|(id, _)| is_server(*id)).map(|(_, name)| name).collect();
+    let servers: Vec<_> =
+        names.processes().filter(|(id, _)| is_server(*id)).map(|(_, name)| name).collect();
     let help = format!("available servers: {}", servers.join(", "));
     match names.processes().find(|(_, candidate)| *candidate == name) {
         Some((id, _)) if is_server(id) => Ok(id),
-        Some(_) => Err(Problem::with_help(format!("`{name}` has no disk: only brokers and controllers have disks"), help)),
+        Some(_) => Err(Problem::with_help(
+            format!("`{name}` has no disk: only brokers and controllers have disks"),
+            help,
+        )),
         None if partition_named(name, names).is_some() => {
             let server = servers.first().copied().unwrap_or("b1");
-            let help = format!("add the server that hosts the replica, as in `{name}@{server}`; {help}");
+            let help =
+                format!("add the server that hosts the replica, as in `{name}@{server}`; {help}");
             Err(Problem::with_help(format!("`{name}` is a partition, not a server"), help))
         }
         None => Err(Problem::with_help(format!("unknown server `{name}`"), help)),

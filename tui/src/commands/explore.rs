@@ -1,4 +1,5 @@
-//! `tribunal explore` runs a scenario with many seeds on all cores and prints each distinct failure.
+//! `tribunal explore` runs a scenario with many seeds on all cores and prints each distinct
+//! failure.
 
 use std::path::PathBuf;
 
@@ -15,21 +16,29 @@ use tribunal_core::{ChaosKind, FaultModel, Scenario};
 /// The number of seeds in an open-ended search. No search ever reaches this limit.
 const SEEDS_MAX: u64 = 1 << 40;
 
-/// Run a scenario with many seeds, and print each distinct failure with the command that reproduces it.
+/// Run a scenario with many seeds, and print each distinct failure with the command that reproduces
+/// it.
 #[derive(Args, Debug)]
 pub(crate) struct Explore {
     /// A scenario file, or the name of a built-in scenario such as storm.
     scenario: String,
-    /// The seeds to run, from A up to but not including B. Defaults to 0..100, or to as many seeds as fit in the limit set by
-    /// `--time`.
+    /// The seeds to run, from A up to but not including B. Defaults to 0..100, or to as many seeds
+    /// as fit in the limit set by `--time`.
     #[arg(long, value_name = "A..B", value_parser = seeds)]
     seeds: Option<std::ops::Range<u64>>,
-    /// Instead of running many seeds, inject every combination of up to this many faults at the protocol steps of one run.
+    /// Instead of running many seeds, inject every combination of up to this many faults at the
+    /// protocol steps of one run.
     #[arg(long, value_name = "FAULTS", conflicts_with_all = ["seeds", "marks"])]
     exhaustive: Option<u32>,
-    /// The kinds of fault for `--exhaustive`, such as crash,power-off. Defaults to the scenario's fault model, or else to the default
-    /// model.
-    #[arg(long, value_name = "KINDS", requires = "exhaustive", value_delimiter = ',', value_parser = fault_kind)]
+    /// The kinds of fault for `--exhaustive`, such as crash,power-off. Defaults to the scenario's
+    /// fault model, or else to the default model.
+    #[arg(
+        long,
+        value_name = "KINDS",
+        requires = "exhaustive",
+        value_delimiter = ',',
+        value_parser = fault_kind
+    )]
     fault_kinds: Vec<ChaosKind>,
     /// Stop starting new runs after this much time, such as 10m.
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
@@ -43,15 +52,21 @@ pub(crate) struct Explore {
     /// Stop at the first failure.
     #[arg(long)]
     until_failure: bool,
-    /// Only search for the first seed that fails this check, even if the scenario expects the failure. The seeds default to 0..1000.
-    #[arg(long, value_name = "CHECK", value_parser = failure_name, conflicts_with_all = ["exhaustive", "shrink", "results", "marks", "json"])]
+    /// Only search for the first seed that fails this check, even if the scenario expects the
+    /// failure. The seeds default to 0..1000.
+    #[arg(
+        long,
+        value_name = "CHECK",
+        value_parser = failure_name,
+        conflicts_with_all = ["exhaustive", "shrink", "results", "marks", "json"]
+    )]
     find: Option<String>,
-    /// Shrink one run for each kind of failure, and write each shrunk scenario to this directory as CHECK.toml, named after the
-    /// violated check.
+    /// Shrink one run for each kind of failure, and write each shrunk scenario to this directory as
+    /// CHECK.toml, named after the violated check.
     #[arg(long, value_name = "DIRECTORY", num_args = 0..=1, default_missing_value = ".")]
     shrink: Option<PathBuf>,
-    /// Also write the results to this file, for `tribunal merge`. If the file already contains results of the same search, the
-    /// search resumes from them.
+    /// Also write the results to this file, for `tribunal merge`. If the file already contains
+    /// results of the same search, the search resumes from them.
     #[arg(long, value_name = "FILE")]
     results: Option<PathBuf>,
     /// Print every coverage point with the number of runs that reached it.
@@ -66,14 +81,29 @@ pub(crate) struct Explore {
 
 impl Explore {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
-        let paths = CommandPaths::reading([&self.scenario]).writing("--results", &self.results, OutputKind::Appended)?;
+        let paths = CommandPaths::reading([&self.scenario]).writing(
+            "--results",
+            &self.results,
+            OutputKind::Appended,
+        )?;
         let paths = paths.writing_into(self.shrink.as_deref())?;
         let scenario = self.changes.apply(find(&self.scenario)?)?;
-        let jobs = self.jobs.unwrap_or_else(|| std::thread::available_parallelism().map_or(1, std::num::NonZero::get)).max(1);
+        let jobs = self
+            .jobs
+            .unwrap_or_else(|| {
+                std::thread::available_parallelism().map_or(1, std::num::NonZero::get)
+            })
+            .max(1);
         let default_seeds = if self.find.is_some() { 1_000 } else { 100 };
-        let seeds = self.seeds.clone().unwrap_or(0..if self.time.is_some() { SEEDS_MAX } else { default_seeds });
+        let seeds = self
+            .seeds
+            .clone()
+            .unwrap_or(0..if self.time.is_some() { SEEDS_MAX } else { default_seeds });
         let plan = Plan { seeds, jobs, shard: self.shard.unwrap_or(Shard::WHOLE) };
-        let rerun = RerunCommand { scenario: self.scenario.clone(), arguments: self.changes.as_arguments(&self.changes.settings) };
+        let rerun = RerunCommand {
+            scenario: self.scenario.clone(),
+            arguments: self.changes.as_arguments(&self.changes.settings),
+        };
         let search = SeedSearch {
             scenario,
             plan,
@@ -98,16 +128,23 @@ impl Explore {
         if self.fault_kinds.is_empty() {
             return scenario.fault_model().unwrap_or_default();
         }
-        FaultModel::new(self.fault_kinds.iter().copied()).overlap(scenario.strategy.overlap.unwrap_or(FaultModel::OVERLAP_MAX))
+        FaultModel::new(self.fault_kinds.iter().copied())
+            .overlap(scenario.strategy.overlap.unwrap_or(FaultModel::OVERLAP_MAX))
     }
 }
 
 fn failure_name(name: &str) -> Result<String, &'static str> {
     let known = failure_names().find(|known| *known == name);
-    known.map(str::to_owned).ok_or("unknown check; run `tribunal run SCENARIO --checks` to list the checks")
+    known
+        .map(str::to_owned)
+        .ok_or("unknown check; run `tribunal run SCENARIO --checks` to list the checks")
 }
 
 fn fault_kind(name: &str) -> Result<ChaosKind, String> {
-    let names: Vec<_> = FaultModel::DEFAULT_KINDS.iter().chain(FaultModel::OPTIONAL_KINDS).map(|kind| kind.word()).collect();
+    let names: Vec<_> = FaultModel::DEFAULT_KINDS
+        .iter()
+        .chain(FaultModel::OPTIONAL_KINDS)
+        .map(|kind| kind.word())
+        .collect();
     ChaosKind::from_word(name).ok_or_else(|| format!("expected one of {}", names.join(", ")))
 }

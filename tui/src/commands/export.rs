@@ -1,5 +1,5 @@
-//! `tribunal export` writes a run as a web page, a terminal recording, an animation or a Perfetto trace. It can also write a single
-//! frame as text or as an image.
+//! `tribunal export` writes a run as a web page, a terminal recording, an animation or a Perfetto
+//! trace. It can also write a single frame as text or as an image.
 
 use std::io::Write as _;
 use std::path::PathBuf;
@@ -20,7 +20,8 @@ use tribunal_site::export::{animation, walkthrough};
 
 use super::watch::{self, ColorChoice, ViewChoice};
 
-/// Export a run as a web page, an asciinema recording, an animation or a Perfetto trace, or a single frame as an image or text.
+/// Export a run as a web page, an asciinema recording, an animation or a Perfetto trace, or a
+/// single frame as an image or text.
 #[derive(Args, Debug)]
 #[command(group = ArgGroup::new("walkthrough").args(["scene", "html"]))]
 pub(crate) struct Export {
@@ -31,26 +32,62 @@ pub(crate) struct Export {
     /// The output format.
     #[arg(long, value_enum, default_value_t = ExportFormat::Cast)]
     format: ExportFormat,
-    /// Export the Flow view as an animated SVG image instead of the terminal UI. Records move from the producers through the
-    /// partitions to the consumers, and each step has a caption.
-    #[arg(long, conflicts_with_all = ["format", "from", "to", "only", "seconds", "view", "size", "ascii", "color"])]
+    /// Export the Flow view as an animated SVG image instead of the terminal UI. Records move from
+    /// the producers through the partitions to the consumers, and each step has a caption.
+    #[arg(
+        long,
+        conflicts_with_all = [
+            "format",
+            "from",
+            "to",
+            "only",
+            "seconds",
+            "view",
+            "size",
+            "ascii",
+            "color"
+        ]
+    )]
     scene: bool,
-    /// Export the run's walkthrough as one HTML file, which shows each step with its cause and works offline.
-    #[arg(long, conflicts_with_all = ["scene", "format", "from", "to", "only", "seconds", "view", "size", "ascii", "color"])]
+    /// Export the run's walkthrough as one HTML file, which shows each step with its cause and
+    /// works offline.
+    #[arg(
+        long,
+        conflicts_with_all = [
+            "scene",
+            "format",
+            "from",
+            "to",
+            "only",
+            "seconds",
+            "view",
+            "size",
+            "ascii",
+            "color"
+        ]
+    )]
     html: bool,
     /// Follow one record, such as `orders-0@1`, in the output of `--scene` or `--html`.
     #[arg(long, value_name = "TOPIC-N@OFFSET", requires = "walkthrough")]
     record: Option<String>,
-    /// The step (`412`) or time (`1.204s`) at which to start. Defaults to just before the first record or fault.
+    /// The step (`412`) or time (`1.204s`) at which to start. Defaults to just before the first
+    /// record or fault.
     #[arg(long, value_name = "STEP|TIME")]
     from: Option<String>,
-    /// The step or time at which to stop. Defaults to the end of the run. With `--format svg`, this option produces an animation.
+    /// The step or time at which to stop. Defaults to the end of the run. With `--format svg`, this
+    /// option produces an animation.
     #[arg(long, value_name = "STEP|TIME")]
     to: Option<String>,
     /// Export only these steps or times, such as `1.19s,1.284s,1122`.
-    #[arg(long, value_name = "STEP|TIME,…", value_delimiter = ',', conflicts_with_all = ["from", "to"])]
+    #[arg(
+        long,
+        value_name = "STEP|TIME,…",
+        value_delimiter = ',',
+        conflicts_with_all = ["from", "to"]
+    )]
     only: Vec<String>,
-    /// The length of the animation in seconds. By default, each frame is shown long enough to be read.
+    /// The length of the animation in seconds. By default, each frame is shown long enough to be
+    /// read.
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u16).range(1..=3600))]
     seconds: Option<u16>,
     /// The size in columns and rows.
@@ -59,7 +96,8 @@ pub(crate) struct Export {
     /// The view to show.
     #[arg(long, value_enum, default_value_t = ViewChoice::default())]
     view: ViewChoice,
-    /// The partition to show, such as `orders-1`. Defaults to the first partition that receives a record.
+    /// The partition to show, such as `orders-1`. Defaults to the first partition that receives a
+    /// record.
     #[arg(long, value_name = "TOPIC-N")]
     partition: Option<String>,
     /// Use only ASCII characters.
@@ -83,13 +121,14 @@ enum ExportFormat {
     Text,
     /// The first frame as text with ANSI color codes.
     Ansi,
-    /// A trace for Perfetto (<https://ui.perfetto.dev>) that shows processes, leaders, requests and faults over time. The trace
-    /// covers the entire run by default.
+    /// A trace for Perfetto (<https://ui.perfetto.dev>) that shows processes, leaders, requests and
+    /// faults over time. The trace covers the entire run by default.
     Perfetto,
 }
 
 impl ExportFormat {
-    /// Returns the corresponding single-frame format, or `None` if this format cannot hold a single frame.
+    /// Returns the corresponding single-frame format, or `None` if this format cannot hold a single
+    /// frame.
     fn frame_format(self) -> Option<Format> {
         match self {
             Self::Cast | Self::Perfetto => None,
@@ -102,37 +141,60 @@ impl ExportFormat {
 
 impl Export {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
-        CommandPaths::silently_reading([&self.options.scenario]).writing("--output", &self.output, OutputKind::Text)?;
+        CommandPaths::silently_reading([&self.options.scenario]).writing(
+            "--output",
+            &self.output,
+            OutputKind::Text,
+        )?;
         self.fingerprint.run_and_verify(&self.options)?;
         if self.scene {
-            return self.write(&animation(&self.options, self.partition.as_deref(), self.record.as_deref())?);
+            return self.write(&animation(
+                &self.options,
+                self.partition.as_deref(),
+                self.record.as_deref(),
+            )?);
         }
         if self.html {
-            return self.write(&walkthrough(&self.options, self.partition.as_deref(), self.record.as_deref())?);
+            return self.write(&walkthrough(
+                &self.options,
+                self.partition.as_deref(),
+                self.record.as_deref(),
+            )?);
         }
         if self.format == ExportFormat::Perfetto {
             return self.perfetto();
         }
-        let is_animated = (self.to.is_some() || !self.only.is_empty()) && self.format == ExportFormat::Svg;
+        let is_animated =
+            (self.to.is_some() || !self.only.is_empty()) && self.format == ExportFormat::Svg;
         if self.to.is_some() && !is_animated && self.format.frame_format().is_some() {
             let help = "omit --to, or export several frames with --format cast or --format svg";
             return Err(Problem::with_help(
-                "--to cannot be used with this format, which contains only the frame selected by --from",
+                "--to cannot be used with this format, which contains only the frame selected by \
+                 --from",
                 help,
             ));
         }
         if !self.only.is_empty() && !is_animated && self.format.frame_format().is_some() {
             let help = "select a single frame with --from";
-            return Err(Problem::with_help("--only selects several frames, but this format contains only one frame", help));
+            return Err(Problem::with_help(
+                "--only selects several frames, but this format contains only one frame",
+                help,
+            ));
         }
         if self.seconds.is_some() && !is_animated {
             let help = "export an animation with --format svg --to STEP";
             return Err(Problem::with_help("--seconds applies only to animations", help));
         }
         let recorded = source::record(&self.options)?;
-        let step = |text: &Option<String>| text.as_deref().map(|text| source::resolve_step(&recorded.trace, text)).transpose();
+        let step = |text: &Option<String>| {
+            text.as_deref().map(|text| source::resolve_step(&recorded.trace, text)).transpose()
+        };
         let (from, to) = (step(&self.from)?, step(&self.to)?);
-        let only = self.only.iter().map(|text| source::resolve_step(&recorded.trace, text)).collect::<Result<Vec<_>, _>>()?;
+        let only = self
+            .only
+            .iter()
+            .map(|text| source::resolve_step(&recorded.trace, text))
+            .collect::<Result<Vec<_>, _>>()?;
         let mut model = match self.view.into() {
             ViewKind::Futures => launch::comparison_model(recorded, &self.options)?,
             _ => launch::model(recorded, &self.options),
@@ -149,8 +211,11 @@ impl Export {
         let text = match self.format.frame_format().filter(|_| !is_animated) {
             Some(format) => screen::snapshot(&model, self.size, format, appearance),
             None => {
-                let steps =
-                    if only.is_empty() { key_events(&model, model.cursor(), to.unwrap_or(model.recording.last()))? } else { only };
+                let steps = if only.is_empty() {
+                    key_events(&model, model.cursor(), to.unwrap_or(model.recording.last()))?
+                } else {
+                    only
+                };
                 if is_animated {
                     render_svg(&mut model, &steps, self.size, appearance, self.seconds)
                 } else {
@@ -164,7 +229,9 @@ impl Export {
     fn write(&self, text: &str) -> Result<ExitVerdict, Problem> {
         match &self.output {
             Some(path) => {
-                files::replace(path, text).map_err(|error| Problem::new(format!("cannot write {}: {error}", path.display())))?;
+                files::replace(path, text).map_err(|error| {
+                    Problem::new(format!("cannot write {}: {error}", path.display()))
+                })?;
             }
             None => std::io::stdout().lock().write_all(text.as_bytes())?,
         }
@@ -181,12 +248,18 @@ impl Export {
         }
         let trace = source::record(&self.options)?.trace;
         let time = |text: &Option<String>| -> Result<Option<Instant>, Problem> {
-            let step = text.as_deref().map(|text| source::resolve_step(&trace, text)).transpose()?;
+            let step =
+                text.as_deref().map(|text| source::resolve_step(&trace, text)).transpose()?;
             Ok(step.and_then(|step| trace.event(step)).map(|event| event.at))
         };
-        let (from, to) = (time(&self.from)?.unwrap_or(Instant::ZERO), time(&self.to)?.unwrap_or(Instant(u64::MAX)));
+        let (from, to) = (
+            time(&self.from)?.unwrap_or(Instant::ZERO),
+            time(&self.to)?.unwrap_or(Instant(u64::MAX)),
+        );
         if from > to {
-            return Err(Problem::new(format!("the trace would end at {to}, before it begins at {from}")));
+            return Err(Problem::new(format!(
+                "the trace would end at {to}, before it begins at {from}"
+            )));
         }
         self.write(&perfetto(&trace.events, &trace.names(), from, to))
     }

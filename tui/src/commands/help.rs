@@ -7,8 +7,8 @@ Tribunal is a deterministic simulator of Apache Kafka. It runs brokers and clien
 crashes, network partitions, clock skew and disk faults, and checks which guarantees held.
 A run is determined by its scenario and its seed, so every failure can be replayed.";
 
-/// The sections of the help text, each with a heading and the names and summaries of its commands. A command's full help comes from
-/// the doc comment of its type.
+/// The sections of the help text, each with a heading and the names and summaries of its commands.
+/// A command's full help comes from the doc comment of its type.
 const TASKS: [(&str, &[(&str, &str)]); 8] = [
     (
         "Learn Kafka",
@@ -83,7 +83,8 @@ pub(super) fn grouped(program: Command) -> Command {
     }
     let more = "Run `tribunal help COMMAND` for the options of a command.";
     program.about(ABOUT).help_template(format!(
-        "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{commands}Options:\n{{options}}\n\n{more}{{after-help}}"
+        "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{commands}Options:\n{{options}}\n\n\
+         {more}{{after-help}}"
     ))
 }
 
@@ -97,7 +98,8 @@ mod tests {
     fn help_lists_every_subcommand_in_exactly_one_category() {
         let program = crate::commands::Arguments::command();
         let mut commands: Vec<&str> = program.get_subcommands().map(Command::get_name).collect();
-        let mut listed: Vec<&str> = TASKS.iter().flat_map(|(_, commands)| commands.iter().map(|(name, _)| *name)).collect();
+        let mut listed: Vec<&str> =
+            TASKS.iter().flat_map(|(_, commands)| commands.iter().map(|(name, _)| *name)).collect();
         commands.sort_unstable();
         listed.sort_unstable();
         assert_eq!(listed, commands);

@@ -11,15 +11,17 @@ use tribunal_core::config::{Release, known};
 
 /// Write a scenario from the configuration files of your cluster.
 ///
-/// The files can be any mix of server.properties, client .properties, the output of `kafka-topics.sh --describe` and
-/// `kafka-configs.sh --describe`, a Docker Compose file, Strimzi resources, and Spring's application.yml or .properties. The scenario
-/// starts with a list of what was used, what has no effect and what was assumed. It never contains a password.
+/// The files can be any mix of server.properties, client .properties, the output of
+/// `kafka-topics.sh --describe` and `kafka-configs.sh --describe`, a Docker Compose file, Strimzi
+/// resources, and Spring's application.yml or .properties. The scenario starts with a list of what
+/// was used, what has no effect and what was assumed. It never contains a password.
 #[derive(Args, Debug)]
 pub(crate) struct Import {
     /// The configuration files.
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
-    /// Write the scenario to this file instead of standard output. A different file at that path is kept as FILE.1.
+    /// Write the scenario to this file instead of standard output. A different file at that path is
+    /// kept as FILE.1.
     #[arg(long, short, value_name = "FILE")]
     output: Option<PathBuf>,
     #[command(flatten)]
@@ -32,38 +34,54 @@ pub(crate) struct ClusterOverrides {
     /// The number of brokers, if the files describe only some of them.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=63))]
     brokers: Option<u16>,
-    /// The Kafka release of the cluster, such as 3.9.1. Defaults to the release in the files, or else to the latest release.
+    /// The Kafka release of the cluster, such as 3.9.1. Defaults to the release in the files, or
+    /// else to the latest release.
     #[arg(long, value_name = "RELEASE", value_parser = release)]
     kafka: Option<Release>,
-    /// Give a value to the placeholder ${NAME} in the files. Use spring.profiles.active=NAME to select a Spring profile.
+    /// Give a value to the placeholder ${NAME} in the files. Use spring.profiles.active=NAME to
+    /// select a Spring profile.
     #[arg(long = "var", value_name = "NAME=VALUE", value_parser = variable)]
     variables: Vec<(String, String)>,
 }
 
 fn release(text: &str) -> Result<Release, String> {
-    Release::from_name(text).ok_or_else(|| format!("expected one of {}, with or without a patch number", Release::NAMES.join(", ")))
+    Release::from_name(text).ok_or_else(|| {
+        format!("expected one of {}, with or without a patch number", Release::NAMES.join(", "))
+    })
 }
 
-/// Parses `NAME=VALUE`. The options are repeated in reports, so the value of a secret is discarded. No secret affects a simulation.
+/// Parses `NAME=VALUE`. The options are repeated in reports, so the value of a secret is discarded.
+/// No secret affects a simulation.
 fn variable(text: &str) -> Result<(String, String), String> {
-    let (name, value) = text.split_once('=').ok_or("expected a name and a value, separated by `=`")?;
+    let (name, value) =
+        text.split_once('=').ok_or("expected a name and a value, separated by `=`")?;
     let lowercase = name.to_lowercase();
-    let is_secret = lowercase
-        .split(['_', '.', '-'])
-        .any(|word| ["pass", "passwd", "password", "pwd", "secret", "token", "jaas", "credentials", "key"].contains(&word.trim()));
+    let is_secret = lowercase.split(['_', '.', '-']).any(|word| {
+        ["pass", "passwd", "password", "pwd", "secret", "token", "jaas", "credentials", "key"]
+            .contains(&word.trim())
+    });
     Ok((name.trim().to_owned(), if is_secret { known::HIDDEN } else { value.trim() }.to_owned()))
 }
 
 impl ClusterOverrides {
     pub(crate) fn options(&self) -> ImportOptions {
-        ImportOptions { brokers: self.brokers, kafka: self.kafka, variables: self.variables.clone() }
+        ImportOptions {
+            brokers: self.brokers,
+            kafka: self.kafka,
+            variables: self.variables.clone(),
+        }
     }
 
     /// Formats the options for a command line, each with a leading space.
     pub(crate) fn as_arguments(&self) -> String {
-        let variables = self.variables.iter().map(|(name, value)| format!(" --var {}", quoted(&format!("{name}={value}"))));
-        let sizes =
-            [self.brokers.map(|count| format!(" --brokers {count}")), self.kafka.map(|release| format!(" --kafka {release}"))];
+        let variables = self
+            .variables
+            .iter()
+            .map(|(name, value)| format!(" --var {}", quoted(&format!("{name}={value}"))));
+        let sizes = [
+            self.brokers.map(|count| format!(" --brokers {count}")),
+            self.kafka.map(|release| format!(" --kafka {release}")),
+        ];
         sizes.into_iter().flatten().chain(variables).collect()
     }
 }
@@ -73,14 +91,26 @@ impl Import {
         CommandPaths::reading(&self.files).writing("--output", &self.output, OutputKind::Text)?;
         let imported = import(&self.files, &self.facts.options())?;
         let Some(path) = &self.output else { return output::print(&imported.text) };
-        if path.is_file() && !std::fs::read(path).is_ok_and(|old| old.is_empty() || old == imported.text.as_bytes()) {
-            files::keep_copy(path, "previous file")
-                .map_err(|error| Problem::new(format!("cannot keep a copy of {}: {error}", path.display())))?;
+        if path.is_file()
+            && !std::fs::read(path)
+                .is_ok_and(|old| old.is_empty() || old == imported.text.as_bytes())
+        {
+            files::keep_copy(path, "previous file").map_err(|error| {
+                Problem::new(format!("cannot keep a copy of {}: {error}", path.display()))
+            })?;
         }
-        files::replace(path, &imported.text).map_err(|error| Problem::new(format!("cannot write {}: {error}", path.display())))?;
+        files::replace(path, &imported.text)
+            .map_err(|error| Problem::new(format!("cannot write {}: {error}", path.display())))?;
         let name = path.display().to_string();
-        let next =
-            format!("Wrote {name}. Test it with `tribunal audit {0}`, or add a fault and use `tribunal run {0}`.", quoted(&name));
-        output::print(&format!("{}\n\n{}\n", imported.notes.lines().join("\n"), output::escape_line(&next)))
+        let next = format!(
+            "Wrote {name}. Test it with `tribunal audit {0}`, or add a fault and use `tribunal \
+             run {0}`.",
+            quoted(&name)
+        );
+        output::print(&format!(
+            "{}\n\n{}\n",
+            imported.notes.lines().join("\n"),
+            output::escape_line(&next)
+        ))
     }
 }

@@ -11,17 +11,19 @@ use tribunal_course::student::{StudentCourse, read_pack};
 use tribunal_course::verifying::VerificationOptions;
 use tribunal_course::{grading, watching};
 
-/// Work through the course's graded exercises. Without a subcommand, list the exercises and your progress.
+/// Work through the course's graded exercises. Without a subcommand, list the exercises and your
+/// progress.
 #[derive(Args, Debug)]
 pub(crate) struct Learn {
     /// The directory that stores your answers and your progress.
     #[arg(long, global = true, value_name = "DIRECTORY", default_value = ".")]
     dir: PathBuf,
-    /// A word, such as your name, that makes your numbers and seeds differ from those of other students. The word that you choose is saved with
-    /// your progress.
+    /// A word, such as your name, that makes your numbers and seeds differ from those of other
+    /// students. The word that you choose is saved with your progress.
     #[arg(long, global = true, value_name = "NAME")]
     salt: Option<String>,
-    /// The directory of an exercise pack, or `built-in`. A student's choice is saved with the progress.
+    /// The directory of an exercise pack, or `built-in`. A student's choice is saved with the
+    /// progress.
     #[arg(long, global = true, value_name = "DIRECTORY")]
     pack: Option<PathBuf>,
     /// The language in which a lab's project is created, such as python, rust, java or other.
@@ -35,7 +37,8 @@ pub(crate) struct Learn {
 enum LearnAction {
     /// Print an exercise's task and create the file for your answer.
     Next(ExerciseArg),
-    /// Grade an answer. The exit status is 0 if the answer passes, 1 if it fails, and 2 if the file cannot be read.
+    /// Grade an answer. The exit status is 0 if the answer passes, 1 if it fails, and 2 if the file
+    /// cannot be read.
     Check {
         #[command(flatten)]
         which: ExerciseArg,
@@ -64,7 +67,8 @@ enum LearnAction {
     },
     /// Grade all receipts in a directory, or one receipt.
     Grade(Grade),
-    /// Check that the right answers of a pack pass, and that its wrong, empty and initial answers fail.
+    /// Check that the right answers of a pack pass, and that its wrong, empty and initial answers
+    /// fail.
     Verify(Verify),
 }
 
@@ -81,13 +85,15 @@ struct Grade {
     /// Grade only the exercises of this assignment.
     #[arg(long, value_name = "NAME")]
     assignment: Option<String>,
-    /// Also accept answers to the tasks of this version of the course and of later versions. Defaults to the current version.
+    /// Also accept answers to the tasks of this version of the course and of later versions.
+    /// Defaults to the current version.
     #[arg(long, value_name = "VERSION")]
     course_version: Option<u32>,
     /// Use each student's name as the salt, instead of the salt in the receipt.
     #[arg(long)]
     salt_from_name: bool,
-    /// Build and run the students' lab programs, which can do anything that your account can. Use a sandbox.
+    /// Build and run the students' lab programs, which can do anything that your account can. Use a
+    /// sandbox.
     #[arg(long)]
     run_programs: bool,
 }
@@ -98,7 +104,12 @@ struct Verify {
     #[arg(value_name = "NAME")]
     names: Vec<String>,
     /// The number of salts with which to verify each exercise that has variables.
-    #[arg(long, value_name = "COUNT", default_value_t = 2, value_parser = clap::value_parser!(u16).range(..=1_000))]
+    #[arg(
+        long,
+        value_name = "COUNT",
+        default_value_t = 2,
+        value_parser = clap::value_parser!(u16).range(..=1_000)
+    )]
     salts: u16,
     /// Build and run the programs of the pack's labs.
     #[arg(long)]
@@ -108,8 +119,10 @@ struct Verify {
 impl Grade {
     fn execute(&self, pack: Pack) -> Result<ExitVerdict, Problem> {
         let mut options = GradingOptions::default();
-        (options.pack, options.assignment, options.course_version) = (Some(pack), self.assignment.clone(), self.course_version);
-        (options.runs_programs, options.uses_name_as_salt) = (self.run_programs, self.salt_from_name);
+        (options.pack, options.assignment, options.course_version) =
+            (Some(pack), self.assignment.clone(), self.course_version);
+        (options.runs_programs, options.uses_name_as_salt) =
+            (self.run_programs, self.salt_from_name);
         options.format = match (self.csv, self.json) {
             (true, _) => GradeFormat::Csv,
             (_, true) => GradeFormat::Json,
@@ -122,15 +135,16 @@ impl Grade {
 impl Verify {
     fn execute(&self, pack: &Pack) -> Result<ExitVerdict, Problem> {
         let mut options = VerificationOptions::default();
-        (options.names, options.salts, options.runs_programs) = (self.names.clone(), self.salts, self.run_programs);
+        (options.names, options.salts, options.runs_programs) =
+            (self.names.clone(), self.salts, self.run_programs);
         options.verify(pack)
     }
 }
 
 #[derive(Args, Debug)]
 struct ExerciseArg {
-    /// The exercise, such as 06-durable, durable, 6 (the first exercise in chapter 6), shop (the next shop exercise) or log-lab
-    /// (the next stage of that lab). Defaults to the next exercise.
+    /// The exercise, such as 06-durable, durable, 6 (the first exercise in chapter 6), shop (the
+    /// next shop exercise) or log-lab (the next stage of that lab). Defaults to the next exercise.
     exercise: Option<String>,
 }
 
@@ -157,17 +171,25 @@ impl Learn {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
         let mut course = match &self.action {
             Some(LearnAction::Grade(grade)) => {
-                let help = "each student's salt is read from the receipt and included in the output";
+                let help =
+                    "each student's salt is read from the receipt and included in the output";
                 return grade.execute(self.teacher_pack("grade", help)?);
             }
-            Some(LearnAction::Verify(verify)) => return verify.execute(&self.teacher_pack("verify", "use --salts")?),
+            Some(LearnAction::Verify(verify)) => {
+                return verify.execute(&self.teacher_pack("verify", "use --salts")?);
+            }
             _ => self.course()?,
         };
         match &self.action {
             None | Some(LearnAction::Grade(_) | LearnAction::Verify(_)) => {
                 course.regrade_changed()?;
                 let shop = course.shop();
-                output::print(&text::list(&course.exercises, &course.progress, course.next_exercise(), shop.as_deref()))
+                output::print(&text::list(
+                    &course.exercises,
+                    &course.progress,
+                    course.next_exercise(),
+                    shop.as_deref(),
+                ))
             }
             Some(LearnAction::Next(arg)) => {
                 if arg.exercise.is_none() && course.next_exercise().is_none() {
@@ -182,7 +204,9 @@ impl Learn {
             }
             Some(LearnAction::Watch(arg)) => {
                 let exercise = course.exercise(arg.exercise.as_deref())?;
-                watching::watch(&mut course, &exercise, |run| super::watch::Watch::for_run(run).execute().map(drop))
+                watching::watch(&mut course, &exercise, |run| {
+                    super::watch::Watch::for_run(run).execute().map(drop)
+                })
             }
             Some(LearnAction::Hint(arg)) => {
                 let exercise = course.exercise(arg.exercise.as_deref())?;

@@ -17,8 +17,8 @@ use tribunal_console::search::results::{batch_json_with, failure_json_with};
 use tribunal_core::Verdict;
 use tribunal_core::event::counted;
 
-/// Combine the files written by `explore --results` or `test --results` on one or more machines, and report each kind of failure and any missing shards
-/// or seeds.
+/// Combine the files written by `explore --results` or `test --results` on one or more machines,
+/// and report each kind of failure and any missing shards or seeds.
 #[derive(Args, Debug)]
 pub(crate) struct Merge {
     /// The results files to combine.
@@ -34,10 +34,12 @@ pub(crate) struct Merge {
 
 impl Merge {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
-        if let Some(verdict) = tribunal_console::search::exhaustive::merge(&self.files, self.json)? {
+        if let Some(verdict) = tribunal_console::search::exhaustive::merge(&self.files, self.json)?
+        {
             return Ok(verdict);
         }
-        if let Some(verdict) = tribunal_console::search::application::merge(&self.files, self.json)? {
+        if let Some(verdict) = tribunal_console::search::application::merge(&self.files, self.json)?
+        {
             return Ok(verdict);
         }
         let (mut runs, mut notes) = (CombinedRuns::default(), Vec::new());
@@ -48,22 +50,37 @@ impl Merge {
         let mut batch = runs.batch;
         batch.sort();
         let rerun = head.rerun();
-        let (commands, changed) = ReplayCommands::from_results(head, runs.identities, &batch, &mut notes);
+        let (commands, changed) =
+            ReplayCommands::from_results(head, runs.identities, &batch, &mut notes);
         let missing = missing_runs(&files, &batch.done);
         let mut verdict = Verdict::from_batch(&batch);
         missing.sentences().into_iter().for_each(|sentence| verdict.add_missing_runs(sentence));
         verdict.warnings.clone_from(&notes);
         // A run that has changed since the search would be diagnosed wrongly.
-        let incident =
-            stored_scenario(head).filter(|_| changed.is_empty()).and_then(|scenario| SeedIncident::from_batch(&scenario, &batch));
+        let incident = stored_scenario(head)
+            .filter(|_| changed.is_empty())
+            .and_then(|scenario| SeedIncident::from_batch(&scenario, &batch));
         if self.json {
             let extra = [
                 ("scenario", json!(head.explore)),
                 ("version", json!(head.version)),
-                ("revision", json!(revision.filter(|_| files.iter().all(|file| file.revision.is_some())))),
-                ("failures", batch.failures.iter().map(|failure| failure_json_with(failure, &commands)).collect()),
+                (
+                    "revision",
+                    json!(revision.filter(|_| files.iter().all(|file| file.revision.is_some()))),
+                ),
+                (
+                    "failures",
+                    batch
+                        .failures
+                        .iter()
+                        .map(|failure| failure_json_with(failure, &commands))
+                        .collect(),
+                ),
                 ("missing", json!(missing.seeds)),
-                ("missing_shards", missing.shards.iter().map(|shard| json!([shard.index, shard.of])).collect()),
+                (
+                    "missing_shards",
+                    missing.shards.iter().map(|shard| json!([shard.index, shard.of])).collect(),
+                ),
                 ("notes", json!(notes)),
                 ("diagnosis", incident.iter().map(SeedIncident::json).collect()),
                 ("changed_runs", changed.iter().map(ReplayNotice::json).collect()),
@@ -72,17 +89,27 @@ impl Merge {
         } else {
             changed.iter().try_for_each(ReplayNotice::print)?;
             let name = output::escape_line(&head.explore);
-            SearchReport { name: &name, repeat: &rerun, batch: &batch, rates: None, has_marks: self.marks }
-                .print_with(&commands)?;
+            SearchReport {
+                name: &name,
+                repeat: &rerun,
+                batch: &batch,
+                rates: None,
+                has_marks: self.marks,
+            }
+            .print_with(&commands)?;
             incident.iter().try_for_each(SeedIncident::print)?;
             print_verdict(&verdict)?;
         }
         Ok((&verdict).into())
     }
 
-    /// Adds the runs of all files to `runs`, and appends a note for each irregularity. Returns an error if the files belong to
-    /// different searches.
-    fn read_files(&self, runs: &mut CombinedRuns, notes: &mut Vec<String>) -> Result<Vec<ResultsInfo>, Problem> {
+    /// Adds the runs of all files to `runs`, and appends a note for each irregularity. Returns an
+    /// error if the files belong to different searches.
+    fn read_files(
+        &self,
+        runs: &mut CombinedRuns,
+        notes: &mut Vec<String>,
+    ) -> Result<Vec<ResultsInfo>, Problem> {
         let mut files: Vec<ResultsInfo> = Vec::new();
         for path in &self.files {
             let (name, repeated_before) = (path.display(), runs.repeated);
@@ -90,31 +117,54 @@ impl Merge {
             if let Some((first, first_path)) = files.first().zip(self.files.first())
                 && !file.head.is_same_search(&first.head)
             {
-                let message = format!("{name} and {} contain the results of different searches", first_path.display());
-                return Err(Problem::with_help(message, "all files must use the same scenario, settings and version of Tribunal"));
+                let message = format!(
+                    "{name} and {} contain the results of different searches",
+                    first_path.display()
+                );
+                return Err(Problem::with_help(
+                    message,
+                    "all files must use the same scenario, settings and version of Tribunal",
+                ));
             }
-            if let Some((revision, earlier)) = file.revision.zip(files.iter().find_map(|earlier| earlier.revision))
+            if let Some((revision, earlier)) =
+                file.revision.zip(files.iter().find_map(|earlier| earlier.revision))
                 && revision != earlier
             {
-                let message =
-                    format!("{name} contains results of simulator revision {revision}, but an earlier file has revision {earlier}");
-                return Err(Problem::with_help(message, "run all shards with the same build of Tribunal"));
+                let message = format!(
+                    "{name} contains results of simulator revision {revision}, but an earlier \
+                     file has revision {earlier}"
+                );
+                return Err(Problem::with_help(
+                    message,
+                    "run all shards with the same build of Tribunal",
+                ));
             }
             if file.incomplete_bytes > 0 {
-                notes.push(format!("the last line of {name} is incomplete, because the search was stopped during a write"));
+                notes.push(format!(
+                    "the last line of {name} is incomplete, because the search was stopped during \
+                     a write"
+                ));
             }
             if runs.repeated > repeated_before {
                 let repeated = counted(runs.repeated - repeated_before, "run");
-                notes.push(format!("{name} repeats {repeated}, and each seed is counted only once"));
+                notes
+                    .push(format!("{name} repeats {repeated}, and each seed is counted only once"));
             }
             files.push(file);
         }
-        if files.iter().any(|file| file.revision.is_some()) && files.iter().any(|file| file.revision.is_none()) {
-            notes.push("some files have an unknown simulator revision, so their seeds may now produce different runs".to_owned());
+        if files.iter().any(|file| file.revision.is_some())
+            && files.iter().any(|file| file.revision.is_none())
+        {
+            notes.push(
+                "some files have an unknown simulator revision, so their seeds may now produce \
+                 different runs"
+                    .to_owned(),
+            );
         }
         if runs.without_totals > 0 {
             notes.push(format!(
-                "the totals of events, counters and coverage points omit {}, which the files store only as a sum with repeated runs",
+                "the totals of events, counters and coverage points omit {}, which the files \
+                 store only as a sum with repeated runs",
                 counted(runs.without_totals, "run")
             ));
         }

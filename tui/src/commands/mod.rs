@@ -82,8 +82,8 @@ const CLOSED_PIPE: u8 = 141;
 enum OnClosedPipe {
     /// The command only prints text, so it stops with status 0.
     Succeed,
-    /// The command's status is a verdict, so the command finishes without output. If it has further runs to start, it stops
-    /// instead.
+    /// The command's status is a verdict, so the command finishes without output. If it has further
+    /// runs to start, it stops instead.
     Finish,
     /// The command would run for as long as it receives input, so it stops with [`CLOSED_PIPE`].
     Abort,
@@ -120,15 +120,18 @@ impl ProgramCommand {
 }
 
 pub(crate) fn run() -> ExitCode {
-    let arguments =
-        match help::grouped(Arguments::command()).try_get_matches().and_then(|matches| Arguments::from_arg_matches(&matches)) {
-            Ok(arguments) => arguments,
-            Err(parse_error) => {
-                let _ = parse_error.print();
-                return ExitCode::from(if parse_error.use_stderr() { 2 } else { 0 });
-            }
-        };
-    let on_closed_pipe = arguments.command.as_ref().map_or(OnClosedPipe::Succeed, ProgramCommand::on_closed_pipe);
+    let arguments = match help::grouped(Arguments::command())
+        .try_get_matches()
+        .and_then(|matches| Arguments::from_arg_matches(&matches))
+    {
+        Ok(arguments) => arguments,
+        Err(parse_error) => {
+            let _ = parse_error.print();
+            return ExitCode::from(if parse_error.use_stderr() { 2 } else { 0 });
+        }
+    };
+    let on_closed_pipe =
+        arguments.command.as_ref().map_or(OnClosedPipe::Succeed, ProgramCommand::on_closed_pipe);
     if on_closed_pipe == OnClosedPipe::Finish {
         output::continue_after_closed_pipe();
     }

@@ -1,7 +1,8 @@
-//! `tribunal museum` reproduces well-known Kafka failures. Each scenario is then rerun with the same seed and faults, but with
-//! settings that prevent the failure.
+//! `tribunal museum` reproduces well-known Kafka failures. Each scenario is then rerun with the
+//! same seed and faults, but with settings that prevent the failure.
 //!
-//! `--seeds` repeats each run with many seeds and random latencies, to show that a fix does not work only by chance.
+//! `--seeds` repeats each run with many seeds and random latencies, to show that a fix does not
+//! work only by chance.
 
 use std::ops::Range;
 
@@ -40,7 +41,9 @@ impl Museum {
         let mut exhibits = Vec::new();
         for (name, text) in selected {
             if output::is_closed() {
-                return output::early_exit_verdict(!exhibits.iter().all(Exhibit::meets_expectations));
+                return output::early_exit_verdict(
+                    !exhibits.iter().all(Exhibit::meets_expectations),
+                );
             }
             let exhibit = Exhibit::run(name, text, self.seeds.as_ref())?;
             match (self.json, is_single) {
@@ -66,11 +69,15 @@ impl Museum {
     fn selected(&self) -> Result<Vec<(&'static str, &'static str)>, Problem> {
         let Some(name) = &self.name else { return Ok(MUSEUM.to_vec()) };
         let number = |full: &'static str| full.split_once('-').map_or(full, |(number, _)| number);
-        let short_name = |full: &'static str| full.split_once('-').map_or(full, |(_, short_name)| short_name);
+        let short_name =
+            |full: &'static str| full.split_once('-').map_or(full, |(_, short_name)| short_name);
         let lowercase = name.to_lowercase();
         // `r12` matches r12a, r12b and r12c.
-        let category = |full: &'static str| number(full).trim_end_matches(|ch: char| ch.is_ascii_lowercase());
-        let is_match = |full: &'static str| [full, number(full), category(full), short_name(full)].contains(&lowercase.as_str());
+        let category =
+            |full: &'static str| number(full).trim_end_matches(|ch: char| ch.is_ascii_lowercase());
+        let is_match = |full: &'static str| {
+            [full, number(full), category(full), short_name(full)].contains(&lowercase.as_str())
+        };
         let found: Vec<_> = MUSEUM.iter().copied().filter(|(full, _)| is_match(full)).collect();
         if !found.is_empty() {
             return Ok(found);
@@ -86,12 +93,16 @@ impl Museum {
 
 fn header(count: usize, seeds: Option<&Range<u64>>) -> String {
     let mut text = format!(
-        "The museum reproduces {count} well-known Kafka failures, and then reruns each failure with its fixes, \
-         using\nthe same seed and faults. `tribunal museum r1` prints the details of an exhibit, and\n`tribunal watch \
-         r1` steps through it.\n"
+        "The museum reproduces {count} well-known Kafka failures, and then reruns each failure \
+         with its fixes, using\n\
+         the same seed and faults. `tribunal museum r1` prints the details of an exhibit, and\n\
+         `tribunal watch r1` steps through it.\n"
     );
     if let Some(seeds) = seeds {
-        text += &format!("Every run is repeated with seeds {}..{} and random latencies.\n", seeds.start, seeds.end);
+        text += &format!(
+            "Every run is repeated with seeds {}..{} and random latencies.\n",
+            seeds.start, seeds.end
+        );
     }
     text
 }
@@ -104,14 +115,17 @@ fn footer(passed: usize, total: usize) -> String {
     }
 }
 
-/// Formats an exhibit for the list, with its name, its kind, its first sentence and the result of each run.
+/// Formats an exhibit for the list, with its name, its kind, its first sentence and the result of
+/// each run.
 fn row(exhibit: &Exhibit) -> String {
     let symbol = if exhibit.meets_expectations() { '✓' } else { '✗' };
     let mut text = format!("{symbol} {}   {}\n", exhibit.name, kind_name(exhibit.scenario.kind));
     for line in wrapped(exhibit.headline(), WIDTH - 4) {
         text += &format!("    {line}\n");
     }
-    let variant = |run: &ExhibitRun| run.rule.as_ref().map_or("original".to_owned(), |alternative| format!("with {alternative}"));
+    let variant = |run: &ExhibitRun| {
+        run.rule.as_ref().map_or("original".to_owned(), |alternative| format!("with {alternative}"))
+    };
     let width = exhibit.shown.iter().map(|run| variant(run).chars().count()).max().unwrap_or(0);
     for run in &exhibit.shown {
         text += &format!("      {:<width$}  {}\n", variant(run), run.result());

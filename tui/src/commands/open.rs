@@ -20,8 +20,8 @@ use super::watch::FrameOptions;
 /// Show a run in the browser, using a local web server.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct Open {
-    /// A scenario file, or the name of a built-in scenario such as 06-lost-ack. Use `play` or `play/06-lost-ack` for the
-    /// playground. Defaults to the start page.
+    /// A scenario file, or the name of a built-in scenario such as 06-lost-ack. Use `play` or
+    /// `play/06-lost-ack` for the playground. Defaults to the start page.
     scenario: Option<String>,
     /// The seed, such as 0x2a17 or 10775. Defaults to the scenario's seed.
     #[arg(long, value_parser = source::seed)]
@@ -38,11 +38,12 @@ pub(crate) struct Open {
     /// Print the URL without opening a browser.
     #[arg(long)]
     no_browser: bool,
-    /// The public URL of the web page. The "Copy link" button uses the public URL, because the local URL works only on this
-    /// computer.
+    /// The public URL of the web page. The "Copy link" button uses the public URL, because the
+    /// local URL works only on this computer.
     #[arg(long, value_name = "URL", env = "TRIBUNAL_PAGE", value_parser = public_address)]
     public: Option<String>,
-    /// Print the page's HTML with its styles and scripts instead of serving it. `web/build` uses this option.
+    /// Print the page's HTML with its styles and scripts instead of serving it. `web/build` uses
+    /// this option.
     #[arg(long, hide = true)]
     print_page: bool,
 }
@@ -50,17 +51,23 @@ pub(crate) struct Open {
 impl Open {
     pub(crate) fn execute(self) -> Result<ExitVerdict, Problem> {
         if self.print_page {
-            return output::print(&moving::with_first_animation(&tribunal_site::html::page(self.public.as_deref(), true)));
+            return output::print(&moving::with_first_animation(&tribunal_site::html::page(
+                self.public.as_deref(),
+                true,
+            )));
         }
         let (page, link) = self.page()?;
         show(&page, &link, self.port, self.no_browser, self.public.as_deref())
     }
 
-    /// Returns the initial state of each tab and the URL fragment. Returns an error if the scenario or a change to it is invalid.
+    /// Returns the initial state of each tab and the URL fragment. Returns an error if the scenario
+    /// or a change to it is invalid.
     fn page(&self) -> Result<(Page, String), Problem> {
         let Some(name) = &self.scenario else { return Ok((Page::default(), String::new())) };
         if name.split(['/', '?']).next() == Some(ANIMATION) && !Path::new(name).exists() {
-            if let Some(scenario_name) = name.strip_prefix("picture/").and_then(|rest| rest.split('?').next()) {
+            if let Some(scenario_name) =
+                name.strip_prefix("picture/").and_then(|rest| rest.split('?').next())
+            {
                 source::find_with_seed(scenario_name)?;
             }
             moving::handle(&AnimationRequest { address: name.clone(), is_narrow: false })
@@ -68,14 +75,18 @@ impl Open {
             return Ok((Page::default(), format!("#{name}")));
         }
         if name.split('/').next() == Some(PLAY) && !Path::new(name).exists() {
-            let Some(scenario_name) = name.strip_prefix("play/") else { return Ok((Page::default(), format!("#{PLAY}"))) };
-            let (page, link) = Self { scenario: Some(scenario_name.to_owned()), ..self.clone() }.page()?;
+            let Some(scenario_name) = name.strip_prefix("play/") else {
+                return Ok((Page::default(), format!("#{PLAY}")));
+            };
+            let (page, link) =
+                Self { scenario: Some(scenario_name.to_owned()), ..self.clone() }.page()?;
             return Ok((page, link.replacen('#', "#play/", 1)));
         }
         let (scenario, seed) = source::find_with_seed(name)?;
         self.changes.apply(scenario.clone())?;
         let mut changes = self.changes.clone();
-        changes.settings = scenario.settings.iter().chain(&self.changes.settings).cloned().collect();
+        changes.settings =
+            scenario.settings.iter().chain(&self.changes.settings).cloned().collect();
         let page = if embedded(name).is_some() && !Path::new(name).exists() {
             Page::default()
         } else {

@@ -16,8 +16,8 @@ use super::watch::{ColorChoice, chosen_appearance, printed_appearance};
 /// Change a running cluster by hand: send records, add consumers, crash brokers, and rewind.
 #[derive(Args, Debug)]
 pub(crate) struct Play {
-    /// A scenario file, or the name of a built-in scenario such as 06-lost-ack. Defaults to three brokers with one topic, a producer
-    /// and a consumer group.
+    /// A scenario file, or the name of a built-in scenario such as 06-lost-ack. Defaults to three
+    /// brokers with one topic, a producer and a consumer group.
     scenario: Option<String>,
     /// The seed, such as 0x2a17 or 10775. Defaults to the scenario's seed.
     #[arg(long, value_parser = source::seed, requires = "scenario")]
@@ -47,10 +47,20 @@ impl Play {
             Some(name) => {
                 let (scenario, seed) = source::find_with_seed(name)?;
                 let scenario = self.changes.apply(scenario)?;
-                Playground::from_scenario(&scenario, self.seed.or(seed).unwrap_or(scenario.seed), self.at).map_err(Problem::new)?
+                Playground::from_scenario(
+                    &scenario,
+                    self.seed.or(seed).unwrap_or(scenario.seed),
+                    self.at,
+                )
+                .map_err(Problem::new)?
             }
             None if self.changes.is_empty() => Playground::default(),
-            None => return Err(Problem::with_help("these options need a scenario", "name one, as in `tribunal play 06-lost-ack`")),
+            None => {
+                return Err(Problem::with_help(
+                    "these options need a scenario",
+                    "name one, as in `tribunal play 06-lost-ack`",
+                ));
+            }
         };
         if let Some(size) = self.snapshot {
             let mut frame = PlayScreen::new(playground).frame(Rect::from((Position::ORIGIN, size)));
@@ -59,9 +69,13 @@ impl Play {
         }
         if !launch::has_terminal() {
             let help = "use the playground in a browser instead: tribunal open play";
-            return Err(Problem::with_help("the playground requires an interactive terminal", help));
+            return Err(Problem::with_help(
+                "the playground requires an interactive terminal",
+                help,
+            ));
         }
-        let saved = terminal::run(playground, chosen_appearance(self.color, self.ascii), !self.no_mouse)?;
+        let saved =
+            terminal::run(playground, chosen_appearance(self.color, self.ascii), !self.no_mouse)?;
         saved.iter().try_for_each(|message| output::line(message)).map(|()| ExitVerdict::Met)
     }
 }

@@ -1,4 +1,5 @@
-//! `tribunal replay` reruns a recorded session without its applications and compares the events with the recording.
+//! `tribunal replay` reruns a recorded session without its applications and compares the events
+//! with the recording.
 
 use std::path::PathBuf;
 
@@ -11,7 +12,8 @@ use tribunal_core::live::replay;
 use tribunal_core::trace::line::line;
 use tribunal_core::trace::revision;
 
-/// Replay a session of `serve` or `test` without its applications. The exit status is 0 if every event matches the recording.
+/// Replay a session of `serve` or `test` without its applications. The exit status is 0 if every
+/// event matches the recording.
 #[derive(Args, Debug)]
 pub(crate) struct ReplaySession {
     /// A session file written by `--session`.
@@ -23,8 +25,13 @@ pub(crate) struct ReplaySession {
 
 impl ReplaySession {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
-        CommandPaths::reading([&self.session]).writing("--trace", &self.trace, OutputKind::Recording)?;
-        let (session, replay::Replay { trace, difference }) = source::replay_session(&self.session)?;
+        CommandPaths::reading([&self.session]).writing(
+            "--trace",
+            &self.trace,
+            OutputKind::Recording,
+        )?;
+        let (session, replay::Replay { trace, difference }) =
+            source::replay_session(&self.session)?;
         if let Some(file) = &self.trace {
             trace.write(file).map_err(|error| Problem::new(error.to_string()))?;
         }
@@ -33,8 +40,10 @@ impl ReplaySession {
             verdict.add_divergence(step, session.recorded_events());
         }
         let end = trace.events.last().map(|event| event.at).unwrap_or_default();
-        let verdict =
-            verdict.for_replay(format!("the replay produced the same {} events in {end} of simulated time", trace.events.len()));
+        let verdict = verdict.for_replay(format!(
+            "the replay produced the same {} events in {end} of simulated time",
+            trace.events.len()
+        ));
         if let Some(event) = difference.and_then(|step| trace.event(step)) {
             output::line("The first event that differs from the recording:")?;
             output::line(&format!("  {}", line(event, &trace.names(), &trace.events).trim()))?;
@@ -42,7 +51,8 @@ impl ReplaySession {
         if difference.is_none() {
             verdict::print_problems(&verdict)?;
         } else if session.written_by != revision::writer() {
-            let (recorded, current) = (revision::describe(&session.written_by), revision::describe_current());
+            let (recorded, current) =
+                (revision::describe(&session.written_by), revision::describe_current());
             output::line(&format!(
                 "The session was recorded by Tribunal {}, but this is version {current}.",
                 output::escape_line(&recorded)

@@ -40,7 +40,8 @@ pub(crate) struct Run {
     /// Write Kafka's metrics to this file as CSV, sampled every 100 ms.
     #[arg(long, value_name = "FILE")]
     metrics: Option<PathBuf>,
-    /// Write the history of client calls and their results to this file, in the EDN format of Jepsen's Kafka tests.
+    /// Write the history of client calls and their results to this file, in the EDN format of
+    /// Jepsen's Kafka tests.
     #[arg(long, value_name = "FILE")]
     history: Option<PathBuf>,
     /// Print the result as a JSON object.
@@ -52,7 +53,8 @@ pub(crate) struct Run {
     /// Add the table of all checks to the report.
     #[arg(long, conflicts_with_all = ["quiet", "json"])]
     checks: bool,
-    /// Print the long report: about 200 events with their steps, the table of checks and the details of each violation.
+    /// Print the long report: about 200 events with their steps, the table of checks and the
+    /// details of each violation.
     #[arg(long, conflicts_with_all = ["quiet", "json"])]
     long: bool,
     /// Print the long report with every event at which `watch` stops.
@@ -61,20 +63,22 @@ pub(crate) struct Run {
     /// Print the long report with every event.
     #[arg(long, conflicts_with_all = ["quiet", "json"])]
     all: bool,
-    /// Exit with status 1 if there is any warning or problem, even if the scenario has no expectation.
+    /// Exit with status 1 if there is any warning or problem, even if the scenario has no
+    /// expectation.
     #[arg(long)]
     strict: bool,
-    /// Also run each of the scenario's alternatives (`[[rules]]`). The output files of an alternative have its number in their
-    /// names, as in run-1.trace.
+    /// Also run each of the scenario's alternatives (`[[rules]]`). The output files of an
+    /// alternative have its number in their names, as in run-1.trace.
     #[arg(long)]
     rules: bool,
-    /// The number of events that may be simulated to test the diagnosis. The default is 4000000, or 200000 for a lesson, or 0 with
-    /// --json.
+    /// The number of events that may be simulated to test the diagnosis. The default is 4000000, or
+    /// 200000 for a lesson, or 0 with --json.
     #[arg(long, value_name = "EVENTS", conflicts_with = "quiet")]
     budget: Option<u64>,
 }
 
-/// The sampling interval for `--metrics`. Most timeouts are longer than this interval, so their effects are visible in the samples.
+/// The sampling interval for `--metrics`. Most timeouts are longer than this interval, so their
+/// effects are visible in the samples.
 const METRICS_INTERVAL: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -128,33 +132,55 @@ impl Run {
                 outcome.warnings.push(notice.summary());
             }
         }
-        // A target that matches no process is an error in the scenario, which has its own exit status.
+        // A target that matches no process is an error in the scenario, which has its own exit
+        // status.
         let is_unfired = |fault: &&FaultEffect| {
-            fault.effect.was_missed && outcome.verdict.failures.iter().any(|failure| failure.subject == fault.text)
+            fault.effect.was_missed
+                && outcome.verdict.failures.iter().any(|failure| failure.subject == fault.text)
         };
-        if let Some(unfired) = outcome.summary.faults.iter().filter(|fault| !fault.is_random).find(is_unfired) {
-            let help = "a target such as leader(orders-0) is resolved from the latest committed metadata when the fault fires";
-            return Err(Problem::with_help(format!("the target of this fault matched no process: {}", unfired.text), help));
+        if let Some(unfired) =
+            outcome.summary.faults.iter().filter(|fault| !fault.is_random).find(is_unfired)
+        {
+            let help = "a target such as leader(orders-0) is resolved from the latest committed \
+                        metadata when the fault fires";
+            return Err(Problem::with_help(
+                format!("the target of this fault matched no process: {}", unfired.text),
+                help,
+            ));
         }
         if let (Some(path), Some(trace)) = (&self.trace, &outcome.trace) {
             trace.write(path).map_err(|error| Problem::new(error.to_string()))?;
         }
         if let (Some(path), Some(trace)) = (&self.metrics, &outcome.trace) {
-            let samples = metrics::sample_with(&trace.events, METRICS_INTERVAL, &scenario.guarantees().read_committed);
+            let samples = metrics::sample_with(
+                &trace.events,
+                METRICS_INTERVAL,
+                &scenario.guarantees().read_committed,
+            );
             let written = files::replace(path, &metrics::to_csv(&samples, &trace.names()));
-            written.map_err(|error| Problem::new(format!("cannot write {}: {error}", path.display())))?;
+            written.map_err(|error| {
+                Problem::new(format!("cannot write {}: {error}", path.display()))
+            })?;
         }
         if self.json {
             let mut run_report = json::run_json(scenario, &outcome, wall_us);
             if let Some(keys) = run_report.as_object_mut() {
-                let latencies = RegionLatencies::from_trace(&scenario.geography, outcome.trace.as_ref());
+                let latencies =
+                    RegionLatencies::from_trace(&scenario.geography, outcome.trace.as_ref());
                 keys.extend(latencies.map(|latencies| ("distances".to_owned(), latencies.json())));
                 let fingerprint = Fingerprint::new(scenario_digest(scenario), seed, digest);
                 keys.insert("fingerprint".to_owned(), fingerprint.to_string().into());
-                keys.insert("changed_run".to_owned(), notice.as_ref().map(ReplayNotice::json).into());
+                keys.insert(
+                    "changed_run".to_owned(),
+                    notice.as_ref().map(ReplayNotice::json).into(),
+                );
                 if !self.quiet {
-                    let diagnosis = Diagnosis::from_outcome(scenario, &outcome).tested(scenario, self.budget.unwrap_or(0));
-                    keys.insert("diagnosis".to_owned(), tribunal_serve::json::diagnosis_json(&diagnosis));
+                    let diagnosis = Diagnosis::from_outcome(scenario, &outcome)
+                        .tested(scenario, self.budget.unwrap_or(0));
+                    keys.insert(
+                        "diagnosis".to_owned(),
+                        tribunal_serve::json::diagnosis_json(&diagnosis),
+                    );
                 }
             }
             output::line(&run_report.to_string())?;
@@ -171,10 +197,12 @@ impl Run {
     /// Runs the scenario and keeps only the events that the requested outputs need.
     fn simulate(&self, scenario: &Scenario, seed: u64) -> (Outcome, RunDigest) {
         let trial = Trial::new(scenario).host(available(self.host)).with_client_summary();
-        let writes_events = self.trace.is_some() || self.metrics.is_some() || self.history.is_some();
+        let writes_events =
+            self.trace.is_some() || self.metrics.is_some() || self.history.is_some();
         let needs_all_events = writes_events || self.long || self.steps || self.all;
         // The latencies between regions are measured from events.
-        let needs_some_events = !self.quiet || (self.json && !scenario.geography.regions.is_empty());
+        let needs_some_events =
+            !self.quiet || (self.json && !scenario.geography.regions.is_empty());
         if needs_some_events && !needs_all_events {
             trial.run_with_excerpt(seed, Selection::default())
         } else {
@@ -184,26 +212,35 @@ impl Run {
 
     fn print(&self, scenario: &Scenario, outcome: &mut Outcome) -> Result<(), Problem> {
         let command = self.options.command_as_typed(&scenario.settings);
-        RunReport { scenario, outcome, command: String::new(), printer: Printer::stdout() }.print_problems()?;
+        RunReport { scenario, outcome, command: String::new(), printer: Printer::stdout() }
+            .print_problems()?;
         if self.strict {
             outcome.verdict = std::mem::take(&mut outcome.verdict).strict();
             outcome.met = outcome.verdict.met();
         }
         let report = RunReport { scenario, outcome, command, printer: Printer::stdout() };
-        let default = if scenario.guide.is_empty() { Experiments::DEFAULT_BUDGET } else { Experiments::LESSON_BUDGET };
+        let default = if scenario.guide.is_empty() {
+            Experiments::DEFAULT_BUDGET
+        } else {
+            Experiments::LESSON_BUDGET
+        };
         let budget = self.budget.unwrap_or(default);
         match outcome.trace.as_ref().filter(|_| !self.quiet) {
             None => report.print_result(true),
             Some(trace) if self.all => report.print_long_with_budget(trace, Events::All, budget),
             Some(trace) if self.steps => report.print_long_with_budget(trace, Events::Key, budget),
-            Some(trace) if self.long => report.print_long_with_budget(trace, Events::Summarized, budget),
+            Some(trace) if self.long => {
+                report.print_long_with_budget(trace, Events::Summarized, budget)
+            }
             Some(trace) => report.print_short_with_budget(trace, self.checks, budget),
         }
     }
 
     /// Checks the output paths of the run and, with `--rules`, of each alternative.
     fn check_paths(&self, scenario: &Scenario) -> Result<(), Problem> {
-        let alternatives = (0..scenario.rules.len()).filter(|_| self.rules).map(|index| self.for_alternative(index));
+        let alternatives = (0..scenario.rules.len())
+            .filter(|_| self.rules)
+            .map(|index| self.for_alternative(index));
         let mut paths = CommandPaths::reading([&self.options.scenario]);
         for run in [self.clone()].into_iter().chain(alternatives) {
             paths = paths
@@ -214,11 +251,14 @@ impl Run {
         Ok(())
     }
 
-    /// Returns the options for the alternative with the zero-based `index`. Each alternative has separate output files, so the
-    /// first alternative writes `run-1.trace` for `--trace run.trace`. Devices and pipes are shared.
+    /// Returns the options for the alternative with the zero-based `index`. Each alternative has
+    /// separate output files, so the first alternative writes `run-1.trace` for
+    /// `--trace run.trace`. Devices and pipes are shared.
     fn for_alternative(&self, index: usize) -> Self {
         let numbered = |file: &Option<PathBuf>| match file {
-            Some(file) if file.is_file() || !file.exists() => Some(file_for_cluster(file, &(index + 1).to_string())),
+            Some(file) if file.is_file() || !file.exists() => {
+                Some(file_for_cluster(file, &(index + 1).to_string()))
+            }
             other => other.clone(),
         };
         Self {
@@ -231,8 +271,8 @@ impl Run {
     }
 }
 
-/// Returns the requested host if it is available. A build without `--cfg madsim` falls back to the plain loop, which produces the
-/// same run.
+/// Returns the requested host if it is available. A build without `--cfg madsim` falls back to the
+/// plain loop, which produces the same run.
 fn available(host: HostChoice) -> HostKind {
     match HostKind::from(host).available() {
         Ok(host) => host,

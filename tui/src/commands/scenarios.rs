@@ -1,4 +1,5 @@
-//! `tribunal` without a command opens the home screen. Without a terminal, it lists the built-in scenarios.
+//! `tribunal` without a command opens the home screen. Without a terminal, it lists the built-in
+//! scenarios.
 
 use std::io::IsTerminal as _;
 
@@ -19,8 +20,8 @@ Commands to try first:
   tribunal museum                          replay well-known failures and their fixes
   tribunal explore storm --seeds 0..100    check every guarantee under random faults";
 
-/// Returns the getting-started text. This text is printed after the help and the scenario list, so that it stays visible in the
-/// terminal.
+/// Returns the getting-started text. This text is printed after the help and the scenario list, so
+/// that it stays visible in the terminal.
 pub(crate) fn getting_started() -> String {
     format!("{GETTING_STARTED}\n\n{FIRST_STEPS}")
 }

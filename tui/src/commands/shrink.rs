@@ -24,8 +24,8 @@ use tribunal_core::trial::explore::Plan;
 use tribunal_core::trial::shrink::{Goal, ShrinkError, Size, script_random_faults, shrink_until};
 use tribunal_core::trial::{self, Trial};
 
-/// Shrink a failing run by removing the faults, clients and settings that do not affect the failure, and print the result as a
-/// scenario.
+/// Shrink a failing run by removing the faults, clients and settings that do not affect the
+/// failure, and print the result as a scenario.
 #[derive(Args, Debug)]
 pub(crate) struct Shrink {
     /// A scenario file, or the name of a built-in scenario such as storm.
@@ -33,22 +33,25 @@ pub(crate) struct Shrink {
     /// The seed of the failing run. Defaults to the scenario's seed.
     #[arg(long, value_parser = seed)]
     seed: Option<u64>,
-    /// The check that must still be violated after shrinking. Defaults to the first check that fails the run, or else the first
-    /// violated check.
+    /// The check that must still be violated after shrinking. Defaults to the first check that
+    /// fails the run, or else the first violated check.
     #[arg(long, value_name = "NAME", group = "goal")]
     check: Option<String>,
-    /// Shrink to a run that loses a record, rather than a run that violates a check. This option works even if the settings do not
-    /// guarantee durability.
+    /// Shrink to a run that loses a record, rather than a run that violates a check. This option
+    /// works even if the settings do not guarantee durability.
     #[arg(long, group = "goal")]
     lost: bool,
-    /// Shrink to a run that duplicates or reprocesses records, rather than a run that violates a check.
+    /// Shrink to a run that duplicates or reprocesses records, rather than a run that violates a
+    /// check.
     #[arg(long = "duplicates", alias = "twice", group = "goal")]
     twice: bool,
-    /// Shrink to a run in which a client makes no progress for at least this long, rather than a run that violates a check. If
-    /// the faults cause the wait, the remaining faults still cause it after shrinking.
+    /// Shrink to a run in which a client makes no progress for at least this long, rather than a
+    /// run that violates a check. If the faults cause the wait, the remaining faults still cause it
+    /// after shrinking.
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration, group = "goal")]
     waited: Option<std::time::Duration>,
-    /// Shrink nothing, and only write out the random faults as scripted faults. The resulting scenario has the same events.
+    /// Shrink nothing, and only write out the random faults as scripted faults. The resulting
+    /// scenario has the same events.
     #[arg(long, group = "goal")]
     script_only: bool,
     /// Stop after this much time, such as 2m, and keep the smallest scenario found so far.
@@ -68,24 +71,39 @@ pub(crate) struct Shrink {
 
 impl Shrink {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
-        CommandPaths::reading([&self.scenario]).writing("--output", &self.output, OutputKind::Text)?;
-        let options = ScenarioOptions { scenario: self.scenario.clone(), seed: self.seed, changes: self.changes.clone() };
+        CommandPaths::reading([&self.scenario]).writing(
+            "--output",
+            &self.output,
+            OutputKind::Text,
+        )?;
+        let options = ScenarioOptions {
+            scenario: self.scenario.clone(),
+            seed: self.seed,
+            changes: self.changes.clone(),
+        };
         self.fingerprint.run_and_verify(&options)?;
         let scenario = options.read()?;
         let seed = self.seed.unwrap_or(scenario.seed);
         if self.script_only {
-            return self.write(&script_random_faults(&scenario, seed).map_err(|error| Problem::new(error.to_string()))?, None);
+            return self.write(
+                &script_random_faults(&scenario, seed)
+                    .map_err(|error| Problem::new(error.to_string()))?,
+                None,
+            );
         }
-        // The first Ctrl-C stops shrinking and keeps the smallest scenario found so far. A second Ctrl-C exits immediately.
+        // The first Ctrl-C stops shrinking and keeps the smallest scenario found so far. A second
+        // Ctrl-C exits immediately.
         let is_interrupted = Arc::new(AtomicBool::new(false));
         flag_on_interrupt(&is_interrupted)?;
-        // These signals never force an exit, because `timeout` and a CPU time limit send them more than once.
+        // These signals never force an exit, because `timeout` and a CPU time limit send them more
+        // than once.
         #[cfg(unix)]
         for signal in [signal_hook::consts::SIGTERM, signal_hook::consts::SIGXCPU] {
             signal_hook::flag::register(signal, Arc::clone(&is_interrupted))?;
         }
         let started = Stopwatch::start();
-        let is_timed_out = || self.time.is_some_and(|limit| u128::from(started.elapsed().0) >= limit.as_micros());
+        let is_timed_out =
+            || self.time.is_some_and(|limit| u128::from(started.elapsed().0) >= limit.as_micros());
         let is_canceled = || is_interrupted.load(Ordering::SeqCst) || is_timed_out();
         let goal = self.goal(&scenario, seed)?;
         let shows_progress = std::io::stderr().is_terminal();
@@ -100,19 +118,28 @@ impl Shrink {
             let _ = write!(std::io::stderr().lock(), "\r\x1b[K");
         }
         let shrunk = shrunk.map_err(|error| problem(&error, &goal))?;
-        let _ =
-            writeln!(std::io::stderr().lock(), "Shrank the run from {} events to {}", shrunk.before, describe_size(&shrunk.size));
+        let _ = writeln!(
+            std::io::stderr().lock(),
+            "Shrank the run from {} events to {}",
+            shrunk.before,
+            describe_size(&shrunk.size)
+        );
         for note in &shrunk.notes {
             let _ = writeln!(std::io::stderr().lock(), "{note}");
         }
-        self.write(&shrunk.scenario, if let Goal::Violated(check) = &goal { Some(check) } else { None })
+        self.write(
+            &shrunk.scenario,
+            if let Goal::Violated(check) = &goal { Some(check) } else { None },
+        )
     }
 
     fn write(&self, scenario: &Scenario, check: Option<&str>) -> Result<ExitVerdict, Problem> {
         match &self.output {
             None => output::print(&scenario.text),
             Some(file) => {
-                replace(file, &scenario.text).map_err(|error| Problem::new(format!("cannot write {}: {error}", file.display())))?;
+                replace(file, &scenario.text).map_err(|error| {
+                    Problem::new(format!("cannot write {}: {error}", file.display()))
+                })?;
                 let (_, command) = watch_command(&file.display().to_string(), scenario, check);
                 output::line(&command)?;
                 Ok(ExitVerdict::Met)
@@ -128,13 +155,16 @@ impl Shrink {
             return Ok(Goal::Twice);
         }
         if let Some(length) = self.waited {
-            return Ok(Goal::Waited(Duration(u64::try_from(length.as_micros()).unwrap_or(u64::MAX))));
+            return Ok(Goal::Waited(Duration(
+                u64::try_from(length.as_micros()).unwrap_or(u64::MAX),
+            )));
         }
         if let Some(name) = &self.check {
             let names = || CLAIMS.iter().map(|info| info.name);
             if names().all(|candidate| candidate != name) {
-                let suggestion =
-                    nearest(name, names()).map(|suggestion| format!(" (did you mean `{suggestion}`?)")).unwrap_or_default();
+                let suggestion = nearest(name, names())
+                    .map(|suggestion| format!(" (did you mean `{suggestion}`?)"))
+                    .unwrap_or_default();
                 return Err(Problem::with_help(
                     format!("unknown check `{name}`{suggestion}"),
                     "run `tribunal run SCENARIO --checks` to list the checks",
@@ -143,36 +173,56 @@ impl Shrink {
             return Ok(Goal::Violated(name.clone()));
         }
         let outcome = Trial::new(scenario).keep_trace(false).run(seed);
-        // If no check fails the run, use an expected or advisory violation, because museum scenarios are also worth shrinking.
-        let first = trial::failures(scenario, &outcome.checks).next().or_else(|| main_violation(scenario, &outcome.checks));
+        // If no check fails the run, use an expected or advisory violation, because museum
+        // scenarios are also worth shrinking.
+        let first = trial::failures(scenario, &outcome.checks)
+            .next()
+            .or_else(|| main_violation(scenario, &outcome.checks));
         let first = first.ok_or_else(|| {
-            let help = "to shrink a run that violates no guarantee, use `--lost`, `--duplicates` or `--waited 10s`";
-            Problem::with_help(format!("seed {seed:#x} of {} violates no check", scenario.name), help)
+            let help = "to shrink a run that violates no guarantee, use `--lost`, `--duplicates` \
+                        or `--waited 10s`";
+            Problem::with_help(
+                format!("seed {seed:#x} of {} violates no check", scenario.name),
+                help,
+            )
         })?;
         Ok(Goal::Violated(first.name.to_owned()))
     }
 }
 
 fn problem(error: &ShrinkError, goal: &Goal) -> Problem {
-    let ShrinkError::NotShown { seed, shows: violated } = error else { return Problem::new(error.to_string()) };
+    let ShrinkError::NotShown { seed, shows: violated } = error else {
+        return Problem::new(error.to_string());
+    };
     let message = match goal {
         Goal::Violated(_) => return Problem::new(error.to_string()),
         Goal::Lost => format!("no record is lost with seed {seed:#x}"),
-        Goal::Twice => format!("no record is stored or consumed more than once with seed {seed:#x}"),
+        Goal::Twice => {
+            format!("no record is stored or consumed more than once with seed {seed:#x}")
+        }
         Goal::Waited(length) => {
-            format!("no client waits for {} or longer with seed {seed:#x}", (*length).max(Duration::from_secs(1)))
+            format!(
+                "no client waits for {} or longer with seed {seed:#x}",
+                (*length).max(Duration::from_secs(1))
+            )
         }
     };
     match violated.as_slice() {
         [] => Problem::new(message),
-        violated => Problem::with_help(message, format!("the run violates {}", violated.join(", "))),
+        violated => {
+            Problem::with_help(message, format!("the run violates {}", violated.join(", ")))
+        }
     }
 }
 
 fn describe_size(size: &Size) -> String {
     let Size { events, faults, random_faults, pins, clients, runs } = *size;
     let count = |count: usize, noun: &str| counted(count as u64, noun);
-    let random = if random_faults > 0 { format!(" ({random_faults} generated by [chaos])") } else { String::new() };
+    let random = if random_faults > 0 {
+        format!(" ({random_faults} generated by [chaos])")
+    } else {
+        String::new()
+    };
     let pins = if pins > 0 { format!(", {}", count(pins, "pinned choice")) } else { String::new() };
     let (faults, clients) = (count(faults, "fault"), count(clients, "client"));
     format!("{events} events, {faults}{random}{pins} and {clients} after {}", counted(runs, "run"))

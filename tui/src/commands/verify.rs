@@ -1,4 +1,5 @@
-//! `tribunal verify` checks that a seed produces the same run on every host and in a separate process.
+//! `tribunal verify` checks that a seed produces the same run on every host and in a separate
+//! process.
 
 use std::process::Command;
 
@@ -28,17 +29,21 @@ pub(crate) struct Verify {
 impl Verify {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
         let scenario = self.changes.apply(find(&self.scenario)?)?;
-        let hosts: Vec<HostKind> =
-            [HostKind::Plain, HostKind::Inline, HostKind::Nodes].into_iter().filter(|host| host.available().is_ok()).collect();
+        let hosts: Vec<HostKind> = [HostKind::Plain, HostKind::Inline, HostKind::Nodes]
+            .into_iter()
+            .filter(|host| host.available().is_ok())
+            .collect();
         for seed in self.seeds.clone() {
             let expected = hash(&scenario, HostKind::Plain, seed);
             for host in hosts.iter().copied().filter(|host| *host != HostKind::Plain) {
                 if hash(&scenario, host, seed) != expected {
                     output::line(&format!(
-                        "FAILED: with seed {seed:#x}, the hosts `plain` and `{}` produce different runs",
+                        "FAILED: with seed {seed:#x}, the hosts `plain` and `{}` produce \
+                         different runs",
                         host.name()
                     ))?;
-                    let traces = [HostKind::Plain, host].map(|host| Trial::new(&scenario).host(host).run(seed).trace);
+                    let traces = [HostKind::Plain, host]
+                        .map(|host| Trial::new(&scenario).host(host).run(seed).trace);
                     if let [Some(left), Some(right)] = &traces {
                         diff::print(left, right)?;
                     }
@@ -48,7 +53,8 @@ impl Verify {
             let other = self.hash_in_another_process(seed)?;
             if other != format!("{expected:016x}") {
                 output::line(&format!(
-                    "FAILED: with seed {seed:#x}, the hash is {expected:016x} in this process but {other} in a second process"
+                    "FAILED: with seed {seed:#x}, the hash is {expected:016x} in this process but \
+                     {other} in a second process"
                 ))?;
                 return Ok(ExitVerdict::NotMet);
             }
@@ -56,7 +62,8 @@ impl Verify {
         let count = self.seeds.end - self.seeds.start;
         let names: Vec<_> = hosts.iter().map(|host| host.name()).collect();
         output::line(&format!(
-            "PASSED: {} is deterministic for {}: the hosts ({}) and a second process produced the same hashes.",
+            "PASSED: {} is deterministic for {}: the hosts ({}) and a second process produced the \
+             same hashes.",
             scenario.name,
             counted(count, "seed"),
             names.join(", ")
@@ -80,8 +87,10 @@ impl Verify {
             command.args(["--randomness", mode.as_str()]);
         }
         let output = command.output()?;
-        let output: serde_json::Value = serde_json::from_slice(&output.stdout)
-            .map_err(|error| Problem::new(format!("the output of the second process is not JSON: {error}")))?;
+        let output: serde_json::Value =
+            serde_json::from_slice(&output.stdout).map_err(|error| {
+                Problem::new(format!("the output of the second process is not JSON: {error}"))
+            })?;
         Ok(output.get("hash").and_then(serde_json::Value::as_str).unwrap_or_default().to_owned())
     }
 }

@@ -11,7 +11,9 @@ use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::source::{self, Changes, RandomnessArg, ScenarioOptions};
 use tribunal_course::learn::RunSpec;
 use tribunal_screen::export::Format;
-use tribunal_screen::launch::{self, choose_partition, comparison_model, detect_appearance, recording, size};
+use tribunal_screen::launch::{
+    self, choose_partition, comparison_model, detect_appearance, recording, size,
+};
 use tribunal_screen::narrate::narrate;
 use tribunal_screen::screen::theme::Colors;
 use tribunal_screen::screen::{self, Appearance, ViewKind};
@@ -27,8 +29,8 @@ pub(crate) struct Watch {
     fingerprint: FingerprintOption,
     #[command(flatten)]
     frame: FrameOptions,
-    /// Print the lesson's guide as plain text, and read your answers from standard input. If the scenario has no guide, print its
-    /// key events.
+    /// Print the lesson's guide as plain text, and read your answers from standard input. If the
+    /// scenario has no guide, print its key events.
     #[arg(long, conflicts_with_all = ["at", "snapshot"])]
     narrate: bool,
     /// Print a single frame of this size instead of opening the terminal UI.
@@ -51,18 +53,20 @@ pub(crate) struct Watch {
 /// The options that select which frame of a run to show.
 #[derive(Args, Clone, Debug, Default)]
 pub(crate) struct FrameOptions {
-    /// The step (`412`) or time (`1.284s`) to show first. By default, the UI opens at the first record or just before the first
-    /// problem. A snapshot of any view except `flow` shows the start of the run.
+    /// The step (`412`) or time (`1.284s`) to show first. By default, the UI opens at the first
+    /// record or just before the first problem. A snapshot of any view except `flow` shows the
+    /// start of the run.
     #[arg(long, value_name = "STEP|TIME")]
     pub(crate) at: Option<String>,
     /// The view to show.
     #[arg(long, value_enum, default_value_t = ViewChoice::default())]
     pub(crate) view: ViewChoice,
-    /// The partition to show, such as `orders-1`. Defaults to the first partition that receives a record.
+    /// The partition to show, such as `orders-1`. Defaults to the first partition that receives a
+    /// record.
     #[arg(long, value_name = "TOPIC-N")]
     pub(crate) partition: Option<String>,
-    /// Follow a record, identified by its offset (`orders-0@1`) or its key (`key=Bob`). The arrow keys then step through the record's
-    /// history.
+    /// Follow a record, identified by its offset (`orders-0@1`) or its key (`key=Bob`). The arrow
+    /// keys then step through the record's history.
     #[arg(long, value_name = "RECORD")]
     pub(crate) follow: Option<String>,
 }
@@ -73,7 +77,8 @@ pub(crate) struct ViewChoice(ViewKind);
 
 impl ValueEnum for ViewChoice {
     fn value_variants<'a>() -> &'a [Self] {
-        static VIEWS: LazyLock<Vec<ViewChoice>> = LazyLock::new(|| ViewKind::ALL.map(ViewChoice).to_vec());
+        static VIEWS: LazyLock<Vec<ViewChoice>> =
+            LazyLock::new(|| ViewKind::ALL.map(ViewChoice).to_vec());
         &VIEWS
     }
 
@@ -122,7 +127,11 @@ impl Watch {
     /// Returns the command that shows a built-in scenario.
     fn for_scenario(name: &str) -> Self {
         Self {
-            options: ScenarioOptions { scenario: name.to_owned(), seed: None, changes: Changes::default() },
+            options: ScenarioOptions {
+                scenario: name.to_owned(),
+                seed: None,
+                changes: Changes::default(),
+            },
             fingerprint: FingerprintOption::default(),
             frame: FrameOptions::default(),
             narrate: false,
@@ -137,26 +146,42 @@ impl Watch {
     /// Returns the command that shows a run from an exercise.
     pub(crate) fn for_run(run: &RunSpec) -> Self {
         let randomness = run.is_lucky.then_some(RandomnessArg::Seeded);
-        let changes =
-            Changes { settings: run.settings.clone(), faults: run.faults.clone(), luck: randomness, ..Changes::default() };
+        let changes = Changes {
+            settings: run.settings.clone(),
+            faults: run.faults.clone(),
+            luck: randomness,
+            ..Changes::default()
+        };
         // A recorded trace already contains its seed.
         let seed = run.recorded.is_none().then_some(run.seed);
         let options = ScenarioOptions { scenario: run.story.clone(), seed, changes };
-        let frame = FrameOptions { at: run.at.map(|step| step.0.to_string()), ..FrameOptions::default() };
+        let frame =
+            FrameOptions { at: run.at.map(|step| step.0.to_string()), ..FrameOptions::default() };
         Self { options, frame, ..Self::for_scenario("") }
     }
 
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
         let recorded = source::record(&self.options)?;
         let notice = self.fingerprint.verify(&self.options, &recorded)?;
-        let at = match self.frame.at.as_deref().map(|text| source::resolve_step(&recorded.trace, text)).transpose() {
+        let at = match self
+            .frame
+            .at
+            .as_deref()
+            .map(|text| source::resolve_step(&recorded.trace, text))
+            .transpose()
+        {
             // A changed run can end before the step that its replay command names.
             Err(_) if notice.is_some() => None,
             at => at?,
         };
         if self.narrate {
             let ascii = self.ascii || detect_appearance().ascii;
-            narrate(&recording(recorded), std::io::stdin().lock(), std::io::stdout().lock(), ascii)?;
+            narrate(
+                &recording(recorded),
+                std::io::stdin().lock(),
+                std::io::stdout().lock(),
+                ascii,
+            )?;
             return Ok(ExitVerdict::Met);
         }
         let mut model = comparison_model(recorded, &self.options)?;
@@ -168,8 +193,8 @@ impl Watch {
         }
         match at {
             Some(step) => model.move_to(step),
-            // The model is already positioned at the first step of the followed record's history, or at the first difference
-            // between the two compared runs.
+            // The model is already positioned at the first step of the followed record's history,
+            // or at the first difference between the two compared runs.
             None if model.followed.is_some() || model.fork.is_some() => {}
             // A snapshot of any view except Flow shows the start of the run unless `--at` is given.
             None if self.snapshot.is_some() && model.shows != ViewKind::Flow => {}
@@ -184,7 +209,8 @@ impl Watch {
         }
         match self.snapshot {
             Some(size) => {
-                let frame = screen::snapshot(&model, size, self.format.into(), self.printed_appearance());
+                let frame =
+                    screen::snapshot(&model, size, self.format.into(), self.printed_appearance());
                 std::io::stdout().lock().write_all(frame.as_bytes())?;
             }
             None => {
@@ -205,12 +231,16 @@ impl Watch {
 /// Returns the color and character settings for this terminal, unless the user has chosen others.
 pub(crate) fn chosen_appearance(color: ColorChoice, ascii: bool) -> Appearance {
     let terminal = detect_appearance();
-    let colors = if color == ColorChoice::Auto { terminal.colours } else { printed_appearance(color, ascii).colours };
+    let colors = if color == ColorChoice::Auto {
+        terminal.colours
+    } else {
+        printed_appearance(color, ascii).colours
+    };
     Appearance { colours: colors, ascii: ascii || terminal.ascii }
 }
 
-/// Returns the color and character settings for a printed frame. By default, these settings do not depend on the terminal's
-/// capabilities.
+/// Returns the color and character settings for a printed frame. By default, these settings do not
+/// depend on the terminal's capabilities.
 pub(crate) fn printed_appearance(color: ColorChoice, ascii: bool) -> Appearance {
     let colors = match color {
         ColorChoice::Auto => launch::printed_colors(),

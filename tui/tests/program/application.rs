@@ -1,6 +1,10 @@
 //! Tests `tribunal test` with a minimal application.
 
-#![allow(clippy::indexing_slicing, clippy::disallowed_methods, reason = "a test may panic, and waits for a program")]
+#![allow(
+    clippy::indexing_slicing,
+    clippy::disallowed_methods,
+    reason = "a test may panic, and waits for a program"
+)]
 
 use std::process::{Command, Stdio};
 
@@ -17,26 +21,39 @@ fn tribunal_test(arguments: &[&str]) -> (Option<i32>, String) {
     finish(program(["test"]).args(arguments))
 }
 
-/// Retries a record until a broker acknowledges it, like a producer without `enable.idempotence`. Returns the exit status and the
-/// verdict.
+/// Retries a record until a broker acknowledges it, like a producer without `enable.idempotence`.
+/// Returns the exit status and the verdict.
 fn send_until_acknowledged(arguments: &[&str]) -> (Option<i32>, String) {
-    test_with(arguments, |leader, topic| while Client::connect(leader).produce(topic, b"hello").is_none() {})
+    test_with(
+        arguments,
+        |leader, topic| while Client::connect(leader).produce(topic, b"hello").is_none() {},
+    )
 }
 
-/// Runs `tribunal test` while a function writes to the topic `orders`. The function receives the leader's address.
+/// Runs `tribunal test` while a function writes to the topic `orders`. The function receives the
+/// leader's address.
 fn test_with(arguments: &[&str], application: impl Fn(&str, Uuid)) -> (Option<i32>, String) {
     let directory = Directory::empty();
-    directory.write("topic.toml",
-        "name = \"topic\"\nduration = \"1min\"\ncluster = { brokers = 3 }\ntopics = [{ name = \"orders\", replication-factor = 3 }, { name = \"parcels\" }]\n",
-);
+    directory.write(
+        "topic.toml",
+        "name = \"topic\"\nduration = \"1min\"\ncluster = { brokers = 3 }\n\
+         topics = [{ name = \"orders\", replication-factor = 3 }, { name = \"parcels\" }]\n",
+    );
     // The command prints the bootstrap addresses and exits when its input is closed.
     let mut command = program(["test"]);
-    command.arg(directory.path("topic.toml")).args(arguments).args(["--", "sh", "-c", "echo $KAFKA_BOOTSTRAP_SERVERS; cat"]);
+    command.arg(directory.path("topic.toml")).args(arguments).args([
+        "--",
+        "sh",
+        "-c",
+        "echo $KAFKA_BOOTSTRAP_SERVERS; cat",
+    ]);
     let mut test = PipedProcess::start(command.stderr(Stdio::piped()));
     // With `--json`, standard output is reserved for the verdict.
-    let addresses = if arguments.contains(&"--json") { next_line(&mut test.errors()) } else { test.line() };
+    let addresses =
+        if arguments.contains(&"--json") { next_line(&mut test.errors()) } else { test.line() };
     let addresses: Vec<&str> = addresses.trim().split(',').collect();
-    let (topic, leader) = Client::connect(addresses.first().expect("it has brokers")).leader("orders");
+    let (topic, leader) =
+        Client::connect(addresses.first().expect("it has brokers")).leader("orders");
     let leader = addresses.get(leader).expect("it is one of the brokers");
     application(leader, topic);
     test.end()
@@ -46,15 +63,22 @@ fn test_with(arguments: &[&str], application: impl Fn(&str, Uuid)) -> (Option<i3
 fn lost_produce_response_causes_duplicate_without_idempotence() {
     let (status, verdict) = send_until_acknowledged(&[]);
     assert!(
-        status == Some(0) && verdict.contains("PASSED: 1 record acknowledged and none lost, no record was duplicated"),
+        status == Some(0)
+            && verdict
+                .contains("PASSED: 1 record acknowledged and none lost, no record was duplicated"),
         "{verdict}"
     );
     let (status, verdict) = send_until_acknowledged(&["--response-fault", "Produce=drop"]);
-    assert!(status == Some(1) && verdict.contains("FAILED: records were stored more than once"), "{verdict}");
-    let (status, verdict) = send_until_acknowledged(&["--response-fault", "Produce=drop", "--allow", "duplicates"]);
+    assert!(
+        status == Some(1) && verdict.contains("FAILED: records were stored more than once"),
+        "{verdict}"
+    );
+    let (status, verdict) =
+        send_until_acknowledged(&["--response-fault", "Produce=drop", "--allow", "duplicates"]);
     assert!(status == Some(0), "{verdict}");
     // A fault that targets another client does not fire.
-    let (status, verdict) = send_until_acknowledged(&["--response-fault", "Produce=drop,client=another"]);
+    let (status, verdict) =
+        send_until_acknowledged(&["--response-fault", "Produce=drop,client=another"]);
     assert!(status == Some(1) && verdict.contains("matched no request"), "{verdict}");
 }
 
@@ -62,7 +86,8 @@ fn lost_produce_response_causes_duplicate_without_idempotence() {
 fn diagnosis_names_error_of_application() {
     let diagnose = |arguments: &[&str]| {
         let (_, result) = send_until_acknowledged(&[&["--json"], arguments].concat());
-        serde_json::from_str::<serde_json::Value>(&result).expect("the output is JSON")["diagnosis"].clone()
+        serde_json::from_str::<serde_json::Value>(&result).expect("the output is JSON")["diagnosis"]
+            .clone()
     };
     let rule = |arguments: &[&str]| diagnose(arguments)[0]["mechanism"]["rule"].clone();
     let directory = Directory::empty();
@@ -78,21 +103,35 @@ fn diagnosis_names_error_of_application() {
     assert_eq!(rule(&["--response-fault", "Produce=INVALID_RECORD"]), "abandoned-send");
     assert_eq!(rule(&["--each", "orders=parcels"]), "never-fetched");
     // Neither an attempt that was retried nor an allowed duplicate is an incident.
-    assert_eq!(rule(&["--response-fault", "Produce=drop", "--allow", "duplicates", "--count", "orders=5"]), "never-sent");
+    assert_eq!(
+        rule(&["--response-fault", "Produce=drop", "--allow", "duplicates", "--count", "orders=5"]),
+        "never-sent"
+    );
     assert_eq!(diagnose(&[]), serde_json::json!([]));
 }
 
 #[test]
 fn diagnosis_blames_kafka_only_if_first_stored_batch_skips_sequence_number() {
     let rule = |error: &str, second_sequence: u32| {
-        let (_, result) = test_with(&["--json", "--response-fault", &format!("Produce={error}")], |leader, topic| {
-            let mut client = Client::connect(leader);
-            for (value, sequence) in [(b"A", 0), (b"B", second_sequence)] {
-                let producer = ProducerFacts { id: ProducerId(77), epoch: ProducerEpoch(0), base_sequence: Sequence(sequence) };
-                client.produce_batch(topic, stamp_producer(&batch(value), producer, false)).expect("the broker responds");
-            }
-        });
-        serde_json::from_str::<serde_json::Value>(&result).expect("the output is JSON")["diagnosis"][0]["mechanism"]["rule"].clone()
+        let (_, result) = test_with(
+            &["--json", "--response-fault", &format!("Produce={error}")],
+            |leader, topic| {
+                let mut client = Client::connect(leader);
+                for (value, sequence) in [(b"A", 0), (b"B", second_sequence)] {
+                    let producer = ProducerFacts {
+                        id: ProducerId(77),
+                        epoch: ProducerEpoch(0),
+                        base_sequence: Sequence(sequence),
+                    };
+                    client
+                        .produce_batch(topic, stamp_producer(&batch(value), producer, false))
+                        .expect("the broker responds");
+                }
+            },
+        );
+        serde_json::from_str::<serde_json::Value>(&result).expect("the output is JSON")["diagnosis"]
+            [0]["mechanism"]["rule"]
+            .clone()
     };
     assert_eq!(rule("NOT_ENOUGH_REPLICAS", 1), "later-batch-stored-first");
     assert_eq!(rule("NOT_ENOUGH_REPLICAS", 0), "abandoned-send");
@@ -108,9 +147,12 @@ fn trace_without_fetch_events_has_no_skip_incident() {
 #[test]
 fn no_verdict_if_no_record_was_stored() {
     // The application does not resend a record that the broker has rejected.
-    let (status, verdict) = send_until_acknowledged(&["--response-fault", "Produce=INVALID_RECORD", "--allow", "idle"]);
+    let (status, verdict) =
+        send_until_acknowledged(&["--response-fault", "Produce=INVALID_RECORD", "--allow", "idle"]);
     assert!(
-        status == Some(0) && verdict.contains("NO VERDICT: nothing failed, but the application sent 1 record that"),
+        status == Some(0)
+            && verdict
+                .contains("NO VERDICT: nothing failed, but the application sent 1 record that"),
         "{verdict}"
     );
 }
@@ -119,19 +161,32 @@ fn no_verdict_if_no_record_was_stored() {
 fn count_and_each_options_detect_missing_records() {
     let (status, verdict) = send_until_acknowledged(&["--count", "orders=1", "--within", "30s"]);
     assert!(
-        status == Some(0) && verdict.contains("no record was reordered, orders has 1 record, no wait exceeded 30.0 s"),
+        status == Some(0)
+            && verdict
+                .contains("no record was reordered, orders has 1 record, no wait exceeded 30.0 s"),
         "{verdict}"
     );
     let (status, verdict) = send_until_acknowledged(&["--count", "orders=2"]);
-    assert!(status == Some(1) && verdict.contains("FAILED: orders has 1 record instead of 2"), "{verdict}");
+    assert!(
+        status == Some(1) && verdict.contains("FAILED: orders has 1 record instead of 2"),
+        "{verdict}"
+    );
     let (status, verdict) = send_until_acknowledged(&["--each", "orders=parcels"]);
     let expected = "expected one record in parcels for each record in orders";
-    assert!(status == Some(1) && verdict.contains(expected) && verdict.contains("1 missing (hello)"), "{verdict}");
+    assert!(
+        status == Some(1) && verdict.contains(expected) && verdict.contains("1 missing (hello)"),
+        "{verdict}"
+    );
     let (status, verdict) = send_until_acknowledged(&["--count", "order=0"]);
-    assert!(status == Some(1) && verdict.contains("there is no topic `order` (did you mean `orders`?)"), "{verdict}");
+    assert!(
+        status == Some(1) && verdict.contains("there is no topic `order` (did you mean `orders`?)"),
+        "{verdict}"
+    );
     let (status, verdict) = send_until_acknowledged(&["--each", "parcels=orders"]);
     assert!(
-        status == Some(1) && verdict.contains("parcels has no records, so there is nothing to compare with orders"),
+        status == Some(1)
+            && verdict
+                .contains("parcels has no records, so there is nothing to compare with orders"),
         "{verdict}"
     );
     let (status, verdict) = tribunal_test(&["--each", "orders=orders", "--", "true"]);
@@ -140,54 +195,92 @@ fn count_and_each_options_detect_missing_records() {
 
 #[test]
 fn response_fault_with_topic_filter_affects_only_that_topic() {
-    let (status, verdict) = send_until_acknowledged(&["--json", "--response-fault", "Produce=drop,topic=orders-0"]);
-    let verdict: serde_json::Value = serde_json::from_str(&verdict).expect("nothing else is printed");
-    assert_eq!((status, &verdict["met"], &verdict["doubled"]["orders-0"]), (Some(1), &false.into(), &1.into()));
-    let (status, verdict) = send_until_acknowledged(&["--response-fault", "Produce=drop,topic=parcels"]);
+    let (status, verdict) =
+        send_until_acknowledged(&["--json", "--response-fault", "Produce=drop,topic=orders-0"]);
+    let verdict: serde_json::Value =
+        serde_json::from_str(&verdict).expect("nothing else is printed");
+    assert_eq!(
+        (status, &verdict["met"], &verdict["doubled"]["orders-0"]),
+        (Some(1), &false.into(), &1.into())
+    );
+    let (status, verdict) =
+        send_until_acknowledged(&["--response-fault", "Produce=drop,topic=parcels"]);
     assert!(status == Some(1) && verdict.contains("matched no request"), "{verdict}");
-    let (status, output_text) = tribunal_test(&["--response-fault", "Produce=drop,group=packers", "--", "true"]);
-    assert!(status == Some(2) && output_text.contains("Produce requests do not contain a group"), "{output_text}");
+    let (status, output_text) =
+        tribunal_test(&["--response-fault", "Produce=drop,group=packers", "--", "true"]);
+    assert!(
+        status == Some(2) && output_text.contains("Produce requests do not contain a group"),
+        "{output_text}"
+    );
 }
 
 #[test]
 fn two_response_faults_on_same_api_both_apply_in_either_order() {
-    for order in [["Produce=1ms,times=always", "Produce=drop"], ["Produce=drop", "Produce=1ms,times=always"]] {
-        let (status, verdict) = send_until_acknowledged(&["--response-fault", order[0], "--response-fault", order[1]]);
+    for order in
+        [["Produce=1ms,times=always", "Produce=drop"], ["Produce=drop", "Produce=1ms,times=always"]]
+    {
+        let (status, verdict) =
+            send_until_acknowledged(&["--response-fault", order[0], "--response-fault", order[1]]);
         let reports_fault = |text: &str| verdict.contains(&format!("injected   `{text}"));
         assert!(
-            reports_fault("Produce=1ms,times=always` affected 2 responses") && reports_fault("Produce=drop` affected 1 response"),
+            reports_fault("Produce=1ms,times=always` affected 2 responses")
+                && reports_fault("Produce=drop` affected 1 response"),
             "{verdict}"
         );
-        assert!(status == Some(1) && verdict.contains("records were stored more than once"), "{verdict}");
+        assert!(
+            status == Some(1) && verdict.contains("records were stored more than once"),
+            "{verdict}"
+        );
     }
 }
 
 #[test]
 fn session_with_response_fault_replays_without_application() {
-    let file = std::env::temp_dir().join(format!("tribunal-application-{}.session", std::process::id())).display().to_string();
-    let (status, verdict) = send_until_acknowledged(&["--response-fault", "Produce=drop", "--session", &file]);
+    let file = std::env::temp_dir()
+        .join(format!("tribunal-application-{}.session", std::process::id()))
+        .display()
+        .to_string();
+    let (status, verdict) =
+        send_until_acknowledged(&["--response-fault", "Produce=drop", "--session", &file]);
     assert!(status == Some(1) && verdict.contains("Replay it with `tribunal replay`"), "{verdict}");
     let replay = program(["replay", &file]).output().expect("it runs");
     drop(std::fs::remove_file(&file));
-    assert!(replay.status.success() && replay.stdout.starts_with(b"PASSED: the replay produced the same "), "{replay:?}");
+    assert!(
+        replay.status.success()
+            && replay.stdout.starts_with(b"PASSED: the replay produced the same "),
+        "{replay:?}"
+    );
 }
 
 #[test]
 fn expect_option_compares_latest_value_per_key_with_file() {
-    let file = std::env::temp_dir().join(format!("tribunal-expected-{}.txt", std::process::id())).display().to_string();
+    let file = std::env::temp_dir()
+        .join(format!("tribunal-expected-{}.txt", std::process::id()))
+        .display()
+        .to_string();
     std::fs::write(&file, "cup=3\n").expect("it can be written");
     let (status, verdict) = send_until_acknowledged(&["--expect", &format!("orders={file}")]);
     assert!(
         status == Some(1)
-            && verdict.contains("the last values in orders are not as expected: cup is missing; found 1 record without a key"),
+            && verdict.contains(
+                "the last values in orders are not as expected: cup is missing; found 1 record \
+                 without a key"
+            ),
         "{verdict}"
     );
     std::fs::write(&file, "cup\n").expect("it can be written");
-    let (status, output_text) = tribunal_test(&["--expect", &format!("orders={file}"), "--", "true"]);
-    assert!(status == Some(2) && output_text.contains(":1: missing value for `cup`"), "{output_text}");
+    let (status, output_text) =
+        tribunal_test(&["--expect", &format!("orders={file}"), "--", "true"]);
+    assert!(
+        status == Some(2) && output_text.contains(":1: missing value for `cup`"),
+        "{output_text}"
+    );
     // `--record` must not overwrite a file that the command reads.
     let (status, output_text) = tribunal_test(&["--record", &file, "--", "cat", &file]);
-    assert!(status == Some(2) && output_text.contains("is an input of this command"), "{output_text}");
+    assert!(
+        status == Some(2) && output_text.contains("is an input of this command"),
+        "{output_text}"
+    );
     drop(std::fs::remove_file(&file));
 }
 
@@ -195,8 +288,12 @@ fn expect_option_compares_latest_value_per_key_with_file() {
 fn interrupt_stops_command_and_saves_run() {
     let directory = Directory::empty();
     let trace = directory.path("run.trace");
-    let mut test =
-        PipedProcess::start(program(["test", "--record"]).arg(&trace).args(["--", "sh", "-c", "echo $$; sleep 3600 & wait"]));
+    let mut test = PipedProcess::start(program(["test", "--record"]).arg(&trace).args([
+        "--",
+        "sh",
+        "-c",
+        "echo $$; sleep 3600 & wait",
+    ]));
     test.line();
     let sent = Command::new("kill").args(["-TERM", &test.child.id().to_string()]).status();
     assert!(sent.expect("there is kill").success());
@@ -209,11 +306,20 @@ fn interrupt_stops_command_and_saves_run() {
 #[test]
 fn command_that_tests_nothing_does_not_pass() {
     let (status, output_text) = tribunal_test(&["--", "true"]);
-    assert!(status == Some(1) && output_text.contains("the application never connected"), "{output_text}");
+    assert!(
+        status == Some(1) && output_text.contains("the application never connected"),
+        "{output_text}"
+    );
     let (status, output_text) = tribunal_test(&["--timeout", "1", "--", "sleep", "30"]);
-    assert!(status == Some(1) && output_text.contains("exceeded --timeout and was killed"), "{output_text}");
+    assert!(
+        status == Some(1) && output_text.contains("exceeded --timeout and was killed"),
+        "{output_text}"
+    );
     let (status, output_text) = tribunal_test(&["--", "no-such-program"]);
-    assert!(status == Some(2) && output_text.contains("cannot start `no-such-program`"), "{output_text}");
+    assert!(
+        status == Some(2) && output_text.contains("cannot start `no-such-program`"),
+        "{output_text}"
+    );
     let (status, output_text) = tribunal_test(&["--response-fault", "Offsets=drop", "--", "true"]);
     assert!(status == Some(2) && output_text.contains("unknown API `Offsets`"), "{output_text}");
 }

@@ -1,4 +1,5 @@
-//! Tests the binary in a real pseudo-terminal: key presses, resizing, and restoring the terminal on exit.
+//! Tests the binary in a real pseudo-terminal: key presses, resizing, and restoring the terminal on
+//! exit.
 
 use portable_pty::CommandBuilder;
 
@@ -18,10 +19,12 @@ fn open(arguments: &[&str]) -> Terminal {
 #[test]
 fn scenario_opens_at_first_record_and_can_rewind() {
     let mut terminal = open(&["watch", "06-lost-ack", "--view", "logs"]);
-    terminal.wait_for("what it is about", |screen| screen.contains("partitioned from its followers"));
+    terminal
+        .wait_for("what it is about", |screen| screen.contains("partitioned from its followers"));
     terminal.wait_for("the first record", |screen| screen.contains("RecordsAppended"));
     terminal.press(HOME);
-    terminal.wait_for("the start", |screen| screen.contains("RunStarted") && screen.contains("step 0"));
+    terminal
+        .wait_for("the start", |screen| screen.contains("RunStarted") && screen.contains("step 0"));
     terminal.press("q");
     assert_eq!(terminal.wait_for_exit(), 0);
 }
@@ -29,7 +32,8 @@ fn scenario_opens_at_first_record_and_can_rewind() {
 #[test]
 fn watch_opens_with_flow_view_and_arrow_keys_step_through_it() {
     let mut terminal = open(&["watch", "06-lost-ack"]);
-    let first = terminal.wait_for("the Flow view", |screen| screen.contains("★ leader") && screen.contains("shop"));
+    let first = terminal
+        .wait_for("the Flow view", |screen| screen.contains("★ leader") && screen.contains("shop"));
     terminal.press("\x1b[C");
     terminal.wait_for("the next step", |screen| screen != first && screen.contains("★ leader"));
     terminal.press("2");
@@ -45,7 +49,10 @@ fn signal_restores_terminal() {
     terminal.wait_for("the leader", |screen| screen.contains("★ leader"));
     assert!(!terminal.is_restored(), "the screen is open");
     let id = terminal.child.process_id().expect("it runs");
-    let printed = std::process::Command::new("kill").args(["-TERM", &id.to_string()]).status().expect("kill can be run");
+    let printed = std::process::Command::new("kill")
+        .args(["-TERM", &id.to_string()])
+        .status()
+        .expect("kill can be run");
     assert!(printed.success());
     assert_ne!(terminal.wait_for_exit(), 0);
     assert!(terminal.is_restored(), "{}", terminal.parser.screen().contents());
@@ -56,7 +63,8 @@ fn run_opens_and_quitting_restores_terminal() {
     let mut terminal = open(&["watch", "06-lost-ack"]);
     let start = terminal.wait_for("the leader", |screen| screen.contains("★ leader"));
     terminal.press("G");
-    let end = terminal.wait_for("another frame", |screen| screen != start && screen.contains("★ leader"));
+    let end =
+        terminal.wait_for("another frame", |screen| screen != start && screen.contains("★ leader"));
     terminal.press(HOME);
     terminal.wait_for("the first frame again", |screen| screen != end);
     terminal.press("?");
@@ -94,17 +102,29 @@ fn ctrl_c_exits() {
 fn saving_exercise_grades_it_and_enter_opens_failing_run() {
     let directory = Directory::empty();
     let (course_dir, file) = (directory.path("course"), directory.path("course/06-durable.toml"));
-    let mut terminal = open(&["learn", "--dir", course_dir.to_str().expect("a plain name"), "watch", "06-durable"]);
-    terminal.wait_for("the result of the starter", |screen| screen.contains("Press Enter to open the run."));
+    let mut terminal = open(&[
+        "learn",
+        "--dir",
+        course_dir.to_str().expect("a plain name"),
+        "watch",
+        "06-durable",
+    ]);
+    terminal.wait_for("the result of the starter", |screen| {
+        screen.contains("Press Enter to open the run.")
+    });
     terminal.press("\r");
     terminal.wait_for("the run at its step", |screen| {
-        screen.contains("tribunal watch exercises/lost-ack") && screen.contains("acknowledged but is lost")
+        screen.contains("tribunal watch exercises/lost-ack")
+            && screen.contains("acknowledged but is lost")
     });
     terminal.press("q");
     terminal.wait_for("the result again", |screen| screen.contains("Press Enter to open the run."));
     std::fs::write(&file, "set = { \"producer.p1.acks\" = ").expect("the file is there");
-    terminal.wait_for("a mistake, and no end", |screen| screen.contains("invalid TOML") && screen.contains("Ctrl-C to quit"));
-    let answer = "set = { \"producer.p1.acks\" = \"all\", \"topic.orders.min.insync.replicas\" = 2 }";
+    terminal.wait_for("a mistake, and no end", |screen| {
+        screen.contains("invalid TOML") && screen.contains("Ctrl-C to quit")
+    });
+    let answer =
+        "set = { \"producer.p1.acks\" = \"all\", \"topic.orders.min.insync.replicas\" = 2 }";
     std::fs::write(&file, answer).expect("the file is there");
     terminal.wait_for("the note after passing", |screen| screen.contains("Next: 00-who-leads"));
     terminal.press("\u{3}");

@@ -1,10 +1,11 @@
-//! Tests the book. The book's sample output must match the program, and its code must match the repository. Every command and link
-//! must be valid.
+//! Tests the book. The book's sample output must match the program, and its code must match the
+//! repository. Every command and link must be valid.
 //!
-//! Each generated output or piece of code is a fenced block below a `<!-- shows NAME -->` comment. NAME is an excerpt from
-//! `book/excerpts.rs`, a file with an anchor or a line range (`src/kafka/controller/elections.rs:elect`,
-//! `scenarios/lessons/02-grow.toml:18:45`), or the command for a frame of the terminal UI (`watch 05-pull --at 1.155s`), which the
-//! HTML book shows as an image.
+//! Each generated output or piece of code is a fenced block below a `<!-- shows NAME -->` comment.
+//! NAME is an excerpt from `book/excerpts.rs`, a file with an anchor or a line range
+//! (`src/kafka/controller/elections.rs:elect`, `scenarios/lessons/02-grow.toml:18:45`), or the
+//! command for a frame of the terminal UI (`watch 05-pull --at 1.155s`), which the HTML book shows
+//! as an image.
 //! `UPDATE_BOOK=1 cargo test -p tribunal-tui --test program book` regenerates the blocks.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,7 +32,8 @@ use crate::process::stdout as text;
 const LINES_PER_CHAPTER: usize = 250;
 const LINES_PER_EXCERPT: usize = 64;
 const ANCHORS: usize = 40;
-const SOURCE_DIRECTORIES: [&str; 8] = ["src/", "tests/", "tui/", "audit/src", "course/src", "web/site", "scenarios/", "book/"];
+const SOURCE_DIRECTORIES: [&str; 8] =
+    ["src/", "tests/", "tui/", "audit/src", "course/src", "web/site", "scenarios/", "book/"];
 
 #[test]
 fn book_outputs_match_program() {
@@ -40,7 +42,11 @@ fn book_outputs_match_program() {
     for excerpt in sample(excerpts()) {
         match generate_excerpt(&excerpt) {
             Ok(output) => {
-                assert!(output.lines().count() <= LINES_PER_EXCERPT, "{} is longer than anybody reads", excerpt.file);
+                assert!(
+                    output.lines().count() <= LINES_PER_EXCERPT,
+                    "{} is longer than anybody reads",
+                    excerpt.file
+                );
                 assert!(!output.contains("```"), "{} would end its block", excerpt.file);
                 generated.insert(excerpt.file.to_string(), (quotes::prompt(&excerpt), output));
             }
@@ -50,7 +56,9 @@ fn book_outputs_match_program() {
     for (page, text) in pages() {
         // If an excerpt could not be generated, the page keeps its block and the error is reported.
         let expected = fill_blocks(&text, |name, shown| match generated.get(name) {
-            Some((prompt, output)) if shown.starts_with(quotes::PROMPT) => format!("{prompt}\n{output}"),
+            Some((prompt, output)) if shown.starts_with(quotes::PROMPT) => {
+                format!("{prompt}\n{output}")
+            }
             Some((_, output)) => output.clone(),
             None => code(name).unwrap_or_else(|| shown.to_owned()),
         });
@@ -65,7 +73,11 @@ fn readme_shows_real_output_and_test() {
     let shown = fs::read_to_string(&readme).expect("the README exists");
     assert_eq!(generated_blocks(&shown).len(), 2, "the README shows an output and a test");
     let mut problems = Vec::new();
-    compare(&readme, &fill_blocks(&shown, |name, _| code(name).unwrap_or_else(|| tidy(&text(&tribunal(name))))), &mut problems);
+    compare(
+        &readme,
+        &fill_blocks(&shown, |name, _| code(name).unwrap_or_else(|| tidy(&text(&tribunal(name))))),
+        &mut problems,
+    );
 
     report(&problems);
 }
@@ -87,14 +99,18 @@ fn settings_page_matches_configuration_keys() {
 #[test]
 fn keys_page_matches_key_table() {
     let mut problems = Vec::new();
-    compare(&book().join("terminal-ui-keys.md"), &tribunal_tui::screen::keys::book_page(), &mut problems);
+    compare(
+        &book().join("terminal-ui-keys.md"),
+        &tribunal_tui::screen::keys::book_page(),
+        &mut problems,
+    );
     report(&problems);
 }
 
-/// The command for the animation in chapter 6, which shows the loss of an acknowledged record in ten seconds. Unlike the other
-/// outputs, the animation needs colors.
-const ANIMATION: &str =
-    "export 06-lost-ack --view logs --format svg --color always --seconds 10 --only 1.19s,1.204s,1.284s,2.009s,2.019s,2.517s";
+/// The command for the animation in chapter 6, which shows the loss of an acknowledged record in
+/// ten seconds. Unlike the other outputs, the animation needs colors.
+const ANIMATION: &str = "export 06-lost-ack --view logs --format svg --color always --seconds 10 \
+                         --only 1.19s,1.204s,1.284s,2.009s,2.019s,2.517s";
 
 #[test]
 fn terminal_animation_matches_run() {
@@ -138,14 +154,24 @@ fn every_chapter_opens_with_its_animation() {
     let summary = fs::read_to_string(book().join("SUMMARY.md")).expect("the summary exists");
     let course = between(&summary, "# Course", "\n# ").concat();
     // These chapters are about client code or hardware, which no animation shows.
-    let without = ["01b-first-client.md", "17-external-systems.md", "19-throughput.md", "19b-why-kafka-is-fast.md"];
-    let is_animated = |page: &String| page.starts_with(|first: char| first.is_ascii_digit()) && !without.contains(&page.as_str());
+    let without = [
+        "01b-first-client.md",
+        "17-external-systems.md",
+        "19-throughput.md",
+        "19b-why-kafka-is-fast.md",
+    ];
+    let is_animated = |page: &String| {
+        page.starts_with(|first: char| first.is_ascii_digit()) && !without.contains(&page.as_str())
+    };
     let chapters: Vec<String> = links(&course).into_iter().filter(is_animated).collect();
     assert!(chapters.len() > 13, "{chapters:?}");
     for page in chapters {
         let text = fs::read_to_string(book().join(&page)).expect("the chapter exists");
         let opening = text.split("\n## ").next().unwrap_or_default();
-        assert!(SCENES.iter().any(|(animation, ..)| opening.contains(animation)), "{page} does not open with an animation");
+        assert!(
+            SCENES.iter().any(|(animation, ..)| opening.contains(animation)),
+            "{page} does not open with an animation"
+        );
     }
 }
 
@@ -155,7 +181,11 @@ fn record_animations_match_runs() {
     for (animation, run, page) in SCENES {
         let page_text = fs::read_to_string(root().join(page)).expect("a page");
         assert!(page_text.contains(animation), "{page} does not show {animation}");
-        compare(&book().join(animation), &text(&tribunal(&format!("export {run} --scene"))), &mut problems);
+        compare(
+            &book().join(animation),
+            &text(&tribunal(&format!("export {run} --scene"))),
+            &mut problems,
+        );
     }
     report(&problems);
 }
@@ -167,9 +197,15 @@ fn pages_use_every_generated_excerpt_and_no_unknown_excerpt() {
     assert_eq!(generated.len(), excerpts.len(), "two excerpts have one name");
     let mut shown = BTreeSet::new();
     for (page, text) in pages() {
-        assert!(!text.contains("{{#include"), "{page} includes a file, which an editor does not show");
+        assert!(
+            !text.contains("{{#include"),
+            "{page} includes a file, which an editor does not show"
+        );
         for (name, _) in generated_blocks(&text) {
-            assert!(generated.contains(name.as_str()) || code(&name).is_some(), "{page} shows {name}, which nothing makes");
+            assert!(
+                generated.contains(name.as_str()) || code(&name).is_some(),
+                "{page} shows {name}, which nothing makes"
+            );
             shown.insert(name);
         }
     }
@@ -182,22 +218,38 @@ fn pages_use_every_generated_excerpt_and_no_unknown_excerpt() {
 fn anchors_are_defined_and_used() {
     let mut anchors = BTreeMap::new();
     let directories = ["src", "examples/service", "tests/runs/properties"];
-    for file in directories.iter().flat_map(|directory| files_below(&root().join(directory), "rs")) {
+    for file in directories.iter().flat_map(|directory| files_below(&root().join(directory), "rs"))
+    {
         let text = fs::read_to_string(&file).expect("a source file is text");
-        let name = file.strip_prefix(root()).expect("it lies below the root").to_string_lossy().replace('\\', "/");
+        let name = file
+            .strip_prefix(root())
+            .expect("it lies below the root")
+            .to_string_lossy()
+            .replace('\\', "/");
         for line in text.lines().filter_map(|line| line.trim().strip_prefix("// ANCHOR: ")) {
-            assert!(text.contains(&format!("// ANCHOR_END: {line}\n")), "{name}: the anchor {line} has no end");
-            assert!(anchors.insert(format!("{name}:{line}"), 0).is_none(), "{name} has the anchor {line} twice");
+            assert!(
+                text.contains(&format!("// ANCHOR_END: {line}\n")),
+                "{name}: the anchor {line} has no end"
+            );
+            assert!(
+                anchors.insert(format!("{name}:{line}"), 0).is_none(),
+                "{name} has the anchor {line} twice"
+            );
         }
     }
     assert!(anchors.len() <= ANCHORS, "{} anchors: the code is for reading, too", anchors.len());
     for (page, text) in pages() {
-        for (code, _) in generated_blocks(&text).into_iter().filter(|(name, _)| name.contains(".rs:")) {
-            let count = anchors.get_mut(&code).unwrap_or_else(|| panic!("{page} shows {code}, which is not there"));
+        for (code, _) in
+            generated_blocks(&text).into_iter().filter(|(name, _)| name.contains(".rs:"))
+        {
+            let count = anchors
+                .get_mut(&code)
+                .unwrap_or_else(|| panic!("{page} shows {code}, which is not there"));
             *count += 1;
         }
     }
-    let unused: Vec<&String> = anchors.iter().filter(|(_, count)| **count == 0).map(|(anchor, _)| anchor).collect();
+    let unused: Vec<&String> =
+        anchors.iter().filter(|(_, count)| **count == 0).map(|(anchor, _)| anchor).collect();
     assert!(unused.is_empty(), "shown by no page: {unused:?}");
 }
 
@@ -226,11 +278,18 @@ fn every_command_shown_is_accepted() {
     }
     for (page, text) in pages() {
         let outputs = generated_blocks(&text).into_iter().filter(|(name, _)| !name.contains('/'));
-        let lines: Vec<String> = outputs.flat_map(|(_, output)| output.lines().map(str::to_owned).collect::<Vec<_>>()).collect();
+        let lines: Vec<String> = outputs
+            .flat_map(|(_, output)| output.lines().map(str::to_owned).collect::<Vec<_>>())
+            .collect();
         // A prompt line contains the command that generated the output, which has already run.
         let printed = lines.iter().filter(|line| !line.starts_with(quotes::PROMPT));
-        let suggested = printed.filter_map(|line| line.split_once("tribunal ").map(|(_, command)| command.to_owned()));
-        commands.extend(suggested.filter(|command| command.starts_with("run ")).map(|command| (command, page.clone())));
+        let suggested = printed
+            .filter_map(|line| line.split_once("tribunal ").map(|(_, command)| command.to_owned()));
+        commands.extend(
+            suggested
+                .filter(|command| command.starts_with("run "))
+                .map(|command| (command, page.clone())),
+        );
     }
     assert!(commands.len() > 10, "the book shows commands");
     for (command, page) in sample(commands) {
@@ -238,12 +297,22 @@ fn every_command_shown_is_accepted() {
         let command = command.replace("open picture", "open");
         let command = command.replace("open play", "play");
         // `open` would wait for a browser, and `watch` takes the same options.
-        let command = command.strip_prefix("open ").map_or(command.clone(), |options| format!("watch {options}"));
+        let command = command
+            .strip_prefix("open ")
+            .map_or(command.clone(), |options| format!("watch {options}"));
         let command = command.replace("book --open", "book");
         // These commands would wait for clients or for a browser.
-        let command = if command.starts_with("serve") || command == "open" { format!("{command} --help") } else { command };
+        let command = if command.starts_with("serve") || command == "open" {
+            format!("{command} --help")
+        } else {
+            command
+        };
         // The text names these commands without the files that they require.
-        let command = if command == "audit" || command == "import" { format!("{command} --help") } else { command };
+        let command = if command == "audit" || command == "import" {
+            format!("{command} --help")
+        } else {
+            command
+        };
         // `test` would run a program that may not be installed.
         let command = match command
             .strip_prefix("test")
@@ -259,20 +328,26 @@ fn every_command_shown_is_accepted() {
         let output = tribunal(&limit_to_two_seeds(&command.replace("--step K", "--step 100")));
         let status = output.status.code();
         let stderr = String::from_utf8_lossy(&output.stderr);
-        assert!(matches!(status, Some(0 | 1)), "{page}: tribunal {command}: status {status:?}\n{stderr}");
+        assert!(
+            matches!(status, Some(0 | 1)),
+            "{page}: tribunal {command}: status {status:?}\n{stderr}"
+        );
     }
 }
 
 /// Limits a command to two seeds, which is enough to show that the command is accepted.
 fn limit_to_two_seeds(command: &str) -> String {
-    let words = command.split(' ').map(|word| match word.split_once("..").map(|(from, _)| from.parse::<u64>()) {
-        Some(Ok(from)) => format!("{from}..{}", from + 2),
-        _ => word.to_owned(),
+    let words = command.split(' ').map(|word| {
+        match word.split_once("..").map(|(from, _)| from.parse::<u64>()) {
+            Some(Ok(from)) => format!("{from}..{}", from + 2),
+            _ => word.to_owned(),
+        }
     });
     words.collect::<Vec<_>>().join(" ")
 }
 
-/// Checks that each path in backticks exists, and that the file contains each function (`fn name`) that is named after the path.
+/// Checks that each path in backticks exists, and that the file contains each function (`fn name`)
+/// that is named after the path.
 #[test]
 fn referenced_files_and_functions_exist() {
     let mut named_count = 0;
@@ -280,8 +355,11 @@ fn referenced_files_and_functions_exist() {
         let mut file: Option<(String, String)> = None;
         for code in code_spans(&text) {
             if let Some(name) = code.strip_prefix("fn ") {
-                let (path, source) = file.as_ref().unwrap_or_else(|| panic!("{page}: `fn {name}` of which file?"));
-                let exists = [format!("fn {name}("), format!("fn {name}<")].iter().any(|declared| source.contains(declared));
+                let (path, source) =
+                    file.as_ref().unwrap_or_else(|| panic!("{page}: `fn {name}` of which file?"));
+                let exists = [format!("fn {name}("), format!("fn {name}<")]
+                    .iter()
+                    .any(|declared| source.contains(declared));
                 assert!(exists, "{page}: {path} has no `fn {name}`");
                 named_count += 1;
             } else if SOURCE_DIRECTORIES.iter().any(|directory| code.starts_with(directory)) {
@@ -297,16 +375,21 @@ fn referenced_files_and_functions_exist() {
 #[test]
 fn chapters_are_short() {
     for (page, text) in pages() {
-        // Generated blocks do not count. Also exclude each block's `generated_blocks` comment, its two fence lines and any introductory line.
+        // Generated blocks do not count. Also exclude each block's `generated_blocks` comment, its
+        // two fence lines and any introductory line.
         let prose = fill_blocks(&text, |_, _| String::new());
-        let lines = prose.lines().filter(|line| *line != quotes::EXCERPT_NOTICE).count() - 3 * generated_blocks(&text).len();
-        let is_reference = ["events.md", "scenario-format.md", "settings.md", "terminal-ui-keys.md"].contains(&page.as_str());
+        let lines = prose.lines().filter(|line| *line != quotes::EXCERPT_NOTICE).count()
+            - 3 * generated_blocks(&text).len();
+        let is_reference =
+            ["events.md", "scenario-format.md", "settings.md", "terminal-ui-keys.md"]
+                .contains(&page.as_str());
         assert!(is_reference || lines <= LINES_PER_CHAPTER, "{page} has {lines} lines");
     }
 }
 
-/// Returns the program named by `TRIBUNAL_PROGRAM`, which is used to run every command in the book. `.ci/full` sets the variable to
-/// the release build. If the variable is not set, only a sample of the commands is run.
+/// Returns the program named by `TRIBUNAL_PROGRAM`, which is used to run every command in the book.
+/// `.ci/full` sets the variable to the release build. If the variable is not set, only a sample of
+/// the commands is run.
 #[allow(clippy::disallowed_methods, reason = "a test is told so by whoever runs it")]
 fn full_test_program() -> Option<PathBuf> {
     std::env::var_os("TRIBUNAL_PROGRAM").map(|path| root().join(path))
@@ -336,7 +419,8 @@ fn is_screenshot(name: &str) -> bool {
 
 /// Returns the terminal UI frames that pages request by command.
 fn frames() -> Vec<Excerpt> {
-    let names = pages().into_values().flat_map(|text| generated_blocks(&text)).map(|(name, _)| name);
+    let names =
+        pages().into_values().flat_map(|text| generated_blocks(&text)).map(|(name, _)| name);
     let names: BTreeSet<String> = names.filter(|name| is_screenshot(name)).collect();
     let frame = |name: String| Excerpt {
         command: format!("{name} --snapshot 80x24").into(),
@@ -373,7 +457,11 @@ fn book_relative_path(page: &str, path: &str) -> String {
 fn pages() -> BTreeMap<String, String> {
     let mut pages = BTreeMap::new();
     for file in files_below(&book(), "md") {
-        let name = file.strip_prefix(book()).expect("it lies below the book").to_string_lossy().replace('\\', "/");
+        let name = file
+            .strip_prefix(book())
+            .expect("it lies below the book")
+            .to_string_lossy()
+            .replace('\\', "/");
         if name != "SUMMARY.md" {
             pages.insert(name, fs::read_to_string(&file).expect("a page is text"));
         }
@@ -381,8 +469,8 @@ fn pages() -> BTreeMap<String, String> {
     pages
 }
 
-/// Returns the lines of output that the excerpt selects, with an ellipsis for each gap. Returns an error if a pattern matches no
-/// line.
+/// Returns the lines of output that the excerpt selects, with an ellipsis for each gap. Returns an
+/// error if a pattern matches no line.
 fn generate_excerpt(excerpt: &Excerpt) -> Result<String, String> {
     let printed = tidy(&text(&tribunal(&excerpt.command)));
     if excerpt.keep.is_empty() {
@@ -393,8 +481,13 @@ fn generate_excerpt(excerpt: &Excerpt) -> Result<String, String> {
     let mut next = 0;
     for (from, to) in excerpt.keep.iter() {
         let find = |pattern: &str, after: usize| {
-            let found = lines.iter().skip(after).position(|line| pattern.split(" … ").all(|part| line.contains(part)));
-            found.map(|index| index + after).ok_or_else(|| format!("{}: no line after {after} has {pattern:?}", excerpt.file))
+            let found = lines
+                .iter()
+                .skip(after)
+                .position(|line| pattern.split(" … ").all(|part| line.contains(part)));
+            found
+                .map(|index| index + after)
+                .ok_or_else(|| format!("{}: no line after {after} has {pattern:?}", excerpt.file))
         };
         let first = find(from, next)?;
         let last = find(to, first)?;
@@ -412,8 +505,13 @@ fn generate_excerpt(excerpt: &Excerpt) -> Result<String, String> {
 
 /// Runs the program with arguments in shell syntax.
 fn tribunal(command: &str) -> Output {
-    let mut program = Command::new(full_test_program().unwrap_or_else(|| env!("CARGO_BIN_EXE_tribunal").into()));
-    program.args(split_command(command)).current_dir(root()).env("LANG", "C.UTF-8").env("NO_COLOR", "1");
+    let mut program =
+        Command::new(full_test_program().unwrap_or_else(|| env!("CARGO_BIN_EXE_tribunal").into()));
+    program
+        .args(split_command(command))
+        .current_dir(root())
+        .env("LANG", "C.UTF-8")
+        .env("NO_COLOR", "1");
     if !command.starts_with("learn") {
         return program.output().expect("the binary was built");
     }
@@ -422,12 +520,15 @@ fn tribunal(command: &str) -> Output {
     program.current_dir(&directory.0).output().expect("the binary was built")
 }
 
-/// Removes trailing spaces and source line numbers. A line number changes whenever the code above it is edited.
+/// Removes trailing spaces and source line numbers. A line number changes whenever the code above
+/// it is edited.
 fn tidy(printed: &str) -> String {
     let mut tidy = String::new();
     for line in printed.lines() {
         let line = match line.split_once(".rs:") {
-            Some((before, number)) if number.bytes().all(|byte| byte.is_ascii_digit()) => format!("{before}.rs"),
+            Some((before, number)) if number.bytes().all(|byte| byte.is_ascii_digit()) => {
+                format!("{before}.rs")
+            }
             _ => line.trim_end().to_owned(),
         };
         tidy.push_str(&line);
@@ -442,12 +543,15 @@ fn compare(path: &Path, generated: &str, problems: &mut Vec<String>) {
         return;
     }
     if is_update() {
-        fs::create_dir_all(path.parent().expect("a file has a folder")).expect("the book can be written");
+        fs::create_dir_all(path.parent().expect("a file has a folder"))
+            .expect("the book can be written");
         fs::write(path, generated).expect("the book can be written");
         return;
     }
-    let differs = existing.lines().zip(generated.lines()).find(|(existing, generated)| existing != generated);
-    let (existing, generated) = differs.unwrap_or(("another number of lines", "another number of lines"));
+    let differs =
+        existing.lines().zip(generated.lines()).find(|(existing, generated)| existing != generated);
+    let (existing, generated) =
+        differs.unwrap_or(("another number of lines", "another number of lines"));
     problems.push(format!("{}\n  has  {existing}\n  made {generated}", path.display()));
 }
 
@@ -469,7 +573,8 @@ fn generated_blocks(text: &str) -> Vec<(String, String)> {
     shown
 }
 
-/// Replaces each generated block in a page with the result of `generate`, which receives the block's name and current text.
+/// Replaces each generated block in a page with the result of `generate`, which receives the
+/// block's name and current text.
 fn fill_blocks(page: &str, mut generate: impl FnMut(&str, &str) -> String) -> String {
     let mut filled = String::new();
     let mut rest = page;
@@ -478,7 +583,11 @@ fn fill_blocks(page: &str, mut generate: impl FnMut(&str, &str) -> String) -> St
         let (fence, text) = block.split_once('\n').expect("a fenced block is below the comment");
         assert!(fence.starts_with("```"), "a fenced block is below `{name}`");
         // In an empty code block, the closing fence directly follows the opening fence.
-        let end = if text.starts_with("```") { 0 } else { text.find("\n```").expect("a fenced block ends") + 1 };
+        let end = if text.starts_with("```") {
+            0
+        } else {
+            text.find("\n```").expect("a fenced block ends") + 1
+        };
         let (text, after) = text.split_at(end);
         filled += &format!("{before}<!-- shows {name} -->\n{fence}\n{}", generate(name, text));
         rest = after;
@@ -486,7 +595,8 @@ fn fill_blocks(page: &str, mut generate: impl FnMut(&str, &str) -> String) -> St
     filled + rest
 }
 
-/// Returns the lines that `FILE`, `FILE:ANCHOR` or `FILE:FIRST:LAST` selects, or `None` if the name does not refer to a file.
+/// Returns the lines that `FILE`, `FILE:ANCHOR` or `FILE:FIRST:LAST` selects, or `None` if the name
+/// does not refer to a file.
 fn code(name: &str) -> Option<String> {
     let mut parts = name.split(':');
     let file = root().join(parts.next()?);
@@ -501,7 +611,10 @@ fn code(name: &str) -> Option<String> {
         (Some(anchor), None) => {
             let begin = format!("// ANCHOR: {anchor}");
             let end = format!("// ANCHOR_END: {anchor}");
-            let inside = lines.skip_while(|line| line.trim() != begin).skip(1).take_while(|line| line.trim() != end);
+            let inside = lines
+                .skip_while(|line| line.trim() != begin)
+                .skip(1)
+                .take_while(|line| line.trim() != end);
             inside.filter(|line| !line.trim().starts_with("// ANCHOR")).collect()
         }
     };
@@ -514,7 +627,9 @@ fn links(text: &str) -> Vec<String> {
 
 fn between(text: &str, open: &str, close: &str) -> Vec<String> {
     let after = text.split(open).skip(1);
-    after.filter_map(|rest| rest.split_once(close).map(|(inside, _)| inside.trim().to_owned())).collect()
+    after
+        .filter_map(|rest| rest.split_once(close).map(|(inside, _)| inside.trim().to_owned()))
+        .collect()
 }
 
 /// Returns the inline code outside fenced blocks, with line breaks replaced by spaces.
@@ -536,9 +651,11 @@ fn code_spans(text: &str) -> Vec<String> {
 fn commands_in(text: &str) -> Vec<String> {
     let lines = text.lines().map(str::to_owned).chain(code_spans(text));
     let commands = lines.filter_map(|line| line.strip_prefix("tribunal ").map(str::to_owned));
-    // Skip the library's entry in a Cargo.toml, and commands that need files which the user creates.
-    let commands =
-        commands.filter(|command| !command.starts_with("= ") && !command.contains("*.jsonl") && !command.contains(" target/"));
+    // Skip the library's entry in a Cargo.toml, and commands that need files which the user
+    // creates.
+    let commands = commands.filter(|command| {
+        !command.starts_with("= ") && !command.contains("*.jsonl") && !command.contains(" target/")
+    });
     commands.map(|command| command.split(" < ").next().unwrap_or_default().to_owned()).collect()
 }
 

@@ -1,6 +1,9 @@
 //! Tests the exit statuses, messages and output files of the command-line interface.
 
-#![allow(clippy::indexing_slicing, reason = "a test that panics has failed, which is what it is for")]
+#![allow(
+    clippy::indexing_slicing,
+    reason = "a test that panics has failed, which is what it is for"
+)]
 
 use std::path::PathBuf;
 use std::process::Output;
@@ -57,16 +60,25 @@ fn lost_ack_scenario_loses_record_unless_acks_is_all() {
     let text = combined_output(&output);
     assert!(text.contains("any-ack-durable"), "{text}");
     assert!(
-        text.contains("1 violated: any-ack-durable\nAS EXPECTED: 1 acknowledged record was lost, as lost-ack expects."),
+        text.contains(
+            "1 violated: any-ack-durable\n\
+             AS EXPECTED: 1 acknowledged record was lost, as lost-ack expects."
+        ),
         "{text}"
     );
-    assert!(text.contains("PASSED: lost-ack (alternative `acks=all`) violated no check."), "{text}");
+    assert!(
+        text.contains("PASSED: lost-ack (alternative `acks=all`) violated no check."),
+        "{text}"
+    );
     assert!(text.contains("acks=all"), "{text}");
 }
 
 #[test]
 fn prints_guide_and_answers_without_terminal() {
-    let output = run_with_stdin(program(["watch", "06-lost-ack", "--narrate"]).env("LC_ALL", "C"), "2\nno\n");
+    let output = run_with_stdin(
+        program(["watch", "06-lost-ack", "--narrate"]).env("LC_ALL", "C"),
+        "2\nno\n",
+    );
     let text = combined_output(&output);
     assert_eq!(status(&output), 0, "{text}");
     assert!(text.is_ascii() && text.ends_with("2 of 2 answered correctly.\n"), "{text}");
@@ -78,14 +90,25 @@ fn bad_input_exits_2_with_location_and_suggestion() {
         ("unknown.toml", GOOD.replace("brokers = 3", "brokerz = 3"), "brokers"),
         (
             "unknown-config.toml",
-            GOOD.replace("brokers = 3", "brokers = 3\nconfig = { \"broker.heartbeat.intervall.ms\" = 5 }"),
+            GOOD.replace(
+                "brokers = 3",
+                "brokers = 3\nconfig = { \"broker.heartbeat.intervall.ms\" = 5 }",
+            ),
             "broker.heartbeat.interval.ms",
         ),
         ("type.toml", GOOD.replace("seed = 1", "seed = \"one\""), "seed"),
         ("factor.toml", GOOD.replace("replication-factor = 3", "replication-factor = 4"), "4"),
         ("who.toml", format!("{GOOD}\n[[faults]]\nat = \"1s\"\ncrash = \"b9\"\n"), "b9"),
-        ("role.toml", format!("{GOOD}\n[[faults]]\nat = \"1s\"\ncrash = \"leader(payments-0)\"\n"), "payments"),
-        ("unhealed.toml", format!("{GOOD}\n[[faults]]\nat = \"1s\"\ncut = [\"b1\", \"b2\"]\n"), "heal"),
+        (
+            "role.toml",
+            format!("{GOOD}\n[[faults]]\nat = \"1s\"\ncrash = \"leader(payments-0)\"\n"),
+            "payments",
+        ),
+        (
+            "unhealed.toml",
+            format!("{GOOD}\n[[faults]]\nat = \"1s\"\ncut = [\"b1\", \"b2\"]\n"),
+            "heal",
+        ),
         ("late.toml", format!("{GOOD}\n[[faults]]\nat = \"9s\"\ncrash = \"b1\"\n"), "9"),
         ("empty.toml", String::new(), "empty"),
     ];
@@ -100,7 +123,10 @@ fn bad_input_exits_2_with_location_and_suggestion() {
 
 #[test]
 fn all_errors_of_file_are_printed() {
-    let text = format!("{GOOD}\n[[faults]]\nat = \"1ms\"\ncrash = \"b9\"\n[[faults]]\nat = \"1ms\"\ncrush = \"b1\"\n");
+    let text = format!(
+        "{GOOD}\n[[faults]]\nat = \"1ms\"\ncrash = \"b9\"\n[[faults]]\nat = \"1ms\"\n\
+         crush = \"b1\"\n"
+    );
     let (status, printed) = run_text("two-errors.toml", text);
     assert_eq!((status, printed.matches("error: ").count()), (2, 2), "{printed}");
     assert!(printed.contains("`b9`") && printed.contains("`crush`"), "{printed}");
@@ -134,15 +160,28 @@ fn fault_whose_target_matches_no_process_is_error() {
 #[test]
 fn saved_trace_is_accepted_by_check_diff_and_explain_commands() {
     let directory = scratch("traces");
-    let (first, second, truncated_path) = (directory.join("one.trace"), directory.join("two.trace"), directory.join("cut.trace"));
+    let (first, second, truncated_path) =
+        (directory.join("one.trace"), directory.join("two.trace"), directory.join("cut.trace"));
     let path = |path: &PathBuf| path.to_string_lossy().into_owned();
     assert_eq!(status(&tribunal(&["run", "06-lost-ack", "--quiet", "--trace", &path(&first)])), 0);
-    assert_eq!(status(&tribunal(&["run", "06-lost-ack", "--quiet", "--seed", "7", "--trace", &path(&second)])), 0);
+    assert_eq!(
+        status(&tribunal(&[
+            "run",
+            "06-lost-ack",
+            "--quiet",
+            "--seed",
+            "7",
+            "--trace",
+            &path(&second)
+        ])),
+        0
+    );
 
     let checked = tribunal(&["check", &path(&first)]);
     assert_eq!(status(&checked), 0, "{}", combined_output(&checked));
     assert!(
-        combined_output(&checked).contains("not exercised  no-stale-commit no offset was committed\n"),
+        combined_output(&checked)
+            .contains("not exercised  no-stale-commit no offset was committed\n"),
         "{}",
         combined_output(&checked)
     );
@@ -153,13 +192,15 @@ fn saved_trace_is_accepted_by_check_diff_and_explain_commands() {
     assert_eq!(status(&explained), 0, "{}", combined_output(&explained));
 
     let bytes = std::fs::read(&first).expect("it was written");
-    std::fs::write(&truncated_path, &bytes[..bytes.len() / 2]).expect("the scratch folder can be written");
+    std::fs::write(&truncated_path, &bytes[..bytes.len() / 2])
+        .expect("the scratch folder can be written");
     let truncated = tribunal(&["check", &path(&truncated_path)]);
     assert_eq!(status(&truncated), 2, "{}", combined_output(&truncated));
     assert!(combined_output(&truncated).contains("truncated"), "{}", combined_output(&truncated));
     let unreadable = tribunal(&["check", &path(&directory)]);
     assert_eq!(status(&unreadable), 2, "{}", combined_output(&unreadable));
-    let bad_path = tribunal(&["run", "06-lost-ack", "--quiet", "--trace", "/no/such/folder/x.trace"]);
+    let bad_path =
+        tribunal(&["run", "06-lost-ack", "--quiet", "--trace", "/no/such/folder/x.trace"]);
     assert_eq!(status(&bad_path), 2, "{}", combined_output(&bad_path));
 }
 
@@ -167,11 +208,20 @@ fn saved_trace_is_accepted_by_check_diff_and_explain_commands() {
 fn explains_record_by_offset_or_key() {
     let by_key = tribunal(&["explain", "06-lost-ack", "--follow", "key=E"]);
     assert_eq!(status(&by_key), 0, "{}", combined_output(&by_key));
-    assert!(combined_output(&by_key).contains("No replica has the record anymore"), "{}", combined_output(&by_key));
-    assert_eq!(combined_output(&tribunal(&["explain", "06-lost-ack", "--follow", "orders-0@1"])), combined_output(&by_key));
-    for (record, expected) in
-        [("orders-0@99", "no leader appended"), ("orders", "invalid record reference"), ("orders-0@x", "invalid record reference")]
-    {
+    assert!(
+        combined_output(&by_key).contains("No replica has the record anymore"),
+        "{}",
+        combined_output(&by_key)
+    );
+    assert_eq!(
+        combined_output(&tribunal(&["explain", "06-lost-ack", "--follow", "orders-0@1"])),
+        combined_output(&by_key)
+    );
+    for (record, expected) in [
+        ("orders-0@99", "no leader appended"),
+        ("orders", "invalid record reference"),
+        ("orders-0@x", "invalid record reference"),
+    ] {
         let rejected = tribunal(&["explain", "06-lost-ack", "--follow", record]);
         assert_eq!(status(&rejected), 2, "{record}");
         assert!(combined_output(&rejected).contains(expected), "{}", combined_output(&rejected));
@@ -186,16 +236,19 @@ fn metrics_are_written_as_table() {
     let table = std::fs::read_to_string(&file).expect("it was written");
     assert!(table.starts_with("time_ms,process,metric,attribute,value\n"), "{table}");
     // b1 is the only in-sync replica until the other brokers rejoin the ISR.
-    let row = "\n2300.000,\"b1\",\"kafka.server:type=ReplicaManager,name=UnderReplicatedPartitions\",Value,1\n";
+    let row = "\n2300.000,\"b1\",\"kafka.server:type=ReplicaManager,\
+               name=UnderReplicatedPartitions\",Value,1\n";
     assert!(table.contains(row), "{table}");
-    let rejected = tribunal(&["run", "06-lost-ack", "--quiet", "--metrics", "/no/such/folder/x.csv"]);
+    let rejected =
+        tribunal(&["run", "06-lost-ack", "--quiet", "--metrics", "/no/such/folder/x.csv"]);
     assert_eq!(status(&rejected), 2, "{}", combined_output(&rejected));
 }
 
 #[test]
 fn json_output_of_run_and_explore_has_all_expected_fields() {
     let output = tribunal(&["run", "06-lost-ack", "--json"]);
-    let object: serde_json::Value = serde_json::from_slice(&output.stdout).expect("one JSON object");
+    let object: serde_json::Value =
+        serde_json::from_slice(&output.stdout).expect("one JSON object");
     for key in [
         "scenario",
         "seed",
@@ -215,16 +268,28 @@ fn json_output_of_run_and_explore_has_all_expected_fields() {
     }
     assert_eq!(object["hash"].as_str().map(str::len), Some(16));
     let output = tribunal(&["explore", "06-lost-ack", "--seeds", "0..3", "--json"]);
-    let object: serde_json::Value = serde_json::from_slice(&output.stdout).expect("one JSON object");
-    for key in ["seeds", "failed", "failures", "events", "turns", "events_per_second", "turns_per_second", "counts"] {
+    let object: serde_json::Value =
+        serde_json::from_slice(&output.stdout).expect("one JSON object");
+    for key in [
+        "seeds",
+        "failed",
+        "failures",
+        "events",
+        "turns",
+        "events_per_second",
+        "turns_per_second",
+        "counts",
+    ] {
         assert!(object.get(key).is_some(), "{key} is missing: {object}");
     }
 }
 
 #[test]
 fn run_without_expectations_exits_0_without_verdict() {
-    let output = tribunal(&["run", "06-lost-ack", "--json", "--set", "topic.orders.min.insync.replicas=2"]);
-    let object: serde_json::Value = serde_json::from_slice(&output.stdout).expect("one JSON object");
+    let output =
+        tribunal(&["run", "06-lost-ack", "--json", "--set", "topic.orders.min.insync.replicas=2"]);
+    let object: serde_json::Value =
+        serde_json::from_slice(&output.stdout).expect("one JSON object");
     assert_eq!(object["met"], serde_json::Value::Null);
     assert_eq!(status(&output), 0);
 }
@@ -242,12 +307,20 @@ fn run_without_expectations_reports_data_loss() {
 
 #[test]
 fn strict_run_fails_for_unprotected_loss_unless_it_is_expected() {
-    let run = |settings: &[&str]| tribunal(&[&["run", "06-lost-ack", "--quiet", "--strict"], settings].concat());
+    let run = |settings: &[&str]| {
+        tribunal(&[&["run", "06-lost-ack", "--quiet", "--strict"], settings].concat())
+    };
     let output = run(&["--set", "producer.shop.linger.ms=1"]);
     let text = combined_output(&output);
-    assert!(status(&output) == 1 && text.contains("FAILED: 1 acknowledged record was lost"), "{text}");
+    assert!(
+        status(&output) == 1 && text.contains("FAILED: 1 acknowledged record was lost"),
+        "{text}"
+    );
     assert_eq!(status(&run(&[])), 0);
-    assert_eq!(status(&run(&["--set", "producer.shop.linger.ms=1", "--set", "producer.shop.acks=all"])), 0);
+    assert_eq!(
+        status(&run(&["--set", "producer.shop.linger.ms=1", "--set", "producer.shop.acks=all"])),
+        0
+    );
 }
 
 #[test]
@@ -260,12 +333,27 @@ fn runs_match_across_hosts_and_processes() {
 fn running_without_arguments_prints_getting_started_help() {
     let output = tribunal(&[]);
     assert_eq!(status(&output), 0);
-    assert!(combined_output(&output).contains("tribunal run 06-lost-ack"), "{}", combined_output(&output));
+    assert!(
+        combined_output(&output).contains("tribunal run 06-lost-ack"),
+        "{}",
+        combined_output(&output)
+    );
 }
 
 #[test]
 fn snapshot_is_deterministic() {
-    let frame = || tribunal(&["watch", "06-lost-ack", "--at", "1.284s", "--snapshot", "80x24", "--format", "text"]);
+    let frame = || {
+        tribunal(&[
+            "watch",
+            "06-lost-ack",
+            "--at",
+            "1.284s",
+            "--snapshot",
+            "80x24",
+            "--format",
+            "text",
+        ])
+    };
     let (first, second) = (frame(), frame());
     assert_eq!(status(&first), 0, "{}", combined_output(&first));
     assert_eq!(first.stdout, second.stdout);
@@ -274,8 +362,18 @@ fn snapshot_is_deterministic() {
 
 #[test]
 fn log_view_lists_consumers_or_shows_count_if_they_do_not_fit() {
-    let frame =
-        |size| combined_output(&tribunal(&["watch", "12-late-reader", "--at", "25s", "--view", "logs", "--snapshot", size]));
+    let frame = |size| {
+        combined_output(&tribunal(&[
+            "watch",
+            "12-late-reader",
+            "--at",
+            "25s",
+            "--view",
+            "logs",
+            "--snapshot",
+            size,
+        ]))
+    };
     let small = frame("80x24");
     for consumer in ["ward reads", "screen reads", "nurse reads"] {
         assert!(small.contains(consumer), "{small}");
@@ -288,8 +386,19 @@ fn logs_show_offset_of_violated_check() {
     let run = tribunal(&["run", "s16-epoch-cleaned-away", "--json"]);
     let object: serde_json::Value = serde_json::from_slice(&run.stdout).expect("one JSON object");
     let mut checks = object["checks"].as_array().expect("a list").iter();
-    let step = checks.find(|check| check["name"] == "log-matching").expect("every check is listed")["step"].to_string();
-    let output = tribunal(&["watch", "s16-epoch-cleaned-away", "--at", &step, "--view", "logs", "--snapshot", "80x24"]);
+    let step = checks.find(|check| check["name"] == "log-matching").expect("every check is listed")
+        ["step"]
+        .to_string();
+    let output = tribunal(&[
+        "watch",
+        "s16-epoch-cleaned-away",
+        "--at",
+        &step,
+        "--view",
+        "logs",
+        "--snapshot",
+        "80x24",
+    ]);
     let frame = combined_output(&output);
     assert!(frame.contains("✗1 ") && frame.contains("✗ log-matching is violated"), "{frame}");
 }
@@ -297,8 +406,18 @@ fn logs_show_offset_of_violated_check() {
 #[test]
 fn run_and_dump_commands_decode_consumer_offsets_records() {
     let run = combined_output(&tribunal(&["run", "03-commit-crash", "--all"]));
-    assert!(run.contains("appends offset 3 to __consumer_offsets-3 in epoch 0 (packers orders-0)"), "{run}");
-    let dump = combined_output(&tribunal(&["dump", "03-commit-crash", "--at", "10s", "--log", "__consumer_offsets-3@b2"]));
+    assert!(
+        run.contains("appends offset 3 to __consumer_offsets-3 in epoch 0 (packers orders-0)"),
+        "{run}"
+    );
+    let dump = combined_output(&tribunal(&[
+        "dump",
+        "03-commit-crash",
+        "--at",
+        "10s",
+        "--log",
+        "__consumer_offsets-3@b2",
+    ]));
     assert!(dump.contains(" key: packers orders-0 payload: StoredOffset { offset: 10,"), "{dump}");
 }
 
@@ -309,13 +428,21 @@ fn run_rejects_trace_as_scenario_and_non_regular_file_as_trace_output() {
     assert_eq!(status(&tribunal(&["run", "06", "--quiet", "--trace", &file])), 0);
     let wrong_type = tribunal(&["run", &file]);
     assert_eq!(status(&wrong_type), 2);
-    assert!(combined_output(&wrong_type).contains("is a trace"), "{}", combined_output(&wrong_type));
+    assert!(
+        combined_output(&wrong_type).contains("is a trace"),
+        "{}",
+        combined_output(&wrong_type)
+    );
     let directory = tribunal(&["run", "06", "--quiet", "--trace", &scratch_dir.to_string_lossy()]);
     assert_eq!(status(&directory), 2, "{}", combined_output(&directory));
     if cfg!(unix) {
         let device = tribunal(&["run", "06", "--quiet", "--trace", "/dev/null"]);
         assert_eq!(status(&device), 2, "{}", combined_output(&device));
-        assert!(combined_output(&device).contains("not a regular file"), "{}", combined_output(&device));
+        assert!(
+            combined_output(&device).contains("not a regular file"),
+            "{}",
+            combined_output(&device)
+        );
     }
 }
 
@@ -336,7 +463,8 @@ fn dumps_disk_at_given_step() {
         "Dumping orders-0/00000000000000000000.log  (not synced yet: bytes 0 to 145)",
         "baseOffset: 1 lastOffset: 1 count: 1",
         "isvalid: true",
-        "| offset: 1 CreateTime: 1767225601190 keySize: 3 valueSize: 1 sequence: -1 headerKeys: [] key: Bob payload: 5",
+        "| offset: 1 CreateTime: 1767225601190 keySize: 3 valueSize: 1 sequence: -1 headerKeys: \
+         [] key: Bob payload: 5",
         "epoch: 0 startOffset: 0",
     ] {
         assert!(text.contains(expected), "{expected}\n{text}");
@@ -344,14 +472,20 @@ fn dumps_disk_at_given_step() {
     // The followers never replicated offset 1.
     let other = tribunal(&["dump", "06-lost-ack", "--at", "1.284s", "--log", "orders-0@b1"]);
     assert!(!combined_output(&other).contains("offset: 1 "), "{}", combined_output(&other));
-    // By the end of the run, b3 has truncated its log to match the new leader, so the record is no longer on its disk.
+    // By the end of the run, b3 has truncated its log to match the new leader, so the record is no
+    // longer on its disk.
     let later = tribunal(&["dump", "06-lost-ack", "--at", "3.9s", "--log", "orders-0@b3"]);
-    assert!(!combined_output(&later).contains("key: Bob payload: 5"), "{}", combined_output(&later));
+    assert!(
+        !combined_output(&later).contains("key: Bob payload: 5"),
+        "{}",
+        combined_output(&later)
+    );
 }
 
 #[test]
 fn metadata_log_is_dumped_with_its_records_decoded() {
-    let dumped = tribunal(&["dump", "06-lost-ack", "--at", "1.284s", "--log", "__cluster_metadata-0@k1"]);
+    let dumped =
+        tribunal(&["dump", "06-lost-ack", "--at", "1.284s", "--log", "__cluster_metadata-0@k1"]);
     let text = combined_output(&dumped);
     assert_eq!(status(&dumped), 0, "{text}");
     assert!(text.contains("isControl: true"), "{text}");
@@ -382,14 +516,30 @@ fn museum_command_prints_one_scenario_in_detail() {
     let single = tribunal(&["museum", "r1", "--seeds", "0..3"]);
     assert_eq!(status(&single), 0, "{}", combined_output(&single));
     let many = "truncation=kip-279  passed with 3 of 3 seeds";
-    for expected in ["\nFaults\n", "\nFix\n", "\nFurther reading\n", "KIP-101", "tribunal watch r1-truncate-hw", many] {
-        assert!(combined_output(&single).contains(expected), "{expected}\n{}", combined_output(&single));
+    for expected in [
+        "\nFaults\n",
+        "\nFix\n",
+        "\nFurther reading\n",
+        "KIP-101",
+        "tribunal watch r1-truncate-hw",
+        many,
+    ] {
+        assert!(
+            combined_output(&single).contains(expected),
+            "{expected}\n{}",
+            combined_output(&single)
+        );
     }
     let none = tribunal(&["museum", "r1-truncate-h"]);
     assert_eq!(status(&none), 2, "{}", combined_output(&none));
-    assert!(combined_output(&none).contains("did you mean `r1-truncate-hw`?"), "{}", combined_output(&none));
+    assert!(
+        combined_output(&none).contains("did you mean `r1-truncate-hw`?"),
+        "{}",
+        combined_output(&none)
+    );
     let object = tribunal(&["museum", "r12", "--json"]);
-    let object: serde_json::Value = serde_json::from_slice(&object.stdout).expect("one JSON object");
+    let object: serde_json::Value =
+        serde_json::from_slice(&object.stdout).expect("one JSON object");
     assert_eq!(object["behave"], true);
     assert_eq!(object["exhibits"].as_array().map(Vec::len), Some(3), "{object}");
 }
@@ -398,10 +548,23 @@ fn museum_command_prints_one_scenario_in_detail() {
 fn misspelled_scenario_gets_suggestion_and_randomness_option_changes_run() {
     let output = tribunal(&["run", "06-lost-akc"]);
     assert_eq!(status(&output), 2);
-    assert!(combined_output(&output).contains("did you mean `06-lost-ack`?"), "{}", combined_output(&output));
+    assert!(
+        combined_output(&output).contains("did you mean `06-lost-ack`?"),
+        "{}",
+        combined_output(&output)
+    );
     let hash = |randomness: &str| {
-        let output = tribunal(&["run", "r1", "--json", "--randomness", randomness, "--set", "truncation=kip-279"]);
-        let object: serde_json::Value = serde_json::from_slice(&output.stdout).expect("one JSON object");
+        let output = tribunal(&[
+            "run",
+            "r1",
+            "--json",
+            "--randomness",
+            randomness,
+            "--set",
+            "truncation=kip-279",
+        ]);
+        let object: serde_json::Value =
+            serde_json::from_slice(&output.stdout).expect("one JSON object");
         assert_eq!(object["met"], true, "a rule holds with any luck: {object}");
         object["hash"].clone()
     };
@@ -410,9 +573,15 @@ fn misspelled_scenario_gets_suggestion_and_randomness_option_changes_run() {
 
 #[test]
 fn every_suggested_scenario_exists() {
-    for (typo, suggestion) in [("lost", "lost-ack"), ("log", "one-log"), ("divergent-logs", "r2-divergent-logs")] {
+    for (typo, suggestion) in
+        [("lost", "lost-ack"), ("log", "one-log"), ("divergent-logs", "r2-divergent-logs")]
+    {
         let output = tribunal(&["run", typo]);
-        assert!(combined_output(&output).contains(&format!("did you mean `{suggestion}`?")), "{}", combined_output(&output));
+        assert!(
+            combined_output(&output).contains(&format!("did you mean `{suggestion}`?")),
+            "{}",
+            combined_output(&output)
+        );
     }
 }
 
@@ -443,7 +612,10 @@ fn book_is_written_as_web_pages() {
     let directory = scratch("book").join("new");
     let output = tribunal(&["book", "06", "--html", &directory.to_string_lossy()]);
     let page = directory.join("06-acknowledgments.html");
-    assert_eq!((status(&output), combined_output(&output)), (0, format!("Wrote the book to {}\n", page.display())));
+    assert_eq!(
+        (status(&output), combined_output(&output)),
+        (0, format!("Wrote the book to {}\n", page.display()))
+    );
     let text = std::fs::read_to_string(page).expect("the page was written");
     assert!(text.contains("<h2 id=\"the-run\">The run</h2>"), "{text}");
     // The output path is a file instead of a directory.
@@ -463,12 +635,26 @@ fn unknown_chapter_of_book_has_suggestion() {
 
 #[test]
 fn frame_size_is_bounded() {
-    for size in ["40x10", "0x0", "59x40", "80x15", "1001x40", "99999x99999", "99999999999999999999x24", "80", "x", "80x24x2"] {
-        for arguments in [["watch", "06-lost-ack", "--snapshot"], ["export", "06-lost-ack", "--size"]] {
+    for size in [
+        "40x10",
+        "0x0",
+        "59x40",
+        "80x15",
+        "1001x40",
+        "99999x99999",
+        "99999999999999999999x24",
+        "80",
+        "x",
+        "80x24x2",
+    ] {
+        for arguments in
+            [["watch", "06-lost-ack", "--snapshot"], ["export", "06-lost-ack", "--size"]]
+        {
             let output = tribunal(&[&arguments[..], &[size]].concat());
             assert_eq!(status(&output), 2, "{size}: {}", combined_output(&output));
             assert!(
-                combined_output(&output).contains("60x16") && combined_output(&output).contains("1000x1000"),
+                combined_output(&output).contains("60x16")
+                    && combined_output(&output).contains("1000x1000"),
                 "{}",
                 combined_output(&output)
             );
@@ -481,23 +667,53 @@ fn frame_size_is_bounded() {
 fn exports_part_of_run_as_recording() {
     let path = scratch("export").join("lost-ack.cast");
     let file = path.to_string_lossy();
-    let output = tribunal(&["export", "06-lost-ack", "--from", "1.190s", "--to", "1.284s", "--view", "messages", "-o", &file]);
+    let output = tribunal(&[
+        "export",
+        "06-lost-ack",
+        "--from",
+        "1.190s",
+        "--to",
+        "1.284s",
+        "--view",
+        "messages",
+        "-o",
+        &file,
+    ]);
     assert_eq!((status(&output), combined_output(&output).as_str()), (0, ""));
     let text = std::fs::read_to_string(&path).expect("it was written");
-    let lines: Vec<serde_json::Value> = text.lines().map(|line| serde_json::from_str(line).expect("each line is JSON")).collect();
+    let lines: Vec<serde_json::Value> =
+        text.lines().map(|line| serde_json::from_str(line).expect("each line is JSON")).collect();
     assert_eq!(lines[0]["version"], 2);
-    assert!(lines.iter().any(|event| event[1] == "m" && event[2].as_str().is_some_and(|text| text.contains("crashes"))), "{text}");
+    assert!(
+        lines.iter().any(|event| event[1] == "m"
+            && event[2].as_str().is_some_and(|text| text.contains("crashes"))),
+        "{text}"
+    );
     let image = tribunal(&["export", "06-lost-ack", "--format", "svg", "--from", "1.284s"]);
     assert!(
-        combined_output(&image).starts_with("<svg") && combined_output(&image).contains("b3 crashes"),
+        combined_output(&image).starts_with("<svg")
+            && combined_output(&image).contains("b3 crashes"),
         "{}",
         combined_output(&image)
     );
     assert!(!combined_output(&image).contains("@keyframes"), "one frame stands still");
-    let animation = tribunal(&["export", "06-lost-ack", "--format", "svg", "--from", "1.19s", "--to", "1.3s", "--seconds", "5"]);
+    let animation = tribunal(&[
+        "export",
+        "06-lost-ack",
+        "--format",
+        "svg",
+        "--from",
+        "1.19s",
+        "--to",
+        "1.3s",
+        "--seconds",
+        "5",
+    ]);
     let animation = combined_output(&animation);
     assert!(
-        animation.contains("b3 crashes") && animation.contains("5.000s step-end") && !animation.contains("<script"),
+        animation.contains("b3 crashes")
+            && animation.contains("5.000s step-end")
+            && !animation.contains("<script"),
         "{animation}"
     );
 }
@@ -505,7 +721,11 @@ fn exports_part_of_run_as_recording() {
 #[test]
 fn export_accepts_range_that_lies_between_two_animation_steps() {
     let output = tribunal(&["export", "06-lost-ack", "--from", "900", "--to", "908"]);
-    assert!(status(&output) == 0 && combined_output(&output).contains("step 908"), "{}", combined_output(&output));
+    assert!(
+        status(&output) == 0 && combined_output(&output).contains("step 908"),
+        "{}",
+        combined_output(&output)
+    );
 }
 
 #[test]
@@ -514,12 +734,22 @@ fn rejects_recording_without_frames_or_destination() {
         let output = tribunal(&[&["export", "06-lost-ack"], arguments].concat());
         assert_eq!(status(&output), 2, "{}", combined_output(&output));
         // Long messages are wrapped, so join the lines before comparing.
-        let text = combined_output(&output).split_whitespace().filter(|word| *word != "│").collect::<Vec<_>>().join(" ");
+        let text = combined_output(&output)
+            .split_whitespace()
+            .filter(|word| *word != "│")
+            .collect::<Vec<_>>()
+            .join(" ");
         assert!(text.contains(phrase), "{arguments:?}: {text}");
     };
-    rejected(&["--from", "885", "--to", "895"], "there are no key events to record between step 885 and step 895");
+    rejected(
+        &["--from", "885", "--to", "895"],
+        "there are no key events to record between step 885 and step 895",
+    );
     rejected(&["--from", "885", "--to", "895"], "are at these steps: 884, 908");
-    rejected(&["--from", "900", "--to", "800"], "would end at step 800, before it begins at step 900");
+    rejected(
+        &["--from", "900", "--to", "800"],
+        "would end at step 800, before it begins at step 900",
+    );
     rejected(&["--from", "999999"], "there is no step 999999");
     rejected(&["--from", "soon"], "`soon` is not a step or a time");
     rejected(&["--format", "text", "--to", "900"], "--to cannot be used with this format");
@@ -531,7 +761,15 @@ fn rejects_recording_without_frames_or_destination() {
 #[test]
 fn shrunk_file_reproduces_failure() {
     let file = scratch("small").join("small.toml");
-    let shrunk = tribunal(&["shrink", "06-lost-ack", "--lost", "--jobs", "2", "-o", &file.to_string_lossy()]);
+    let shrunk = tribunal(&[
+        "shrink",
+        "06-lost-ack",
+        "--lost",
+        "--jobs",
+        "2",
+        "-o",
+        &file.to_string_lossy(),
+    ]);
     assert_eq!(
         (status(&shrunk), combined_output(&shrunk).contains("2 faults and 1 client")),
         (0, true),
@@ -551,9 +789,17 @@ fn shrunk_file_reproduces_failure() {
 
     let unknown = tribunal(&["shrink", "06-lost-ack", "--check", "acks-al-durable"]);
     assert_eq!(status(&unknown), 2);
-    assert!(combined_output(&unknown).contains("(did you mean `acks-all-durable`?)"), "{}", combined_output(&unknown));
+    assert!(
+        combined_output(&unknown).contains("(did you mean `acks-all-durable`?)"),
+        "{}",
+        combined_output(&unknown)
+    );
     let advisory = tribunal(&["shrink", "11-clock-skew"]);
-    assert!(status(&advisory) == 0 && combined_output(&advisory).contains("name = \"healthy\""), "{}", combined_output(&advisory));
+    assert!(
+        status(&advisory) == 0 && combined_output(&advisory).contains("name = \"healthy\""),
+        "{}",
+        combined_output(&advisory)
+    );
     let nothing_lost = tribunal(&["shrink", "01-one-log", "--lost"]);
     assert!(
         status(&nothing_lost) == 2 && combined_output(&nothing_lost).contains("no record is lost"),
@@ -562,7 +808,11 @@ fn shrunk_file_reproduces_failure() {
     );
     let healthy = tribunal(&["shrink", "01-one-log"]);
     assert_eq!(status(&healthy), 2);
-    assert!(combined_output(&healthy).contains("violates no check"), "{}", combined_output(&healthy));
+    assert!(
+        combined_output(&healthy).contains("violates no check"),
+        "{}",
+        combined_output(&healthy)
+    );
 }
 
 #[test]
@@ -575,21 +825,37 @@ fn merges_sharded_results() {
         let _ = std::fs::remove_file(file);
     }
     let part = |shard: &str, file: &str| {
-        let output = tribunal(&["explore", "08-cut-leader", "--seeds", "0..6", "--shard", shard, "--results", file]);
+        let output = tribunal(&[
+            "explore",
+            "08-cut-leader",
+            "--seeds",
+            "0..6",
+            "--shard",
+            shard,
+            "--results",
+            file,
+        ]);
         assert_eq!(status(&output), 0, "{}", combined_output(&output));
     };
     part("0/2", &first);
     // One shard is missing, so the result must not look like a search without failures.
     let alone = tribunal(&["merge", &first]);
     assert_eq!(status(&alone), 1);
-    assert!(combined_output(&alone).contains("3 of 6 seeds did not run: 1, 3, 5"), "{}", combined_output(&alone));
+    assert!(
+        combined_output(&alone).contains("3 of 6 seeds did not run: 1, 3, 5"),
+        "{}",
+        combined_output(&alone)
+    );
     part("1/2", &second);
     let both = tribunal(&["merge", &first, &second, "--json"]);
     assert_eq!(status(&both), 0, "{}", combined_output(&both));
     let merged: serde_json::Value = serde_json::from_slice(&both.stdout).expect("one JSON object");
     let unsharded = tribunal(&["explore", "08-cut-leader", "--seeds", "0..6", "--json"]);
-    let unsharded: serde_json::Value = serde_json::from_slice(&unsharded.stdout).expect("one JSON object");
-    for key in ["seeds", "failed", "failures", "losses", "waits", "events", "turns", "counts", "marks"] {
+    let unsharded: serde_json::Value =
+        serde_json::from_slice(&unsharded.stdout).expect("one JSON object");
+    for key in
+        ["seeds", "failed", "failures", "losses", "waits", "events", "turns", "counts", "marks"]
+    {
         assert_eq!(merged[key], unsharded[key], "{key}");
     }
     assert_eq!(merged["missing"], 0);
@@ -597,7 +863,8 @@ fn merges_sharded_results() {
     // A file that is passed twice counts once, and results from a different scenario are rejected.
     let twice = tribunal(&["merge", &first, &second, &first]);
     assert!(
-        combined_output(&twice).contains("is counted only once") && combined_output(&twice).contains("6 seeds"),
+        combined_output(&twice).contains("is counted only once")
+            && combined_output(&twice).contains("6 seeds"),
         "{}",
         combined_output(&twice)
     );
@@ -619,14 +886,22 @@ fn killed_search_resumes() {
     // Simulate a search that was killed while it was writing the last line.
     std::fs::write(&file, &text[..text.len() - 20]).expect("it can be written");
     let merged = tribunal(&["merge", &path]);
-    assert!(combined_output(&merged).contains("is incomplete") && status(&merged) == 1, "{}", combined_output(&merged));
+    assert!(
+        combined_output(&merged).contains("is incomplete") && status(&merged) == 1,
+        "{}",
+        combined_output(&merged)
+    );
     let rerun = search();
     assert!(combined_output(&rerun).contains("4 seeds, 0 failed"), "{}", combined_output(&rerun));
     assert_eq!(status(&tribunal(&["merge", &path])), 0);
     // The search is already complete, so no seed runs again and the results are kept.
     assert!(combined_output(&search()).contains("4 seeds, 0 failed"));
     let rejected = tribunal(&["explore", "08-cut-leader", "--seeds", "0..4", "--results", &path]);
-    assert!(status(&rejected) == 2 && combined_output(&rejected).contains("a different search"), "{}", combined_output(&rejected));
+    assert!(
+        status(&rejected) == 2 && combined_output(&rejected).contains("a different search"),
+        "{}",
+        combined_output(&rejected)
+    );
 }
 
 #[test]

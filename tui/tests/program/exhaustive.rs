@@ -14,9 +14,15 @@ fn directory() -> Directory {
 fn shards_merge_into_the_result_of_the_whole_search() {
     let directory = directory();
     let (status, whole) = directory.run(SEARCH);
-    assert!(status == 0 && whole.contains("PASSED: no violation in all") && whole.contains("not a proof"), "{whole}");
+    assert!(
+        status == 0
+            && whole.contains("PASSED: no violation in all")
+            && whole.contains("not a proof"),
+        "{whole}"
+    );
     for shard in 0..2 {
-        let (status, printed) = directory.run(&format!("{SEARCH} --shard {shard}/2 --jobs 1 --results {shard}"));
+        let (status, printed) =
+            directory.run(&format!("{SEARCH} --shard {shard}/2 --jobs 1 --results {shard}"));
         assert!(status == 0 && printed.contains("NO VERDICT"), "{printed}");
     }
     assert_eq!(directory.run("merge 0 0").0, 1);
@@ -40,8 +46,14 @@ fn search_that_was_cut_short_fails_and_resumes() {
 fn counterexample_fails_when_it_is_run() {
     let directory = directory();
     for (option, folder) in [("", ""), (" --shrink small", "small/")] {
-        let (status, printed) = directory.run(&format!("{SEARCH} --set producer.p.enable.idempotence=false{option}"));
-        assert!(status == 1 && printed.contains("replicas-no-duplicates.toml") && printed.contains(" --at "), "{printed}");
+        let (status, printed) =
+            directory.run(&format!("{SEARCH} --set producer.p.enable.idempotence=false{option}"));
+        assert!(
+            status == 1
+                && printed.contains("replicas-no-duplicates.toml")
+                && printed.contains(" --at "),
+            "{printed}"
+        );
         let (status, printed) = directory.run(&format!("run {folder}replicas-no-duplicates.toml"));
         assert!(status == 1 && printed.contains("no-duplicates"), "{printed}");
     }

@@ -1,4 +1,5 @@
-//! Tests that no command overwrites its own files, and that a closed output pipe does not hide a verdict.
+//! Tests that no command overwrites its own files, and that a closed output pipe does not hide a
+//! verdict.
 
 use std::fs;
 use std::path::PathBuf;
@@ -59,7 +60,8 @@ impl Directory {
         command
     }
 
-    /// Runs a command line. Returns the exit status, and standard output followed by standard error.
+    /// Runs a command line. Returns the exit status, and standard output followed by standard
+    /// error.
     pub(super) fn run(&self, line: &str) -> (i32, String) {
         self.run_with_input(line, "quit\n")
     }
@@ -75,7 +77,10 @@ impl Directory {
     pub(super) fn rejects(&self, line: &str, message: &str) {
         let (status, printed) = self.run(line);
         let printed = printed.split_whitespace().collect::<Vec<_>>().join(" ");
-        assert!(status == 2 && printed.starts_with("error: ") && printed.contains(message), "{line}: {printed}");
+        assert!(
+            status == 2 && printed.starts_with("error: ") && printed.contains(message),
+            "{line}: {printed}"
+        );
     }
 
     /// Returns the exit status of a command line whose output goes to a pipe without a reader.
@@ -85,7 +90,13 @@ impl Directory {
         self.write("input", "status\n");
         let input = fs::File::open(self.path("input")).expect("the file was written");
         let errors = writer.try_clone().expect("a pipe");
-        self.command(line).stdin(input).stdout(writer).stderr(errors).status().expect("the program starts").code()
+        self.command(line)
+            .stdin(input)
+            .stdout(writer)
+            .stderr(errors)
+            .status()
+            .expect("the program starts")
+            .code()
     }
 }
 
@@ -115,8 +126,10 @@ fn output_cannot_overwrite_input_file_even_through_link() {
             directory.rejects(&line.replace("OUT", name), "is an input of this command");
         }
     }
-    directory.rejects("test --expect o=tiny.toml --record hard -- true", "is an input of this command");
-    directory.rejects("test --record hard -- true --config=tiny.toml", "is an input of this command");
+    directory
+        .rejects("test --expect o=tiny.toml --record hard -- true", "is an input of this command");
+    directory
+        .rejects("test --record hard -- true --config=tiny.toml", "is an input of this command");
     directory.rejects("serve --port 0 --session input", "is the standard input of this command");
     let (_, printed) = directory.run_with_input("serve tiny.toml --port 0", "save hard\nquit\n");
     assert!(printed.contains("`save` would overwrite hard"), "{printed}");
@@ -139,7 +152,11 @@ fn two_outputs_cannot_be_written_to_same_file() {
     }
     assert!(!directory.path("new").exists());
     let report = fs::File::create(directory.path("report")).expect("a new file");
-    let status = directory.command("run tiny.toml --metrics report").stdout(report).stderr(Stdio::null()).status();
+    let status = directory
+        .command("run tiny.toml --metrics report")
+        .stdout(report)
+        .stderr(Stdio::null())
+        .status();
     assert_eq!(status.expect("the program starts").code(), Some(2));
     assert_eq!(directory.run("run tiny.toml --metrics /dev/null --history /dev/null").0, 0);
 }
@@ -148,11 +165,16 @@ fn two_outputs_cannot_be_written_to_same_file() {
 fn output_path_is_checked_before_work_starts() {
     let directory = Directory::new();
     directory.write("protected", "");
-    let mut permissions = fs::metadata(directory.path("protected")).expect("the file exists").permissions();
+    let mut permissions =
+        fs::metadata(directory.path("protected")).expect("the file exists").permissions();
     permissions.set_readonly(true);
     fs::set_permissions(directory.path("protected"), permissions).expect("the file is ours");
     for line in WRITERS {
-        for (name, reason) in [("missing/file", "does not exist"), (".", "is a directory"), ("protected", "is read-only")] {
+        for (name, reason) in [
+            ("missing/file", "does not exist"),
+            (".", "is a directory"),
+            ("protected", "is read-only"),
+        ] {
             directory.rejects(&line.replace("OUT", name), reason);
         }
     }
@@ -202,7 +224,10 @@ fn exit_status_after_broken_pipe_reflects_verdict_or_is_141() {
     ] {
         assert_eq!(directory.status_with_closed_pipe(line), Some(status), "{line}");
     }
-    assert!(directory.read("tiny.edn").contains(":send"), "files are written although the report is not");
+    assert!(
+        directory.read("tiny.edn").contains(":send"),
+        "files are written although the report is not"
+    );
     #[cfg(unix)]
     assert_eq!(directory.status_with_closed_pipe("test --repeat 10000 -- false"), Some(1));
 }
@@ -210,7 +235,8 @@ fn exit_status_after_broken_pipe_reflects_verdict_or_is_141() {
 #[test]
 fn password_file_may_use_bom_crlf_and_utf16() {
     let text = "\u{feff}\r\n secret \r\n\r\n";
-    for bytes in [text.into(), text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>()] {
+    for bytes in [text.into(), text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>()]
+    {
         let directory = Directory::new();
         fs::create_dir(directory.path("users")).expect("a directory");
         directory.write("users/ann.password", bytes);
@@ -252,12 +278,15 @@ fn shrink_saves_result_after_signal() {
     for signal in ["-INT", "-TERM"] {
         let directory = Directory::empty();
         let mut command = portable_pty::CommandBuilder::new(env!("CARGO_BIN_EXE_tribunal"));
-        command.args("shrink storm --seed 0 --set truncation=high-watermark --jobs 1 -o".split(' '));
+        command
+            .args("shrink storm --seed 0 --set truncation=high-watermark --jobs 1 -o".split(' '));
         command.arg(directory.path("small.toml"));
         let mut terminal = crate::process::Terminal::start(command);
         terminal.wait_for("the progress line", |screen| screen.contains("events"));
         let id = terminal.child.process_id().expect("the program is running").to_string();
-        assert!(Command::new("kill").args([signal, &id]).status().expect("there is kill").success());
+        assert!(
+            Command::new("kill").args([signal, &id]).status().expect("there is kill").success()
+        );
         terminal.wait_for("the result", |screen| screen.contains("stopped early"));
         assert_eq!(terminal.wait_for_exit(), 0);
         assert!(directory.read("small.toml").contains("violated"));

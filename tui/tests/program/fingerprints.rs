@@ -19,7 +19,9 @@ fn with_failing_scenario() -> Directory {
 /// Returns the arguments of the first printed command that contains `part`.
 fn command<'a>(printed: &'a str, part: &str) -> &'a str {
     let mut commands = printed.lines().filter_map(|line| Some(line.split_once("tribunal ")?.1));
-    commands.find(|command| command.contains(part)).unwrap_or_else(|| panic!("no command contains {part}: {printed}"))
+    commands
+        .find(|command| command.contains(part))
+        .unwrap_or_else(|| panic!("no command contains {part}: {printed}"))
 }
 
 fn assert_replays(directory: &Directory, command: &str) {
@@ -37,13 +39,20 @@ fn printed_commands_match_their_fingerprints() {
         "explore twice.toml --seeds 0..4 --randomness seeded --results results",
         "merge results",
         "explore twice.toml --find no-duplicates --set producer.p1.linger.ms=1",
-        "shrink twice.toml --check no-duplicates --set producer.p1.linger.ms=1 --seed 5 -o small.toml",
+        "shrink twice.toml --check no-duplicates --set producer.p1.linger.ms=1 --seed 5 -o \
+         small.toml",
         "shrink twice.toml --script-only --set producer.p1.linger.ms=1 --seed 5 -o scripted.toml",
     ] {
         let (_, printed) = directory.run(line);
-        assert!(printed.contains("--fingerprint") && !printed.contains("-saved"), "{line}: {printed}");
+        assert!(
+            printed.contains("--fingerprint") && !printed.contains("-saved"),
+            "{line}: {printed}"
+        );
         // The command for a fix produces another run, so it has no fingerprint.
-        for row in printed.lines().filter(|row| row.contains("tribunal ") && !row.ends_with("enable.idempotence=true")) {
+        for row in printed
+            .lines()
+            .filter(|row| row.contains("tribunal ") && !row.ends_with("enable.idempotence=true"))
+        {
             assert_replays(&directory, command(row, "--fingerprint"));
         }
     }
@@ -59,38 +68,57 @@ fn changed_scenario_is_reported_first_with_working_search() {
 
     directory.write("twice.toml", FAILING.replace("\"1s\"", "\"1.1s\""));
     let (_, changed) = directory.run(replay);
-    assert!(changed.starts_with("Changed run:") && changed.contains("The scenario, its options"), "{changed}");
-    assert!(changed.contains("still fails no-duplicates") && !changed.contains("revision"), "{changed}");
+    assert!(
+        changed.starts_with("Changed run:") && changed.contains("The scenario, its options"),
+        "{changed}"
+    );
+    assert!(
+        changed.contains("still fails no-duplicates") && !changed.contains("revision"),
+        "{changed}"
+    );
     let (status, found) = directory.run(command(&changed, "--find"));
     assert_eq!(status, 1, "{found}");
     assert_replays(&directory, command(&found, "--fingerprint"));
-    for other in ["watch --snapshot 80x24 --at 999999", "explain --step 5", "shrink --script-only"] {
+    for other in ["watch --snapshot 80x24 --at 999999", "explain --step 5", "shrink --script-only"]
+    {
         let (status, printed) = directory.run(&replay.replacen("run", other, 1));
         assert!(status == 0 && printed.contains("Changed run:"), "{other}: {printed}");
     }
 
     directory.write("twice-saved.toml", "another file");
     for _ in 0..2 {
-        assert_replays(&directory, command(&directory.run("merge results").1, "twice-saved-2.toml"));
+        assert_replays(
+            &directory,
+            command(&directory.run("merge results").1, "twice-saved-2.toml"),
+        );
     }
 }
 
 #[test]
 fn other_revision_is_reported_only_if_run_differs() {
     let directory = Directory::new();
-    let json = |line: &str| serde_json::from_str::<Value>(&directory.run(line).1).expect("the output is JSON");
+    let json = |line: &str| {
+        serde_json::from_str::<Value>(&directory.run(line).1).expect("the output is JSON")
+    };
     // Users save fingerprints, so the digest of this scenario must never change.
-    let fingerprint = json("run tiny.toml --json")["fingerprint"].as_str().expect("a fingerprint").to_owned();
+    let fingerprint =
+        json("run tiny.toml --json")["fingerprint"].as_str().expect("a fingerprint").to_owned();
     let digest = fingerprint.strip_prefix(&format!("5c1c-{REVISION}-")).expect(&fingerprint);
     assert_replays(&directory, &format!("run tiny.toml --fingerprint 5c1c-1-{digest}"));
 
     let changed = "run tiny.toml --fingerprint 5c1c-1-000000";
     let (status, printed) = directory.run(changed);
-    assert!(status == 0 && printed.contains("Simulator revision 1 produced") && !printed.contains("its options"), "{printed}");
+    assert!(
+        status == 0
+            && printed.contains("Simulator revision 1 produced")
+            && !printed.contains("its options"),
+        "{printed}"
+    );
     assert_eq!(directory.run(&format!("{changed} --strict")).0, 1);
     assert_eq!(json(&format!("{changed} --json"))["changed_run"]["original_revision"], 1);
     for invalid in ["5c1c", "5c1c-1-00", "5c1c-1-000000-", "éé-1-x", "5c1c-99999999999-x"] {
-        directory.rejects(&format!("run tiny.toml --fingerprint {invalid}"), "expected a fingerprint");
+        directory
+            .rejects(&format!("run tiny.toml --fingerprint {invalid}"), "expected a fingerprint");
     }
 }
 
@@ -101,9 +129,15 @@ fn merge_reports_changed_runs_of_old_results() {
     let (status, printed) = directory.run("merge old");
     assert!(status == 1 && printed.starts_with("Changed run:"), "{printed}");
     let replay = command(&printed, "-x-n37770-epoch-cache");
-    assert!(replay.starts_with("run squall-saved.toml --seed 0x2 --set truncation=high-watermark"), "{replay}");
+    assert!(
+        replay.starts_with("run squall-saved.toml --seed 0x2 --set truncation=high-watermark"),
+        "{replay}"
+    );
     let (_, replayed) = directory.run(&format!("{replay} --quiet"));
-    assert!(replayed.contains("An earlier simulator revision") && !replayed.contains("its options"), "{replayed}");
+    assert!(
+        replayed.contains("An earlier simulator revision") && !replayed.contains("its options"),
+        "{replayed}"
+    );
 }
 
 #[test]
@@ -117,7 +151,9 @@ fn diverging_session_keeps_everything_that_clients_sent() {
         for input in session.inputs() {
             match input {
                 WorldInput::Connect { client, .. } => clients.push(client),
-                WorldInput::Tell { client, fact } => assert!(events.any(|event| event.process == client && event.fact == fact)),
+                WorldInput::Tell { client, fact } => {
+                    assert!(events.any(|event| event.process == client && event.fact == fact))
+                }
                 WorldInput::Send { correlation, request, .. } => {
                     let is_request = |fact: &Fact| match fact {
                         Fact::Network(NetworkFact::MessageSent { message, .. }) => {
@@ -125,7 +161,12 @@ fn diverging_session_keeps_everything_that_clients_sent() {
                         }
                         _ => false,
                     };
-                    assert!(events.any(|event| clients.contains(&event.process) && is_request(&event.fact)), "{request:?}");
+                    assert!(
+                        events.any(
+                            |event| clients.contains(&event.process) && is_request(&event.fact)
+                        ),
+                        "{request:?}"
+                    );
                 }
                 _ => {}
             }

@@ -1,4 +1,5 @@
-//! Tests that renamed flags, values and shell commands still work under their former names, which the help omits.
+//! Tests that renamed flags, values and shell commands still work under their former names, which
+//! the help omits.
 
 #![allow(clippy::indexing_slicing, reason = "a missing JSON key fails the test")]
 
@@ -9,9 +10,13 @@ use serde_json::Value;
 
 use crate::process::{combined_output, program, run_with_stdin};
 
-/// Runs the program with `input` on its standard input. Returns the exit status and everything that the program printed.
+/// Runs the program with `input` on its standard input. Returns the exit status and everything that
+/// the program printed.
 fn tribunal_with_input(command: &str, input: &str) -> (Option<i32>, String) {
-    let output = run_with_stdin(program(command.split(' ')).current_dir(scratch()).env("NO_COLOR", "1"), input);
+    let output = run_with_stdin(
+        program(command.split(' ')).current_dir(scratch()).env("NO_COLOR", "1"),
+        input,
+    );
     (output.status.code(), combined_output(&output))
 }
 
@@ -25,10 +30,11 @@ fn scratch() -> PathBuf {
     directory
 }
 
-/// Copies the results of `tribunal explore storm --seeds 0..1` into the scratch directory. The results were generated at commit
-/// 53c3ee21.
+/// Copies the results of `tribunal explore storm --seeds 0..1` into the scratch directory. The
+/// results were generated at commit 53c3ee21.
 fn copy_old_results(name: &str) {
-    let results = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/storm-results-53c3ee21.jsonl");
+    let results =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/storm-results-53c3ee21.jsonl");
     fs::copy(results, scratch().join(name)).expect("the results file exists");
 }
 
@@ -43,7 +49,11 @@ fn deprecated_flag_is_alias_of_current_flag() {
         let printed = tribunal(&command.replace("FLAG", former));
         assert!(!printed.1.contains("unexpected argument"), "{}", printed.1);
         assert_eq!(printed, tribunal(&command.replace("FLAG", current)), "{former}");
-        assert_ne!(printed, tribunal(command.split(" FLAG").next().unwrap_or_default()), "{former} has no effect");
+        assert_ne!(
+            printed,
+            tribunal(command.split(" FLAG").next().unwrap_or_default()),
+            "{former} has no effect"
+        );
     }
     let (_, printed) = tribunal("explore 00-tour --seeds 0..1 --marks");
     assert!(printed.contains("message-to-stopped-process"), "{printed}");
@@ -56,7 +66,8 @@ fn test_command_accepts_deprecated_fault_and_allow_options() {
         "--answer Produce=drop --allow again --allow doubled --allow disorder",
         "--response-fault Produce=drop --allow reprocessed --allow duplicates --allow reordered",
     ] {
-        // The command never connects, so the test fails. Status 2 would mean that an option was rejected.
+        // The command never connects, so the test fails. Status 2 would mean that an option was
+        // rejected.
         let (status, printed) = tribunal(&format!("test {options} -- true"));
         assert!(status == Some(1) && printed.contains("Produce=drop"), "{printed}");
     }
@@ -98,14 +109,20 @@ fn search_resumes_from_results_file_after_built_in_scenario_changes() {
     copy_old_results("continued.jsonl");
     let (status, printed) = tribunal("explore storm --seeds 0..2 --results continued.jsonl");
     assert_eq!(status, Some(0), "{printed}");
-    assert!(printed.contains("tribunal run storm-saved.toml --seed") && !printed.contains("quiet period"), "{printed}");
-    let saved = fs::read_to_string(scratch().join("storm-saved.toml")).expect("the earlier version was saved");
+    assert!(
+        printed.contains("tribunal run storm-saved.toml --seed")
+            && !printed.contains("quiet period"),
+        "{printed}"
+    );
+    let saved = fs::read_to_string(scratch().join("storm-saved.toml"))
+        .expect("the earlier version was saved");
     assert!(saved.contains("[chaos]") && !saved.contains("slow-messages"), "{saved}");
     let (_, printed) = tribunal("merge continued.jsonl --json");
     assert_eq!(serde_json::from_str::<Value>(&printed).expect("the output is JSON")["seeds"], 2);
 
     copy_old_results("different.jsonl");
-    let (status, printed) = tribunal("explore storm --seeds 0..2 --results different.jsonl --set producer.p3.acks=all");
+    let (status, printed) =
+        tribunal("explore storm --seeds 0..2 --results different.jsonl --set producer.p3.acks=all");
     assert_eq!(status, Some(2), "{printed}");
 }
 
@@ -114,7 +131,10 @@ fn old_session_replays_despite_reworded_error_message() {
     let session = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/halt-53c3ee21.session");
     fs::copy(session, scratch().join("halt.session")).expect("the session file exists");
     let (status, printed) = tribunal("replay halt.session --trace halt.trace");
-    assert!(status == Some(0) && printed.starts_with("PASSED") && printed.contains("641 events"), "{printed}");
+    assert!(
+        status == Some(0) && printed.starts_with("PASSED") && printed.contains("641 events"),
+        "{printed}"
+    );
     let (_, printed) = tribunal("watch halt.trace --narrate");
     assert!(printed.contains("halts: no `meta.properties` found"), "{printed}");
 }
@@ -123,7 +143,8 @@ fn old_session_replays_despite_reworded_error_message() {
 fn saved_exercise_answer_may_use_deprecated_acl_setting_names() {
     let answer = "[set]\n\"user.packer.may\" = \"read topic orders*; read group packers\"\n\
                   \"user.packer.may-not\" = \"read topic orders-secret\"\n";
-    fs::write(scratch().join("20-just-enough.toml"), answer).expect("the scratch directory is writable");
+    fs::write(scratch().join("20-just-enough.toml"), answer)
+        .expect("the scratch directory is writable");
     let (status, printed) = tribunal("learn check 20-just-enough");
     assert_eq!(status, Some(0), "{printed}");
 }

@@ -34,7 +34,9 @@ fn watch_saves_progress_and_home_screen_continues() {
 
 #[test]
 fn damaged_or_read_only_progress_is_reported_and_kept() {
-    for (contents, is_read_only) in [(&b"continue 00-tour x\n"[..], false), (b"\x80\x81", false), (b"finished 02-grow\n", true)] {
+    for (contents, is_read_only) in
+        [(&b"continue 00-tour x\n"[..], false), (b"\x80\x81", false), (b"finished 02-grow\n", true)]
+    {
         let directory = Directory::empty();
         directory.write("progress.txt", contents);
         let file = directory.path("progress.txt");
@@ -42,7 +44,11 @@ fn damaged_or_read_only_progress_is_reported_and_kept() {
         permissions.set_readonly(is_read_only);
         std::fs::set_permissions(&file, permissions).expect("the test owns the file");
         let mut terminal = start(&directory, &[]);
-        press_and_wait(&mut terminal, "", if is_read_only { "Menu" } else { "Progress is not saved" });
+        press_and_wait(
+            &mut terminal,
+            "",
+            if is_read_only { "Menu" } else { "Progress is not saved" },
+        );
         press_and_wait(&mut terminal, "\r", "Flow");
         assert!(quit(terminal).contains("Progress is not saved"));
         assert_eq!(std::fs::read(file).expect("the file exists"), contents);
@@ -64,10 +70,15 @@ fn exercise_shows_its_task_before_creating_answer_file() {
 #[test]
 fn every_chapter_name_opens_scenario_from_that_chapter() {
     // Chapter 1b uses only real clients.
-    let has_runs = |name: &str| name.starts_with(|ch: char| ch.is_ascii_digit()) && name != "01b-first-client";
+    let has_runs =
+        |name: &str| name.starts_with(|ch: char| ch.is_ascii_digit()) && name != "01b-first-client";
     for (chapter, page) in tribunal_book::PAGES.iter().filter(|(name, _)| has_runs(name)) {
-        let (name, _) = tribunal_console::catalog::builtin(chapter).unwrap_or_else(|| panic!("{chapter} has no scenario"));
-        assert!(page.contains(name) || page.contains(name.split('-').next().unwrap_or(name)), "{chapter} does not show {name}");
+        let (name, _) = tribunal_console::catalog::builtin(chapter)
+            .unwrap_or_else(|| panic!("{chapter} has no scenario"));
+        assert!(
+            page.contains(name) || page.contains(name.split('-').next().unwrap_or(name)),
+            "{chapter} does not show {name}"
+        );
     }
     let (status, frame) = Directory::empty().run("watch 13-transactions --snapshot 80x24");
     assert!(status == 0 && frame.contains("Transactions"), "{frame}");

@@ -1,6 +1,8 @@
-//! End-to-end tests of the command line, the shell, the terminal UI, the web page, the exercises and the book.
+//! End-to-end tests of the command line, the shell, the terminal UI, the web page, the exercises
+//! and the book.
 //!
-//! The tests share one binary because Cargo links each test binary separately and runs the binaries sequentially.
+//! The tests share one binary because Cargo links each test binary separately and runs the binaries
+//! sequentially.
 
 mod application;
 mod audit;

@@ -16,7 +16,8 @@ struct Program {
 
 impl Program {
     fn start(arguments: &[&str]) -> Self {
-        let mut process = PipedProcess::start(program(["open"]).args(arguments).arg("--no-browser"));
+        let mut process =
+            PipedProcess::start(program(["open"]).args(arguments).arg("--no-browser"));
         let address = process.line();
         let address = address.strip_prefix("http://").expect("an address");
         let (host, fragment) = address.split_once('/').expect("a path");
@@ -26,10 +27,15 @@ impl Program {
     /// Sends a request and returns the response, including its status line and headers.
     fn send_request(&self, line: &str, headers: &[(&str, &str)], body: &str) -> String {
         let mut stream = TcpStream::connect(&self.host).expect("it listens");
-        let headers: String = headers.iter().map(|(name, value)| format!("{name}: {value}\r\n")).collect();
+        let headers: String =
+            headers.iter().map(|(name, value)| format!("{name}: {value}\r\n")).collect();
         let length = body.len();
         // The write can fail, because the server may reject a large body without reading it.
-        let _ = write!(stream, "{line} HTTP/1.1\r\n{headers}Connection: close\r\nContent-Length: {length}\r\n\r\n{body}");
+        let _ = write!(
+            stream,
+            "{line} HTTP/1.1\r\n{headers}Connection: close\r\nContent-Length: {length}\r\n\r\n\
+             {body}"
+        );
         let mut response = Vec::new();
         let _ = stream.read_to_end(&mut response);
         String::from_utf8_lossy(&response).into_owned()
@@ -47,7 +53,8 @@ fn has_status(response: &str, status: u16) -> bool {
 
 #[test]
 fn serves_only_same_origin_requests() {
-    let program = Program::start(&["06-lost-ack", "--seed", "7", "--at", "1.3s", "--view", "messages"]);
+    let program =
+        Program::start(&["06-lost-ack", "--seed", "7", "--at", "1.3s", "--view", "messages"]);
     assert_eq!(program.fragment, "#06-lost-ack?seed=0x7&at=1.3s&view=messages");
     let host = program.host.as_str();
     for (path, part) in [
@@ -61,12 +68,21 @@ fn serves_only_same_origin_requests() {
     }
     let open = format!("{{\"do\":\"open\",\"link\":\"{}\"}}", program.fragment);
     let reply = program.post(&open);
-    assert!(has_status(&reply, 200) && reply.contains("tribunal watch 06-lost-ack --seed 0x7 --at"), "{reply}");
+    assert!(
+        has_status(&reply, 200) && reply.contains("tribunal watch 06-lost-ack --seed 0x7 --at"),
+        "{reply}"
+    );
 
-    assert!(has_status(&program.send_request("GET /", &[("Host", "example.com")], ""), 403), "another name for this address");
+    assert!(
+        has_status(&program.send_request("GET /", &[("Host", "example.com")], ""), 403),
+        "another name for this address"
+    );
     let other = [("Host", host), ("Origin", "http://example.com")];
     assert!(has_status(&program.send_request("POST /ask/tab", &other, &open), 403), "another page");
-    assert!(has_status(&program.send_request("POST /ask/tab", &[("Host", host)], &open), 403), "no page");
+    assert!(
+        has_status(&program.send_request("POST /ask/tab", &[("Host", host)], &open), 403),
+        "no page"
+    );
     assert!(has_status(&program.send_request("GET /etc/passwd", &[("Host", host)], ""), 404));
     assert!(has_status(&program.post(&" ".repeat((48 << 20) + 1)), 413));
     assert!(has_status(&program.post("\u{0}"), 200), "it goes on after any request");
@@ -76,7 +92,8 @@ fn serves_only_same_origin_requests() {
 fn opens_file_and_reports_errors_before_serving() {
     let directory = Directory::empty();
     let file = directory.path("calm.toml");
-    std::fs::write(&file, "name = \"calm\"\nduration = \"1s\"\n[cluster]\nbrokers = 1\n").expect("a new file");
+    std::fs::write(&file, "name = \"calm\"\nduration = \"1s\"\n[cluster]\nbrokers = 1\n")
+        .expect("a new file");
     let name = file.to_str().expect("a plain name");
     {
         let program = Program::start(&[name]);
@@ -95,7 +112,9 @@ fn animation_uses_settings_from_its_url() {
     assert_eq!(program.fragment.trim_start_matches('#'), "picture");
     let post = |is_all: bool| {
         let acks = if is_all { "all" } else { "1" };
-        program.post(&format!("{{\"do\":\"picture\",\"about\":{{\"address\":\"picture?acks={acks}\"}}}}"))
+        program.post(&format!(
+            "{{\"do\":\"picture\",\"about\":{{\"address\":\"picture?acks={acks}\"}}}}"
+        ))
     };
     assert!(post(false).contains("Bob’s order is lost"), "{}", post(false));
     assert!(post(true).contains("Bob’s order is safe"), "{}", post(true));
@@ -114,13 +133,16 @@ fn port_can_be_chosen() {
 
 #[test]
 fn unused_connections_do_not_delay_request() {
-    // Only the first burst of connections could find a server with too few threads, so each attempt starts a new server.
+    // Only the first burst of connections could find a server with too few threads, so each attempt
+    // starts a new server.
     for _ in 0..5 {
         let program = Program::start(&[]);
-        let mut streams: Vec<TcpStream> = (0..12).map(|_| TcpStream::connect(&program.host).expect("it listens")).collect();
+        let mut streams: Vec<TcpStream> =
+            (0..12).map(|_| TcpStream::connect(&program.host).expect("it listens")).collect();
         for stream in streams.iter_mut().rev() {
             stream.set_read_timeout(Some(std::time::Duration::from_secs(50))).expect("a timeout");
-            write!(stream, "GET /page.css HTTP/1.1\r\nHost: {}\r\n\r\n", program.host).expect("a request");
+            write!(stream, "GET /page.css HTTP/1.1\r\nHost: {}\r\n\r\n", program.host)
+                .expect("a request");
             let mut status = [0; 12];
             stream.read_exact(&mut status).expect("a response");
             assert_eq!(&status, b"HTTP/1.1 200");
@@ -133,8 +155,14 @@ fn invalid_requests_are_rejected() {
     let program = Program::start(&[]);
     let host = ("Host", program.host.as_str());
     let long = "x".repeat(70_000);
-    for (line, header) in [("GET", host), ("GET /", ("Cookie", &long)), ("GET /", ("Content-Length", "-1"))] {
-        assert!(has_status(&program.send_request(line, &[host, header], ""), 400), "{line} with {}", header.0);
+    for (line, header) in
+        [("GET", host), ("GET /", ("Cookie", &long)), ("GET /", ("Content-Length", "-1"))]
+    {
+        assert!(
+            has_status(&program.send_request(line, &[host, header], ""), 400),
+            "{line} with {}",
+            header.0
+        );
     }
     assert!(has_status(&program.send_request("GET /", &[host], ""), 200));
 }

@@ -9,8 +9,10 @@ use crate::files::Directory;
 
 /// Returns a directory with the pack `week1` from the book's page on packs.
 fn with_example_pack() -> Directory {
-    let mut blocks =
-        include_str!("../../../book/src/exercise-packs.md").split("```toml\n").skip(1).filter_map(|rest| rest.split("```").next());
+    let mut blocks = include_str!("../../../book/src/exercise-packs.md")
+        .split("```toml\n")
+        .skip(1)
+        .filter_map(|rest| rest.split("```").next());
     let directory = Directory::empty();
     fs::create_dir_all(directory.path("week1/private")).expect("the directory can be created");
     for name in ["week1/pack.toml", "week1/keep-orders.toml"] {
@@ -43,7 +45,12 @@ fn scores(directory: &Directory, options: &str) -> Vec<u64> {
 #[test]
 fn example_pack_is_verified() {
     let (status, text) = with_example_pack().run("learn verify --pack week1 keep-orders --salts 1");
-    assert!(status == 0 && text.contains("passed  keep-orders") && text.contains("of 1 copied solutions"), "{text}");
+    assert!(
+        status == 0
+            && text.contains("passed  keep-orders")
+            && text.contains("of 1 copied solutions"),
+        "{text}"
+    );
 }
 
 #[test]
@@ -80,7 +87,10 @@ fn invalid_pack_is_rejected_with_its_file() {
         edit(&directory, &format!("week1/{file}.toml"), old, new);
         let (status, text) = directory.run("learn --pack week1");
         let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
-        assert!(status == 2 && text.contains(phrase) && text.contains(&format!("{file}.toml")), "{text}");
+        assert!(
+            status == 2 && text.contains(phrase) && text.contains(&format!("{file}.toml")),
+            "{text}"
+        );
     }
 }
 
@@ -90,23 +100,35 @@ fn goals_earn_points_but_starter_does_not() {
     assert!(directory.run("learn --pack week1 next keep-orders").1.contains("starts at 3000 ms"));
     assert_eq!(directory.run("learn receipt =a").0, 2);
     for (name, retention) in [("ann", "2400"), ("ben", "-1"), ("cyd", "100")] {
-        directory.write("keep-orders.toml", format!("set = {{ \"topic.orders.retention.ms\" = {retention} }}"));
+        directory.write(
+            "keep-orders.toml",
+            format!("set = {{ \"topic.orders.retention.ms\" = {retention} }}"),
+        );
         assert_eq!(directory.run(&format!("learn receipt {name}")).0, 0, "the pack has been saved");
     }
     assert_eq!(scores(&directory, "--pack week1"), [3, 2, 0]);
-    fs::rename(directory.path("ann.receipt.toml"), directory.path("=1+1,x.receipt.toml")).expect("the file exists");
+    fs::rename(directory.path("ann.receipt.toml"), directory.path("=1+1,x.receipt.toml"))
+        .expect("the file exists");
     let (_, table) = directory.run("learn grade . --pack week1 --assignment durability --csv");
-    let header = "name,salt,passed,06-durable,receipt-version,course-version,points,max-points,keep-orders,keep-orders points\n";
-    assert!(table.contains(header) && table.contains("\"'=1+1,x\",,1,,1,1,3,4,passed,3\n"), "{table}");
+    let header = "name,salt,passed,06-durable,receipt-version,course-version,points,max-points,\
+                  keep-orders,keep-orders points\n";
+    assert!(
+        table.contains(header) && table.contains("\"'=1+1,x\",,1,,1,1,3,4,passed,3\n"),
+        "{table}"
+    );
 }
 
 #[test]
 fn private_seeds_catch_answer_that_passes_public_seed() {
     let directory = with_example_pack();
-    let exercise = "title = 't'\nminutes = 1\ntask = 't'\nscenario = 'storm-plain'\nmay.set = ['truncation']\n\
-                    [[goals]]\ntext = 'A record is lost.'\nseeds = 1\nviolated = ['acks-all-durable']";
+    let exercise = "title = 't'\nminutes = 1\ntask = 't'\nscenario = 'storm-plain'\n\
+                    may.set = ['truncation']\n[[goals]]\ntext = 'A record is lost.'\nseeds = 1\n\
+                    violated = ['acks-all-durable']";
     directory.write("week1/keep-orders.toml", exercise);
-    directory.write("ann.receipt.toml", receipt(1, None, "keep-orders", "set = { truncation = 'high-watermark' }\n"));
+    directory.write(
+        "ann.receipt.toml",
+        receipt(1, None, "keep-orders", "set = { truncation = 'high-watermark' }\n"),
+    );
     assert_eq!(scores(&directory, "--pack week1"), [1]);
     directory.write("week1/private/pack.toml", "seeds = [2]");
     assert_eq!(scores(&directory, "--pack week1"), [0]);
@@ -115,11 +137,17 @@ fn private_seeds_catch_answer_that_passes_public_seed() {
 #[test]
 fn version_in_receipt_is_shown_but_not_trusted() {
     let directory = Directory::empty();
-    directory.write("ann.receipt.toml", receipt(3, None, "20-old-password", "set = { \"connections.max.reauth.ms\" = 1 }\n"));
+    directory.write(
+        "ann.receipt.toml",
+        receipt(3, None, "20-old-password", "set = { \"connections.max.reauth.ms\" = 1 }\n"),
+    );
     let students = grades(&directory, "--assignment chapters");
     let field = |key| students.first().and_then(|student| student.get(key)?.as_u64());
     let current = u64::from(Pack::built_in().version());
-    assert_eq!(["score", "receipt_version", "course_version"].map(field), [Some(0), Some(3), Some(current)]);
+    assert_eq!(
+        ["score", "receipt_version", "course_version"].map(field),
+        [Some(0), Some(3), Some(current)]
+    );
     assert_eq!(scores(&directory, "--course-version 3"), [1]);
     directory.rejects("learn grade . --course-version 99", "no course version 99");
 }
@@ -161,7 +189,11 @@ fn skipped_shop_exercises_stay_open() {
     let student = Directory::empty();
     student.run("learn next 05-shop-fire");
     edit(&student, "shop.toml", "replication-factor = 1", "replication-factor = 3");
-    assert_eq!(student.run("learn check 05-shop-fire").0, 0, "the grader corrects the earlier flaws");
+    assert_eq!(
+        student.run("learn check 05-shop-fire").0,
+        0,
+        "the grader corrects the earlier flaws"
+    );
 }
 
 #[test]
@@ -172,8 +204,11 @@ fn rust_exercise_comes_with_cargo_project() {
     }
     assert_eq!(directory.read("kafka.rs").matches("pub mod answer_").count(), 2);
     let mut cargo = std::process::Command::new(env!("CARGO"));
-    let output =
-        cargo.args(["check", "--offline", "--target-dir", "target"]).current_dir(&directory.0).output().expect("Cargo runs");
+    let output = cargo
+        .args(["check", "--offline", "--target-dir", "target"])
+        .current_dir(&directory.0)
+        .output()
+        .expect("Cargo runs");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let other = Directory::empty();
     other.write("Cargo.toml", "# mine");
@@ -184,12 +219,21 @@ fn rust_exercise_comes_with_cargo_project() {
 #[test]
 fn on_call_exercise_hides_cause_until_it_is_named() {
     let exercises = Pack::built_in().exercises(Some("ann")).expect("the course is valid");
-    let exercise = exercises.iter().find(|exercise| exercise.id.contains("on-call")).expect("the course has on-call exercises");
+    let exercise = exercises
+        .iter()
+        .find(|exercise| exercise.id.contains("on-call"))
+        .expect("the course has on-call exercises");
     let directory = Directory::empty();
     let (_, task) = directory.run(&format!("learn --salt ann next {}", exercise.id));
     assert!(task.contains("Client errors") && !task.contains("tribunal watch"), "{task}");
     let (status, text) = directory.run(&format!("learn check {}", exercise.id));
-    assert!(status == 1 && text.contains("names no cause") && text.contains("not run") && !text.contains("see "), "{text}");
+    assert!(
+        status == 1
+            && text.contains("names no cause")
+            && text.contains("not run")
+            && !text.contains("see "),
+        "{text}"
+    );
     directory.write(&exercise.file(), &exercise.solution);
     assert_eq!(directory.run(&format!("learn check {}", exercise.id)).0, 0);
 }

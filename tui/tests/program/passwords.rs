@@ -56,7 +56,8 @@ name = "another password"
 set = { "ssl.key.password" = "MARKER-4711-c" }
 "#;
 
-/// Runs a command in `directory`, checks that its output does not contain the secret, and returns the output.
+/// Runs a command in `directory`, checks that its output does not contain the secret, and returns
+/// the output.
 fn run(directory: &Path, line: &str) -> String {
     let (status, output) = finish(program(line.split(' ')).current_dir(directory));
     assert!(matches!(status, Some(0 | 1)) && !output.contains(SECRET), "{line}: {output}");
@@ -72,7 +73,8 @@ fn no_output_contains_value_of_password_setting() {
     for line in [
         "run ../s.toml --trace run.trace --set producer.p1.ssl.key.password=MARKER-4711",
         "run ../s.toml --json --set producer.p1.ssl.key.password=MARKER-4711",
-        "explore ../s.toml --seeds 0..2 --results results.jsonl --set producer.p1.ssl.key.password=MARKER-4711",
+        "explore ../s.toml --seeds 0..2 --results results.jsonl --set \
+         producer.p1.ssl.key.password=MARKER-4711",
         "shrink ../s.toml --output small.toml",
         "check run.trace",
         "test ../s.toml --record test.trace --session test.session -- true",
@@ -80,18 +82,26 @@ fn no_output_contains_value_of_password_setting() {
         run(&directory, line);
     }
 
-    let [session, trace] = ["serve.session", "serve.trace"].map(|name| directory.join(name).display().to_string());
+    let [session, trace] =
+        ["serve.session", "serve.trace"].map(|name| directory.join(name).display().to_string());
     let cluster = root.path().join("cluster.toml");
-    std::fs::write(&cluster, SCENARIO.split("[[producers]]").next().expect("it has a cluster")).expect("the directory is writable");
-    let (mut served, control) = ServeProcess::with_control(&[&cluster.display().to_string(), "--session", &session]);
+    std::fs::write(&cluster, SCENARIO.split("[[producers]]").next().expect("it has a cluster"))
+        .expect("the directory is writable");
+    let (mut served, control) =
+        ServeProcess::with_control(&[&cluster.display().to_string(), "--session", &session]);
     for request in [
         json!({ "command": format!("kafka-configs.sh --alter --broker 1 --add-config 'sasl.jaas.config=Module required {SECRET}'") }),
-        json!({ "fault": format!("pause = \"b1\" # ssl.key.password={SECRET}\nresume-after = \"1ms\"") }),
+        json!({
+            "fault": format!("pause = \"b1\" # ssl.key.password={SECRET}\nresume-after = \"1ms\"")
+        }),
         json!({ "fault": format!("admin = 'set broker b1 ssl.key.password={SECRET}'") }),
         json!({ "command": format!("save {trace}") }),
     ] {
         let response = send_control(&control, &request.to_string());
-        assert!(response.get("ok") == Some(&true.into()) && !response.to_string().contains(SECRET), "{response}");
+        assert!(
+            response.get("ok") == Some(&true.into()) && !response.to_string().contains(SECRET),
+            "{response}"
+        );
     }
     served.stop();
 
@@ -99,12 +109,18 @@ fn no_output_contains_value_of_password_setting() {
         let output = run(&directory, &format!("replay {session} --trace {session}.trace"));
         assert!(output.contains("the replay produced the same"), "{output}");
     }
-    let files: Vec<_> =
-        std::fs::read_dir(&directory).expect("it exists").map(|entry| entry.expect("it is readable").path()).collect();
+    let files: Vec<_> = std::fs::read_dir(&directory)
+        .expect("it exists")
+        .map(|entry| entry.expect("it is readable").path())
+        .collect();
     assert_eq!(files.len(), 9, "{files:?}");
     for file in files {
         // A shrunk scenario keeps only the settings that its failure needs.
-        assert!(!file_contains(&file, SECRET) && (file_contains(&file, "[hidden]") || file.ends_with("small.toml")), "{file:?}");
+        assert!(
+            !file_contains(&file, SECRET)
+                && (file_contains(&file, "[hidden]") || file.ends_with("small.toml")),
+            "{file:?}"
+        );
     }
 }
 
@@ -118,12 +134,17 @@ fn hiding_password_keeps_line_numbers() {
 
 #[test]
 fn session_that_contains_password_still_replays() {
-    let session = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/password-bcc4cc59.session");
+    let session =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/password-bcc4cc59.session");
     let directory = tempfile::tempdir().expect("there is room");
-    std::fs::copy(&session, directory.path().join("old.session")).expect("the directory is writable");
+    std::fs::copy(&session, directory.path().join("old.session"))
+        .expect("the directory is writable");
     let output = run(directory.path(), "replay old.session --trace new.trace");
     assert!(output.contains("the replay produced the same"), "{output}");
-    assert!(file_contains(session, SECRET) && !file_contains(directory.path().join("new.trace"), SECRET));
+    assert!(
+        file_contains(session, SECRET)
+            && !file_contains(directory.path().join("new.trace"), SECRET)
+    );
 }
 
 #[test]
@@ -132,10 +153,18 @@ fn password_in_admin_fault_is_hidden() {
     let fault = format!("at = '0.5s', admin = 'set broker b1 ssl.key.password={SECRET}'");
     directory.write("fault.toml", format!("{}faults = [{{ {fault} }}]\n", crate::files::TINY));
     for scenario in [vec!["fault.toml"], vec!["tiny.toml", "--fault", &fault]] {
-        for line in ["run --trace out", "explore --seeds 0..1 --results out", "shrink --script-only --output out"] {
-            let (_, printed) = finish(program(line.split(' ')).args(&scenario).current_dir(&directory.0));
+        for line in [
+            "run --trace out",
+            "explore --seeds 0..1 --results out",
+            "shrink --script-only --output out",
+        ] {
+            let (_, printed) =
+                finish(program(line.split(' ')).args(&scenario).current_dir(&directory.0));
             let file = directory.path("out");
-            assert!(!printed.contains(SECRET) && !file_contains(&file, SECRET), "{line} {scenario:?}: {printed}");
+            assert!(
+                !printed.contains(SECRET) && !file_contains(&file, SECRET),
+                "{line} {scenario:?}: {printed}"
+            );
             assert!(file_contains(&file, "[hidden]"), "{line} {scenario:?}");
             std::fs::remove_file(file).expect("the file was written");
         }

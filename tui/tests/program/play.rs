@@ -1,4 +1,5 @@
-//! Tests `tribunal play`, the playground key of `watch` and `tribunal serve --watch` in a real pseudo-terminal.
+//! Tests `tribunal play`, the playground key of `watch` and `tribunal serve --watch` in a real
+//! pseudo-terminal.
 
 #![allow(clippy::indexing_slicing, reason = "a test may panic")]
 
@@ -33,7 +34,9 @@ fn saved_session_can_be_explained_and_shrunk() {
     press_and_wait(&mut terminal, "q", "Save this session?");
     terminal.press("\r");
     assert_eq!(terminal.wait_for_exit(), 0);
-    terminal.wait("the message", |terminal| terminal.is_restored() && terminal.raw_output.contains("Saved as playground.toml"));
+    terminal.wait("the message", |terminal| {
+        terminal.is_restored() && terminal.raw_output.contains("Saved as playground.toml")
+    });
 
     let command = |arguments: &[&str]| finish(program(arguments).current_dir(directory.path("")));
     let (_, report) = command(&["run", "playground.toml"]);
@@ -50,8 +53,14 @@ fn playground_opens_from_watch_command_and_quitting_returns_to_it() {
     let mut terminal = start(&directory, &["watch", "06-lost-ack", "--at", "1.204s"]);
     press_and_wait(&mut terminal, "", "[Flow]");
     let screen = press_and_wait(&mut terminal, "p", "+ - consumer");
-    assert!(["Playground: lost-ack", "paused", "1.204s"].iter().all(|text| screen.contains(text)), "{screen}");
-    assert!(!press_and_wait(&mut terminal, "q", "you have left the playground").contains("Producers  t Topic"));
+    assert!(
+        ["Playground: lost-ack", "paused", "1.204s"].iter().all(|text| screen.contains(text)),
+        "{screen}"
+    );
+    assert!(
+        !press_and_wait(&mut terminal, "q", "you have left the playground")
+            .contains("Producers  t Topic")
+    );
     terminal.press("q");
     assert_eq!(terminal.wait_for_exit(), 0);
 }
@@ -63,14 +72,27 @@ fn serve_watch_shows_external_client_and_injects_faults_chosen_in_menu() {
     let screen = press_and_wait(&mut terminal, "", "╭ b3 ");
     let address = screen.split_whitespace().next().expect("the title is the address").to_owned();
     let (topic, leader) = Client::connect(&address).with_client_id("shop").leader("orders");
-    let metadata: MetadataResponse =
-        Client::connect(&address).call(3, 12, 9, &MetadataRequest::default()).expect("the broker responds");
-    let port = metadata.brokers.iter().find(|it| usize::try_from(it.node_id) == Ok(leader + 1)).expect("the leader is listed").port;
+    let metadata: MetadataResponse = Client::connect(&address)
+        .call(3, 12, 9, &MetadataRequest::default())
+        .expect("the broker responds");
+    let port = metadata
+        .brokers
+        .iter()
+        .find(|it| usize::try_from(it.node_id) == Ok(leader + 1))
+        .expect("the leader is listed")
+        .port;
     let mut client = Client::connect(&format!("127.0.0.1:{port}")).with_client_id("shop");
     // The broker rejects the record until it has learned that it is the leader.
-    while client.produce(topic, b"pan").expect("the broker responds").responses[0].partition_responses[0].error_code != 0 {}
+    while client.produce(topic, b"pan").expect("the broker responds").responses[0]
+        .partition_responses[0]
+        .error_code
+        != 0
+    {}
     let screen = press_and_wait(&mut terminal, "", "1 acknowledged");
-    assert!(screen.contains("shop") && !screen.contains("ahea"), "clocks that show the real time are correct:\n{screen}");
+    assert!(
+        screen.contains("shop") && !screen.contains("ahea"),
+        "clocks that show the real time are correct:\n{screen}"
+    );
     let (keys, broker) = (format!("b{}1", leader + 1), format!("b{}", leader + 1));
     press_and_wait(&mut terminal, &keys, &format!("{broker} crashes"));
     assert!(client.produce(topic, b"lid").is_none(), "the crash closes the connection");

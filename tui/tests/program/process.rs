@@ -1,6 +1,10 @@
 //! Starts the program with pipes or in a pseudo-terminal.
 
-#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a thread reads a terminal, which responds in real time")]
+#![allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "a thread reads a terminal, which responds in real time"
+)]
 
 use std::ffi::OsStr;
 use std::io::{BufRead, BufReader, Read as _, Write};
@@ -10,7 +14,8 @@ use std::time::{Duration, Instant};
 
 use portable_pty::{CommandBuilder, MasterPty, PtySize, native_pty_system};
 
-/// The timeout for each wait. Even on a slow, busy machine, this timeout expires only if the program hangs.
+/// The timeout for each wait. Even on a slow, busy machine, this timeout expires only if the
+/// program hangs.
 const TIMEOUT: Duration = Duration::from_secs(180);
 
 pub(super) fn program(arguments: impl IntoIterator<Item: AsRef<OsStr>>) -> Command {
@@ -21,8 +26,12 @@ pub(super) fn program(arguments: impl IntoIterator<Item: AsRef<OsStr>>) -> Comma
 
 /// Runs a command to its end, with `input` on its standard input.
 pub(super) fn run_with_stdin(command: &mut Command, input: impl AsRef<[u8]>) -> Output {
-    let mut child =
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the program starts");
+    let mut child = command
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .expect("the program starts");
     // The write can fail, because the program may exit before it has read all of its input.
     let _ = child.stdin.take().expect("the input is a pipe").write_all(input.as_ref());
     child.wait_with_output().expect("the program exits")
@@ -57,7 +66,11 @@ pub(super) struct PipedProcess {
 
 impl PipedProcess {
     pub fn start(command: &mut Command) -> Self {
-        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("the program starts");
+        let mut child = command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .expect("the program starts");
         Self { output: BufReader::new(child.stdout.take().expect("the output is a pipe")), child }
     }
 
@@ -103,7 +116,9 @@ impl Terminal {
         let state = concat!(env!("CARGO_TARGET_TMPDIR"), "/progress.txt");
         let progress = if command.get_cwd().is_some() { "progress.txt" } else { state };
         command.env("TRIBUNAL_PROGRESS", progress);
-        let pair = native_pty_system().openpty(PtySize { rows: 24, cols: 80, ..PtySize::default() }).expect("a pseudo-terminal");
+        let pair = native_pty_system()
+            .openpty(PtySize { rows: 24, cols: 80, ..PtySize::default() })
+            .expect("a pseudo-terminal");
         let child = pair.slave.spawn_command(command).expect("the program starts");
         let mut reader = pair.master.try_clone_reader().expect("the terminal is readable");
         let keys = pair.master.take_writer().expect("the terminal is writable");
@@ -116,16 +131,28 @@ impl Terminal {
                 }
             }
         });
-        Self { child, parser: vt100::Parser::new(24, 80, 0), raw_output: String::new(), master: pair.master, keys, output }
+        Self {
+            child,
+            parser: vt100::Parser::new(24, 80, 0),
+            raw_output: String::new(),
+            master: pair.master,
+            keys,
+            output,
+        }
     }
 
     pub fn press(&mut self, keys: &str) {
-        self.keys.write_all(keys.as_bytes()).and_then(|()| self.keys.flush()).expect("the program reads its keys");
+        self.keys
+            .write_all(keys.as_bytes())
+            .and_then(|()| self.keys.flush())
+            .expect("the program reads its keys");
     }
 
     pub fn resize(&mut self, rows: u16, cols: u16) {
         self.parser.screen_mut().set_size(rows, cols);
-        self.master.resize(PtySize { rows, cols, ..PtySize::default() }).expect("the terminal can be resized");
+        self.master
+            .resize(PtySize { rows, cols, ..PtySize::default() })
+            .expect("the terminal can be resized");
     }
 
     /// Reads output until none has arrived for 20 ms.
@@ -133,7 +160,8 @@ impl Terminal {
         self.read_until_silent(Duration::from_millis(20));
     }
 
-    /// Reads output until the terminal is closed or no output has arrived for the duration of `silence`.
+    /// Reads output until the terminal is closed or no output has arrived for the duration of
+    /// `silence`.
     fn read_until_silent(&mut self, silence: Duration) {
         while let Ok(bytes) = self.output.recv_timeout(silence) {
             self.parser.process(&bytes);
@@ -141,8 +169,13 @@ impl Terminal {
         }
     }
 
-    /// Reads output until `is_done` returns true, and returns the screen. A fixed delay would be too short on a busy machine.
-    pub fn wait(&mut self, description: &str, mut is_done: impl FnMut(&mut Self) -> bool) -> String {
+    /// Reads output until `is_done` returns true, and returns the screen. A fixed delay would be
+    /// too short on a busy machine.
+    pub fn wait(
+        &mut self,
+        description: &str,
+        mut is_done: impl FnMut(&mut Self) -> bool,
+    ) -> String {
         let started = Instant::now();
         loop {
             self.read();
@@ -160,14 +193,19 @@ impl Terminal {
 
     /// Waits until the process exits, and returns its exit status.
     pub fn wait_for_exit(&mut self) -> u32 {
-        self.wait("the program to exit", |terminal| terminal.child.try_wait().expect("the process has a status").is_some());
-        // On a busy machine, the last output can arrive well after the exit. The wait ends as soon as the terminal is closed.
+        self.wait("the program to exit", |terminal| {
+            terminal.child.try_wait().expect("the process has a status").is_some()
+        });
+        // On a busy machine, the last output can arrive well after the exit. The wait ends as soon
+        // as the terminal is closed.
         self.read_until_silent(Duration::from_secs(5));
         self.child.wait().expect("the program has exited").exit_code()
     }
 
     pub fn is_restored(&self) -> bool {
         let screen = self.parser.screen();
-        !screen.alternate_screen() && !screen.hide_cursor() && screen.mouse_protocol_mode() == vt100::MouseProtocolMode::None
+        !screen.alternate_screen()
+            && !screen.hide_cursor()
+            && screen.mouse_protocol_mode() == vt100::MouseProtocolMode::None
     }
 }

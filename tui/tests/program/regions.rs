@@ -13,13 +13,15 @@ fn tribunal(arguments: &[&str]) -> String {
 }
 
 fn distances(arguments: &[&str]) -> Value {
-    let json: Value = serde_json::from_str(&tribunal(&[&["run", "--json"], arguments].concat())).expect("it is JSON");
+    let json: Value = serde_json::from_str(&tribunal(&[&["run", "--json"], arguments].concat()))
+        .expect("it is JSON");
     json["distances"].clone()
 }
 
-/// Median produce latencies measured on Apache Kafka 4.3.0. Three brokers ran on separate machines whose links delayed every
-/// packet, and a Java producer with default settings ran next to the first broker. Each row holds the replicas, the interval
-/// between records in ms, the record count and the median latency in ms.
+/// Median produce latencies measured on Apache Kafka 4.3.0. Three brokers ran on separate machines
+/// whose links delayed every packet, and a Java producer with default settings ran next to the
+/// first broker. Each row holds the replicas, the interval between records in ms, the record count
+/// and the median latency in ms.
 const MEASURED: [(&str, u64, u64, u64); 5] = [
     ("[1, 2, 3]", 1_000, 31, 225),
     ("[1, 3]", 1_000, 31, 114),
@@ -32,8 +34,9 @@ const MEASURED: [(&str, u64, u64, u64); 5] = [
 fn cross_region_write_latency_matches_kafka() {
     let file = std::env::temp_dir().join(format!("tribunal-regions-{}.toml", std::process::id()));
     for (replicas, gap, count, measured) in MEASURED {
-        let sends: Vec<String> =
-            (0..count).map(|nth| format!("{{ at = \"{}ms\", value = \"{nth}\" }}", 15_000 + nth * gap)).collect();
+        let sends: Vec<String> = (0..count)
+            .map(|nth| format!("{{ at = \"{}ms\", value = \"{nth}\" }}", 15_000 + nth * gap))
+            .collect();
         let text = format!(
             r#"name = "measured"
             edition = 2
@@ -54,39 +57,60 @@ fn cross_region_write_latency_matches_kafka() {
         let writes = &distances(&[&file.to_string_lossy()])["writes"][0];
         let median = writes["median_us"].as_u64().expect("it is a number") / 1_000;
         assert_eq!(writes["records"], count);
-        assert!(median.abs_diff(measured) * 10 <= measured, "{replicas} every {gap} ms: {median} ms, and Kafka took {measured}");
+        assert!(
+            median.abs_diff(measured) * 10 <= measured,
+            "{replicas} every {gap} ms: {median} ms, and Kafka took {measured}"
+        );
     }
     drop(std::fs::remove_file(&file));
 }
 
 #[test]
 fn consumer_fetches_from_local_replica_only_if_replica_selector_allows_it() {
-    let from_west = |arguments: &[&str]| distances(arguments)["reads"][0]["batches_from"]["west"].as_u64();
+    let from_west =
+        |arguments: &[&str]| distances(arguments)["reads"][0]["batches_from"]["west"].as_u64();
     assert_eq!(from_west(&["21-three-regions"]), None);
-    assert!(from_west(&["21-three-regions", "--set", "replica.selector.class=LeaderSelector"]) > Some(20));
+    assert!(
+        from_west(&["21-three-regions", "--set", "replica.selector.class=LeaderSelector"])
+            > Some(20)
+    );
     assert_eq!(distances(&["01-one-log"]), Value::Null);
 }
 
 #[test]
 fn ui_shows_regions_and_failed_links_between_them() {
-    let frame = |at, size| tribunal(&["watch", "21-fail-over", "--view", "cluster", "--at", at, "--snapshot", size]);
-    let has_line = |screen: &str, parts: &[&str]| screen.lines().any(|line| parts.iter().all(|part| line.contains(part)));
+    let frame = |at, size| {
+        tribunal(&["watch", "21-fail-over", "--view", "cluster", "--at", at, "--snapshot", size])
+    };
+    let has_line = |screen: &str, parts: &[&str]| {
+        screen.lines().any(|line| parts.iter().all(|part| line.contains(part)))
+    };
     for size in ["60x16", "80x24", "140x40"] {
         let screen = frame("10s", size);
-        assert!(has_line(&screen, &["b1 ", "west"]) && has_line(&screen, &["b3 ", "fenced"]), "{screen}");
+        assert!(
+            has_line(&screen, &["b1 ", "west"]) && has_line(&screen, &["b3 ", "fenced"]),
+            "{screen}"
+        );
     }
     let screen = frame("10s", "200x60");
     assert!(
-        screen.contains("cannot reach b3") && screen.contains("70 ms to east") && has_line(&screen, &["k3 ", "north"]),
+        screen.contains("cannot reach b3")
+            && screen.contains("70 ms to east")
+            && has_line(&screen, &["k3 ", "north"]),
         "{screen}"
     );
     let screen = frame("20s", "100x30");
-    assert!(has_line(&screen, &["b1 ", "west, lost power"]) && has_line(&screen, &["b3 ", "east, broker"]), "{screen}");
+    assert!(
+        has_line(&screen, &["b1 ", "west, lost power"])
+            && has_line(&screen, &["b3 ", "east, broker"]),
+        "{screen}"
+    );
 }
 
 #[test]
 fn shrinking_removes_client_listed_in_region() {
-    let file = std::env::temp_dir().join(format!("tribunal-regions-small-{}.toml", std::process::id()));
+    let file =
+        std::env::temp_dir().join(format!("tribunal-regions-small-{}.toml", std::process::id()));
     let text = r#"name = "far"
         duration = "6s"
         luck = "none"
@@ -103,12 +127,16 @@ fn shrinking_removes_client_listed_in_region() {
     let output = program(["shrink"]).arg(&file).arg("--lost").output().expect("it runs");
     drop(std::fs::remove_file(&file));
     let shrunk = String::from_utf8_lossy(&output.stdout);
-    assert!(shrunk.contains("machines") && shrunk.contains("shop") && !shrunk.contains("idler"), "{output:?}");
+    assert!(
+        shrunk.contains("machines") && shrunk.contains("shop") && !shrunk.contains("idler"),
+        "{output:?}"
+    );
 }
 
 #[test]
 fn remote_broker_leads_its_assigned_partitions() {
-    let file = std::env::temp_dir().join(format!("tribunal-regions-far-{}.toml", std::process::id()));
+    let file =
+        std::env::temp_dir().join(format!("tribunal-regions-far-{}.toml", std::process::id()));
     let text = r#"name = "far"
         duration = "3s"
         cluster = { brokers = 2 }

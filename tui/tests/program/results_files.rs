@@ -1,4 +1,5 @@
-//! Tests how `explore --results` and `merge` handle incomplete, overlapping and damaged results files.
+//! Tests how `explore --results` and `merge` handle incomplete, overlapping and damaged results
+//! files.
 
 #![allow(clippy::indexing_slicing, reason = "a test that panics has failed")]
 
@@ -36,11 +37,19 @@ fn run_merge(files: &[String]) -> (i32, Value) {
 fn merge_lists_missing_shards_regardless_of_search_stop_condition() {
     for limit in ["--time 10m", "--until-failure", "--jobs 1"] {
         let directory = Directory::new();
-        let explore =
-            |shard| directory.run(&format!("explore tiny.toml --seeds 0..8 {limit} --shard {shard}/4 --results {shard}")).0;
+        let explore = |shard| {
+            directory
+                .run(&format!(
+                    "explore tiny.toml --seeds 0..8 {limit} --shard {shard}/4 --results {shard}"
+                ))
+                .0
+        };
         assert_eq!(explore(0), 0);
         let (status, printed) = directory.run("merge 0");
-        assert!(status == 1 && printed.contains("no results for shards 1/4, 2/4, 3/4"), "{limit}: {printed}");
+        assert!(
+            status == 1 && printed.contains("no results for shards 1/4, 2/4, 3/4"),
+            "{limit}: {printed}"
+        );
         assert_eq!([1, 2, 3].map(explore), [0; 3]);
         assert_eq!(directory.run("merge 0 1 2 3").0, 0, "{limit}");
     }
@@ -56,19 +65,36 @@ fn shard_is_missing_only_if_no_other_shards_cover_it() {
         (vec![file("[0,1]", "[0,18446744073709551615]", &[&runs("[0]")])], json!([])),
     ] {
         let (status, result) = run_merge(&files);
-        assert_eq!((&result["missing_shards"], status), (&missing, i32::from(missing != json!([]))), "{files:?}");
+        assert_eq!(
+            (&result["missing_shards"], status),
+            (&missing, i32::from(missing != json!([]))),
+            "{files:?}"
+        );
     }
 }
 
 #[test]
 fn runs_that_are_recorded_twice_count_once() {
-    let (status, result) = run_merge(&[file("[0,2]", "[0,1]", &[&runs("[0,1]"), "", " ", &runs("[0,1]")])]);
-    assert_eq!((status, &result["seeds"], &result["events"]), (0, &json!(2), &json!(1)), "{result}");
+    let (status, result) =
+        run_merge(&[file("[0,2]", "[0,1]", &[&runs("[0,1]"), "", " ", &runs("[0,1]")])]);
+    assert_eq!(
+        (status, &result["seeds"], &result["events"]),
+        (0, &json!(2), &json!(1)),
+        "{result}"
+    );
 
-    let failing = |seeds: &str| format!(r#"{{"seeds":{seeds},"events":1,"turns":1,"failures":[[1,"converges","stuck",1]]}}"#);
-    let overlapping = [runs("[0,1]"), failing("[1,2]"), failing("[1,3]")].map(|line| file("[0,4]", "[0,1]", &[&line]));
+    let failing = |seeds: &str| {
+        format!(
+            r#"{{"seeds":{seeds},"events":1,"turns":1,"failures":[[1,"converges","stuck",1]]}}"#
+        )
+    };
+    let overlapping = [runs("[0,1]"), failing("[1,2]"), failing("[1,3]")]
+        .map(|line| file("[0,4]", "[0,1]", &[&line]));
     let (status, result) = run_merge(&overlapping);
-    assert_eq!((status, &result["seeds"], &result["failed"], &result["missing"]), (1, &json!(4), &json!(1), &json!(0)));
+    assert_eq!(
+        (status, &result["seeds"], &result["failed"], &result["missing"]),
+        (1, &json!(4), &json!(1), &json!(0))
+    );
     assert_eq!(result["failures"].as_array().map(Vec::len), Some(1));
     assert!(result["notes"].to_string().contains("omit 2 runs"), "{result}");
 }
@@ -81,9 +107,14 @@ fn counts_that_overflow_are_reported_as_damage() {
         r#""events":1,"turns":1,"counts":{"acked":MAX}"#,
         r#""events":1,"turns":1,"spared":[MAX,1,0]"#,
     ] {
-        let line = |seed: u64| format!(r#"{{"seeds":[{seed}],{}}}"#, part.replace("MAX", &u64::MAX.to_string()));
+        let line = |seed: u64| {
+            format!(r#"{{"seeds":[{seed}],{}}}"#, part.replace("MAX", &u64::MAX.to_string()))
+        };
         let (status, message) = run_merge(&[file("[0,2]", "[0,1]", &[&line(0), &line(1)])]);
-        assert!(status == 2 && message.to_string().contains("line 3 of 0 is damaged"), "{part}: {message}");
+        assert!(
+            status == 2 && message.to_string().contains("line 3 of 0 is damaged"),
+            "{part}: {message}"
+        );
     }
 }
 
@@ -91,12 +122,22 @@ fn counts_that_overflow_are_reported_as_damage() {
 fn search_resumes_from_file_that_editor_has_saved() {
     let directory = Directory::new();
     assert_eq!(directory.run("explore tiny.toml --seeds 0..2 --results runs").0, 0);
-    let text = format!("\u{feff}\r\n{}", directory.read("runs").trim_end().replace('\n', " \r\n\r\n"));
-    for bytes in [text.clone().into(), text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>()] {
+    let text =
+        format!("\u{feff}\r\n{}", directory.read("runs").trim_end().replace('\n', " \r\n\r\n"));
+    for bytes in
+        [text.clone().into(), text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>()]
+    {
         directory.write("runs", bytes);
-        for (line, seeds) in [("merge runs", 2), ("explore tiny.toml --seeds 0..4 --results runs", 4), ("merge runs", 4)] {
+        for (line, seeds) in [
+            ("merge runs", 2),
+            ("explore tiny.toml --seeds 0..4 --results runs", 4),
+            ("merge runs", 4),
+        ] {
             let (status, printed) = directory.run(line);
-            assert!(status == 0 && printed.contains(&format!("{seeds} seeds, 0 failed")), "{line}: {printed}");
+            assert!(
+                status == 0 && printed.contains(&format!("{seeds} seeds, 0 failed")),
+                "{line}: {printed}"
+            );
         }
     }
 }
@@ -113,8 +154,14 @@ fn second_writer_is_rejected() {
 #[cfg(unix)]
 #[test]
 fn results_can_be_written_to_pipe() {
-    let (status, printed) = Directory::new().run("explore tiny.toml --seeds 0..1 --results /dev/stdout");
-    assert!(status == 0 && printed.starts_with("{\"explore\":\"tiny\"") && printed.contains("\"seeds\":[0]"), "{printed}");
+    let (status, printed) =
+        Directory::new().run("explore tiny.toml --seeds 0..1 --results /dev/stdout");
+    assert!(
+        status == 0
+            && printed.starts_with("{\"explore\":\"tiny\"")
+            && printed.contains("\"seeds\":[0]"),
+        "{printed}"
+    );
 }
 
 #[test]
@@ -122,12 +169,19 @@ fn search_and_merge_count_runs_that_end_with_fault_free_period() {
     let directory = Directory::new();
     directory.write("short.toml", SHORT_TAIL);
     let (status, printed) = directory.run("explore short.toml --seeds 0..10 --results all");
-    assert!(status == 0 && printed.contains("quiet period after the faults: 2 of 10 runs"), "{printed}");
-    let merged: Value = serde_json::from_str(&directory.run("merge --json all").1).expect("the output is JSON");
+    assert!(
+        status == 0 && printed.contains("quiet period after the faults: 2 of 10 runs"),
+        "{printed}"
+    );
+    let merged: Value =
+        serde_json::from_str(&directory.run("merge --json all").1).expect("the output is JSON");
     assert_eq!((&merged["seeds"], &merged["runs_with_tail"]), (&json!(10), &json!(2)));
     let (_, printed) = directory.run("explore short.toml --seeds 1..5");
     assert!(printed.contains("no run tested recovery"), "{printed}");
 
     let (status, printed) = directory.run("shrink short.toml --seed 1 --script-only");
-    assert!(status == 0 && printed.contains("bounded = true") && !printed.contains("chaos"), "{printed}");
+    assert!(
+        status == 0 && printed.contains("bounded = true") && !printed.contains("chaos"),
+        "{printed}"
+    );
 }

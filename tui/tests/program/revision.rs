@@ -1,4 +1,5 @@
-//! Tests that the program reports its simulator revision and does not mix the results of different revisions.
+//! Tests that the program reports its simulator revision and does not mix the results of different
+//! revisions.
 
 use tribunal_core::live::replay::SessionFile;
 use tribunal_core::trace::{PROGRAM, REVISION, revision};
@@ -8,7 +9,10 @@ use crate::files::Directory;
 #[test]
 fn version_and_session_name_revision() {
     let directory = Directory::new();
-    assert_eq!(directory.run("--version").1, format!("tribunal {PROGRAM} (simulator revision {REVISION})\n"));
+    assert_eq!(
+        directory.run("--version").1,
+        format!("tribunal {PROGRAM} (simulator revision {REVISION})\n")
+    );
     directory.run("serve --port 0 --session new.session");
     let session = SessionFile::read(&directory.path("new.session")).expect("the session was saved");
     assert_eq!(revision::split(&session.written_by), (PROGRAM, Some(REVISION)));

@@ -10,19 +10,26 @@ use serde_json::Value;
 
 use crate::process::program;
 
-/// Runs a `tribunal …` command line with its output in a pipe, checks that it succeeds and returns the output.
+/// Runs a `tribunal …` command line with its output in a pipe, checks that it succeeds and returns
+/// the output.
 fn run_piped(command: &str) -> String {
-    let arguments = command.strip_prefix("tribunal ").expect("the command starts with the program's name").split(' ');
+    let arguments = command
+        .strip_prefix("tribunal ")
+        .expect("the command starts with the program's name")
+        .split(' ');
     let output = program(arguments).env("NO_COLOR", "1").stdin(Stdio::null()).output();
     let output = output.expect("the program starts");
     assert!(output.status.success() && output.stderr.is_empty(), "{output:?}");
     String::from_utf8(output.stdout).expect("the output is UTF-8")
 }
 
-/// Runs `tribunal run 06-lost-ack` on a terminal of the given size and returns the output without its colors.
+/// Runs `tribunal run 06-lost-ack` on a terminal of the given size and returns the output without
+/// its colors.
 #[cfg(unix)]
 fn run_on_terminal(rows: u16, cols: u16) -> String {
-    let pair = native_pty_system().openpty(PtySize { rows, cols, ..PtySize::default() }).expect("a pseudo-terminal opens");
+    let pair = native_pty_system()
+        .openpty(PtySize { rows, cols, ..PtySize::default() })
+        .expect("a pseudo-terminal opens");
     let mut command = CommandBuilder::new(env!("CARGO_BIN_EXE_tribunal"));
     command.args(["run", "06-lost-ack"]);
     command.env("TERM", "xterm-256color");
@@ -62,14 +69,18 @@ fn report_has_timeline_cause_fix_check_counts_and_result() {
         "Checks: 24 passed, 29 not applicable, 1 violated: any-ack-durable\n",
         "AS EXPECTED: 1 acknowledged record was lost, as lost-ack expects.\n",
     ] {
-        rest = rest.split_once(part).unwrap_or_else(|| panic!("{part:?} is missing or out of order:\n{report}")).1;
+        rest = rest
+            .split_once(part)
+            .unwrap_or_else(|| panic!("{part:?} is missing or out of order:\n{report}"))
+            .1;
     }
     assert_eq!(rest, "", "the result is the last line");
 }
 
 #[test]
 fn table_of_checks_is_printed_only_on_request() {
-    let json: Value = serde_json::from_str(&run_piped("tribunal run 06-lost-ack --json")).expect("the output is JSON");
+    let json: Value = serde_json::from_str(&run_piped("tribunal run 06-lost-ack --json"))
+        .expect("the output is JSON");
     let checks = json.get("checks").and_then(Value::as_array).expect("the output lists the checks");
     let names: Vec<&str> = checks.iter().filter_map(|check| check.get("name")?.as_str()).collect();
     let named_by = |command| {
@@ -91,13 +102,22 @@ fn printed_fix_prevents_loss() {
     let mut after_fix = report.lines().skip_while(|line| !line.starts_with("  Fix ")).skip(1);
     let fix = after_fix.next().expect("a command follows the fix").trim();
     let fixed = run_piped(fix);
-    assert!(fixed.contains("seed 0x2a17") && fixed.contains("crashes"), "the seed and the faults are unchanged:\n{fixed}");
+    assert!(
+        fixed.contains("seed 0x2a17") && fixed.contains("crashes"),
+        "the seed and the faults are unchanged:\n{fixed}"
+    );
     assert!(fixed.contains("no record was lost") && !fixed.contains("Data loss"), "{fixed}");
-    let json: Value = serde_json::from_str(&run_piped(&format!("{fix} --json"))).expect("the output is JSON");
+    let json: Value =
+        serde_json::from_str(&run_piped(&format!("{fix} --json"))).expect("the output is JSON");
     let checks = json.get("checks").and_then(Value::as_array).expect("the output lists the checks");
     for name in ["any-ack-durable", "acks-all-durable"] {
-        let check = checks.iter().find(|check| check.get("name").is_some_and(|found| found == name));
-        assert_eq!(check.and_then(|check| check.get("status")?.as_str()), Some("ok"), "{name}: {check:?}");
+        let check =
+            checks.iter().find(|check| check.get("name").is_some_and(|found| found == name));
+        assert_eq!(
+            check.and_then(|check| check.get("status")?.as_str()),
+            Some("ok"),
+            "{name}: {check:?}"
+        );
     }
 }
 
@@ -110,6 +130,9 @@ fn terminal_and_pipe_show_same_text() {
         assert_eq!(words(&shown), words(&report), "{cols}x{rows}");
         // A command stays on one line so that it can be copied.
         let mut wrapped = shown.lines().filter(|line| !line.trim_start().starts_with("tribunal "));
-        assert!(wrapped.all(|line| line.chars().count() <= usize::from(cols)), "{cols}x{rows}:\n{shown}");
+        assert!(
+            wrapped.all(|line| line.chars().count() <= usize::from(cols)),
+            "{cols}x{rows}:\n{shown}"
+        );
     }
 }

@@ -1,7 +1,11 @@
-//! Tests `tribunal serve` with a minimal client that speaks the Kafka protocol over TCP. `.ci/clients` tests the public Kafka
-//! clients.
+//! Tests `tribunal serve` with a minimal client that speaks the Kafka protocol over TCP.
+//! `.ci/clients` tests the public Kafka clients.
 
-#![allow(clippy::indexing_slicing, clippy::disallowed_methods, reason = "a test may panic, and waits for a program")]
+#![allow(
+    clippy::indexing_slicing,
+    clippy::disallowed_methods,
+    reason = "a test may panic, and waits for a program"
+)]
 
 use std::io::{BufReader, Read as _, Write as _};
 use std::net::TcpStream;
@@ -11,10 +15,14 @@ use std::time::Duration;
 use tribunal_core::Trace;
 use tribunal_core::ids::ProcessId;
 use tribunal_wire::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
-use tribunal_wire::messages::create_topics::{CreatableTopic, CreateTopicsRequest, CreateTopicsResponse};
+use tribunal_wire::messages::create_topics::{
+    CreatableTopic, CreateTopicsRequest, CreateTopicsResponse,
+};
 use tribunal_wire::messages::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic};
 use tribunal_wire::messages::metadata::{MetadataRequest, MetadataRequestTopic, MetadataResponse};
-use tribunal_wire::messages::produce::{PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData};
+use tribunal_wire::messages::produce::{
+    PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData,
+};
 use tribunal_wire::messages::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
 use tribunal_wire::{Reader, Uuid, Version, Wire};
 
@@ -30,7 +38,8 @@ pub(super) struct ServeProcess {
 impl ServeProcess {
     /// Starts a cluster with a control port, and also returns that port's address.
     pub(super) fn with_control(arguments: &[&str]) -> (Self, String) {
-        let (served, control) = Self::spawn(program(["serve", "--port", "0", "--control", "0"]).args(arguments));
+        let (served, control) =
+            Self::spawn(program(["serve", "--port", "0", "--control", "0"]).args(arguments));
         (served, control.expect("it prints the address of the control port"))
     }
 
@@ -49,13 +58,15 @@ impl ServeProcess {
         if control.is_some() {
             ready = process.line();
         }
-        let addresses = ready.strip_prefix("ready: bootstrap.servers=").expect("it says where it listens");
+        let addresses =
+            ready.strip_prefix("ready: bootstrap.servers=").expect("it says where it listens");
         (Self { addresses: addresses.split(',').map(str::to_owned).collect(), process }, control)
     }
 
     /// Runs a shell command and returns the first line of its output.
     pub(super) fn command(&mut self, line: &str) -> String {
-        writeln!(self.process.child.stdin.as_mut().expect("its input is a pipe"), "{line}").expect("it reads");
+        writeln!(self.process.child.stdin.as_mut().expect("its input is a pipe"), "{line}")
+            .expect("it reads");
         self.process.line()
     }
 
@@ -92,16 +103,26 @@ impl Client {
         self.call::<MetadataResponse>(3, 12, 9, &MetadataRequest::default())?.cluster_id
     }
 
-    /// Writes a record with `acks=all` to the first partition of a topic. Returns `None` if the broker closes the connection
-    /// without responding.
+    /// Writes a record with `acks=all` to the first partition of a topic. Returns `None` if the
+    /// broker closes the connection without responding.
     pub(super) fn produce(&mut self, topic_id: Uuid, value: &[u8]) -> Option<ProduceResponse> {
         self.produce_batch(topic_id, batch(value))
     }
 
-    pub(super) fn produce_batch(&mut self, topic_id: Uuid, batch: bytes::Bytes) -> Option<ProduceResponse> {
-        let partition_data = vec![PartitionProduceData { records: Some(batch), ..Default::default() }];
+    pub(super) fn produce_batch(
+        &mut self,
+        topic_id: Uuid,
+        batch: bytes::Bytes,
+    ) -> Option<ProduceResponse> {
+        let partition_data =
+            vec![PartitionProduceData { records: Some(batch), ..Default::default() }];
         let topic_data = vec![TopicProduceData { topic_id, partition_data, ..Default::default() }];
-        self.call(0, 13, 9, &ProduceRequest { acks: -1, timeout_ms: 10_000, topic_data, ..Default::default() })
+        self.call(
+            0,
+            13,
+            9,
+            &ProduceRequest { acks: -1, timeout_ms: 10_000, topic_data, ..Default::default() },
+        )
     }
 
     fn send(&mut self, key: i16, version: Version, body: &impl Wire) {
@@ -117,13 +138,18 @@ impl Client {
         }
         body.write(&mut frame, version);
         let length = i32::try_from(frame.len()).expect("it is short");
-        self.socket.write_all(&[&length.to_be_bytes()[..], &frame].concat()).expect("the broker reads");
+        self.socket
+            .write_all(&[&length.to_be_bytes()[..], &frame].concat())
+            .expect("the broker reads");
     }
 
-    /// Sends an encoded request, and returns everything that the broker sends until it closes the connection.
+    /// Sends an encoded request, and returns everything that the broker sends until it closes the
+    /// connection.
     pub(super) fn send_last(mut self, frame: &[u8]) -> Vec<u8> {
         let length = i32::try_from(frame.len()).expect("it is short");
-        self.socket.write_all(&[&length.to_be_bytes()[..], frame].concat()).expect("the broker reads");
+        self.socket
+            .write_all(&[&length.to_be_bytes()[..], frame].concat())
+            .expect("the broker reads");
         let mut received = Vec::new();
         self.socket.read_to_end(&mut received).expect("the broker closes the connection");
         received
@@ -131,36 +157,60 @@ impl Client {
 
     /// Selects a SASL mechanism and returns the error code.
     pub(super) fn select_mechanism(&mut self, mechanism: &str) -> i16 {
-        let request = SaslHandshakeRequest { mechanism: mechanism.to_owned(), ..Default::default() };
-        self.call::<SaslHandshakeResponse>(17, 1, i16::MAX, &request).expect("it responds").error_code
+        let request =
+            SaslHandshakeRequest { mechanism: mechanism.to_owned(), ..Default::default() };
+        self.call::<SaslHandshakeResponse>(17, 1, i16::MAX, &request)
+            .expect("it responds")
+            .error_code
     }
 
     /// Reads the next response. Returns `None` if the connection is closed.
     fn receive<T: Wire>(&mut self, version: Version, has_tags: bool) -> Option<T> {
         let mut length = [0; 4];
         self.socket.read_exact(&mut length).ok()?;
-        let mut frame = vec![0; usize::try_from(i32::from_be_bytes(length)).expect("it is a length")];
+        let mut frame =
+            vec![0; usize::try_from(i32::from_be_bytes(length)).expect("it is a length")];
         self.socket.read_exact(&mut frame).ok()?;
-        assert_eq!(frame[..4], self.correlation.to_be_bytes(), "answers come in the order of the requests");
+        assert_eq!(
+            frame[..4],
+            self.correlation.to_be_bytes(),
+            "answers come in the order of the requests"
+        );
         let body = frame.split_off(if has_tags { 5 } else { 4 });
         Some(T::read(&mut Reader::new(body.into()), version).expect("it is an answer"))
     }
 
-    pub(super) fn call<T: Wire>(&mut self, key: i16, number: i16, flexible: i16, body: &impl Wire) -> Option<T> {
+    pub(super) fn call<T: Wire>(
+        &mut self,
+        key: i16,
+        number: i16,
+        flexible: i16,
+        body: &impl Wire,
+    ) -> Option<T> {
         let version = Version { number, is_flexible: number >= flexible };
         self.send(key, version, body);
         self.receive(version, version.is_flexible)
     }
 
-    /// Returns the topic's ID and the zero-based index of the broker that leads the topic's first partition.
+    /// Returns the topic's ID and the zero-based index of the broker that leads the topic's first
+    /// partition.
     pub(super) fn leader(&mut self, name: &str) -> (Uuid, usize) {
         loop {
-            let topics = Some(vec![MetadataRequestTopic { name: Some(name.to_owned()), ..Default::default() }]);
-            let response: MetadataResponse =
-                self.call(3, 12, 9, &MetadataRequest { topics, ..Default::default() }).expect("it answers");
+            let topics = Some(vec![MetadataRequestTopic {
+                name: Some(name.to_owned()),
+                ..Default::default()
+            }]);
+            let response: MetadataResponse = self
+                .call(3, 12, 9, &MetadataRequest { topics, ..Default::default() })
+                .expect("it answers");
             let topic = response.topics.first().expect("the answer has the topic");
-            if let Some(partition) = topic.partitions.first().filter(|partition| partition.leader_id > 0) {
-                return (topic.topic_id, usize::try_from(partition.leader_id).expect("ids are positive") - 1);
+            if let Some(partition) =
+                topic.partitions.first().filter(|partition| partition.leader_id > 0)
+            {
+                return (
+                    topic.topic_id,
+                    usize::try_from(partition.leader_id).expect("ids are positive") - 1,
+                );
             }
             std::thread::sleep(Duration::from_millis(20));
         }
@@ -179,9 +229,15 @@ pub(super) fn batch(value: &[u8]) -> bytes::Bytes {
 fn client_produces_and_fetches_and_trace_is_checked() {
     let mut served = ServeProcess::start();
     let mut client = served.connect(0);
-    let topics = vec![CreatableTopic { name: "orders".to_owned(), num_partitions: 1, replication_factor: 3, ..Default::default() }];
-    let created: CreateTopicsResponse =
-        client.call(19, 5, 5, &CreateTopicsRequest { topics, timeout_ms: 10_000, ..Default::default() }).expect("it answers");
+    let topics = vec![CreatableTopic {
+        name: "orders".to_owned(),
+        num_partitions: 1,
+        replication_factor: 3,
+        ..Default::default()
+    }];
+    let created: CreateTopicsResponse = client
+        .call(19, 5, 5, &CreateTopicsRequest { topics, timeout_ms: 10_000, ..Default::default() })
+        .expect("it answers");
     assert_eq!(created.topics[0].error_code, 0);
     let (topic_id, leader) = client.leader("orders");
 
@@ -193,7 +249,12 @@ fn client_produces_and_fetches_and_trace_is_checked() {
     let partitions = vec![FetchPartition { partition_max_bytes: 1_000, ..Default::default() }];
     let topics = vec![FetchTopic { topic_id, partitions, ..Default::default() }];
     let fetched: FetchResponse = client
-        .call(1, 17, 12, &FetchRequest { max_wait_ms: 1_000, min_bytes: 1, topics, ..Default::default() })
+        .call(
+            1,
+            17,
+            12,
+            &FetchRequest { max_wait_ms: 1_000, min_bytes: 1, topics, ..Default::default() },
+        )
         .expect("it answers");
     let records = fetched.responses[0].partitions[0].records.clone().expect("it has records");
     assert!(records.windows(5).any(|part| part == b"hello"));
@@ -204,15 +265,28 @@ fn client_produces_and_fetches_and_trace_is_checked() {
     let checked = program(["check"]).arg(&file).output().expect("it runs");
     drop(std::fs::remove_file(&file));
     let checked = String::from_utf8(checked.stdout).expect("it prints UTF-8");
-    assert!(checked.lines().any(|line| line.starts_with("passed ") && line.contains("acks-all-durable")), "{checked}");
-    assert!(!checked.lines().any(|line| line.starts_with("violated ")) && checked.contains("\nPASSED: "), "{checked}");
+    assert!(
+        checked
+            .lines()
+            .any(|line| line.starts_with("passed ") && line.contains("acks-all-durable")),
+        "{checked}"
+    );
+    assert!(
+        !checked.lines().any(|line| line.starts_with("violated "))
+            && checked.contains("\nPASSED: "),
+        "{checked}"
+    );
 
     // When a broker crashes, its connections and its listening port are closed.
     let name = format!("b{}", leader + 1);
     let crashed = served.command(&format!("crash {name}"));
     assert!(crashed.contains("down"), "{crashed}");
     client.send(3, Version { number: 12, is_flexible: true }, &MetadataRequest::default());
-    assert!(client.receive::<MetadataResponse>(Version { number: 12, is_flexible: true }, true).is_none());
+    assert!(
+        client
+            .receive::<MetadataResponse>(Version { number: 12, is_flexible: true }, true)
+            .is_none()
+    );
     assert!(TcpStream::connect(&served.addresses[leader]).is_err());
     println!("the public clients are tested by .ci/clients, which installs them");
 }
@@ -220,8 +294,8 @@ fn client_produces_and_fetches_and_trace_is_checked() {
 #[test]
 fn session_replays_without_clients() {
     let directory = Directory::empty();
-    let [session, saved, replayed] =
-        ["a.session", "saved.trace", "again.trace"].map(|name| directory.path(name).display().to_string());
+    let [session, saved, replayed] = ["a.session", "saved.trace", "again.trace"]
+        .map(|name| directory.path(name).display().to_string());
     let mut served = ServeProcess::start_with(&["--session", &session]);
     served.command("kafka-topics.sh --create --topic orders --replication-factor 3");
     let (topic_id, leader) = served.connect(0).leader("orders");
@@ -244,39 +318,55 @@ fn session_replays_without_clients() {
 
     let run = |arguments: &[&str]| finish(&mut program(arguments));
     let (status, output_text) = run(&["replay", &session, "--trace", &replayed]);
-    assert!(status == Some(0) && output_text.starts_with("PASSED: the replay produced the same "), "{output_text}");
+    assert!(
+        status == Some(0) && output_text.starts_with("PASSED: the replay produced the same "),
+        "{output_text}"
+    );
     // The trace was saved before the session ended, so it is a prefix of the replayed trace.
-    let [saved, replayed] = [&saved, &replayed].map(|file| Trace::read(file.as_ref()).expect("it is a trace"));
+    let [saved, replayed] =
+        [&saved, &replayed].map(|file| Trace::read(file.as_ref()).expect("it is a trace"));
     let common = saved.events.len() - 1;
     assert_eq!(saved.events[1..common], replayed.events[1..common]);
     assert_eq!(replayed.names().process(ProcessId::Client(2)), "tests");
 
     let (status, output_text) = run(&["check", &session]);
     assert!(
-        status == Some(0) && output_text.lines().any(|line| line.starts_with("passed ") && line.contains("acks-all-durable")),
+        status == Some(0)
+            && output_text
+                .lines()
+                .any(|line| line.starts_with("passed ") && line.contains("acks-all-durable")),
         "{output_text}"
     );
     let (status, output_text) = run(&["run", &session]);
-    assert!(status == Some(2) && output_text.contains("use `tribunal replay` to rerun a session"), "{output_text}");
+    assert!(
+        status == Some(2) && output_text.contains("use `tribunal replay` to rerun a session"),
+        "{output_text}"
+    );
 }
 
 #[test]
 fn unsupported_version_gets_error_or_disconnect() {
     let served = ServeProcess::start();
     let mut client = served.connect(1);
-    let (future, oldest) = (Version { number: 77, is_flexible: false }, Version { number: 0, is_flexible: false });
+    let (future, oldest) =
+        (Version { number: 77, is_flexible: false }, Version { number: 0, is_flexible: false });
     client.send(18, future, &ApiVersionsRequest::default());
     let response: ApiVersionsResponse = client.receive(oldest, false).expect("it answers");
     assert_eq!((response.error_code, response.api_keys[0].api_key), (35, 18));
-    let versions: ApiVersionsResponse = client.call(18, 0, 3, &ApiVersionsRequest::default()).expect("it answers");
-    assert!(versions.api_keys.iter().any(|api| (api.api_key, api.min_version) == (0, 0)), "or librdkafka stops to compress");
+    let versions: ApiVersionsResponse =
+        client.call(18, 0, 3, &ApiVersionsRequest::default()).expect("it answers");
+    assert!(
+        versions.api_keys.iter().any(|api| (api.api_key, api.min_version) == (0, 0)),
+        "or librdkafka stops to compress"
+    );
     client.send(3, future, &MetadataRequest::default());
     assert!(client.receive::<MetadataResponse>(oldest, false).is_none());
 }
 
 #[test]
 fn rejects_non_kafka_bytes() {
-    let mut served = ServeProcess::spawn(program(["serve", "--port", "0"]).stderr(Stdio::piped())).0;
+    let mut served =
+        ServeProcess::spawn(program(["serve", "--port", "0"]).stderr(Stdio::piped())).0;
     let mut socket = TcpStream::connect(&served.addresses[0]).expect("the broker listens");
     socket.write_all(b"GET / HTTP/1.1\r\n\r\n").expect("the broker reads");
     assert_eq!(socket.read(&mut [0; 10]).unwrap_or(0), 0);
@@ -287,7 +377,10 @@ fn rejects_non_kafka_bytes() {
     for arguments in [vec!["--port", &port], vec!["--host", "localhost", "--port", &port]] {
         let second = program(["serve", "--no-prompt"]).args(arguments).output().expect("it runs");
         let output_text = String::from_utf8_lossy(&second.stderr).into_owned();
-        assert!(second.status.code() == Some(2) && output_text.contains("cannot be opened"), "{output_text}");
+        assert!(
+            second.status.code() == Some(2) && output_text.contains("cannot be opened"),
+            "{output_text}"
+        );
     }
 }
 
@@ -303,12 +396,24 @@ fn control_port_accepts_json_commands() {
     let (_served, control) = ServeProcess::with_control(&["--no-prompt"]);
     assert_eq!(send_control(&control, r#"{"command": "crash b1"}"#)["ok"], true);
     let status = send_control(&control, r#"{"command": "status"}"#);
-    assert!(status["text"].as_str().is_some_and(|text| text.contains("b1") && text.contains("down")), "{status}");
-    assert_eq!(send_control(&control, r#"{"fault": "pause = \"b2\"\nresume-after = \"1s\""}"#)["ok"], true);
-    for invalid in [r#"{"command": "crash b9"}"#, r#"{"fault": "crash = \"b9\""}"#, r#"{"command": "watch"}"#, "GET / HTTP/1.1"] {
+    assert!(
+        status["text"].as_str().is_some_and(|text| text.contains("b1") && text.contains("down")),
+        "{status}"
+    );
+    assert_eq!(
+        send_control(&control, r#"{"fault": "pause = \"b2\"\nresume-after = \"1s\""}"#)["ok"],
+        true
+    );
+    for invalid in [
+        r#"{"command": "crash b9"}"#,
+        r#"{"fault": "crash = \"b9\""}"#,
+        r#"{"command": "watch"}"#,
+        "GET / HTTP/1.1",
+    ] {
         assert_eq!(send_control(&control, invalid)["ok"], false, "{invalid}");
     }
-    // The server stops reading after a line that is not JSON. Otherwise, a web page could send control commands in an HTTP request.
+    // The server stops reading after a line that is not JSON. Otherwise, a web page could send
+    // control commands in an HTTP request.
     let mut stream = TcpStream::connect(&control).expect("it listens");
     write!(stream, "POST / HTTP/1.1\n{{\"command\": \"crash b3\"}}\n").expect("it reads");
     let mut responses = String::new();
@@ -316,58 +421,104 @@ fn control_port_accepts_json_commands() {
     drop(stream.read_to_string(&mut responses));
     assert!(responses.lines().count() <= 1, "{responses}");
     let status = send_control(&control, r#"{"command": "status"}"#);
-    assert!(status["text"].as_str().is_some_and(|text| text.contains("b3  in service")), "{status}");
+    assert!(
+        status["text"].as_str().is_some_and(|text| text.contains("b3  in service")),
+        "{status}"
+    );
 }
 
-/// If the commands after an invalid line were silently ignored, a user's test could pass without its faults being injected.
+/// If the commands after an invalid line were silently ignored, a user's test could pass without
+/// its faults being injected.
 #[test]
 fn rejects_non_utf8_line_and_continues() {
     let mut served = ServeProcess::start();
-    served.process.child.stdin.as_mut().expect("its input is a pipe").write_all(b"produce t M\xfcller\n").expect("it reads");
+    served
+        .process
+        .child
+        .stdin
+        .as_mut()
+        .expect("its input is a pipe")
+        .write_all(b"produce t M\xfcller\n")
+        .expect("it reads");
     assert!(served.process.line().contains("not UTF-8"));
     let crashed = served.command("crash b1");
     assert!(crashed.contains("b1: down"), "{crashed}");
 }
 
-/// A control command responds only after it completes, so that a script can perform a rolling restart.
+/// A control command responds only after it completes, so that a script can perform a rolling
+/// restart.
 #[test]
 fn control_command_responds_after_completion() {
     let (_served, control) = ServeProcess::with_control(&["--no-prompt"]);
     let state = |server: &str| {
-        let status = send_control(&control, r#"{"command": "status"}"#)["text"].as_str().expect("it has a text").to_owned();
-        status.lines().find_map(|line| line.strip_prefix(server)).map(|state| state.trim().to_owned()).expect("it is listed")
+        let status = send_control(&control, r#"{"command": "status"}"#)["text"]
+            .as_str()
+            .expect("it has a text")
+            .to_owned();
+        status
+            .lines()
+            .find_map(|line| line.strip_prefix(server))
+            .map(|state| state.trim().to_owned())
+            .expect("it is listed")
     };
-    for (stop, server) in [(r#"{"command": "stop b1"}"#, "b1"), (r#"{"fault": "shutdown = \"b2\""}"#, "b2")] {
+    for (stop, server) in
+        [(r#"{"command": "stop b1"}"#, "b1"), (r#"{"fault": "shutdown = \"b2\""}"#, "b2")]
+    {
         assert_eq!(send_control(&control, stop)["ok"], true);
         assert_eq!(state(server), "down");
-        assert_eq!(send_control(&control, &format!("{{\"command\": \"restart {server}\"}}"))["ok"], true);
+        assert_eq!(
+            send_control(&control, &format!("{{\"command\": \"restart {server}\"}}"))["ok"],
+            true
+        );
         assert_eq!(state(server), "in service");
     }
-    let two_faults = send_control(&control, r#"{"fault": "crash = \"b1\"\n[[faults]]\ncrash = \"b2\""}"#);
-    assert_eq!((&two_faults["ok"], state("b1").as_str()), (&false.into(), "in service"), "it is not half done");
+    let two_faults =
+        send_control(&control, r#"{"fault": "crash = \"b1\"\n[[faults]]\ncrash = \"b2\""}"#);
+    assert_eq!(
+        (&two_faults["ok"], state("b1").as_str()),
+        (&false.into(), "in service"),
+        "it is not half done"
+    );
     // A client can be partitioned by its client ID before it connects.
     let link_fault = send_control(&control, r#"{"command": "cut my.shop b1"}"#);
-    assert!(link_fault["ok"] == true && link_fault["text"].as_str().is_some_and(|text| text.contains("my.shop")), "{link_fault}");
+    assert!(
+        link_fault["ok"] == true
+            && link_fault["text"].as_str().is_some_and(|text| text.contains("my.shop")),
+        "{link_fault}"
+    );
 }
 
-/// The server reports unsupported requests, because a client's error message rarely shows that the broker is at fault.
+/// The server reports unsupported requests, because a client's error message rarely shows that the
+/// broker is at fault.
 #[test]
 fn reports_unsupported_request_with_client_id() {
-    let mut served = PipedProcess::start(program(["serve", "--port", "0", "--no-prompt"]).stderr(Stdio::piped()));
+    let mut served = PipedProcess::start(
+        program(["serve", "--port", "0", "--no-prompt"]).stderr(Stdio::piped()),
+    );
     let ready = served.line();
     let mut errors = served.errors();
     let address = ready.split(['=', ',']).nth(1).expect("it says where it listens").to_owned();
     for (key, name) in [(71, "GetTelemetrySubscriptions"), (71, ""), (72, "PushTelemetry")] {
         let mut client = Client::connect(&address);
         client.send(key, Version { number: 0, is_flexible: false }, &0_i32);
-        assert!(client.receive::<i32>(Version { number: 0, is_flexible: false }, false).is_none(), "the connection is closed");
+        assert!(
+            client.receive::<i32>(Version { number: 0, is_flexible: false }, false).is_none(),
+            "the connection is closed"
+        );
         if !name.is_empty() {
-            assert_eq!(next_line(&mut errors), format!("tests requested {name}, which is not supported"));
+            assert_eq!(
+                next_line(&mut errors),
+                format!("tests requested {name}, which is not supported")
+            );
         }
     }
-    // The body of this DescribeDelegationToken request is an empty list, and the response starts with the error code.
+    // The body of this DescribeDelegationToken request is an empty list, and the response starts
+    // with the error code.
     assert_eq!(Client::connect(&address).call::<i16>(41, 1, 2, &0_i32), Some(64));
-    assert_eq!(next_line(&mut errors), "tests requested DescribeDelegationToken, which is not supported");
+    assert_eq!(
+        next_line(&mut errors),
+        "tests requested DescribeDelegationToken, which is not supported"
+    );
 }
 
 #[test]
@@ -384,7 +535,11 @@ fn rust_test_starts_dedicated_cluster() {
     let mut client = Client::connect(addresses[0]);
     cluster.inject("crash = \"b1\"").expect("it is up");
     client.send(3, Version { number: 12, is_flexible: true }, &MetadataRequest::default());
-    assert!(client.receive::<MetadataResponse>(Version { number: 12, is_flexible: true }, true).is_none());
+    assert!(
+        client
+            .receive::<MetadataResponse>(Version { number: 12, is_flexible: true }, true)
+            .is_none()
+    );
     let error = cluster.strike("crash = \"b7\"").expect_err("there is no such broker");
     assert!(error.contains("b7"), "{error}");
     let left = addresses[1].to_owned();
@@ -392,13 +547,16 @@ fn rust_test_starts_dedicated_cluster() {
     assert!(TcpStream::connect(left).is_err(), "its ports are closed");
 }
 
-/// Like `tribunal run`, `serve` warns about ignored settings. Listener settings do take effect in `serve`, and the settings of the
-/// scenario's clients are not reported because those clients do not run.
+/// Like `tribunal run`, `serve` warns about ignored settings. Listener settings do take effect in
+/// `serve`, and the settings of the scenario's clients are not reported because those clients do
+/// not run.
 #[test]
 fn warns_about_ignored_scenario_keys() {
     let scenario = "name = \"keys\"\nduration = \"10s\"\n[cluster]\nbrokers = 1\n\
-         config = { \"num.io.threads\" = 3, \"max.connections.per.ip\" = 9, \"log.retention.ms\" = 60000 }\n\
-         [[topics]]\nname = \"orders\"\n[[producers]]\nid = \"p1\"\ntopic = \"orders\"\nconfig = { \"compression.type\" = \"gzip\" }\n";
+                    config = { \"num.io.threads\" = 3, \"max.connections.per.ip\" = 9, \
+                    \"log.retention.ms\" = 60000 }\n[[topics]]\nname = \"orders\"\n\
+                    [[producers]]\nid = \"p1\"\ntopic = \"orders\"\n\
+                    config = { \"compression.type\" = \"gzip\" }\n";
     let directory = Directory::empty();
     directory.write("keys.toml", scenario);
     let mut command = program(["serve", "keys.toml", "--port", "0"]);
@@ -407,26 +565,45 @@ fn warns_about_ignored_scenario_keys() {
     writeln!(process.child.stdin.as_mut().expect("its input is a pipe"), "quit").expect("it reads");
     let errors = std::io::read_to_string(process.errors()).expect("the errors are UTF-8");
     let warnings: Vec<&str> = errors.lines().filter(|line| line.starts_with("warning:")).collect();
-    assert_eq!(warnings, ["warning: this Kafka setting has no effect in the simulator: num.io.threads"], "{errors}");
+    assert_eq!(
+        warnings,
+        ["warning: this Kafka setting has no effect in the simulator: num.io.threads"],
+        "{errors}"
+    );
 }
 
 /// Authenticates with SASL/PLAIN and returns the error code.
 pub(super) fn authenticate(client: &mut Client, user: &str, password: &str) -> i16 {
-    use tribunal_wire::messages::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
+    use tribunal_wire::messages::sasl_authenticate::{
+        SaslAuthenticateRequest, SaslAuthenticateResponse,
+    };
     assert_eq!(client.select_mechanism("PLAIN"), 0);
-    let request = SaslAuthenticateRequest { auth_bytes: format!("\0{user}\0{password}").into(), ..Default::default() };
+    let request = SaslAuthenticateRequest {
+        auth_bytes: format!("\0{user}\0{password}").into(),
+        ..Default::default()
+    };
     client.call::<SaslAuthenticateResponse>(36, 2, 2, &request).expect("it answers").error_code
 }
 
 #[test]
 fn requires_password_and_omits_it_from_session() {
     let directory = tempfile::tempdir().expect("there is room");
-    let [files, session] = ["files", "session"].map(|name| directory.path().join(name).to_string_lossy().into_owned());
-    let mut served = ServeProcess::start_with(&["--passwords", &files, "--user", "shop", "--session", &session]);
-    let password = std::fs::read_to_string(format!("{files}/shop.password")).expect("it has made one");
-    assert!(served.connect(0).call::<MetadataResponse>(3, 12, 9, &MetadataRequest::default()).is_none(), "nobody has logged in");
+    let [files, session] =
+        ["files", "session"].map(|name| directory.path().join(name).to_string_lossy().into_owned());
+    let mut served =
+        ServeProcess::start_with(&["--passwords", &files, "--user", "shop", "--session", &session]);
+    let password =
+        std::fs::read_to_string(format!("{files}/shop.password")).expect("it has made one");
+    assert!(
+        served.connect(0).call::<MetadataResponse>(3, 12, 9, &MetadataRequest::default()).is_none(),
+        "nobody has logged in"
+    );
     for (user, password) in [("shop", "wrong"), ("shop", ""), ("admin", &password)] {
-        assert_eq!(authenticate(&mut served.connect(0), user, password), 58, "SASL_AUTHENTICATION_FAILED");
+        assert_eq!(
+            authenticate(&mut served.connect(0), user, password),
+            58,
+            "SASL_AUTHENTICATION_FAILED"
+        );
     }
     let mut client = served.connect(0);
     assert_eq!(authenticate(&mut client, "shop", &password), 0);

@@ -45,10 +45,12 @@ fn ctrl_c_ends_command_and_not_session() {
     let mut terminal = Terminal::shell(&state);
     terminal.type_and_wait("topics create t\r", "Created topic t.");
     terminal.type_and_wait("pause b3\r", "until `resume`");
-    // Each of these commands takes several seconds, because time is not skipped while a broker is paused.
+    // Each of these commands takes several seconds, because time is not skipped while a broker is
+    // paused.
     for command in ["wait 24h\r", "kafka-console-consumer.sh --topic t --timeout-ms 86400000\r"] {
         terminal.type_and_wait(command, "\n");
-        // The line editor may consume the Ctrl-C, so press it again if nothing happens for ten seconds.
+        // The line editor may consume the Ctrl-C, so press it again if nothing happens for ten
+        // seconds.
         for waited in 0.. {
             if terminal.raw_output.contains("interrupted at ") {
                 break;
@@ -69,15 +71,21 @@ fn pasted_lines_are_several_commands() {
     let state = Directory::empty();
     let mut terminal = Terminal::shell(&state);
     terminal.type_and_wait(
-        "\x1b[200~topics create t\nproduce t one\nkafka-console-producer.sh --topik t\ncrash b1\x1b[201~\r",
+        "\x1b[200~topics create t\nproduce t one\nkafka-console-producer.sh --topik t\n\
+         crash b1\x1b[201~\r",
         "not sent",
     );
     assert!(
-        terminal.raw_output.contains("Created topic t.") && terminal.raw_output.contains("t-0 at offset 0"),
+        terminal.raw_output.contains("Created topic t.")
+            && terminal.raw_output.contains("t-0 at offset 0"),
         "{}",
         terminal.raw_output
     );
-    assert!(!terminal.raw_output.contains("down (killed"), "the text of a refused producer is no command: {}", terminal.raw_output);
+    assert!(
+        !terminal.raw_output.contains("down (killed"),
+        "the text of a refused producer is no command: {}",
+        terminal.raw_output
+    );
     terminal.type_and_wait("produce t two\r", "t-0 at offset 1");
     terminal.quit();
 }

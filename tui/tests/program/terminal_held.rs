@@ -1,5 +1,6 @@
-//! Tests the terminal UI in a real pseudo-terminal: keys, mouse input, resizing, and restoring the terminal on exit or after a
-//! panic. The child process is this test binary, which runs only the test that draws the UI.
+//! Tests the terminal UI in a real pseudo-terminal: keys, mouse input, resizing, and restoring the
+//! terminal on exit or after a panic. The child process is this test binary, which runs only the
+//! test that draws the UI.
 
 use std::sync::Arc;
 
@@ -17,16 +18,23 @@ fn runs_ui_when_spawned_as_child_of_another_test() {
     match std::env::var(ROLE).as_deref() {
         Ok("run") => {
             let recording = Recording::new(traces::LOST_RECORD.clone(), &[], Vec::new());
-            run(Model::new(Arc::new(recording)), Appearance::default(), true).expect("this is a terminal");
+            run(Model::new(Arc::new(recording)), Appearance::default(), true)
+                .expect("this is a terminal");
         }
-        Ok("panic") => terminal::with_raw_terminal(true, || panic!("as asked")).expect("it panics before"),
+        Ok("panic") => {
+            terminal::with_raw_terminal(true, || panic!("as asked")).expect("it panics before")
+        }
         _ => {}
     }
 }
 
 fn start(role: &str) -> Terminal {
     let mut command = CommandBuilder::new(std::env::current_exe().expect("this program"));
-    command.args(["--exact", "terminal_held::runs_ui_when_spawned_as_child_of_another_test", "--nocapture"]);
+    command.args([
+        "--exact",
+        "terminal_held::runs_ui_when_spawned_as_child_of_another_test",
+        "--nocapture",
+    ]);
     command.env(ROLE, role);
     Terminal::start(command)
 }
@@ -37,7 +45,9 @@ fn wait_for_text(terminal: &mut Terminal, text: &str) {
 
 fn wait_until_restored(mut terminal: Terminal) {
     terminal.wait_for_exit();
-    terminal.wait("the restored terminal", |terminal| terminal.raw_output.contains("\x1b[?1049h") && terminal.is_restored());
+    terminal.wait("the restored terminal", |terminal| {
+        terminal.raw_output.contains("\x1b[?1049h") && terminal.is_restored()
+    });
 }
 
 #[test]

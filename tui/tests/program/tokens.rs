@@ -1,6 +1,11 @@
-//! Tests SASL/OAUTHBEARER over sockets. The expected responses are those of Apache Kafka 4.3.0 with its default validator.
+//! Tests SASL/OAUTHBEARER over sockets. The expected responses are those of Apache Kafka 4.3.0 with
+//! its default validator.
 
-#![allow(clippy::indexing_slicing, clippy::disallowed_methods, reason = "a test may panic, and waits for a program")]
+#![allow(
+    clippy::indexing_slicing,
+    clippy::disallowed_methods,
+    reason = "a test may panic, and waits for a program"
+)]
 
 use std::time::Duration;
 
@@ -8,7 +13,9 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
 use serde_json::{Value, json};
 use tempfile::TempDir;
-use tribunal_wire::messages::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
+use tribunal_wire::messages::sasl_authenticate::{
+    SaslAuthenticateRequest, SaslAuthenticateResponse,
+};
 
 use crate::process::{PipedProcess, program};
 use crate::secured::file_contains;
@@ -18,12 +25,15 @@ const INVALID_TOKEN: &str = r#"{"status":"invalid_token"}"#;
 const UNSUPPORTED_SASL_MECHANISM: i16 = 33;
 const SASL_AUTHENTICATION_FAILED: i16 = 58;
 
-/// Writes a scenario whose user `shop` has the given keys. Returns the directory and the scenario's path.
+/// Writes a scenario whose user `shop` has the given keys. Returns the directory and the scenario's
+/// path.
 fn scenario(config: &str, user: &str, extra: &str) -> (TempDir, String) {
     let directory = tempfile::tempdir().expect("there is room");
     let file = directory.path().join("s.toml").display().to_string();
     let text = format!(
-        "name = \"tokens\"\nduration = \"1min\"\ncluster = {{ brokers = 1, config = {{ {config} }} }}\ntopics = [{{ name = \"orders\" }}]\n\
+        "name = \"tokens\"\nduration = \"1min\"\n\
+         cluster = {{ brokers = 1, config = {{ {config} }} }}\n\
+         topics = [{{ name = \"orders\" }}]\n\
          users = [{{ name = \"shop\", super = true, {user} }}]\n{extra}"
     );
     std::fs::write(&file, text).expect("the directory is writable");
@@ -32,7 +42,8 @@ fn scenario(config: &str, user: &str, extra: &str) -> (TempDir, String) {
 
 fn serve(config: &str, user: &str) -> (TempDir, ServeProcess) {
     let (directory, file) = scenario(config, user, "");
-    let [files, session] = ["files", "session"].map(|name| directory.path().join(name).display().to_string());
+    let [files, session] =
+        ["files", "session"].map(|name| directory.path().join(name).display().to_string());
     (directory, ServeProcess::start_with(&[&file, "--passwords", &files, "--session", &session]))
 }
 
@@ -49,7 +60,8 @@ fn token_for(user: &str, seconds: i64) -> String {
 }
 
 fn send(client: &mut Client, message: &str) -> SaslAuthenticateResponse {
-    let request = SaslAuthenticateRequest { auth_bytes: message.to_owned().into(), ..Default::default() };
+    let request =
+        SaslAuthenticateRequest { auth_bytes: message.to_owned().into(), ..Default::default() };
     client.call(36, 2, 2, &request).expect("it responds")
 }
 
@@ -62,7 +74,11 @@ fn exchange(client: &mut Client, message: &str) -> Result<i64, String> {
         response = send(client, "\u{1}");
     }
     assert!([0, SASL_AUTHENTICATION_FAILED].contains(&response.error_code));
-    if response.error_code == 0 { Ok(response.session_lifetime_ms) } else { Err(response.error_message.unwrap_or_default()) }
+    if response.error_code == 0 {
+        Ok(response.session_lifetime_ms)
+    } else {
+        Err(response.error_message.unwrap_or_default())
+    }
 }
 
 fn authenticate(client: &mut Client, token: &str) -> Result<i64, String> {
@@ -91,32 +107,52 @@ fn tokens_are_validated_as_in_kafka() {
         valid.replace(&BASE64.encode(r#"{"alg":"none"}"#), &BASE64.encode(r#"{"alg":"HS256"}"#)),
         "opaque".to_owned(),
     ] {
-        assert_eq!(authenticate(&mut served.connect(0), &token), Err(INVALID_TOKEN.to_owned()), "{token}");
+        assert_eq!(
+            authenticate(&mut served.connect(0), &token),
+            Err(INVALID_TOKEN.to_owned()),
+            "{token}"
+        );
     }
-    let generic = "Authentication failed during authentication due to invalid credentials with SASL mechanism OAUTHBEARER";
+    let generic = "Authentication failed during authentication due to invalid credentials with \
+                   SASL mechanism OAUTHBEARER";
     assert_eq!(exchange(&mut served.connect(0), "hello"), Err(generic.to_owned()));
-    let as_user =
-        |user: &str| exchange(&mut served.connect(0), &format!("n,a={user},\u{1}auth=bearer {valid}\u{1}pool=a\u{1}\u{1}"));
-    let other = "Authentication failed: Client requested an authorization id (ops) that is different from the token's principal name (shop)";
+    let as_user = |user: &str| {
+        exchange(
+            &mut served.connect(0),
+            &format!("n,a={user},\u{1}auth=bearer {valid}\u{1}pool=a\u{1}\u{1}"),
+        )
+    };
+    let other = "Authentication failed: Client requested an authorization id (ops) that is \
+                 different from the token's principal name (shop)";
     assert_eq!(as_user("ops"), Err(other.to_owned()));
     assert!(as_user("shop").is_ok_and(|lifetime| (500_000..=600_000).contains(&lifetime)));
 
-    let issued = std::fs::read_to_string(directory.path().join("files/shop.jwt")).expect("the token was saved");
+    let issued = std::fs::read_to_string(directory.path().join("files/shop.jwt"))
+        .expect("the token was saved");
     let mut client = served.connect(0);
-    assert!(authenticate(&mut client, &issued).is_ok_and(|lifetime| (3_500_000..=3_600_000).contains(&lifetime)));
+    assert!(
+        authenticate(&mut client, &issued)
+            .is_ok_and(|lifetime| (3_500_000..=3_600_000).contains(&lifetime))
+    );
     client.leader("orders");
     served.stop();
     let session = directory.path().join("session");
     assert!(!file_contains(&session, &issued) && !file_contains(&session, &valid));
     let replayed = program(["replay"]).arg(&session).output().expect("it runs");
-    assert!(replayed.status.success() && String::from_utf8_lossy(&replayed.stdout).contains("the same"), "{replayed:?}");
+    assert!(
+        replayed.status.success() && String::from_utf8_lossy(&replayed.stdout).contains("the same"),
+        "{replayed:?}"
+    );
 }
 
 #[test]
 fn session_ends_with_its_token_unless_client_reauthenticates() {
-    let (_directory, served) = serve(r#""connections.max.reauth.ms" = 60000"#, r#"token-lifetime = "1h""#);
+    let (_directory, served) =
+        serve(r#""connections.max.reauth.ms" = 60000"#, r#"token-lifetime = "1h""#);
     let mut clients = [(); 4].map(|()| served.connect(0));
-    let lifetimes = clients.each_mut().map(|client| authenticate(client, &token_for("shop", 3)).expect("the token is valid"));
+    let lifetimes = clients
+        .each_mut()
+        .map(|client| authenticate(client, &token_for("shop", 3)).expect("the token is valid"));
     assert!(lifetimes.iter().all(|lifetime| *lifetime <= 3_000));
     std::thread::sleep(Duration::from_millis(3_100));
     let [idle, refreshed, other_user, other_mechanism] = &mut clients;
@@ -126,24 +162,35 @@ fn session_ends_with_its_token_unless_client_reauthenticates() {
     let changed = "Cannot change principals during re-authentication from User.shop: User.ops";
     assert_eq!(authenticate(other_user, &token_for("ops", 600)), Err(changed.to_owned()));
     assert_eq!(other_mechanism.select_mechanism("PLAIN"), 0);
-    assert!(other_mechanism.call::<SaslAuthenticateResponse>(36, 2, 2, &SaslAuthenticateRequest::default()).is_none());
+    assert!(
+        other_mechanism
+            .call::<SaslAuthenticateResponse>(36, 2, 2, &SaslAuthenticateRequest::default())
+            .is_none()
+    );
 }
 
 #[test]
 fn broker_whose_clock_is_ahead_rejects_valid_token() {
     let (_directory, mut served) = serve("", r#"token-lifetime = "1h""#);
     assert!(served.command("skew b1 +1h").contains("jumps"));
-    assert_eq!(authenticate(&mut served.connect(0), &token_for("shop", 600)), Err(INVALID_TOKEN.to_owned()));
+    assert_eq!(
+        authenticate(&mut served.connect(0), &token_for("shop", 600)),
+        Err(INVALID_TOKEN.to_owned())
+    );
     assert!(authenticate(&mut served.connect(0), &token_for("shop", 4_200)).is_ok());
 }
 
-/// Runs `tribunal test` with an outage that starts at the first record. `application` receives the broker's address and the path
-/// of the token file. Returns the last line of the report.
+/// Runs `tribunal test` with an outage that starts at the first record. `application` receives the
+/// broker's address and the path of the token file. Returns the last line of the report.
 fn test_with_outage(application: impl FnOnce(&str, &str)) -> String {
-    let outage = r#"faults = [{ after = "1 records in orders", token-outage = "shop", heal = "never" }]"#;
+    let outage =
+        r#"faults = [{ after = "1 records in orders", token-outage = "shop", heal = "never" }]"#;
     let (_directory, file) = scenario("", r#"token-lifetime = "3s""#, outage);
-    let mut command = program(["test", &file, "--user", "shop", "--count", "orders=2", "--", "sh", "-c"]);
-    let mut test = PipedProcess::start(command.arg("echo $KAFKA_SASL_MECHANISM $KAFKA_BOOTSTRAP_SERVERS $KAFKA_TOKEN_FILE; cat"));
+    let mut command =
+        program(["test", &file, "--user", "shop", "--count", "orders=2", "--", "sh", "-c"]);
+    let mut test = PipedProcess::start(
+        command.arg("echo $KAFKA_SASL_MECHANISM $KAFKA_BOOTSTRAP_SERVERS $KAFKA_TOKEN_FILE; cat"),
+    );
     let text = test.line();
     let variables: Vec<&str> = text.splitn(3, ' ').collect();
     assert_eq!(variables[0], "OAUTHBEARER");
@@ -156,7 +203,11 @@ fn test_with_outage(application: impl FnOnce(&str, &str)) -> String {
 fn produce_one(client: &mut Client, token: &str) {
     authenticate(client, token).expect("the token is valid");
     let (topic, _) = client.leader("orders");
-    assert_eq!(client.produce(topic, b"order").expect("it responds").responses[0].partition_responses[0].error_code, 0);
+    assert_eq!(
+        client.produce(topic, b"order").expect("it responds").responses[0].partition_responses[0]
+            .error_code,
+        0
+    );
 }
 
 #[test]
@@ -172,7 +223,10 @@ fn verdict_reports_connection_rejected_for_expired_token() {
             std::thread::sleep(Duration::from_millis(100));
         }
     });
-    assert!(verdict.ends_with("; the token of shop expired, so the brokers rejected 1 connection"), "{verdict}");
+    assert!(
+        verdict.ends_with("; the token of shop expired, so the brokers rejected 1 connection"),
+        "{verdict}"
+    );
     assert!(!verdict.contains("had no effect"), "{verdict}");
 }
 
@@ -182,5 +236,8 @@ fn identity_provider_outage_reports_that_no_client_used_token_file() {
         produce_one(&mut Client::connect(address), &token_for("shop", 600));
         std::thread::sleep(Duration::from_secs(3));
     });
-    assert!(verdict.contains("no client used the token file") && !verdict.contains("expired"), "{verdict}");
+    assert!(
+        verdict.contains("no client used the token file") && !verdict.contains("expired"),
+        "{verdict}"
+    );
 }

@@ -1,4 +1,5 @@
-//! Tests that names and records from a scenario cannot forge lines, control the terminal, or break JSON and SVG.
+//! Tests that names and records from a scenario cannot forge lines, control the terminal, or break
+//! JSON and SVG.
 
 use super::files::Directory;
 
@@ -21,7 +22,8 @@ send = [{ at = "1s", key = "TEXT", value = "TEXT" }]
 
 fn directory() -> Directory {
     let directory = Directory::new();
-    directory.write("names.toml", SCENARIO.replace("TEXT", r"\uFFFF<&\nforged\u001b[2J\u202e\u007f"));
+    directory
+        .write("names.toml", SCENARIO.replace("TEXT", r"\uFFFF<&\nforged\u001b[2J\u202e\u007f"));
     directory
 }
 
@@ -35,7 +37,10 @@ fn user_text_stays_on_its_line() {
         "watch names.toml --snapshot 160x50 --at 2.9s --view groups",
     ] {
         let (_, printed) = directory.run(line);
-        assert!(printed.contains("forged") && !printed.contains(['\u{1b}', '\u{202e}', '\u{7f}']), "{line}: {printed}");
+        assert!(
+            printed.contains("forged") && !printed.contains(['\u{1b}', '\u{202e}', '\u{7f}']),
+            "{line}: {printed}"
+        );
         let forged = printed.lines().find(|line| line.starts_with("forged"));
         assert_eq!(forged, None, "{line}");
     }
@@ -51,7 +56,10 @@ fn user_text_does_not_break_json() {
 #[test]
 fn user_text_does_not_break_html() {
     let directory = Directory::new();
-    directory.write("names.toml", SCENARIO.replace("TEXT", r"</script><img src=x><!-- scripts -->\u001b"));
+    directory.write(
+        "names.toml",
+        SCENARIO.replace("TEXT", r"</script><img src=x><!-- scripts -->\u001b"),
+    );
     let (status, html) = directory.run("export names.toml --html");
     assert!(status == 0 && html.contains("\\u003cimg src=x>"), "{html}");
     assert!(!html.contains("<img") && !html.contains('\u{1b}'));
@@ -61,8 +69,13 @@ fn user_text_does_not_break_html() {
 #[test]
 fn user_text_does_not_break_svg() {
     let directory = directory();
-    for options in ["--format svg --from 1s --to 1.5s", "--format svg --from 2.9s --view groups", "--scene"] {
+    for options in
+        ["--format svg --from 1s --to 1.5s", "--format svg --from 2.9s --view groups", "--scene"]
+    {
         let (status, svg) = directory.run(&format!("export names.toml {options}"));
-        assert!(status == 0 && !svg.contains(['\u{ffff}', '\u{1b}']) && !svg.contains("<&"), "{options}");
+        assert!(
+            status == 0 && !svg.contains(['\u{ffff}', '\u{1b}']) && !svg.contains("<&"),
+            "{options}"
+        );
     }
 }

@@ -1,12 +1,14 @@
-//! The former names of renamed methods and constants, kept so that existing programs still compile. Do not use them in new code.
+//! The former names of renamed methods and constants, kept so that existing programs still compile.
+//! Do not use them in new code.
 
 use crate::page::Page;
 use crate::page::link::FrameLink;
 use crate::scene::{FlowRun, Focus, RecordSelector, Scene, SceneError, SceneForm};
 use tribunal_core::trace::Trace;
 
-/// The path, the media type and the contents of the files that a server once had to provide. A page that is completed from
-/// [`INDEX`](crate::html::INDEX) now contains its scripts and styles, so these files are empty.
+/// The path, the media type and the contents of the files that a server once had to provide. A page
+/// that is completed from [`INDEX`](crate::html::INDEX) now contains its scripts and styles, so
+/// these files are empty.
 pub const ASSETS: [(&str, &str, &str); 6] = [
     ("/course.js", "text/javascript", ""),
     ("/picture.js", "text/javascript", ""),
@@ -40,7 +42,11 @@ impl Scene {
         Self::from_trace(trace, focus, form)
     }
 
-    pub fn beside([a, b]: [&Trace; 2], focus: &Focus, form: SceneForm) -> Result<[Self; 2], SceneError> {
+    pub fn beside(
+        [a, b]: [&Trace; 2],
+        focus: &Focus,
+        form: SceneForm,
+    ) -> Result<[Self; 2], SceneError> {
         Self::side_by_side([a, b], focus, form)
     }
 }

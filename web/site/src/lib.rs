@@ -1,10 +1,13 @@
 //! The output for browsers.
 //!
 //! * [`scene`] draws a run in pixels, and `export` writes the run that a command line asks for.
-//! * [`page`] handles the requests of the web page, [`html`] assembles that page, and `server` serves it locally.
-//! * [`site`] renders the book as web pages, `plain` renders it as text, and [`search`] searches it.
+//! * [`page`] handles the requests of the web page, [`html`] assembles that page, and `server`
+//!   serves it locally.
+//! * [`site`] renders the book as web pages, `plain` renders it as text, and [`search`] searches
+//!   it.
 //!
-//! This crate is a part of the program. Only the items that `tribunal-tui` re-exports are a stable API.
+//! This crate is a part of the program. Only the items that `tribunal-tui` re-exports are a stable
+//! API.
 
 #[cfg(not(target_family = "wasm"))]
 pub mod export;

@@ -1,4 +1,5 @@
-//! Renders Markdown as plain text that is 80 columns wide. Paragraphs are wrapped, tables are aligned and markup is removed.
+//! Renders Markdown as plain text that is 80 columns wide. Paragraphs are wrapped, tables are
+//! aligned and markup is removed.
 //!
 //! Code blocks and inline code are never wrapped, so that commands can be copied.
 
@@ -10,7 +11,8 @@ pub const WIDTH: usize = 80;
 const GAP: &str = "  ";
 /// A placeholder for a non-breaking space.
 const FIXED_SPACE: &str = "\u{a0}";
-const HIDDEN_ANSWER: &str = "(To see the answer, run `tribunal book` for this page with --answers.)";
+const HIDDEN_ANSWER: &str =
+    "(To see the answer, run `tribunal book` for this page with --answers.)";
 
 /// Renders a page as plain text, without the answers to its questions.
 pub fn plain(page: &str) -> String {
@@ -45,7 +47,8 @@ struct PlainText {
     inline: String,
     /// The text that follows each open link.
     addresses: Vec<String>,
-    /// The prefix of the next line and of all later lines, for each enclosing list item or block quote.
+    /// The prefix of the next line and of all later lines, for each enclosing list item or block
+    /// quote.
     prefixes: Vec<(String, String)>,
     table: Vec<Vec<String>>,
 }
@@ -68,7 +71,9 @@ impl PlainText {
                 let marker = source.split_whitespace().next().unwrap_or_default();
                 self.prefixes.push((format!("{marker} "), " ".repeat(marker.len() + 1)));
             }
-            Event::Start(Tag::BlockQuote(_)) => self.prefixes.push(("> ".to_owned(), "> ".to_owned())),
+            Event::Start(Tag::BlockQuote(_)) => {
+                self.prefixes.push(("> ".to_owned(), "> ".to_owned()))
+            }
             Event::End(TagEnd::Item | TagEnd::BlockQuote(_)) => {
                 self.end_paragraph();
                 self.prefixes.pop();
@@ -76,17 +81,31 @@ impl PlainText {
             Event::End(TagEnd::List(_)) if !self.prefixes.is_empty() => {}
             Event::End(TagEnd::Paragraph | TagEnd::List(_)) => self.end_block(),
             Event::End(TagEnd::CodeBlock) => {
-                let indent: String = self.prefixes.iter().map(|(_, later)| later.as_str()).collect();
-                self.output.extend(std::mem::take(&mut self.inline).lines().map(|line| format!("{indent}{line}\n")));
+                let indent: String =
+                    self.prefixes.iter().map(|(_, later)| later.as_str()).collect();
+                self.output.extend(
+                    std::mem::take(&mut self.inline)
+                        .lines()
+                        .map(|line| format!("{indent}{line}\n")),
+                );
                 self.end_block();
             }
-            Event::End(TagEnd::Heading(level)) => self.end_heading(if level == HeadingLevel::H1 { "=" } else { "-" }),
+            Event::End(TagEnd::Heading(level)) => {
+                self.end_heading(if level == HeadingLevel::H1 { "=" } else { "-" })
+            }
             Event::Start(Tag::TableHead | Tag::TableRow) => self.table.push(Vec::new()),
             Event::End(TagEnd::TableCell) => {
-                self.table.last_mut().into_iter().for_each(|row| row.push(std::mem::take(&mut self.inline)));
+                self.table
+                    .last_mut()
+                    .into_iter()
+                    .for_each(|row| row.push(std::mem::take(&mut self.inline)));
             }
             Event::End(TagEnd::Table) => {
-                self.output.extend(table(&std::mem::take(&mut self.table), self.columns).iter().map(|line| format!("{line}\n")));
+                self.output.extend(
+                    table(&std::mem::take(&mut self.table), self.columns)
+                        .iter()
+                        .map(|line| format!("{line}\n")),
+                );
                 self.end_block();
             }
             Event::Html(line) => self.add_html(line.trim_end()),
@@ -97,7 +116,11 @@ impl PlainText {
     /// Processes a line of HTML, which the book uses for comments and collapsed answers.
     fn add_html(&mut self, line: &str) {
         if let Some(summary) = line.strip_prefix("<details><summary>") {
-            self.inline += if self.shows_answers { summary.trim_end_matches("</summary>") } else { HIDDEN_ANSWER };
+            self.inline += if self.shows_answers {
+                summary.trim_end_matches("</summary>")
+            } else {
+                HIDDEN_ANSWER
+            };
             self.inline.extend(self.shows_answers.then_some(':'));
             self.end_block();
             self.answer_start = Some(self.output.len()).filter(|_| !self.shows_answers);
@@ -113,10 +136,16 @@ impl PlainText {
 
     fn end_paragraph(&mut self) {
         if !self.inline.is_empty() {
-            let first: String = self.prefixes.iter_mut().map(|(next, later)| std::mem::replace(next, later.clone())).collect();
+            let first: String = self
+                .prefixes
+                .iter_mut()
+                .map(|(next, later)| std::mem::replace(next, later.clone()))
+                .collect();
             let later: String = self.prefixes.iter().map(|(_, later)| later.as_str()).collect();
             self.output.extend(
-                wrapped(&std::mem::take(&mut self.inline), &first, &later, self.columns).iter().map(|line| format!("{line}\n")),
+                wrapped(&std::mem::take(&mut self.inline), &first, &later, self.columns)
+                    .iter()
+                    .map(|line| format!("{line}\n")),
             );
         }
     }
@@ -137,12 +166,15 @@ fn address_of(target: &str) -> String {
         _ if target.starts_with("https://") => format!(" ({target})"),
         Some(page) => tribunal_book::page(page.trim_start_matches("../"))
             .or_else(|| tribunal_book::page(tribunal_book::short_name(page)))
-            .map_or_else(String::new, |(name, _)| format!(" ({})", tribunal_book::short_name(name))),
+            .map_or_else(String::new, |(name, _)| {
+                format!(" ({})", tribunal_book::short_name(name))
+            }),
         None => String::new(),
     }
 }
 
-/// Wraps `text` at spaces into lines of at most `columns` columns. A word that exceeds the width is placed on a separate line.
+/// Wraps `text` at spaces into lines of at most `columns` columns. A word that exceeds the width is
+/// placed on a separate line.
 #[must_use]
 pub fn wrapped(text: &str, first: &str, others: &str, columns: usize) -> Vec<String> {
     let mut lines = Vec::new();
@@ -165,8 +197,8 @@ pub fn wrapped(text: &str, first: &str, others: &str, columns: usize) -> Vec<Str
     lines.into_iter().map(|line| line.replace(FIXED_SPACE, " ")).collect()
 }
 
-/// Renders a table. A table that is too wide is rendered as a list, with each cell on a separate line and labeled with its column
-/// header.
+/// Renders a table. A table that is too wide is rendered as a list, with each cell on a separate
+/// line and labeled with its column header.
 fn table(rows: &[Vec<String>], columns: usize) -> Vec<String> {
     let Some((head, rows)) = rows.split_first() else { return Vec::new() };
     let widest = |column: usize| {
@@ -178,7 +210,10 @@ fn table(rows: &[Vec<String>], columns: usize) -> Vec<String> {
         return rows.iter().flat_map(|row| row_as_list(head, row, columns)).collect();
     }
     let aligned = |row: &Vec<String>| {
-        let cells = row.iter().zip(&widths).map(|(cell, width)| format!("{cell}{}", " ".repeat(width - cell.width())));
+        let cells = row
+            .iter()
+            .zip(&widths)
+            .map(|(cell, width)| format!("{cell}{}", " ".repeat(width - cell.width())));
         cells.collect::<Vec<_>>().join(GAP).trim_end().replace(FIXED_SPACE, " ")
     };
     let rule: Vec<String> = widths.iter().map(|width| "-".repeat(*width)).collect();
@@ -190,7 +225,9 @@ fn table(rows: &[Vec<String>], columns: usize) -> Vec<String> {
 /// Renders one row of a wide table as a list item.
 fn row_as_list(head: &[String], row: &[String], columns: usize) -> Vec<String> {
     let mut lines = Vec::new();
-    for (column, (head, cell)) in head.iter().zip(row).enumerate().filter(|(_, (_, cell))| !cell.is_empty()) {
+    for (column, (head, cell)) in
+        head.iter().zip(row).enumerate().filter(|(_, (_, cell))| !cell.is_empty())
+    {
         let text = if head.is_empty() { cell.clone() } else { format!("{head}: {cell}") };
         let (first, others) = if column == 0 { ("* ", "  ") } else { ("    ", "      ") };
         lines.extend(wrapped(&text, first, others, columns));
@@ -205,10 +242,14 @@ mod tests {
     #[test]
     fn wraps_blocks_and_strips_markup() {
         let words = "word ".repeat(20);
-        let page = format!("# A *title*\n\n**Bold**, 2 * 3 and `a  b`.\n{words}\n\n1. {words}\n2. two\n\n> {words}\n");
+        let page = format!(
+            "# A *title*\n\n**Bold**, 2 * 3 and `a  b`.\n{words}\n\n1. {words}\n2. two\n\n\
+             > {words}\n"
+        );
         let word = |count: usize| vec!["word"; count].join(" ");
         let expected = format!(
-            "A *title*\n=========\n\nBold, 2 * 3 and `a  b`. {}\n{}\n\n1. {}\n   {}\n2. two\n\n> {}\n> {}\n",
+            "A *title*\n=========\n\nBold, 2 * 3 and `a  b`. {}\n{}\n\n1. {}\n   {}\n2. two\n\n\
+             > {}\n> {}\n",
             word(11),
             word(9),
             word(15),
@@ -223,7 +264,8 @@ mod tests {
     fn keeps_code_and_drops_comments() {
         let long = format!("tribunal run {}", "x ".repeat(60));
         let page = format!(
-            "<!-- shows x -->\n```text\n  {long}\n\n\n```\n<details><summary>Answers</summary>\n\n`{long}`\n\n</details>\n"
+            "<!-- shows x -->\n```text\n  {long}\n\n\n```\n<details><summary>Answers</summary>\n\n\
+             `{long}`\n\n</details>\n"
         );
         assert_eq!(plain(&page), format!("  {long}\n\n\n{HIDDEN_ANSWER}\n"));
         assert_eq!(plain_with_answers(&page), format!("  {long}\n\n\nAnswers:\n\n`{long}`\n"));
@@ -232,7 +274,10 @@ mod tests {
     #[test]
     fn link_shows_page_name_or_url() {
         assert_eq!(
-            plain("See [chapter 6](06-acknowledgments.md#why), [it](https://a.b) and [R1](museum/r1-truncate-hw.md)."),
+            plain(
+                "See [chapter 6](06-acknowledgments.md#why), [it](https://a.b) and \
+                 [R1](museum/r1-truncate-hw.md)."
+            ),
             "\
             See chapter 6 (06-acknowledgments), it (https://a.b) and R1 (r1-truncate-hw).\n"
         );
@@ -244,10 +289,16 @@ mod tests {
 
     #[test]
     fn aligns_table_or_falls_back_to_list() {
-        assert_eq!(plain("| a | long |\n|---|---|\n| `x \\| y` | 1 |\n"), "a        long\n-------  ----\n`x | y`  1\n");
+        assert_eq!(
+            plain("| a | long |\n|---|---|\n| `x \\| y` | 1 |\n"),
+            "a        long\n-------  ----\n`x | y`  1\n"
+        );
         let wide = "word ".repeat(18);
         let word = |count: usize| vec!["word"; count].join(" ");
         let row_as_list = plain(&format!("| name | |\n|---|---|\n| x | {wide} |\n| y | |\n"));
-        assert_eq!(row_as_list, format!("* name: x\n    {}\n      {}\n* name: y\n", word(15), word(3)));
+        assert_eq!(
+            row_as_list,
+            format!("* name: x\n    {}\n      {}\n* name: y\n", word(15), word(3))
+        );
     }
 }

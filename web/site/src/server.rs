@@ -1,8 +1,9 @@
 //! The local web server of `tribunal open`.
 //!
-//! The server is reachable only from this computer, and only its own page may request runs. The `Host` header of every request must
-//! match the server's address. This check rejects other domain names that resolve to the same address. The `Origin` header of a
-//! request for a run must also match the page's origin.
+//! The server is reachable only from this computer, and only its own page may request runs. The
+//! `Host` header of every request must match the server's address. This check rejects other domain
+//! names that resolve to the same address. The `Origin` header of a request for a run must also
+//! match the page's origin.
 
 use std::collections::BTreeMap;
 use std::net::TcpListener;
@@ -19,23 +20,29 @@ use crate::page::Page;
 use crate::page::animation::with_first_animation;
 use crate::site;
 
-/// The number of minutes without a request after which the server exits. An open page sends a request at least once a minute.
+/// The number of minutes without a request after which the server exits. An open page sends a
+/// request at least once a minute.
 const IDLE_MINUTES: u64 = 5;
 /// The path under which the book is served.
 const BOOK: &str = "book/";
-/// A script that keeps the server alive, so that a user who reads a chapter for a long time can still run its scenarios.
+/// A script that keeps the server alive, so that a user who reads a chapter for a long time can
+/// still run its scenarios.
 const KEEP_ALIVE_SCRIPT: &str = "setInterval(() => fetch('/book/stay.js'), 60000);\n";
 /// The maximum number of tabs whose runs are kept in memory. An evicted tab has to reopen its run.
 const TABS_MAX: usize = 20;
 
-/// Opens a page of the book in the browser. Commands shown on the page are links that open the corresponding run.
+/// Opens a page of the book in the browser. Commands shown on the page are links that open the
+/// corresponding run.
 pub fn book(page: &str) -> Result<ExitVerdict, Problem> {
     show(&Page::default(), &format!("{BOOK}{page}"), 0, false, None)
 }
 
-/// Validates the public URL of the page. The URL is embedded in the HTML and is the prefix of every copied link.
+/// Validates the public URL of the page. The URL is embedded in the HTML and is the prefix of every
+/// copied link.
 pub fn public_address(text: &str) -> Result<String, String> {
-    let is_address = ["http://", "https://"].iter().any(|scheme| text.strip_prefix(scheme).is_some_and(|rest| !rest.is_empty()));
+    let is_address = ["http://", "https://"]
+        .iter()
+        .any(|scheme| text.strip_prefix(scheme).is_some_and(|rest| !rest.is_empty()));
     let is_plain = |ch: char| ch.is_ascii_graphic() && !"\"'<>#".contains(ch);
     if is_address && text.chars().all(is_plain) {
         return Ok(text.to_owned());
@@ -44,17 +51,31 @@ pub fn public_address(text: &str) -> Result<String, String> {
 }
 
 /// Starts the server and opens `path` in the browser.
-pub fn show(page: &Page, path: &str, port: u16, no_browser: bool, public: Option<&str>) -> Result<ExitVerdict, Problem> {
+pub fn show(
+    page: &Page,
+    path: &str,
+    port: u16,
+    no_browser: bool,
+    public: Option<&str>,
+) -> Result<ExitVerdict, Problem> {
     let listener = TcpListener::bind(("127.0.0.1", port)).map_err(|error| {
-        Problem::with_help(format!("cannot start the web server on port {port}: {error}"), "choose a different port with --port")
+        Problem::with_help(
+            format!("cannot start the web server on port {port}: {error}"),
+            "choose a different port with --port",
+        )
     })?;
     // A browser omits HTTP's default port from the `Host` and `Origin` headers.
     let host = if port == 80 { "127.0.0.1".to_owned() } else { listener.local_addr()?.to_string() };
     let address = format!("http://{host}/{path}");
     output::line(&address)?;
-    output::line(&format!("The server stops when you press Ctrl-C, or after {IDLE_MINUTES} minutes without a request."))?;
+    output::line(&format!(
+        "The server stops when you press Ctrl-C, or after {IDLE_MINUTES} minutes without a \
+         request."
+    ))?;
     if !no_browser && let Err(error) = open::that_detached(&address) {
-        output::line(&format!("Could not start a browser ({error}). Open the URL above manually."))?;
+        output::line(&format!(
+            "Could not start a browser ({error}). Open the URL above manually."
+        ))?;
     }
     serve(listener, Site { host, html: html(public) }, page)?;
     output::print("The server stopped because it was idle.")
@@ -63,7 +84,8 @@ pub fn show(page: &Page, path: &str, port: u16, no_browser: bool, public: Option
 /// The sequence number of a tab's latest request, and the tab's state.
 type Tab = (u64, Arc<Mutex<Page>>);
 
-/// The runs of all tabs. Each tab has a separate lock, so a long run in one tab does not block the others.
+/// The runs of all tabs. Each tab has a separate lock, so a long run in one tab does not block the
+/// others.
 struct Tabs {
     /// The initial state of a new tab.
     page: Page,
@@ -77,11 +99,14 @@ impl Tabs {
         let number = self.requests.fetch_add(1, Ordering::SeqCst);
         let page = {
             let mut open = lock(&self.open);
-            let (last, page) = open.entry(tab.to_owned()).or_insert_with(|| (0, Arc::new(Mutex::new(self.page.clone()))));
+            let (last, page) = open
+                .entry(tab.to_owned())
+                .or_insert_with(|| (0, Arc::new(Mutex::new(self.page.clone()))));
             *last = number;
             let page = Arc::clone(page);
             while open.len() > TABS_MAX
-                && let Some(oldest) = open.iter().min_by_key(|(_, (last, _))| *last).map(|(tab, _)| tab.clone())
+                && let Some(oldest) =
+                    open.iter().min_by_key(|(_, (last, _))| *last).map(|(tab, _)| tab.clone())
             {
                 open.remove(&oldest);
             }
@@ -95,14 +120,16 @@ impl Tabs {
     }
 }
 
-/// Locks `mutex`, ignoring poisoning. A browser tab is removed if its request handler panics, so poisoned state is never reused.
+/// Locks `mutex`, ignoring poisoning. A browser tab is removed if its request handler panics, so
+/// poisoned state is never reused.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Handles requests until the server has been idle for [`IDLE_MINUTES`].
 fn serve(listener: TcpListener, site: Site, page: &Page) -> std::io::Result<()> {
-    let tabs = Tabs { page: page.clone(), open: Mutex::new(BTreeMap::new()), requests: AtomicU64::new(0) };
+    let tabs =
+        Tabs { page: page.clone(), open: Mutex::new(BTreeMap::new()), requests: AtomicU64::new(0) };
     let (activity, requests) = mpsc::sync_channel(1);
     http::spawn(listener, move |request| {
         // If the channel is full, an earlier request is about to restart the idle time.
@@ -124,10 +151,17 @@ pub fn html(public: Option<&str>) -> String {
     with_first_animation(&crate::html::page(public, false))
 }
 
-fn handle(request: &Request, site: &Site, handle_api: impl FnOnce(&str, &str) -> Option<String>) -> Response {
+fn handle(
+    request: &Request,
+    site: &Site,
+    handle_api: impl FnOnce(&str, &str) -> Option<String>,
+) -> Response {
     let host = &site.host;
     if request.header("Host") != host {
-        return plain(403, "This server accepts requests only at the URL that `tribunal open` printed.");
+        return plain(
+            403,
+            "This server accepts requests only at the URL that `tribunal open` printed.",
+        );
     }
     let is_same_origin = request.header("Origin") == format!("http://{host}");
     match (request.method.as_str(), request.path.as_str(), request.path.strip_prefix("/ask/")) {
@@ -144,15 +178,28 @@ fn handle(request: &Request, site: &Site, handle_api: impl FnOnce(&str, &str) ->
             }
         }
         ("GET", "/", _) => file("text/html", &site.html),
-        ("GET", path, _) if let Some((kind, text)) = path.strip_prefix('/').and_then(crate::html::asset) => file(kind, text),
-        ("POST", _, Some(_)) if !is_same_origin => plain(403, "Cross-origin requests for runs are not allowed."),
+        ("GET", path, _)
+            if let Some((kind, text)) = path.strip_prefix('/').and_then(crate::html::asset) =>
+        {
+            file(kind, text)
+        }
+        ("POST", _, Some(_)) if !is_same_origin => {
+            plain(403, "Cross-origin requests for runs are not allowed.")
+        }
         ("POST", _, Some(tab)) => {
             let Some(body) = &request.body else {
-                return plain(413, "The request is larger than 48 MiB. Use `tribunal watch FILE` instead.");
+                return plain(
+                    413,
+                    "The request is larger than 48 MiB. Use `tribunal watch FILE` instead.",
+                );
             };
             match handle_api(tab, &String::from_utf8_lossy(body)) {
                 Some(reply) => file("application/json", &reply),
-                None => plain(500, "Tribunal closed this run because of an internal error. See the terminal for details."),
+                None => plain(
+                    500,
+                    "Tribunal closed this run because of an internal error. See the terminal for \
+                     details.",
+                ),
             }
         }
         _ => plain(404, "Page not found."),
@@ -164,16 +211,21 @@ fn plain(status: u16, text: &str) -> Response {
 }
 
 fn file(kind: &str, text: &str) -> Response {
-    response_with_csp(kind, "default-src 'self'; img-src 'self' data:; frame-ancestors 'none'", text)
+    response_with_csp(
+        kind,
+        "default-src 'self'; img-src 'self' data:; frame-ancestors 'none'",
+        text,
+    )
 }
 
-/// Builds the response for an animation. The content security policy allows inline styles, because an animation embeds its style
-/// sheet.
+/// Builds the response for an animation. The content security policy allows inline styles, because
+/// an animation embeds its style sheet.
 fn svg_response(text: &str) -> Response {
     response_with_csp("image/svg+xml", "default-src 'none'; style-src 'unsafe-inline'", text)
 }
 
-/// Builds a response with the content security policy `policy`, which blocks external resources and embedding in other pages.
+/// Builds a response with the content security policy `policy`, which blocks external resources and
+/// embedding in other pages.
 fn response_with_csp(kind: &str, policy: &str, text: &str) -> Response {
     let headers = vec![
         ("Content-Type", format!("{kind}; charset=utf-8")),

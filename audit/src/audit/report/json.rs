@@ -10,10 +10,18 @@ use crate::audit::{Damage, Finding, Row};
 impl Report<'_> {
     fn finding_json(&self, finding: &Finding) -> Value {
         let fix = finding.fix.as_ref().map(|fix| {
-            let settings: Vec<String> = settings_of(&fix.changes).iter().map(|(key, value)| format!("{key}={value}")).collect();
+            let settings: Vec<String> = settings_of(&fix.changes)
+                .iter()
+                .map(|(key, value)| format!("{key}={value}"))
+                .collect();
             json!({
-                "changes": fix.descriptions(), "costs": fix.costs(), "settings": settings, "runs": fix.runs,
-                "remaining": fix.remaining, "complete": fix.is_complete, "command": self.fix_command(finding, fix),
+                "changes": fix.descriptions(),
+                "costs": fix.costs(),
+                "settings": settings,
+                "runs": fix.runs,
+                "remaining": fix.remaining,
+                "complete": fix.is_complete,
+                "command": self.fix_command(finding, fix),
             })
         });
         let mut diagnosis = finding.incident.as_ref().map(incident_json);
@@ -22,9 +30,16 @@ impl Report<'_> {
             keys.retain(|key, _| !matches!(key.as_str(), "fix" | "text" | "trigger"));
         }
         json!({
-            "kind": finding.damage.key(), "worst": finding.worst, "bad_runs": finding.bad_runs, "seed": finding.seed,
-            "topics": finding.topics, "replay": self.replay_command(finding), "fix": fix, "normal": finding.is_normal,
-            "problem": number_of(&self.audit.problems(), finding.failure, finding.damage), "diagnosis": diagnosis,
+            "kind": finding.damage.key(),
+            "worst": finding.worst,
+            "bad_runs": finding.bad_runs,
+            "seed": finding.seed,
+            "topics": finding.topics,
+            "replay": self.replay_command(finding),
+            "fix": fix,
+            "normal": finding.is_normal,
+            "problem": number_of(&self.audit.problems(), finding.failure, finding.damage),
+            "diagnosis": diagnosis,
         })
     }
 
@@ -32,7 +47,9 @@ impl Report<'_> {
         let findings = self.audit.findings.iter().filter(|finding| finding.failure == row.failure);
         let mut keys = vec![("failure", json!(row.failure.name())), ("runs", json!(row.tested()))];
         // A failure that was never tested has no figure of zero.
-        let metric = |damage: Damage| Some(row.worst(damage).0).filter(|value| *value > 0 || row.tested() > 0);
+        let metric = |damage: Damage| {
+            Some(row.worst(damage).0).filter(|value| *value > 0 || row.tested() > 0)
+        };
         keys.extend(Damage::RANKED.map(|damage| (damage.key(), json!(metric(damage)))));
         keys.push(("counted", json!(self.audit.counts(row.failure))));
         keys.push(("findings", findings.map(|finding| self.finding_json(finding)).collect()));
@@ -44,10 +61,17 @@ impl Report<'_> {
         let audit = self.audit;
         let settings = audit.settings.iter().map(|setting| {
             json!({
-                "scope": setting.scope, "names": setting.names, "key": setting.key, "value": setting.value, "source": setting.source,
+                "scope": setting.scope,
+                "names": setting.names,
+                "key": setting.key,
+                "value": setting.value,
+                "source": setting.source,
             })
         });
-        let gaps = audit.gaps.iter().map(|gap| json!({ "item": gap.item, "location": gap.location, "reason": gap.reason }));
+        let gaps = audit
+            .gaps
+            .iter()
+            .map(|gap| json!({ "item": gap.item, "location": gap.location, "reason": gap.reason }));
         json!({
             "cluster": audit.cluster,
             "can_lose_data": audit.has(Damage::Lost) || audit.has(Damage::Skipped),

@@ -28,11 +28,20 @@ fn indented(label: &str, text: &str) -> String {
 }
 
 fn aligned(rows: &[Vec<String>]) -> String {
-    let width = |column: usize| rows.iter().filter_map(|row| row.get(column)).map(|cell| escape_line(cell).chars().count()).max();
+    let width = |column: usize| {
+        rows.iter()
+            .filter_map(|row| row.get(column))
+            .map(|cell| escape_line(cell).chars().count())
+            .max()
+    };
     let widths: Vec<usize> = (0..).map_while(width).collect();
     let mut text = String::new();
     for row in rows {
-        let line: String = row.iter().zip(&widths).map(|(cell, width)| format!("{:<width$}  ", escape_line(cell))).collect();
+        let line: String = row
+            .iter()
+            .zip(&widths)
+            .map(|(cell, width)| format!("{:<width$}  ", escape_line(cell)))
+            .collect();
         text += &format!("{}\n", line.trim_end());
     }
     text
@@ -42,9 +51,14 @@ fn aligned(rows: &[Vec<String>]) -> String {
 fn escape_markdown(text: &str) -> String {
     let text = escape_line(text);
     let has_spans = text.matches('`').count().is_multiple_of(2);
-    let part = |(index, part): (usize, &str)| match index % 2 == 1 && has_spans && !part.is_empty() {
+    let part = |(index, part): (usize, &str)| match index % 2 == 1 && has_spans && !part.is_empty()
+    {
         true => format!("`{part}`"),
-        false => part.chars().flat_map(|ch| ["\\*_[]<>|&#~!".contains(ch).then_some('\\'), Some(ch)]).flatten().collect(),
+        false => part
+            .chars()
+            .flat_map(|ch| ["\\*_[]<>|&#~!".contains(ch).then_some('\\'), Some(ch)])
+            .flatten()
+            .collect(),
     };
     text.split('`').enumerate().map(part).collect()
 }
@@ -57,11 +71,17 @@ impl Block {
             Self::Table(rows) => format!("\n{}", aligned(rows)),
             Self::List(_, items) if items.is_empty() => String::new(),
             Self::List(heading, items) => {
-                format!("\n{heading}\n{}", items.iter().map(|item| indented("  - ", item)).collect::<String>())
+                format!(
+                    "\n{heading}\n{}",
+                    items.iter().map(|item| indented("  - ", item)).collect::<String>()
+                )
             }
             Self::Problem(number, text) => format!("\n{}", indented(&format!("[{number}] "), text)),
             Self::Detail(label, text) => indented(&format!("    {label:<8}"), text),
-            Self::Timeline(rows) => rows.iter().map(|(label, line)| format!("    {label:<8}{}\n", escape_line(line))).collect(),
+            Self::Timeline(rows) => rows
+                .iter()
+                .map(|(label, line)| format!("    {label:<8}{}\n", escape_line(line)))
+                .collect(),
             Self::Command(label, command) => format!("    {label:<8}{}\n", escape_line(command)),
         }
     }
@@ -74,8 +94,15 @@ impl Block {
                 let mut text = "\n".to_owned();
                 for (index, row) in rows.iter().enumerate() {
                     // A vertical bar ends a cell even inside a code span.
-                    text.extend(row.iter().map(|cell| format!("| {} ", escape_markdown(&cell.replace('`', "'")))));
-                    text += &if index == 0 { format!("|\n|{}\n", "---|".repeat(row.len())) } else { "|\n".to_owned() };
+                    text.extend(
+                        row.iter()
+                            .map(|cell| format!("| {} ", escape_markdown(&cell.replace('`', "'")))),
+                    );
+                    text += &if index == 0 {
+                        format!("|\n|{}\n", "---|".repeat(row.len()))
+                    } else {
+                        "|\n".to_owned()
+                    };
                 }
                 text
             }
@@ -83,16 +110,26 @@ impl Block {
             Self::List(heading, items) => {
                 format!(
                     "\n## {heading}\n\n{}",
-                    items.iter().map(|item| format!("* {}\n", escape_markdown(item))).collect::<String>()
+                    items
+                        .iter()
+                        .map(|item| format!("* {}\n", escape_markdown(item)))
+                        .collect::<String>()
                 )
             }
-            Self::Problem(number, text) => format!("\n## Problem {number}\n\n{}\n", escape_markdown(text)),
+            Self::Problem(number, text) => {
+                format!("\n## Problem {number}\n\n{}\n", escape_markdown(text))
+            }
             Self::Detail(label, text) => format!("\n**{label}:** {}\n", escape_markdown(text)),
             // An indented code block cannot be closed by its contents.
-            Self::Command(label, command) => format!("\n**{label}:**\n\n    {}\n", escape_line(command)),
+            Self::Command(label, command) => {
+                format!("\n**{label}:**\n\n    {}\n", escape_line(command))
+            }
             Self::Timeline(rows) => {
                 let heading = rows.first().map(|(label, _)| format!("\n**{label}:**\n\n"));
-                heading.into_iter().chain(rows.iter().map(|(_, line)| format!("    {}\n", escape_line(line)))).collect()
+                heading
+                    .into_iter()
+                    .chain(rows.iter().map(|(_, line)| format!("    {}\n", escape_line(line))))
+                    .collect()
             }
         }
     }

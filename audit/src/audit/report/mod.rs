@@ -13,7 +13,8 @@ use tribunal_core::event::counted;
 use super::{Audit, Damage, Failure, Finding, Row, Setting};
 use layout::Block;
 
-const HEADINGS: [&str; 7] = ["Failure", "Runs", "Records lost", "Duplicates", "Failed sends", "Writes stop", "Reads stop"];
+const HEADINGS: [&str; 7] =
+    ["Failure", "Runs", "Records lost", "Duplicates", "Failed sends", "Writes stop", "Reads stop"];
 
 /// An audit together with what the report says about its inputs.
 pub struct Report<'r> {
@@ -28,21 +29,26 @@ pub struct Report<'r> {
 /// Formats settings as `--set` options, each with a leading space.
 #[must_use]
 pub fn as_options(settings: &[Setting]) -> String {
-    settings.iter().map(|(key, value)| format!(" --set {}", quoted(&format!("{key}={value}")))).collect()
+    settings
+        .iter()
+        .map(|(key, value)| format!(" --set {}", quoted(&format!("{key}={value}"))))
+        .collect()
 }
 
 /// Returns the number of the problem that a cell belongs to.
 fn number_of(problems: &[Vec<&Finding>], failure: Failure, damage: Damage) -> Option<usize> {
-    let index = problems
-        .iter()
-        .position(|findings| findings.iter().any(|finding| (finding.failure, finding.damage) == (failure, damage)))?;
+    let index = problems.iter().position(|findings| {
+        findings.iter().any(|finding| (finding.failure, finding.damage) == (failure, damage))
+    })?;
     Some(index + 1)
 }
 
 /// Joins the first `limit` names, and counts the others.
 fn abridged(names: &[String], limit: usize) -> String {
     match names.split_at_checked(limit) {
-        Some((shown, rest)) if !rest.is_empty() => format!("{} and {} more", shown.join(", "), rest.len()),
+        Some((shown, rest)) if !rest.is_empty() => {
+            format!("{} and {} more", shown.join(", "), rest.len())
+        }
         _ => names.join(", "),
     }
 }
@@ -55,8 +61,9 @@ fn cells(row: &Row, problems: &[Vec<&Finding>]) -> Vec<String> {
     let has_recovered = row.worst(Damage::NoRecovery).0 == 0;
     let counts = |kinds: &[(Damage, &str)], absent: &str| {
         let present = kinds.iter().filter(|(damage, _)| row.worst(*damage).0 > 0);
-        let parts: Vec<String> =
-            present.map(|(damage, suffix)| marked(*damage, format!("{}{suffix}", row.worst(*damage).0))).collect();
+        let parts: Vec<String> = present
+            .map(|(damage, suffix)| marked(*damage, format!("{}{suffix}", row.worst(*damage).0)))
+            .collect();
         if parts.is_empty() { absent.to_owned() } else { parts.join(", ") }
     };
     let stall = |damage| match row.tested() {
@@ -65,8 +72,11 @@ fn cells(row: &Row, problems: &[Vec<&Finding>]) -> Vec<String> {
         _ if damage == Damage::WriteStall => marked(Damage::NoRecovery, "no recovery".to_owned()),
         _ => "-".to_owned(),
     };
-    let (no_loss, none) =
-        if row.tested() == 0 { ("not tested", "-") } else { (if has_recovered { "none" } else { "unknown" }, "none") };
+    let (no_loss, none) = if row.tested() == 0 {
+        ("not tested", "-")
+    } else {
+        (if has_recovered { "none" } else { "unknown" }, "none")
+    };
     vec![
         row.failure.title().to_owned(),
         row.tested().to_string(),
@@ -79,32 +89,55 @@ fn cells(row: &Row, problems: &[Vec<&Finding>]) -> Vec<String> {
 }
 
 impl Report<'_> {
-    /// Returns the rows to show. The control run appears only if the cluster does not work without a failure.
+    /// Returns the rows to show. The control run appears only if the cluster does not work without
+    /// a failure.
     fn rows(&self) -> impl Iterator<Item = &Row> {
-        let is_broken = |row: &Row| row.tested() == 0 || self.audit.findings.iter().any(|finding| finding.failure == Failure::None);
+        let is_broken = |row: &Row| {
+            row.tested() == 0
+                || self.audit.findings.iter().any(|finding| finding.failure == Failure::None)
+        };
         let applies = |row: &&Row| row.failure != Failure::NewConsumerCrash || !row.runs.is_empty();
-        self.audit.rows.iter().filter(applies).filter(move |row| row.failure != Failure::None || is_broken(row))
+        self.audit
+            .rows
+            .iter()
+            .filter(applies)
+            .filter(move |row| row.failure != Failure::None || is_broken(row))
     }
 
     fn settings_table(&self) -> Block {
-        let mut rows = vec![["Applies to", "Setting", "Value", "Source"].map(str::to_owned).to_vec()];
+        let mut rows =
+            vec![["Applies to", "Setting", "Value", "Source"].map(str::to_owned).to_vec()];
         for setting in &self.audit.settings {
-            let values =
-                self.audit.settings.iter().filter(|other| (other.scope, other.key) == (setting.scope, setting.key)).count();
+            let values = self
+                .audit
+                .settings
+                .iter()
+                .filter(|other| (other.scope, other.key) == (setting.scope, setting.key))
+                .count();
             let scope = match setting.scope {
                 scope if setting.names.is_empty() => scope.to_owned(),
                 scope if values == 1 => format!("{scope}s"),
                 scope => format!("{scope} {}", abridged(&setting.names, 1)),
             };
-            let is_unlimited = setting.value.parse().is_ok_and(|value: i64| value == i64::MAX || value == i64::from(i32::MAX));
+            let is_unlimited = setting
+                .value
+                .parse()
+                .is_ok_and(|value: i64| value == i64::MAX || value == i64::from(i32::MAX));
             let value = if is_unlimited { "unlimited" } else { &setting.value };
-            rows.push(vec![scope, setting.key.to_owned(), value.to_owned(), setting.source.clone()]);
+            rows.push(vec![
+                scope,
+                setting.key.to_owned(),
+                value.to_owned(),
+                setting.source.clone(),
+            ]);
         }
         Block::Table(rows)
     }
 
     fn legend(&self) -> String {
-        let mut text = "Each cell shows the worst run, and each \"none\" rests on the number of runs in its row.".to_owned();
+        let mut text = "Each cell shows the worst run, and each \"none\" rests on the number of \
+                        runs in its row."
+            .to_owned();
         if self.rows().any(|row| row.failure == Failure::RackLoss && row.runs.is_empty()) {
             text += " No rack was lost, because the brokers have no `broker.rack`.";
         }
@@ -112,8 +145,8 @@ impl Report<'_> {
             text += " The last row affects the verdict only with --fail-on overlapping.";
         }
         if self.rows().any(|row| row.tested() < row.runs.len()) {
-            text +=
-                " A run is not counted if its failure or its lag had no effect, or if a client did not work before the failure.";
+            text += " A run is not counted if its failure or its lag had no effect, or if a \
+                     client did not work before the failure.";
         }
         text
     }
@@ -122,17 +155,24 @@ impl Report<'_> {
         let defects = self.audit.defects.iter();
         defects
             .map(|defect| {
-                format!("{}{}{}", defect.location, if defect.location.is_empty() { "" } else { ": " }, defect.description)
+                format!(
+                    "{}{}{}",
+                    defect.location,
+                    if defect.location.is_empty() { "" } else { ": " },
+                    defect.description
+                )
             })
             .collect()
     }
 
     fn assumptions(&self) -> Vec<String> {
         let needed = self.audit.runs_needed;
-        let is_short =
-            self.audit.rows.iter().any(|row| row.failure != Failure::None && (1..needed).contains(&(row.runs.len() as u64)));
+        let is_short = self.audit.rows.iter().any(|row| {
+            row.failure != Failure::None && (1..needed).contains(&(row.runs.len() as u64))
+        });
         let short = format!(
-            "The riskiest topics stand for the rest. To hit every topic, rack, coordinator and controller, use --runs {needed}."
+            "The riskiest topics stand for the rest. To hit every topic, rack, coordinator and \
+             controller, use --runs {needed}."
         );
         self.assumed.iter().cloned().chain(is_short.then_some(short)).collect()
     }
@@ -142,30 +182,43 @@ impl Report<'_> {
     pub fn conclusion(&self) -> String {
         let audit = self.audit;
         let failures_with = |is_counted: bool, matches: fn(Damage) -> bool| {
-            let findings =
-                audit.findings.iter().filter(|finding| matches(finding.damage) && audit.counts(finding.failure) == is_counted);
+            let findings = audit.findings.iter().filter(|finding| {
+                matches(finding.damage) && audit.counts(finding.failure) == is_counted
+            });
             let mut names: Vec<&str> = findings.map(|finding| finding.failure.name()).collect();
             names.dedup();
             (!names.is_empty()).then(|| names.join(", "))
         };
-        let mut sentences = Vec::from_iter((!audit.defects.is_empty()).then(|| "This configuration cannot work.".to_owned()));
+        let mut sentences = Vec::from_iter(
+            (!audit.defects.is_empty()).then(|| "This configuration cannot work.".to_owned()),
+        );
         sentences.extend(
             failures_with(true, |damage| damage == Damage::NoRecovery)
                 .map(|names| format!("The cluster does not recover from {names}.")),
         );
-        sentences.extend(failures_with(true, Damage::is_loss).map(|names| format!("This configuration can lose data: {names}.")));
+        sentences.extend(
+            failures_with(true, Damage::is_loss)
+                .map(|names| format!("This configuration can lose data: {names}.")),
+        );
         let is_damaged = !sentences.is_empty();
-        let items: BTreeSet<String> = audit.gaps.iter().map(|gap| format!("`{}`", gap.item)).collect();
+        let items: BTreeSet<String> =
+            audit.gaps.iter().map(|gap| format!("`{}`", gap.item)).collect();
         if !items.is_empty() {
-            sentences
-                .push(format!("The audit did not apply {}, which could change the result.", abridged(&Vec::from_iter(items), 3)));
+            sentences.push(format!(
+                "The audit did not apply {}, which could change the result.",
+                abridged(&Vec::from_iter(items), 3)
+            ));
         }
         if !audit.is_tested() && audit.defects.is_empty() {
             sentences.push("A failure could not be tested.".to_owned());
         }
         if sentences.is_empty() {
             let runs = || {
-                audit.rows.iter().filter(|row| row.failure != Failure::None && audit.counts(row.failure)).flat_map(|row| &row.runs)
+                audit
+                    .rows
+                    .iter()
+                    .filter(|row| row.failure != Failure::None && audit.counts(row.failure))
+                    .flat_map(|row| &row.runs)
             };
             let records: u64 = runs().map(|run| run.acknowledged).sum();
             sentences.push(format!(
@@ -175,7 +228,10 @@ impl Report<'_> {
             ));
         }
         if !is_damaged && failures_with(false, |damage| damage <= Damage::Skipped).is_some() {
-            sentences.push("Two overlapping crashes can lose data, but they do not count for this verdict.".to_owned());
+            sentences.push(
+                "Two overlapping crashes can lose data, but they do not count for this verdict."
+                    .to_owned(),
+            );
         }
         let label = match (self.has_passed, is_damaged) {
             (_, false) if !audit.is_complete() => "INCOMPLETE: ",
@@ -195,7 +251,13 @@ impl Report<'_> {
     fn body(&self) -> Vec<Block> {
         let problems = self.audit.problems();
         let gaps = self.audit.gaps.iter().map(|gap| {
-            format!("{}: `{}`: {} If it does not matter, add --accept {}.", gap.location, gap.item, gap.reason, quoted(&gap.item))
+            format!(
+                "{}: `{}`: {} If it does not matter, add --accept {}.",
+                gap.location,
+                gap.item,
+                gap.reason,
+                quoted(&gap.item)
+            )
         });
         let mut table = vec![HEADINGS.map(str::to_owned).to_vec()];
         table.extend(self.rows().map(|row| cells(row, &problems)));
@@ -225,6 +287,10 @@ impl Report<'_> {
 
     #[must_use]
     pub fn markdown(&self) -> String {
-        [self.title(), Block::Paragraph(self.conclusion())].iter().chain(&self.body()).map(Block::markdown).collect()
+        [self.title(), Block::Paragraph(self.conclusion())]
+            .iter()
+            .chain(&self.body())
+            .map(Block::markdown)
+            .collect()
     }
 }

@@ -29,8 +29,14 @@ fn describe_damage(damage: Damage, value: u64) -> String {
         )
     };
     match damage {
-        Damage::NoRecovery => if value == 0 { "the cluster recovered" } else { "the cluster did not recover" }.to_owned(),
-        Damage::FailedSends => format!("{} failed", if value == 0 { "no send".to_owned() } else { counted(value, "send") }),
+        Damage::NoRecovery => {
+            if value == 0 { "the cluster recovered" } else { "the cluster did not recover" }
+                .to_owned()
+        }
+        Damage::FailedSends => format!(
+            "{} failed",
+            if value == 0 { "no send".to_owned() } else { counted(value, "send") }
+        ),
         Damage::Lost => format!("{} lost", records("acknowledged record")),
         Damage::Skipped => format!("{} skipped by consumers", records("record")),
         Damage::Duplicated => format!("{} stored twice", records("record")),
@@ -57,10 +63,16 @@ impl Fix {
 }
 
 /// Returns the groups of findings for which `belongs_to` holds with the first finding of the group.
-fn grouped(findings: Vec<&Finding>, belongs_to: impl Fn(&Finding, &Finding) -> bool) -> Vec<Vec<&Finding>> {
+fn grouped(
+    findings: Vec<&Finding>,
+    belongs_to: impl Fn(&Finding, &Finding) -> bool,
+) -> Vec<Vec<&Finding>> {
     let mut groups: Vec<Vec<&Finding>> = Vec::new();
     for finding in findings {
-        match groups.iter_mut().find(|group| group.first().is_some_and(|first| belongs_to(finding, first))) {
+        match groups
+            .iter_mut()
+            .find(|group| group.first().is_some_and(|first| belongs_to(finding, first)))
+        {
             Some(group) => group.push(finding),
             None => groups.push(vec![finding]),
         }
@@ -72,8 +84,11 @@ fn grouped(findings: Vec<&Finding>, belongs_to: impl Fn(&Finding, &Finding) -> b
 fn by_failure(findings: &[&Finding]) -> String {
     let mut parts = Vec::new();
     for group in grouped(findings.to_vec(), |finding, first| finding.failure == first.failure) {
-        let clauses: Vec<String> = group.iter().map(|finding| describe_damage(finding.damage, finding.worst)).collect();
-        parts.extend(group.first().map(|first| format!("{} ({})", first.failure.name(), clauses.join(", "))));
+        let clauses: Vec<String> =
+            group.iter().map(|finding| describe_damage(finding.damage, finding.worst)).collect();
+        parts.extend(
+            group.first().map(|first| format!("{} ({})", first.failure.name(), clauses.join(", "))),
+        );
     }
     parts.join("; ")
 }
@@ -84,17 +99,29 @@ impl Finding {
     }
 
     fn cause(&self) -> &str {
-        self.incident.as_ref().map_or("The cause is unknown, because no incident of the run matches this damage.", Incident::cause)
+        self.incident.as_ref().map_or(
+            "The cause is unknown, because no incident of the run matches this damage.",
+            Incident::cause,
+        )
     }
 }
 
 impl Audit {
-    /// Returns the problems, starting with the most serious. A problem is a list of findings that have the same fix.
+    /// Returns the problems, starting with the most serious. A problem is a list of findings that
+    /// have the same fix.
     pub(super) fn problems(&self) -> Vec<Vec<&Finding>> {
-        let mut findings: Vec<&Finding> = self.findings.iter().filter(|finding| !finding.is_normal).collect();
-        let is_rare = |failure| matches!(failure, Failure::PowerLoss | Failure::NewConsumerCrash | Failure::Overlapping);
+        let mut findings: Vec<&Finding> =
+            self.findings.iter().filter(|finding| !finding.is_normal).collect();
+        let is_rare = |failure| {
+            matches!(failure, Failure::PowerLoss | Failure::NewConsumerCrash | Failure::Overlapping)
+        };
         findings.sort_by_key(|finding| {
-            (!self.counts(finding.failure), finding.damage > Damage::Skipped, is_rare(finding.failure), finding.damage)
+            (
+                !self.counts(finding.failure),
+                finding.damage > Damage::Skipped,
+                is_rare(finding.failure),
+                finding.damage,
+            )
         });
         grouped(findings, |finding, first| match (&finding.fix, &first.fix) {
             (Some(fix), Some(other)) => fix.changes == other.changes,
@@ -109,9 +136,19 @@ impl Audit {
         let mut paragraphs = Vec::new();
         for group in grouped(findings, |finding, first| finding.rule() == first.rule()) {
             let Some(first) = group.first() else { continue };
-            let mut text = format!("{}. In the worst run of {}: {}", by_failure(&group), first.failure.name(), first.cause());
-            if let Some((finding, fix)) = group.iter().find_map(|finding| Some((finding, finding.fix.as_ref()?))) {
-                let (changes, result) = (fix.descriptions().join(" and "), describe_damage(finding.damage, fix.remaining));
+            let mut text = format!(
+                "{}. In the worst run of {}: {}",
+                by_failure(&group),
+                first.failure.name(),
+                first.cause()
+            );
+            if let Some((finding, fix)) =
+                group.iter().find_map(|finding| Some((finding, finding.fix.as_ref()?)))
+            {
+                let (changes, result) = (
+                    fix.descriptions().join(" and "),
+                    describe_damage(finding.damage, fix.remaining),
+                );
                 text += &format!(
                     " You can {changes}. In {} with that change, {result}. {}",
                     finding.failure.name(),
@@ -124,18 +161,33 @@ impl Audit {
     }
 
     fn headline(&self, finding: &Finding) -> String {
-        let runs = || self.rows.iter().filter(|row| row.failure == finding.failure).flat_map(|row| &row.runs);
+        let runs = || {
+            self.rows.iter().filter(|row| row.failure == finding.failure).flat_map(|row| &row.runs)
+        };
         let bad_runs = || runs().filter(|run| run.amount(finding.damage) > finding.limit);
-        let share =
-            format!("{} of {}", finding.bad_runs, counted(runs().filter(|run| finding.damage.is_measured(run.lag)).count(), "run"));
-        let mut text = format!("{}: {}", finding.failure.title(), describe_damage(finding.damage, finding.worst));
+        let share = format!(
+            "{} of {}",
+            finding.bad_runs,
+            counted(runs().filter(|run| finding.damage.is_measured(run.lag)).count(), "run")
+        );
+        let mut text = format!(
+            "{}: {}",
+            finding.failure.title(),
+            describe_damage(finding.damage, finding.worst)
+        );
         text += &if finding.damage == Damage::NoRecovery {
             format!(" in {share}")
         } else {
             format!(" in the worst run. This happened in {share}")
         };
-        let has_victim = matches!(finding.failure, Failure::BrokerCrash | Failure::DiskLoss | Failure::LeaderPartition);
-        let target = bad_runs().next().map(|run| &run.target).filter(|target| has_victim && !matches!(target, Target::Leader(_)));
+        let has_victim = matches!(
+            finding.failure,
+            Failure::BrokerCrash | Failure::DiskLoss | Failure::LeaderPartition
+        );
+        let target = bad_runs()
+            .next()
+            .map(|run| &run.target)
+            .filter(|target| has_victim && !matches!(target, Target::Leader(_)));
         if let Some(target) = target.filter(|target| bad_runs().all(|run| run.target == **target)) {
             text += &format!(", in which the failure hit {}", target.description());
         }
@@ -145,7 +197,10 @@ impl Audit {
             text += ", and only while followers lagged";
         }
         if !finding.topics.is_empty() {
-            text += &format!(". Affected topics: {}", Vec::from_iter(finding.topics.iter().cloned()).join(", "));
+            text += &format!(
+                ". Affected topics: {}",
+                Vec::from_iter(finding.topics.iter().cloned()).join(", ")
+            );
         }
         text + "."
     }
@@ -153,12 +208,21 @@ impl Audit {
 
 impl Report<'_> {
     pub(super) fn replay_command(&self, finding: &Finding) -> String {
-        finding.fingerprint.append_to(&format!("{} --replay {} --seed {}", self.command, finding.failure.name(), finding.seed))
+        finding.fingerprint.append_to(&format!(
+            "{} --replay {} --seed {}",
+            self.command,
+            finding.failure.name(),
+            finding.seed
+        ))
     }
 
     /// Returns the command that verifies a fix.
     pub(super) fn fix_command(&self, finding: &Finding, fix: &Fix) -> String {
-        let only = if finding.failure == Failure::None { String::new() } else { format!(" --only {}", finding.failure.name()) };
+        let only = if finding.failure == Failure::None {
+            String::new()
+        } else {
+            format!(" --only {}", finding.failure.name())
+        };
         format!("{}{only}{}", self.command, as_options(&settings_of(&fix.changes)))
     }
 
@@ -170,25 +234,38 @@ impl Report<'_> {
             blocks.push(Block::Timeline(incident.step_rows()));
         }
         for group in grouped(others.to_vec(), |finding, other| finding.rule() == other.rule()) {
-            let cause = group.first().filter(|other| other.rule() != first.rule()).map(|other| format!(". {}", other.cause()));
+            let cause = group
+                .first()
+                .filter(|other| other.rule() != first.rule())
+                .map(|other| format!(". {}", other.cause()));
             blocks.push(Block::Detail("Also", by_failure(&group) + &cause.unwrap_or_default()));
         }
         blocks.push(Block::Command("Replay", self.replay_command(first)));
         let Some(fix) = &first.fix else {
             blocks.push(Block::Detail(
                 "Fix",
-                "None of the changes that the audit tries prevents this without increasing a loss.".to_owned(),
+                "None of the changes that the audit tries prevents this without increasing a loss."
+                    .to_owned(),
             ));
             return blocks;
         };
-        let (changes, result) = (capitalized(fix.descriptions().join("; ")), describe_damage(first.damage, fix.remaining));
+        let (changes, result) = (
+            capitalized(fix.descriptions().join("; ")),
+            describe_damage(first.damage, fix.remaining),
+        );
         let extent = match (fix.remaining, fix.is_complete) {
             (0, _) => "",
             (_, true) => " at worst",
             (_, false) => " at worst, so the change helps only in part",
         };
         blocks.extend([
-            Block::Detail("Fix", format!("{changes}. In {} with this change, {result}{extent}.", counted(fix.runs, "run"))),
+            Block::Detail(
+                "Fix",
+                format!(
+                    "{changes}. In {} with this change, {result}{extent}.",
+                    counted(fix.runs, "run")
+                ),
+            ),
             Block::Detail("Cost", fix.costs().join(" ")),
             Block::Command("Verify", self.fix_command(first, fix)),
         ]);

@@ -1,9 +1,11 @@
 //! Computes the settings that take effect in a cluster.
 //!
-//! A broker's dynamic value overrides the cluster's dynamic default, which overrides the static value. In KRaft mode, the active
-//! controller elects leaders, fences brokers and creates topics, so it reads those settings from its own file and the brokers' values
-//! have no effect. With eligible leader replicas (ELR, KIP-966), the controller also publishes its `min.insync.replicas` as the cluster's
-//! dynamic default. Any controller can become active and any broker can lead a partition, so the weakest of several values counts.
+//! A broker's dynamic value overrides the cluster's dynamic default, which overrides the static
+//! value. In KRaft mode, the active controller elects leaders, fences brokers and creates topics,
+//! so it reads those settings from its own file and the brokers' values have no effect. With
+//! eligible leader replicas (ELR, KIP-966), the controller also publishes its `min.insync.replicas`
+//! as the cluster's dynamic default. Any controller can become active and any broker can lead a
+//! partition, so the weakest of several values counts.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +21,8 @@ use crate::import::settings::{self, Setting, Settings};
 
 /// The first release that enables ELR in a new cluster.
 const ELR_RELEASE: Release = Release { major: 4, minor: 1 };
-/// The first release in which a broker without a `default.replication.factor` leaves the choice to the controller (KAFKA-19655).
+/// The first release in which a broker without a `default.replication.factor` leaves the choice to
+/// the controller (KAFKA-19655).
 const CONTROLLER_DEFAULTS_RELEASE: Release = Release { major: 4, minor: 3 };
 
 /// The dynamic settings of each broker. The key `None` holds the defaults of the cluster.
@@ -30,30 +33,55 @@ pub(super) struct Effective {
     pub shared: Settings,
     /// The replication factor of automatically created topics, if the brokers choose it.
     pub auto_creation_factor: Option<Setting>,
-    /// The brokers' values that are safer than the defaults of the controllers, whose files are missing.
+    /// The brokers' values that are safer than the defaults of the controllers, whose files are
+    /// missing.
     pub unconfirmed: Settings,
 }
 
-pub(super) fn dynamic_settings(inventory: &Inventory, notes: &mut Notes) -> Result<Dynamic, Problem> {
+pub(super) fn dynamic_settings(
+    inventory: &Inventory,
+    notes: &mut Notes,
+) -> Result<Dynamic, Problem> {
     let mut dynamic = Dynamic::new();
     for (id, config) in &inventory.dynamic {
-        settings::merge(dynamic.entry(*id).or_default(), settings::accept(Owner::Broker, config, notes)?, "the same brokers")?;
+        settings::merge(
+            dynamic.entry(*id).or_default(),
+            settings::accept(Owner::Broker, config, notes)?,
+            "the same brokers",
+        )?;
     }
     Ok(dynamic)
 }
 
-/// Returns the settings of the whole cluster, and leaves each broker with only its individual settings.
-pub(super) fn resolve(nodes: &mut Nodes, dynamic: &Dynamic, release: Release, notes: &mut Notes) -> Result<Effective, Problem> {
-    let minimums: Vec<_> =
-        nodes.brokers.values().filter(|broker| broker.is_described).map(|broker| broker.settings.get(MIN_ISR)).collect();
-    let is_uniform = minimums.iter().map(|setting| risk(MIN_ISR, *setting)).collect::<BTreeSet<_>>().len() < 2;
-    let differing_minimum =
-        minimums.into_iter().flatten().next().filter(|_| !is_uniform).map(|setting| setting.entry.location.clone());
+/// Returns the settings of the whole cluster, and leaves each broker with only its individual
+/// settings.
+pub(super) fn resolve(
+    nodes: &mut Nodes,
+    dynamic: &Dynamic,
+    release: Release,
+    notes: &mut Notes,
+) -> Result<Effective, Problem> {
+    let minimums: Vec<_> = nodes
+        .brokers
+        .values()
+        .filter(|broker| broker.is_described)
+        .map(|broker| broker.settings.get(MIN_ISR))
+        .collect();
+    let is_uniform =
+        minimums.iter().map(|setting| risk(MIN_ISR, *setting)).collect::<BTreeSet<_>>().len() < 2;
+    let differing_minimum = minimums
+        .into_iter()
+        .flatten()
+        .next()
+        .filter(|_| !is_uniform)
+        .map(|setting| setting.entry.location.clone());
     let mut shared = broker_settings(nodes, dynamic, notes)?;
     let mut auto_creation_factor = None;
     let mut unconfirmed = Settings::new();
-    // With ELR, Kafka rejects a dynamic minimum ISR for one broker. A value that the tools print is therefore in effect.
-    let controllers_set_min_isr = release >= ELR_RELEASE && !dynamic.values().any(|values| values.contains_key(MIN_ISR));
+    // With ELR, Kafka rejects a dynamic minimum ISR for one broker. A value that the tools print is
+    // therefore in effect.
+    let controllers_set_min_isr =
+        release >= ELR_RELEASE && !dynamic.values().any(|values| values.contains_key(MIN_ISR));
     let controllers_decide = |name: &str| {
         let is_dynamic = dynamic.get(&None).is_some_and(|defaults| defaults.contains_key(name));
         is_controller_key(name) && !is_dynamic && (name != MIN_ISR || controllers_set_min_isr)
@@ -65,31 +93,44 @@ pub(super) fn resolve(nodes: &mut Nodes, dynamic: &Dynamic, release: Release, no
         let controllers: Vec<&Settings> = nodes.controller_settings.iter().collect();
         let mut decided = common_settings(&controllers, "controllers", notes)?;
         decided.retain(|name, _| controllers_decide(name));
-        if controllers_set_min_isr && risk(MIN_ISR, shared.get(MIN_ISR)) != risk(MIN_ISR, decided.get(MIN_ISR)) {
+        if controllers_set_min_isr
+            && risk(MIN_ISR, shared.get(MIN_ISR)) != risk(MIN_ISR, decided.get(MIN_ISR))
+        {
             if let Some(location) = &differing_minimum {
-                let reason = "The brokers differ in this setting. The controllers override it only with eligible leader replicas, which \
-                              an upgraded cluster may lack. Give all brokers the same value.";
+                let reason = "The brokers differ in this setting. The controllers override it \
+                              only with eligible leader replicas, which an upgraded cluster may \
+                              lack. Give all brokers the same value.";
                 notes.add_gap(location, MIN_ISR, reason);
             }
             notes.assume(
-                "Eligible leader replicas are enabled, as in every cluster that was created with Kafka 4.1 or later, so the \
-                 controllers decide `min.insync.replicas`.",
+                "Eligible leader replicas are enabled, as in every cluster that was created with \
+                 Kafka 4.1 or later, so the controllers decide `min.insync.replicas`.",
             );
         }
         for (name, setting) in &shared {
             let is_auto_creation = *name == DEFAULT_FACTOR && auto_creation_factor.is_some();
-            if controllers_decide(name) && !is_auto_creation && risk(name, Some(setting)) != risk(name, decided.get(name)) {
-                notes
-                    .assume(format!("{}: the controllers' value of `{name}` applies instead of this one.", setting.entry.location));
+            if controllers_decide(name)
+                && !is_auto_creation
+                && risk(name, Some(setting)) != risk(name, decided.get(name))
+            {
+                notes.assume(format!(
+                    "{}: the controllers' value of `{name}` applies instead of this one.",
+                    setting.entry.location
+                ));
                 notes.add_source(*name, &Location::outside_files("the controllers' default"));
             }
         }
         shared.retain(|name, _| !controllers_decide(name));
         shared.extend(decided);
     } else if nodes.has_broker_only_node {
-        notes.assume("No file describes a controller, so the controllers have the same settings as the brokers.");
+        notes.assume(
+            "No file describes a controller, so the controllers have the same settings as the \
+             brokers.",
+        );
         unconfirmed = shared.clone();
-        unconfirmed.retain(|name, setting| controllers_decide(name) && risk(name, Some(setting)) < risk(name, None));
+        unconfirmed.retain(|name, setting| {
+            controllers_decide(name) && risk(name, Some(setting)) < risk(name, None)
+        });
     }
     Ok(Effective { shared, auto_creation_factor, unconfirmed })
 }
@@ -99,12 +140,23 @@ fn brokers_factor(shared: &Settings, release: Release) -> Option<Setting> {
     if shared.get("auto.create.topics.enable").is_some_and(|setting| setting.canonical == "false") {
         return None;
     }
-    let default = Setting::new(Entry::new(DEFAULT_FACTOR, "1", Location::outside_files("the brokers' default")));
-    shared.get(DEFAULT_FACTOR).cloned().or((release < CONTROLLER_DEFAULTS_RELEASE).then_some(default))
+    let default = Setting::new(Entry::new(
+        DEFAULT_FACTOR,
+        "1",
+        Location::outside_files("the brokers' default"),
+    ));
+    shared
+        .get(DEFAULT_FACTOR)
+        .cloned()
+        .or((release < CONTROLLER_DEFAULTS_RELEASE).then_some(default))
 }
 
 /// Applies the dynamic configuration, and moves the common settings from the brokers to the result.
-fn broker_settings(nodes: &mut Nodes, dynamic: &Dynamic, notes: &mut Notes) -> Result<Settings, Problem> {
+fn broker_settings(
+    nodes: &mut Nodes,
+    dynamic: &Dynamic,
+    notes: &mut Notes,
+) -> Result<Settings, Problem> {
     let cluster_defaults = dynamic.get(&None).cloned().unwrap_or_default();
     let mut files = Vec::new();
     for broker in nodes.brokers.values_mut().filter(|broker| broker.is_described) {
@@ -112,7 +164,11 @@ fn broker_settings(nodes: &mut Nodes, dynamic: &Dynamic, notes: &mut Notes) -> R
         files.push(&broker.settings);
     }
     let has_files = !files.is_empty();
-    let inherited = if has_files { common_settings(&files, "brokers", &mut Notes::default())? } else { cluster_defaults };
+    let inherited = if has_files {
+        common_settings(&files, "brokers", &mut Notes::default())?
+    } else {
+        cluster_defaults
+    };
     let mut known = Vec::new();
     for (id, broker) in &mut nodes.brokers {
         let overrides = dynamic.get(&Some(*id));
@@ -127,14 +183,16 @@ fn broker_settings(nodes: &mut Nodes, dynamic: &Dynamic, notes: &mut Notes) -> R
         if let Some(rack) = broker.settings.remove("broker.rack") {
             broker.rack = Some(rack.entry);
         }
-        // Kafka uses the scheduler's interval if `log.flush.interval.ms` is not set (`KafkaConfig.logFlushIntervalMs`).
+        // Kafka uses the scheduler's interval if `log.flush.interval.ms` is not set
+        // (`KafkaConfig.logFlushIntervalMs`).
         if let Some(scheduler) = broker.settings.get("log.flush.scheduler.interval.ms") {
             let interval = Setting::new(scheduler.entry.with_key("log.flush.interval.ms"));
             broker.settings.entry("flush.ms").or_insert(interval);
         }
         known.push(&broker.settings);
     }
-    let shared = if known.is_empty() { inherited } else { common_settings(&known, "brokers", notes)? };
+    let shared =
+        if known.is_empty() { inherited } else { common_settings(&known, "brokers", notes)? };
     for broker in nodes.brokers.values_mut() {
         broker.settings.retain(|name, _| !shared.contains_key(name) && !is_cluster_wide(name));
     }
@@ -144,12 +202,21 @@ fn broker_settings(nodes: &mut Nodes, dynamic: &Dynamic, notes: &mut Notes) -> R
 /// Returns whether a scenario has a single value of this setting for all servers.
 fn is_cluster_wide(name: &str) -> bool {
     let is_topic_default = Owner::Topic.keys().iter().any(|key| key.name == name);
-    is_topic_default || is_controller_key(name) || name.ends_with(".replication.factor") || name.ends_with(".min.isr")
+    is_topic_default
+        || is_controller_key(name)
+        || name.ends_with(".replication.factor")
+        || name.ends_with(".min.isr")
 }
 
-/// Returns the settings that all servers agree on, and the weakest value of every other cluster-wide setting.
-fn common_settings(servers: &[&Settings], role: &str, notes: &mut Notes) -> Result<Settings, Problem> {
-    let names: BTreeSet<&'static str> = servers.iter().flat_map(|server| server.keys().copied()).collect();
+/// Returns the settings that all servers agree on, and the weakest value of every other
+/// cluster-wide setting.
+fn common_settings(
+    servers: &[&Settings],
+    role: &str,
+    notes: &mut Notes,
+) -> Result<Settings, Problem> {
+    let names: BTreeSet<&'static str> =
+        servers.iter().flat_map(|server| server.keys().copied()).collect();
     let mut common = Settings::new();
     for name in names {
         let values: Vec<Option<&Setting>> = servers.iter().map(|server| server.get(name)).collect();
@@ -164,7 +231,10 @@ fn common_settings(servers: &[&Settings], role: &str, notes: &mut Notes) -> Resu
             let chosen = weakest(name, &values);
             let value = chosen.map_or(default_value(name), |setting| &setting.canonical);
             let location = &chosen.unwrap_or(first).entry.location;
-            notes.assume(format!("{location}: the {role} differ in `{name}`, so the weakest value counts, which is {value}."));
+            notes.assume(format!(
+                "{location}: the {role} differ in `{name}`, so the weakest value counts, which is \
+                 {value}."
+            ));
             common.extend(chosen.map(|setting| (name, setting.clone())));
         }
     }

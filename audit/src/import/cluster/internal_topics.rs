@@ -1,5 +1,5 @@
-//! Applies the descriptions of the internal topics. Simulated brokers create these topics, so only what a broker key can express is
-//! applied, and any other difference that matters is a gap.
+//! Applies the descriptions of the internal topics. Simulated brokers create these topics, so only
+//! what a broker key can express is applied, and any other difference that matters is a gap.
 
 use std::collections::BTreeSet;
 
@@ -48,20 +48,33 @@ pub(super) fn in_use(inventory: &Inventory) -> &'static [InternalTopic] {
     if has_transactions { &[OFFSETS, TRANSACTIONS] } else { &[OFFSETS] }
 }
 
-pub(super) fn apply(cluster: &mut ImportedCluster, inventory: &Inventory, notes: &mut Notes) -> Result<(), Problem> {
+pub(super) fn apply(
+    cluster: &mut ImportedCluster,
+    inventory: &Inventory,
+    notes: &mut Notes,
+) -> Result<(), Problem> {
     let used = in_use(inventory);
     for topic in [OFFSETS, TRANSACTIONS] {
         let is_used = used.iter().any(|other| other.name == topic.name);
         for file in inventory.topics.iter().filter(|file| file.name == topic.name) {
             let overrides = settings::accept(Owner::Topic, &file.config, notes)?;
             let mut entries = Vec::new();
-            entries.extend(file.partitions.as_ref().map(|entry| entry.with_key(topic.partitions_key)));
+            entries
+                .extend(file.partitions.as_ref().map(|entry| entry.with_key(topic.partitions_key)));
             match file.assignment.values().map(Vec::len).min() {
-                Some(fewest) => entries.push(Entry::new(topic.factor_key, &fewest.to_string(), file.location.clone())),
-                None => entries.extend(file.replication_factor.as_ref().map(|entry| entry.with_key(topic.factor_key))),
+                Some(fewest) => entries.push(Entry::new(
+                    topic.factor_key,
+                    &fewest.to_string(),
+                    file.location.clone(),
+                )),
+                None => entries.extend(
+                    file.replication_factor.as_ref().map(|entry| entry.with_key(topic.factor_key)),
+                ),
             }
             if topic.min_isr_key != MIN_ISR {
-                entries.extend(overrides.get(MIN_ISR).map(|setting| setting.entry.with_key(topic.min_isr_key)));
+                entries.extend(
+                    overrides.get(MIN_ISR).map(|setting| setting.entry.with_key(topic.min_isr_key)),
+                );
             }
             cluster.settings.extend(settings::accept(Owner::Broker, &entries, notes)?);
             if is_used {
@@ -69,10 +82,17 @@ pub(super) fn apply(cluster: &mut ImportedCluster, inventory: &Inventory, notes:
                 check_placement(cluster, file, notes);
             }
         }
-        // If the number of brokers is only a lower bound, the default does not prove that the topic cannot exist.
+        // If the number of brokers is only a lower bound, the default does not prove that the topic
+        // cannot exist.
         let brokers = cluster.broker_count();
-        if is_used && !cluster.is_size_known && cluster.number_or_default(topic.factor_key) > brokers {
-            notes.assume(format!("`{}` is {brokers}, because the files name no further brokers.", topic.factor_key));
+        if is_used
+            && !cluster.is_size_known
+            && cluster.number_or_default(topic.factor_key) > brokers
+        {
+            notes.assume(format!(
+                "`{}` is {brokers}, because the files name no further brokers.",
+                topic.factor_key
+            ));
             let entry = Entry::new(topic.factor_key, &brokers.to_string(), Location::assumed());
             cluster.settings.insert(topic.factor_key, Setting::new(entry));
         }
@@ -80,7 +100,12 @@ pub(super) fn apply(cluster: &mut ImportedCluster, inventory: &Inventory, notes:
     Ok(())
 }
 
-fn check_overrides(cluster: &ImportedCluster, topic: &InternalTopic, overrides: &Settings, notes: &mut Notes) {
+fn check_overrides(
+    cluster: &ImportedCluster,
+    topic: &InternalTopic,
+    overrides: &Settings,
+    notes: &mut Notes,
+) {
     let factor = cluster.number_or_default(topic.factor_key);
     for (name, setting) in overrides {
         let is_weaker = risk(name, Some(setting)) > risk(name, cluster.settings.get(name));
@@ -88,7 +113,8 @@ fn check_overrides(cluster: &ImportedCluster, topic: &InternalTopic, overrides: 
             MIN_ISR => {
                 let actual = setting.number().unwrap_or(1).min(factor);
                 let simulated = cluster.number_or_default(topic.min_isr_key).min(factor);
-                // A minimum that equals the replication factor blocks writes while any replica is down.
+                // A minimum that equals the replication factor blocks writes while any replica is
+                // down.
                 actual < simulated || (actual > simulated && actual == factor)
             }
             UNCLEAN_ELECTION if topic.name == TRANSACTIONS.name => setting.canonical == "true",
@@ -98,7 +124,8 @@ fn check_overrides(cluster: &ImportedCluster, topic: &InternalTopic, overrides: 
         };
         if matters {
             let reason = format!(
-                "The topic has `{name}={}`, which is not applied, because simulated internal topics follow the brokers' settings.",
+                "The topic has `{name}={}`, which is not applied, because simulated internal \
+                 topics follow the brokers' settings.",
                 setting.canonical
             );
             notes.add_gap(&setting.entry.location, topic.name, reason);
@@ -113,8 +140,8 @@ fn check_placement(cluster: &ImportedCluster, file: &TopicFile, notes: &mut Note
         let together = max_replicas_per_rack(replicas, rack_of);
         if together > replicas.len().div_ceil(racks) {
             let reason = format!(
-                "Partition {partition} has {together} replicas in one rack, but the simulator spreads an internal topic over all \
-                 racks. Reassign the partition."
+                "Partition {partition} has {together} replicas in one rack, but the simulator \
+                 spreads an internal topic over all racks. Reassign the partition."
             );
             notes.add_gap(&file.location, &file.name, reason);
             return;

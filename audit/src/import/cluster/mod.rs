@@ -36,14 +36,16 @@ pub(super) struct ImportedCluster {
     pub is_described: bool,
     /// The replication factor of automatically created topics, if the brokers choose it.
     pub auto_creation_factor: Option<Setting>,
-    /// The brokers' values that are safer than the defaults of the controllers, whose files are missing.
+    /// The brokers' values that are safer than the defaults of the controllers, whose files are
+    /// missing.
     unconfirmed: Settings,
     /// Whether the number of brokers is exact, and not only a lower bound.
     is_size_known: bool,
     controllers: usize,
     is_combined: bool,
     controller_racks: Vec<String>,
-    /// The dedicated controllers that run another release than the cluster, by their names in the scenario.
+    /// The dedicated controllers that run another release than the cluster, by their names in the
+    /// scenario.
     controller_releases: Vec<(String, Release)>,
     /// The release of the cluster's `metadata.version`.
     release: Option<Release>,
@@ -53,7 +55,8 @@ pub(super) struct ImportedCluster {
 
 #[derive(Debug)]
 pub(super) struct ImportedBroker {
-    /// The ID in the scenario, which differs from the ID in the files only if that cannot be simulated.
+    /// The ID in the scenario, which differs from the ID in the files only if that cannot be
+    /// simulated.
     pub id: u32,
     pub rack: Option<String>,
     pub is_ephemeral: bool,
@@ -61,15 +64,22 @@ pub(super) struct ImportedBroker {
     settings: Settings,
 }
 
-pub(super) fn resolve(inventory: &Inventory, options: &ImportOptions, notes: &mut Notes) -> Result<ImportedCluster, Problem> {
+pub(super) fn resolve(
+    inventory: &Inventory,
+    options: &ImportOptions,
+    notes: &mut Notes,
+) -> Result<ImportedCluster, Problem> {
     let mut nodes = servers::collect(inventory, notes)?;
     let has_broker_files = nodes.brokers.values().any(|broker| broker.is_described);
-    let is_size_known = options.brokers.is_some() || (nodes.is_complete && !nodes.brokers.is_empty());
+    let is_size_known =
+        options.brokers.is_some() || (nodes.is_complete && !nodes.brokers.is_empty());
     let dynamic = effective::dynamic_settings(inventory, notes)?;
     let needed = brokers_needed(&nodes, &dynamic, inventory);
     add_missing_brokers(&mut nodes, needed, inventory, options, notes)?;
     if !has_broker_files {
-        notes.assume("No file holds the static configuration of a broker, so Kafka's defaults apply.");
+        notes.assume(
+            "No file holds the static configuration of a broker, so Kafka's defaults apply.",
+        );
     }
     let release = release(&nodes, inventory, options, notes);
     let Effective { shared, auto_creation_factor, unconfirmed } =
@@ -85,7 +95,11 @@ pub(super) fn resolve(inventory: &Inventory, options: &ImportOptions, notes: &mu
         is_size_known,
         controllers,
         is_combined,
-        controller_racks: if is_combined { Vec::new() } else { controller_racks(&nodes, controllers, &racks, notes) },
+        controller_racks: if is_combined {
+            Vec::new()
+        } else {
+            controller_racks(&nodes, controllers, &racks, notes)
+        },
         controller_releases: Vec::new(),
         release,
         zookeeper: nodes.zookeeper.clone(),
@@ -108,18 +122,25 @@ pub(super) fn resolve(inventory: &Inventory, options: &ImportOptions, notes: &mu
 /// Returns the file that describes a server, without a line.
 fn file_of(server: &ServerFile) -> Location {
     let entry = server.config.iter().find(|entry| entry.location.is_in_file());
-    entry.map_or_else(|| Location::outside_files("the server's image"), |entry| entry.location.at(0))
+    entry
+        .map_or_else(|| Location::outside_files("the server's image"), |entry| entry.location.at(0))
 }
 
 /// Returns the fewest brokers that can hold the replicas of every topic.
 fn brokers_needed(nodes: &Nodes, dynamic: &Dynamic, inventory: &Inventory) -> usize {
     let highest = |name: &str| {
-        let all = nodes.brokers.values().map(|broker| &broker.settings).chain(&nodes.controller_settings).chain(dynamic.values());
+        let all = nodes
+            .brokers
+            .values()
+            .map(|broker| &broker.settings)
+            .chain(&nodes.controller_settings)
+            .chain(dynamic.values());
         all.filter_map(|settings| settings.get(name)?.number()).max()
     };
     let mut needed = highest(DEFAULT_FACTOR).max(highest(MIN_ISR));
     for topic in inventory.topics.iter().chain(&inventory.framework_topics) {
-        needed = needed.max(topic.replication_factor.as_ref().and_then(|entry| entry.value.parse().ok()));
+        needed = needed
+            .max(topic.replication_factor.as_ref().and_then(|entry| entry.value.parse().ok()));
     }
     let has_replicas = inventory.topics.iter().any(|topic| !topic.assignment.is_empty());
     for topic in internal_topics::in_use(inventory) {
@@ -137,7 +158,8 @@ fn add_missing_brokers(
     notes: &mut Notes,
 ) -> Result<(), Problem> {
     let known_count = nodes.brokers.len();
-    let has_file_for_each = known_count > 1 && nodes.brokers.values().all(|broker| broker.is_described);
+    let has_file_for_each =
+        known_count > 1 && nodes.brokers.values().all(|broker| broker.is_described);
     let requested = match options.brokers.map(usize::from) {
         Some(configured) if configured < known_count => {
             return Err(Problem::with_help(
@@ -150,8 +172,12 @@ fn add_missing_brokers(
         None => needed.max(known_count),
     };
     if requested > usize::from(BrokerSet::MAX) {
-        let help = "import the files of at most 63 brokers, and the topics whose replicas are on those brokers";
-        return Err(Problem::with_help(format!("the cluster has {requested} brokers, but the limit is 63"), help));
+        let help = "import the files of at most 63 brokers, and the topics whose replicas are on \
+                    those brokers";
+        return Err(Problem::with_help(
+            format!("the cluster has {requested} brokers, but the limit is 63"),
+            help,
+        ));
     }
     while nodes.brokers.len() < requested {
         nodes.brokers.insert(nodes.next_broker_id(), Broker::default());
@@ -165,16 +191,20 @@ fn add_missing_brokers(
         notes.add_source("brokers", &Location::outside_files("the fewest that the files allow"));
         if has_file_for_each && requested > known_count {
             let reason = format!(
-                "The files describe {known_count} brokers, but their settings need {requested}. State the number with --brokers."
+                "The files describe {known_count} brokers, but their settings need {requested}. \
+                 State the number with --brokers."
             );
             notes.add_gap(&file, "brokers", reason);
         }
         notes.assume(format!(
-            "The cluster has {}, which is the fewest that the files allow. Use --brokers for another number.",
+            "The cluster has {}, which is the fewest that the files allow. Use --brokers for \
+             another number.",
             counted(requested, "broker")
         ));
     }
-    if nodes.brokers.values().any(|broker| broker.is_described) && nodes.brokers.values().any(|broker| !broker.is_described) {
+    if nodes.brokers.values().any(|broker| broker.is_described)
+        && nodes.brokers.values().any(|broker| !broker.is_described)
+    {
         notes.assume("The brokers without a file have the settings that the other brokers share.");
     }
     Ok(())
@@ -182,18 +212,22 @@ fn add_missing_brokers(
 
 /// Returns a rack name that a scenario accepts. Kafka also allows names such as `/eu/zone-a`.
 fn rack_name(name: &str) -> String {
-    name.chars().map(|ch| if ch.is_ascii_alphanumeric() || matches!(ch, '_' | '.') { ch } else { '-' }).collect()
+    name.chars()
+        .map(|ch| if ch.is_ascii_alphanumeric() || matches!(ch, '_' | '.') { ch } else { '-' })
+        .collect()
 }
 
 /// Returns the rack of each broker, or an empty list if no broker has a rack.
 fn racks(nodes: &Nodes, notes: &mut Notes) -> Vec<String> {
-    let Some(first) = nodes.brokers.values().find_map(|broker| broker.rack.as_ref()) else { return Vec::new() };
+    let Some(first) = nodes.brokers.values().find_map(|broker| broker.rack.as_ref()) else {
+        return Vec::new();
+    };
     notes.add_source("racks", &first.location);
     let unknown = nodes.brokers.values().filter(|broker| broker.rack.is_none()).count();
     if unknown > 0 {
         let reason = format!(
-            "The files state no rack for {}. The scenario uses a separate rack for each, which can hide the loss of a shared rack. \
-             Import a file with the rack of every broker.",
+            "The files state no rack for {}. The scenario uses a separate rack for each, which \
+             can hide the loss of a shared rack. Import a file with the rack of every broker.",
             counted(unknown, "broker")
         );
         notes.add_gap(&first.location, "broker.rack", reason);
@@ -204,13 +238,22 @@ fn racks(nodes: &Nodes, notes: &mut Notes) -> Vec<String> {
     nodes.brokers.iter().map(name).collect()
 }
 
-fn controller_racks(nodes: &Nodes, count: usize, broker_racks: &[String], notes: &mut Notes) -> Vec<String> {
-    let mut racks: Vec<Option<String>> = nodes.controllers.values().map(|it| it.rack.as_deref().map(rack_name)).collect();
+fn controller_racks(
+    nodes: &Nodes,
+    count: usize,
+    broker_racks: &[String],
+    notes: &mut Notes,
+) -> Vec<String> {
+    let mut racks: Vec<Option<String>> =
+        nodes.controllers.values().map(|it| it.rack.as_deref().map(rack_name)).collect();
     racks.resize(count, None);
     let candidates: BTreeSet<&String> = broker_racks.iter().collect();
     let mut taken: Vec<String> = racks.iter().flatten().cloned().collect();
     for rack in racks.iter_mut().filter(|rack| rack.is_none()) {
-        let emptiest = candidates.iter().copied().min_by_key(|name| taken.iter().filter(|other| other == name).count());
+        let emptiest = candidates
+            .iter()
+            .copied()
+            .min_by_key(|name| taken.iter().filter(|other| other == name).count());
         let Some(emptiest) = emptiest else { return Vec::new() };
         notes.assume("The controllers are spread evenly over the racks of the brokers.");
         taken.push(emptiest.clone());
@@ -219,23 +262,43 @@ fn controller_racks(nodes: &Nodes, count: usize, broker_racks: &[String], notes:
     racks.into_iter().flatten().collect()
 }
 
-/// Returns the release of the cluster, which is that of its metadata version or else that of its oldest server.
-fn release(nodes: &Nodes, inventory: &Inventory, options: &ImportOptions, notes: &mut Notes) -> Option<Release> {
+/// Returns the release of the cluster, which is that of its metadata version or else that of its
+/// oldest server.
+fn release(
+    nodes: &Nodes,
+    inventory: &Inventory,
+    options: &ImportOptions,
+    notes: &mut Notes,
+) -> Option<Release> {
     let oldest = |field: fn(&ServerFile) -> Option<Release>| {
-        inventory.servers.iter().filter_map(|server| Some((field(server)?, file_of(server)))).min_by_key(|(release, _)| *release)
+        inventory
+            .servers
+            .iter()
+            .filter_map(|server| Some((field(server)?, file_of(server))))
+            .min_by_key(|(release, _)| *release)
     };
-    let binary = options.kafka.map(|release| (release, Location::outside_files("--kafka"))).or(oldest(|server| server.release));
+    let binary = options
+        .kafka
+        .map(|release| (release, Location::outside_files("--kafka")))
+        .or(oldest(|server| server.release));
     let metadata = oldest(|server| server.metadata_version);
     match (&binary, &metadata) {
-        (Some((binary, _)), Some((metadata, file))) if metadata > binary && options.kafka.is_none() => {
+        (Some((binary, _)), Some((metadata, file)))
+            if metadata > binary && options.kafka.is_none() =>
+        {
             notes.add_defect(
                 file,
-                format!("Kafka {binary} cannot start with the metadata version {metadata}. Upgrade the servers."),
+                format!(
+                    "Kafka {binary} cannot start with the metadata version {metadata}. Upgrade \
+                     the servers."
+                ),
             );
         }
         _ => {}
     }
-    if let Some((release, source)) = binary.into_iter().chain(metadata).min_by_key(|(release, _)| *release) {
+    if let Some((release, source)) =
+        binary.into_iter().chain(metadata).min_by_key(|(release, _)| *release)
+    {
         notes.add_source("kafka", &source);
         return Some(release);
     }
@@ -252,19 +315,24 @@ fn quorum(nodes: &Nodes, notes: &mut Notes) -> (usize, bool) {
     if count == 0 {
         notes.add_source("controllers", &Location::assumed());
         notes.assume(if nodes.zookeeper.is_some() {
-            "Three KRaft controllers replace ZooKeeper, which is not simulated. ZooKeeper's failover times can differ."
+            "Three KRaft controllers replace ZooKeeper, which is not simulated. ZooKeeper's \
+             failover times can differ."
         } else {
             "The metadata quorum has three dedicated controllers."
         });
         return (3, false);
     }
     if count > VOTERS_MAX {
-        notes.assume(format!("The metadata quorum has {VOTERS_MAX} of its {count} voters, which is the limit of the simulator."));
+        notes.assume(format!(
+            "The metadata quorum has {VOTERS_MAX} of its {count} voters, which is the limit of \
+             the simulator."
+        ));
     }
     let is_combined = nodes.controllers.keys().eq(nodes.brokers.keys().take(count));
     if !is_combined && nodes.controllers.keys().any(|id| nodes.brokers.contains_key(id)) {
         notes.assume(
-            "All controllers are dedicated nodes, because only the brokers with the lowest IDs can be simulated as combined nodes.",
+            "All controllers are dedicated nodes, because only the brokers with the lowest IDs \
+             can be simulated as combined nodes.",
         );
     }
     (count.min(VOTERS_MAX), is_combined)
@@ -273,13 +341,21 @@ fn quorum(nodes: &Nodes, notes: &mut Notes) -> (usize, bool) {
 fn simulated_ids(nodes: &Nodes, notes: &mut Notes) -> Vec<u32> {
     let ids: Vec<u32> = nodes.brokers.keys().copied().collect();
     let id = |id: Option<&u32>| u16::try_from(*id?).ok().map(BrokerId);
-    if id(ids.first()).zip(id(ids.last())).is_some_and(|(lowest, highest)| BrokerSet::can_span(lowest, highest)) {
+    if id(ids.first())
+        .zip(id(ids.last()))
+        .is_some_and(|(lowest, highest)| BrokerSet::can_span(lowest, highest))
+    {
         return ids;
     }
-    let pairs: Vec<String> = ids.iter().zip(1..).map(|(original, new): (_, u32)| format!("{original} is b{new}")).collect();
+    let pairs: Vec<String> = ids
+        .iter()
+        .zip(1..)
+        .map(|(original, new): (_, u32)| format!("{original} is b{new}"))
+        .collect();
     let (max, window) = (BrokerId::MAX, BrokerSet::WINDOW);
     notes.assume(format!(
-        "The brokers are renumbered, because simulated IDs are at most {max} and lie within {window} consecutive numbers: {}.",
+        "The brokers are renumbered, because simulated IDs are at most {max} and lie within \
+         {window} consecutive numbers: {}.",
         pairs.join(", ")
     ));
     (1..).take(ids.len()).collect()
@@ -287,31 +363,50 @@ fn simulated_ids(nodes: &Nodes, notes: &mut Notes) -> Vec<u32> {
 
 impl ImportedCluster {
     /// Gives the servers their names in the scenario.
-    fn add_servers(&mut self, nodes: Nodes, racks: Vec<String>, options: &ImportOptions, notes: &mut Notes) {
+    fn add_servers(
+        &mut self,
+        nodes: Nodes,
+        racks: Vec<String>,
+        options: &ImportOptions,
+        notes: &mut Notes,
+    ) {
         let cluster_release = self.release;
         let oldest = nodes.brokers.values().filter_map(|broker| broker.release).min();
-        let binary = |stated: Option<Release>| options.kafka.or(stated).or(oldest).filter(|it| Some(*it) != cluster_release);
+        let binary = |stated: Option<Release>| {
+            options.kafka.or(stated).or(oldest).filter(|it| Some(*it) != cluster_release)
+        };
         let mut controllers = nodes.controllers.values();
         let dedicated = if self.is_combined { 0 } else { self.controllers };
         for number in 1..=dedicated {
-            let (name, controller) = (format!("k{number}"), controllers.next().cloned().unwrap_or_default());
+            let (name, controller) =
+                (format!("k{number}"), controllers.next().cloned().unwrap_or_default());
             if controller.is_ephemeral {
                 notes.ephemeral_servers.insert(name.clone());
             }
-            self.controller_releases.extend(binary(controller.release).map(|release| (name, release)));
+            self.controller_releases
+                .extend(binary(controller.release).map(|release| (name, release)));
         }
         let ids = simulated_ids(&nodes, notes);
         let has_ephemeral = nodes.brokers.values().any(|broker| broker.is_ephemeral);
         let mut racks = racks.into_iter();
         for ((original, broker), id) in nodes.brokers.into_iter().zip(ids) {
-            let is_ephemeral = if broker.is_described { broker.is_ephemeral } else { has_ephemeral };
+            let is_ephemeral =
+                if broker.is_described { broker.is_ephemeral } else { has_ephemeral };
             if is_ephemeral {
                 notes.ephemeral_servers.insert(format!("b{id}"));
             }
             settings::add_sources(&format!("b{id}."), &broker.settings, notes);
             let release = binary(broker.release);
-            self.brokers
-                .insert(original, ImportedBroker { id, rack: racks.next(), is_ephemeral, release, settings: broker.settings });
+            self.brokers.insert(
+                original,
+                ImportedBroker {
+                    id,
+                    rack: racks.next(),
+                    is_ephemeral,
+                    release,
+                    settings: broker.settings,
+                },
+            );
         }
     }
 
@@ -319,9 +414,12 @@ impl ImportedCluster {
         self.release.unwrap_or_else(Release::latest)
     }
 
-    /// Returns whether every broker lowers `min.insync.replicas` to the replication factor (KAFKA-15583).
+    /// Returns whether every broker lowers `min.insync.replicas` to the replication factor
+    /// (KAFKA-15583).
     pub fn caps_min_isr(&self) -> bool {
-        self.brokers.values().all(|broker| broker.release.unwrap_or(self.release()) >= Release { major: 3, minor: 7 })
+        self.brokers.values().all(|broker| {
+            broker.release.unwrap_or(self.release()) >= Release { major: 3, minor: 7 }
+        })
     }
 
     pub fn broker_count(&self) -> u32 {
@@ -335,20 +433,28 @@ impl ImportedCluster {
 
     /// Returns the value of a shared numeric setting.
     pub fn number_or_default(&self, name: &str) -> u32 {
-        self.settings.get(name).and_then(Setting::number).or_else(|| default_value(name).parse().ok()).unwrap_or(1)
+        self.settings
+            .get(name)
+            .and_then(Setting::number)
+            .or_else(|| default_value(name).parse().ok())
+            .unwrap_or(1)
     }
 
     pub fn source(&self, name: &str) -> Location {
-        self.settings.get(name).map_or_else(|| Location::outside_files("Kafka's default"), |setting| setting.entry.location.clone())
+        self.settings.get(name).map_or_else(
+            || Location::outside_files("Kafka's default"),
+            |setting| setting.entry.location.clone(),
+        )
     }
 
-    /// Records that the scenario depends on a shared setting, for which the controllers may have a weaker value.
+    /// Records that the scenario depends on a shared setting, for which the controllers may have a
+    /// weaker value.
     pub fn rely_on(&self, name: &str, notes: &mut Notes) {
         if let Some(setting) = self.unconfirmed.get(name) {
             let (location, default) = (&setting.entry.location, default_value(name));
             notes.assume(format!(
-                "{location}: the controllers also set `{name}`. Otherwise, their default of {default} applies. To check this, also \
-                 pass a controller's file."
+                "{location}: the controllers also set `{name}`. Otherwise, their default of \
+                 {default} applies. To check this, also pass a controller's file."
             ));
         }
     }
@@ -358,18 +464,27 @@ impl ImportedCluster {
         let ids: Vec<u32> = self.brokers.values().map(|broker| broker.id).collect();
         let mut text = format!("[cluster]\nbrokers = {}\n", ids.len());
         match ids.first() {
-            Some(first) if !ids.iter().copied().eq((*first..).take(ids.len())) => text += &format!("broker-ids = {ids:?}\n"),
+            Some(first) if !ids.iter().copied().eq((*first..).take(ids.len())) => {
+                text += &format!("broker-ids = {ids:?}\n")
+            }
             Some(first) if *first != 1 => text += &format!("first-broker-id = {first}\n"),
             _ => {}
         }
         text += &format!("controllers = {}\n", self.controllers);
         if self.is_combined {
-            text += "combined = true                        # the first brokers are also the controllers\n";
+            text += "combined = true                        # the first brokers are also the \
+                     controllers\n";
         }
-        let racks = self.brokers.values().filter_map(|broker| broker.rack.as_ref()).collect::<Vec<_>>();
-        for (key, racks) in [("racks", racks), ("controller-racks", self.controller_racks.iter().collect())] {
+        let racks =
+            self.brokers.values().filter_map(|broker| broker.rack.as_ref()).collect::<Vec<_>>();
+        for (key, racks) in
+            [("racks", racks), ("controller-racks", self.controller_racks.iter().collect())]
+        {
             if !racks.is_empty() {
-                text += &format!("{key} = {}\n", list(racks.into_iter().map(|rack| quoted(rack)).collect()));
+                text += &format!(
+                    "{key} = {}\n",
+                    list(racks.into_iter().map(|rack| quoted(rack)).collect())
+                );
             }
         }
         text.extend(self.release.map(|release| format!("kafka = \"{release}\"\n")));
@@ -382,9 +497,14 @@ impl ImportedCluster {
             );
         }
         if self.zookeeper.is_some() {
-            text += "\n# A ZooKeeper cluster has these features in every release.\n[variants]\nunclean-election = \"on\"\nleader-balancing = \"on\"\n";
+            text += "\n# A ZooKeeper cluster has these features in every release.\n[variants]\n\
+                     unclean-election = \"on\"\nleader-balancing = \"on\"\n";
         }
-        for broker in self.brokers.values().filter(|broker| broker.release.is_some() || !broker.settings.is_empty()) {
+        for broker in self
+            .brokers
+            .values()
+            .filter(|broker| broker.release.is_some() || !broker.settings.is_empty())
+        {
             text += &format!("\n[[servers]]\nid = \"b{}\"\n", broker.id);
             text.extend(broker.release.map(|release| format!("kafka = \"{release}\"\n")));
             text += &settings::config_line(&broker.settings);

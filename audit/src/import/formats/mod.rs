@@ -24,18 +24,22 @@ pub const FILE_BYTES_MAX: u64 = 16 << 20;
 const REFERENCES_MAX: usize = 1_000;
 const REFERENCED_BYTES_MAX: u64 = 64 << 20;
 
-const KINDS: &str = "expected server.properties, a client's .properties, the output of `kafka-topics.sh --describe` or \
-                     `kafka-configs.sh --describe`, a Compose file, Strimzi resources, or Spring's application.yml or .properties";
+const KINDS: &str = "expected server.properties, a client's .properties, the output of \
+                     `kafka-topics.sh --describe` or `kafka-configs.sh --describe`, a Compose \
+                     file, Strimzi resources, or Spring's application.yml or .properties";
 
 /// Returns whether a command-line argument names a scenario rather than a configuration file.
 #[must_use]
 pub fn is_scenario(path: &Path) -> bool {
-    let is_built_in = !path.exists() && path.to_str().is_some_and(|name| tribunal_core::scenario::embedded(name).is_some());
+    let is_built_in = !path.exists()
+        && path.to_str().is_some_and(|name| tribunal_core::scenario::embedded(name).is_some());
     is_built_in || has_extension(path, &["toml"])
 }
 
 fn has_extension(path: &Path, extensions: &[&str]) -> bool {
-    path.extension().is_some_and(|actual| extensions.iter().any(|extension| actual.eq_ignore_ascii_case(extension)))
+    path.extension().is_some_and(|actual| {
+        extensions.iter().any(|extension| actual.eq_ignore_ascii_case(extension))
+    })
 }
 
 pub(super) fn read_all(files: &[PathBuf], variables: &Variables) -> Result<Inventory, Problem> {
@@ -45,14 +49,20 @@ pub(super) fn read_all(files: &[PathBuf], variables: &Variables) -> Result<Inven
     let mut resources = Vec::new();
     let mut described_brokers = Vec::new();
     let mut seen = std::collections::BTreeSet::new();
-    for path in files.iter().filter(|path| seen.insert(std::fs::canonicalize(path).unwrap_or_else(|_| PathBuf::clone(path)))) {
+    for path in files.iter().filter(|path| {
+        seen.insert(std::fs::canonicalize(path).unwrap_or_else(|_| PathBuf::clone(path)))
+    }) {
         let file = Location { file: path.display().to_string().into(), line: 1 };
         if is_scenario(path) {
             let help = "pass a scenario alone to `tribunal audit` or `tribunal run`";
-            return Err(Problem::with_help(format!("{} is a scenario, not a configuration file of Kafka", file.file), help));
+            return Err(Problem::with_help(
+                format!("{} is a scenario, not a configuration file of Kafka", file.file),
+                help,
+            ));
         }
         let text = load(path)?;
-        let is_description = !has_extension(path, &["yml", "yaml"]) && describe::is_description(&text);
+        let is_description =
+            !has_extension(path, &["yml", "yaml"]) && describe::is_description(&text);
         if !is_description {
             unsupported::check_name(path, &text, &file)?;
         }
@@ -62,7 +72,11 @@ pub(super) fn read_all(files: &[PathBuf], variables: &Variables) -> Result<Inven
             let documents = yaml::parse(&text, &file)?;
             unsupported::check_yaml(path, &documents, &file)?;
             if documents.iter().any(compose::is_compose) {
-                compose_files.push(compose::File { path: path.clone(), location: file.clone(), documents });
+                compose_files.push(compose::File {
+                    path: path.clone(),
+                    location: file.clone(),
+                    documents,
+                });
                 "Compose file"
             } else if documents.iter().any(strimzi::is_resource) {
                 resources.extend(documents.into_iter().map(|document| (document, file.clone())));
@@ -99,22 +113,27 @@ fn unknown_kind(file: &Location, reason: &str) -> Problem {
     Problem::with_help(format!("{}: the kind of this file is unknown: {reason}", file.file), KINDS)
 }
 
-/// Reads a file that the line `referrer` refers to, and lists it as a file of this `kind`. Returns `None` if the path is not a regular
-/// file, because reading a device or a pipe could block forever.
+/// Reads a file that the line `referrer` refers to, and lists it as a file of this `kind`. Returns
+/// `None` if the path is not a regular file, because reading a device or a pipe could block
+/// forever.
 fn load_referenced(
     path: &Path,
     kind: &'static str,
     referrer: &Location,
     inventory: &mut Inventory,
 ) -> Result<Option<(String, Location)>, Problem> {
-    let Some(metadata) = std::fs::metadata(path).ok().filter(std::fs::Metadata::is_file) else { return Ok(None) };
+    let Some(metadata) = std::fs::metadata(path).ok().filter(std::fs::Metadata::is_file) else {
+        return Ok(None);
+    };
     // The files of /proc appear to be regular and empty, although they have contents.
     let text = if metadata.len() == 0 { String::new() } else { read_text(path)? };
     let (count, bytes) = &mut inventory.referenced;
     (*count, *bytes) = (*count + 1, *bytes + metadata.len());
     if *count > REFERENCES_MAX || *bytes > REFERENCED_BYTES_MAX {
-        return Err(referrer
-            .error("the files refer to more than 1,000 other files, or to more than 64 MiB", "import fewer files at a time"));
+        return Err(referrer.error(
+            "the files refer to more than 1,000 other files, or to more than 64 MiB",
+            "import fewer files at a time",
+        ));
     }
     let file = Location { file: path.display().to_string().into(), line: 1 };
     inventory.notes.add_file(&file, kind);
@@ -127,15 +146,25 @@ fn load(path: &Path) -> Result<String, Problem> {
     if let Ok(kind) = std::fs::metadata(path).map(|metadata| metadata.file_type())
         && !(kind.is_file() || kind.is_dir() || std::os::unix::fs::FileTypeExt::is_fifo(&kind))
     {
-        return Err(Problem::with_help(format!("{}: this path is a device or a socket", path.display()), "pass a file or a pipe"));
+        return Err(Problem::with_help(
+            format!("{}: this path is a device or a socket", path.display()),
+            "pass a file or a pipe",
+        ));
     }
     let text = read_text(path)?;
-    if text.trim().is_empty() { Err(Problem::with_help(format!("{}: the file is empty", path.display()), KINDS)) } else { Ok(text) }
+    if text.trim().is_empty() {
+        Err(Problem::with_help(format!("{}: the file is empty", path.display()), KINDS))
+    } else {
+        Ok(text)
+    }
 }
 
-/// Reads a text file and converts its line endings. A file that is not UTF-8 or UTF-16 is read as ISO 8859-1, as Java does.
+/// Reads a text file and converts its line endings. A file that is not UTF-8 or UTF-16 is read as
+/// ISO 8859-1, as Java does.
 fn read_text(path: &Path) -> Result<String, Problem> {
-    let load_error = |reason: &str, help: &str| Problem::with_help(format!("{}: {reason}", path.display()), help);
+    let load_error = |reason: &str, help: &str| {
+        Problem::with_help(format!("{}: {reason}", path.display()), help)
+    };
     if path.is_dir() {
         return Err(load_error("this path is a directory", "pass the files in the directory"));
     }
@@ -144,21 +173,34 @@ fn read_text(path: &Path) -> Result<String, Problem> {
         Some(contents) => Ok(Box::new(contents) as Box<dyn Read>),
         None => std::fs::File::open(path).map(|file| Box::new(file) as Box<dyn Read>),
     };
-    let read =
-        opened.and_then(tribunal_core::encoding::decode).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
+    let read = opened
+        .and_then(tribunal_core::encoding::decode)
+        .and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
     match read {
-        Err(error) if error.kind() == ErrorKind::NotFound => return Err(load_error("no such file", "check the path")),
+        Err(error) if error.kind() == ErrorKind::NotFound => {
+            return Err(load_error("no such file", "check the path"));
+        }
         Err(error) => return Err(Problem::new(format!("cannot read {}: {error}", path.display()))),
         Ok(_) if bytes.len() as u64 > FILE_BYTES_MAX => {
-            return Err(load_error("the file is larger than 16 MiB", "split the file, or describe fewer topics"));
+            return Err(load_error(
+                "the file is larger than 16 MiB",
+                "split the file, or describe fewer topics",
+            ));
         }
         Ok(_) if bytes.contains(&0) => return Err(load_error("this is not a text file", KINDS)),
         Ok(_) => {}
     }
-    let text = String::from_utf8(bytes).unwrap_or_else(|error| error.as_bytes().iter().copied().map(char::from).collect());
-    // Text that was copied from a web page often has no-break spaces, and some Windows tools end a file with Ctrl-Z.
-    let text = text.replace("\r\n", "\n").replace('\r', "\n").replace('\u{a0}', " ").replace(['\u{1a}', '\u{feff}'], "");
-    // Output that was saved from a terminal can contain color codes. An unfinished code must not hide the following lines.
+    let text = String::from_utf8(bytes)
+        .unwrap_or_else(|error| error.as_bytes().iter().copied().map(char::from).collect());
+    // Text that was copied from a web page often has no-break spaces, and some Windows tools end a
+    // file with Ctrl-Z.
+    let text = text
+        .replace("\r\n", "\n")
+        .replace('\r', "\n")
+        .replace('\u{a0}', " ")
+        .replace(['\u{1a}', '\u{feff}'], "");
+    // Output that was saved from a terminal can contain color codes. An unfinished code must not
+    // hide the following lines.
     Ok(text.split_inclusive('\n').flat_map(anstream::adapter::strip_str).collect())
 }
 
@@ -167,10 +209,18 @@ fn closest_release(version: &str, location: &Location, notes: &mut Notes) -> Opt
     let mut numbers = version.trim_start_matches('v').split(['.', '-']).map(str::parse::<u8>);
     let (major, minor) = (numbers.next()?.ok()?, numbers.next()?.ok()?);
     let requested = Release { major, minor };
-    let release = Release::ALL.iter().rfind(|release| **release <= requested).or(Release::ALL.first()).copied()?;
-    // Kafka 2.7 changed how leaders update the ISR (KIP-497), which fixed several causes of data loss.
+    let release = Release::ALL
+        .iter()
+        .rfind(|release| **release <= requested)
+        .or(Release::ALL.first())
+        .copied()?;
+    // Kafka 2.7 changed how leaders update the ISR (KIP-497), which fixed several causes of data
+    // loss.
     if requested < (Release { major: 2, minor: 7 }) {
-        let reason = format!("Kafka {requested} is simulated as {release}, which has fixes for data loss that {requested} lacks.");
+        let reason = format!(
+            "Kafka {requested} is simulated as {release}, which has fixes for data loss that \
+             {requested} lacks."
+        );
         notes.add_gap(location, "release", reason);
     } else if release != requested {
         notes.assume(format!(

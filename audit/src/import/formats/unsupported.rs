@@ -1,7 +1,8 @@
 //! Recognizes the kinds of files that cannot be imported.
 //!
-//! Almost any text is a valid .properties file. Without these checks, an import would pick a few settings out of a Terraform module
-//! or a script, miss the rest, and describe a cluster that does not exist.
+//! Almost any text is a valid .properties file. Without these checks, an import would pick a few
+//! settings out of a Terraform module or a script, miss the rest, and describe a cluster that does
+//! not exist.
 
 use std::path::Path;
 
@@ -11,22 +12,26 @@ use super::yaml::Node;
 use super::{compose, has_extension, strimzi};
 use crate::import::inventory::Location;
 
-const CLUSTER_HELP: &str =
-    "import the output of `kafka-configs.sh --describe --all --entity-type brokers` and of `kafka-topics.sh --describe`";
-const CLIENT_HELP: &str = "write the client's settings into a .properties file with Kafka's key names, and import that file";
+const CLUSTER_HELP: &str = "import the output of `kafka-configs.sh --describe --all --entity-type \
+                            brokers` and of `kafka-topics.sh --describe`";
+const CLIENT_HELP: &str = "write the client's settings into a .properties file with Kafka's key \
+                           names, and import that file";
 const EXTRACT_HELP: &str = "copy the Kafka settings into a .properties file, and import that file";
 
 /// The name of a kind of file in the plural, and the advice for its user.
 #[derive(Clone, Copy)]
 struct Kind(&'static str, &'static str);
 
-const ANSIBLE: Kind = Kind("Ansible files", "import the server.properties files that Ansible generates");
+const ANSIBLE: Kind =
+    Kind("Ansible files", "import the server.properties files that Ansible generates");
 const CLOUDFORMATION: Kind = Kind("CloudFormation templates", CLUSTER_HELP);
-const DOCKERFILE: Kind = Kind("Dockerfiles", "import the Compose file, or the server.properties file of the container");
+const DOCKERFILE: Kind =
+    Kind("Dockerfiles", "import the Compose file, or the server.properties file of the container");
 const DOCUMENT: Kind = Kind("Markdown and other documents", EXTRACT_HELP);
 const HELM: Kind = Kind(
     "Helm charts and values",
-    "import the output of `helm template` if the chart uses Strimzi, or else the output of `kafka-configs.sh --describe --all`",
+    "import the output of `helm template` if the chart uses Strimzi, or else the output of \
+     `kafka-configs.sh --describe --all`",
 );
 const HOCON: Kind = Kind("HOCON and other files with nested blocks", EXTRACT_HELP);
 const KUSTOMIZE: Kind = Kind("Kustomize files", "import the output of `kubectl kustomize`");
@@ -40,9 +45,21 @@ const XML: Kind = Kind("XML files", EXTRACT_HELP);
 const EXTENSIONS: [(&[&str], Kind); 9] = [
     (&["tf", "tfvars", "tfstate", "hcl"], TERRAFORM),
     (&["sh", "bash", "zsh", "ksh", "bat", "cmd", "ps1"], SCRIPT),
-    (&["java", "kt", "kts", "scala", "groovy", "gradle", "clj", "py", "rb", "php", "pl", "go", "rs", "cs"], SOURCE),
-    (&["c", "cc", "cpp", "h", "js", "mjs", "ts", "ex", "exs", "erl", "lua", "swift", "sql"], SOURCE),
-    (&["pp", "nix", "bicep", "jsonnet", "cue"], Kind("Puppet, Nix, Bicep, Jsonnet and CUE files", CLUSTER_HELP)),
+    (
+        &[
+            "java", "kt", "kts", "scala", "groovy", "gradle", "clj", "py", "rb", "php", "pl", "go",
+            "rs", "cs",
+        ],
+        SOURCE,
+    ),
+    (
+        &["c", "cc", "cpp", "h", "js", "mjs", "ts", "ex", "exs", "erl", "lua", "swift", "sql"],
+        SOURCE,
+    ),
+    (
+        &["pp", "nix", "bicep", "jsonnet", "cue"],
+        Kind("Puppet, Nix, Bicep, Jsonnet and CUE files", CLUSTER_HELP),
+    ),
     (&["md", "adoc", "rst", "html"], DOCUMENT),
     (&["diff", "patch"], Kind("patches", "import the patched file")),
     (&["dockerfile"], DOCKERFILE),
@@ -51,7 +68,10 @@ const EXTENSIONS: [(&[&str], Kind); 9] = [
 
 /// The starts of lines that identify a kind of file whatever its name is.
 const LINE_STARTS: [(&[&str], Kind); 7] = [
-    (&["resource \"", "module \"", "provider \"", "variable \"", "terraform {", "locals {"], TERRAFORM),
+    (
+        &["resource \"", "module \"", "provider \"", "variable \"", "terraform {", "locals {"],
+        TERRAFORM,
+    ),
     (&["FROM ", "ENTRYPOINT "], DOCKERFILE),
     (
         &[
@@ -69,7 +89,19 @@ const LINE_STARTS: [(&[&str], Kind); 7] = [
         ],
         SCRIPT,
     ),
-    (&["import ", "package ", "public class ", "def ", "func ", "const ", "props.put(", "properties.put("], SOURCE),
+    (
+        &[
+            "import ",
+            "package ",
+            "public class ",
+            "def ",
+            "func ",
+            "const ",
+            "props.put(",
+            "properties.put(",
+        ],
+        SOURCE,
+    ),
     (&["```"], DOCUMENT),
     (&["<?xml", "<configuration>"], XML),
     (&["[all:vars]", "[kafka:vars]"], ANSIBLE),
@@ -87,7 +119,17 @@ const PATHS: [(&[&str], Kind); 7] = [
     (&["terraform_version", "resource/aws_msk_cluster"], TERRAFORM),
     (&["quarkus", "mp/messaging"], QUARKUS),
     (&["micronaut", "kafka/producers", "kafka/consumers"], MICRONAUT),
-    (&["all/vars", "all/hosts", "all/children", "kafka_broker", "kafka_broker_custom_properties", "kafka_version"], ANSIBLE),
+    (
+        &[
+            "all/vars",
+            "all/hosts",
+            "all/children",
+            "kafka_broker",
+            "kafka_broker_custom_properties",
+            "kafka_version",
+        ],
+        ANSIBLE,
+    ),
     (&["bases", "patches", "patchesStrategicMerge"], KUSTOMIZE),
     (
         &[
@@ -105,13 +147,18 @@ const PATHS: [(&[&str], Kind); 7] = [
 
 fn reject(kind: Option<Kind>, file: &Location) -> Result<(), Problem> {
     match kind {
-        Some(Kind(name, help)) => Err(Problem::with_help(format!("{}: {name} are not supported", file.file), help)),
+        Some(Kind(name, help)) => {
+            Err(Problem::with_help(format!("{}: {name} are not supported", file.file), help))
+        }
         None => Ok(()),
     }
 }
 
 fn lookup(table: &[(&[&str], Kind)], matches: impl Fn(&str) -> bool) -> Option<Kind> {
-    table.iter().find(|(patterns, _)| patterns.iter().any(|pattern| matches(pattern))).map(|(_, kind)| *kind)
+    table
+        .iter()
+        .find(|(patterns, _)| patterns.iter().any(|pattern| matches(pattern)))
+        .map(|(_, kind)| *kind)
 }
 
 fn stem(path: &Path) -> String {
@@ -142,8 +189,16 @@ pub(super) fn check_text(path: &Path, text: &str, file: &Location) -> Result<(),
         }
         is_spring |= line.starts_with("spring.");
         framework = framework.or_else(|| lookup(&KEY_STARTS, |start| line.starts_with(start)));
-        if line.starts_with("{%") || ["{{ if", "{{- if", "{{if", "<% if"].iter().any(|start| line.starts_with(start)) {
-            reject(Some(Kind("templates with conditions or loops", "render the template, and import the result")), file)?;
+        if line.starts_with("{%")
+            || ["{{ if", "{{- if", "{{if", "<% if"].iter().any(|start| line.starts_with(start))
+        {
+            reject(
+                Some(Kind(
+                    "templates with conditions or loops",
+                    "render the template, and import the result",
+                )),
+                file,
+            )?;
         }
         if !is_properties || line.ends_with(" {") {
             reject(lookup(&LINE_STARTS, |start| line.starts_with(start)), file)?;
@@ -157,22 +212,37 @@ pub(super) fn check_text(path: &Path, text: &str, file: &Location) -> Result<(),
 pub(super) fn check_yaml(path: &Path, documents: &[Node], file: &Location) -> Result<(), Problem> {
     let resources: Vec<&Node> = documents.iter().flat_map(strimzi::resources_in).collect();
     reject(resources.iter().copied().find_map(other_operator), file)?;
-    let is_spring =
-        |document: &Node| document.entries().iter().any(|(key, _)| key.to_lowercase().split('.').next() == Some("spring"));
-    if documents.iter().any(|document| compose::is_compose(document) || strimzi::is_resource(document) || is_spring(document)) {
+    let is_spring = |document: &Node| {
+        document
+            .entries()
+            .iter()
+            .any(|(key, _)| key.to_lowercase().split('.').next() == Some("spring"))
+    };
+    if documents.iter().any(|document| {
+        compose::is_compose(document) || strimzi::is_resource(document) || is_spring(document)
+    }) {
         return Ok(());
     }
     if resources.iter().any(|resource| resource.text_at("kind") == Some("StatefulSet")) {
         return reject(Some(Kind("Kubernetes StatefulSets", CLUSTER_HELP)), file);
     }
-    if resources.iter().any(|resource| resource.get("kind").is_some() && resource.get("apiVersion").is_some()) {
+    if resources
+        .iter()
+        .any(|resource| resource.get("kind").is_some() && resource.get("apiVersion").is_some())
+    {
         return reject(Some(Kind("Kubernetes resources other than Strimzi's", EXTRACT_HELP)), file);
     }
     for document in documents {
-        let is_playbook = document.items().iter().any(|item| item.get("hosts").or(item.get("name")).is_some());
+        let is_playbook =
+            document.items().iter().any(|item| item.get("hosts").or(item.get("name")).is_some());
         reject(is_playbook.then_some(ANSIBLE), file)?;
         reject(lookup(&PATHS, |path| document.get(path).is_some()), file)?;
-        reject(lookup(&KEY_STARTS, |start| document.entries().iter().any(|(key, _)| key.starts_with(start))), file)?;
+        reject(
+            lookup(&KEY_STARTS, |start| {
+                document.entries().iter().any(|(key, _)| key.starts_with(start))
+            }),
+            file,
+        )?;
     }
     reject(stem(path).split(['-', '_', '.']).any(|word| word == "values").then_some(HELM), file)
 }
@@ -182,9 +252,13 @@ fn other_operator(resource: &Node) -> Option<Kind> {
     let (group, _) = resource.text_at("apiVersion")?.split_once('/')?;
     match (group, resource.text_at("kind")?) {
         ("kafka.strimzi.io", _) => None,
-        ("platform.confluent.io", _) => Some(Kind("the resources of Confluent for Kubernetes", CLUSTER_HELP)),
+        ("platform.confluent.io", _) => {
+            Some(Kind("the resources of Confluent for Kubernetes", CLUSTER_HELP))
+        }
         ("kustomize.config.k8s.io", _) => Some(KUSTOMIZE),
-        ("template.openshift.io", _) => Some(Kind("OpenShift templates", "import the output of `oc process`")),
+        ("template.openshift.io", _) => {
+            Some(Kind("OpenShift templates", "import the output of `oc process`"))
+        }
         (_, "Kafka" | "KafkaCluster" | "KafkaNodePool" | "KafkaTopic") => {
             Some(Kind("Kafka operators other than Strimzi", CLUSTER_HELP))
         }

@@ -1,4 +1,5 @@
-//! Builds a YAML tree with line numbers, and limits its depth and its size after aliases are expanded.
+//! Builds a YAML tree with line numbers, and limits its depth and its size after aliases are
+//! expanded.
 
 mod lenient;
 
@@ -12,7 +13,8 @@ use crate::import::inventory::Location;
 
 /// The maximum number of nested lists and mappings, including those that aliases insert.
 const DEPTH_MAX: usize = 64;
-/// The maximum size of a file's contents with all aliases expanded. Each value counts as the length of its text and of its path.
+/// The maximum size of a file's contents with all aliases expanded. Each value counts as the length
+/// of its text and of its path.
 const EXPANDED_BYTES_MAX: usize = 128 << 20;
 /// The size that is counted for each value in addition to its text.
 const NODE_BYTES: usize = 64;
@@ -34,12 +36,14 @@ enum NodeValue {
     Null,
     Text(String),
     List(Vec<Node>),
-    /// The entries of a mapping, with merge keys (`<<`) resolved, and their indexes in the order of their keys.
+    /// The entries of a mapping, with merge keys (`<<`) resolved, and their indexes in the order of
+    /// their keys.
     Map(Vec<(String, Node)>, Vec<usize>),
 }
 
 impl Node {
-    /// Returns the node's tag without its exclamation marks, such as `reset` for Compose's `!reset`.
+    /// Returns the node's tag without its exclamation marks, such as `reset` for Compose's
+    /// `!reset`.
     pub fn tag(&self) -> Option<&str> {
         self.tag.as_deref()
     }
@@ -48,7 +52,8 @@ impl Node {
         matches!(*self.value, NodeValue::Null)
     }
 
-    /// Returns whether the node is an unquoted scalar, which a loader may convert to a Boolean or a number.
+    /// Returns whether the node is an unquoted scalar, which a loader may convert to a Boolean or a
+    /// number.
     pub fn is_plain(&self) -> bool {
         self.is_plain && self.tag() != Some("str")
     }
@@ -68,7 +73,11 @@ impl Node {
     /// Returns the value of one key, which may contain slashes.
     pub fn field(&self, key: &str) -> Option<&Self> {
         let NodeValue::Map(entries, order) = &*self.value else { return None };
-        let position = order.binary_search_by_key(&Some(key), |index| entries.get(*index).map(|(name, _)| name.as_str())).ok()?;
+        let position = order
+            .binary_search_by_key(&Some(key), |index| {
+                entries.get(*index).map(|(name, _)| name.as_str())
+            })
+            .ok()?;
         entries.get(*order.get(position)?).map(|(_, value)| value)
     }
 
@@ -81,13 +90,15 @@ impl Node {
         self.get(path)?.text()
     }
 
-    /// Returns a scalar, or the scalars of a list joined with `separator`. A mapping, which a template's `{{ name }}` parses as,
-    /// gives a placeholder.
+    /// Returns a scalar, or the scalars of a list joined with `separator`. A mapping, which a
+    /// template's `{{ name }}` parses as, gives a placeholder.
     pub fn joined(&self, separator: &str) -> Option<String> {
         match &*self.value {
             NodeValue::Null => None,
             NodeValue::Text(text) => Some(text.clone()),
-            NodeValue::List(items) => Some(items.iter().filter_map(Self::text).collect::<Vec<_>>().join(separator)),
+            NodeValue::List(items) => {
+                Some(items.iter().filter_map(Self::text).collect::<Vec<_>>().join(separator))
+            }
             NodeValue::Map(..) => Some("{{ }}".to_owned()),
         }
     }
@@ -95,9 +106,18 @@ impl Node {
     fn collection(OpenNode { line, tag, is_map, children, .. }: OpenNode) -> Self {
         let depth = 1 + children.iter().map(|child| child.depth).max().unwrap_or(0);
         let count = children.iter().fold(1_usize, |sum, child| sum.saturating_add(child.count));
-        let mut bytes = children.iter().fold(NODE_BYTES, |sum, child| sum.saturating_add(child.bytes));
+        let mut bytes =
+            children.iter().fold(NODE_BYTES, |sum, child| sum.saturating_add(child.bytes));
         if !is_map {
-            return Self { line, value: Rc::new(NodeValue::List(children)), tag, is_plain: false, depth, count, bytes };
+            return Self {
+                line,
+                value: Rc::new(NodeValue::List(children)),
+                tag,
+                is_plain: false,
+                depth,
+                count,
+                bytes,
+            };
         }
         let (mut merged, mut explicit) = (Vec::new(), Vec::new());
         let mut children = children.into_iter();
@@ -105,28 +125,47 @@ impl Node {
             let name = key.text().unwrap_or_default();
             bytes = bytes.saturating_add(name.len().saturating_mul(value.count));
             if name == "<<" {
-                // An earlier mapping in a list of merges takes precedence, and the last entry for a key wins.
-                merged.extend(value.items().iter().rev().chain([&value]).flat_map(Self::entries).cloned());
+                // An earlier mapping in a list of merges takes precedence, and the last entry for a
+                // key wins.
+                merged.extend(
+                    value.items().iter().rev().chain([&value]).flat_map(Self::entries).cloned(),
+                );
             } else {
                 explicit.push((name.to_owned(), value));
             }
         }
         merged.extend(explicit);
-        let winners: BTreeMap<String, usize> = merged.iter().enumerate().map(|(index, (key, _))| (key.clone(), index)).collect();
-        let entries = merged.into_iter().enumerate().filter(|(index, (key, _))| winners.get(key) == Some(index));
+        let winners: BTreeMap<String, usize> =
+            merged.iter().enumerate().map(|(index, (key, _))| (key.clone(), index)).collect();
+        let entries = merged
+            .into_iter()
+            .enumerate()
+            .filter(|(index, (key, _))| winners.get(key) == Some(index));
         let entries: Vec<(String, Self)> = entries.map(|(_, entry)| entry).collect();
         let mut order: Vec<usize> = (0..entries.len()).collect();
         order.sort_by_key(|index| entries.get(*index).map(|(key, _)| key));
-        Self { line, value: Rc::new(NodeValue::Map(entries, order)), tag, is_plain: false, depth, count, bytes }
+        Self {
+            line,
+            value: Rc::new(NodeValue::Map(entries, order)),
+            tag,
+            is_plain: false,
+            depth,
+            count,
+            bytes,
+        }
     }
 }
 
-/// Returns whether a file without a YAML extension has a key that only YAML files have, or starts like nested YAML or like JSON.
+/// Returns whether a file without a YAML extension has a key that only YAML files have, or starts
+/// like nested YAML or like JSON.
 pub(super) fn looks_like_yaml(text: &str) -> bool {
     let is_key = |line: &str| {
-        ["services:", "spring:"].contains(&line.trim_end()) || line.starts_with("apiVersion:") || line.starts_with("kind: Kafka")
+        ["services:", "spring:"].contains(&line.trim_end())
+            || line.starts_with("apiVersion:")
+            || line.starts_with("kind: Kafka")
     };
-    let is_json = text.trim_start().strip_prefix('{').is_some_and(|rest| rest.trim_start().starts_with('"'));
+    let is_json =
+        text.trim_start().strip_prefix('{').is_some_and(|rest| rest.trim_start().starts_with('"'));
     if is_json || text.lines().any(is_key) {
         return true;
     }
@@ -141,7 +180,10 @@ pub(super) fn looks_like_yaml(text: &str) -> bool {
             return false;
         }
         let indent = line.len() - content.len();
-        if parent_indent.is_some_and(|parent| indent > parent) || content.ends_with(": |") || content.ends_with(": |-") {
+        if parent_indent.is_some_and(|parent| indent > parent)
+            || content.ends_with(": |")
+            || content.ends_with(": |-")
+        {
             return true;
         }
         parent_indent = content.ends_with(':').then_some(indent);
@@ -161,7 +203,9 @@ struct OpenNode {
 /// Parses all documents of a file.
 pub(super) fn parse(text: &str, file: &Location) -> Result<Vec<Node>, Problem> {
     parse_strictly(text, file).or_else(|problem| match lenient::rewrite(text) {
-        Some(rewritten) if rewritten.trim_end() != text.trim_end() => parse_strictly(&rewritten, file),
+        Some(rewritten) if rewritten.trim_end() != text.trim_end() => {
+            parse_strictly(&rewritten, file)
+        }
         _ => Err(problem),
     })
 }
@@ -175,11 +219,16 @@ fn parse_strictly(text: &str, file: &Location) -> Result<Vec<Node>, Problem> {
     let mut anchors: BTreeMap<usize, Node> = BTreeMap::new();
     let (mut read_bytes, mut document_bytes) = (0_usize, 0_usize);
     let too_deep = |line| {
-        file.at(line)
-            .error(format!("the YAML is nested more than {DEPTH_MAX} levels deep"), "pass only the part that configures Kafka")
+        file.at(line).error(
+            format!("the YAML is nested more than {DEPTH_MAX} levels deep"),
+            "pass only the part that configures Kafka",
+        )
     };
     let too_large = |line| {
-        file.at(line).error("the YAML is larger than 128 MiB when its aliases are expanded", "remove aliases, or split the file")
+        file.at(line).error(
+            "the YAML is larger than 128 MiB when its aliases are expanded",
+            "remove aliases, or split the file",
+        )
     };
     for event in Parser::new_from_str(text) {
         let (event, span) = event.map_err(|error| {
@@ -192,10 +241,18 @@ fn parse_strictly(text: &str, file: &Location) -> Result<Vec<Node>, Problem> {
         })?;
         let line = span.start.line();
         let (node, anchor) = match event {
-            Event::SequenceStart(..) | Event::MappingStart(..) if open.len() >= DEPTH_MAX => return Err(too_deep(line)),
+            Event::SequenceStart(..) | Event::MappingStart(..) if open.len() >= DEPTH_MAX => {
+                return Err(too_deep(line));
+            }
             Event::SequenceStart(anchor, ref tag) | Event::MappingStart(anchor, ref tag) => {
                 let tag = tag_name(tag.as_deref());
-                open.push(OpenNode { line, anchor, tag, is_map: matches!(event, Event::MappingStart(..)), children: Vec::new() });
+                open.push(OpenNode {
+                    line,
+                    anchor,
+                    tag,
+                    is_map: matches!(event, Event::MappingStart(..)),
+                    children: Vec::new(),
+                });
                 read_bytes += NODE_BYTES;
                 continue;
             }
@@ -207,12 +264,21 @@ fn parse_strictly(text: &str, file: &Location) -> Result<Vec<Node>, Problem> {
                 let bytes = NODE_BYTES + text.len();
                 read_bytes += bytes;
                 let (tag, is_plain) = (tag_name(tag.as_deref()), style == ScalarStyle::Plain);
-                let is_null = is_plain && tag.as_deref() != Some("str") && ["", "~", "null", "Null", "NULL"].contains(&&*text);
-                let value = Rc::new(if is_null { NodeValue::Null } else { NodeValue::Text(text.into_owned()) });
+                let is_null = is_plain
+                    && tag.as_deref() != Some("str")
+                    && ["", "~", "null", "Null", "NULL"].contains(&&*text);
+                let value = Rc::new(if is_null {
+                    NodeValue::Null
+                } else {
+                    NodeValue::Text(text.into_owned())
+                });
                 (Node { line, value, tag, is_plain, depth: 0, count: 1, bytes }, anchor)
             }
             Event::Alias(anchor) => {
-                let circular = || file.at(line).error("the alias refers to the value that contains it", "remove the alias");
+                let circular = || {
+                    file.at(line)
+                        .error("the alias refers to the value that contains it", "remove the alias")
+                };
                 let node = anchors.get(&anchor).ok_or_else(circular)?.clone();
                 read_bytes = read_bytes.saturating_add(node.bytes);
                 (node, 0)

@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 
 use tribunal_console::problem::Problem;
 use tribunal_core::config::{
-    BrokerConfig, ConfigError, ConsumerConfig, ExtraBrokerConfig, Key, Owner, ProducerConfig, Profile, TopicConfig, known,
+    BrokerConfig, ConfigError, ConsumerConfig, ExtraBrokerConfig, Key, Owner, ProducerConfig,
+    Profile, TopicConfig, known,
 };
 
 use super::inventory::Entry;
@@ -24,10 +25,12 @@ const SECURITY_KEYS: [&str; 5] = [
 ];
 
 /// The keys whose values are arbitrary names. Any name gives the same result.
-const NAME_VALUED_KEYS: [&str; 4] = ["group.id", "group.instance.id", "transactional.id", "client.rack"];
+const NAME_VALUED_KEYS: [&str; 4] =
+    ["group.id", "group.instance.id", "transactional.id", "client.rack"];
 
-/// The validated settings of a server, a topic or a client. A broker's topic default is stored under the name of the topic key, so
-/// that `log.retention.hours` and `log.retention.ms` are recognized as the same setting.
+/// The validated settings of a server, a topic or a client. A broker's topic default is stored
+/// under the name of the topic key, so that `log.retention.hours` and `log.retention.ms` are
+/// recognized as the same setting.
 pub(super) type Settings = BTreeMap<&'static str, Setting>;
 
 #[derive(Clone, Debug)]
@@ -48,7 +51,8 @@ impl Setting {
     }
 }
 
-/// Records the source of each setting. `prefix` is the start of its key for `--set`, such as `producer.shop.`.
+/// Records the source of each setting. `prefix` is the start of its key for `--set`, such as
+/// `producer.shop.`.
 pub(super) fn add_sources(prefix: &str, settings: &Settings, notes: &mut Notes) {
     for (name, setting) in settings {
         notes.add_source(format!("{prefix}{name}"), &setting.entry.location);
@@ -57,20 +61,33 @@ pub(super) fn add_sources(prefix: &str, settings: &Settings, notes: &mut Notes) 
 
 /// Returns the keys that take effect in an imported scenario.
 fn modeled_keys(owner: Owner) -> impl Iterator<Item = &'static Key> {
-    owner.keys().iter().chain(ExtraBrokerConfig::KEYS.iter().filter(move |_| owner == Owner::Broker))
+    owner
+        .keys()
+        .iter()
+        .chain(ExtraBrokerConfig::KEYS.iter().filter(move |_| owner == Owner::Broker))
 }
 
-/// Validates the keys that the simulator models, and lists all other keys as gaps or as having no effect.
-pub(super) fn accept(owner: Owner, entries: &[Entry], notes: &mut Notes) -> Result<Settings, Problem> {
-    let latest: BTreeMap<&str, &Entry> = entries.iter().map(|entry| (entry.key.as_str(), entry)).collect();
+/// Validates the keys that the simulator models, and lists all other keys as gaps or as having no
+/// effect.
+pub(super) fn accept(
+    owner: Owner,
+    entries: &[Entry],
+    notes: &mut Notes,
+) -> Result<Settings, Problem> {
+    let latest: BTreeMap<&str, &Entry> =
+        entries.iter().map(|entry| (entry.key.as_str(), entry)).collect();
     let mut accepted = Vec::new();
     for entry in entries {
         let winner = latest.get(entry.key.as_str()).filter(|winner| !std::ptr::eq(**winner, entry));
         let rank = owner.synonyms().iter().position(|synonym| synonym.server == entry.key);
         let synonym = rank.and_then(|rank| owner.synonyms().get(rank));
-        let name = modeled_keys(owner).map(|key| key.name).find(|name| *name == entry.key).or(synonym.map(|synonym| synonym.topic));
+        let name = modeled_keys(owner)
+            .map(|key| key.name)
+            .find(|name| *name == entry.key)
+            .or(synonym.map(|synonym| synonym.topic));
         let is_single_directory = entry.key == "log.dirs" && !entry.value.contains(',');
-        let Some(name) = name.filter(|name| !SECURITY_KEYS.contains(name) && !is_single_directory) else {
+        let Some(name) = name.filter(|name| !SECURITY_KEYS.contains(name) && !is_single_directory)
+        else {
             if winner.is_none() {
                 unmodeled::report(owner, entry, notes);
             }
@@ -85,8 +102,11 @@ pub(super) fn accept(owner: Owner, entries: &[Entry], notes: &mut Notes) -> Resu
             }
             continue;
         }
-        let (checked_as, factor) = synonym.map_or((owner, 1), |synonym| (Owner::Topic, synonym.factor));
-        accepted.extend(validate(checked_as, name, factor, entry, notes)?.map(|setting| (rank, name, setting)));
+        let (checked_as, factor) =
+            synonym.map_or((owner, 1), |synonym| (Owner::Topic, synonym.factor));
+        accepted.extend(
+            validate(checked_as, name, factor, entry, notes)?.map(|setting| (rank, name, setting)),
+        );
         notes.add_used(&entry.location, &entry.key);
     }
     // The later synonym takes precedence, as `log.retention.ms` does over `log.retention.hours`.
@@ -96,13 +116,22 @@ pub(super) fn accept(owner: Owner, entries: &[Entry], notes: &mut Notes) -> Resu
 
 pub(super) fn mentions_secret(text: &str) -> bool {
     let lowercase = text.to_lowercase();
-    ["passw", "secret", "jaas", "token", "credential", "user.info", "key"].iter().any(|word| lowercase.contains(word))
+    ["passw", "secret", "jaas", "token", "credential", "user.info", "key"]
+        .iter()
+        .any(|word| lowercase.contains(word))
 }
 
-/// Returns an entry whose value is safe to print. A broken escape or indentation can join a password to the value in any format.
+/// Returns an entry whose value is safe to print. A broken escape or indentation can join a
+/// password to the value in any format.
 pub(super) fn without_secret(entry: &Entry) -> Entry {
-    let has_secret = entry.value.rsplit_once(['=', ' ', '\n']).is_some_and(|(before, _)| mentions_secret(before));
-    Entry { value: if has_secret { known::HIDDEN.to_owned() } else { entry.value.clone() }, ..entry.clone() }
+    let has_secret = entry
+        .value
+        .rsplit_once(['=', ' ', '\n'])
+        .is_some_and(|(before, _)| mentions_secret(before));
+    Entry {
+        value: if has_secret { known::HIDDEN.to_owned() } else { entry.value.clone() },
+        ..entry.clone()
+    }
 }
 
 /// Returns the error for a value that still has a placeholder.
@@ -123,8 +152,17 @@ pub(super) fn placeholder_error(entry: &Entry) -> Option<Problem> {
 /// Parses a count, such as the number of partitions or replicas.
 pub(super) fn parse_count(entry: &Entry, notes: &mut Notes) -> Result<u32, Problem> {
     note_default(entry, notes);
-    let invalid = || entry.location.error(format!("`{}` is not a positive integer", entry.key), "correct the value");
-    entry.value.parse().ok().filter(|count| *count > 0).ok_or_else(|| placeholder_error(entry).unwrap_or_else(invalid))
+    let invalid = || {
+        entry
+            .location
+            .error(format!("`{}` is not a positive integer", entry.key), "correct the value")
+    };
+    entry
+        .value
+        .parse()
+        .ok()
+        .filter(|count| *count > 0)
+        .ok_or_else(|| placeholder_error(entry).unwrap_or_else(invalid))
 }
 
 fn note_default(entry: &Entry, notes: &mut Notes) {
@@ -136,16 +174,23 @@ fn note_default(entry: &Entry, notes: &mut Notes) {
     }
 }
 
-/// Validates the value of the key `name`. `factor` converts the entry's unit to the unit of that key. Returns `None` if the
-/// simulator must use its default instead.
-fn validate(owner: Owner, name: &'static str, factor: u64, entry: &Entry, notes: &mut Notes) -> Result<Option<Setting>, Problem> {
+/// Validates the value of the key `name`. `factor` converts the entry's unit to the unit of that
+/// key. Returns `None` if the simulator must use its default instead.
+fn validate(
+    owner: Owner,
+    name: &'static str,
+    factor: u64,
+    entry: &Entry,
+    notes: &mut Notes,
+) -> Result<Option<Setting>, Problem> {
     let mut entry = without_secret(entry);
     let (key, location) = (entry.key.clone(), entry.location.clone());
     if NAME_VALUED_KEYS.contains(&name) || name == "log.dirs" {
         entry.value = match name {
-            "log.dirs" => {
-                (1..=entry.value.split(',').count().min(8)).map(|disk| format!("/disk{disk}")).collect::<Vec<_>>().join(",")
-            }
+            "log.dirs" => (1..=entry.value.split(',').count().min(8))
+                .map(|disk| format!("/disk{disk}"))
+                .collect::<Vec<_>>()
+                .join(","),
             _ if placeholder_in(&entry.value).is_some() => "example".to_owned(),
             _ => entry.value,
         };
@@ -156,11 +201,16 @@ fn validate(owner: Owner, name: &'static str, factor: u64, entry: &Entry, notes:
     }
     let row = || known::rows(owner).find(|row| row.name == name);
     if entry.value.is_empty() && name != "cleanup.policy" {
-        if name == "acks" || row().is_some_and(|row| ["boolean", "short", "int", "long", "double"].contains(&row.kind)) {
+        if name == "acks"
+            || row().is_some_and(|row| {
+                ["boolean", "short", "int", "long", "double"].contains(&row.kind)
+            })
+        {
             notes.add_gap(
                 &location,
                 &key,
-                "The value is empty, which Kafka rejects, and the scenario has the default. Set a value.",
+                "The value is empty, which Kafka rejects, and the scenario has the default. Set a \
+                 value.",
             );
         } else {
             notes.assume(format!("{location}: `{key}` is empty, so its default applies."));
@@ -170,15 +220,28 @@ fn validate(owner: Owner, name: &'static str, factor: u64, entry: &Entry, notes:
     let mut value = entry.value.clone();
     if let (Ok(number), Some((low, high))) = (value.parse::<i64>(), owner.range(name)) {
         let scaled = number.saturating_mul(i64::try_from(factor).unwrap_or(1));
-        let kafka_low = || row().and_then(|row| row.range.strip_prefix('[')?.split(',').next()?.parse::<i64>().ok());
-        // The simulator has a narrower range than Kafka for a few keys. For example, it needs a backoff of at least 1 ms.
-        let is_valid_in_kafka = scaled <= high && (scaled >= low || kafka_low().is_none_or(|min| scaled >= min) || low == -1);
+        let kafka_low = || {
+            row()
+                .and_then(|row| row.range.strip_prefix('[')?.split(',').next()?.parse::<i64>().ok())
+        };
+        // The simulator has a narrower range than Kafka for a few keys. For example, it needs a
+        // backoff of at least 1 ms.
+        let is_valid_in_kafka = scaled <= high
+            && (scaled >= low || kafka_low().is_none_or(|min| scaled >= min) || low == -1);
         value = if is_valid_in_kafka { scaled.max(low) } else { scaled }.to_string();
         if is_valid_in_kafka && scaled < low {
-            let in_same_unit = owner.range(name).and(Owner::Broker.synonyms().iter().rfind(|it| it.topic == name && factor > 1));
-            (entry.key, entry.value) = (in_same_unit.map_or(key.clone(), |synonym| synonym.server.to_owned()), value.clone());
+            let in_same_unit = owner
+                .range(name)
+                .and(Owner::Broker.synonyms().iter().rfind(|it| it.topic == name && factor > 1));
+            (entry.key, entry.value) = (
+                in_same_unit.map_or(key.clone(), |synonym| synonym.server.to_owned()),
+                value.clone(),
+            );
             if low != -1 {
-                notes.assume(format!("{location}: `{key}` is {low}, which is the lowest value that the simulator supports."));
+                notes.assume(format!(
+                    "{location}: `{key}` is {low}, which is the lowest value that the simulator \
+                     supports."
+                ));
             }
         }
     }
@@ -197,7 +260,8 @@ fn validate(owner: Owner, name: &'static str, factor: u64, entry: &Entry, notes:
             notes.add_gap(
                 &location,
                 &key,
-                "The simulator cannot run this class and uses the default, so consumers can behave differently.",
+                "The simulator cannot run this class and uses the default, so consumers can \
+                 behave differently.",
             );
             Ok(None)
         }
@@ -205,9 +269,10 @@ fn validate(owner: Owner, name: &'static str, factor: u64, entry: &Entry, notes:
             format!("`{key}` is invalid: {reason}"),
             "move the comment to a separate line, because Kafka reads it as a part of the value",
         )),
-        Err(reason) => {
-            Err(location.error(format!("`{key}` is invalid: {reason}"), "correct the value, which Kafka would also reject"))
-        }
+        Err(reason) => Err(location.error(
+            format!("`{key}` is invalid: {reason}"),
+            "correct the value, which Kafka would also reject",
+        )),
     }
 }
 
@@ -227,13 +292,26 @@ fn canonical(owner: Owner, key: &str, value: &str) -> Result<String, String> {
         Owner::Producer => through!(ProducerConfig),
         Owner::Consumer => through!(ConsumerConfig),
     };
-    parsed.map_err(|error| if let ConfigError::BadValue { why: reason, .. } = error { reason } else { error.to_string() })
+    parsed.map_err(|error| {
+        if let ConfigError::BadValue { why: reason, .. } = error {
+            reason
+        } else {
+            error.to_string()
+        }
+    })
 }
 
-/// Adds `additional` to `settings`. Returns an error if both set a key to different values. `subject` names what they describe.
-pub(super) fn merge(settings: &mut Settings, additional: Settings, subject: &str) -> Result<(), Problem> {
+/// Adds `additional` to `settings`. Returns an error if both set a key to different values.
+/// `subject` names what they describe.
+pub(super) fn merge(
+    settings: &mut Settings,
+    additional: Settings,
+    subject: &str,
+) -> Result<(), Problem> {
     for (name, setting) in additional {
-        if let Some(existing) = settings.get(name).filter(|existing| existing.canonical != setting.canonical) {
+        if let Some(existing) =
+            settings.get(name).filter(|existing| existing.canonical != setting.canonical)
+        {
             return Err(conflict_error(&existing.entry, &setting.entry, subject));
         }
         settings.insert(name, setting);
@@ -246,10 +324,13 @@ pub(super) fn conflict_error(first: &Entry, second: &Entry, subject: &str) -> Pr
         "`{}` is {} for {subject}, but {} sets `{}` to {}",
         second.key, second.value, first.location, first.key, first.value
     );
-    second.location.error(message, "correct one of the values, or leave out the file that is outdated")
+    second
+        .location
+        .error(message, "correct one of the values, or leave out the file that is outdated")
 }
 
-/// Removes the settings whose values equal the defaults of every release, which keeps the scenario short.
+/// Removes the settings whose values equal the defaults of every release, which keeps the scenario
+/// short.
 pub(super) fn without_defaults(owner: Owner, settings: &mut Settings) {
     let varies = |name: &str| {
         [owner, Owner::Topic]
@@ -257,20 +338,27 @@ pub(super) fn without_defaults(owner: Owner, settings: &mut Settings) {
             .flat_map(|it| tribunal_core::config::Release::latest().defaults(it, Profile::Kafka))
             .any(|(key, _)| key == name)
     };
-    let is_default =
-        |name: &str, value: &str| modeled_keys(owner).chain(Owner::Topic.keys()).any(|key| key.name == name && key.kafka == value);
-    settings.retain(|name, setting| varies(name) || name.starts_with("auto.create") || !is_default(name, &setting.canonical));
+    let is_default = |name: &str, value: &str| {
+        modeled_keys(owner)
+            .chain(Owner::Topic.keys())
+            .any(|key| key.name == name && key.kafka == value)
+    };
+    settings.retain(|name, setting| {
+        varies(name) || name.starts_with("auto.create") || !is_default(name, &setting.canonical)
+    });
 }
 
 pub(super) fn quoted(text: &str) -> String {
-    // A JSON string is also a valid TOML string on one line, except that TOML forbids a raw DEL character.
+    // A JSON string is also a valid TOML string on one line, except that TOML forbids a raw DEL
+    // character.
     serde_json::Value::from(text).to_string().replace('\u{7f}', "\\u007f")
 }
 
 /// Writes one `"key" = value` assignment for each setting.
 pub(super) fn assignments(settings: &Settings) -> Vec<String> {
     let assignment = |Setting { entry: Entry { key, value, .. }, .. }: &Setting| {
-        let is_bare = value.parse::<i64>().is_ok_and(|number| number.to_string() == *value) || value.parse::<bool>().is_ok();
+        let is_bare = value.parse::<i64>().is_ok_and(|number| number.to_string() == *value)
+            || value.parse::<bool>().is_ok();
         format!("{} = {}", quoted(key), if is_bare { value.clone() } else { quoted(value) })
     };
     settings.values().map(assignment).collect()
@@ -278,5 +366,9 @@ pub(super) fn assignments(settings: &Settings) -> Vec<String> {
 
 /// Writes the `config` key of a table, or nothing if there are no settings.
 pub(super) fn config_line(settings: &Settings) -> String {
-    if settings.is_empty() { String::new() } else { format!("config = {{ {} }}\n", assignments(settings).join(", ")) }
+    if settings.is_empty() {
+        String::new()
+    } else {
+        format!("config = {{ {} }}\n", assignments(settings).join(", "))
+    }
 }

@@ -1,7 +1,8 @@
 //! Reports the keys that the simulator does not model.
 //!
-//! Such a key is a gap if its value could change lost, skipped or duplicated records, or the pause during a failover. The remaining
-//! keys of Kafka concern listeners, security, metrics, threads, buffers, compression, or requests that an audit does not send.
+//! Such a key is a gap if its value could change lost, skipped or duplicated records, or the pause
+//! during a failover. The remaining keys of Kafka concern listeners, security, metrics, threads,
+//! buffers, compression, or requests that an audit does not send.
 
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
@@ -16,7 +17,8 @@ use crate::import::variables::{Placeholder, placeholder_in};
 /// No further hints are added after this number of assumptions.
 const HINTS_MAX: usize = 200;
 
-/// The values that make a key a gap. A value that cannot be parsed, such as a placeholder, always does.
+/// The values that make a key a gap. A value that cannot be parsed, such as a placeholder, always
+/// does.
 #[derive(Clone, Copy)]
 enum Condition {
     Set,
@@ -31,29 +33,54 @@ enum Condition {
 /// A key, the values that matter, and the reason.
 type Rule = (&'static str, Condition, &'static str);
 
-const REMOTE_STORAGE: &str = "Remote storage is not simulated. It changes which records survive the loss of a disk.";
-const PLACEMENT: &str = "Placement constraints and observers are not simulated. They override the replication factor.";
-const CONNECTIONS: &str = "Connection limits are not simulated. A limit this low can disconnect clients or delay a failover.";
-const OLD_FORMAT: &str = "Record formats before 0.11 are not simulated. They have no leader epochs, so replicas can lose records.";
-const TIMESTAMPS: &str = "This limit is not imported. It can reject records that a producer retries after a failover.";
-const THROTTLE: &str = "This throttle is not simulated. A rate this low delays the recovery from a failure.";
-const DELAY: &str = "This delay is not simulated. It is long enough to extend the pause after a failure.";
+const REMOTE_STORAGE: &str =
+    "Remote storage is not simulated. It changes which records survive the loss of a disk.";
+const PLACEMENT: &str =
+    "Placement constraints and observers are not simulated. They override the replication factor.";
+const CONNECTIONS: &str = "Connection limits are not simulated. A limit this low can disconnect \
+                           clients or delay a failover.";
+const OLD_FORMAT: &str = "Record formats before 0.11 are not simulated. They have no leader \
+                          epochs, so replicas can lose records.";
+const TIMESTAMPS: &str =
+    "This limit is not imported. It can reject records that a producer retries after a failover.";
+const THROTTLE: &str =
+    "This throttle is not simulated. A rate this low delays the recovery from a failure.";
+const DELAY: &str =
+    "This delay is not simulated. It is long enough to extend the pause after a failure.";
 
 const BROKER_RULES: &[Rule] = &[
     (
         "controlled.shutdown.enable",
         Not("true"),
-        "This setting needs `edition = 3`. Without a controlled shutdown, a restart pauses clients as a crash does.",
+        "This setting needs `edition = 3`. Without a controlled shutdown, a restart pauses \
+         clients as a crash does.",
     ),
     (
         "transaction.partition.verification.enable",
         Not("true"),
-        "The simulator cannot disable this check. Without it, a late write can leave a transaction hanging and block consumers.",
+        "The simulator cannot disable this check. Without it, a late write can leave a \
+         transaction hanging and block consumers.",
     ),
-    ("offsets.commit.required.acks", Not("-1"), "Simulated commits wait for all in-sync replicas. Other values can lose commits."),
-    ("eligible.leader.replicas.enable", Not("false"), "The preview of eligible leader replicas is not simulated."),
-    ("zookeeper.metadata.migration.enable", Not("false"), "A migration from ZooKeeper to KRaft is not simulated."),
-    ("inter.broker.protocol.version", OlderThan(2, 7), "Protocols before 2.7 are not simulated. They lack fixes for data loss."),
+    (
+        "offsets.commit.required.acks",
+        Not("-1"),
+        "Simulated commits wait for all in-sync replicas. Other values can lose commits.",
+    ),
+    (
+        "eligible.leader.replicas.enable",
+        Not("false"),
+        "The preview of eligible leader replicas is not simulated.",
+    ),
+    (
+        "zookeeper.metadata.migration.enable",
+        Not("false"),
+        "A migration from ZooKeeper to KRaft is not simulated.",
+    ),
+    (
+        "inter.broker.protocol.version",
+        OlderThan(2, 7),
+        "Protocols before 2.7 are not simulated. They lack fixes for data loss.",
+    ),
     (
         "server.max.startup.time.ms",
         Below(120_000),
@@ -68,7 +95,11 @@ const BROKER_RULES: &[Rule] = &[
     ("confluent.log.placement.constraints", Set, PLACEMENT),
     ("confluent.offsets.topic.placement.constraints", Set, PLACEMENT),
     ("confluent.transaction.state.log.placement.constraints", Set, PLACEMENT),
-    ("connections.max.idle.ms", Below(30_000), "This setting needs `edition = 3`. A limit this low can disconnect clients."),
+    (
+        "connections.max.idle.ms",
+        Below(30_000),
+        "This setting needs `edition = 3`. A limit this low can disconnect clients.",
+    ),
     ("max.connections", Below(50), CONNECTIONS),
     ("max.connections.per.ip", Below(10), CONNECTIONS),
     ("max.connection.creation.rate", Below(10), CONNECTIONS),
@@ -91,20 +122,37 @@ const TOPIC_RULES: &[Rule] = &[
 const CLIENT_RULES: &[Rule] = &[
     ("reconnect.backoff.ms", Above(5_000), DELAY),
     ("reconnect.backoff.max.ms", Above(10_000), DELAY),
-    ("transaction.two.phase.commit.enable", Not("false"), "Two-phase commit is not simulated. Its transactions never time out."),
+    (
+        "transaction.two.phase.commit.enable",
+        Not("false"),
+        "Two-phase commit is not simulated. Its transactions never time out.",
+    ),
 ];
 
 const LIBRDKAFKA_RULES: &[Rule] = &[
-    ("enable.gapless.guarantee", Not("false"), "This guarantee is not simulated. It stops the producer after a failed batch."),
-    ("offset.store.method", Not("broker"), "Offsets that are stored outside Kafka are not simulated."),
+    (
+        "enable.gapless.guarantee",
+        Not("false"),
+        "This guarantee is not simulated. It stops the producer after a failed batch.",
+    ),
+    (
+        "offset.store.method",
+        Not("broker"),
+        "Offsets that are stored outside Kafka are not simulated.",
+    ),
     (
         "auto.commit.enable",
         Not("true"),
-        "Only the legacy consumer, which is not simulated, reads this key. Use `enable.auto.commit`.",
+        "Only the legacy consumer, which is not simulated, reads this key. Use \
+         `enable.auto.commit`.",
     ),
     ("api.version.request", Not("true"), "The fallback to old protocol versions is not simulated."),
     ("queuing.strategy", Not("fifo"), "Simulated producers always send the oldest record first."),
-    ("topic.blacklist", Set, "Simulated clients use every topic, whereas librdkafka ignores the listed topics."),
+    (
+        "topic.blacklist",
+        Set,
+        "Simulated clients use every topic, whereas librdkafka ignores the listed topics.",
+    ),
     (
         "queue.buffering.max.messages",
         Below(1_000),
@@ -132,7 +180,9 @@ impl Condition {
 
 /// Adds a gap if a rule matches the entry, and returns whether one does.
 fn apply(rules: &[Rule], entry: &Entry, notes: &mut Notes) -> bool {
-    let Some((key, condition, reason)) = rules.iter().find(|(key, ..)| *key == entry.key) else { return false };
+    let Some((key, condition, reason)) = rules.iter().find(|(key, ..)| *key == entry.key) else {
+        return false;
+    };
     let is_gap = !entry.value.is_empty() && condition.matches(&entry.value);
     if is_gap {
         notes.add_gap(&entry.location, key, *reason);
@@ -168,14 +218,26 @@ pub(in crate::import) fn report(owner: Owner, entry: &Entry, notes: &mut Notes) 
     let is_defined = is_known(owner, key);
     notes.add_no_effect(entry, is_defined);
     if key == "authorizer.class.name" && !entry.value.is_empty() {
-        notes.assume("Every client is authenticated and has the permissions that it needs, because ACLs are not imported.");
+        notes.assume(
+            "Every client is authenticated and has the permissions that it needs, because ACLs \
+             are not imported.",
+        );
     }
     if notes.assumptions().len() > HINTS_MAX {
         return;
     }
-    if is_defined && !known::is_password(key) && matches!(placeholder_in(&entry.value), Some(Placeholder::Variable(_))) {
-        let sentence = format!("`{key}` has an unresolved placeholder. The key has no effect, so it needs no value.");
-        if !notes.assumptions().iter().any(|existing| existing.starts_with(&*location.file) && existing.ends_with(&sentence)) {
+    if is_defined
+        && !known::is_password(key)
+        && matches!(placeholder_in(&entry.value), Some(Placeholder::Variable(_)))
+    {
+        let sentence = format!(
+            "`{key}` has an unresolved placeholder. The key has no effect, so it needs no value."
+        );
+        if !notes
+            .assumptions()
+            .iter()
+            .any(|existing| existing.starts_with(&*location.file) && existing.ends_with(&sentence))
+        {
             notes.assume(format!("{location}: {sentence}"));
         }
     }
@@ -185,8 +247,10 @@ pub(in crate::import) fn report(owner: Owner, entry: &Entry, notes: &mut Notes) 
     }
     if let Some(suggestion) = intended_key(owner, &lowercase) {
         let owner = owner.as_str();
-        notes
-            .assume(format!("{location}: `{key}` is ignored, because Kafka has no such {owner} key. Did you mean `{suggestion}`?"));
+        notes.assume(format!(
+            "{location}: `{key}` is ignored, because Kafka has no such {owner} key. Did you mean \
+             `{suggestion}`?"
+        ));
     }
 }
 
@@ -194,7 +258,9 @@ pub(in crate::import) fn report(owner: Owner, entry: &Entry, notes: &mut Notes) 
 fn intended_key(owner: Owner, key: &str) -> Option<&'static str> {
     for synonym in Owner::Broker.synonyms().iter().rev() {
         match owner {
-            Owner::Broker if synonym.topic == key || key.strip_prefix("log.") == Some(synonym.topic) => {
+            Owner::Broker
+                if synonym.topic == key || key.strip_prefix("log.") == Some(synonym.topic) =>
+            {
                 return Some(synonym.server);
             }
             Owner::Topic if synonym.server == key => return Some(synonym.topic),
@@ -206,7 +272,8 @@ fn intended_key(owner: Owner, key: &str) -> Option<&'static str> {
     simulated.filter(|name| is_typo(key, name)).min_by_key(|name| *name != key)
 }
 
-/// Returns whether two keys differ only in a few adjacent letters. Keys of plugins and older releases can also resemble a key.
+/// Returns whether two keys differ only in a few adjacent letters. Keys of plugins and older
+/// releases can also resemble a key.
 fn is_typo(key: &str, name: &str) -> bool {
     if key.len().abs_diff(name.len()) > 2 {
         return false;

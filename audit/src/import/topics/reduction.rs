@@ -18,7 +18,11 @@ const CONFIGURATIONS_MAX: usize = 100;
 /// The most partitions that a topic keeps.
 const PARTITIONS_MAX: u32 = 12;
 
-pub(super) fn reduce(mut topics: Vec<ImportedTopic>, cluster: &ImportedCluster, notes: &mut Notes) -> Vec<ImportedTopic> {
+pub(super) fn reduce(
+    mut topics: Vec<ImportedTopic>,
+    cluster: &ImportedCluster,
+    notes: &mut Notes,
+) -> Vec<ImportedTopic> {
     let total = topics.len();
     if total > TOPICS_MAX {
         topics = group(topics, cluster, |_, _| true);
@@ -26,17 +30,26 @@ pub(super) fn reduce(mut topics: Vec<ImportedTopic>, cluster: &ImportedCluster, 
     if topics.len() > CONFIGURATIONS_MAX {
         topics = group(topics, cluster, is_deciding);
         notes.assume(format!(
-            "The {total} topics are reduced to {}, which differ in their replication, elections or cleanup policy. Each has the \
-             weakest flush, retention and size limits of the topics that it stands for.",
+            "The {total} topics are reduced to {}, which differ in their replication, elections \
+             or cleanup policy. Each has the weakest flush, retention and size limits of the \
+             topics that it stands for.",
             topics.len()
         ));
     } else if topics.len() < total {
-        notes.assume(format!("The {total} topics are reduced to {}, one for each distinct configuration.", topics.len()));
+        notes.assume(format!(
+            "The {total} topics are reduced to {}, one for each distinct configuration.",
+            topics.len()
+        ));
     }
     for topic in topics.iter_mut().filter(|topic| topic.partitions > PARTITIONS_MAX) {
-        notes.assume(format!("Topics with more than {PARTITIONS_MAX} partitions are reduced to {PARTITIONS_MAX} partitions."));
+        notes.assume(format!(
+            "Topics with more than {PARTITIONS_MAX} partitions are reduced to {PARTITIONS_MAX} \
+             partitions."
+        ));
         topic.partitions = PARTITIONS_MAX;
-        topic.assignment = riskiest_partitions(&topic.assignment, PARTITIONS_MAX as usize, |id| cluster.rack_of(*id));
+        topic.assignment = riskiest_partitions(&topic.assignment, PARTITIONS_MAX as usize, |id| {
+            cluster.rack_of(*id)
+        });
     }
     topics
 }
@@ -47,15 +60,29 @@ fn is_deciding(name: &str, value: &str) -> bool {
 }
 
 /// Keeps one topic for each combination of placement and distinguishing settings.
-fn group(topics: Vec<ImportedTopic>, cluster: &ImportedCluster, distinguishes: fn(&str, &str) -> bool) -> Vec<ImportedTopic> {
+fn group(
+    topics: Vec<ImportedTopic>,
+    cluster: &ImportedCluster,
+    distinguishes: fn(&str, &str) -> bool,
+) -> Vec<ImportedTopic> {
     let mut groups = BTreeMap::new();
     for topic in topics {
-        let mut values: Vec<_> = topic.settings.iter().map(|(name, setting)| (*name, setting.canonical.clone())).collect();
+        let mut values: Vec<_> = topic
+            .settings
+            .iter()
+            .map(|(name, setting)| (*name, setting.canonical.clone()))
+            .collect();
         values.retain(|(name, value)| distinguishes(name, value));
         let (mut in_one_rack, mut ephemeral) = (0, 0);
         for replicas in &topic.assignment {
-            in_one_rack = max_replicas_per_rack(replicas, |id| cluster.rack_of(*id)).max(in_one_rack);
-            ephemeral = cluster.brokers.values().filter(|it| it.is_ephemeral && replicas.contains(&it.id)).count().max(ephemeral);
+            in_one_rack =
+                max_replicas_per_rack(replicas, |id| cluster.rack_of(*id)).max(in_one_rack);
+            ephemeral = cluster
+                .brokers
+                .values()
+                .filter(|it| it.is_ephemeral && replicas.contains(&it.id))
+                .count()
+                .max(ephemeral);
         }
         match groups.entry((topic.replication_factor, in_one_rack, ephemeral, values)) {
             MapEntry::Vacant(slot) => _ = slot.insert(topic),
@@ -72,7 +99,9 @@ fn absorb(kept: &mut ImportedTopic, other: &ImportedTopic, cluster: &ImportedClu
     kept.others += other.others + 1;
     for name in Owner::Topic.keys().iter().map(|key| key.name) {
         let inherited = cluster.settings.get(name);
-        if risk(name, other.settings.get(name).or(inherited)) <= risk(name, kept.settings.get(name).or(inherited)) {
+        if risk(name, other.settings.get(name).or(inherited))
+            <= risk(name, kept.settings.get(name).or(inherited))
+        {
             continue;
         }
         kept.settings.remove(name);

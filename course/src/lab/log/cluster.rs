@@ -1,14 +1,18 @@
 //! The event loop of one run, which passes inputs to the brokers and carries out their actions.
 //!
-//! The producers write until the cluster has had time to recover from its last fault. The cluster is then idle for a while, and
-//! finally a new consumer reads the whole log.
+//! The producers write until the cluster has had time to recover from its last fault. The cluster
+//! is then idle for a while, and finally a new consumer reads the whole log.
 
 use std::sync::Arc;
 
 use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
-use tribunal_core::event::{ClientFact, ControllerFact, LogFact, ReplicaFact, TruncationReason, WorldFact};
-use tribunal_core::ids::{BrokerEpoch, BrokerId, Incarnation, LeaderEpoch, Offset, PartitionEpoch, ProcessId, Step};
+use tribunal_core::event::{
+    ClientFact, ControllerFact, LogFact, ReplicaFact, TruncationReason, WorldFact,
+};
+use tribunal_core::ids::{
+    BrokerEpoch, BrokerId, Incarnation, LeaderEpoch, Offset, PartitionEpoch, ProcessId, Step,
+};
 
 use super::checks::History;
 use super::clients::{Clients, RequestKind, parse_response};
@@ -88,7 +92,12 @@ struct Cluster<'a, 'p> {
     output_bytes: usize,
 }
 
-pub(super) fn run(stage: &LogStage, case: &Case, programs: &mut Programs<'_>, deadline: Deadline) -> RunOutcome {
+pub(super) fn run(
+    stage: &LogStage,
+    case: &Case,
+    programs: &mut Programs<'_>,
+    deadline: Deadline,
+) -> RunOutcome {
     let mut cluster = Cluster {
         state: State::new(stage, case.seed),
         network: Network::default(),
@@ -105,10 +114,15 @@ pub(super) fn run(stage: &LogStage, case: &Case, programs: &mut Programs<'_>, de
     };
     cluster.start(case);
     cluster.run_phases(case);
-    RunOutcome { violation: cluster.state.violation, events: cluster.state.events, replies: cluster.replies }
+    RunOutcome {
+        violation: cluster.state.violation,
+        events: cluster.state.events,
+        replies: cluster.replies,
+    }
 }
 
-/// Shows the high watermark in a message as that of the broker that sends or receives the message. No check uses this value.
+/// Shows the high watermark in a message as that of the broker that sends or receives the message.
+/// No check uses this value.
 fn show_high_watermark(state: &mut State<'_>, id: BrokerId, body: &Map<String, Value>) {
     if let Some(high_watermark) = body.get("high_watermark").and_then(Value::as_u64) {
         let (metadata, end) = (state.broker(id).metadata, state.log(id).end());
@@ -122,12 +136,28 @@ impl Cluster<'_, '_> {
         state.emit(CONTROLLER, WorldFact::ProcessStarted { incarnation });
         state.emit(CONTROLLER, ControllerFact::ControllerActivated { epoch: LeaderEpoch::ZERO });
         for broker in state.broker_ids() {
-            state.emit(CONTROLLER, ControllerFact::BrokerRegistered { broker, incarnation, epoch: BrokerEpoch(0), rack: None });
-            state.emit(CONTROLLER, ControllerFact::BrokerUnfenced { broker, epoch: BrokerEpoch(0) });
+            state.emit(
+                CONTROLLER,
+                ControllerFact::BrokerRegistered {
+                    broker,
+                    incarnation,
+                    epoch: BrokerEpoch(0),
+                    rack: None,
+                },
+            );
+            state
+                .emit(CONTROLLER, ControllerFact::BrokerUnfenced { broker, epoch: BrokerEpoch(0) });
         }
-        state.emit(CONTROLLER, events::topic_created(state.stage.brokers, state.min_insync_replicas()));
+        state.emit(
+            CONTROLLER,
+            events::topic_created(state.stage.brokers, state.min_insync_replicas()),
+        );
         state.emit(CONTROLLER, events::partition_changed(state.metadata, state.broker_ids()));
-        for client in PRODUCERS.into_iter().take(case.producers.into()).chain(case.has_consumer.then_some(CONSUMER)) {
+        for client in PRODUCERS
+            .into_iter()
+            .take(case.producers.into())
+            .chain(case.has_consumer.then_some(CONSUMER))
+        {
             self.clients.add(client, case.writes_from.max(FIRST_WRITE), state);
         }
         self.start_brokers(&self.state.broker_ids());
@@ -150,10 +180,13 @@ impl Cluster<'_, '_> {
             self.clients.start_audit(&mut self.state, &mut self.network, &mut self.history);
         }
         self.run_until(|cluster| {
-            cluster.clients.has_finished_audit(&cluster.state) || cluster.state.now >= audit_start + AUDIT_TIME_MAX
+            cluster.clients.has_finished_audit(&cluster.state)
+                || cluster.state.now >= audit_start + AUDIT_TIME_MAX
         });
         if !self.clients.has_finished_audit(&self.state) {
-            let text = "At the end of the run, the new consumer c2 could not read every record in the leader's log.".to_owned();
+            let text = "At the end of the run, the new consumer c2 could not read every record in \
+                        the leader's log."
+                .to_owned();
             self.state.fail(ViolationKind::Unavailable, text, &[]);
         }
         if let Some(trigger) = self.faults.missed.filter(|_| case.needs_faults) {
@@ -174,7 +207,9 @@ impl Cluster<'_, '_> {
             if self.state.now.is_multiple_of(TICK) {
                 self.tick();
             }
-            while let Some(message) = (!self.is_over()).then(|| self.network.receive(&mut self.state)).flatten() {
+            while let Some(message) =
+                (!self.is_over()).then(|| self.network.receive(&mut self.state)).flatten()
+            {
                 self.deliver(&message);
             }
             self.fire_timers();
@@ -191,12 +226,15 @@ impl Cluster<'_, '_> {
         if !self.is_over() {
             self.controller.tick(&mut self.state, &mut self.network);
         }
-        if let Some(leader) = self.state.metadata.leader.filter(|_| self.state.metadata.epoch != epoch) {
+        if let Some(leader) =
+            self.state.metadata.leader.filter(|_| self.state.metadata.epoch != epoch)
+        {
             self.history.check_leader(&mut self.state);
             self.trigger(Trigger::Election, leader);
         }
         if !self.is_over() {
-            let is_calm = self.state.now >= self.state.stable_from && !self.faults.has_active_fault();
+            let is_calm =
+                self.state.now >= self.state.stable_from && !self.faults.has_active_fault();
             self.duties.tick(&mut self.state, is_calm);
             self.duties.check_idle_followers(&mut self.state, &self.network);
             self.clients.is_available = self.is_available();
@@ -204,15 +242,23 @@ impl Cluster<'_, '_> {
         }
     }
 
-    /// Returns whether a correct cluster can serve its clients with the brokers and links that work now.
+    /// Returns whether a correct cluster can serve its clients with the brokers and links that work
+    /// now.
     fn is_available(&self) -> bool {
         let (state, network) = (&self.state, &self.network);
-        let is_running = |broker: &BrokerId| state.broker(*broker).is_up && network.is_healthy(broker.process(), CONTROLLER);
+        let is_running = |broker: &BrokerId| {
+            state.broker(*broker).is_up && network.is_healthy(broker.process(), CONTROLLER)
+        };
         let Some(leader) = state.metadata.leader.filter(is_running) else { return false };
         let brokers = state.broker_ids().into_iter().filter(is_running);
-        let connected = brokers.filter(|broker| network.is_healthy(broker.process(), leader.process())).count();
+        let connected =
+            brokers.filter(|broker| network.is_healthy(broker.process(), leader.process())).count();
         connected
-            >= if state.stage.acks_all && !state.stage.isr_changes { state.brokers.len() } else { state.min_insync_replicas() }
+            >= if state.stage.acks_all && !state.stage.isr_changes {
+                state.brokers.len()
+            } else {
+                state.min_insync_replicas()
+            }
     }
 
     fn trigger(&mut self, trigger: Trigger, subject: BrokerId) {
@@ -241,10 +287,17 @@ impl Cluster<'_, '_> {
             self.state.emit(id.process(), WorldFact::ProcessStarted { incarnation });
             if incarnation.0 > 1 {
                 let State { events, brokers, .. } = &mut self.state;
-                let recovery = brokers.get(&id).map(|broker| events.recovery(id, &broker.disk.written));
-                recovery.into_iter().for_each(|recovery| _ = self.state.emit(id.process(), LogFact::LogRecovered { recovery }));
+                let recovery =
+                    brokers.get(&id).map(|broker| events.recovery(id, &broker.disk.written));
+                recovery.into_iter().for_each(|recovery| {
+                    _ = self.state.emit(id.process(), LogFact::LogRecovered { recovery })
+                });
             }
-            self.call(id, &format!(r#""type":"start","broker":"{id}","config":{config},"disk":{disk}"#), None);
+            self.call(
+                id,
+                &format!(r#""type":"start","broker":"{id}","config":{config},"disk":{disk}"#),
+                None,
+            );
             self.history.check_leader(&mut self.state);
         }
     }
@@ -252,7 +305,9 @@ impl Cluster<'_, '_> {
     fn fire_timers(&mut self) {
         let now = self.state.now;
         for id in self.state.broker_ids() {
-            let take_due = |state: &mut State<'_>| state.broker_mut(id).timers.extract_if(.., |_, due| *due <= now).next();
+            let take_due = |state: &mut State<'_>| {
+                state.broker_mut(id).timers.extract_if(.., |_, due| *due <= now).next()
+            };
             while let Some((name, _)) = take_due(&mut self.state) {
                 self.state.events.begin_turn(Step::NONE);
                 self.call(id, &format!(r#""type":"timer","name":{}"#, json!(name)), None);
@@ -264,16 +319,26 @@ impl Cluster<'_, '_> {
         let Message { from, to, body, .. } = message;
         match (*from, *to) {
             (_, ProcessId::Broker(id)) => {
-                if let Some(metadata) = self.controller.metadata_in(body).filter(|_| *from == CONTROLLER) {
+                if let Some(metadata) =
+                    self.controller.metadata_in(body).filter(|_| *from == CONTROLLER)
+                {
                     let old = self.state.broker_mut(id).metadata.replace(metadata);
-                    let change = self.state.events.role_change(id, old, metadata, self.state.log(id).end());
+                    let change =
+                        self.state.events.role_change(id, old, metadata, self.state.log(id).end());
                     change.into_iter().for_each(|fact| _ = self.state.emit(*to, fact));
-                    if old.is_some_and(|old| old.leader == Some(id)) && !self.state.acts_as_leader(id) {
-                        self.duties.add_resignation(&self.state, self.clients.waiting_for(id, self.state.broker(id).incarnation));
+                    if old.is_some_and(|old| old.leader == Some(id))
+                        && !self.state.acts_as_leader(id)
+                    {
+                        self.duties.add_resignation(
+                            &self.state,
+                            self.clients.waiting_for(id, self.state.broker(id).incarnation),
+                        );
                     }
                 }
                 let number = body.get("id").and_then(Value::as_u64).unwrap_or(0);
-                if let Some(request) = self.clients.requests.get_mut(&number).filter(|request| request.client == *from) {
+                if let Some(request) =
+                    self.clients.requests.get_mut(&number).filter(|request| request.client == *from)
+                {
                     request.reached_leader = self.state.acts_as_leader(id);
                     request.held_by = Some(self.state.broker(id).incarnation);
                     self.duties.add_request(&self.state, &self.history, number, request);
@@ -282,14 +347,23 @@ impl Cluster<'_, '_> {
                     self.duties.add_contact(&self.state, id, sender);
                 }
                 let text = serde_json::to_string(body).expect("a JSON object always serializes");
-                self.call(id, &format!(r#""type":"message","from":"{}","body":{text}"#, name(*from)), Some(*from));
-                if !self.is_over() && self.state.broker(id).is_up && !self.state.acts_as_leader(id) {
+                self.call(
+                    id,
+                    &format!(r#""type":"message","from":"{}","body":{text}"#, name(*from)),
+                    Some(*from),
+                );
+                if !self.is_over() && self.state.broker(id).is_up && !self.state.acts_as_leader(id)
+                {
                     show_high_watermark(&mut self.state, id, body);
                 }
             }
             (ProcessId::Broker(leader), CONTROLLER) => {
                 let Ok(request) = AlterIsr::deserialize(body) else { return };
-                let (Ok(proposed), old) = (request.isr(&self.state, leader), self.state.metadata.isr) else { return };
+                let (Ok(proposed), old) =
+                    (request.isr(&self.state, leader), self.state.metadata.isr)
+                else {
+                    return;
+                };
                 self.controller.alter_isr(&mut self.state, leader, &request, proposed);
                 self.history.check_isr_change(&mut self.state, &self.network, leader, old);
                 self.controller.publish(&mut self.state, &mut self.network);
@@ -298,7 +372,8 @@ impl Cluster<'_, '_> {
         }
     }
 
-    /// Passes an input with these JSON fields to a broker, and carries out the actions in the reply until the broker loses power.
+    /// Passes an input with these JSON fields to a broker, and carries out the actions in the reply
+    /// until the broker loses power.
     fn call(&mut self, id: BrokerId, fields: &str, sender: Option<ProcessId>) {
         if self.is_over() {
             return;
@@ -309,24 +384,41 @@ impl Cluster<'_, '_> {
             Ok(reply) => reply,
             Err(error) => return self.fail_program(id, &error),
         };
-        let (step, actions) = (self.state.events.last_step(), reply.actions.as_array().map_or(&[][..], Vec::as_slice));
+        let (step, actions) = (
+            self.state.events.last_step(),
+            reply.actions.as_array().map_or(&[][..], Vec::as_slice),
+        );
         for line in reply.debug.lines().take(DEBUG_LINES_MAX) {
-            self.state.emit(id.process(), ClientFact::ServiceLogged { line: Arc::new(shortened(line, 200)) });
+            self.state.emit(
+                id.process(),
+                ClientFact::ServiceLogged { line: Arc::new(shortened(line, 200)) },
+            );
         }
-        (self.actions, self.output_bytes) = (self.actions + actions.len(), self.output_bytes + reply.bytes);
-        if self.replies.len() >= INPUTS_MAX || self.actions > ACTIONS_MAX || self.output_bytes > OUTPUT_BYTES_MAX {
-            let text = "exceeded the limit of 20,000 inputs, 100,000 actions or 16 MB of output in one run.".to_owned();
+        (self.actions, self.output_bytes) =
+            (self.actions + actions.len(), self.output_bytes + reply.bytes);
+        if self.replies.len() >= INPUTS_MAX
+            || self.actions > ACTIONS_MAX
+            || self.output_bytes > OUTPUT_BYTES_MAX
+        {
+            let text = "exceeded the limit of 20,000 inputs, 100,000 actions or 16 MB of output \
+                        in one run."
+                .to_owned();
             return self.fail_program(id, &ProgramError(ViolationKind::Limit, text));
         }
         for action in actions {
             if self.is_over() || !self.state.broker(id).is_up {
                 break;
             }
-            let result =
-                Action::deserialize(action).map_err(|error| error.to_string()).and_then(|action| self.perform(id, action, sender));
+            let result = Action::deserialize(action)
+                .map_err(|error| error.to_string())
+                .and_then(|action| self.perform(id, action, sender));
             if let Err(reason) = result {
-                let [reason, action, input] = [reason, action.to_string(), input.clone()].map(|text| shortened(&text, 300));
-                let text = format!("requested an invalid action: {reason}. The action was:\n {action}\nThe input was:\n {input}");
+                let [reason, action, input] =
+                    [reason, action.to_string(), input.clone()].map(|text| shortened(&text, 300));
+                let text = format!(
+                    "requested an invalid action: {reason}. The action was:\n {action}\n\
+                     The input was:\n {input}"
+                );
                 self.fail_program(id, &ProgramError(ViolationKind::Program, text));
             }
         }
@@ -338,7 +430,12 @@ impl Cluster<'_, '_> {
     }
 
     /// Carries out an action. An error is a clause that says why the action is invalid.
-    fn perform(&mut self, id: BrokerId, action: Action, sender: Option<ProcessId>) -> Result<(), String> {
+    fn perform(
+        &mut self,
+        id: BrokerId,
+        action: Action,
+        sender: Option<ProcessId>,
+    ) -> Result<(), String> {
         let (state, partition) = (&mut self.state, PARTITION);
         let (start, end) = (state.log(id).start, state.log(id).end());
         match action {
@@ -356,7 +453,15 @@ impl Cluster<'_, '_> {
                 // The views already omit a damaged record and the records after it.
                 let (from, to) = (Offset(state.log(id).intact_end()), Offset(offset.max(start)));
                 if to < from {
-                    state.emit(id.process(), LogFact::LogTruncated { partition, from, to, why: TruncationReason::DivergingEpoch });
+                    state.emit(
+                        id.process(),
+                        LogFact::LogTruncated {
+                            partition,
+                            from,
+                            to,
+                            why: TruncationReason::DivergingEpoch,
+                        },
+                    );
                 }
                 self.history.check_truncation(state, id, offset);
                 state.broker_mut(id).disk.apply(Operation::Truncate(offset))?;
@@ -366,13 +471,26 @@ impl Cluster<'_, '_> {
             Action::Delete { offset } => {
                 self.history.check_retention(state, id);
                 state.broker_mut(id).disk.apply(Operation::Delete(offset))?;
-                state.emit(id.process(), LogFact::LogStartAdvanced { partition, old: Offset(start), new: Offset(offset) });
+                state.emit(
+                    id.process(),
+                    LogFact::LogStartAdvanced {
+                        partition,
+                        old: Offset(start),
+                        new: Offset(offset),
+                    },
+                );
                 self.history.check_retention(state, id);
             }
-            Action::Write { name, value } => state.broker_mut(id).disk.apply(Operation::Write(name, value))?,
+            Action::Write { name, value } => {
+                state.broker_mut(id).disk.apply(Operation::Write(name, value))?
+            }
             Action::Sync {} => {
                 if state.broker(id).disk.synced.end() < end {
-                    let trigger = if state.acts_as_leader(id) { Trigger::Sync } else { Trigger::FollowerSync };
+                    let trigger = if state.acts_as_leader(id) {
+                        Trigger::Sync
+                    } else {
+                        Trigger::FollowerSync
+                    };
                     self.trigger(trigger, id);
                 }
                 if self.state.broker(id).is_up {
@@ -383,19 +501,31 @@ impl Cluster<'_, '_> {
         Ok(())
     }
 
-    fn append(&mut self, id: BrokerId, records: Vec<Map<String, Value>>, sender: Option<ProcessId>) -> Result<(), String> {
+    fn append(
+        &mut self,
+        id: BrokerId,
+        records: Vec<Map<String, Value>>,
+        sender: Option<ProcessId>,
+    ) -> Result<(), String> {
         let (state, partition, is_empty) = (&mut self.state, PARTITION, records.is_empty());
         let is_leader = state.acts_as_leader(id);
         for fields in records {
             let record = Record::parse(fields)?;
             let batch = events::batch(&record);
             let fact = match sender {
-                Some(ProcessId::Broker(from)) if !is_leader => LogFact::RecordsReplicated { partition, from, batch },
+                Some(ProcessId::Broker(from)) if !is_leader => {
+                    LogFact::RecordsReplicated { partition, from, batch }
+                }
                 _ => LogFact::RecordsAppended { partition, batch },
             };
             if record.offset == state.log(id).end() {
                 state.emit(id.process(), fact);
-                self.history.check_append(state, id, &record, sender.is_some_and(|sender| PRODUCERS.contains(&sender)));
+                self.history.check_append(
+                    state,
+                    id,
+                    &record,
+                    sender.is_some_and(|sender| PRODUCERS.contains(&sender)),
+                );
             }
             state.broker_mut(id).disk.apply(Operation::Append(record))?;
         }
@@ -418,15 +548,32 @@ impl Cluster<'_, '_> {
                     self.trigger(Trigger::Report, id);
                 }
             }
-            CONTROLLER if message_type(&body) != "alter-isr" => return Err("the controller accepts only `alter-isr`".to_owned()),
+            CONTROLLER if message_type(&body) != "alter-isr" => {
+                return Err("the controller accepts only `alter-isr`".to_owned());
+            }
             CONTROLLER => {
-                let isr = AlterIsr::deserialize(&body).map_err(|error| error.to_string())?.isr(state, id)?;
-                let (old, version) = state.broker(id).metadata.map_or((isr, 0), |metadata| (metadata.isr, metadata.version));
-                let (maximal, partition_epoch) = (old.iter().chain(isr.iter()).collect(), PartitionEpoch(version));
-                state.emit(id.process(), ReplicaFact::IsrProposed { partition: PARTITION, isr, maximal, partition_epoch });
+                let isr = AlterIsr::deserialize(&body)
+                    .map_err(|error| error.to_string())?
+                    .isr(state, id)?;
+                let (old, version) = state
+                    .broker(id)
+                    .metadata
+                    .map_or((isr, 0), |metadata| (metadata.isr, metadata.version));
+                let (maximal, partition_epoch) =
+                    (old.iter().chain(isr.iter()).collect(), PartitionEpoch(version));
+                state.emit(
+                    id.process(),
+                    ReplicaFact::IsrProposed {
+                        partition: PARTITION,
+                        isr,
+                        maximal,
+                        partition_epoch,
+                    },
+                );
                 self.network.send(state, id.process(), to, body);
                 self.duties.check_proposal(state, id, old, isr);
-                let subject = maximal.iter().find(|broker| old.contains(*broker) != isr.contains(*broker));
+                let subject =
+                    maximal.iter().find(|broker| old.contains(*broker) != isr.contains(*broker));
                 subject.into_iter().for_each(|subject| self.trigger(Trigger::IsrChange, subject));
             }
             _ => return self.respond(id, to, body),
@@ -434,12 +581,21 @@ impl Cluster<'_, '_> {
         Ok(())
     }
 
-    fn respond(&mut self, id: BrokerId, client: ProcessId, body: Map<String, Value>) -> Result<(), String> {
+    fn respond(
+        &mut self,
+        id: BrokerId,
+        client: ProcessId,
+        body: Map<String, Value>,
+    ) -> Result<(), String> {
         let response = parse_response(&body)?;
-        let request = self.clients.requests.get(&response.id).filter(|request| (request.client, request.broker) == (client, id));
-        let request = request
-            .cloned()
-            .ok_or_else(|| format!("{} has sent no request with the `id` {} to {id}", name(client), response.id))?;
+        let request = self
+            .clients
+            .requests
+            .get(&response.id)
+            .filter(|request| (request.client, request.broker) == (client, id));
+        let request = request.cloned().ok_or_else(|| {
+            format!("{} has sent no request with the `id` {} to {id}", name(client), response.id)
+        })?;
         let (expected, trigger) = match request.kind {
             RequestKind::Produce(_) => ("produce-response", Trigger::Ack),
             RequestKind::Fetch { .. } => ("fetch-response", Trigger::Read),

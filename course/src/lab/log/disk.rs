@@ -21,7 +21,8 @@ pub(super) enum Operation {
     Append(Record),
     /// Removes the records at and above an offset.
     Truncate(u64),
-    /// Removes the records below an offset. If the offset is beyond the end, the log restarts there.
+    /// Removes the records below an offset. If the offset is beyond the end, the log restarts
+    /// there.
     Delete(u64),
     Write(String, Value),
 }
@@ -44,8 +45,15 @@ pub(super) struct Disk {
 
 impl Record {
     pub fn parse(fields: Map<String, Value>) -> Result<Self, String> {
-        let offset = fields.get("offset").and_then(Value::as_u64).ok_or("a record has no integer named `offset`")?;
-        let value = fields.get("value").and_then(Value::as_str).ok_or("a record has no string named `value`")?.to_owned();
+        let offset = fields
+            .get("offset")
+            .and_then(Value::as_u64)
+            .ok_or("a record has no integer named `offset`")?;
+        let value = fields
+            .get("value")
+            .and_then(Value::as_str)
+            .ok_or("a record has no string named `value`")?
+            .to_owned();
         Ok(Self { offset, value, fields, is_damaged: false })
     }
 }
@@ -57,7 +65,10 @@ impl Contents {
 
     /// Returns the offset of the first damaged record, or the log end offset.
     pub fn intact_end(&self) -> u64 {
-        self.records.iter().find(|record| record.is_damaged).map_or(self.end(), |record| record.offset)
+        self.records
+            .iter()
+            .find(|record| record.is_damaged)
+            .map_or(self.end(), |record| record.offset)
     }
 
     pub fn record(&self, offset: u64) -> Option<&Record> {
@@ -74,7 +85,11 @@ impl Contents {
     }
 
     pub fn json(&self) -> Value {
-        json!({ "start": self.start, "records": self.records.iter().map(|record| &record.fields).collect::<Vec<_>>(), "files": self.files })
+        json!({
+            "start": self.start,
+            "records": self.records.iter().map(|record| &record.fields).collect::<Vec<_>>(),
+            "files": self.files
+        })
     }
 
     fn apply(&mut self, operation: Operation) {
@@ -96,14 +111,24 @@ impl Disk {
         let Contents { start, records, files } = &self.written;
         match &operation {
             Operation::Append(record) if record.offset != self.written.end() => {
-                return Err(format!("the record has offset {}, but the log ends at offset {}", record.offset, self.written.end()));
+                return Err(format!(
+                    "the record has offset {}, but the log ends at offset {}",
+                    record.offset,
+                    self.written.end()
+                ));
             }
-            Operation::Append(_) if records.len() >= RECORDS_MAX => return Err(format!("a log can have {RECORDS_MAX} records")),
+            Operation::Append(_) if records.len() >= RECORDS_MAX => {
+                return Err(format!("a log can have {RECORDS_MAX} records"));
+            }
             Operation::Truncate(offset) if offset < start => {
                 return Err(format!("offset {offset} is below the log start offset {start}"));
             }
-            Operation::Delete(offset) if *offset > u64::from(u32::MAX) => return Err(format!("offset {offset} is too large")),
-            Operation::Write(..) if files.len() > FILES_MAX => return Err(format!("a disk can have {FILES_MAX} files")),
+            Operation::Delete(offset) if *offset > u64::from(u32::MAX) => {
+                return Err(format!("offset {offset} is too large"));
+            }
+            Operation::Write(..) if files.len() > FILES_MAX => {
+                return Err(format!("a disk can have {FILES_MAX} files"));
+            }
             _ => {}
         }
         self.written.apply(operation.clone());
@@ -121,12 +146,17 @@ impl Disk {
         self.written = self.synced.clone();
     }
 
-    /// Keeps the unsynced operations, but replaces the first character of the first record that they appended.
+    /// Keeps the unsynced operations, but replaces the first character of the first record that
+    /// they appended.
     pub fn tear(&mut self, garbage: char) {
-        let appended = |operation: &Operation| if let Operation::Append(record) = operation { Some(record.offset) } else { None };
+        let appended = |operation: &Operation| {
+            if let Operation::Append(record) = operation { Some(record.offset) } else { None }
+        };
         let first = self.unsynced.iter().filter_map(appended).min();
         self.sync();
-        if let Some(record) = self.synced.records.iter_mut().find(|record| Some(record.offset) == first) {
+        if let Some(record) =
+            self.synced.records.iter_mut().find(|record| Some(record.offset) == first)
+        {
             record.value = [garbage].into_iter().chain(record.value.chars().skip(1)).collect();
             record.fields.insert("value".to_owned(), json!(record.value));
             record.is_damaged = true;

@@ -18,42 +18,90 @@ const TRIGGER_TIMEOUT: u64 = 2_000;
 /// Returns the random faults of a seed.
 pub(super) fn generate(stage: &LogStage, seed: u64) -> Vec<LabFault> {
     use LabFaultKind::{Cut, Delay, Destroy, Drop, PowerOff, TornWrite};
-    use Target::{Brokers, Controller, Follower, Followers, Leader, OtherFollower, Producers, Servers};
+    use Target::{
+        Brokers, Controller, Follower, Followers, Leader, OtherFollower, Producers, Servers,
+    };
 
     let mut choices = Choices::new(seed, Randomness::Seeded, &[]);
     let mut number = |low, high| {
-        choices.choose(ChoiceKind::FaultKind, Subject::for_process(ProcessId::World), Distribution::Range { low, high, quiet: low })
+        choices.choose(
+            ChoiceKind::FaultKind,
+            Subject::for_process(ProcessId::World),
+            Distribution::Range { low, high, quiet: low },
+        )
     };
-    let mut menu = vec![(Cut, Leader, Some(Producers)), (Drop, Leader, Some(Producers)), (Delay, Producers, Some(Leader))];
-    let mut triggers = vec![None, None, Some(Trigger::Append), Some(Trigger::Ack), Some(Trigger::Read)];
+    let mut menu = vec![
+        (Cut, Leader, Some(Producers)),
+        (Drop, Leader, Some(Producers)),
+        (Delay, Producers, Some(Leader)),
+    ];
+    let mut triggers =
+        vec![None, None, Some(Trigger::Append), Some(Trigger::Ack), Some(Trigger::Read)];
     if stage.durable {
-        menu.extend([(PowerOff, Leader, None), (TornWrite, Leader, None), (PowerOff, Brokers, None)]);
+        menu.extend([
+            (PowerOff, Leader, None),
+            (TornWrite, Leader, None),
+            (PowerOff, Brokers, None),
+        ]);
     }
     if stage.brokers > 1 {
-        menu.extend([(PowerOff, Follower, None), (TornWrite, OtherFollower, None), (TornWrite, Brokers, None)]);
+        menu.extend([
+            (PowerOff, Follower, None),
+            (TornWrite, OtherFollower, None),
+            (TornWrite, Brokers, None),
+        ]);
         menu.extend([Follower, OtherFollower, Followers].map(|peer| (Cut, Leader, Some(peer))));
-        menu.extend([(Drop, Leader, Some(Follower)), (Delay, Leader, Some(OtherFollower)), (Delay, Follower, Some(Leader))]);
+        menu.extend([
+            (Drop, Leader, Some(Follower)),
+            (Delay, Leader, Some(OtherFollower)),
+            (Delay, Follower, Some(Leader)),
+        ]);
         triggers.push(Some(Trigger::Replicate));
     }
     if stage.isr_changes {
-        menu.extend([(Delay, Leader, Some(Controller)), (Delay, Controller, Some(Leader)), (Cut, Follower, Some(Controller))]);
+        menu.extend([
+            (Delay, Leader, Some(Controller)),
+            (Delay, Controller, Some(Leader)),
+            (Cut, Follower, Some(Controller)),
+        ]);
         menu.extend([(Cut, Leader, Some(Servers)), (Delay, Controller, Some(OtherFollower))]);
         triggers.push(Some(Trigger::IsrChange));
     }
     if stage.failover {
-        menu.extend([(Cut, Leader, Some(Servers)), (Cut, Leader, Some(Controller)), (PowerOff, Leader, None)]);
+        menu.extend([
+            (Cut, Leader, Some(Servers)),
+            (Cut, Leader, Some(Controller)),
+            (PowerOff, Leader, None),
+        ]);
         triggers.push(Some(Trigger::Election));
     }
     let mut faults = Vec::new();
     for _ in 0..number(2, 5) {
         let mut index = |length: usize| usize::try_from(number(0, length as u64 - 1)).unwrap_or(0);
-        let (entry, on) = (menu.get(index(menu.len())), triggers.get(index(triggers.len())).copied().flatten());
+        let (entry, on) =
+            (menu.get(index(menu.len())), triggers.get(index(triggers.len())).copied().flatten());
         let Some(&(kind, target, peer)) = entry else { continue };
-        faults.push(LabFault { at: number(30, 180) * 10, on, after: 0, kind, target, peer, length: number(5, 110) * 10 });
+        faults.push(LabFault {
+            at: number(30, 180) * 10,
+            on,
+            after: 0,
+            kind,
+            target,
+            peer,
+            length: number(5, 110) * 10,
+        });
     }
     if stage.acks_all && !stage.failover && number(0, 2) == 0 {
         let at = number(80, 220) * 10;
-        faults.push(LabFault { at, on: Some(Trigger::Ack), after: 10, kind: Destroy, target: Leader, peer: None, length: 0 });
+        faults.push(LabFault {
+            at,
+            on: Some(Trigger::Ack),
+            after: 10,
+            kind: Destroy,
+            target: Leader,
+            peer: None,
+            length: 0,
+        });
     }
     faults.sort_by_key(|fault| fault.at);
     faults
@@ -66,7 +114,8 @@ struct ActiveFault {
 }
 
 pub(super) struct FaultSchedule {
-    /// The faults that have not fired. A fault whose trigger has occurred has no trigger any more, but has a subject.
+    /// The faults that have not fired. A fault whose trigger has occurred has no trigger any more,
+    /// but has a subject.
     waiting: Vec<(LabFault, Option<BrokerId>)>,
     active: Vec<ActiveFault>,
     /// A trigger that never occurred.
@@ -94,10 +143,17 @@ impl FaultSchedule {
     }
 
     /// Reports an event, and injects the faults that wait for it.
-    pub fn trigger(&mut self, trigger: Trigger, subject: BrokerId, state: &mut State<'_>, network: &mut Network) {
+    pub fn trigger(
+        &mut self,
+        trigger: Trigger,
+        subject: BrokerId,
+        state: &mut State<'_>,
+        network: &mut Network,
+    ) {
         for (fault, fault_subject) in &mut self.waiting {
             if fault.on == Some(trigger) && fault.at <= state.now {
-                (fault.on, fault.at, *fault_subject) = (None, state.now + fault.after, Some(subject));
+                (fault.on, fault.at, *fault_subject) =
+                    (None, state.now + fault.after, Some(subject));
             }
         }
         self.start_due(state, network);
@@ -106,7 +162,8 @@ impl FaultSchedule {
     pub fn start_due(&mut self, state: &mut State<'_>, network: &mut Network) {
         let now = state.now;
         let timeout = |fault: &LabFault| fault.on.map_or(0, |_| TRIGGER_TIMEOUT);
-        let due: Vec<_> = self.waiting.extract_if(.., |(fault, _)| fault.at + timeout(fault) <= now).collect();
+        let due: Vec<_> =
+            self.waiting.extract_if(.., |(fault, _)| fault.at + timeout(fault) <= now).collect();
         for (fault, subject) in due {
             match fault.on {
                 Some(trigger) => self.missed = Some(trigger),
@@ -121,26 +178,51 @@ impl FaultSchedule {
         let (now, mut stopped) = (state.now, Vec::new());
         for fault in self.active.extract_if(.., |fault| fault.until <= now) {
             state.stable_from = now + RECOVERY_TIME;
-            state.emit(ProcessId::World, FaultFact::FaultHealed { fault: fault.index, target: None });
-            for link in network.faults.extract_if(.., |link| link.fault == fault.index).filter(|link| !link.holds) {
-                state.emit(ProcessId::World, FaultFact::LinkHealed { fault: link.fault, from: link.from, to: link.to });
+            state.emit(
+                ProcessId::World,
+                FaultFact::FaultHealed { fault: fault.index, target: None },
+            );
+            for link in network
+                .faults
+                .extract_if(.., |link| link.fault == fault.index)
+                .filter(|link| !link.holds)
+            {
+                state.emit(
+                    ProcessId::World,
+                    FaultFact::LinkHealed { fault: link.fault, from: link.from, to: link.to },
+                );
             }
             stopped.extend(fault.stopped);
         }
         stopped
     }
 
-    fn start(&mut self, fault: LabFault, subject: Option<BrokerId>, state: &mut State<'_>, network: &mut Network) {
+    fn start(
+        &mut self,
+        fault: LabFault,
+        subject: Option<BrokerId>,
+        state: &mut State<'_>,
+        network: &mut Network,
+    ) {
         let mut targets = resolve(fault.target, subject, state);
-        let peers: Vec<_> =
-            fault.peer.iter().flat_map(|peer| resolve(*peer, subject, state)).filter(|it| !targets.contains(it)).collect();
+        let peers: Vec<_> = fault
+            .peer
+            .iter()
+            .flat_map(|peer| resolve(*peer, subject, state))
+            .filter(|it| !targets.contains(it))
+            .collect();
         if fault.peer.is_none() {
-            targets.retain(|target| matches!(target, ProcessId::Broker(id) if state.broker(*id).is_up));
+            targets.retain(
+                |target| matches!(target, ProcessId::Broker(id) if state.broker(*id).is_up),
+            );
         }
         if targets.is_empty() || (fault.peer.is_some() && peers.is_empty()) {
             return;
         }
-        let (index, until) = (state.events.add_fault(describe(fault, state.now, &targets, &peers)), state.now + fault.length);
+        let (index, until) = (
+            state.events.add_fault(describe(fault, state.now, &targets, &peers)),
+            state.now + fault.length,
+        );
         state.stable_from = state.now + RECOVERY_TIME;
         state.emit(ProcessId::World, FaultFact::FaultStruck { fault: index, target: None });
         let mut stopped = Vec::new();
@@ -164,10 +246,21 @@ impl FaultSchedule {
     }
 
     fn stop(&mut self, id: BrokerId, kind: LabFaultKind, state: &mut State<'_>) {
-        let shortest = state.metadata.isr.iter().filter(|other| *other != id).min_by_key(|other| state.log(*other).end());
-        // Without another in-sync replica, no broker could survive the loss of the disk, so only the power fails.
+        let shortest = state
+            .metadata
+            .isr
+            .iter()
+            .filter(|other| *other != id)
+            .min_by_key(|other| state.log(*other).end());
+        // Without another in-sync replica, no broker could survive the loss of the disk, so only
+        // the power fails.
         let Some(successor) = shortest.filter(|_| kind == LabFaultKind::Destroy) else {
-            let letter = state.choose(ChoiceKind::SurvivingBytes, Subject::for_process(id.process()), b'a'.into(), b'z'.into());
+            let letter = state.choose(
+                ChoiceKind::SurvivingBytes,
+                Subject::for_process(id.process()),
+                b'a'.into(),
+                b'z'.into(),
+            );
             let disk = &mut state.broker_mut(id).disk;
             match u8::try_from(letter) {
                 Ok(letter) if kind == LabFaultKind::TornWrite => disk.tear(letter.into()),
@@ -178,7 +271,8 @@ impl FaultSchedule {
         crash(id, CrashKind::DiskReplaced, state);
         Controller::change(state, Some(successor), [successor].into_iter().collect());
         // The run ends before the metadata could arrive.
-        let role = state.events.role_change(successor, None, state.metadata, state.log(successor).end());
+        let role =
+            state.events.role_change(successor, None, state.metadata, state.log(successor).end());
         role.into_iter().for_each(|fact| _ = state.emit(successor.process(), fact));
         self.has_destroyed = true;
     }
@@ -211,10 +305,13 @@ fn resolve(target: Target, subject: Option<BrokerId>, state: &State<'_>) -> Vec<
 
 /// Describes a fault in the notation that traces use.
 fn describe(fault: LabFault, now: u64, targets: &[ProcessId], peers: &[ProcessId]) -> String {
-    let [targets, peers] = [targets, peers].map(|list| list.iter().map(|process| name(*process)).collect::<Vec<_>>().join(","));
+    let [targets, peers] = [targets, peers]
+        .map(|list| list.iter().map(|process| name(*process)).collect::<Vec<_>>().join(","));
     let length = Duration::from_millis(fault.length);
     let action = match fault.kind {
-        LabFaultKind::PowerOff | LabFaultKind::TornWrite => format!("power off {targets}, restart after {length}"),
+        LabFaultKind::PowerOff | LabFaultKind::TornWrite => {
+            format!("power off {targets}, restart after {length}")
+        }
         LabFaultKind::Cut => format!("cut {targets} | {peers}, heal after {length}"),
         LabFaultKind::Drop => format!("cut {targets} -> {peers}, heal after {length}"),
         LabFaultKind::Delay => format!("delay {targets} -> {peers} by 0s to {length}"),

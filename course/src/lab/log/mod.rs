@@ -1,14 +1,16 @@
 //! The log lab, in which the student's program is the broker of one replicated partition.
 //!
-//! The program is a state machine in another process. It receives one input as a line of JSON, and replies with a list of actions.
-//! Simulated time waits for the reply. Tribunal supplies the controller, the clients, the network and the disks, and
-//! `book/src/lab-log.md` specifies the protocol.
+//! The program is a state machine in another process. It receives one input as a line of JSON, and
+//! replies with a list of actions. Simulated time waits for the reply. Tribunal supplies the
+//! controller, the clients, the network and the disks, and `book/src/lab-log.md` specifies the
+//! protocol.
 //!
-//! The lab has its own small event loop, because the simulator's world must be a value that can be cloned, and because students
-//! implement a much smaller protocol than Kafka's. The lab emits the simulator's events, so the terminal UI can show its runs.
+//! The lab has its own small event loop, because the simulator's world must be a value that can be
+//! cloned, and because students implement a much smaller protocol than Kafka's. The lab emits the
+//! simulator's events, so the terminal UI can show its runs.
 //!
-//! Invariant: a verdict depends only on the messages to the clients and the controller, on the contents of the disks, and on the
-//! times at which brokers send messages to each other.
+//! Invariant: a verdict depends only on the messages to the clients and the controller, on the
+//! contents of the disks, and on the times at which brokers send messages to each other.
 
 mod checks;
 mod clients;
@@ -57,10 +59,20 @@ impl<'a> Grader<'a> {
     }
 
     /// Runs the cases of a goal, and explains the first one that fails.
-    pub fn evaluate(&mut self, goal: &Goal, options: &GoalOptions, first_seed: u64) -> Option<GoalFailure> {
-        let public = (0..goal.seeds.max(1)).map(|index| index + if options.random { first_seed } else { 1 });
+    pub fn evaluate(
+        &mut self,
+        goal: &Goal,
+        options: &GoalOptions,
+        first_seed: u64,
+    ) -> Option<GoalFailure> {
+        let public =
+            (0..goal.seeds.max(1)).map(|index| index + if options.random { first_seed } else { 1 });
         let case = |seed| {
-            let faults = if options.random { faults::generate(self.stage, seed) } else { options.schedule.clone() };
+            let faults = if options.random {
+                faults::generate(self.stage, seed)
+            } else {
+                options.schedule.clone()
+            };
             Case {
                 seed,
                 faults,
@@ -70,7 +82,8 @@ impl<'a> Grader<'a> {
                 writes_from: 0,
             }
         };
-        let cases: Vec<Case> = public.chain(self.exercise.private_seeds.iter().copied()).map(case).collect();
+        let cases: Vec<Case> =
+            public.chain(self.exercise.private_seeds.iter().copied()).map(case).collect();
         self.deadline = Deadline::default();
         let (case, outcome) = self.first_failure_or_first_case(&cases)?;
         let (case, mut outcome) = self.shrink(case.clone(), outcome);
@@ -99,9 +112,16 @@ impl<'a> Grader<'a> {
             &Plan::from_seeds(0..cases.len() as u64),
             |index| case_of(index).map(|case| self.run(case)),
             |index, outcome| {
-                let kept_outcome = outcome.filter(|outcome| index == 0 || outcome.violation.is_some());
-                kept.extend(kept_outcome.map(|outcome| ((outcome.violation.is_none(), index), outcome)));
-                if kept.keys().any(|(is_passed, _)| !is_passed) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+                let kept_outcome =
+                    outcome.filter(|outcome| index == 0 || outcome.violation.is_some());
+                kept.extend(
+                    kept_outcome.map(|outcome| ((outcome.violation.is_none(), index), outcome)),
+                );
+                if kept.keys().any(|(is_passed, _)| !is_passed) {
+                    ControlFlow::Break(())
+                } else {
+                    ControlFlow::Continue(())
+                }
             },
         );
         let ((_, index), outcome) = kept.pop_first()?;
@@ -111,14 +131,19 @@ impl<'a> Grader<'a> {
     /// Removes the faults, clients and writes that a failure does not need.
     fn shrink(&self, case: Case, outcome: RunOutcome) -> (Case, RunOutcome) {
         let kind = outcome.kind();
-        if matches!(kind, None | Some(ViolationKind::Limit | ViolationKind::Untested | ViolationKind::Program)) {
+        if matches!(
+            kind,
+            None | Some(ViolationKind::Limit | ViolationKind::Untested | ViolationKind::Program)
+        ) {
             return (case, outcome);
         }
         let (count, mut best) = (case.faults.len(), (case, outcome));
         let mut attempt = |change: &dyn Fn(&mut Case)| {
             let mut candidate = best.0.clone();
             change(&mut candidate);
-            let outcome = (candidate != best.0).then(|| self.run(&candidate)).filter(|outcome| outcome.kind() == kind);
+            let outcome = (candidate != best.0)
+                .then(|| self.run(&candidate))
+                .filter(|outcome| outcome.kind() == kind);
             if let Some(outcome) = outcome {
                 best = (candidate, outcome);
             }
@@ -127,38 +152,73 @@ impl<'a> Grader<'a> {
             attempt(&|case| _ = case.faults.remove(index));
         }
         attempt(&|case| {
-            case.writes_from = case.faults.iter().map(|fault| fault.at).min().unwrap_or(0).saturating_sub(SHRUNK_WARMUP);
+            case.writes_from = case
+                .faults
+                .iter()
+                .map(|fault| fault.at)
+                .min()
+                .unwrap_or(0)
+                .saturating_sub(SHRUNK_WARMUP);
         });
         attempt(&|case| case.producers = 1);
         attempt(&|case| case.has_consumer = false);
         best
     }
 
-    /// Runs a case again with a new process for every start of a broker. Returns `first` unless the two runs differ.
+    /// Runs a case again with a new process for every start of a broker. Returns `first` unless the
+    /// two runs differ.
     fn rerun(&self, case: &Case, first: RunOutcome) -> RunOutcome {
-        let mut second = cluster::run(self.stage, case, &mut Programs::restarting(self.launcher), self.deadline);
-        let difference = first.replies.iter().zip(&second.replies).find(|(ours, theirs)| ours.actions != theirs.actions);
+        let mut second =
+            cluster::run(self.stage, case, &mut Programs::restarting(self.launcher), self.deadline);
+        let difference = first
+            .replies
+            .iter()
+            .zip(&second.replies)
+            .find(|(ours, theirs)| ours.actions != theirs.actions);
         let (text, step) = match difference {
             Some((ours, theirs)) => {
-                let [before, now] = [ours, theirs].map(|reply| shortened(&reply.actions.to_string(), 300));
+                let [before, now] =
+                    [ours, theirs].map(|reply| shortened(&reply.actions.to_string(), 300));
                 let broker = theirs.broker;
                 (
-                    format!("{broker} received the same inputs in two runs, but its actions differed:\n {before}\n {now}"),
+                    format!(
+                        "{broker} received the same inputs in two runs, but its actions \
+                         differed:\n {before}\n {now}"
+                    ),
                     theirs.step,
                 )
             }
             None if first.kind() == second.kind() => return first,
             None if second.kind() == Some(ViolationKind::Limit) => return second,
             None => {
-                let error = first.violation.iter().chain(&second.violation).next().map_or("", |violation| &violation.text);
-                (format!("Only one of two runs with the same inputs failed. {error}"), second.events.last_step())
+                let error = first
+                    .violation
+                    .iter()
+                    .chain(&second.violation)
+                    .next()
+                    .map_or("", |violation| &violation.text);
+                (
+                    format!("Only one of two runs with the same inputs failed. {error}"),
+                    second.events.last_step(),
+                )
             }
         };
-        second.violation = Some(Violation { kind: ViolationKind::Nondeterminism, text, step, related: Vec::new() });
+        second.violation = Some(Violation {
+            kind: ViolationKind::Nondeterminism,
+            text,
+            step,
+            related: Vec::new(),
+        });
         second
     }
 
-    fn failure(&self, case: &Case, outcome: RunOutcome, violation: &Violation, options: &GoalOptions) -> GoalFailure {
+    fn failure(
+        &self,
+        case: &Case,
+        outcome: RunOutcome,
+        violation: &Violation,
+        options: &GoalOptions,
+    ) -> GoalFailure {
         let mut steps = outcome.events.landmarks(violation.step);
         steps.extend(&violation.related);
         steps.sort_unstable();
@@ -172,10 +232,16 @@ impl<'a> Grader<'a> {
             why: violation.kind.explanation().to_owned(),
             notes: exhibit
                 .iter()
-                .map(|page| format!("This kind of failure also occurs in Kafka:\n tribunal book {page}"))
+                .map(|page| {
+                    format!("This kind of failure also occurs in Kafka:\n tribunal book {page}")
+                })
                 .collect(),
             rule: None,
-            run: Some(recorded_run(self.exercise, trace.clone(), trace.events.iter().rev().nth(1).map(|event| event.step))),
+            run: Some(recorded_run(
+                self.exercise,
+                trace.clone(),
+                trace.events.iter().rev().nth(1).map(|event| event.step),
+            )),
         }
     }
 }

@@ -1,4 +1,5 @@
-//! The lab's network. Each link delivers its messages in order, and loses or holds them only during a fault.
+//! The lab's network. Each link delivers its messages in order, and loses or holds them only during
+//! a fault.
 
 use std::collections::BTreeMap;
 
@@ -72,38 +73,75 @@ impl Network {
     }
 
     /// Sends a message, and returns the step of its event.
-    pub fn send(&mut self, state: &mut State<'_>, from: ProcessId, to: ProcessId, body: Map<String, Value>) -> Step {
-        let sent = state.emit(from, NetworkFact::MessageSent { to, message: events::message_facts(from, to, &body) });
+    pub fn send(
+        &mut self,
+        state: &mut State<'_>,
+        from: ProcessId,
+        to: ProcessId,
+        body: Map<String, Value>,
+    ) -> Step {
+        let sent = state.emit(
+            from,
+            NetworkFact::MessageSent { to, message: events::message_facts(from, to, &body) },
+        );
         if let Some(fault) = self.faults_on(from, to).find(|fault| !fault.holds) {
-            state.emit(from, NetworkFact::MessageDropped { sent, to, why: DropReason::Cut, fault: Some(fault.fault) });
+            state.emit(
+                from,
+                NetworkFact::MessageDropped {
+                    sent,
+                    to,
+                    why: DropReason::Cut,
+                    fault: Some(fault.fault),
+                },
+            );
             return sent;
         }
         let mut departure = state.now;
         if let Some(fault) = self.faults_on(from, to).max_by_key(|fault| fault.until) {
             departure = fault.until.max(state.now);
-            state
-                .emit(from, NetworkFact::MessageDelayed { sent, by_us: (departure - state.now) * 1_000, fault: Some(fault.fault) });
+            state.emit(
+                from,
+                NetworkFact::MessageDelayed {
+                    sent,
+                    by_us: (departure - state.now) * 1_000,
+                    fault: Some(fault.fault),
+                },
+            );
         }
-        let latency = state.choose(ChoiceKind::Latency, Subject::link(from, to, 0), LATENCY.0, LATENCY.1);
+        let latency =
+            state.choose(ChoiceKind::Latency, Subject::link(from, to, 0), LATENCY.0, LATENCY.1);
         let arrival = self.last_arrival.entry((from, to)).or_default();
         *arrival = (departure + latency).max(*arrival);
-        self.queue.insert((*arrival, sent), Message { from, to, body, sent, incarnation: incarnation(state, to) });
+        self.queue.insert(
+            (*arrival, sent),
+            Message { from, to, body, sent, incarnation: incarnation(state, to) },
+        );
         sent
     }
 
-    /// Returns the next message that has arrived. A message is lost if its receiver has crashed since it was sent.
+    /// Returns the next message that has arrived. A message is lost if its receiver has crashed
+    /// since it was sent.
     pub fn receive(&mut self, state: &mut State<'_>) -> Option<Message> {
         loop {
-            let message = self.queue.first_entry().filter(|entry| entry.key().0 <= state.now)?.remove();
+            let message =
+                self.queue.first_entry().filter(|entry| entry.key().0 <= state.now)?.remove();
             let Message { from, to, sent, .. } = message;
             let is_client = !matches!(to, ProcessId::Broker(_));
-            if is_client || (message.incarnation.is_some() && message.incarnation == incarnation(state, to)) {
+            if is_client
+                || (message.incarnation.is_some() && message.incarnation == incarnation(state, to))
+            {
                 state.events.begin_turn(sent);
-                let delivered = state.emit(to, NetworkFact::MessageDelivered { sent, from, connection: ConnectionNumber(1) });
+                let delivered = state.emit(
+                    to,
+                    NetworkFact::MessageDelivered { sent, from, connection: ConnectionNumber(1) },
+                );
                 state.events.begin_turn(delivered);
                 return Some(message);
             }
-            state.emit(from, NetworkFact::MessageDropped { sent, to, why: DropReason::DeadPeer, fault: None });
+            state.emit(
+                from,
+                NetworkFact::MessageDropped { sent, to, why: DropReason::DeadPeer, fault: None },
+            );
         }
     }
 }

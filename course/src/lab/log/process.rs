@@ -1,6 +1,10 @@
 //! Runs a broker program in child processes and enforces its limits.
 
-#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "the limits for a student's program use real time")]
+#![allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "the limits for a student's program use real time"
+)]
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
@@ -82,7 +86,10 @@ impl<'a> Programs<'a> {
     pub fn prepare(&mut self, broker: BrokerId) -> Result<(), ProgramError> {
         if !self.reuses_processes || !self.processes.contains_key(&broker) {
             let failed = |error| {
-                ProgramError(ViolationKind::Program, format!("cannot be started with `{}`: {error}.", self.launcher.run.join(" ")))
+                ProgramError(
+                    ViolationKind::Program,
+                    format!("cannot be started with `{}`: {error}.", self.launcher.run.join(" ")),
+                )
             };
             self.processes.insert(broker, BrokerProcess::start(self.launcher).map_err(failed)?);
         }
@@ -90,30 +97,51 @@ impl<'a> Programs<'a> {
     }
 
     /// Sends an input with the given `id` to a prepared broker, and returns the reply.
-    pub fn call(&mut self, broker: BrokerId, id: u64, input: &str, deadline: Deadline) -> Result<Reply, ProgramError> {
+    pub fn call(
+        &mut self,
+        broker: BrokerId,
+        id: u64,
+        input: &str,
+        deadline: Deadline,
+    ) -> Result<Reply, ProgramError> {
         if Instant::now() > deadline.0 {
             return Err(ProgramError(
                 ViolationKind::Limit,
                 "is too slow: the runs of this goal took more than 5 minutes.".to_owned(),
             ));
         }
-        let process = self.processes.get_mut(&broker).expect("a broker is prepared before it starts");
+        let process =
+            self.processes.get_mut(&broker).expect("a broker is prepared before it starts");
         let line = process.exchange(input);
         let debug = process.debug_output();
         let reply = line.and_then(|line| {
             check_debug_size(debug.len() as u64)?;
-            Ok(Reply { actions: parse_reply(&line, id)?, bytes: line.len() + debug.len(), debug: debug.clone() })
+            Ok(Reply {
+                actions: parse_reply(&line, id)?,
+                bytes: line.len() + debug.len(),
+                debug: debug.clone(),
+            })
         });
         reply.map_err(|ProgramError(kind, text)| {
-            let output = if debug.is_empty() { String::new() } else { format!("Its last output was:\n{}", last_lines(&debug, 12)) };
-            ProgramError(kind, format!("{text}\nIts last input was:\n {}\n{output}", shortened(input, 300)))
+            let output = if debug.is_empty() {
+                String::new()
+            } else {
+                format!("Its last output was:\n{}", last_lines(&debug, 12))
+            };
+            ProgramError(
+                kind,
+                format!("{text}\nIts last input was:\n {}\n{output}", shortened(input, 300)),
+            )
         })
     }
 }
 
 fn check_debug_size(bytes: u64) -> Result<(), ProgramError> {
     if bytes > DEBUG_BYTES_MAX {
-        return Err(ProgramError(ViolationKind::Limit, "printed more than 64 KB of debug output for one input.".to_owned()));
+        return Err(ProgramError(
+            ViolationKind::Limit,
+            "printed more than 64 KB of debug output for one input.".to_owned(),
+        ));
     }
     Ok(())
 }
@@ -123,22 +151,30 @@ fn parse_reply(line: &[u8], id: u64) -> Result<Value, ProgramError> {
         let line = shortened(String::from_utf8_lossy(line).trim_end(), 300);
         ProgramError(
             ViolationKind::Program,
-            format!("printed {problem}. Debug output belongs on standard error. The line was:\n {line}"),
+            format!(
+                "printed {problem}. Debug output belongs on standard error. The line was:\n {line}"
+            ),
         )
     };
-    let mut reply: Value = serde_json::from_slice(line).map_err(|error| invalid(format!("invalid JSON ({error})")))?;
+    let mut reply: Value =
+        serde_json::from_slice(line).map_err(|error| invalid(format!("invalid JSON ({error})")))?;
     if reply.get("id").and_then(Value::as_u64) != Some(id) {
-        return Err(invalid(format!("a line that does not have the `id` of its input, which is {id}")));
+        return Err(invalid(format!(
+            "a line that does not have the `id` of its input, which is {id}"
+        )));
     }
     let actions = reply.get_mut("actions").filter(|actions| actions.is_array());
-    actions.map(Value::take).ok_or_else(|| invalid("a reply that has no list named `actions`".to_owned()))
+    actions
+        .map(Value::take)
+        .ok_or_else(|| invalid("a reply that has no list named `actions`".to_owned()))
 }
 
 struct BrokerProcess {
     group: ProcessGroup,
     inputs: Sender<String>,
     lines: Receiver<Vec<u8>>,
-    /// The process's standard error. A file never blocks the process, and is complete when the reply arrives.
+    /// The process's standard error. A file never blocks the process, and is complete when the
+    /// reply arrives.
     debug: NamedTempFile,
     debug_position: u64,
     time_max: Duration,
@@ -148,8 +184,13 @@ impl BrokerProcess {
     fn start(launcher: &Launcher) -> io::Result<Self> {
         let debug = NamedTempFile::new()?;
         let ((stdin, mut writer), (reader, stdout)) = (io::pipe()?, io::pipe()?);
-        let group =
-            ProcessGroup::start(launcher.command(&launcher.run).stdin(stdin).stdout(stdout).stderr(Stdio::from(debug.reopen()?)))?;
+        let group = ProcessGroup::start(
+            launcher
+                .command(&launcher.run)
+                .stdin(stdin)
+                .stdout(stdout)
+                .stderr(Stdio::from(debug.reopen()?)),
+        )?;
         let ((inputs, pending), (replies, lines)) = (channel::<String>(), channel());
         // A pipe has no timeout, and a program can block a write as well as a read.
         std::thread::spawn(move || {
@@ -166,7 +207,8 @@ impl BrokerProcess {
     }
 
     fn exchange(&mut self, input: &str) -> Result<Vec<u8>, ProgramError> {
-        let (start, time_max) = (Instant::now(), std::mem::replace(&mut self.time_max, REPLY_TIME_MAX));
+        let (start, time_max) =
+            (Instant::now(), std::mem::replace(&mut self.time_max, REPLY_TIME_MAX));
         let _ = self.inputs.send(format!("{input}\n"));
         let line = loop {
             match self.lines.recv_timeout(POLL_INTERVAL) {
@@ -174,14 +216,25 @@ impl BrokerProcess {
                 Err(RecvTimeoutError::Disconnected) => break Vec::new(),
                 Err(RecvTimeoutError::Timeout) => {}
             }
-            check_debug_size(self.debug.as_file().metadata().map_or(0, |file| file.len().saturating_sub(self.debug_position)))?;
+            check_debug_size(
+                self.debug
+                    .as_file()
+                    .metadata()
+                    .map_or(0, |file| file.len().saturating_sub(self.debug_position)),
+            )?;
             if start.elapsed() > time_max {
-                return Err(ProgramError(ViolationKind::Limit, format!("did not reply within {} s.", time_max.as_secs())));
+                return Err(ProgramError(
+                    ViolationKind::Limit,
+                    format!("did not reply within {} s.", time_max.as_secs()),
+                ));
             }
         };
         match line.len() as u64 {
             0 => Err(ProgramError(ViolationKind::Program, self.describe_exit())),
-            LINE_BYTES_MAX => Err(ProgramError(ViolationKind::Limit, "printed a line of more than 1 MB.".to_owned())),
+            LINE_BYTES_MAX => Err(ProgramError(
+                ViolationKind::Limit,
+                "printed a line of more than 1 MB.".to_owned(),
+            )),
             _ => Ok(line),
         }
     }

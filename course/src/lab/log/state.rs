@@ -17,10 +17,16 @@ pub(super) const PRODUCERS: [ProcessId; 2] = [ProcessId::Client(1), ProcessId::C
 pub(super) const CONSUMER: ProcessId = ProcessId::Client(3);
 /// The consumer that reads the whole log at the end of the run.
 pub(super) const AUDITOR: ProcessId = ProcessId::Client(4);
-const NAMES: [(ProcessId, &str); 5] =
-    [(CONTROLLER, "controller"), (PRODUCERS[0], "p1"), (PRODUCERS[1], "p2"), (CONSUMER, "c1"), (AUDITOR, "c2")];
+const NAMES: [(ProcessId, &str); 5] = [
+    (CONTROLLER, "controller"),
+    (PRODUCERS[0], "p1"),
+    (PRODUCERS[1], "p2"),
+    (CONSUMER, "c1"),
+    (AUDITOR, "c2"),
+];
 
-/// The time after the start of a run from which the cluster must serve its clients, in milliseconds.
+/// The time after the start of a run from which the cluster must serve its clients, in
+/// milliseconds.
 const STARTUP_TIME: u64 = 300;
 
 /// The partition's metadata.
@@ -39,7 +45,8 @@ pub(super) struct Broker {
     pub incarnation: Incarnation,
     /// The last metadata that the broker has received since its start.
     pub metadata: Option<Metadata>,
-    /// Whether the broker has appended records as a follower since its last message to another broker.
+    /// Whether the broker has appended records as a follower since its last message to another
+    /// broker.
     pub has_unreported_records: bool,
     /// The deadline of each timer.
     pub timers: BTreeMap<String, u64>,
@@ -61,16 +68,25 @@ pub(super) struct State<'a> {
 
 /// Returns the name of a process in the lab's protocol.
 pub(super) fn name(process: ProcessId) -> String {
-    NAMES.iter().find(|(known, _)| *known == process).map_or_else(|| process.to_string(), |(_, name)| (*name).to_owned())
+    NAMES
+        .iter()
+        .find(|(known, _)| *known == process)
+        .map_or_else(|| process.to_string(), |(_, name)| (*name).to_owned())
 }
 
 impl<'a> State<'a> {
     pub fn new(stage: &'a LogStage, seed: u64) -> Self {
-        let brokers: BTreeMap<_, _> = (1..=stage.brokers).map(|id| (BrokerId(id), Broker::default())).collect();
+        let brokers: BTreeMap<_, _> =
+            (1..=stage.brokers).map(|id| (BrokerId(id), Broker::default())).collect();
         Self {
             stage,
             now: 0,
-            metadata: Metadata { leader: Some(BrokerId(1)), epoch: 0, isr: brokers.keys().copied().collect(), version: 0 },
+            metadata: Metadata {
+                leader: Some(BrokerId(1)),
+                epoch: 0,
+                isr: brokers.keys().copied().collect(),
+                version: 0,
+            },
             events: EventLog::new(stage),
             brokers,
             stable_from: STARTUP_TIME,
@@ -118,11 +134,18 @@ impl<'a> State<'a> {
         self.events.emit(self.now, process, fact.into())
     }
 
-    /// Records a violation at the latest step, unless the run already has one of at least the same precedence.
+    /// Records a violation at the latest step, unless the run already has one of at least the same
+    /// precedence.
     pub fn fail(&mut self, kind: ViolationKind, text: String, related: &[Step]) {
-        let replaces = |earlier: &Violation| earlier.kind <= ViolationKind::AtRisk && earlier.kind < kind;
+        let replaces =
+            |earlier: &Violation| earlier.kind <= ViolationKind::AtRisk && earlier.kind < kind;
         if self.violation.as_ref().is_none_or(replaces) {
-            self.violation = Some(Violation { kind, text, step: self.events.last_step(), related: related.to_vec() });
+            self.violation = Some(Violation {
+                kind,
+                text,
+                step: self.events.last_step(),
+                related: related.to_vec(),
+            });
         }
     }
 

@@ -1,4 +1,5 @@
-//! Adds the symptom, the cause and the steps of an incident to a failed goal. Finding the fix is the student's task.
+//! Adds the symptom, the cause and the steps of an incident to a failed goal. Finding the fix is
+//! the student's task.
 
 use tribunal_console::incidents;
 use tribunal_core::check::Status;
@@ -10,10 +11,24 @@ use tribunal_core::trial::diagnosis::{Diagnosis, Incident, IncidentKind};
 
 use super::{EvidenceSource, GoalFailure, GradedStep};
 
-pub(super) fn explain(failure: &mut GoalFailure, evidence: &EvidenceSource<'_>, scenario: &Scenario, outcome: &Outcome) {
+pub(super) fn explain(
+    failure: &mut GoalFailure,
+    evidence: &EvidenceSource<'_>,
+    scenario: &Scenario,
+    outcome: &Outcome,
+) {
     // If the cause is unknown, the exercise's own explanation is more helpful.
-    let Some(incident) = find(evidence, scenario, outcome).filter(|incident| incident.mechanism.is_some()) else { return };
-    failure.why = format!("{}. {}\n{}", one_line(incident.symptom.trim_end_matches('.')), one_line(incident.cause()), failure.why);
+    let Some(incident) =
+        find(evidence, scenario, outcome).filter(|incident| incident.mechanism.is_some())
+    else {
+        return;
+    };
+    failure.why = format!(
+        "{}. {}\n{}",
+        one_line(incident.symptom.trim_end_matches('.')),
+        one_line(incident.cause()),
+        failure.why
+    );
     // The exercise's own steps stay, because its explanation refers to them.
     failure.steps.extend(incident.timeline.iter().filter_map(graded_step));
     failure.steps.sort_by_key(|step| step.step);
@@ -28,22 +43,34 @@ fn find(evidence: &EvidenceSource<'_>, scenario: &Scenario, outcome: &Outcome) -
             outcome.check(name).filter(|check| check.status == Status::Violated)?;
             return incidents::for_check(&diagnose(), name).cloned();
         }
-        EvidenceSource::Wait(Some(producer), ..) => (&[IncidentKind::StalledWrites], Some(producer.as_str())),
+        EvidenceSource::Wait(Some(producer), ..) => {
+            (&[IncidentKind::StalledWrites], Some(producer.as_str()))
+        }
         EvidenceSource::Wait(None, ..) => (&[IncidentKind::StalledReads], None),
         EvidenceSource::Orders("refused", _) => (&[IncidentKind::FailedSends], None),
-        EvidenceSource::Orders("late", _) => (&[IncidentKind::StalledReads, IncidentKind::Lag], None),
-        EvidenceSource::Orders("doubled" | "billed-twice", _) => (&[IncidentKind::Duplicated, IncidentKind::Reprocessed], None),
-        EvidenceSource::Orders(..) => (&[IncidentKind::Lost, IncidentKind::DeletedEarly, IncidentKind::Skipped], None),
+        EvidenceSource::Orders("late", _) => {
+            (&[IncidentKind::StalledReads, IncidentKind::Lag], None)
+        }
+        EvidenceSource::Orders("doubled" | "billed-twice", _) => {
+            (&[IncidentKind::Duplicated, IncidentKind::Reprocessed], None)
+        }
+        EvidenceSource::Orders(..) => {
+            (&[IncidentKind::Lost, IncidentKind::DeletedEarly, IncidentKind::Skipped], None)
+        }
         EvidenceSource::Count(..) | EvidenceSource::Value(_) => return None,
     };
-    diagnose()
-        .incidents
-        .into_iter()
-        .find(|incident| kinds.contains(&incident.kind) && client.is_none_or(|name| name == incident.subject))
+    diagnose().incidents.into_iter().find(|incident| {
+        kinds.contains(&incident.kind) && client.is_none_or(|name| name == incident.subject)
+    })
 }
 
 fn graded_step(line: &TimelineLine) -> Option<GradedStep> {
     let is_process = !["fault", "network", "time"].contains(&line.subject.as_str());
-    let text = if is_process { format!("{} {}", line.subject, line.text) } else { line.text.clone() };
-    Some(GradedStep { step: line.step?, time: line.at.to_string(), text: one_line(text).into_owned() })
+    let text =
+        if is_process { format!("{} {}", line.subject, line.text) } else { line.text.clone() };
+    Some(GradedStep {
+        step: line.step?,
+        time: line.at.to_string(),
+        text: one_line(text).into_owned(),
+    })
 }

@@ -13,7 +13,8 @@ use tribunal_core::trace::{Trace, TraceError};
 pub struct Report {
     /// The result of each goal, in the order that the exercise defines.
     pub goals: Vec<GoalResult>,
-    /// Whether the answer passed an earlier release's version of the exercise instead of the current version.
+    /// Whether the answer passed an earlier release's version of the exercise instead of the
+    /// current version.
     pub is_of_earlier: bool,
 }
 
@@ -22,8 +23,8 @@ pub struct GoalResult {
     pub text: String,
     /// The failure, or `None` if the goal passed.
     pub miss: Option<GoalFailure>,
-    /// The run that met the goal, if the exercise asks the student to provoke a particular outcome. The student can then watch that
-    /// run.
+    /// The run that met the goal, if the exercise asks the student to provoke a particular outcome.
+    /// The student can then watch that run.
     pub reached_by: Option<RunSpec>,
 }
 
@@ -58,16 +59,18 @@ pub struct GradedStep {
 pub struct RunSpec {
     pub story: String,
     pub seed: u64,
-    /// Whether to enable seeded randomness, even though the scenario itself makes no random choices.
+    /// Whether to enable seeded randomness, even though the scenario itself makes no random
+    /// choices.
     pub is_lucky: bool,
     pub settings: Vec<(String, String)>,
     pub faults: Vec<String>,
     /// The step at which to open the run.
     pub at: Option<Step>,
-    /// The complete scenario text, if the scenario is the student's `shop.toml` instead of a built-in scenario.
+    /// The complete scenario text, if the scenario is the student's `shop.toml` instead of a
+    /// built-in scenario.
     pub scenario: Option<String>,
-    /// The recorded events of a run that depends on the student's code or shop file. If events were recorded, the `story` field
-    /// holds the name of the trace file.
+    /// The recorded events of a run that depends on the student's code or shop file. If events were
+    /// recorded, the `story` field holds the name of the trace file.
     pub recorded: Option<GradedEvents>,
 }
 
@@ -92,7 +95,8 @@ impl GoalResult {
         Self { text: text.to_owned(), miss: Some(failure), reached_by: None }
     }
 
-    /// Returns whether the grader skipped the goal because an earlier goal failed. Such a goal counts as failed.
+    /// Returns whether the grader skipped the goal because an earlier goal failed. Such a goal
+    /// counts as failed.
     #[must_use]
     pub fn is_skipped(&self) -> bool {
         self.miss.as_ref().is_some_and(|failure| failure.found == NOT_RUN)
@@ -105,14 +109,16 @@ impl Report {
         self.goals.iter().all(|goal| goal.miss.is_none())
     }
 
-    /// Returns the most useful run to watch: the first failing run or, if the answer passed, a run that met its goal.
+    /// Returns the most useful run to watch: the first failing run or, if the answer passed, a run
+    /// that met its goal.
     #[must_use]
     pub fn run(&self) -> Option<&RunSpec> {
         if self.is_passed() {
             return self.goals.iter().find_map(|goal| goal.reached_by.as_ref());
         }
-        // Comparing the student's function with the built-in function produces no run to watch. If that comparison fails, use the
-        // next failed goal, whose run shows how the bug affects a cluster.
+        // Comparing the student's function with the built-in function produces no run to watch. If
+        // that comparison fails, use the next failed goal, whose run shows how the bug affects a
+        // cluster.
         self.failures().find_map(|(_, failure)| failure.run.as_ref())
     }
 
@@ -127,12 +133,14 @@ impl Report {
         self.goals.iter().filter_map(|goal| Some((goal, goal.miss.as_ref()?)))
     }
 
-    /// Writes a trace file to `directory` for each failing run that cannot be reproduced with a command.
+    /// Writes a trace file to `directory` for each failing run that cannot be reproduced with a
+    /// command.
     pub fn save_traces(&mut self, directory: &Path) -> Result<(), TraceError> {
         let runs = self.goals.iter_mut().filter_map(|goal| goal.miss.as_mut()?.run.as_mut());
         for (index, run) in runs.enumerate() {
             let Some(GradedEvents(trace)) = &run.recorded else { continue };
-            let name = if index == 0 { run.story.clone() } else { format!("{index}-{}", run.story) };
+            let name =
+                if index == 0 { run.story.clone() } else { format!("{index}-{}", run.story) };
             let file = directory.join(name);
             trace.write(&file)?;
             run.story = file.display().to_string();

@@ -24,17 +24,27 @@ struct PrivateAnswers {
     wrong: Vec<WrongAnswer>,
 }
 
-pub(super) fn exercise(pack: &Pack, id: &str, path: &str, salt: Option<&str>) -> Result<Exercise, String> {
+pub(super) fn exercise(
+    pack: &Pack,
+    id: &str,
+    path: &str,
+    salt: Option<&str>,
+) -> Result<Exercise, String> {
     if !is_name(id) || id.contains('.') || id.starts_with('-') {
-        return Err("the name of an exercise can contain only letters, digits, `-` and `_`".to_owned());
+        return Err(
+            "the name of an exercise can contain only letters, digits, `-` and `_`".to_owned()
+        );
     }
     let text = pack.file(path).unwrap_or_default();
     let values = variables::choose(id, text, salt)?;
-    let mut exercise = Exercise::read(intern(id), &variables::fill(text, &values)).map_err(|error| error.to_string())?;
+    let mut exercise = Exercise::read(intern(id), &variables::fill(text, &values))
+        .map_err(|error| error.to_string())?;
     (exercise.pack, exercise.salt) = (pack.clone(), salt.map(str::to_owned));
-    if let Some(text) = pack.file(&format!("private/{id}.toml")).filter(|_| !path.starts_with("earlier/")) {
-        let private: PrivateAnswers =
-            toml::from_str(&variables::fill(text, &values)).map_err(|error| format!("in private/{id}.toml: {error}"))?;
+    if let Some(text) =
+        pack.file(&format!("private/{id}.toml")).filter(|_| !path.starts_with("earlier/"))
+    {
+        let private: PrivateAnswers = toml::from_str(&variables::fill(text, &values))
+            .map_err(|error| format!("in private/{id}.toml: {error}"))?;
         exercise.solution = private.solution.unwrap_or(exercise.solution);
         exercise.reasoned.extend(private.reasoned);
         exercise.wrong.extend(private.wrong);
@@ -45,14 +55,17 @@ pub(super) fn exercise(pack: &Pack, id: &str, path: &str, salt: Option<&str>) ->
     validate(&exercise)?;
     if let Some(mut task) = exercise.rust.take() {
         let harness = pack.file(&format!("rust/{id}.rs")).filter(|_| task.is_supported());
-        task.harness = intern(harness.ok_or("a Rust exercise needs a function of the built-in course and a harness in `rust`")?);
+        task.harness = intern(harness.ok_or(
+            "a Rust exercise needs a function of the built-in course and a harness in `rust`",
+        )?);
         task.fill_starter_and_solution(&mut exercise);
         exercise.rust = Some(task);
     }
     on_call::complete(exercise)
 }
 
-/// Returns a static copy of `text`. Each distinct text is allocated once, because a pack is loaded for every student.
+/// Returns a static copy of `text`. Each distinct text is allocated once, because a pack is loaded
+/// for every student.
 fn intern(text: &str) -> &'static str {
     static TEXTS: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
     let mut texts = TEXTS.lock().unwrap_or_else(PoisonError::into_inner);
@@ -65,16 +78,24 @@ fn validate(exercise: &Exercise) -> Result<(), String> {
     if exercise.goals.is_empty() {
         return Err("an exercise needs at least one [[goals]] table".to_owned());
     }
-    let kinds = [exercise.rust.is_some(), exercise.shop.is_some(), exercise.on_call.is_some(), exercise.lab.is_some()];
+    let kinds = [
+        exercise.rust.is_some(),
+        exercise.shop.is_some(),
+        exercise.on_call.is_some(),
+        exercise.lab.is_some(),
+    ];
     if kinds.into_iter().filter(|is_kind| *is_kind).count() > 1 {
-        return Err("an exercise can have only one of [rust], [shop], [on-call] and [lab]".to_owned());
+        return Err(
+            "an exercise can have only one of [rust], [shop], [on-call] and [lab]".to_owned()
+        );
     }
     match &exercise.lab {
         Some(lab) => lab.validate(exercise)?,
         None => validate_scenario(exercise, &exercise.story)?,
     }
     for (index, (goal, options)) in exercise.goals_with_options().enumerate() {
-        validate_goal(exercise, goal, options).map_err(|error| format!("in goal {}: {error}", index + 1))?;
+        validate_goal(exercise, goal, options)
+            .map_err(|error| format!("in goal {}: {error}", index + 1))?;
     }
     Ok(())
 }
@@ -83,7 +104,10 @@ fn validate_scenario(exercise: &Exercise, name: &str) -> Result<(), String> {
     if exercise.pack.file(name).is_some() || embedded(name).is_some() {
         return Ok(());
     }
-    Err(format!("`scenario` must name a built-in scenario or a file of the pack, such as scenarios/a.toml, but it is `{name}`"))
+    Err(format!(
+        "`scenario` must name a built-in scenario or a file of the pack, such as \
+         scenarios/a.toml, but it is `{name}`"
+    ))
 }
 
 fn validate_goal(exercise: &Exercise, goal: &Goal, options: &GoalOptions) -> Result<(), String> {
@@ -92,14 +116,27 @@ fn validate_goal(exercise: &Exercise, goal: &Goal, options: &GoalOptions) -> Res
         return Err(format!("a goal can use at most {SEEDS_MAX} seeds"));
     }
     let conditions = goal.counts.values().chain(goal.tallies.values()).chain(goal.orders.values());
-    conditions.chain(goal.values.iter().map(|value| &value.is)).try_for_each(|condition| condition::validate(condition))?;
-    if let Some(name) = goal.holds.iter().chain(&goal.violated).find(|name| check::check_info(name).is_none()) {
-        return Err(format!("there is no check named `{name}`; `tribunal book checks` lists the checks"));
+    conditions
+        .chain(goal.values.iter().map(|value| &value.is))
+        .try_for_each(|condition| condition::validate(condition))?;
+    if let Some(name) =
+        goal.holds.iter().chain(&goal.violated).find(|name| check::check_info(name).is_none())
+    {
+        return Err(format!(
+            "there is no check named `{name}`; `tribunal book checks` lists the checks"
+        ));
     }
     if let Some(name) = goal.counts.keys().find(|name| Counts::default().by_name(name).is_none()) {
-        return Err(format!("there is no counter named `{name}`; `tribunal book scenario-format` lists the counters"));
+        return Err(format!(
+            "there is no counter named `{name}`; `tribunal book scenario-format` lists the \
+             counters"
+        ));
     }
-    if let Some(name) = goal.orders.keys().find(|name| Orders::default().failures().all(|(known, ..)| known != name.as_str())) {
+    if let Some(name) = goal
+        .orders
+        .keys()
+        .find(|name| Orders::default().failures().all(|(known, ..)| known != name.as_str()))
+    {
         return Err(format!("`{name}` is not an outcome of an order"));
     }
     let lists = [&goal.holds, &goal.violated, &goal.keys_in_order, &goal.same_value];
@@ -109,9 +146,12 @@ fn validate_goal(exercise: &Exercise, goal: &Goal, options: &GoalOptions) -> Res
         || (goal.says.is_some() || goal.faults_at_most.is_some() || goal.acls.is_some());
     match exercise.lab {
         Some(_) if has_condition || !goal.faults.is_empty() || !goal.set.is_empty() => {
-            Err("the goal of a lab cannot have the conditions, settings or faults of a scenario".to_owned())
+            Err("the goal of a lab cannot have the conditions, settings or faults of a scenario"
+                .to_owned())
         }
-        None if options.is_for_lab() => Err("only the goal of a lab can have `arguments`, `schedule` or `random`".to_owned()),
+        None if options.is_for_lab() => {
+            Err("only the goal of a lab can have `arguments`, `schedule` or `random`".to_owned())
+        }
         None if !has_condition && exercise.rust.is_none() => {
             Err("the goal has no condition, such as `holds` or `values`".to_owned())
         }

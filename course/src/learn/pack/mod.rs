@@ -1,8 +1,10 @@
-//! Exercise packs. A pack is a directory of exercises, and the built-in course is a pack whose files are embedded in the program.
+//! Exercise packs. A pack is a directory of exercises, and the built-in course is a pack whose
+//! files are embedded in the program.
 //!
 //! `book/src/exercise-packs.md` describes the format.
 //!
-//! Invariant: an invalid pack is rejected when its exercises are loaded, so that grading never panics.
+//! Invariant: an invalid pack is rejected when its exercises are loaded, so that grading never
+//! panics.
 
 mod load;
 mod variables;
@@ -84,7 +86,8 @@ impl Pack {
     #[must_use]
     pub fn built_in() -> Self {
         static PACK: LazyLock<Pack> = LazyLock::new(|| {
-            let files = BUILT_IN_FILES.iter().map(|(path, text)| ((*path).to_owned(), (*text).to_owned()));
+            let files =
+                BUILT_IN_FILES.iter().map(|(path, text)| ((*path).to_owned(), (*text).to_owned()));
             Pack::from_files(None, files.collect()).expect("a test loads the built-in course")
         });
         PACK.clone()
@@ -94,20 +97,29 @@ impl Pack {
     pub fn read(directory: &Path) -> Result<Self, PackError> {
         let error = |message| PackError { file: directory.display().to_string(), message };
         if !directory.join(MANIFEST).is_file() {
-            return Err(error(format!("an exercise pack is a directory that contains a file named {MANIFEST}")));
+            return Err(error(format!(
+                "an exercise pack is a directory that contains a file named {MANIFEST}"
+            )));
         }
         let files = project::read_text_files(directory, FILES_MAX, BYTES_MAX).map_err(error)?;
         Self::from_files(Some(directory.to_owned()), files)
     }
 
-    fn from_files(root: Option<PathBuf>, files: BTreeMap<String, String>) -> Result<Self, PackError> {
+    fn from_files(
+        root: Option<PathBuf>,
+        files: BTreeMap<String, String>,
+    ) -> Result<Self, PackError> {
         let mut contents = Contents { root, files, ..Contents::default() };
         let text = |path: &str| contents.files.get(path).map_or("", String::as_str);
-        let manifest = toml::from_str(text(MANIFEST)).map_err(|error| contents.error(MANIFEST, error))?;
-        let private: PrivateManifest =
-            toml::from_str(text(PRIVATE_MANIFEST)).map_err(|error| contents.error(PRIVATE_MANIFEST, error))?;
+        let manifest =
+            toml::from_str(text(MANIFEST)).map_err(|error| contents.error(MANIFEST, error))?;
+        let private: PrivateManifest = toml::from_str(text(PRIVATE_MANIFEST))
+            .map_err(|error| contents.error(PRIVATE_MANIFEST, error))?;
         if private.seeds.len() > PRIVATE_SEEDS_MAX {
-            return Err(contents.error(PRIVATE_MANIFEST, format!("a pack can have at most {PRIVATE_SEEDS_MAX} private seeds")));
+            return Err(contents.error(
+                PRIVATE_MANIFEST,
+                format!("a pack can have at most {PRIVATE_SEEDS_MAX} private seeds"),
+            ));
         }
         (contents.manifest, contents.private) = (manifest, private);
         Ok(Self(Arc::new(contents)))
@@ -124,11 +136,12 @@ impl Pack {
         &self.0.manifest.assignments
     }
 
-    /// Returns the exercises with the numbers that `salt` selects, in the order of the assignments. The exercises that belong to no
-    /// assignment come last.
+    /// Returns the exercises with the numbers that `salt` selects, in the order of the assignments.
+    /// The exercises that belong to no assignment come last.
     pub fn exercises(&self, salt: Option<&str>) -> Result<Vec<Exercise>, PackError> {
         let mut unassigned = self.own_exercises(salt)?;
-        let (mut exercises, mut built_in): (Vec<Exercise>, Option<Vec<Exercise>>) = (Vec::new(), None);
+        let (mut exercises, mut built_in): (Vec<Exercise>, Option<Vec<Exercise>>) =
+            (Vec::new(), None);
         for assignment in self.assignments() {
             for id in &assignment.exercises {
                 if exercises.iter().any(|exercise| exercise.id == id) {
@@ -140,12 +153,19 @@ impl Pack {
                         if built_in.is_none() {
                             built_in = Some(Self::built_in().own_exercises(salt)?);
                         }
-                        let found = built_in.iter().flatten().find(|exercise| exercise.id == id).cloned();
-                        let message = || format!("the assignment `{}` names the unknown exercise `{id}`", assignment.name);
+                        let found =
+                            built_in.iter().flatten().find(|exercise| exercise.id == id).cloned();
+                        let message = || {
+                            format!(
+                                "the assignment `{}` names the unknown exercise `{id}`",
+                                assignment.name
+                            )
+                        };
                         found.ok_or_else(|| self.0.error(MANIFEST, message()))?
                     }
                 };
-                exercise.section = assignment.title.clone().unwrap_or_else(|| assignment.name.clone());
+                exercise.section =
+                    assignment.title.clone().unwrap_or_else(|| assignment.name.clone());
                 exercises.push(exercise);
             }
         }
@@ -153,7 +173,9 @@ impl Pack {
         if exercises.is_empty() {
             return Err(self.0.error(MANIFEST, "the pack has no exercises"));
         }
-        exercises.iter_mut().for_each(|exercise| exercise.private_seeds.clone_from(&self.0.private.seeds));
+        exercises
+            .iter_mut()
+            .for_each(|exercise| exercise.private_seeds.clone_from(&self.0.private.seeds));
         Ok(exercises)
     }
 
@@ -165,19 +187,32 @@ impl Pack {
         };
         let mut exercises = read_directory("")?;
         if let Some(misplaced) = exercises.iter().find(|exercise| exercise.shop.is_some()) {
-            return Err(self.0.error(&format!("{}.toml", misplaced.id), "a shop exercise belongs in the directory `shop`"));
+            return Err(self.0.error(
+                &format!("{}.toml", misplaced.id),
+                "a shop exercise belongs in the directory `shop`",
+            ));
         }
-        exercises.extend(shop::build_stages(read_directory("shop/")?).map_err(|message| self.0.error("shop", message))?);
+        exercises.extend(
+            shop::build_stages(read_directory("shop/")?)
+                .map_err(|message| self.0.error("shop", message))?,
+        );
         Ok(exercises)
     }
 
-    /// Returns the earlier versions of an exercise, each with the last version of the pack that used it.
-    pub(crate) fn earlier_versions(&self, id: &str, salt: Option<&str>) -> Result<Vec<(u32, Exercise)>, PackError> {
+    /// Returns the earlier versions of an exercise, each with the last version of the pack that
+    /// used it.
+    pub(crate) fn earlier_versions(
+        &self,
+        id: &str,
+        salt: Option<&str>,
+    ) -> Result<Vec<(u32, Exercise)>, PackError> {
         let prefix = format!("earlier/{id}.");
         let load = |(rest, _): (&str, &str)| {
             let path = format!("{prefix}{rest}");
             let version = rest.strip_suffix(".toml").and_then(|version| version.parse().ok());
-            let version = version.ok_or_else(|| self.0.error(&path, "the name must have the form ID.VERSION.toml"))?;
+            let version = version.ok_or_else(|| {
+                self.0.error(&path, "the name must have the form ID.VERSION.toml")
+            })?;
             Ok((version, self.load(id, &path, salt)?))
         };
         self.files_in(&prefix).map(load).collect()
@@ -193,7 +228,10 @@ impl Pack {
 
     /// Returns the files whose paths start with `prefix`, each with the rest of its path.
     pub(crate) fn files_in<'a>(&'a self, prefix: &str) -> impl Iterator<Item = (&'a str, &'a str)> {
-        self.0.files.iter().filter_map(move |(path, text)| Some((path.strip_prefix(prefix)?, text.as_str())))
+        self.0
+            .files
+            .iter()
+            .filter_map(move |(path, text)| Some((path.strip_prefix(prefix)?, text.as_str())))
     }
 
     /// Returns the path of a file on disk, or `None` if the file is embedded or does not exist.
@@ -210,7 +248,8 @@ impl Pack {
 
 impl Contents {
     fn error(&self, path: &str, message: impl fmt::Display) -> PackError {
-        let file = self.root.as_deref().unwrap_or(Path::new("exercises")).join(path).display().to_string();
+        let file =
+            self.root.as_deref().unwrap_or(Path::new("exercises")).join(path).display().to_string();
         PackError { file, message: message.to_string().trim_end().to_owned() }
     }
 }

@@ -1,6 +1,8 @@
-//! Chooses the values of an exercise's variables from a student's salt, and replaces the `@name@` placeholders with them.
+//! Chooses the values of an exercise's variables from a student's salt, and replaces the `@name@`
+//! placeholders with them.
 //!
-//! Each variable is chosen independently, so the number of different tasks is the product of the variables' sizes.
+//! Each variable is chosen independently, so the number of different tasks is the product of the
+//! variables' sizes.
 
 use std::iter::Peekable;
 use std::str::Chars;
@@ -31,20 +33,29 @@ pub(super) fn choose(id: &str, text: &str, salt: Option<&str>) -> Result<Table, 
         return Ok(Table::new());
     }
     // A placeholder in place of an integer is not valid TOML.
-    let file: Table = replace(text, |_| Some("0".to_owned())).parse().map_err(|error: toml::de::Error| error.to_string())?;
+    let file: Table = replace(text, |_| Some("0".to_owned()))
+        .parse()
+        .map_err(|error: toml::de::Error| error.to_string())?;
     let mut values = Table::new();
     if let Some(rows) = file.get("numbers").and_then(Value::as_array) {
-        // Seed ranges are 1,000 apart, so dividing the first seed by 1,000 recovers a hash of the salt.
-        let index = salt.map_or(0, |salt| usize::try_from(first_seed(Some(salt)) / 1_000).unwrap_or(0) % rows.len().max(1));
+        // Seed ranges are 1,000 apart, so dividing the first seed by 1,000 recovers a hash of the
+        // salt.
+        let index = salt.map_or(0, |salt| {
+            usize::try_from(first_seed(Some(salt)) / 1_000).unwrap_or(0) % rows.len().max(1)
+        });
         values.extend(rows.get(index).and_then(Value::as_table).cloned().unwrap_or_default());
     }
     let Some(variables) = file.get("variables") else { return Ok(values) };
     let mut expressions = Vec::new();
     for (name, definition) in variables.as_table().ok_or("`variables` must be a table")? {
-        let hash = salt.map(|salt| digest(Some(salt.as_bytes()), Some(format!("{id} {name}").as_bytes())).0 >> 8);
+        let hash = salt.map(|salt| {
+            digest(Some(salt.as_bytes()), Some(format!("{id} {name}").as_bytes())).0 >> 8
+        });
         match definition {
             Value::String(expression) => expressions.push((name, expression)),
-            definition => match choose_value(definition, hash).map_err(|error| format!("the variable `{name}` {error}"))? {
+            definition => match choose_value(definition, hash)
+                .map_err(|error| format!("the variable `{name}` {error}"))?
+            {
                 Value::Table(row) => values.extend(row),
                 value => _ = values.insert(name.clone(), value),
             },
@@ -59,7 +70,8 @@ pub(super) fn choose(id: &str, text: &str, salt: Option<&str>) -> Result<Table, 
                 false
             }
             Err(error) => {
-                first_error.get_or_insert(format!("cannot evaluate the variable `{name}`: {error}"));
+                first_error
+                    .get_or_insert(format!("cannot evaluate the variable `{name}`: {error}"));
                 true
             }
         });
@@ -74,18 +86,30 @@ pub(super) fn choose(id: &str, text: &str, salt: Option<&str>) -> Result<Table, 
 fn choose_value(definition: &Value, hash: Option<u64>) -> Result<Value, String> {
     match definition {
         Value::Array(choices) => {
-            let index = hash.unwrap_or(0).checked_rem(choices.len() as u64).and_then(|index| usize::try_from(index).ok());
-            index.and_then(|index| choices.get(index)).cloned().ok_or_else(|| "has an empty list".to_owned())
+            let index = hash
+                .unwrap_or(0)
+                .checked_rem(choices.len() as u64)
+                .and_then(|index| usize::try_from(index).ok());
+            index
+                .and_then(|index| choices.get(index))
+                .cloned()
+                .ok_or_else(|| "has an empty list".to_owned())
         }
         Value::Table(_) => {
-            let IntegerRange { from, to, step, default } =
-                definition.clone().try_into().map_err(|error: toml::de::Error| format!("is not a range: {}", error.message()))?;
+            let IntegerRange { from, to, step, default } = definition
+                .clone()
+                .try_into()
+                .map_err(|error: toml::de::Error| format!("is not a range: {}", error.message()))?;
             let step = u64::from(step.unwrap_or(1));
             if to < from || step == 0 {
                 return Err("has an empty range".to_owned());
             }
             let distance = hash.map(|hash| hash % (u64::from(to.abs_diff(from)) / step + 1) * step);
-            Ok(distance.map_or(default.unwrap_or(from).into(), |distance| i64::from(from).saturating_add_unsigned(distance)).into())
+            Ok(distance
+                .map_or(default.unwrap_or(from).into(), |distance| {
+                    i64::from(from).saturating_add_unsigned(distance)
+                })
+                .into())
         }
         constant => Ok(constant.clone()),
     }
@@ -93,7 +117,11 @@ fn choose_value(definition: &Value, hash: Option<u64>) -> Result<Value, String> 
 
 /// Replaces the placeholders of the variables in `values`.
 pub(super) fn fill(text: &str, values: &Table) -> String {
-    replace(text, |name| values.get(name).map(|value| value.as_str().map_or_else(|| value.to_string(), str::to_owned)))
+    replace(text, |name| {
+        values
+            .get(name)
+            .map(|value| value.as_str().map_or_else(|| value.to_string(), str::to_owned))
+    })
 }
 
 /// Replaces each `@name@` for which `value` returns a text.
@@ -117,14 +145,16 @@ fn replace(mut text: &str, value: impl Fn(&str) -> Option<String>) -> String {
 }
 
 fn is_name(name: &str) -> bool {
-    name.starts_with(|first: char| first.is_ascii_lowercase()) && name.chars().all(|ch| is_name_character(&ch))
+    name.starts_with(|first: char| first.is_ascii_lowercase())
+        && name.chars().all(|ch| is_name_character(&ch))
 }
 
 fn is_name_character(character: &char) -> bool {
     character.is_ascii_alphanumeric() || matches!(character, '-' | '_')
 }
 
-/// Evaluates integer arithmetic with `+`, `-`, `*`, `/`, `%` and parentheses. A name can contain `-`, so a subtraction needs spaces.
+/// Evaluates integer arithmetic with `+`, `-`, `*`, `/`, `%` and parentheses. A name can contain
+/// `-`, so a subtraction needs spaces.
 fn evaluate(expression: &str, values: &Table) -> Result<i64, String> {
     if expression.len() > EXPRESSION_MAX {
         return Err(format!("the expression is longer than {EXPRESSION_MAX} characters"));
@@ -169,7 +199,9 @@ impl Parser<'_> {
         }
         let word: String = std::iter::from_fn(|| self.input.next_if(is_name_character)).collect();
         let number = word.parse().ok().or_else(|| self.values.get(&word)?.as_integer());
-        number.ok_or_else(|| format!("`{word}` is neither an integer nor a variable with an integer value"))
+        number.ok_or_else(|| {
+            format!("`{word}` is neither an integer nor a variable with an integer value")
+        })
     }
 }
 
@@ -190,8 +222,10 @@ mod tests {
 
     use super::*;
 
-    const FILE: &str = "limit = @twice@\n[variables]\npause = { from = 100, to = 900, step = 10, default = 400 }\n\
-                        row = [{ broker = 'b1' }, { broker = 'b2' }]\ntwice = 'z * (1 + 1)'\nz = 'pause - 50'";
+    const FILE: &str = "limit = @twice@\n[variables]\n\
+                        pause = { from = 100, to = 900, step = 10, default = 400 }\n\
+                        row = [{ broker = 'b1' }, { broker = 'b2' }]\ntwice = 'z * (1 + 1)'\n\
+                        z = 'pause - 50'";
 
     #[test]
     fn uses_defaults_without_salt() {
@@ -201,17 +235,30 @@ mod tests {
 
     #[test]
     fn salts_choose_variables_independently() {
-        let task = |salt| fill("@pause@ @broker@", &choose("one", FILE, Some(&format!("s{salt}"))).expect("the file is valid"));
+        let task = |salt| {
+            fill(
+                "@pause@ @broker@",
+                &choose("one", FILE, Some(&format!("s{salt}"))).expect("the file is valid"),
+            )
+        };
         assert!((0..200).map(task).collect::<BTreeSet<_>>().len() > 100);
     }
 
     #[test]
     fn rejects_invalid_variables() {
         let nested = format!("'{}1'", "(".repeat(100));
-        for definition in
-            ["[]", "{ from = 2, to = 1 }", "{ from = 1, to = 2, step = 0 }", "'a'", "'1 / 0'", "'(1'", "'1 2'", &nested]
-        {
-            let error = choose("one", &format!("[variables]\na = {definition}"), Some("ann")).expect_err(definition);
+        for definition in [
+            "[]",
+            "{ from = 2, to = 1 }",
+            "{ from = 1, to = 2, step = 0 }",
+            "'a'",
+            "'1 / 0'",
+            "'(1'",
+            "'1 2'",
+            &nested,
+        ] {
+            let error = choose("one", &format!("[variables]\na = {definition}"), Some("ann"))
+                .expect_err(definition);
             assert!(error.contains("variable `a`"), "{error}");
         }
     }

@@ -1,4 +1,5 @@
-//! The Cargo project in which an editor, `cargo check` and `cargo doc` understand the student's Rust answers. The grader does not use it.
+//! The Cargo project in which an editor, `cargo check` and `cargo doc` understand the student's
+//! Rust answers. The grader does not use it.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write as _};
@@ -9,7 +10,8 @@ use crate::learn::exercise::Exercise;
 
 const LIBRARY: &str = "kafka.rs";
 const MANIFEST: &str = "\
-# `cargo check` compiles your answers, and `cargo doc --open` shows the types and functions that they can use.
+# `cargo check` compiles your answers, and `cargo doc --open` shows the types and functions that \
+                        they can use.
 [package]
 name = \"kafka\"
 version = \"0.0.0\"
@@ -24,15 +26,20 @@ doctest = false
 [workspace]
 ";
 
-/// Adds an exercise's file to the project, which is created first if necessary. If the directory has another Cargo project or another
-/// `kafka.rs`, nothing is written.
+/// Adds an exercise's file to the project, which is created first if necessary. If the directory
+/// has another Cargo project or another `kafka.rs`, nothing is written.
 pub(in crate::learn) fn add_to_project(directory: &Path, exercise: &Exercise) -> io::Result<()> {
-    let (manifest, file, source) = (directory.join("Cargo.toml"), directory.join(LIBRARY), library());
+    let (manifest, file, source) =
+        (directory.join("Cargo.toml"), directory.join(LIBRARY), library());
     if fs::symlink_metadata(&manifest).is_err() && fs::symlink_metadata(&file).is_err() {
         File::create_new(manifest)?.write_all(MANIFEST.as_bytes())?;
         File::create_new(&file)?.write_all(source.as_bytes())?;
     }
-    let module = format!("\n#[path = {:?}]\npub mod answer_{};\n", exercise.file(), exercise.id.replace('-', "_"));
+    let module = format!(
+        "\n#[path = {:?}]\npub mod answer_{};\n",
+        exercise.file(),
+        exercise.id.replace('-', "_")
+    );
     match crate::learn::answer_files::read(&file) {
         Ok(text) if text.lines().next() == source.lines().next() && !text.contains(&module) => {
             OpenOptions::new().append(true).open(file)?.write_all(module.as_bytes())

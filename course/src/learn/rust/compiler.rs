@@ -1,8 +1,8 @@
-//! Compiles a student's file directly with `rustc`. The file is first built as a module of a `no_std` crate, and then the harness
-//! that calls it is built.
+//! Compiles a student's file directly with `rustc`. The file is first built as a module of a
+//! `no_std` crate, and then the harness that calls it is built.
 //!
-//! Invariant: an answer is a single file of safe Rust without `std`. It therefore cannot access clocks, threads, files or sockets,
-//! and its results are deterministic.
+//! Invariant: an answer is a single file of safe Rust without `std`. It therefore cannot access
+//! clocks, threads, files or sockets, and its results are deterministic.
 
 #![allow(
     clippy::disallowed_types,
@@ -29,11 +29,12 @@ const HARNESS: &str = include_str!("../../../exercises/rust/harness.rs");
 /// The harness code that all property exercises share.
 const PROPERTY: &str = include_str!("../../../exercises/rust/property.rs");
 
-/// The time limit for compilation. A small file compiles in a second, or a few seconds on a busy machine, but a pathological type
-/// or constant can keep the compiler running forever.
+/// The time limit for compilation. A small file compiles in a second, or a few seconds on a busy
+/// machine, but a pathological type or constant can keep the compiler running forever.
 const TIME_MAX: Duration = Duration::from_secs(60);
 
-/// The maximum number of bytes of compiler output to read. This limit is generous, because only the first error is shown.
+/// The maximum number of bytes of compiler output to read. This limit is generous, because only the
+/// first error is shown.
 const MESSAGES_MAX: u64 = 1 << 20;
 
 /// A compiled answer in a temporary directory, which is removed on drop.
@@ -50,22 +51,37 @@ impl Drop for Program {
 /// Returns whether `rustc` is available.
 #[must_use]
 pub fn is_available() -> bool {
-    let version = Command::new("rustc").arg("--version").stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).status();
+    let version = Command::new("rustc")
+        .arg("--version")
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .status();
     version.is_ok_and(|status| status.success())
 }
 
 impl Program {
-    /// Compiles the answer. Returns the first compiler error on failure, with a course-specific explanation if the answer uses a
-    /// forbidden feature.
-    pub(super) fn compile(exercise: &Exercise, task: &RustTask, source: AnswerSource<'_>) -> Result<Self, ScenarioError> {
+    /// Compiles the answer. Returns the first compiler error on failure, with a course-specific
+    /// explanation if the answer uses a forbidden feature.
+    pub(super) fn compile(
+        exercise: &Exercise,
+        task: &RustTask,
+        source: AnswerSource<'_>,
+    ) -> Result<Self, ScenarioError> {
         if let Some((span, message, help)) = find_forbidden(source.text) {
             return Err(source.error(&span, message, help));
         }
-        let failed = |error: io::Error| source.error(&(0..0), format!("cannot compile the answer: {error}"), "");
+        let failed = |error: io::Error| {
+            source.error(&(0..0), format!("cannot compile the answer: {error}"), "")
+        };
         let program = Self::create_temp_dir().map_err(failed)?;
-        let write = |name: &str, text: &str| fs::write(program.directory.join(name), text).map_err(failed);
+        let write =
+            |name: &str, text: &str| fs::write(program.directory.join(name), text).map_err(failed);
         write(&exercise.file(), source.text)?;
-        write("kafka.rs", &format!("{}\n#[path = {:?}]\npub mod answer;\n", library(), exercise.file()))?;
+        write(
+            "kafka.rs",
+            &format!("{}\n#[path = {:?}]\npub mod answer;\n", library(), exercise.file()),
+        )?;
         write("harness.rs", HARNESS)?;
         let property = if task.source.is_none() { PROPERTY } else { "" };
         write("task.rs", &format!("{}{property}", task.harness))?;
@@ -87,7 +103,8 @@ impl Program {
         static NEXT: AtomicU32 = AtomicU32::new(0);
         loop {
             let number = NEXT.fetch_add(1, Ordering::Relaxed);
-            let directory = std::env::temp_dir().join(format!("tribunal-answer-{}-{number}", std::process::id()));
+            let directory = std::env::temp_dir()
+                .join(format!("tribunal-answer-{}-{number}", std::process::id()));
             // Never reuse an existing directory, because it may belong to another user.
             match fs::create_dir(&directory) {
                 Ok(()) => return Ok(Self { directory }),
@@ -118,7 +135,10 @@ impl Program {
             if started.elapsed() > TIME_MAX {
                 compiler.kill()?;
                 compiler.wait()?;
-                return Err(io::Error::other(format!("the compiler timed out after {} s", TIME_MAX.as_secs())));
+                return Err(io::Error::other(format!(
+                    "the compiler timed out after {} s",
+                    TIME_MAX.as_secs()
+                )));
             }
             std::thread::sleep(Duration::from_millis(5));
         };
@@ -140,19 +160,32 @@ impl Program {
 }
 
 /// Converts the first compiler error into an error with a location in the student's file.
-fn to_scenario_error(exercise: &Exercise, task: &RustTask, source: AnswerSource<'_>, messages: &str) -> ScenarioError {
+fn to_scenario_error(
+    exercise: &Exercise,
+    task: &RustTask,
+    source: AnswerSource<'_>,
+    messages: &str,
+) -> ScenarioError {
     let errors = messages.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
-    let errors: Vec<Value> = errors.filter(|message| text_of(message, "level") == "error").collect();
-    let in_file = |error: &&Value| spans(error).any(|span| text_of(span, "file_name") == exercise.file());
+    let errors: Vec<Value> =
+        errors.filter(|message| text_of(message, "level") == "error").collect();
+    let in_file =
+        |error: &&Value| spans(error).any(|span| text_of(span, "file_name") == exercise.file());
     let Some(error) = errors.iter().find(in_file) else {
-        // The error is in the test harness, which expects the function to keep the signature from the starter file.
-        let is_about_call = errors.iter().any(|error| text_of(&error["code"], "code").starts_with('E'));
+        // The error is in the test harness, which expects the function to keep the signature from
+        // the starter file.
+        let is_about_call =
+            errors.iter().any(|error| text_of(&error["code"], "code").starts_with('E'));
         let message = errors.first().map_or(messages.trim(), |error| text_of(error, "message"));
         return if is_about_call {
-            let help = format!("use the signature from the starter file: {}", task.signature(exercise));
+            let help =
+                format!("use the signature from the starter file: {}", task.signature(exercise));
             source.error(
                 &(0..0),
-                format!("your file must define `{}` with its original parameters and return type", task.function),
+                format!(
+                    "your file must define `{}` with its original parameters and return type",
+                    task.function
+                ),
                 help,
             )
         } else {
@@ -164,20 +197,31 @@ fn to_scenario_error(exercise: &Exercise, task: &RustTask, source: AnswerSource<
         };
     };
     let in_file = |span: &&Value| text_of(span, "file_name") == exercise.file();
-    let primary = spans(error).filter(in_file).max_by_key(|span| span["is_primary"].as_bool()).unwrap_or(&Value::Null);
-    let at = |key: &str| primary[key].as_u64().and_then(|byte| usize::try_from(byte).ok()).unwrap_or(0);
+    let primary = spans(error)
+        .filter(in_file)
+        .max_by_key(|span| span["is_primary"].as_bool())
+        .unwrap_or(&Value::Null);
+    let at =
+        |key: &str| primary[key].as_u64().and_then(|byte| usize::try_from(byte).ok()).unwrap_or(0);
     let label = text_of(primary, "label");
-    let help = error["children"].as_array().into_iter().flatten().map(|child| text_of(child, "message"));
-    let mut help: Vec<&str> = std::iter::once(label).chain(help).filter(|help| !help.is_empty()).take(3).collect();
+    let help =
+        error["children"].as_array().into_iter().flatten().map(|child| text_of(child, "message"));
+    let mut help: Vec<&str> =
+        std::iter::once(label).chain(help).filter(|help| !help.is_empty()).take(3).collect();
     let message = text_of(error, "message");
     if message.contains("`std`") || label.contains("`std`") {
         help = vec![NO_STD];
     }
-    source.error(&(at("byte_start")..at("byte_end")), format!("compilation failed: {message}"), help.join("\n"))
+    source.error(
+        &(at("byte_start")..at("byte_end")),
+        format!("compilation failed: {message}"),
+        help.join("\n"),
+    )
 }
 
-pub(super) const NO_STD: &str = "an answer must be deterministic, so it cannot use `std`, clocks, threads or files. Import collections from \
- `kafka` and everything else from `core`";
+pub(super) const NO_STD: &str = "an answer must be deterministic, so it cannot use `std`, clocks, \
+                                 threads or files. Import collections from `kafka` and everything \
+                                 else from `core`";
 
 fn spans(message: &Value) -> impl Iterator<Item = &Value> {
     message["spans"].as_array().into_iter().flatten()

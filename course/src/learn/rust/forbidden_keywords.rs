@@ -4,7 +4,8 @@ use std::ops::Range;
 
 use super::compiler::NO_STD;
 
-/// The keywords and macro names that could escape the allowed subset of Rust, each with an explanation.
+/// The keywords and macro names that could escape the allowed subset of Rust, each with an
+/// explanation.
 const FORBIDDEN: &[(&str, &str)] = &[
     ("unsafe", "an answer must use only safe Rust"),
     ("extern", NO_STD),
@@ -49,7 +50,11 @@ fn for_each_token(text: &str, visit: &mut impl FnMut(Range<usize>, &str)) {
             // This is either a character literal, such as '"', or a lifetime.
             let mut chars = rest.chars().skip(1);
             let (next, after) = (chars.next(), chars.next());
-            if next == Some('\\') || after == Some('\'') { quoted_literal_len(rest, '\'') } else { 1 }
+            if next == Some('\\') || after == Some('\'') {
+                quoted_literal_len(rest, '\'')
+            } else {
+                1
+            }
         } else if is_word(first) {
             let length = rest.find(|ch| !is_word(ch)).unwrap_or(rest.len());
             visit(at..at + length, rest.get(..length).unwrap_or_default());
@@ -95,7 +100,8 @@ fn quoted_literal_len(text: &str, quote: char) -> usize {
     text.len()
 }
 
-/// Returns the length of a raw string literal such as `r#"…"#`, or `None` if `text` does not start with one.
+/// Returns the length of a raw string literal such as `r#"…"#`, or `None` if `text` does not start
+/// with one.
 fn raw_string_len(text: &str) -> Option<usize> {
     let start = ["r", "br", "cr"].iter().find_map(|prefix| text.strip_prefix(prefix))?;
     let hashes = start.chars().take_while(|ch| *ch == '#').count();
@@ -115,10 +121,17 @@ mod tests {
             /* extern /* mod */ env */ let a = "unsafe \" extern"; let b = r#"mod " env"#; let c = '"'; let d = '\''; fn e<'a>() {}
             let unsafe_looking = modern; "##;
         assert_eq!(find_forbidden(allowed), None);
-        for (text, token) in [("let a = 1; unsafe {}", "unsafe"), ("'\"'; extern crate std;", "extern"), ("\"\" mod x;", "mod")] {
+        for (text, token) in [
+            ("let a = 1; unsafe {}", "unsafe"),
+            ("'\"'; extern crate std;", "extern"),
+            ("\"\" mod x;", "mod"),
+        ] {
             let (range, message, _) = find_forbidden(text).expect(text);
             assert!(text.get(range) == Some(token) && message.contains(token), "{text}: {message}");
         }
-        assert!(find_forbidden("r\"\"; r#unsafe; env!(\"HOME\")").is_some_and(|(_, message, _)| message.contains("`unsafe`")));
+        assert!(
+            find_forbidden("r\"\"; r#unsafe; env!(\"HOME\")")
+                .is_some_and(|(_, message, _)| message.contains("`unsafe`"))
+        );
     }
 }

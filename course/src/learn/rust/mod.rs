@@ -1,9 +1,12 @@
-//! The Rust exercises, in which a student implements either one of Kafka's functions or a property that every run must satisfy.
+//! The Rust exercises, in which a student implements either one of Kafka's functions or a property
+//! that every run must satisfy.
 //!
-//! In a **function** exercise, the grader first compares the student's function with the built-in function on small inputs. The
-//! student's function then replaces the built-in function in a simulated cluster, where the checks evaluate its effect. In a
-//! **property** exercise, the grader evaluates the student's property against the event histories of several runs. The property
-//! must accept runs of a correct cluster and detect the violation in each run that reproduces an old Kafka bug.
+//! In a **function** exercise, the grader first compares the student's function with the built-in
+//! function on small inputs. The student's function then replaces the built-in function in a
+//! simulated cluster, where the checks evaluate its effect. In a **property** exercise, the grader
+//! evaluates the student's property against the event histories of several runs. The property must
+//! accept runs of a correct cluster and detect the violation in each run that reproduces an old
+//! Kafka bug.
 //!
 //! | file | content |
 //! |---|---|
@@ -15,7 +18,8 @@
 //! | `student_functions` | connects the student's function to the cluster |
 //! | `history` | converts a run's events into a property's input |
 //!
-//! Invariant: a student's code always runs in a separate process, so the grader survives any failure in that code.
+//! Invariant: a student's code always runs in a separate process, so the grader survives any
+//! failure in that code.
 
 mod cargo_project;
 mod compiler;
@@ -33,7 +37,8 @@ use tribunal_core::trial::{Outcome, Trial};
 use super::answer::{AnswerSource, StudentAnswer};
 use super::exercise::{Exercise, Goal, RustTask};
 use super::grade::{
-    GoalFailure, GoalResult, Report, RunSpec, evaluate_goal, first_violation, graded_step, prepare_failing_run, run_spec, scenario,
+    GoalFailure, GoalResult, Report, RunSpec, evaluate_goal, first_violation, graded_step,
+    prepare_failing_run, run_spec, scenario,
 };
 use super::steps;
 use compiler::Program;
@@ -71,7 +76,14 @@ impl RustTask {
 
     /// Returns the function's signature.
     fn signature(&self, exercise: &Exercise) -> String {
-        let from_starter = || exercise.starter.lines().find(|line| line.starts_with("pub fn")).unwrap_or_default().to_owned();
+        let from_starter = || {
+            exercise
+                .starter
+                .lines()
+                .find(|line| line.starts_with("pub fn"))
+                .unwrap_or_default()
+                .to_owned()
+        };
         self.built_in().map_or_else(from_starter, |built_in| built_in.signature().to_owned())
     }
 }
@@ -87,7 +99,8 @@ pub(super) fn grade(
 ) -> Result<Report, ScenarioError> {
     let source = AnswerSource { file: &answer.file, text: &answer.code };
     let program = Program::compile(exercise, task, source)?;
-    let cannot_run = |error| source.error(&(0..0), format!("cannot start the compiled answer: {error}"), "");
+    let cannot_run =
+        |error| source.error(&(0..0), format!("cannot start the compiled answer: {error}"), "");
     let process = AnswerProcess::start(program).map_err(cannot_run)?;
     if task.source.is_some() {
         grade_function(exercise, task, answer, first_seed, process)
@@ -104,25 +117,37 @@ fn grade_function(
     mut process: AnswerProcess,
 ) -> Result<Report, ScenarioError> {
     let passed = |text: String| GoalResult { text, miss: None, reached_by: None };
-    let mut no_delegation = passed(format!("Your `{}` does not call the built-in function.", task.function));
-    let mut matches_built_in = passed("Your function matches the built-in function on small inputs.".to_owned());
-    // If the function cannot return a result, skip the cluster runs and fail all remaining goals for the same reason.
-    let skip_remaining = |no_delegation: GoalResult, matches_built_in: GoalResult, goal_failure: &GoalFailure| {
-        let rest = exercise.goals.iter().map(|goal| passed(goal.text.clone()));
-        let skipped =
-            std::iter::once(matches_built_in).chain(rest).map(|goal| GoalResult { miss: Some(goal_failure.clone()), ..goal });
-        Ok(Report { goals: std::iter::once(no_delegation).chain(skipped).collect(), ..Report::default() })
-    };
+    let mut no_delegation =
+        passed(format!("Your `{}` does not call the built-in function.", task.function));
+    let mut matches_built_in =
+        passed("Your function matches the built-in function on small inputs.".to_owned());
+    // If the function cannot return a result, skip the cluster runs and fail all remaining goals
+    // for the same reason.
+    let skip_remaining =
+        |no_delegation: GoalResult, matches_built_in: GoalResult, goal_failure: &GoalFailure| {
+            let rest = exercise.goals.iter().map(|goal| passed(goal.text.clone()));
+            let skipped = std::iter::once(matches_built_in)
+                .chain(rest)
+                .map(|goal| GoalResult { miss: Some(goal_failure.clone()), ..goal });
+            Ok(Report {
+                goals: std::iter::once(no_delegation).chain(skipped).collect(),
+                ..Report::default()
+            })
+        };
     let reply = match process.call(&format!("compare {first_seed}")) {
         Ok(reply) => reply,
-        Err(failure) => return skip_remaining(no_delegation, matches_built_in, &GoalFailure::from(&failure)),
+        Err(failure) => {
+            return skip_remaining(no_delegation, matches_built_in, &GoalFailure::from(&failure));
+        }
     };
     let field = |index: usize| reply.fields.get(index).map_or("", String::as_str);
     match reply.status.as_str() {
         "kafka" => {
             let goal_failure = GoalFailure {
                 found: format!("Your function still calls the built-in `{}`.", task.function),
-                why: "The starter code calls the built-in function as a placeholder. Replace the call with your code.".to_owned(),
+                why: "The starter code calls the built-in function as a placeholder. Replace the \
+                      call with your code."
+                    .to_owned(),
                 ..GoalFailure::default()
             };
             no_delegation.miss = Some(goal_failure.clone());
@@ -136,16 +161,29 @@ fn grade_function(
                 ..GoalFailure::default()
             });
         }
-        _ => matches_built_in.text = format!("Your function matches the built-in function on {} small inputs.", field(0)),
+        _ => {
+            matches_built_in.text =
+                format!("Your function matches the built-in function on {} small inputs.", field(0))
+        }
     }
     let functions = student_functions::functions(&task.function);
-    let run = || exercise.goals.iter().map(|goal| evaluate_goal(exercise, goal, answer, first_seed, Some(functions))).collect();
-    let (goal_result, failure): (Result<Vec<GoalResult>, ScenarioError>, _) = student_functions::with_process(process, run);
+    let run = || {
+        exercise
+            .goals
+            .iter()
+            .map(|goal| evaluate_goal(exercise, goal, answer, first_seed, Some(functions)))
+            .collect()
+    };
+    let (goal_result, failure): (Result<Vec<GoalResult>, ScenarioError>, _) =
+        student_functions::with_process(process, run);
     let mut goal_result = goal_result?;
     if let (Some(failure), Some(goal)) = (failure, goal_result.first_mut()) {
         goal.miss = Some(GoalFailure::from(&failure));
     }
-    Ok(Report { goals: [no_delegation, matches_built_in].into_iter().chain(goal_result).collect(), ..Report::default() })
+    Ok(Report {
+        goals: [no_delegation, matches_built_in].into_iter().chain(goal_result).collect(),
+        ..Report::default()
+    })
 }
 
 impl From<&ProcessFailure> for GoalFailure {
@@ -177,7 +215,11 @@ fn grade_property(
     for goal in &exercise.goals {
         let mut run = run_spec(exercise, goal, answer);
         let scenario = scenario(goal, &run)?;
-        let seeds = if goal.seeds == 0 { scenario.seed..scenario.seed + 1 } else { first_seed..first_seed + goal.seeds };
+        let seeds = if goal.seeds == 0 {
+            scenario.seed..scenario.seed + 1
+        } else {
+            first_seed..first_seed + goal.seeds
+        };
         let (mut goal_failure, mut is_evaluated) = (None, false);
         for seed in seeds.chain(exercise.private_seeds.iter().copied().filter(|_| goal.seeds > 0)) {
             let outcome = Trial::new(&scenario).with_client_summary().run(seed);
@@ -194,7 +236,11 @@ fn grade_property(
         }
         if !is_evaluated {
             let message = format!("no run shows what the goal `{}` tests", goal.text);
-            return Err(AnswerSource { file: exercise.id, text: "" }.error(&(0..0), message, "the exercise needs other seeds"));
+            return Err(AnswerSource { file: exercise.id, text: "" }.error(
+                &(0..0),
+                message,
+                "the exercise needs other seeds",
+            ));
         }
         goals.push(GoalResult { text: goal.text.clone(), miss: goal_failure, reached_by: None });
     }
@@ -227,15 +273,24 @@ fn compare_property(
             }
         }
     }
-    let violated = goal.violated.iter().find_map(|name| outcome.check(name)).filter(|check| check.status == Status::Violated);
+    let violated = goal
+        .violated
+        .iter()
+        .find_map(|name| outcome.check(name))
+        .filter(|check| check.status == Status::Violated);
     let (found, steps): (String, Vec<Step>) = match (violated, violation) {
         (Some(check), None) => (
-            format!("Your property reported no violation in this run, but the built-in check failed: {}.", check.detail),
+            format!(
+                "Your property reported no violation in this run, but the built-in check failed: \
+                 {}.",
+                check.detail
+            ),
             steps::for_violation(trace, check),
         ),
         (None, Some((history, length, offset))) => {
             let found = format!(
-                "Your property reported a violation at offset {} of {}, but this run has no violation.",
+                "Your property reported a violation at offset {} of {}, but this run has no \
+                 violation.",
                 offset.0, history.partition_name
             );
             (found, history.steps_to(length, offset))
@@ -254,8 +309,8 @@ fn compare_property(
     })
 }
 
-/// Finds the shortest prefix of the history that violates the property. Returns the prefix's length and the offset that the
-/// property reports, or `None` if the property accepts the whole history.
+/// Finds the shortest prefix of the history that violates the property. Returns the prefix's length
+/// and the offset that the property reports, or `None` if the property accepts the whole history.
 fn shortest_violating_prefix(
     count: usize,
     evaluate: &mut impl FnMut(usize) -> Result<Option<Offset>, ProcessFailure>,

@@ -15,8 +15,8 @@ use tribunal_core::trace::keys::is_printable;
 
 use super::compiler::Program;
 
-/// The total time limit for all calls, which normally take at most a second even on a slow machine. The child process separately
-/// enforces a limit of 2 s per call.
+/// The total time limit for all calls, which normally take at most a second even on a slow machine.
+/// The child process separately enforces a limit of 2 s per call.
 const TIME_MAX: Duration = Duration::from_secs(60);
 
 /// A child process that runs a student's answer. The process is killed on drop.
@@ -79,12 +79,15 @@ impl AnswerProcess {
         Ok(Self { child, requests, replies, time_left: TIME_MAX, _program: program })
     }
 
-    /// Sends a one-line request and returns the response. Returns an error if the student's function fails, after which the process
-    /// accepts no more requests.
+    /// Sends a one-line request and returns the response. Returns an error if the student's
+    /// function fails, after which the process accepts no more requests.
     pub(super) fn call(&mut self, request: &str) -> Result<ProcessReply, ProcessFailure> {
         let sent_at = Instant::now();
         // Ignore write errors. If the process has exited, waiting for its response below will fail.
-        let _ = self.requests.write_all(format!("{request}\n").as_bytes()).and_then(|()| self.requests.flush());
+        let _ = self
+            .requests
+            .write_all(format!("{request}\n").as_bytes())
+            .and_then(|()| self.requests.flush());
         let reply = self.replies.recv_timeout(self.time_left);
         self.time_left = self.time_left.saturating_sub(sent_at.elapsed());
         let line = match reply {
@@ -99,7 +102,8 @@ impl AnswerProcess {
         let mut next = || unescape(parts.next().unwrap_or_default());
         let (status, text, output) = (next(), next(), next());
         let mut fields = text.split('\u{1f}').map(str::to_owned).collect::<Vec<_>>();
-        let mut field = |index: usize| fields.get_mut(index).map(std::mem::take).unwrap_or_default();
+        let mut field =
+            |index: usize| fields.get_mut(index).map(std::mem::take).unwrap_or_default();
         match status.as_str() {
             "panic" => Err(ProcessFailure::panic(&field(0), &field(1), &field(2), output)),
             "memory" => Err(ProcessFailure::out_of_memory(&field(1), output)),
@@ -112,16 +116,24 @@ impl AnswerProcess {
 impl ProcessFailure {
     fn panic(location: &str, message: &str, request: &str, output: String) -> Self {
         Self {
-            found: format!("Your function panicked at {location}: {message}{}", describe_input(request)),
-            explanation: "In a real broker, a panic would end the process, and each of its partitions would lose a replica.",
+            found: format!(
+                "Your function panicked at {location}: {message}{}",
+                describe_input(request)
+            ),
+            explanation: "In a real broker, a panic would end the process, and each of its \
+                          partitions would lose a replica.",
             output,
         }
     }
 
     fn out_of_memory(request: &str, output: String) -> Self {
         Self {
-            found: format!("Your function tried to allocate more than 256 MB of memory{}", describe_input(request)),
-            explanation: "A collection probably grows without bound. Check any loop that adds elements to a collection.",
+            found: format!(
+                "Your function tried to allocate more than 256 MB of memory{}",
+                describe_input(request)
+            ),
+            explanation: "A collection probably grows without bound. Check any loop that adds \
+                          elements to a collection.",
             output,
         }
     }
@@ -129,15 +141,20 @@ impl ProcessFailure {
     fn timed_out(request: &str, output: String) -> Self {
         Self {
             found: format!("Your function did not return within 2 s{}", describe_input(request)),
-            explanation: "Your function probably has an infinite loop. Check that every loop makes progress toward its exit condition.",
+            explanation: "Your function probably has an infinite loop. Check that every loop \
+                          makes progress toward its exit condition.",
             output,
         }
     }
 
     fn total_time_exceeded() -> Self {
         Self {
-            found: format!("The calls to your function took more than {} s in total.", TIME_MAX.as_secs()),
-            explanation: "A broker calls this function for almost every request, so it must return within microseconds.",
+            found: format!(
+                "The calls to your function took more than {} s in total.",
+                TIME_MAX.as_secs()
+            ),
+            explanation: "A broker calls this function for almost every request, so it must \
+                          return within microseconds.",
             output: String::new(),
         }
     }

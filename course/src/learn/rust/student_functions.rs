@@ -1,7 +1,8 @@
 //! Runs a student's function in the simulated cluster in place of the built-in function.
 //!
-//! The cluster stores plain function pointers so that it remains cloneable. The student's process is therefore kept in a
-//! thread-local variable, and a run that uses a student's function must stay on one thread.
+//! The cluster stores plain function pointers so that it remains cloneable. The student's process
+//! is therefore kept in a thread-local variable, and a run that uses a student's function must stay
+//! on one thread.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -27,7 +28,8 @@ thread_local! {
 
 struct ActiveAnswer {
     process: AnswerProcess,
-    /// The first failure of the student's function. After a failure, the built-in function is used so that the run can finish.
+    /// The first failure of the student's function. After a failure, the built-in function is used
+    /// so that the run can finish.
     failure: Option<ProcessFailure>,
 }
 
@@ -46,12 +48,16 @@ pub(super) fn functions(name: &str) -> Functions {
     functions
 }
 
-/// Calls `run` and forwards all calls of the student's function to `process`. Returns the result of `run`, together with the error
-/// if the process failed.
-pub(super) fn with_process<T>(process: AnswerProcess, run: impl FnOnce() -> T) -> (T, Option<ProcessFailure>) {
+/// Calls `run` and forwards all calls of the student's function to `process`. Returns the result of
+/// `run`, together with the error if the process failed.
+pub(super) fn with_process<T>(
+    process: AnswerProcess,
+    run: impl FnOnce() -> T,
+) -> (T, Option<ProcessFailure>) {
     ANSWER.set(Some(ActiveAnswer { process, failure: None }));
     let result = run();
-    let active = ANSWER.take().expect("the process was stored above, and only this function removes it");
+    let active =
+        ANSWER.take().expect("the process was stored above, and only this function removes it");
     (result, active.failure)
 }
 
@@ -60,7 +66,9 @@ fn call(request: &str) -> Option<Vec<String>> {
     ANSWER.with_borrow_mut(|active| {
         let active = active.as_mut().filter(|active| active.failure.is_none())?;
         match active.process.call(&format!("ask {request}")) {
-            Ok(reply) => Some(reply.fields.concat().split_whitespace().map(str::to_owned).collect()),
+            Ok(reply) => {
+                Some(reply.fields.concat().split_whitespace().map(str::to_owned).collect())
+            }
             Err(failure) => {
                 active.failure = Some(failure);
                 None
@@ -91,16 +99,29 @@ fn decode_hex(token: &str) -> Option<String> {
     String::from_utf8((0..digits.len()).step_by(2).map(byte).collect::<Option<_>>()?).ok()
 }
 
-fn high_watermark(leader_end: Offset, followers: &[FollowerProgress], maximal_isr: BrokerSet) -> Offset {
-    let encoded =
-        followers.iter().map(|follower| format!(" {} {}", follower.broker.0, encode_optional(follower.end))).collect::<String>();
+fn high_watermark(
+    leader_end: Offset,
+    followers: &[FollowerProgress],
+    maximal_isr: BrokerSet,
+) -> Offset {
+    let encoded = followers
+        .iter()
+        .map(|follower| format!(" {} {}", follower.broker.0, encode_optional(follower.end)))
+        .collect::<String>();
     let reply = call(&format!("{} {} {}{encoded}", leader_end.0, maximal_isr.0, followers.len()));
     let student_result = reply.and_then(|reply| parse_number(&mut reply.into_iter()));
     student_result.map_or_else(|| lowest_end(leader_end, followers, maximal_isr), Offset)
 }
 
-fn end_offset(epochs: &[EpochEntry], epoch: LeaderEpoch, log_end: Offset) -> Option<(LeaderEpoch, Offset)> {
-    let encoded = epochs.iter().map(|entry| format!(" {} {}", entry.epoch.0, entry.start.0)).collect::<String>();
+fn end_offset(
+    epochs: &[EpochEntry],
+    epoch: LeaderEpoch,
+    log_end: Offset,
+) -> Option<(LeaderEpoch, Offset)> {
+    let encoded = epochs
+        .iter()
+        .map(|entry| format!(" {} {}", entry.epoch.0, entry.start.0))
+        .collect::<String>();
     let Some(reply) = call(&format!("{} {} {}{encoded}", epoch.0, log_end.0, epochs.len())) else {
         return end_offset_for(epochs, epoch, log_end);
     };
@@ -115,8 +136,13 @@ fn cleaning_reason(
     is_due: bool,
 ) -> Option<CleaningReason> {
     let (key, value) = (hex(record.key), hex(record.value));
-    let request =
-        format!("{} {key} {value} {} {} {}", record.offset.0, encode_optional(newest), encode_optional(mapped), u8::from(is_due));
+    let request = format!(
+        "{} {key} {value} {} {} {}",
+        record.offset.0,
+        encode_optional(newest),
+        encode_optional(mapped),
+        u8::from(is_due)
+    );
     let Some(reply) = call(&request) else { return why_dropped(record, newest, mapped, is_due) };
     match reply.first().map(String::as_str) {
         Some("Superseded") => Some(CleaningReason::Superseded),
@@ -126,7 +152,11 @@ fn cleaning_reason(
     }
 }
 
-fn assign(strategy: Strategy, members: &[AssignorMember], topics: &BTreeMap<String, u32>) -> Assignment {
+fn assign(
+    strategy: Strategy,
+    members: &[AssignorMember],
+    topics: &BTreeMap<String, u32>,
+) -> Assignment {
     let student_result = || {
         let mut request = topics.len().to_string();
         let mut add = |token: &str| request += &format!(" {token}");
@@ -152,9 +182,16 @@ fn parse_assignment(reply: Vec<String>) -> Option<Assignment> {
     let mut assignment = Assignment::new();
     while let Some(member) = tokens.next() {
         let count: usize = parse_number(&mut tokens)?;
-        let mut partition =
-            |_| Some(NamedPartition { topic: decode_hex(&tokens.next()?)?, partition: PartitionIndex(parse_number(&mut tokens)?) });
-        assignment.insert(Arc::new(decode_hex(&member)?), (0..count).map(&mut partition).collect::<Option<_>>()?);
+        let mut partition = |_| {
+            Some(NamedPartition {
+                topic: decode_hex(&tokens.next()?)?,
+                partition: PartitionIndex(parse_number(&mut tokens)?),
+            })
+        };
+        assignment.insert(
+            Arc::new(decode_hex(&member)?),
+            (0..count).map(&mut partition).collect::<Option<_>>()?,
+        );
     }
     Some(assignment)
 }

@@ -1,8 +1,9 @@
 //! Reads the student's `shop.toml`.
 //!
-//! The student controls the topics and each client's configuration, commit mode and starting position. The exercise controls the
-//! workload: the order rate, the processing times and the clients' start times. Faults in the student's file are ignored. Without
-//! these restrictions, a student could pass by removing all the orders.
+//! The student controls the topics and each client's configuration, commit mode and starting
+//! position. The exercise controls the workload: the order rate, the processing times and the
+//! clients' start times. Faults in the student's file are ignored. Without these restrictions, a
+//! student could pass by removing all the orders.
 
 use tribunal_core::scenario::{Document, Scenario, ScenarioError};
 use tribunal_core::trial::Trial;
@@ -12,30 +13,46 @@ use super::{Orders, ShopStage, append_section};
 use crate::learn::answer::AnswerSource;
 use crate::learn::exercise::Exercise;
 
-/// The scenario arrays that `shop.toml` uses. Each tuple holds the array's name, the TOML key that identifies an entry, and the
-/// singular noun for an entry.
+/// The scenario arrays that `shop.toml` uses. Each tuple holds the array's name, the TOML key that
+/// identifies an entry, and the singular noun for an entry.
 const LISTS: [(&str, &str, &str); 3] =
     [("topics", "name", "topic"), ("producers", "id", "producer"), ("consumers", "id", "consumer")];
 
-/// The faults for the run that summarizes the student's shop project: a broker crash and a consumer crash.
-const SUMMARY_FAULTS: [&str; 2] =
-    [r#"at = "5s", crash = "leader(orders-0)", restart-after = "1s""#, r#"at = "7s", crash = "packer-1", restart-after = "1s""#];
+/// The faults for the run that summarizes the student's shop project: a broker crash and a consumer
+/// crash.
+const SUMMARY_FAULTS: [&str; 2] = [
+    r#"at = "5s", crash = "leader(orders-0)", restart-after = "1s""#,
+    r#"at = "7s", crash = "packer-1", restart-after = "1s""#,
+];
 
-/// Builds the scenario for grading a shop exercise by combining the student's choices with the exercise's workload.
+/// Builds the scenario for grading a shop exercise by combining the student's choices with the
+/// exercise's workload.
 ///
 /// Returns an error if the file is invalid or lacks a required topic or client.
-pub(in crate::learn) fn read(exercise: &Exercise, file: &str, text: &str) -> Result<String, ScenarioError> {
+pub(in crate::learn) fn read(
+    exercise: &Exercise,
+    file: &str,
+    text: &str,
+) -> Result<String, ScenarioError> {
     // The student's own text is composed first, so that an error points to it.
     let own = compose(&exercise.starter, file, text, true)?;
     let completed = with_skipped_solutions(&exercise.earlier_stages, text);
     Ok(completed.and_then(|text| compose(&exercise.starter, file, &text, true).ok()).unwrap_or(own))
 }
 
-/// Runs the student's current `shop.toml` with two crashes and returns the outcomes of the customer orders.
+/// Runs the student's current `shop.toml` with two crashes and returns the outcomes of the customer
+/// orders.
 ///
 /// Returns an error if the file is invalid.
-pub fn run_summary(exercises: &[Exercise], file: &str, text: &str) -> Result<Orders, ScenarioError> {
-    let last = exercises.iter().rfind(|exercise| exercise.shop.is_some()).map_or("", |exercise| &exercise.starter);
+pub fn run_summary(
+    exercises: &[Exercise],
+    file: &str,
+    text: &str,
+) -> Result<Orders, ScenarioError> {
+    let last = exercises
+        .iter()
+        .rfind(|exercise| exercise.shop.is_some())
+        .map_or("", |exercise| &exercise.starter);
     let mut scenario = Scenario::read(&compose(last, file, text, false)?, file)?;
     for fault in SUMMARY_FAULTS {
         // Skip a fault if the student has not added its target to `shop.toml` yet.
@@ -45,26 +62,31 @@ pub fn run_summary(exercises: &[Exercise], file: &str, text: &str) -> Result<Ord
     Ok(outcome.trace.as_ref().map(Orders::from_trace).unwrap_or_default())
 }
 
-/// Appends the sections of this exercise and earlier exercises that are entirely missing from the file. Returns
-/// `None` if no section is missing or the file is not valid TOML.
+/// Appends the sections of this exercise and earlier exercises that are entirely missing from the
+/// file. Returns `None` if no section is missing or the file is not valid TOML.
 #[must_use]
 pub fn append_missing_sections(text: &str, stage: &ShopStage) -> Option<String> {
     let student = Document::parse_values(text, "shop.toml").ok()?;
     let is_missing = |part: &&String| {
         let part = Document::parse_values(part, "shop.toml").unwrap_or_default();
-        !LISTS.iter().any(|(list, key, _)| part.names(list, key).iter().any(|name| student.names(list, key).contains(name)))
+        !LISTS.iter().any(|(list, key, _)| {
+            part.names(list, key).iter().any(|name| student.names(list, key).contains(name))
+        })
     };
     let missing: Vec<_> = stage.parts.iter().filter(is_missing).collect();
-    (!missing.is_empty()).then(|| missing.into_iter().fold(text.to_owned(), |file, part| append_section(&file, part)))
+    (!missing.is_empty()).then(|| {
+        missing.into_iter().fold(text.to_owned(), |file, part| append_section(&file, part))
+    })
 }
 
-/// Merges the student's choices into `base`, which is the exercise's own scenario. If `require_all` is set, every topic and client in
-/// `base` must also be in the student's file.
+/// Merges the student's choices into `base`, which is the exercise's own scenario. If `require_all`
+/// is set, every topic and client in `base` must also be in the student's file.
 fn compose(base: &str, file: &str, text: &str, require_all: bool) -> Result<String, ScenarioError> {
     // Run the scenario parser first, because its errors include a location.
     Scenario::read(text, file)?;
     let source = AnswerSource { file, text };
-    let (mut scenario, student) = (Document::parse_values(base, file)?, Document::parse_values(text, file)?);
+    let (mut scenario, student) =
+        (Document::parse_values(base, file)?, Document::parse_values(text, file)?);
     for (list, key, description) in LISTS {
         let mut chosen = Vec::new();
         for template in scenario.tables(list) {
@@ -74,8 +96,13 @@ fn compose(base: &str, file: &str, text: &str, require_all: bool) -> Result<Stri
                 Some(entry) if list == "topics" => chosen.push(entry),
                 Some(entry) => chosen.push(client(&template, &entry)),
                 None if require_all => {
-                    let help = "run `tribunal learn reset` to start over; your current file is kept as a backup";
-                    return Err(source.error(&(0..0), format!("the {description} `{name}` is missing from your shop file"), help));
+                    let help = "run `tribunal learn reset` to start over; your current file is \
+                                kept as a backup";
+                    return Err(source.error(
+                        &(0..0),
+                        format!("the {description} `{name}` is missing from your shop file"),
+                        help,
+                    ));
                 }
                 None => {}
             }
@@ -83,9 +110,13 @@ fn compose(base: &str, file: &str, text: &str, require_all: bool) -> Result<Stri
         scenario.set(list, chosen);
     }
     let composed = scenario.sorted_text();
-    // The student never sees the composed text, so an error points to the same line in the student's file, if there is one.
+    // The student never sees the composed text, so an error points to the same line in the
+    // student's file, if there is one.
     Scenario::read(&composed, file).map_err(|error| {
-        let line = composed.lines().zip(1..).find_map(|(line, number)| (number == error.line).then_some(line));
+        let line = composed
+            .lines()
+            .zip(1..)
+            .find_map(|(line, number)| (number == error.line).then_some(line));
         let span = line.and_then(|line| text.find(line).map(|start| start..start + line.len()));
         source.relocate_error(&span.unwrap_or(0..0), error)
     })?;
@@ -100,7 +131,9 @@ fn client(template: &Document, student: &Document) -> Document {
         client.edit_existing_table("processing", |processing| {
             processing.copy_keys(&student, &["commit"]);
             if let Some(student) = student.table("writes") {
-                processing.edit_existing_table("writes", |writes| writes.copy_keys(&student, &["config"]));
+                processing.edit_existing_table("writes", |writes| {
+                    writes.copy_keys(&student, &["config"])
+                });
             }
         });
     }

@@ -1,12 +1,16 @@
-//! The student's shop, which is a single scenario file (`shop.toml`) that grows from chapter to chapter.
+//! The student's shop, which is a single scenario file (`shop.toml`) that grows from chapter to
+//! chapter.
 //!
-//! Each exercise in `exercises/shop` either adds a section to the file or exposes a flaw in the existing configuration. An
-//! exercise's goals apply to the whole file. A student can start with any shop exercise. The student's file never contains
-//! a solution that the student has not written, so the grader applies the solutions of skipped exercises to its own copy.
+//! Each exercise in `exercises/shop` either adds a section to the file or exposes a flaw in the
+//! existing configuration. An exercise's goals apply to the whole file. A student can start with
+//! any shop exercise. The student's file never contains a solution that the student has not
+//! written, so the grader applies the solutions of skipped exercises to its own copy.
 //!
-//! [`mod@file`] reads the student's file, and [`orders`] determines the outcome of each order in a run.
+//! [`mod@file`] reads the student's file, and [`orders`] determines the outcome of each order in a
+//! run.
 //!
-//! Invariant: the solution to each shop exercise also meets the goals of all earlier shop exercises.
+//! Invariant: the solution to each shop exercise also meets the goals of all earlier shop
+//! exercises.
 
 mod file;
 mod orders;
@@ -30,8 +34,8 @@ const CHANGE_SEPARATOR: &str = " => ";
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
 pub struct ShopStage {
-    /// The section that is appended to the shop file when the exercise starts. The first exercise's section is the entire initial
-    /// file.
+    /// The section that is appended to the shop file when the exercise starts. The first exercise's
+    /// section is the entire initial file.
     pub adds: String,
     /// The sections that this exercise and all earlier exercises add, in order.
     #[serde(skip)]
@@ -41,7 +45,8 @@ pub struct ShopStage {
     pub changes: String,
 }
 
-/// Generates the starters and solutions of the shop exercises. Each exercise starts from the previous exercise's solution.
+/// Generates the starters and solutions of the shop exercises. Each exercise starts from the
+/// previous exercise's solution.
 pub(super) fn build_stages(mut exercises: Vec<Exercise>) -> Result<Vec<Exercise>, String> {
     let (mut file, mut parts, mut earlier_stages) = (String::new(), Vec::new(), Vec::new());
     for exercise in &mut exercises {
@@ -59,7 +64,10 @@ pub(super) fn build_stages(mut exercises: Vec<Exercise>) -> Result<Vec<Exercise>
         for answer in wrong.chain(&mut exercise.reasoned).chain([&mut exercise.solution]) {
             *answer = apply_changes(&file, answer).map_err(|error| format!("{id}: {error}"))?;
         }
-        earlier_stages.push((std::mem::replace(&mut file, exercise.solution.clone()), exercise.solution.clone()));
+        earlier_stages.push((
+            std::mem::replace(&mut file, exercise.solution.clone()),
+            exercise.solution.clone(),
+        ));
     }
     Ok(exercises)
 }
@@ -70,21 +78,26 @@ fn append_section(file: &str, part: &str) -> String {
     format!("{above}{}\n", part.trim())
 }
 
-/// Applies `changes`, which has one `OLD => NEW` line per change, to `file`. Returns an error unless each `OLD` occurs exactly once.
+/// Applies `changes`, which has one `OLD => NEW` line per change, to `file`. Returns an error
+/// unless each `OLD` occurs exactly once.
 pub(crate) fn apply_changes(file: &str, changes: &str) -> Result<String, String> {
     changes.trim_start_matches('\n').lines().try_fold(file.to_owned(), |file, line| {
         let (old, new) = split_change(line)?;
         match file.matches(&old).count() {
             1 => Ok(file.replace(&old, &new)),
-            count => Err(format!("`{old}` must occur once in the file, but it occurs {count} times")),
+            count => {
+                Err(format!("`{old}` must occur once in the file, but it occurs {count} times"))
+            }
         }
     })
 }
 
-/// Splits a change into its old text and its new text, and converts each `\n` escape into a newline.
+/// Splits a change into its old text and its new text, and converts each `\n` escape into a
+/// newline.
 fn split_change(change: &str) -> Result<(String, String), String> {
-    let (old, new) =
-        change.split_once(CHANGE_SEPARATOR).ok_or_else(|| format!("`{change}` does not contain `{CHANGE_SEPARATOR}`"))?;
+    let (old, new) = change
+        .split_once(CHANGE_SEPARATOR)
+        .ok_or_else(|| format!("`{change}` does not contain `{CHANGE_SEPARATOR}`"))?;
     Ok((old.replace("\\n", "\n"), new.replace("\\n", "\n")))
 }
 

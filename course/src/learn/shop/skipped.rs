@@ -1,4 +1,5 @@
-//! Lets a student start with any shop exercise, without putting the solutions of the earlier exercises into the student's file.
+//! Lets a student start with any shop exercise, without putting the solutions of the earlier
+//! exercises into the student's file.
 
 use toml::{Table, Value};
 
@@ -10,8 +11,8 @@ struct Change {
     new: Option<Value>,
 }
 
-/// Applies each solution whose values the student has not touched. `stages` has the starter and the solution of each earlier
-/// exercise. Returns `None` if no solution applies.
+/// Applies each solution whose values the student has not touched. `stages` has the starter and the
+/// solution of each earlier exercise. Returns `None` if no solution applies.
 pub(super) fn with_skipped_solutions(stages: &[(String, String)], text: &str) -> Option<String> {
     let parse = |text: &str| text.parse::<Table>().ok().map(Value::Table);
     let (mut file, mut has_changed) = (parse(text)?, false);
@@ -38,7 +39,9 @@ fn compare(old: Option<&Value>, new: Option<&Value>, path: &[String], changes: &
             let keys = old.keys().chain(new.keys().filter(|key| !old.contains_key(*key)));
             keys.for_each(|key| compare(old.get(key), new.get(key), &below(key), changes));
         }
-        (Some(Value::Array(old)), Some(Value::Array(new))) if old.iter().all(|entry| name_of(entry).is_some()) => {
+        (Some(Value::Array(old)), Some(Value::Array(new)))
+            if old.iter().all(|entry| name_of(entry).is_some()) =>
+        {
             for (old, new) in old.iter().zip(new) {
                 compare(Some(old), Some(new), &below(name_of(old).unwrap_or_default()), changes);
             }

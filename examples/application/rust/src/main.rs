@@ -1,5 +1,5 @@
-//! Processes ("packs") 200 orders and commits offsets after every ten orders. If the program is started with the argument
-//! `careless`, it exits when a commit fails.
+//! Processes ("packs") 200 orders and commits offsets after every ten orders. If the program is
+//! started with the argument `careless`, it exits when a commit fails.
 
 use std::collections::HashSet;
 use std::error::Error;
@@ -11,10 +11,14 @@ use rdkafka::message::Message;
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
 
 fn write_orders(servers: &str) -> Result<(), Box<dyn Error>> {
-    let producer: BaseProducer = ClientConfig::new().set("bootstrap.servers", servers).set("enable.idempotence", "true").create()?;
+    let producer: BaseProducer = ClientConfig::new()
+        .set("bootstrap.servers", servers)
+        .set("enable.idempotence", "true")
+        .create()?;
     for number in 0..200 {
         let order = format!("order {number}");
-        producer.send(BaseRecord::<(), _>::to("orders").payload(&order)).map_err(|(error, _)| error)?;
+        producer.send(BaseRecord::<(), _>::to("orders").payload(&order))
+            .map_err(|(error, _)| error)?;
     }
     Ok(producer.flush(Duration::from_secs(30))?)
 }
@@ -44,8 +48,8 @@ fn main() -> Result<(), Box<dyn Error>> {
         match consumer.commit_consumer_state(CommitMode::Sync) {
             Ok(()) => since_commit = 0,
             Err(error) if is_careless => return Err(error.into()),
-            // The group is rebalancing. Either commits will succeed again after a few polls, or another member will resume from the
-            // last commit.
+            // The group is rebalancing. Either commits will succeed again after a few polls, or
+            // another member will resume from the last commit.
             Err(error) => eprintln!("commit failed: {error}"),
         }
     }

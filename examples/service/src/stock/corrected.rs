@@ -1,4 +1,5 @@
-//! The corrected stock service, which commits an order's offset only after the goods for that order are reserved.
+//! The corrected stock service, which commits an order's offset only after the goods for that order
+//! are reserved.
 
 use rdkafka::consumer::{Consumer, StreamConsumer};
 use rdkafka::error::KafkaResult;
@@ -6,7 +7,8 @@ use rdkafka::producer::FutureProducer;
 
 use super::{client, next_orders, tell};
 
-/// Reserves the goods for each order and then commits its offset. The warehouse accepts up to ten orders at a time.
+/// Reserves the goods for each order and then commits its offset. The warehouse accepts up to ten
+/// orders at a time.
 pub async fn reserve(servers: String) -> KafkaResult<()> {
     let orders: StreamConsumer = client(&servers)
         .set("group.id", "stock")

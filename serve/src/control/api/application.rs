@@ -12,7 +12,9 @@ use tribunal_core::live::Live;
 use tribunal_core::time::Duration;
 
 use super::ApiResult;
-use crate::control::{ClusterControl, ControlError, ControlErrorKind, DEFAULT_APPLICATION, InputRecord};
+use crate::control::{
+    ClusterControl, ControlError, ControlErrorKind, DEFAULT_APPLICATION, InputRecord,
+};
 use crate::instances::{ApplicationOptions, RUN_TOKEN_VARIABLE};
 
 const PRODUCE_TIMEOUT_MS: u64 = 30_000;
@@ -58,7 +60,10 @@ pub struct RunRequest {
 }
 
 fn decode(text: Option<String>) -> Result<Option<Bytes>, ControlError> {
-    let invalid = |error| ControlErrorKind::InvalidRequest.error(format!("a key or a value is not valid Base64: {error}"));
+    let invalid = |error| {
+        ControlErrorKind::InvalidRequest
+            .error(format!("a key or a value is not valid Base64: {error}"))
+    };
     text.map(|text| STANDARD.decode(text).map(Bytes::from).map_err(invalid)).transpose()
 }
 
@@ -66,14 +71,22 @@ impl ProduceRequest {
     pub(super) fn execute(self, control: &mut ClusterControl, live: &mut Live) -> ApiResult {
         let mut records = Vec::new();
         for RecordJson { key, value, headers, partition } in self.records {
-            let headers = headers.into_iter().flatten().map(|header| Ok((header.key, decode(header.value)?)));
+            let headers =
+                headers.into_iter().flatten().map(|header| Ok((header.key, decode(header.value)?)));
             let headers = headers.collect::<Result<_, ControlError>>()?;
-            records.push(InputRecord { key: decode(key)?, value: decode(value)?, headers, partition });
+            records.push(InputRecord {
+                key: decode(key)?,
+                value: decode(value)?,
+                headers,
+                partition,
+            });
         }
         let timeout = Duration(self.timeout_ms.unwrap_or(PRODUCE_TIMEOUT_MS).saturating_mul(1_000));
         let positions = control.produce(live, &self.topic, records, timeout)?;
-        let records: Value =
-            positions.iter().map(|(partition, offset)| json!({ "partition": partition, "offset": offset })).collect();
+        let records: Value = positions
+            .iter()
+            .map(|(partition, offset)| json!({ "partition": partition, "offset": offset }))
+            .collect();
         Ok(json!({ "records": records }))
     }
 }
@@ -97,10 +110,12 @@ impl RunRequest {
         Ok(json!({ "instances": control.instances(Some(application)) }))
     }
 
-    /// Any local user can connect to the control port, but only the process that started the cluster knows its environment.
+    /// Any local user can connect to the control port, but only the process that started the
+    /// cluster knows its environment.
     #[allow(clippy::disallowed_methods, reason = "the secret does not influence the simulation")]
     fn check_token(&self) -> Result<(), ControlError> {
-        let secret = std::env::var(RUN_TOKEN_VARIABLE).ok().filter(|secret| secret.len() >= TOKEN_MIN);
+        let secret =
+            std::env::var(RUN_TOKEN_VARIABLE).ok().filter(|secret| secret.len() >= TOKEN_MIN);
         // Comparing hashes keeps the time of the comparison from revealing a prefix of the secret.
         let hash = |text: &str| ring::digest::digest(&ring::digest::SHA256, text.as_bytes());
         if secret
@@ -110,8 +125,8 @@ impl RunRequest {
             return Ok(());
         }
         Err(ControlErrorKind::Rejected.error(format!(
-            "`run` needs a secret of at least {TOKEN_MIN} characters in the variable {RUN_TOKEN_VARIABLE} of `tribunal serve`, and the \
-             same secret in the key `run_token`"
+            "`run` needs a secret of at least {TOKEN_MIN} characters in the variable \
+             {RUN_TOKEN_VARIABLE} of `tribunal serve`, and the same secret in the key `run_token`"
         )))
     }
 }

@@ -6,7 +6,8 @@ use tribunal_core::scenario::{Document, Literal};
 
 use crate::control::{ControlError, ControlErrorKind};
 
-/// The maximum number of keys in an object and of elements in a list. No valid fault comes close to this limit.
+/// The maximum number of keys in an object and of elements in a list. No valid fault comes close to
+/// this limit.
 const ENTRIES_MAX: usize = 200;
 
 /// Returns the keys of a `[[faults]]` table. A key whose value is `null` is omitted.
@@ -19,11 +20,15 @@ pub(super) fn document(keys: &Map<String, Value>) -> Result<Document, ControlErr
 }
 
 fn literal(value: &Value) -> Result<Literal, ControlError> {
-    let invalid = || ControlErrorKind::InvalidFault.error(format!("`{value}` is not a valid value in a fault"));
+    let invalid = || {
+        ControlErrorKind::InvalidFault.error(format!("`{value}` is not a valid value in a fault"))
+    };
     Ok(match value {
         Value::Null => return Err(invalid()),
         Value::Bool(boolean) => (*boolean).into(),
-        Value::Number(number) => Literal::parse(&number.to_string(), "fault").map_err(|_| invalid())?,
+        Value::Number(number) => {
+            Literal::parse(&number.to_string(), "fault").map_err(|_| invalid())?
+        }
         Value::String(text) => text.into(),
         Value::Array(items) => {
             check_size(items.len())?;
@@ -34,7 +39,9 @@ fn literal(value: &Value) -> Result<Literal, ControlError> {
 }
 
 fn check_size(entries: usize) -> Result<(), ControlError> {
-    let too_many =
-        || ControlErrorKind::InvalidFault.error(format!("a list or an object in a fault can have at most {ENTRIES_MAX} entries"));
+    let too_many = || {
+        ControlErrorKind::InvalidFault
+            .error(format!("a list or an object in a fault can have at most {ENTRIES_MAX} entries"))
+    };
     if entries > ENTRIES_MAX { Err(too_many()) } else { Ok(()) }
 }

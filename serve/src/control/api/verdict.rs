@@ -1,4 +1,5 @@
-//! The `verdict` operation, which also saves the trace of a failed test and explains how to open it.
+//! The `verdict` operation, which also saves the trace of a failed test and explains how to open
+//! it.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -44,17 +45,24 @@ impl VerdictRequest {
     pub(super) fn execute(self, control: &mut ClusterControl, live: &mut Live) -> ApiResult {
         let requirements = self.requirements()?;
         control.settle(live);
-        let mut verdict =
-            if self.fixture { control.fixture_verdict(live, requirements) } else { control.verdict(live, &requirements) };
+        let mut verdict = if self.fixture {
+            control.fixture_verdict(live, requirements)
+        } else {
+            control.verdict(live, &requirements)
+        };
         let outages = control.outage_reports();
         if self.only_new {
             control.keep_new(&mut verdict);
         }
         let is_passed = verdict.status() != VerdictStatus::Failed;
         let needs_diagnosis = !verdict.is_passed() || self.keep_trace;
-        let diagnosis = if needs_diagnosis { diagnose(live, &mut verdict) } else { Diagnosis::default() };
+        let diagnosis =
+            if needs_diagnosis { diagnose(live, &mut verdict) } else { Diagnosis::default() };
         // A full disk must not hide the verdict.
-        let saved = self.trace.filter(|_| self.keep_trace || !is_passed).map(|file| save_trace(live, &file));
+        let saved = self
+            .trace
+            .filter(|_| self.keep_trace || !is_passed)
+            .map(|file| save_trace(live, &file));
         let trace = saved.transpose().unwrap_or_else(|reason| {
             verdict.warnings.push(format!("the trace was not saved: {reason}"));
             None
@@ -62,11 +70,24 @@ impl VerdictRequest {
         let watch = trace.as_deref().map(|file| watch_command(file, &verdict));
         let incidents = diagnosis.paragraphs();
         let separator = if incidents.is_empty() { "" } else { "\n" };
-        let command = watch.as_ref().map(|command| format!("\nTo step through the run:\n  {command}")).unwrap_or_default();
-        let hits: String = outages.iter().map(|outage| format!("\n  outage: {}", one_line(&outage.text))).collect();
-        let names: Vec<String> = verdict.possible_allowances().iter().map(|kind| format!("\"{}\"", kind.name())).collect();
-        let advice =
-            if names.is_empty() { String::new() } else { format!("\n  If this is intended, call allow({}).", names.join(", ")) };
+        let command = watch
+            .as_ref()
+            .map(|command| format!("\nTo step through the run:\n  {command}"))
+            .unwrap_or_default();
+        let hits: String = outages
+            .iter()
+            .map(|outage| format!("\n  outage: {}", one_line(&outage.text)))
+            .collect();
+        let names: Vec<String> = verdict
+            .possible_allowances()
+            .iter()
+            .map(|kind| format!("\"{}\"", kind.name()))
+            .collect();
+        let advice = if names.is_empty() {
+            String::new()
+        } else {
+            format!("\n  If this is intended, call allow({}).", names.join(", "))
+        };
         let report = format!("{verdict}{hits}{advice}{separator}{incidents}{command}");
         Ok(json!({
             "passed": is_passed,
@@ -83,17 +104,31 @@ impl VerdictRequest {
         let invalid = |reason: String| ControlErrorKind::InvalidRequest.error(reason);
         let mut all = Requirements::default();
         for name in &self.allow {
-            let unknown = || invalid(format!("cannot allow `{name}`: expected one of {}", Allowance::NAMES.join(", ")));
+            let unknown = || {
+                invalid(format!(
+                    "cannot allow `{name}`: expected one of {}",
+                    Allowance::NAMES.join(", ")
+                ))
+            };
             all = all.allow(Allowance::from_name(name).ok_or_else(unknown)?);
         }
         if let Some(TopicPair { from, .. }) = self.each.iter().find(|pair| pair.from == pair.to) {
-            return Err(invalid(format!("`each` needs two different topics, but both are `{from}`")));
+            return Err(invalid(format!(
+                "`each` needs two different topics, but both are `{from}`"
+            )));
         }
         let all = self.count.iter().fold(all, |all, (topic, records)| all.count(topic, *records));
         let all = self.each.iter().fold(all, |all, pair| all.each(&pair.from, &pair.to));
-        let bytes = |(key, value): (&String, &String)| (key.clone().into_bytes(), value.clone().into_bytes());
-        let all = self.expect.iter().fold(all, |all, (topic, values)| all.last_values(topic, values.iter().map(bytes).collect()));
-        Ok(self.within_ms.into_iter().fold(all, |all, limit| all.within(Duration(limit.saturating_mul(1_000)))))
+        let bytes = |(key, value): (&String, &String)| {
+            (key.clone().into_bytes(), value.clone().into_bytes())
+        };
+        let all = self.expect.iter().fold(all, |all, (topic, values)| {
+            all.last_values(topic, values.iter().map(bytes).collect())
+        });
+        Ok(self
+            .within_ms
+            .into_iter()
+            .fold(all, |all, limit| all.within(Duration(limit.saturating_mul(1_000)))))
     }
 }
 
@@ -102,7 +137,10 @@ fn save_trace(live: &mut Live, file: &Path) -> Result<String, String> {
     let failed = |reason: std::io::Error| format!("{}: {reason}", file.display());
     let file = std::path::absolute(file).map_err(failed)?;
     if file.exists() && file.extension().is_none_or(|extension| extension != "trace") {
-        return Err(format!("{} exists, and only a file whose name ends with .trace is replaced", file.display()));
+        return Err(format!(
+            "{} exists, and only a file whose name ends with .trace is replaced",
+            file.display()
+        ));
     }
     file.parent().map_or(Ok(()), std::fs::create_dir_all).map_err(failed)?;
     live.save_trace(&file).transpose()?;
@@ -111,27 +149,48 @@ fn save_trace(live: &mut Live, file: &Path) -> Result<String, String> {
 
 /// Returns the command that opens a trace at the first failure.
 pub(crate) fn watch_command(trace: &str, verdict: &Verdict) -> String {
-    // Without `--at`, the viewer opens at the election that lost a record, which shows more than the step that sent the record.
-    let sent = verdict.failures.iter().find_map(|failure| failure.step).filter(|_| verdict.lost_records == 0);
-    let at = sent.map(|sent| format!(" --at {}", acknowledgment_after(trace, sent).unwrap_or(sent).0));
+    // Without `--at`, the viewer opens at the election that lost a record, which shows more than
+    // the step that sent the record.
+    let sent = verdict
+        .failures
+        .iter()
+        .find_map(|failure| failure.step)
+        .filter(|_| verdict.lost_records == 0);
+    let at =
+        sent.map(|sent| format!(" --at {}", acknowledgment_after(trace, sent).unwrap_or(sent).0));
     format!("{} watch {}{}", quoted(&program_name()), quoted(trace), at.unwrap_or_default())
 }
 
-/// Returns the step at which the record that was sent at `sent` was acknowledged. At that step, the record is in the logs.
+/// Returns the step at which the record that was sent at `sent` was acknowledged. At that step, the
+/// record is in the logs.
 fn acknowledgment_after(trace: &str, sent: Step) -> Option<Step> {
     let trace = Trace::read(Path::new(trace)).ok()?;
     let mut events = trace.events.iter().skip_while(|event| event.step < sent);
-    let Fact::Client(ClientFact::SendInvoked { send: send_id, .. }) = &events.next()?.fact else { return None };
-    let is_acknowledgment =
-        |fact: &Fact| matches!(fact, Fact::Client(ClientFact::SendAcknowledged { send, .. }) if send == send_id);
+    let Fact::Client(ClientFact::SendInvoked { send: send_id, .. }) = &events.next()?.fact else {
+        return None;
+    };
+    let is_acknowledgment = |fact: &Fact| {
+        matches!(
+            fact,
+            Fact::Client(ClientFact::SendAcknowledged { send, .. }) if send == send_id
+        )
+    };
     events.find(|event| is_acknowledgment(&event.fact)).map(|event| event.step)
 }
 
-/// Returns `tribunal` if that command starts this program, and otherwise the program's path. A test kit contains its own copy.
+/// Returns `tribunal` if that command starts this program, and otherwise the program's path. A test
+/// kit contains its own copy.
 fn program_name() -> String {
     let name = format!("tribunal{}", std::env::consts::EXE_SUFFIX);
-    let Ok(executable) = std::env::current_exe().and_then(std::fs::canonicalize) else { return name };
+    let Ok(executable) = std::env::current_exe().and_then(std::fs::canonicalize) else {
+        return name;
+    };
     let directories = std::env::var_os("PATH").unwrap_or_default();
-    let on_path = std::env::split_paths(&directories).find_map(|directory| std::fs::canonicalize(directory.join(&name)).ok());
-    if on_path.as_ref() == Some(&executable) { "tribunal".to_owned() } else { executable.to_string_lossy().into_owned() }
+    let on_path = std::env::split_paths(&directories)
+        .find_map(|directory| std::fs::canonicalize(directory.join(&name)).ok());
+    if on_path.as_ref() == Some(&executable) {
+        "tribunal".to_owned()
+    } else {
+        executable.to_string_lossy().into_owned()
+    }
 }

@@ -40,7 +40,8 @@ pub struct OutageReport {
     pub name: String,
     /// The client that the outage hit.
     pub hit: Option<String>,
-    /// A sentence without a period, such as `leader-crash hit app1 at 1.204s, before its write to parcels`.
+    /// A sentence without a period, such as
+    /// `leader-crash hit app1 at 1.204s, before its write to parcels`.
     pub text: String,
     #[serde(skip)]
     pub spec: OutageSpec,
@@ -51,7 +52,8 @@ pub struct OutageReport {
 impl FiredOutage {
     /// Returns a phrase such as `before its write to parcels`.
     pub fn moment(&self) -> String {
-        let is_after = matches!(self.spec.event, ProtocolEvent::AfterWrite | ProtocolEvent::AfterCommit);
+        let is_after =
+            matches!(self.spec.event, ProtocolEvent::AfterWrite | ProtocolEvent::AfterCommit);
         let is_rejected = !self.spec.outage.accepts_every_event();
         let side = if is_after {
             "just after"
@@ -71,48 +73,71 @@ impl FiredOutage {
         }
     }
 
-    /// Returns the time before which the outage may still be in progress, in addition to the duration of its fault.
+    /// Returns the time before which the outage may still be in progress, in addition to the
+    /// duration of its fault.
     pub fn lasts_until(&self) -> Instant {
-        self.hit.at.plus(if self.spec.outage == Outage::RepeatedRebalances { REBALANCES_TIME } else { Duration::ZERO })
+        self.hit.at.plus(if self.spec.outage == Outage::RepeatedRebalances {
+            REBALANCES_TIME
+        } else {
+            Duration::ZERO
+        })
     }
 }
 
 impl ClusterControl {
-    /// Prepares an outage for the next matching request. If `topic` is set, only a request for that topic matches.
+    /// Prepares an outage for the next matching request. If `topic` is set, only a request for that
+    /// topic matches.
     pub fn prepare_outage(&self, outage: Outage, topic: Option<&str>) {
         self.prepare(OutageSpec { topic: topic.map(str::to_owned), ..outage.into() }, false);
     }
 
-    /// Prepares an outage. Unless `is_optional` is set, the verdict fails if the outage never hits a client.
+    /// Prepares an outage. Unless `is_optional` is set, the verdict fails if the outage never hits
+    /// a client.
     pub(crate) fn prepare(&self, spec: OutageSpec, is_optional: bool) {
-        self.monitor.shared.outages.borrow_mut().list.push(PendingOutage { spec, hit: None, is_optional });
+        self.monitor.shared.outages.borrow_mut().list.push(PendingOutage {
+            spec,
+            hit: None,
+            is_optional,
+        });
     }
 
-    /// Notes that the test itself writes to a topic, so that such a write does not absorb an outage.
+    /// Notes that the test itself writes to a topic, so that such a write does not absorb an
+    /// outage.
     pub(crate) fn add_input_topic(&self, topic: &str) {
         self.monitor.shared.outages.borrow_mut().input_topics.insert(topic.to_owned());
     }
 
-    /// Starts the outages whose request has arrived. Call this method whenever [`Live::serve`] returns, because the request waits
-    /// until then.
+    /// Starts the outages whose request has arrived. Call this method whenever [`Live::serve`]
+    /// returns, because the request waits until then.
     pub fn start_outages(&mut self, live: &mut Live) {
         loop {
-            // The host consults the list while the fault is injected, so the list must not stay borrowed.
-            let is_due = |(index, pending): (usize, &PendingOutage)| Some((index, pending.hit.clone()?, pending.clone()));
+            // The host consults the list while the fault is injected, so the list must not stay
+            // borrowed.
+            let is_due = |(index, pending): (usize, &PendingOutage)| {
+                Some((index, pending.hit.clone()?, pending.clone()))
+            };
             let due = self.monitor.shared.outages.borrow().list.iter().enumerate().find_map(is_due);
             let Some((index, hit, PendingOutage { spec, is_optional, .. })) = due else { return };
             let instance = self.instance_hit_by(&hit).filter(|_| spec.outage.needs_instance());
-            let victim = instance.as_ref().map_or_else(|| live.name_of(hit.sender.process), |(name, _)| name.clone());
+            let victim = instance
+                .as_ref()
+                .map_or_else(|| live.name_of(hit.sender.process), |(name, _)| name.clone());
             let mut fault = None;
             let error = match instance {
-                None if spec.outage.needs_instance() => Some("it needs an application that Tribunal has started".to_owned()),
+                None if spec.outage.needs_instance() => {
+                    Some("it needs an application that Tribunal has started".to_owned())
+                }
                 Some((_, application)) if spec.outage == Outage::InstanceJoins => {
                     self.add_instance(live, application).err().map(Into::into)
                 }
                 _ => {
-                    let injected = self.inject_without_waiting(live, self.fault_for(&spec, &hit, &victim, live));
+                    let injected = self
+                        .inject_without_waiting(live, self.fault_for(&spec, &hit, &victim, live));
                     fault = injected.as_ref().ok().map(|(id, _)| *id);
-                    injected.map(|(id, _)| self.name_fault(id, &format!("outage {}", spec.outage))).err().map(Into::into)
+                    injected
+                        .map(|(id, _)| self.name_fault(id, &format!("outage {}", spec.outage)))
+                        .err()
+                        .map(Into::into)
                 }
             };
             self.fired_outages.push(FiredOutage { spec, hit, is_optional, victim, fault, error });
@@ -125,52 +150,80 @@ impl ClusterControl {
         self.fired_outages.iter().any(|fired| fired.fault == Some(fault))
     }
 
-    /// Returns the name and the application of the instance that sent a request. If the instance connected to a shared address, it is
-    /// unknown, and the first running instance takes its place.
+    /// Returns the name and the application of the instance that sent a request. If the instance
+    /// connected to a shared address, it is unknown, and the first running instance takes its
+    /// place.
     fn instance_hit_by(&self, hit: &Hit) -> Option<(String, usize)> {
         let supervisor = self.monitor.shared.supervisor.borrow();
-        let index = hit.sender.instance.or_else(|| supervisor.instances.iter().position(crate::instances::Instance::is_active))?;
+        let index = hit.sender.instance.or_else(|| {
+            supervisor.instances.iter().position(crate::instances::Instance::is_active)
+        })?;
         Some((supervisor.instances.get(index)?.name.clone(), supervisor.application_of(index)?))
     }
 
     fn fault_for(&self, spec: &OutageSpec, hit: &Hit, victim: &str, live: &Live) -> Document {
         let broker = hit.broker.process();
         let response = |effect: &str| {
-            let topic = hit.topic.as_ref().or(spec.topic.as_ref()).filter(|_| spec.event != ProtocolEvent::Heartbeat);
+            let topic = hit
+                .topic
+                .as_ref()
+                .or(spec.topic.as_ref())
+                .filter(|_| spec.event != ProtocolEvent::Heartbeat);
             let topic = topic.map(|topic| format!(",topic={topic}")).unwrap_or_default();
-            Document::from_entry("response", format!("{:?}={effect},client={victim}{topic}", hit.api))
+            Document::from_entry(
+                "response",
+                format!("{:?}={effect},client={victim}{topic}", hit.api),
+            )
         };
         let lasts = |default: Duration| spec.duration.unwrap_or(default);
-        let group_timeout = self.monitor.shared.outages.borrow().session_timeout.unwrap_or(DEFAULT_SESSION_TIMEOUT);
+        let group_timeout =
+            self.monitor.shared.outages.borrow().session_timeout.unwrap_or(DEFAULT_SESSION_TIMEOUT);
         let servers = |keep: &dyn Fn(ProcessId) -> bool| -> Vec<String> {
-            live.servers().filter(|(server, _)| keep(*server)).map(|(server, _)| server.to_string()).collect()
+            live.servers()
+                .filter(|(server, _)| keep(*server))
+                .map(|(server, _)| server.to_string())
+                .collect()
         };
         match spec.outage {
             Outage::LeaderCrash | Outage::CoordinatorCrash => {
-                Document::from_entry("crash", broker.to_string()).with("restart-after", lasts(BROKER_DOWNTIME))
+                Document::from_entry("crash", broker.to_string())
+                    .with("restart-after", lasts(BROKER_DOWNTIME))
             }
             Outage::IsolatedLeader => {
-                let sides: Vec<Literal> = vec![broker.to_string().into(), servers(&|server| server != broker).into()];
+                let sides: Vec<Literal> =
+                    vec![broker.to_string().into(), servers(&|server| server != broker).into()];
                 // The controller checks for expired sessions only periodically.
-                Document::from_entry("cut", sides).with("heal-after", lasts(Duration(session_timeout(live).0 * 3 / 2)))
+                Document::from_entry("cut", sides)
+                    .with("heal-after", lasts(Duration(session_timeout(live).0 * 3 / 2)))
             }
             Outage::LostResponse => response("drop"),
             Outage::RejectedWrite => response("NOT_ENOUGH_REPLICAS,times=2"),
             Outage::FailedWrite => response("UNKNOWN_SERVER_ERROR"),
             // Kafka never returns REBALANCE_IN_PROGRESS for a transactional commit.
-            Outage::RejectedCommit if hit.api == ApiKey::TxnOffsetCommit => response("ILLEGAL_GENERATION"),
+            Outage::RejectedCommit if hit.api == ApiKey::TxnOffsetCommit => {
+                response("ILLEGAL_GENERATION")
+            }
             Outage::RejectedCommit => response("REBALANCE_IN_PROGRESS"),
             Outage::MemberEvicted => response("UNKNOWN_MEMBER_ID"),
-            Outage::RepeatedRebalances if hit.api == ApiKey::Heartbeat => response("REBALANCE_IN_PROGRESS,times=3"),
+            Outage::RepeatedRebalances if hit.api == ApiKey::Heartbeat => {
+                response("REBALANCE_IN_PROGRESS,times=3")
+            }
             Outage::RepeatedRebalances => response("FENCED_MEMBER_EPOCH,times=3"),
             Outage::AbortedTransaction => response("TRANSACTION_ABORTABLE"),
-            Outage::ClusterDown => Document::from_entry("crash", servers(&|server| matches!(server, ProcessId::Broker(_))))
-                .with("restart-after", lasts(group_timeout.max(DEFAULT_SESSION_TIMEOUT).plus(TIMEOUT_MARGIN))),
-            Outage::ApplicationKilled => Document::from_entry("crash", victim).with("restart-after", lasts(INSTANCE_DOWNTIME)),
-            Outage::ApplicationStopped => Document::from_entry("shutdown", victim).with("restart-after", lasts(INSTANCE_DOWNTIME)),
-            Outage::ApplicationPaused => {
-                Document::from_entry("pause", victim).with("resume-after", lasts(group_timeout.plus(TIMEOUT_MARGIN)))
-            }
+            Outage::ClusterDown => Document::from_entry(
+                "crash",
+                servers(&|server| matches!(server, ProcessId::Broker(_))),
+            )
+            .with(
+                "restart-after",
+                lasts(group_timeout.max(DEFAULT_SESSION_TIMEOUT).plus(TIMEOUT_MARGIN)),
+            ),
+            Outage::ApplicationKilled => Document::from_entry("crash", victim)
+                .with("restart-after", lasts(INSTANCE_DOWNTIME)),
+            Outage::ApplicationStopped => Document::from_entry("shutdown", victim)
+                .with("restart-after", lasts(INSTANCE_DOWNTIME)),
+            Outage::ApplicationPaused => Document::from_entry("pause", victim)
+                .with("resume-after", lasts(group_timeout.plus(TIMEOUT_MARGIN))),
             Outage::InstanceJoins => unreachable!("a new instance is not a fault of the simulator"),
         }
     }
@@ -187,18 +240,34 @@ impl ClusterControl {
             is_optional,
         };
         let fired = self.fired_outages.iter().map(|fired| match &fired.error {
-            Some(error) => report(&fired.spec, None, format!("could not be injected: {error}"), fired.is_optional),
+            Some(error) => report(
+                &fired.spec,
+                None,
+                format!("could not be injected: {error}"),
+                fired.is_optional,
+            ),
             None => {
-                let clause = format!("hit {} at {}, {}", fired.victim, fired.hit.at, fired.moment());
+                let clause =
+                    format!("hit {} at {}, {}", fired.victim, fired.hit.at, fired.moment());
                 report(&fired.spec, Some(fired.victim.clone()), clause, fired.is_optional)
             }
         });
         let outages = self.monitor.shared.outages.borrow();
         let pending = outages.list.iter().map(|PendingOutage { spec, is_optional, .. }| {
-            let is_input_skipped =
-                spec.topic.is_none() && !outages.input_topics.is_empty() && spec.event == ProtocolEvent::BeforeWrite;
-            let exception = if is_input_skipped || outages.ignores_other_clients { ", except by the test itself" } else { "" };
-            report(spec, None, format!("never fired, because {}{exception}", missing_event(spec)), *is_optional)
+            let is_input_skipped = spec.topic.is_none()
+                && !outages.input_topics.is_empty()
+                && spec.event == ProtocolEvent::BeforeWrite;
+            let exception = if is_input_skipped || outages.ignores_other_clients {
+                ", except by the test itself"
+            } else {
+                ""
+            };
+            report(
+                spec,
+                None,
+                format!("never fired, because {}{exception}", missing_event(spec)),
+                *is_optional,
+            )
         });
         fired.chain(pending).collect()
     }
@@ -206,7 +275,8 @@ impl ClusterControl {
 
 /// Returns a clause that says which event did not occur.
 fn missing_event(spec: &OutageSpec) -> String {
-    let topic = spec.topic.as_ref().map(|topic| format!(" for the topic `{topic}`")).unwrap_or_default();
+    let topic =
+        spec.topic.as_ref().map(|topic| format!(" for the topic `{topic}`")).unwrap_or_default();
     let event = match spec.event {
         ProtocolEvent::BeforeWrite if spec.outage == Outage::AbortedTransaction => {
             format!("no transactional write{topic} was sent")
@@ -214,11 +284,19 @@ fn missing_event(spec: &OutageSpec) -> String {
         ProtocolEvent::BeforeWrite if spec.outage == Outage::IsolatedLeader => {
             format!("no Produce request{topic} was sent to a partition with several replicas")
         }
-        ProtocolEvent::BeforeWrite | ProtocolEvent::AfterWrite => format!("no Produce request{topic} was sent"),
-        ProtocolEvent::BeforeCommit | ProtocolEvent::AfterCommit => format!("no OffsetCommit request{topic} was sent"),
+        ProtocolEvent::BeforeWrite | ProtocolEvent::AfterWrite => {
+            format!("no Produce request{topic} was sent")
+        }
+        ProtocolEvent::BeforeCommit | ProtocolEvent::AfterCommit => {
+            format!("no OffsetCommit request{topic} was sent")
+        }
         ProtocolEvent::AfterFetch => format!("no record{topic} was fetched"),
         ProtocolEvent::NextRecord => format!("no record{topic} was sent or fetched"),
         ProtocolEvent::Heartbeat => "no heartbeat of a group member was sent".to_owned(),
     };
-    if spec.from > Duration::ZERO { format!("{event} later than {} after the first record", spec.from) } else { event }
+    if spec.from > Duration::ZERO {
+        format!("{event} later than {} after the first record", spec.from)
+    } else {
+        event
+    }
 }

@@ -23,7 +23,8 @@ pub use spec::{OutageSpec, ProtocolEvent};
 
 macro_rules! outages {
     ($($(#[doc = $doc:literal])+ $variant:ident $name:literal,)+) => {
-        /// A fault that fires when a client sends a certain request or receives records, and that affects that client.
+        /// A fault that fires when a client sends a certain request or receives records, and that
+        /// affects that client.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         #[non_exhaustive]
         pub enum Outage {
@@ -52,7 +53,8 @@ outages! {
     RejectedWrite "rejected-write",
     /// The group coordinator crashes before it reads a commit, and restarts a second later.
     CoordinatorCrash "coordinator-crash",
-    /// A commit is rejected with `REBALANCE_IN_PROGRESS`, or with `ILLEGAL_GENERATION` in a transaction.
+    /// A commit is rejected with `REBALANCE_IN_PROGRESS`, or with `ILLEGAL_GENERATION` in a
+    /// transaction.
     RejectedCommit "rejected-commit",
     /// A write is rejected with `UNKNOWN_SERVER_ERROR`, which clients do not retry.
     FailedWrite "failed-write",
@@ -62,7 +64,8 @@ outages! {
     RepeatedRebalances "repeated-rebalances",
     /// A write in a transaction is rejected with `TRANSACTION_ABORTABLE`.
     AbortedTransaction "aborted-transaction",
-    /// All brokers crash and stay down for longer than the clients' request timeout and session timeout.
+    /// All brokers crash and stay down for longer than the clients' request timeout and session
+    /// timeout.
     ClusterDown "cluster-down",
     /// An instance is killed, and is started again two seconds later.
     ApplicationKilled "application-killed",
@@ -76,7 +79,8 @@ outages! {
 
 impl Outage {
     /// The outages that apply to every test that writes a record.
-    pub const STANDARD: [Self; 4] = [Self::LeaderCrash, Self::IsolatedLeader, Self::LostResponse, Self::RejectedWrite];
+    pub const STANDARD: [Self; 4] =
+        [Self::LeaderCrash, Self::IsolatedLeader, Self::LostResponse, Self::RejectedWrite];
 
     /// Every outage, in the order of the documentation.
     pub const ALL: &'static [Self] = &[
@@ -99,15 +103,31 @@ impl Outage {
 
     /// Returns the events that can start the outage. The first one is the default.
     fn events(self) -> &'static [ProtocolEvent] {
-        use ProtocolEvent::{AfterCommit, AfterFetch, AfterWrite, BeforeCommit, BeforeWrite, Heartbeat, NextRecord};
+        use ProtocolEvent::{
+            AfterCommit, AfterFetch, AfterWrite, BeforeCommit, BeforeWrite, Heartbeat, NextRecord,
+        };
         match self {
             Self::CoordinatorCrash | Self::RejectedCommit => &[BeforeCommit],
             Self::MemberEvicted => &[BeforeCommit, Heartbeat],
             Self::RepeatedRebalances => &[Heartbeat],
-            Self::ApplicationKilled => &[AfterCommit, BeforeCommit, AfterWrite, BeforeWrite, AfterFetch, NextRecord, Heartbeat],
-            _ if self.accepts_every_event() => {
-                &[NextRecord, AfterCommit, BeforeCommit, AfterWrite, BeforeWrite, AfterFetch, Heartbeat]
-            }
+            Self::ApplicationKilled => &[
+                AfterCommit,
+                BeforeCommit,
+                AfterWrite,
+                BeforeWrite,
+                AfterFetch,
+                NextRecord,
+                Heartbeat,
+            ],
+            _ if self.accepts_every_event() => &[
+                NextRecord,
+                AfterCommit,
+                BeforeCommit,
+                AfterWrite,
+                BeforeWrite,
+                AfterFetch,
+                Heartbeat,
+            ],
             _ => &[BeforeWrite],
         }
     }
@@ -119,7 +139,13 @@ impl Outage {
 
     /// Returns whether the outage acts on the processes of an application.
     fn needs_instance(self) -> bool {
-        matches!(self, Self::ApplicationKilled | Self::ApplicationStopped | Self::ApplicationPaused | Self::InstanceJoins)
+        matches!(
+            self,
+            Self::ApplicationKilled
+                | Self::ApplicationStopped
+                | Self::ApplicationPaused
+                | Self::InstanceJoins
+        )
     }
 
     /// Returns whether the outage lasts for a time that the option `for` can set.
@@ -141,7 +167,8 @@ impl FromStr for Outage {
     fn from_str(name: &str) -> Result<Self, ControlError> {
         Self::ALL.iter().copied().find(|outage| outage.name() == name).ok_or_else(|| {
             let names: Vec<&str> = Self::ALL.iter().map(|outage| outage.name()).collect();
-            ControlErrorKind::InvalidRequest.error(format!("unknown outage `{name}`: expected one of {}", names.join(", ")))
+            ControlErrorKind::InvalidRequest
+                .error(format!("unknown outage `{name}`: expected one of {}", names.join(", ")))
         })
     }
 }

@@ -1,14 +1,16 @@
 //! Chooses the outages of each seed.
 //!
-//! The seeds take turns among the variants of the selected outages, so that a short range of seeds tries each of them. In the first
-//! round, an outage starts as early as possible. In later rounds, it starts at a random time, and every second round adds other outages.
+//! The seeds take turns among the variants of the selected outages, so that a short range of seeds
+//! tries each of them. In the first round, an outage starts as early as possible. In later rounds,
+//! it starts at a random time, and every second round adds other outages.
 
 use tribunal_core::time::Duration;
 use xxhash_rust::xxh64::xxh64;
 
 use super::{Outage, OutageSpec, ProtocolEvent};
 
-/// A time that exceeds the default of librdkafka's `message.timeout.ms`, which is the longest default timeout of a common client.
+/// A time that exceeds the default of librdkafka's `message.timeout.ms`, which is the longest
+/// default timeout of a common client.
 const LONG_DOWNTIME: Duration = Duration::from_secs(310);
 /// The number of rounds in which the long downtime occurs once.
 const LONG_DOWNTIME_INTERVAL: u64 = 3;
@@ -30,20 +32,35 @@ impl OutageSchedule {
         for outage in outages.iter().copied() {
             let at = |event| OutageSpec { event, ..outage.into() };
             match outage {
-                Outage::MemberEvicted => variants.extend([ProtocolEvent::BeforeCommit, ProtocolEvent::Heartbeat].map(at)),
+                Outage::MemberEvicted => {
+                    variants.extend([ProtocolEvent::BeforeCommit, ProtocolEvent::Heartbeat].map(at))
+                }
                 Outage::ClusterDown if is_simulated => {
-                    variants.extend([outage.into(), OutageSpec { duration: Some(LONG_DOWNTIME), ..outage.into() }]);
+                    variants.extend([
+                        outage.into(),
+                        OutageSpec { duration: Some(LONG_DOWNTIME), ..outage.into() },
+                    ]);
                 }
                 Outage::ApplicationKilled => {
-                    let events = [ProtocolEvent::AfterCommit, ProtocolEvent::BeforeCommit, ProtocolEvent::AfterWrite];
+                    let events = [
+                        ProtocolEvent::AfterCommit,
+                        ProtocolEvent::BeforeCommit,
+                        ProtocolEvent::AfterWrite,
+                    ];
                     variants.extend(events.into_iter().chain([ProtocolEvent::NextRecord]).map(at));
                 }
-                Outage::ApplicationPaused => variants.extend([ProtocolEvent::NextRecord, ProtocolEvent::BeforeCommit].map(at)),
+                Outage::ApplicationPaused => variants
+                    .extend([ProtocolEvent::NextRecord, ProtocolEvent::BeforeCommit].map(at)),
                 _ => variants.push(outage.into()),
             }
         }
         // The end of the input is written after the outages.
-        Self { variants, period: input_time.map(|time| Duration(time.0 / 5 * 4)).filter(|period| *period > Duration::ZERO) }
+        Self {
+            variants,
+            period: input_time
+                .map(|time| Duration(time.0 / 5 * 4))
+                .filter(|period| *period > Duration::ZERO),
+        }
     }
 
     /// Returns the number of seeds in one round.
@@ -55,18 +72,36 @@ impl OutageSchedule {
     #[must_use]
     pub fn outages_of(&self, seed: u64) -> Vec<OutageSpec> {
         let Some(round) = seed.checked_div(self.round_length()) else { return Vec::new() };
-        let random = |purpose: &str, number: u64| xxh64(purpose.as_bytes(), xxh64(&number.to_le_bytes(), seed));
-        let count = if round > 0 && round.is_multiple_of(2) { 2 + random("count", 0) % 2 } else { 1 };
+        let random = |purpose: &str, number: u64| {
+            xxh64(purpose.as_bytes(), xxh64(&number.to_le_bytes(), seed))
+        };
+        let count =
+            if round > 0 && round.is_multiple_of(2) { 2 + random("count", 0) % 2 } else { 1 };
         let mut outages: Vec<OutageSpec> = Vec::new();
         for number in 0..count {
-            let index = if number == 0 { seed } else { random("variant", number) } % self.round_length();
-            let Some(variant) = usize::try_from(index).ok().and_then(|index| self.variants.get(index)) else { continue };
-            // Without a known period, short and long applications must both be hit, so each order of magnitude is equally likely.
-            let period = self.period.unwrap_or(Duration(UNKNOWN_PERIOD.0 >> (random("scale", number) % 8)));
-            let from = if round == 0 { 0 } else { random("start", number) % period.as_millis().max(1) };
-            // A client that keeps reconnecting is expensive to simulate, so most rounds shorten the long downtime.
-            let duration = variant.duration.filter(|_| number == 0 && round.is_multiple_of(LONG_DOWNTIME_INTERVAL));
-            outages.push(OutageSpec { from: Duration::from_millis(from), duration, ..variant.clone() });
+            let index =
+                if number == 0 { seed } else { random("variant", number) } % self.round_length();
+            let Some(variant) =
+                usize::try_from(index).ok().and_then(|index| self.variants.get(index))
+            else {
+                continue;
+            };
+            // Without a known period, short and long applications must both be hit, so each order
+            // of magnitude is equally likely.
+            let period =
+                self.period.unwrap_or(Duration(UNKNOWN_PERIOD.0 >> (random("scale", number) % 8)));
+            let from =
+                if round == 0 { 0 } else { random("start", number) % period.as_millis().max(1) };
+            // A client that keeps reconnecting is expensive to simulate, so most rounds shorten the
+            // long downtime.
+            let duration = variant
+                .duration
+                .filter(|_| number == 0 && round.is_multiple_of(LONG_DOWNTIME_INTERVAL));
+            outages.push(OutageSpec {
+                from: Duration::from_millis(from),
+                duration,
+                ..variant.clone()
+            });
         }
         outages.sort_by_key(|outage| outage.from);
         outages
@@ -80,10 +115,19 @@ mod tests {
     #[test]
     fn first_round_tries_every_outage_alone() {
         let schedule = OutageSchedule::new(Outage::ALL, Some(Duration::from_secs(10)), true);
-        let round: Vec<Vec<OutageSpec>> = (0..schedule.round_length()).map(|seed| schedule.outages_of(seed)).collect();
+        let round: Vec<Vec<OutageSpec>> =
+            (0..schedule.round_length()).map(|seed| schedule.outages_of(seed)).collect();
         assert!(round.iter().all(|outages| outages.len() == 1));
-        assert!(Outage::ALL.iter().all(|outage| round.iter().flatten().any(|spec| spec.outage == *outage)));
+        assert!(
+            Outage::ALL
+                .iter()
+                .all(|outage| round.iter().flatten().any(|spec| spec.outage == *outage))
+        );
         assert!((0..200).any(|seed| schedule.outages_of(seed).len() > 1));
-        assert!((0..200).flat_map(|seed| schedule.outages_of(seed)).all(|spec| spec.from < Duration::from_secs(8)));
+        assert!(
+            (0..200)
+                .flat_map(|seed| schedule.outages_of(seed))
+                .all(|spec| spec.from < Duration::from_secs(8))
+        );
     }
 }

@@ -11,7 +11,8 @@ use crate::control::{ControlError, ControlErrorKind};
 
 const DURATION_MAX: Duration = Duration::from_secs(86_400);
 
-/// A point in a client's traffic. A commit is an offset commit, the commit of a transaction, or an acknowledgment in a share group.
+/// A point in a client's traffic. A commit is an offset commit, the commit of a transaction, or an
+/// acknowledgment in a share group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ProtocolEvent {
@@ -75,7 +76,11 @@ impl FromStr for OutageSpec {
         let invalid = |reason: String| ControlErrorKind::InvalidRequest.error(reason);
         let time = |value: &str| {
             let time = read_time(value).ok().filter(|time| *time <= DURATION_MAX);
-            time.ok_or_else(|| invalid(format!("invalid time `{value}`: expected a time of up to one day, such as 2s or 500ms")))
+            time.ok_or_else(|| {
+                invalid(format!(
+                    "invalid time `{value}`: expected a time of up to one day, such as 2s or 500ms"
+                ))
+            })
         };
         let mut parts = text.split(',').map(str::trim);
         let mut spec = Self::from(parts.next().unwrap_or_default().parse::<Outage>()?);
@@ -83,15 +88,35 @@ impl FromStr for OutageSpec {
         for option in parts {
             match option.split_once('=') {
                 Some(("at", name)) => {
-                    let names: Vec<&str> = outage.events().iter().map(|event| event.name()).collect();
-                    let unknown = || invalid(format!("{outage} cannot start at `{name}`: expected {}", names.join(" or ")));
-                    spec.event = outage.events().iter().copied().find(|event| event.name() == name).ok_or_else(unknown)?;
+                    let names: Vec<&str> =
+                        outage.events().iter().map(|event| event.name()).collect();
+                    let unknown = || {
+                        invalid(format!(
+                            "{outage} cannot start at `{name}`: expected {}",
+                            names.join(" or ")
+                        ))
+                    };
+                    spec.event = outage
+                        .events()
+                        .iter()
+                        .copied()
+                        .find(|event| event.name() == name)
+                        .ok_or_else(unknown)?;
                 }
                 Some(("from", value)) => spec.from = time(value)?,
-                Some(("for", value)) if outage.has_duration() => spec.duration = Some(time(value)?.max(Duration::from_millis(1))),
-                Some(("for", _)) => return Err(invalid(format!("{outage} has no duration, so remove `{option}`"))),
+                Some(("for", value)) if outage.has_duration() => {
+                    spec.duration = Some(time(value)?.max(Duration::from_millis(1)))
+                }
+                Some(("for", _)) => {
+                    return Err(invalid(format!("{outage} has no duration, so remove `{option}`")));
+                }
                 Some(("topic", topic)) if !topic.is_empty() => spec.topic = Some(topic.to_owned()),
-                _ => return Err(invalid(format!("unknown option `{option}` of an outage: expected at=, from=, for= or topic="))),
+                _ => {
+                    return Err(invalid(format!(
+                        "unknown option `{option}` of an outage: expected at=, from=, for= or \
+                         topic="
+                    )));
+                }
             }
         }
         Ok(spec)
@@ -99,16 +124,23 @@ impl FromStr for OutageSpec {
 }
 
 impl fmt::Display for OutageSpec {
-    /// Writes the text that [`FromStr`] accepts, without the options that have their default values.
+    /// Writes the text that [`FromStr`] accepts, without the options that have their default
+    /// values.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let options = [
-            ("at", (self.event != Self::from(self.outage).event).then(|| self.event.name().to_owned())),
+            (
+                "at",
+                (self.event != Self::from(self.outage).event).then(|| self.event.name().to_owned()),
+            ),
             ("topic", self.topic.clone()),
             ("from", (self.from > Duration::ZERO).then(|| format_time(self.from))),
             ("for", self.duration.map(format_time)),
         ];
         f.write_str(self.outage.name())?;
-        options.into_iter().filter_map(|(key, value)| Some((key, value?))).try_for_each(|(key, value)| write!(f, ",{key}={value}"))
+        options
+            .into_iter()
+            .filter_map(|(key, value)| Some((key, value?)))
+            .try_for_each(|(key, value)| write!(f, ",{key}={value}"))
     }
 }
 
@@ -118,15 +150,26 @@ mod tests {
 
     #[test]
     fn text_round_trips() {
-        for text in ["leader-crash", "application-killed,at=before-commit,topic=orders,from=2.5s,for=10s"] {
-            assert_eq!(text.parse::<OutageSpec>().map(|spec| spec.to_string()).as_deref(), Ok(text));
+        for text in
+            ["leader-crash", "application-killed,at=before-commit,topic=orders,from=2.5s,for=10s"]
+        {
+            assert_eq!(
+                text.parse::<OutageSpec>().map(|spec| spec.to_string()).as_deref(),
+                Ok(text)
+            );
         }
     }
 
     #[test]
     fn rejects_options_that_do_not_apply() {
-        for text in ["", "crash", "leader-crash,at=after-commit", "lost-response,for=1s", "cluster-down,for=long", "cluster-down,x"]
-        {
+        for text in [
+            "",
+            "crash",
+            "leader-crash,at=after-commit",
+            "lost-response,for=1s",
+            "cluster-down,for=long",
+            "cluster-down,x",
+        ] {
             assert!(text.parse::<OutageSpec>().is_err(), "{text}");
         }
     }

@@ -17,9 +17,11 @@ use crate::socket::ClientEnd;
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// The processor time that a process may use between two steps, in seconds.
 const BUSY_SECONDS_MAX: u64 = 5;
-/// The number of checks for which a process may use no processor time without taking a step. They take five seconds.
+/// The number of checks for which a process may use no processor time without taking a step. They
+/// take five seconds.
 const IDLE_CHECKS_MAX: u32 = 100;
-/// The time for which a child process may run without the library. Such a process is usually a tool, such as `ldconfig`.
+/// The time for which a child process may run without the library. Such a process is usually a
+/// tool, such as `ldconfig`.
 const REAL_TIME_MAX: Duration = Duration::from_secs(5);
 /// The time in which a program must have loaded the library.
 const LOAD_TIMEOUT: Duration = Duration::from_secs(30);
@@ -38,7 +40,8 @@ pub(super) enum Arrival {
 pub(super) struct Member {
     pub pid: u32,
     pub parent: Option<u32>,
-    /// Whether the process is creating a child, whose link must not be mistaken for that of an unannounced process.
+    /// Whether the process is creating a child, whose link must not be mistaken for that of an
+    /// unannounced process.
     pub is_spawning: bool,
     /// The process ID that the process sees, and its seed.
     identity: (u32, u64),
@@ -101,7 +104,11 @@ impl Member {
 
     /// Accepts a connection to a broker, or refuses it if `end` is `None`.
     pub fn add_connection(&mut self, connection: u32, end: Option<ClientEnd>) {
-        self.push(if end.is_some() { Message::Accepted { connection } } else { Message::Close { connection } });
+        self.push(if end.is_some() {
+            Message::Accepted { connection }
+        } else {
+            Message::Close { connection }
+        });
         self.connections.extend(end.map(|end| (connection, end)));
     }
 
@@ -124,14 +131,23 @@ impl Member {
     }
 
     /// Passes a message of the type `Data` or `Close` to the broker.
-    pub fn forward(&mut self, message: Message<'_>, now: Instant, lockstep: &mut Lockstep, brokers: &mut dyn Brokers) {
+    pub fn forward(
+        &mut self,
+        message: Message<'_>,
+        now: Instant,
+        lockstep: &mut Lockstep,
+        brokers: &mut dyn Brokers,
+    ) {
         let (connection, bytes) = match message {
             Message::Data { connection, bytes } => (connection, Some(bytes)),
             Message::Close { connection } => (connection, None),
             _ => return,
         };
         let Some(end) = self.connections.get(&connection) else { return };
-        lockstep.add_to_digest([now.0, end.token as u64, bytes.is_none().into()], bytes.unwrap_or_default());
+        lockstep.add_to_digest(
+            [now.0, end.token as u64, bytes.is_none().into()],
+            bytes.unwrap_or_default(),
+        );
         brokers.notify(end.token);
         match bytes {
             Some(bytes) => end.send(bytes),
@@ -140,11 +156,18 @@ impl Member {
     }
 
     pub fn close_connections(&mut self, brokers: &mut dyn Brokers) {
-        std::mem::take(&mut self.connections).into_values().for_each(|end| brokers.notify(end.token));
+        std::mem::take(&mut self.connections)
+            .into_values()
+            .for_each(|end| brokers.notify(end.token));
     }
 
     /// Waits until the process has loaded the library or has exited.
-    pub fn await_link(&mut self, listener: &UnixListener, name: &str, lockstep: &mut Lockstep) -> Result<Arrival, String> {
+    pub fn await_link(
+        &mut self,
+        listener: &UnixListener,
+        name: &str,
+        lockstep: &mut Lockstep,
+    ) -> Result<Arrival, String> {
         for attempt in 1_u32.. {
             if let Some(link) = accept(listener, Some(self.pid), lockstep) {
                 let (pid, seed) = self.identity;
@@ -154,7 +177,9 @@ impl Member {
             }
             if inspect::has_exited(self.pid) {
                 if self.parent.is_none() && !self.has_had_link {
-                    return Err(format!("{name} exited without loading the library for simulated time"));
+                    return Err(format!(
+                        "{name} exited without loading the library for simulated time"
+                    ));
                 }
                 return Ok(Arrival::Exited);
             }
@@ -169,27 +194,37 @@ impl Member {
         Ok(Arrival::Exited)
     }
 
-    /// Returns an error if the process is running a program that will never load the library, unless it may be a short-lived tool.
-    fn examine_program(&self, name: &str, lockstep: &mut Lockstep) -> Result<Option<Arrival>, String> {
+    /// Returns an error if the process is running a program that will never load the library,
+    /// unless it may be a short-lived tool.
+    fn examine_program(
+        &self,
+        name: &str,
+        lockstep: &mut Lockstep,
+    ) -> Result<Option<Arrival>, String> {
         let (program, elapsed) = (inspect::program_name(self.pid), self.unlinked_since.elapsed());
         match inspect::process_obstacle(self.pid, elapsed > CHECK_INTERVAL * 10) {
-            Some(obstacle) if obstacle == Obstacle::Go || self.parent.is_none() || elapsed > REAL_TIME_MAX => {
+            Some(obstacle)
+                if obstacle == Obstacle::Go || self.parent.is_none() || elapsed > REAL_TIME_MAX =>
+            {
                 Err(format!("{name} runs {program}, which {}", obstacle.describe()))
             }
             Some(_) => {
-                lockstep.real_influences.insert(format!("the child process {program} ran in real time"));
-                // Steps of the other processes would depend on real time, so they are taken only if this process waits for them.
+                lockstep
+                    .real_influences
+                    .insert(format!("the child process {program} ran in real time"));
+                // Steps of the other processes would depend on real time, so they are taken only if
+                // this process waits for them.
                 Ok(inspect::is_sleeping(self.pid).then_some(Arrival::RunsInRealTime))
             }
-            None if elapsed > LOAD_TIMEOUT => {
-                Err(format!("{name} runs {program}, which did not load the library for simulated time"))
-            }
+            None if elapsed > LOAD_TIMEOUT => Err(format!(
+                "{name} runs {program}, which did not load the library for simulated time"
+            )),
             None => Ok(None),
         }
     }
 
-    /// Sends the reply, and reads the body of the next step into `body`. Returns whether a thread has run, or `None` if the process
-    /// has closed its link.
+    /// Sends the reply, and reads the body of the next step into `body`. Returns whether a thread
+    /// has run, or `None` if the process has closed its link.
     pub fn exchange(
         &mut self,
         (monotonic, wall): (u64, i64),
@@ -225,14 +260,15 @@ impl Watchdog {
         self.idle_checks = if ticks == previous { self.idle_checks + 1 } else { 0 };
         if ticks.saturating_sub(first) >= BUSY_SECONDS_MAX * TICKS_PER_SECOND {
             return Err(format!(
-                "{name} computed for {BUSY_SECONDS_MAX} s without waiting or reading a clock, so it is probably in a busy loop that \
-                 waits for another thread"
+                "{name} computed for {BUSY_SECONDS_MAX} s without waiting or reading a clock, so \
+                 it is probably in a busy loop that waits for another thread"
             ));
         }
         // Each real connection can hold the process for two seconds.
         if self.idle_checks >= IDLE_CHECKS_MAX * if lockstep.allowed.is_empty() { 1 } else { 10 } {
             return Err(format!(
-                "{name} is blocked in a call that simulated time does not support, such as reading a pipe with `fgets` or `popen`"
+                "{name} is blocked in a call that simulated time does not support, such as \
+                 reading a pipe with `fgets` or `popen`"
             ));
         }
         Ok(())
@@ -246,23 +282,31 @@ fn check_limits(lockstep: &Lockstep) -> Result<(), String> {
     Ok(())
 }
 
-/// Accepts the waiting links, and returns that of the process `expected`. Any other process was started inside libc, where its parent
-/// waits for it, so it must run in real time.
-fn accept(listener: &UnixListener, expected: Option<u32>, lockstep: &mut Lockstep) -> Option<UnixStream> {
+/// Accepts the waiting links, and returns that of the process `expected`. Any other process was
+/// started inside libc, where its parent waits for it, so it must run in real time.
+fn accept(
+    listener: &UnixListener,
+    expected: Option<u32>,
+    lockstep: &mut Lockstep,
+) -> Option<UnixStream> {
     while let Ok((mut link, _)) = listener.accept() {
         let (mut body, mut checks) = (Vec::new(), 0);
         let mut on_timeout = || {
             checks += 1;
             if checks < IDLE_CHECKS_MAX { Ok(()) } else { Err(String::new()) }
         };
-        if link.set_read_timeout(Some(CHECK_INTERVAL)).is_err() || read_frame(&mut link, &mut body, &mut on_timeout).is_err() {
+        if link.set_read_timeout(Some(CHECK_INTERVAL)).is_err()
+            || read_frame(&mut link, &mut body, &mut on_timeout).is_err()
+        {
             continue;
         }
         let Some(Some(Message::Hello { pid })) = messages(&body).next() else { continue };
         if Some(pid) == expected {
             return Some(link);
         }
-        lockstep.real_influences.insert(format!("the child process {} ran in real time", inspect::program_name(pid)));
+        lockstep
+            .real_influences
+            .insert(format!("the child process {} ran in real time", inspect::program_name(pid)));
         let mut reply = FrameBuilder::new();
         reply.push(Message::Detach);
         let _ = link.write_all(reply.finish(0, 0));
@@ -290,11 +334,19 @@ fn read_frame(
 }
 
 /// Fills a buffer. Returns `false` if the link is closed.
-fn fill(link: &mut UnixStream, mut buffer: &mut [u8], on_timeout: &mut dyn FnMut() -> Result<(), String>) -> Result<bool, String> {
+fn fill(
+    link: &mut UnixStream,
+    mut buffer: &mut [u8],
+    on_timeout: &mut dyn FnMut() -> Result<(), String>,
+) -> Result<bool, String> {
     while !buffer.is_empty() {
         match link.read(buffer) {
             Ok(count @ 1..) => buffer = buffer.split_at_mut(count).1,
-            Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => on_timeout()?,
+            Err(error)
+                if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) =>
+            {
+                on_timeout()?
+            }
             Ok(0) | Err(_) => return Ok(false),
         }
     }

@@ -1,9 +1,11 @@
 //! Exchanges steps with the processes of one instance.
 //!
-//! Each process has its own link, and the processes take their steps in the order in which they started. After one of them has run,
-//! the others take a step too, because a pipe between them may have become ready.
+//! Each process has its own link, and the processes take their steps in the order in which they
+//! started. After one of them has run, the others take a step too, because a pipe between them may
+//! have become ready.
 //!
-//! Invariant: simulated time is paused from a reply until the process has taken its next step or has exited completely.
+//! Invariant: simulated time is paused from a reply until the process has taken its next step or
+//! has exited completely.
 
 mod launch;
 mod member;
@@ -26,7 +28,8 @@ use member::{Arrival, Member};
 
 pub(crate) use launch::SingleProcessor;
 
-/// The simulated time between two steps of an instance. Without it, a retry loop could stop the clock.
+/// The simulated time between two steps of an instance. Without it, a retry loop could stop the
+/// clock.
 const STEP_INTERVAL: Duration = Duration(20);
 /// The lowest process ID that an application sees. It is higher than any real ID.
 const FIRST_PROCESS_ID: u32 = 4_200_000;
@@ -40,7 +43,8 @@ pub(crate) struct ProcessTree {
     listener: UnixListener,
     /// The directory of the application's own files. Its Unix sockets need no permission.
     directory: PathBuf,
-    /// The processes in the order in which they started. The list is empty once the first one has exited.
+    /// The processes in the order in which they started. The list is empty once the first one has
+    /// exited.
     members: Vec<Member>,
     /// Whether a broker has written to a connection or closed it.
     has_input: Rc<Cell<bool>>,
@@ -60,7 +64,11 @@ struct StepContext<'a> {
 
 impl ProcessTree {
     /// Adds the library to a command. Returns an error if the command cannot run in simulated time.
-    pub fn prepare(command: &mut Command, socket: &Path, lockstep: &Lockstep) -> Result<Self, String> {
+    pub fn prepare(
+        command: &mut Command,
+        socket: &Path,
+        lockstep: &Lockstep,
+    ) -> Result<Self, String> {
         let directory = socket.parent().unwrap_or(socket).to_owned();
         let listener = launch::prepare(command, (&directory, socket), lockstep)?;
         Ok(Self {
@@ -74,7 +82,12 @@ impl ProcessTree {
     }
 
     /// Starts the first process with `spawn`. `id` returns the ID of that process.
-    pub fn start<P>(&mut self, lockstep: &mut Lockstep, spawn: impl FnOnce() -> io::Result<P>, id: fn(&P) -> u32) -> io::Result<P> {
+    pub fn start<P>(
+        &mut self,
+        lockstep: &mut Lockstep,
+        spawn: impl FnOnce() -> io::Result<P>,
+        id: fn(&P) -> u32,
+    ) -> io::Result<P> {
         let process = launch::with_fixed_addresses(lockstep, spawn)?;
         self.members.push(Self::new_member(id(&process), None, lockstep));
         Ok(process)
@@ -104,7 +117,8 @@ impl ProcessTree {
         self.members.iter_mut().for_each(|member| member.signal(Signal::TERM.as_raw()));
     }
 
-    /// Lets each process that is due run until it waits again. Returns an error if a process cannot run in simulated time.
+    /// Lets each process that is due run until it waits again. Returns an error if a process cannot
+    /// run in simulated time.
     pub fn step(
         &mut self,
         (name, clock, world): (&str, &Clock, &World),
@@ -113,7 +127,8 @@ impl ProcessTree {
     ) -> Result<(), String> {
         let now = world.now();
         let wall = Timestamp::RUN_START.0 * 1_000 + now.0.cast_signed() + clock.offset_us(now);
-        let mut context = StepContext { name, world, time: (clock.mono(now).0, wall), lockstep, brokers };
+        let mut context =
+            StepContext { name, world, time: (clock.mono(now).0, wall), lockstep, brokers };
         self.earliest_step = now.plus(STEP_INTERVAL);
         if self.has_input.take() {
             self.members.iter_mut().for_each(|member| member.collect_input(now, context.lockstep));
@@ -155,26 +170,45 @@ impl ProcessTree {
         }
     }
 
-    /// Replies to a process and handles its next step. Returns `false` if the process has closed its link, by `exec` or by exiting.
+    /// Replies to a process and handles its next step. Returns `false` if the process has closed
+    /// its link, by `exec` or by exiting.
     fn exchange(&mut self, index: usize, context: &mut StepContext<'_>) -> Result<bool, String> {
         let Some(member) = self.members.get_mut(index) else { return Ok(false) };
         let mut body = std::mem::take(&mut self.buffer);
-        let step = member.exchange(context.time, &mut body, (&self.listener, context.name), context.lockstep)?;
+        let step = member.exchange(
+            context.time,
+            &mut body,
+            (&self.listener, context.name),
+            context.lockstep,
+        )?;
         let Some(has_run) = step else {
             member.close_connections(context.brokers);
             return Ok(false);
         };
         if has_run && self.members.len() > 1 {
-            self.members.iter_mut().enumerate().filter(|(other, _)| *other != index).for_each(|(_, member)| member.wake());
+            self.members
+                .iter_mut()
+                .enumerate()
+                .filter(|(other, _)| *other != index)
+                .for_each(|(_, member)| member.wake());
         }
         for message in messages(&body) {
-            self.handle(index, message.ok_or_else(|| format!("{} sent an invalid step", context.name))?, context)?;
+            self.handle(
+                index,
+                message.ok_or_else(|| format!("{} sent an invalid step", context.name))?,
+                context,
+            )?;
         }
         self.buffer = body;
         Ok(true)
     }
 
-    fn handle(&mut self, index: usize, message: Message<'_>, context: &mut StepContext<'_>) -> Result<(), String> {
+    fn handle(
+        &mut self,
+        index: usize,
+        message: Message<'_>,
+        context: &mut StepContext<'_>,
+    ) -> Result<(), String> {
         let (name, count) = (context.name, self.members.len());
         let Some(member) = self.members.get_mut(index) else { return Ok(()) };
         match message {
@@ -190,10 +224,16 @@ impl ProcessTree {
                 } else if is_own {
                     member.push(Message::PassThrough { connection });
                 } else if context.brokers.has_port(port) {
-                    member.add_connection(connection, context.brokers.connect(port, &self.has_input, context.world));
+                    member.add_connection(
+                        connection,
+                        context.brokers.connect(port, &self.has_input, context.world),
+                    );
                 } else {
                     if context.lockstep.refused.len() < REFUSALS_MAX {
-                        context.lockstep.refused.insert(Destination { host: host.to_owned(), port }.to_string());
+                        context
+                            .lockstep
+                            .refused
+                            .insert(Destination { host: host.to_owned(), port }.to_string());
                     }
                     member.add_connection(connection, None);
                 }
@@ -205,10 +245,13 @@ impl ProcessTree {
             Message::Spawned { pid } => {
                 member.is_spawning = false;
                 let parent = Some(member.pid);
-                self.members.extend((pid > 0).then(|| Self::new_member(pid, parent, context.lockstep)));
+                self.members
+                    .extend((pid > 0).then(|| Self::new_member(pid, parent, context.lockstep)));
             }
             Message::Signal { pid, signal } => self.signal(pid, signal.into()),
-            Message::Unsupported { call } => return Err(format!("{name} called {call}, which simulated time does not support")),
+            Message::Unsupported { call } => {
+                return Err(format!("{name} called {call}, which simulated time does not support"));
+            }
             _ => return Err(format!("{name} sent an invalid step")),
         }
         Ok(())
@@ -219,12 +262,15 @@ impl ProcessTree {
         let Some(member) = self.members.iter_mut().find(|member| member.pid == pid) else { return };
         if member.is_linked() {
             member.signal(signal);
-        } else if let Some((pid, signal)) = Pid::from_raw(pid.cast_signed()).zip(Signal::from_named_raw(signal)) {
+        } else if let Some((pid, signal)) =
+            Pid::from_raw(pid.cast_signed()).zip(Signal::from_named_raw(signal))
+        {
             let _ = kill_process(pid, signal);
         }
     }
 
-    /// Removes a process that has exited. The exit of the first process ends the instance, as in a container.
+    /// Removes a process that has exited. The exit of the first process ends the instance, as in a
+    /// container.
     fn remove(&mut self, index: usize, brokers: &mut dyn Brokers) {
         let end = if index == 0 { self.members.len() } else { index + 1 };
         let mut parent = None;

@@ -8,28 +8,33 @@ use tribunal_core::time::{Duration, Timestamp};
 
 use super::{Run, SupervisedTest};
 use crate::application::MonitoredHost;
-use crate::control::{ClusterControl, DEFAULT_APPLICATION, TopicOptions, create_internal_topics, create_topic, instance_number};
+use crate::control::{
+    ClusterControl, DEFAULT_APPLICATION, TopicOptions, create_internal_topics, create_topic,
+    instance_number,
+};
 use crate::open::open_in_simulated_time;
 use crate::runner::{TestCluster, response_faults};
 use crate::{ClusterOptions, Host, Listen, OpenCluster, SetupError};
 
 /// The port of the first broker in simulated time, which applications often assume.
 const SIMULATED_PORT: u16 = 9092;
-/// The wall-clock time at which every run in simulated time starts. A session whose clocks are not offset from
-/// [`Timestamp::RUN_START`] would not count as one with external clients.
+/// The wall-clock time at which every run in simulated time starts. A session whose clocks are not
+/// offset from [`Timestamp::RUN_START`] would not count as one with external clients.
 const SIMULATED_START: Timestamp = Timestamp(Timestamp::RUN_START.0 + 86_400_000);
 /// The number of partitions of a topic that the options name but nothing defines.
 const DEFAULT_PARTITIONS: u32 = 3;
 
 impl SupervisedTest {
-    /// Returns the scenario with the cluster options applied. Without a scenario, the cluster has the settings that make `acks=all`
-    /// durable.
+    /// Returns the scenario with the cluster options applied. Without a scenario, the cluster has
+    /// the settings that make `acks=all` durable.
     fn cluster_scenario(&self, scenario: Option<&Scenario>) -> Result<Scenario, ScenarioError> {
         let mut document = match scenario {
             Some(scenario) => scenario.document_with_settings()?,
             None => {
-                let mut document =
-                    Document::from_entry("name", "test").with("edition", 3).with("duration", "1h").with("profile", "kafka");
+                let mut document = Document::from_entry("name", "test")
+                    .with("edition", 3)
+                    .with("duration", "1h")
+                    .with("profile", "kafka");
                 document.set("cluster", Document::from_entry("brokers", 3));
                 document
             }
@@ -38,14 +43,23 @@ impl SupervisedTest {
             // In real time, the clients and the machine add their own latency.
             document.set_default("network", Document::from_entry("latency", vec!["200us", "2ms"]));
         }
-        let defined = Scenario::from_document(&document, 1, scenario.map_or("options", |scenario| &scenario.file))?;
+        let defined = Scenario::from_document(
+            &document,
+            1,
+            scenario.map_or("options", |scenario| &scenario.file),
+        )?;
         // Waiting for a failover costs nothing in simulated time, so it takes as long as in Kafka.
-        let mut options =
-            if scenario.is_none() && !self.is_simulated { ClusterOptions::fixture() } else { ClusterOptions::default() };
+        let mut options = if scenario.is_none() && !self.is_simulated {
+            ClusterOptions::fixture()
+        } else {
+            ClusterOptions::default()
+        };
         if scenario.is_none() {
-            for (key, value) in
-                [("min.insync.replicas", "2"), ("offsets.topic.num.partitions", "3"), ("transaction.state.log.num.partitions", "3")]
-            {
+            for (key, value) in [
+                ("min.insync.replicas", "2"),
+                ("offsets.topic.num.partitions", "3"),
+                ("transaction.state.log.num.partitions", "3"),
+            ] {
                 options = options.config(key, value);
             }
         }
@@ -60,13 +74,20 @@ impl SupervisedTest {
         let scenario = self.cluster_scenario(run.scenario)?;
         let is_instance = |name: &str| instance_number(DEFAULT_APPLICATION, name).is_some();
         if !self.is_simulated && changes_client_clock(&scenario) {
-            return Err(SetupError::with_help("the clock of an instance cannot be changed in real time", "add --simulated-time"));
+            return Err(SetupError::with_help(
+                "the clock of an instance cannot be changed in real time",
+                "add --simulated-time",
+            ));
         }
         let start = if self.is_simulated { SIMULATED_START } else { crate::now() };
-        let (cluster, _) = ClusterDefinition::served_with_instances(Some(&scenario), start, &is_instance)?;
+        let (cluster, _) =
+            ClusterDefinition::served_with_instances(Some(&scenario), start, &is_instance)?;
         let (cluster, directory) = self.plan.user.apply(cluster, Some(&scenario))?;
         if self.is_simulated && directory.is_some() {
-            return Err(SetupError::with_help("simulated time does not support TLS and SASL", "remove --simulated-time"));
+            return Err(SetupError::with_help(
+                "simulated time does not support TLS and SASL",
+                "remove --simulated-time",
+            ));
         }
         let mut live = Live::start_cluster(run.seed, cluster)?;
         self.create_topics(&scenario, &mut live)?;
@@ -82,26 +103,54 @@ impl SupervisedTest {
         let port = if self.is_simulated && self.port == 0 { SIMULATED_PORT } else { self.port };
         let listen = Listen { host: "127.0.0.1", port, advertised: self.advertised.as_ref() };
         let (opened, variables) = if self.is_simulated {
-            (open_in_simulated_time(&mut live, listen, gateway).map_err(|error| SetupError::new(error.to_string()))?, Vec::new())
+            (
+                open_in_simulated_time(&mut live, listen, gateway)
+                    .map_err(|error| SetupError::new(error.to_string()))?,
+                Vec::new(),
+            )
         } else {
             let protection = directory.as_ref().map(|directory| &directory.protection);
-            let (opened, security) =
-                crate::open_secured(&mut live, listen, protection, gateway).map_err(|error| SetupError::new(error.to_string()))?;
-            (opened, directory.iter().flat_map(|directory| self.plan.user.variables(directory, &security, live.world())).collect())
+            let (opened, security) = crate::open_secured(&mut live, listen, protection, gateway)
+                .map_err(|error| SetupError::new(error.to_string()))?;
+            (
+                opened,
+                directory
+                    .iter()
+                    .flat_map(|directory| {
+                        self.plan.user.variables(directory, &security, live.world())
+                    })
+                    .collect(),
+            )
         };
-        let monitor = monitor.ok_or_else(|| SetupError::new("internal error: the cluster started without an observer"))?;
-        let mut control = ClusterControl::new(monitor, Some(scenario.clone()), "KAFKA_BOOTSTRAP_SERVERS");
+        let monitor = monitor.ok_or_else(|| {
+            SetupError::new("internal error: the cluster started without an observer")
+        })?;
+        let mut control =
+            ClusterControl::new(monitor, Some(scenario.clone()), "KAFKA_BOOTSTRAP_SERVERS");
         let injected = response_faults::inject(&mut live, &self.plan.response_faults)?;
-        injected.iter().for_each(|response| control.name_fault(usize::from(response.fault.0), &response.text));
-        let responses = response_faults::from_scenario(Some(&scenario)).into_iter().chain(injected).collect();
-        Ok((scenario, TestCluster { wake_handle: opened.caller.clone(), responses, variables, directory }, live, control, opened))
+        injected
+            .iter()
+            .for_each(|response| control.name_fault(usize::from(response.fault.0), &response.text));
+        let responses =
+            response_faults::from_scenario(Some(&scenario)).into_iter().chain(injected).collect();
+        Ok((
+            scenario,
+            TestCluster { wake_handle: opened.caller.clone(), responses, variables, directory },
+            live,
+            control,
+            opened,
+        ))
     }
 
-    /// Creates the topics of `--topic`, and those that `--input` and `--each` name unless they exist.
+    /// Creates the topics of `--topic`, and those that `--input` and `--each` name unless they
+    /// exist.
     fn create_topics(&self, scenario: &Scenario, live: &mut Live) -> Result<(), SetupError> {
         let mut topics = self.topics.clone();
-        let named =
-            self.inputs.iter().map(|input| &input.topic).chain(self.plan.each.iter().flat_map(|each| [&each.from, &each.to]));
+        let named = self
+            .inputs
+            .iter()
+            .map(|input| &input.topic)
+            .chain(self.plan.each.iter().flat_map(|each| [&each.from, &each.to]));
         for name in named {
             if scenario
                 .topics
@@ -110,11 +159,15 @@ impl SupervisedTest {
                 .chain(topics.iter().map(|topic| &topic.name))
                 .all(|known| known != name)
             {
-                let partitions = live.cluster_setting("num.partitions").is_none().then_some(DEFAULT_PARTITIONS);
+                let partitions =
+                    live.cluster_setting("num.partitions").is_none().then_some(DEFAULT_PARTITIONS);
                 topics.push(TopicOptions { partitions, ..TopicOptions::new(name) });
             }
         }
-        topics.iter().try_for_each(|topic| create_topic(live, topic)).map_err(|error| SetupError::new(error.message))?;
+        topics
+            .iter()
+            .try_for_each(|topic| create_topic(live, topic))
+            .map_err(|error| SetupError::new(error.message))?;
         create_internal_topics(live);
         // A follower starts to replicate a new topic only after its current fetch has returned.
         live.wait(Duration::from_millis(if self.is_simulated { 500 } else { 0 }));
@@ -124,12 +177,16 @@ impl SupervisedTest {
 
 /// Returns whether a fault or a `[[clocks]]` table changes the clock of a client.
 fn changes_client_clock(scenario: &Scenario) -> bool {
-    let is_client = |process: &ProcessId| matches!(process, ProcessId::Client(_)) && *process != scenario.admin.process;
+    let is_client = |process: &ProcessId| {
+        matches!(process, ProcessId::Client(_)) && *process != scenario.admin.process
+    };
     let has_fault = scenario.faults.iter().any(|fault| match &fault.action {
-        FaultAction::ClockJump { target, .. } | FaultAction::ClockDrift { target, .. } => match target {
-            Target::Process(process) => is_client(process),
-            Target::Role(role) => matches!(role, Role::Clients(_) | Role::Owner(..)),
-        },
+        FaultAction::ClockJump { target, .. } | FaultAction::ClockDrift { target, .. } => {
+            match target {
+                Target::Process(process) => is_client(process),
+                Target::Role(role) => matches!(role, Role::Clients(_) | Role::Owner(..)),
+            }
+        }
         _ => false,
     });
     has_fault || scenario.clocks.iter().any(|clock| is_client(&clock.process))

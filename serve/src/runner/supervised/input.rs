@@ -1,7 +1,8 @@
 //! The input that `tribunal test` writes for an application.
 //!
-//! A tenth of the records exists before the application starts. Most of the rest arrives in small bursts once the application reads.
-//! The last tenth waits until the faults have ended, so that the test shows whether the application has recovered.
+//! A tenth of the records exists before the application starts. Most of the rest arrives in small
+//! bursts once the application reads. The last tenth waits until the faults have ended, so that the
+//! test shows whether the application has recovered.
 
 use std::collections::VecDeque;
 use std::path::Path;
@@ -29,11 +30,17 @@ impl TopicInput {
     /// Returns records with the keys `key-0`, `key-1` and so on, and values such as `{"id": 0}`.
     #[must_use]
     pub fn generated(topic: &str, count: usize) -> Self {
-        let record = |id| InputRecord::new(Some(format!("key-{id}").as_bytes()), format!("{{\"id\": {id}}}").as_bytes());
+        let record = |id| {
+            InputRecord::new(
+                Some(format!("key-{id}").as_bytes()),
+                format!("{{\"id\": {id}}}").as_bytes(),
+            )
+        };
         Self { topic: topic.to_owned(), records: (0..count).map(record).collect() }
     }
 
-    /// Parses `TOPIC=COUNT` or `TOPIC=FILE`. Each line of a file is a value, or a key and a value separated by a tab.
+    /// Parses `TOPIC=COUNT` or `TOPIC=FILE`. Each line of a file is a value, or a key and a value
+    /// separated by a tab.
     pub fn read(text: &str) -> Result<Self, SetupError> {
         let invalid = |reason: &str| {
             SetupError::with_help(
@@ -42,7 +49,8 @@ impl TopicInput {
             )
         };
         let too_many = || invalid(&format!("an input can have at most {RECORDS_MAX} records"));
-        let parts = text.split_once('=').filter(|(topic, source)| !topic.is_empty() && !source.is_empty());
+        let parts =
+            text.split_once('=').filter(|(topic, source)| !topic.is_empty() && !source.is_empty());
         let (topic, source) = parts.ok_or_else(|| invalid("a topic and a source are required"))?;
         if source.bytes().all(|byte| byte.is_ascii_digit()) {
             return source
@@ -52,13 +60,19 @@ impl TopicInput {
                 .map(|count| Self::generated(topic, count))
                 .ok_or_else(too_many);
         }
-        let lines = std::fs::File::open(Path::new(source)).and_then(|file| read_text(file, FILE_MAX));
+        let lines =
+            std::fs::File::open(Path::new(source)).and_then(|file| read_text(file, FILE_MAX));
         let lines = lines.map_err(|error| invalid(&error.to_string()))?;
         let record = |line: &str| match line.split_once('\t') {
             Some((key, value)) => InputRecord::new(Some(key.as_bytes()), value.as_bytes()),
             None => InputRecord::new(None, line.as_bytes()),
         };
-        let records: Vec<InputRecord> = lines.lines().filter(|line| !line.is_empty()).take(RECORDS_MAX + 1).map(record).collect();
+        let records: Vec<InputRecord> = lines
+            .lines()
+            .filter(|line| !line.is_empty())
+            .take(RECORDS_MAX + 1)
+            .map(record)
+            .collect();
         match records.len() {
             0 => Err(invalid("the file has no records")),
             1..=RECORDS_MAX => Ok(Self { topic: topic.to_owned(), records }),
@@ -84,7 +98,8 @@ impl InputFeed {
     pub fn new(input: &TopicInput, time: Duration, seed: u64) -> (Self, Vec<InputRecord>) {
         let mut waiting: VecDeque<InputRecord> = input.records.iter().cloned().collect();
         let tenth = waiting.len().div_ceil(10);
-        let initial = waiting.drain(..if time == Duration::ZERO { waiting.len() } else { tenth }).collect();
+        let initial =
+            waiting.drain(..if time == Duration::ZERO { waiting.len() } else { tenth }).collect();
         let interval = Duration(time.0 / (waiting.len() as u64).max(1));
         (
             Self {
@@ -108,12 +123,18 @@ impl InputFeed {
     }
 
     /// Writes the bursts that are due. `is_calm` is set if no fault is active.
-    pub fn write_due(&mut self, is_calm: bool, control: &mut ClusterControl, live: &mut Live) -> Result<(), ControlError> {
+    pub fn write_due(
+        &mut self,
+        is_calm: bool,
+        control: &mut ClusterControl,
+        live: &mut Live,
+    ) -> Result<(), ControlError> {
         let mut due = Vec::new();
         // The bursts of at most one tick are caught up.
         self.next_burst = self.next_burst.max(Instant(live.now().0.saturating_sub(super::TICK.0)));
         while self.next_burst <= live.now() {
-            let available = self.waiting.len().saturating_sub(if is_calm { 0 } else { self.reserve });
+            let available =
+                self.waiting.len().saturating_sub(if is_calm { 0 } else { self.reserve });
             let size = 1 + xxh64(&(self.waiting.len() as u64).to_le_bytes(), self.seed) % BURST_MAX;
             let size = available.min(usize::try_from(size).unwrap_or(1));
             if size == 0 {
@@ -122,6 +143,10 @@ impl InputFeed {
             due.extend(self.waiting.drain(..size));
             self.next_burst = self.next_burst.plus(Duration(self.interval.0 * size as u64));
         }
-        if due.is_empty() { Ok(()) } else { control.enqueue_input(live, &self.topic, due).map(drop) }
+        if due.is_empty() {
+            Ok(())
+        } else {
+            control.enqueue_input(live, &self.topic, due).map(drop)
+        }
     }
 }

@@ -1,9 +1,14 @@
-//! One run of a test in which Tribunal starts the instances of the application, writes its input and injects outages.
+//! One run of a test in which Tribunal starts the instances of the application, writes its input
+//! and injects outages.
 //!
-//! A service keeps running, so the run ends when the application has finished its work or has stopped making progress. The
-//! instances then receive SIGTERM.
+//! A service keeps running, so the run ends when the application has finished its work or has
+//! stopped making progress. The instances then receive SIGTERM.
 
-#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a run has a limit in real time")]
+#![allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "a run has a limit in real time"
+)]
 
 mod cluster;
 mod input;
@@ -20,7 +25,9 @@ use tribunal_core::trace::narration::fault::FaultSentence;
 use tribunal_core::trial::shrink::fault_document;
 use tribunal_core::trial::verdict::{FailureKind, FailureReason, VerdictStatus};
 
-use super::{ApplicationExit, ClusterVerdict, ExpectedValues, Interrupt, RunFacts, TestCluster, TestPlan};
+use super::{
+    ApplicationExit, ClusterVerdict, ExpectedValues, Interrupt, RunFacts, TestCluster, TestPlan,
+};
 use crate::control::api::verdict::watch_command;
 use crate::control::{ClusterControl, DEFAULT_APPLICATION, OutageReport, OutageSpec, TopicOptions};
 use crate::instances::{ApplicationOptions, Fatal, InstanceDescription};
@@ -36,7 +43,8 @@ const TICK: Duration = Duration::from_millis(100);
 const ERRORS_MAX: usize = 5;
 const INITIAL_INPUT_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The times that decide when a run ends. Waiting is expensive in real time, so the times are shorter there.
+/// The times that decide when a run ends. Waiting is expensive in real time, so the times are
+/// shorter there.
 #[derive(Clone, Copy)]
 struct Patience {
     /// The time after which the input is written even though no client reads.
@@ -62,7 +70,8 @@ const SIMULATED_TIME: Patience = Patience {
     incomplete: Duration::from_secs(75),
     behind: Duration::from_secs(330),
 };
-/// The time after the last fault at which an application that keeps working is stopped, unless the test sets a duration.
+/// The time after the last fault at which an application that keeps working is stopped, unless the
+/// test sets a duration.
 const BUSY_MAX: Duration = Duration::from_secs(600);
 
 /// The options that all runs of a test share.
@@ -101,7 +110,8 @@ pub struct Run<'a> {
     pub prints_output: bool,
     /// Whether a run that does not pass is diagnosed.
     pub diagnoses: bool,
-    /// The file in which the trace of a failed run is saved, or that of any run if `keeps_trace` is set.
+    /// The file in which the trace of a failed run is saved, or that of any run if `keeps_trace` is
+    /// set.
     pub trace: Option<&'a Path>,
     pub keeps_trace: bool,
     pub session: Option<&'a Path>,
@@ -174,7 +184,8 @@ impl SupervisedTest {
         let real_start = std::time::Instant::now();
         let (scenario, cluster, live, control, _) = self.start_cluster(run)?;
         let (started, deadline) = (live.now(), real_start + self.plan.timeout);
-        let mut active = ActiveRun { test: self, live, control, cluster, feeds: Vec::new(), started, deadline };
+        let mut active =
+            ActiveRun { test: self, live, control, cluster, feeds: Vec::new(), started, deadline };
         active.start(run, interrupt)?;
         let ending = active.serve(interrupt)?;
         let length = active.live.now().since(active.started);
@@ -195,7 +206,9 @@ impl ActiveRun<'_> {
             control.produce(live, &input.topic, initial, INITIAL_INPUT_TIMEOUT)?;
             self.feeds.push(feed);
         }
-        run.outages.iter().for_each(|outage| control.prepare(outage.clone(), run.has_optional_outages));
+        run.outages
+            .iter()
+            .for_each(|outage| control.prepare(outage.clone(), run.has_optional_outages));
         let options = ApplicationOptions {
             name: DEFAULT_APPLICATION.to_owned(),
             command: test.plan.command.clone(),
@@ -211,7 +224,8 @@ impl ActiveRun<'_> {
         Ok(())
     }
 
-    /// Returns an error if the run cannot have a verdict. Otherwise, returns whether it has exceeded its limit in real time.
+    /// Returns an error if the run cannot have a verdict. Otherwise, returns whether it has
+    /// exceeded its limit in real time.
     fn check_limits(&self, interrupt: &Interrupt) -> Result<bool, RunError> {
         if interrupt.load(Ordering::Relaxed) {
             return Err(RunError::Interrupted);
@@ -228,7 +242,8 @@ impl ActiveRun<'_> {
 
     fn serve(&mut self, interrupt: &Interrupt) -> Result<Ending, RunError> {
         let patience = if self.test.is_simulated { SIMULATED_TIME } else { REAL_TIME };
-        // The idle time that the unfinished work permits. It is determined once in each idle period.
+        // The idle time that the unfinished work permits. It is determined once in each idle
+        // period.
         let mut idle_limit = None;
         loop {
             self.live.serve_for(TICK);
@@ -238,24 +253,34 @@ impl ActiveRun<'_> {
                 return Ok(Ending::TimedOut);
             }
             let (now, calm_from) = (self.live.now(), self.control.calm_from(&self.live));
-            let has_reader = self.control.monitor.shared.outages.borrow().has_reader || self.live.has_active_application();
+            let has_reader = self.control.monitor.shared.outages.borrow().has_reader
+                || self.live.has_active_application();
             if has_reader || now.since(self.started) >= patience.reader {
-                self.feeds.iter_mut().try_for_each(|feed| feed.write_due(now >= calm_from, &mut self.control, &mut self.live))?;
+                self.feeds.iter_mut().try_for_each(|feed| {
+                    feed.write_due(now >= calm_from, &mut self.control, &mut self.live)
+                })?;
             }
             let idle = self.control.idle_time(&self.live);
             let supervisor = self.control.monitor.shared.supervisor.borrow();
-            let will_restart =
-                now <= calm_from.max(supervisor.last_change(now).plus(patience.finished)) && supervisor.has_been_signaled();
-            let errors = supervisor.problems.failures.iter().filter(|failure| !failure.is_accepted).count();
-            let is_hopeless = errors >= if self.live.has_active_application() { ERRORS_MAX } else { 1 };
+            let will_restart = now
+                <= calm_from.max(supervisor.last_change(now).plus(patience.finished))
+                && supervisor.has_been_signaled();
+            let errors =
+                supervisor.problems.failures.iter().filter(|failure| !failure.is_accepted).count();
+            let is_hopeless =
+                errors >= if self.live.has_active_application() { ERRORS_MAX } else { 1 };
             if is_hopeless || (!supervisor.has_active_instance() && !will_restart) {
                 return Ok(Ending::Exited);
             }
             drop(supervisor);
             match self.test.duration {
-                Some(duration) if now.since(self.started) >= duration => return Ok(Ending::Duration),
+                Some(duration) if now.since(self.started) >= duration => {
+                    return Ok(Ending::Duration);
+                }
                 Some(_) => continue,
-                None if now.since(calm_from.max(self.started).plus(self.test.input_time)) >= BUSY_MAX => {
+                None if now.since(calm_from.max(self.started).plus(self.test.input_time))
+                    >= BUSY_MAX =>
+                {
                     return Ok(Ending::StillBusy);
                 }
                 None => {}
@@ -266,7 +291,11 @@ impl ActiveRun<'_> {
             }
             let limit = *idle_limit.get_or_insert_with(|| self.idle_limit(patience));
             if idle >= limit {
-                return Ok(if limit == patience.finished { Ending::Finished } else { Ending::Idle(limit) });
+                return Ok(if limit == patience.finished {
+                    Ending::Finished
+                } else {
+                    Ending::Idle(limit)
+                });
             }
         }
     }
@@ -279,12 +308,23 @@ impl ActiveRun<'_> {
         if self.control.unfinished_work(&self.live).is_some() {
             return patience.behind;
         }
-        let verdict = self.control.verdict(&self.live, &self.test.plan.requirements(&self.test.expected_values, Vec::new()));
-        let mut unmet = verdict.requirements.iter().filter_map(|requirement| requirement.failure.as_ref());
+        let verdict = self.control.verdict(
+            &self.live,
+            &self.test.plan.requirements(&self.test.expected_values, Vec::new()),
+        );
+        let mut unmet =
+            verdict.requirements.iter().filter_map(|requirement| requirement.failure.as_ref());
         let is_final = |kind: &FailureKind| {
-            matches!(kind, FailureKind::DuplicateOutput | FailureKind::UnexpectedOutput | FailureKind::TooSlow)
+            matches!(
+                kind,
+                FailureKind::DuplicateOutput | FailureKind::UnexpectedOutput | FailureKind::TooSlow
+            )
         };
-        if unmet.all(|failure| is_final(&failure.kind)) { patience.finished } else { patience.incomplete }
+        if unmet.all(|failure| is_final(&failure.kind)) {
+            patience.finished
+        } else {
+            patience.incomplete
+        }
     }
 
     fn stop(&mut self, ending: Ending, interrupt: &Interrupt) -> Result<(), RunError> {
@@ -303,7 +343,11 @@ impl ActiveRun<'_> {
     }
 
     /// Returns the report's rows about the instances, the input and the outages.
-    fn rows(&self, (ending, length): (Ending, Duration), outages: &[OutageReport]) -> Vec<(&'static str, String)> {
+    fn rows(
+        &self,
+        (ending, length): (Ending, Duration),
+        outages: &[OutageReport],
+    ) -> Vec<(&'static str, String)> {
         let (test, supervisor) = (self.test, self.control.monitor.shared.supervisor.borrow());
         let clock = if test.is_simulated { " of simulated time" } else { "" };
         let end = match ending {
@@ -314,33 +358,56 @@ impl ActiveRun<'_> {
             Ending::StillBusy => " and kept working; use --duration to stop it earlier".to_owned(),
             Ending::TimedOut => " and exceeded --timeout".to_owned(),
         };
-        let count = counted(supervisor.instances.iter().filter(|instance| instance.describe().starts > 0).count(), "instance");
+        let count = counted(
+            supervisor.instances.iter().filter(|instance| instance.describe().starts > 0).count(),
+            "instance",
+        );
         let mut rows = vec![("command", format!("{count} ran for {length}{clock}{end}"))];
         for (input, feed) in test.inputs.iter().zip(&self.feeds) {
             rows.push((
                 "input",
-                format!("Tribunal wrote {} to {}", counted(input.records.len() - feed.len(), "record"), input.topic),
+                format!(
+                    "Tribunal wrote {} to {}",
+                    counted(input.records.len() - feed.len(), "record"),
+                    input.topic
+                ),
             ));
         }
         rows.extend(outages.iter().map(|outage| ("outage", outage.text.clone())));
-        if let Some(first) = supervisor.problems.failures.iter().find(|failure| failure.is_accepted) {
+        if let Some(first) = supervisor.problems.failures.iter().find(|failure| failure.is_accepted)
+        {
             let exits = counted(supervisor.problems.failures.len(), "exit");
-            let output = first.output.last().map(|line| format!(", after printing: {line}")).unwrap_or_default();
-            let text = format!("{exits} with an error; first, {} {} at {}{output}", first.instance, first.exit, first.at);
+            let output = first
+                .output
+                .last()
+                .map(|line| format!(", after printing: {line}"))
+                .unwrap_or_default();
+            let text = format!(
+                "{exits} with an error; first, {} {} at {}{output}",
+                first.instance, first.exit, first.at
+            );
             rows.push(("restarts", text));
         }
         let unsent_offsets = self.control.monitor.shared.outages.borrow().unsent_offsets.clone();
-        for (process, since) in unsent_offsets.into_iter().filter(|_| matches!(ending, Ending::Idle(_))) {
+        for (process, since) in
+            unsent_offsets.into_iter().filter(|_| matches!(ending, Ending::Idle(_)))
+        {
             let text = format!(
-                "{} sent AddOffsetsToTxn at {since} but never sent the offsets; after brokers have been down, librdkafka can hang in \
-                 send_offsets_to_transaction (its issue 5511), so end the process if that call outlasts its timeout",
+                "{} sent AddOffsetsToTxn at {since} but never sent the offsets; after brokers \
+                 have been down, librdkafka can hang in send_offsets_to_transaction (its issue \
+                 5511), so end the process if that call outlasts its timeout",
                 self.live.name_of(process)
             );
             rows.push(("stuck", text));
         }
         for destination in supervisor.lockstep.iter().flat_map(|lockstep| &lockstep.refused) {
             let option = tribunal_core::escape::quoted(destination);
-            rows.push(("refused", format!("a connection to {destination}; to permit it, pass --allow-connection {option}")));
+            rows.push((
+                "refused",
+                format!(
+                    "a connection to {destination}; to permit it, pass --allow-connection {option}"
+                ),
+            ));
         }
         rows
     }
@@ -355,40 +422,87 @@ impl ActiveRun<'_> {
         let outages = self.control.outage_reports();
         let mut rows = self.rows((ending, length), &outages);
         let lockstep = self.control.monitor.shared.supervisor.borrow_mut().lockstep.take();
-        let real_influences: Vec<String> = lockstep.iter().flat_map(|lockstep| lockstep.real_influences.iter().cloned()).collect();
-        rows.extend(real_influences.iter().map(|influence| ("real time", format!("{influence}, so the run may not repeat"))));
+        let real_influences: Vec<String> =
+            lockstep.iter().flat_map(|lockstep| lockstep.real_influences.iter().cloned()).collect();
+        rows.extend(
+            real_influences
+                .iter()
+                .map(|influence| ("real time", format!("{influence}, so the run may not repeat"))),
+        );
         if lockstep.as_ref().is_some_and(|lockstep| lockstep.has_random_addresses) {
             rows.push((
                 "real time",
-                "the system forbids disabling address space randomization, so the run may not repeat".to_owned(),
+                "the system forbids disabling address space randomization, so the run may not \
+                 repeat"
+                    .to_owned(),
             ));
         }
         let failure = if ending == Ending::TimedOut {
-            Some(FailureReason::new("command", FailureKind::ApplicationFailed, "the run exceeded --timeout"))
+            Some(FailureReason::new(
+                "command",
+                FailureKind::ApplicationFailed,
+                "the run exceeded --timeout",
+            ))
         } else {
-            let problem = self.control.monitor.shared.supervisor.borrow().verify(&self.test.verification);
+            let problem =
+                self.control.monitor.shared.supervisor.borrow().verify(&self.test.verification);
             problem.map(|problem| {
-                FailureReason::new("verify", FailureKind::ApplicationFailed, format!("the --verify command {problem}"))
+                FailureReason::new(
+                    "verify",
+                    FailureKind::ApplicationFailed,
+                    format!("the --verify command {problem}"),
+                )
             })
         };
         let facts = RunFacts {
             seed: run.seed,
-            end: if ending == Ending::TimedOut { ApplicationExit::TimedOut } else { ApplicationExit::Exited(Some(0)) },
+            end: if ending == Ending::TimedOut {
+                ApplicationExit::TimedOut
+            } else {
+                ApplicationExit::Exited(Some(0))
+            },
             elapsed,
             failure,
             rows: Some(rows),
             diagnoses: run.diagnoses,
-            trigger: (lockstep.is_some() && real_influences.is_empty()).then(|| self.fault_texts(&outages)),
+            trigger: (lockstep.is_some() && real_influences.is_empty())
+                .then(|| self.fault_texts(&outages)),
         };
         let expected = (Some(scenario), self.test.expected_values.as_slice());
-        let mut result = self.test.plan.evaluate(&mut self.cluster, (&mut self.live, &self.control), expected, Vec::new(), facts);
+        let mut result = self.test.plan.evaluate(
+            &mut self.cluster,
+            (&mut self.live, &self.control),
+            expected,
+            Vec::new(),
+            facts,
+        );
         let is_failed = result.verdict.status() == VerdictStatus::Failed;
-        let watch = run.trace.filter(|_| run.keeps_trace || is_failed).map(|file| self.save_trace(file, &result)).transpose()?;
+        let watch = run
+            .trace
+            .filter(|_| run.keeps_trace || is_failed)
+            .map(|file| self.save_trace(file, &result))
+            .transpose()?;
         self.live.finish_recording().transpose().map_err(SetupError::new)?;
-        let (mut instances, digest) = (self.control.instances(None), lockstep.map(|lockstep| lockstep.digest));
-        // An instance that has failed was started again, but its output before the first failure is what matters.
-        for failure in self.control.monitor.shared.supervisor.borrow().problems.failures.iter().rev().filter(|it| !it.is_accepted) {
-            instances.iter_mut().filter(|it| it.name == failure.instance).for_each(|it| it.output.clone_from(&failure.output));
+        let (mut instances, digest) =
+            (self.control.instances(None), lockstep.map(|lockstep| lockstep.digest));
+        // An instance that has failed was started again, but its output before the first failure is
+        // what matters.
+        for failure in self
+            .control
+            .monitor
+            .shared
+            .supervisor
+            .borrow()
+            .problems
+            .failures
+            .iter()
+            .rev()
+            .filter(|it| !it.is_accepted)
+        {
+            instances
+                .iter_mut()
+                .filter(|it| it.name == failure.instance)
+                .for_each(|it| it.output.clone_from(&failure.output));
         }
         if let Some(keys) = result.json.as_object_mut() {
             keys.insert("outages".to_owned(), json!(outages));
@@ -398,14 +512,37 @@ impl ActiveRun<'_> {
             keys.insert("real_influences".to_owned(), json!(real_influences));
         }
         let name = |process| self.live.name_of(process);
-        let random_faults = self.live.world().random_faults().iter().filter_map(|fault| fault_document(fault, &name)).collect();
-        Ok(RunResult { result, outages, instances, digest, real_influences, length, random_faults, watch })
+        let random_faults = self
+            .live
+            .world()
+            .random_faults()
+            .iter()
+            .filter_map(|fault| fault_document(fault, &name))
+            .collect();
+        Ok(RunResult {
+            result,
+            outages,
+            instances,
+            digest,
+            real_influences,
+            length,
+            random_faults,
+            watch,
+        })
     }
 
     /// Describes every outage and fault of the run.
     fn fault_texts(&self, outages: &[OutageReport]) -> Vec<String> {
-        let hits = outages.iter().filter(|outage| outage.hit.is_some()).map(|outage| format!("The outage {}.", outage.text));
-        let scripted = self.live.fault_specs().into_iter().enumerate().filter(|(number, _)| !self.control.is_outage(*number));
+        let hits = outages
+            .iter()
+            .filter(|outage| outage.hit.is_some())
+            .map(|outage| format!("The outage {}.", outage.text));
+        let scripted = self
+            .live
+            .fault_specs()
+            .into_iter()
+            .enumerate()
+            .filter(|(number, _)| !self.control.is_outage(*number));
         let faults = scripted.map(|(_, fault)| fault).chain(self.live.world().random_faults());
         hits.chain(faults.map(|fault| FaultSentence::new(&fault.text, None).sentence())).collect()
     }

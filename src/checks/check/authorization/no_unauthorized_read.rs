@@ -1,10 +1,13 @@
-//! `no-read-without-right`: a client receives records only from topics that it is authorized to read.
+//! `no-read-without-right`: a client receives records only from topics that it is authorized to
+//! read.
 //!
-//! The check uses the ACLs that the broker had when the fetch arrived. A client can therefore keep reading briefly after its
-//! permission is revoked, until the broker applies the change and any waiting fetch completes.
+//! The check uses the ACLs that the broker had when the fetch arrived. A client can therefore keep
+//! reading briefly after its permission is revoked, until the broker applies the change and any
+//! waiting fetch completes.
 //!
-//! The check fails at the fetch response that contains the records, or at the poll that returns them. A response event names only
-//! one partition, so the other partitions in a response to an external client are not checked.
+//! The check fails at the fetch response that contains the records, or at the poll that returns
+//! them. A response event names only one partition, so the other partitions in a response to an
+//! external client are not checked.
 //!
 //! The check is not exercised if no record was read by a client that is subject to ACLs.
 
@@ -23,25 +26,35 @@ impl NoUnauthorizedRead {
     #[inline(never)]
     fn evaluate(&mut self, ctx: CheckContext<'_>) {
         let read = match &ctx.event.fact {
-            Fact::Client(ClientFact::PollReturned { poll }) => poll.records.first().map(|first| (poll.partition, first.offset)),
+            Fact::Client(ClientFact::PollReturned { poll }) => {
+                poll.records.first().map(|first| (poll.partition, first.offset))
+            }
             // A response with an error may name the partition to which access was denied.
             Fact::Network(NetworkFact::MessageSent { message, .. }) => {
-                let has_records = message.api == ApiKey::Fetch && message.batches > 0 && message.error.is_none();
+                let has_records =
+                    message.api == ApiKey::Fetch && message.batches > 0 && message.error.is_none();
                 message.partition.zip(message.offset).filter(|_| has_records)
             }
             _ => return self.1.observe(ctx.event),
         };
         let Some((partition, offset)) = read else { return };
-        match self.1.evaluate(ctx.event.trail.origin, Operation::Read, &ctx.names.topic(partition.topic)) {
+        match self.1.evaluate(
+            ctx.event.trail.origin,
+            Operation::Read,
+            &ctx.names.topic(partition.topic),
+        ) {
             None => {}
             Some(Ok(())) => self.0.count_case(),
             Some(Err(client)) => {
-                let (principal, location) = (escaped(client.principal.as_bytes()), ctx.names.location(partition, offset));
+                let (principal, location) =
+                    (escaped(client.principal.as_bytes()), ctx.names.location(partition, offset));
                 self.0.violate(
                     ctx,
                     ViolationKind("unauthorized-read"),
                     Some(LogPosition::new(partition, offset)),
-                    format!("{principal} received {location} without permission to read that topic"),
+                    format!(
+                        "{principal} received {location} without permission to read that topic"
+                    ),
                 );
             }
         }
@@ -51,7 +64,8 @@ impl NoUnauthorizedRead {
 impl Check for NoUnauthorizedRead {
     const INFO: CheckInfo = CheckInfo {
         name: "no-read-without-right",
-        sentence: "A client receives records only from topics that the broker's ACLs allow it to read.",
+        sentence: "A client receives records only from topics that the broker's ACLs allow it to \
+                   read.",
         needs: "fetch responses and polls with records",
         unexercised: "no client that is subject to ACLs read a record",
         advisory: false,
@@ -59,7 +73,11 @@ impl Check for NoUnauthorizedRead {
 
     fn observes(fact: &Fact) -> bool {
         RequestPermissions::observes(fact)
-            || matches!(fact, Fact::Client(ClientFact::PollReturned { .. }) | Fact::Network(NetworkFact::MessageSent { .. }))
+            || matches!(
+                fact,
+                Fact::Client(ClientFact::PollReturned { .. })
+                    | Fact::Network(NetworkFact::MessageSent { .. })
+            )
     }
 
     #[inline(always)]

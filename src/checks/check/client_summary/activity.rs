@@ -1,18 +1,21 @@
-//! Tracks which faults, groups and clients took part in a run. The verdict uses this information to decide whether the run tested
-//! what its scenario describes.
+//! Tracks which faults, groups and clients took part in a run. The verdict uses this information to
+//! decide whether the run tested what its scenario describes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{
-    ApiKey, ClientFact, ControllerFact, Event, Fact, FaultFact, FaultIndex, GroupFact, NetworkFact, ShareFact, WorldFact,
+    ApiKey, ClientFact, ControllerFact, Event, Fact, FaultFact, FaultIndex, GroupFact, NetworkFact,
+    ShareFact, WorldFact,
 };
 use tribunal_model::ids::{BrokerSet, ProcessId, Step};
 use tribunal_model::time::{Duration, Instant};
 
-/// The time after the creation of a topic during which a broker may still report the topic as unknown.
+/// The time after the creation of a topic during which a broker may still report the topic as
+/// unknown.
 const PROPAGATION_DELAY: Duration = Duration::from_millis(200);
-/// The value that replaces [`PROPAGATION_DELAY`] once a fault has fired, because a fault can delay the metadata.
+/// The value that replaces [`PROPAGATION_DELAY`] once a fault has fired, because a fault can delay
+/// the metadata.
 const PROPAGATION_DELAY_WITH_FAULTS: Duration = Duration::from_secs(1);
 
 /// A client process that terminated because of an error.
@@ -31,7 +34,8 @@ pub struct ClientHalt {
 #[non_exhaustive]
 pub struct AdminResult {
     pub client: ProcessId,
-    /// The time at which the client last started. Commands that were submitted earlier were lost with its previous incarnation.
+    /// The time at which the client last started. Commands that were submitted earlier were lost
+    /// with its previous incarnation.
     pub started_at: Instant,
     pub api: ApiKey,
     pub error: Option<ErrorCode>,
@@ -53,7 +57,8 @@ pub struct Activity {
     pub victims: BTreeMap<FaultIndex, Option<ProcessId>>,
     /// The brokers that have hosted a replica of any topic.
     pub replica_hosts: BrokerSet,
-    /// Whether a client requested the metadata of an unknown topic well after the last topic had been created.
+    /// Whether a client requested the metadata of an unknown topic well after the last topic had
+    /// been created.
     pub has_unknown_topic: bool,
     /// The faults whose target matched no process, each with the step at which it was due.
     pub missed: BTreeMap<FaultIndex, Step>,
@@ -68,7 +73,8 @@ pub struct Activity {
     /// The number of records that brokers returned to external consumers.
     pub fetched_records: u64,
     pub halts: Vec<ClientHalt>,
-    /// For each user who presented an expired token, the time of the first rejection and the number of rejections.
+    /// For each user who presented an expired token, the time of the first rejection and the number
+    /// of rejections.
     pub expired_tokens: BTreeMap<String, (Instant, u64)>,
     /// The results of all admin commands, in order.
     #[doc(hidden)]
@@ -83,7 +89,8 @@ pub struct Activity {
 }
 
 impl Activity {
-    /// Notes that a record was sent, or that the client `active` received a record or an acknowledgment.
+    /// Notes that a record was sent, or that the client `active` received a record or an
+    /// acknowledgment.
     fn note_record(&mut self, active: Option<ProcessId>) {
         self.active.extend(active);
         self.has_records = true;
@@ -98,7 +105,11 @@ impl Activity {
             && message.api == ApiKey::Metadata
             && message.error == Some(ErrorCode::UnknownTopicOrPartition)
         {
-            let propagation = if self.fired.is_empty() { PROPAGATION_DELAY } else { PROPAGATION_DELAY_WITH_FAULTS };
+            let propagation = if self.fired.is_empty() {
+                PROPAGATION_DELAY
+            } else {
+                PROPAGATION_DELAY_WITH_FAULTS
+            };
             self.has_unknown_topic |= event.at.since(self.topics_changed_at) > propagation;
         }
     }
@@ -108,13 +119,16 @@ impl Activity {
         match &event.fact {
             Fact::Client(ClientFact::SendInvoked { .. }) => self.note_record(None),
             Fact::Client(ClientFact::SendAcknowledged { .. }) => self.note_record(Some(process)),
-            Fact::Client(ClientFact::PollReturned { poll }) if !poll.records.is_empty() => self.note_record(Some(process)),
+            Fact::Client(ClientFact::PollReturned { poll }) if !poll.records.is_empty() => {
+                self.note_record(Some(process))
+            }
             Fact::Client(ClientFact::RecordsFetched { from, to, .. }) => {
                 self.fetched_records += to.0.saturating_sub(from.0);
                 self.note_record(Some(process));
             }
             Fact::Share(ShareFact::RecordsAcquired { client, records, .. }) => {
-                self.fetched_records += records.iter().map(|range| range.last.next().since(range.first)).sum::<u64>();
+                self.fetched_records +=
+                    records.iter().map(|range| range.last.next().since(range.first)).sum::<u64>();
                 self.note_record(Some(*client));
             }
             Fact::Client(ClientFact::AdminAnswered { api, code }) => {
@@ -134,9 +148,9 @@ impl Activity {
             }
             Fact::Client(ClientFact::Subscribed { group, .. })
             | Fact::Share(ShareFact::ShareMemberJoined { group, .. })
-            | Fact::Group(GroupFact::MemberJoined { group, .. } | GroupFact::OffsetCommitted { group, .. })
-                if !self.groups.contains(group.as_str()) =>
-            {
+            | Fact::Group(
+                GroupFact::MemberJoined { group, .. } | GroupFact::OffsetCommitted { group, .. },
+            ) if !self.groups.contains(group.as_str()) => {
                 self.groups.insert(group.as_str().to_owned());
             }
             Fact::Fault(FaultFact::FaultStruck { fault, target }) => {
@@ -158,13 +172,21 @@ impl Activity {
             Fact::Controller(ControllerFact::PartitionChanged { now, .. }) => {
                 self.replica_hosts = self.replica_hosts.union(now.replica_set());
             }
-            // Internal topics count too, because sarama requests the metadata of `__consumer_offsets` before that topic exists.
+            // Internal topics count too, because sarama requests the metadata of
+            // `__consumer_offsets` before that topic exists.
             Fact::Controller(ControllerFact::TopicCreated { .. }) => {
-                (self.has_unknown_topic, self.topics_changed_at) = (false, self.topics_changed_at.max(event.at));
+                (self.has_unknown_topic, self.topics_changed_at) =
+                    (false, self.topics_changed_at.max(event.at));
             }
-            Fact::Controller(ControllerFact::TopicDeleted { .. }) => self.topics_changed_at = Instant(u64::MAX),
-            Fact::Fault(FaultFact::FaultMissed { fault }) => _ = self.missed.insert(*fault, event.step),
-            Fact::Network(NetworkFact::ConnectionOpened { .. }) if matches!(process, ProcessId::Client(_)) => {
+            Fact::Controller(ControllerFact::TopicDeleted { .. }) => {
+                self.topics_changed_at = Instant(u64::MAX)
+            }
+            Fact::Fault(FaultFact::FaultMissed { fault }) => {
+                _ = self.missed.insert(*fault, event.step)
+            }
+            Fact::Network(NetworkFact::ConnectionOpened { .. })
+                if matches!(process, ProcessId::Client(_)) =>
+            {
                 self.connected.insert(process);
             }
             Fact::Network(
@@ -173,11 +195,21 @@ impl Activity {
                 | NetworkFact::RequestRefused { fault, .. },
             ) => _ = self.affected_messages.insert(*fault),
             Fact::Network(NetworkFact::TokenRefused { identity, off_ms: Some(0..), .. }) => {
-                self.expired_tokens.entry(identity.user().to_owned()).or_insert((event.at, 0)).1 += 1;
+                self.expired_tokens.entry(identity.user().to_owned()).or_insert((event.at, 0)).1 +=
+                    1;
             }
-            Fact::World(WorldFact::ProcessStarted { .. }) => _ = self.started_at.insert(process, event.at),
-            Fact::World(WorldFact::ProcessHalted { why: reason, .. }) if matches!(process, ProcessId::Client(_)) => {
-                self.halts.push(ClientHalt { process, step: event.step, at: event.at, why: reason.to_string() });
+            Fact::World(WorldFact::ProcessStarted { .. }) => {
+                _ = self.started_at.insert(process, event.at)
+            }
+            Fact::World(WorldFact::ProcessHalted { why: reason, .. })
+                if matches!(process, ProcessId::Client(_)) =>
+            {
+                self.halts.push(ClientHalt {
+                    process,
+                    step: event.step,
+                    at: event.at,
+                    why: reason.to_string(),
+                });
             }
             _ => {}
         }

@@ -1,7 +1,8 @@
 //! Finds the partitions whose LogAppendTime timestamps go back.
 //!
-//! A leader stamps each batch with its own wall clock and does not compare that time with the previous batch. A new leader with a
-//! slower clock therefore writes earlier timestamps, and a search by timestamp can skip those records.
+//! A leader stamps each batch with its own wall clock and does not compare that time with the
+//! previous batch. A new leader with a slower clock therefore writes earlier timestamps, and a
+//! search by timestamp can skip those records.
 
 use std::collections::VecDeque;
 
@@ -12,10 +13,12 @@ use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
 use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::{Duration, Timestamp};
 
-/// The number of batches that are kept for a partition, because a new leader may lack the last ones.
+/// The number of batches that are kept for a partition, because a new leader may lack the last
+/// ones.
 const BATCHES_MAX: usize = 64;
 
-/// The largest decrease of the LogAppendTime timestamps in a partition, if that decrease is at least one second.
+/// The largest decrease of the LogAppendTime timestamps in a partition, if that decrease is at
+/// least one second.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct TimestampRegression {
@@ -36,8 +39,18 @@ pub(super) struct AppendTimes {
 }
 
 impl AppendTimes {
-    pub(super) fn append(&mut self, leader: ProcessId, partition: TopicPartition, batch: &BatchFacts, state: &SharedState) {
-        let Some(record) = batch.records.last().filter(|_| state.retention_state.has_log_append_time(partition.topic)) else {
+    pub(super) fn append(
+        &mut self,
+        leader: ProcessId,
+        partition: TopicPartition,
+        batch: &BatchFacts,
+        state: &SharedState,
+    ) {
+        let Some(record) = batch
+            .records
+            .last()
+            .filter(|_| state.retention_state.has_log_append_time(partition.topic))
+        else {
             return;
         };
         let latest = self.latest.entry(partition).or_default();
@@ -45,11 +58,17 @@ impl AppendTimes {
         latest.push_front((batch.base, record.timestamp));
         latest.truncate(BATCHES_MAX);
         let Some((_, previous)) = latest.get(1) else { return };
-        let by = Duration::from_millis(u64::try_from(previous.0.saturating_sub(record.timestamp.0)).unwrap_or(0));
-        let is_largest = by >= MIN_REPORTED_WAIT && self.regressions.get(&partition).is_none_or(|largest| by > largest.by);
+        let by = Duration::from_millis(
+            u64::try_from(previous.0.saturating_sub(record.timestamp.0)).unwrap_or(0),
+        );
+        let is_largest = by >= MIN_REPORTED_WAIT
+            && self.regressions.get(&partition).is_none_or(|largest| by > largest.by);
         if is_largest && !is_internal(&state.names.topic(partition.topic)) {
             let (name, broker) = (state.names.partition(partition), leader.to_string());
-            self.regressions.insert(partition, TimestampRegression { partition: name, offset: batch.base, by, broker });
+            self.regressions.insert(
+                partition,
+                TimestampRegression { partition: name, offset: batch.base, by, broker },
+            );
         }
     }
 

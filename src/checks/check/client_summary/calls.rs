@@ -1,5 +1,5 @@
-//! Tracks the outcomes of client calls other than sending, polling and committing offsets. The tracked calls are transactional,
-//! group membership and admin operations.
+//! Tracks the outcomes of client calls other than sending, polling and committing offsets. The
+//! tracked calls are transactional, group membership and admin operations.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,8 @@ struct CallStats {
     pending_call: Option<(&'static str, Instant)>,
     transactions: TransactionCounts,
     began_at: Option<Instant>,
-    /// The error that prevents the client from continuing until it reinitializes or rejoins its group.
+    /// The error that prevents the client from continuing until it reinitializes or rejoins its
+    /// group.
     fatal_error: Option<(ErrorCode, Instant)>,
 }
 
@@ -35,11 +36,19 @@ impl CallTracker {
                 self.producer_by_id.insert(id.clone(), event.process);
                 self.caller(event).pending_call = Some((call.text(), event.at));
             }
-            ClientFact::TransactionReturned { call, code, .. } => self.caller(event).end_call(*call, *code, event.at),
-            ClientFact::TransactionCallRefused { call, .. } => self.caller(event).fail(call.text(), ErrorCode::InvalidTxnState),
+            ClientFact::TransactionReturned { call, code, .. } => {
+                self.caller(event).end_call(*call, *code, event.at)
+            }
+            ClientFact::TransactionCallRefused { call, .. } => {
+                self.caller(event).fail(call.text(), ErrorCode::InvalidTxnState)
+            }
             ClientFact::ReadFailed { code, .. } => self.caller(event).fail("poll", *code),
-            ClientFact::AdminAnswered { api, code: Some(code) } => self.caller(event).fail(api.text(), *code),
-            ClientFact::MembershipLost { code, .. } => self.caller(event).fatal_error = Some((*code, event.at)),
+            ClientFact::AdminAnswered { api, code: Some(code) } => {
+                self.caller(event).fail(api.text(), *code)
+            }
+            ClientFact::MembershipLost { code, .. } => {
+                self.caller(event).fatal_error = Some((*code, event.at))
+            }
             ClientFact::GroupJoined { .. } => self.caller(event).fatal_error = None,
             _ => {}
         }
@@ -48,7 +57,8 @@ impl CallTracker {
     /// Counts the transactions that the coordinator aborted because they timed out.
     pub(super) fn observe_transaction(&mut self, fact: &TransactionFact) {
         if let TransactionFact::TransactionTimedOut { id, .. } = fact
-            && let Some(caller) = self.producer_by_id.get(id).and_then(|process| self.callers.get_mut(process))
+            && let Some(caller) =
+                self.producer_by_id.get(id).and_then(|process| self.callers.get_mut(process))
         {
             caller.transactions.timed_out += 1;
             caller.began_at = None;
@@ -67,7 +77,10 @@ impl CallTracker {
         let summarize = |(process, caller): (&ProcessId, &CallStats)| CallSummary {
             client: names.process(*process).into_owned(),
             failed: caller.failed.clone(),
-            unanswered: caller.pending_call.filter(|(_, since)| is_old(since)).map(|(call, since)| (call.to_owned(), since)),
+            unanswered: caller
+                .pending_call
+                .filter(|(_, since)| is_old(since))
+                .map(|(call, since)| (call.to_owned(), since)),
             transactions: TransactionCounts {
                 open: u64::from(caller.began_at.as_ref().is_some_and(is_old)),
                 ..caller.transactions

@@ -1,5 +1,5 @@
-//! Reports the problems of the cluster that persist at the end of a run: replicas outside the ISR, partitions that have no leader
-//! although their replicas are up, and expired certificates.
+//! Reports the problems of the cluster that persist at the end of a run: replicas outside the ISR,
+//! partitions that have no leader although their replicas are up, and expired certificates.
 
 use std::sync::Arc;
 
@@ -8,7 +8,10 @@ use super::append_times::{AppendTimes, TimestampRegression};
 use crate::check::loss::Loss;
 use crate::check::shared::ledger::{Ledger, PartitionLedger};
 use crate::check::shared::state::SharedState;
-use tribunal_model::event::{ControllerFact, Event, Fact, FaultFact, FaultIndex, LogFact, NetworkFact, WorldFact, is_internal};
+use tribunal_model::event::{
+    ControllerFact, Event, Fact, FaultFact, FaultIndex, LogFact, NetworkFact, WorldFact,
+    is_internal,
+};
 use tribunal_model::ids::{BrokerId, BrokerSet, ProcessId, TopicPartition};
 use tribunal_model::sorted::{SortedMap, StableSort};
 use tribunal_model::time::{Duration, Instant};
@@ -43,8 +46,9 @@ pub struct ExpiredCertificate {
 pub struct Health {
     /// The replicas that had been outside the ISR for at least 5 s.
     pub out_of_sync: Vec<OutOfSync>,
-    /// The partitions that have no leader although all of their replicas are running, online and unfenced. The controller elects
-    /// leaders when it unfences a broker, so these partitions do not recover without an operator.
+    /// The partitions that have no leader although all of their replicas are running, online and
+    /// unfenced. The controller elects leaders when it unfences a broker, so these partitions do
+    /// not recover without an operator.
     pub leaderless: Vec<String>,
     pub expired_certificates: Vec<ExpiredCertificate>,
     /// The partitions whose LogAppendTime timestamps go back.
@@ -65,7 +69,8 @@ pub(super) struct HealthTracker {
     /// The failed links, each with the fault that affects it.
     failed_links: Vec<(FaultIndex, ProcessId, ProcessId)>,
     expired: SortedMap<Arc<String>, (Instant, u64)>,
-    /// The holder of the certificate that each server last rejected on a connection to a peer, and the time of the rejection.
+    /// The holder of the certificate that each server last rejected on a connection to a peer, and
+    /// the time of the rejection.
     rejected: SortedMap<(ProcessId, ProcessId), (Arc<String>, Instant)>,
 }
 
@@ -77,14 +82,23 @@ impl HealthTracker {
             Fact::Controller(ControllerFact::PartitionChanged { partition, .. }) => {
                 self.update_isr(*partition, event.at, &state.ledger);
             }
-            Fact::Controller(ControllerFact::BrokerUnfenced { broker, .. }) => self.serving = self.serving.with(*broker),
-            Fact::Controller(ControllerFact::BrokerFenced { broker, .. }) => self.serving = self.serving.without(*broker),
-            Fact::Fault(FaultFact::LinkCut { fault, from, to }) => self.failed_links.push((*fault, *from, *to)),
+            Fact::Controller(ControllerFact::BrokerUnfenced { broker, .. }) => {
+                self.serving = self.serving.with(*broker)
+            }
+            Fact::Controller(ControllerFact::BrokerFenced { broker, .. }) => {
+                self.serving = self.serving.without(*broker)
+            }
+            Fact::Fault(FaultFact::LinkCut { fault, from, to }) => {
+                self.failed_links.push((*fault, *from, *to))
+            }
             Fact::Fault(FaultFact::LinkHealed { fault, from, to }) => {
                 self.failed_links.retain(|link| *link != (*fault, *from, *to));
             }
             Fact::Network(NetworkFact::CertificateRefused { peer, holder, .. }) => {
-                self.expired.get_mut(holder).into_iter().for_each(|(_, rejections)| *rejections += 1);
+                self.expired
+                    .get_mut(holder)
+                    .into_iter()
+                    .for_each(|(_, rejections)| *rejections += 1);
                 self.rejected.insert((event.process, *peer), (Arc::clone(holder), event.at));
             }
             Fact::Log(LogFact::RecordsAppended { partition, batch }) => {
@@ -114,7 +128,9 @@ impl HealthTracker {
             WorldFact::ShutdownRequested {} => None,
             WorldFact::ProcessCrashed { .. } => Some(format!("the broker crashed at {at}")),
             WorldFact::ProcessStopped { .. } => Some(format!("the broker shut down at {at}")),
-            WorldFact::ProcessHalted { why: reason, .. } => Some(format!("the broker halted at {at} ({reason})")),
+            WorldFact::ProcessHalted { why: reason, .. } => {
+                Some(format!("the broker halted at {at} ({reason})"))
+            }
             _ => return,
         };
         if let ProcessId::Broker(broker) = process {
@@ -124,30 +140,53 @@ impl HealthTracker {
     }
 
     fn update_isr(&mut self, partition: TopicPartition, at: Instant, ledger: &Ledger) {
-        let Some(facts) = ledger.partition(partition).and_then(|ledger| ledger.facts.as_deref()) else { return };
+        let Some(facts) = ledger.partition(partition).and_then(|ledger| ledger.facts.as_deref())
+        else {
+            return;
+        };
         let before = self.out_of_sync_since.remove(&partition).unwrap_or_default();
-        let since = |broker: &BrokerId| before.iter().find(|(existing, _)| existing == broker).copied().unwrap_or((*broker, at));
-        let out: Vec<_> = facts.replicas.iter().filter(|broker| !facts.isr.contains(**broker)).map(since).collect();
+        let since = |broker: &BrokerId| {
+            before.iter().find(|(existing, _)| existing == broker).copied().unwrap_or((*broker, at))
+        };
+        let out: Vec<_> = facts
+            .replicas
+            .iter()
+            .filter(|broker| !facts.isr.contains(**broker))
+            .map(since)
+            .collect();
         if !out.is_empty() {
             self.out_of_sync_since.insert(partition, out);
         }
     }
 
     pub(super) fn report(&self, now: Instant, state: &SharedState, losses: Vec<Loss>) -> Health {
-        let mut ledgers: Vec<&PartitionLedger> = state.ledger.data_partitions().filter(|ledger| !ledger.is_deleted).collect();
-        ledgers.stable_sort_by_key(|ledger| (is_internal(&state.names.topic(ledger.partition.topic)), ledger.partition));
+        let mut ledgers: Vec<&PartitionLedger> =
+            state.ledger.data_partitions().filter(|ledger| !ledger.is_deleted).collect();
+        ledgers.stable_sort_by_key(|ledger| {
+            (is_internal(&state.names.topic(ledger.partition.topic)), ledger.partition)
+        });
         let mut out_of_sync: Vec<OutOfSync> = Vec::new();
         for ledger in &ledgers {
             let out = self.out_of_sync_since.get(&ledger.partition).into_iter().flatten();
             for (broker, since) in out.filter(|(_, since)| now.since(*since) >= GRACE_PERIOD) {
-                let (cause, length) = (self.cause(ledger, *broker, *since, state), now.since(*since));
-                let (broker, partition) = (broker.to_string(), state.names.partition(ledger.partition));
-                match out_of_sync.iter_mut().find(|existing| existing.broker == broker && existing.cause == cause) {
+                let (cause, length) =
+                    (self.cause(ledger, *broker, *since, state), now.since(*since));
+                let (broker, partition) =
+                    (broker.to_string(), state.names.partition(ledger.partition));
+                match out_of_sync
+                    .iter_mut()
+                    .find(|existing| existing.broker == broker && existing.cause == cause)
+                {
                     Some(existing) => {
                         existing.partitions.push(partition);
                         existing.length = existing.length.max(length);
                     }
-                    None => out_of_sync.push(OutOfSync { broker, partitions: vec![partition], length, cause }),
+                    None => out_of_sync.push(OutOfSync {
+                        broker,
+                        partitions: vec![partition],
+                        length,
+                        cause,
+                    }),
                 }
             }
         }
@@ -158,56 +197,85 @@ impl HealthTracker {
                     && state.liveness.is_responsive(process)
                     && ledger.replica(process).is_none_or(|replica| !replica.is_offline)
             };
-            ledger.facts.as_ref().is_some_and(|facts| facts.leader.is_none() && facts.replicas.iter().all(is_up))
+            ledger
+                .facts
+                .as_ref()
+                .is_some_and(|facts| facts.leader.is_none() && facts.replicas.iter().all(is_up))
         };
-        let certificate = |(holder, (at, rejections)): (&Arc<String>, &(Instant, u64))| ExpiredCertificate {
-            holder: holder.to_string(),
-            at: *at,
-            rejections: *rejections,
+        let certificate = |(holder, (at, rejections)): (&Arc<String>, &(Instant, u64))| {
+            ExpiredCertificate { holder: holder.to_string(), at: *at, rejections: *rejections }
         };
         Health {
             losses,
             timestamp_regressions: self.append_times.report(),
             out_of_sync,
-            leaderless: ledgers.iter().filter(is_stuck).map(|ledger| state.names.partition(ledger.partition)).collect(),
+            leaderless: ledgers
+                .iter()
+                .filter(is_stuck)
+                .map(|ledger| state.names.partition(ledger.partition))
+                .collect(),
             expired_certificates: self.expired.iter().map(certificate).collect(),
         }
     }
 
     /// Returns why a replica that left the ISR at `since` has not rejoined.
-    fn cause(&self, ledger: &PartitionLedger, broker: BrokerId, since: Instant, state: &SharedState) -> String {
+    fn cause(
+        &self,
+        ledger: &PartitionLedger,
+        broker: BrokerId,
+        since: Instant,
+        state: &SharedState,
+    ) -> String {
         let (process, facts) = (ProcessId::Broker(broker), ledger.facts.as_deref());
         let leader = facts.and_then(|facts| facts.leader).map(ProcessId::Broker);
         if let Some(termination) = self.down.get(&process) {
             return termination.clone();
         }
         // A follower needs its connections to the leader and to the controllers.
-        let is_needed = |peer: ProcessId| Some(peer) == leader || matches!(peer, ProcessId::Controller(_));
+        let is_needed =
+            |peer: ProcessId| Some(peer) == leader || matches!(peer, ProcessId::Controller(_));
         let peer = |endpoint: ProcessId, other: ProcessId| {
             [(endpoint, other), (other, endpoint)]
                 .into_iter()
                 .find(|(local, peer)| *local == process && is_needed(*peer))
                 .map(|(_, peer)| peer)
         };
-        let rejection = self.rejected.iter().find(|((server, other), (_, at))| *at >= since && peer(*server, *other).is_some());
+        let rejection = self
+            .rejected
+            .iter()
+            .find(|((server, other), (_, at))| *at >= since && peer(*server, *other).is_some());
         if let Some(((server, _), (holder, _))) = rejection {
-            let expiry = self
-                .expired
-                .get(holder)
-                .map_or_else(|| "is not valid by the local clock".to_owned(), |(at, _)| format!("expired at {at}"));
-            return format!("{} rejects the certificate of {holder}, which {expiry}", state.names.process(*server));
+            let expiry = self.expired.get(holder).map_or_else(
+                || "is not valid by the local clock".to_owned(),
+                |(at, _)| format!("expired at {at}"),
+            );
+            return format!(
+                "{} rejects the certificate of {holder}, which {expiry}",
+                state.names.process(*server)
+            );
         }
         if let Some(peer) = self.failed_links.iter().find_map(|(_, from, to)| peer(*from, *to)) {
             return format!("its link to {} has failed", state.names.process(peer));
         }
         let cause = match () {
-            () if !state.liveness.is_responsive(process) => "the broker is paused or its disk is stalled",
-            () if ledger.replica(process).is_some_and(|replica| replica.is_offline) => "the replica is offline after a disk error",
+            () if !state.liveness.is_responsive(process) => {
+                "the broker is paused or its disk is stalled"
+            }
+            () if ledger.replica(process).is_some_and(|replica| replica.is_offline) => {
+                "the replica is offline after a disk error"
+            }
             () if !self.serving.contains(broker) => "the broker is fenced or shutting down",
             () if leader.is_none() => "the partition has no leader",
-            () if leader.is_some_and(|leader| !state.liveness.is_responsive(leader)) => "the leader is not running",
-            () if facts.is_some_and(|facts| facts.adding.contains(broker)) => "a reassignment is still copying the log",
-            () if ledger.replica(process).is_none_or(|replica| replica.end() < ledger.committed_end()) => {
+            () if leader.is_some_and(|leader| !state.liveness.is_responsive(leader)) => {
+                "the leader is not running"
+            }
+            () if facts.is_some_and(|facts| facts.adding.contains(broker)) => {
+                "a reassignment is still copying the log"
+            }
+            () if ledger
+                .replica(process)
+                .is_none_or(|replica| replica.end() < ledger.committed_end()) =>
+            {
                 "it has not caught up with the leader"
             }
             () => "the controller has not added it back",

@@ -1,13 +1,15 @@
-//! Tracks the records that external applications send, identified by their content. The history stores each record's send count,
-//! its position in the send order, and the connections that carried it.
+//! Tracks the records that external applications send, identified by their content. The history
+//! stores each record's send count, its position in the send order, and the connections that
+//! carried it.
 //!
-//! A retry arrives as a new request. The Java client and librdkafka keep the record's timestamp on a retry, but kafkajs, kafka-go
-//! and sarama assign a new timestamp. After a failed attempt, identical content from the same client therefore counts as a retry of
-//! the same record.
+//! A retry arrives as a new request. The Java client and librdkafka keep the record's timestamp on
+//! a retry, but kafkajs, kafka-go and sarama assign a new timestamp. After a failed attempt,
+//! identical content from the same client therefore counts as a retry of the same record.
 //!
-//! Invariant: if the evidence is ambiguous, two sends count as two records. If an application sends identical content again after a
-//! successful send, the repetition is assumed to be deliberate. After a deliberate repetition, a record with the same content
-//! counts as a retry only if its timestamp matches too.
+//! Invariant: if the evidence is ambiguous, two sends count as two records. If an application sends
+//! identical content again after a successful send, the repetition is assumed to be deliberate.
+//! After a deliberate repetition, a record with the same content counts as a retry only if its
+//! timestamp matches too.
 
 use std::sync::Arc;
 
@@ -37,7 +39,8 @@ pub(super) struct SendHistory {
 pub(super) struct SentContent {
     pub(super) record: Arc<SentRecord>,
     arrivals: Vec<SendPosition>,
-    /// The sender, timestamp and position in the send order of each send that counted as a retry although its timestamp was new.
+    /// The sender, timestamp and position in the send order of each send that counted as a retry
+    /// although its timestamp was new.
     assumed_retries: Vec<(ProcessId, Timestamp, u64)>,
     /// The number of sends, assuming that a retry can have a new timestamp.
     send_count: usize,
@@ -55,8 +58,8 @@ struct SendPosition {
     connection: ConnectionNumber,
 }
 
-/// The properties that a record shares with its retry. The partition is not included, because a record without a key may be retried
-/// on another partition.
+/// The properties that a record shares with its retry. The partition is not included, because a
+/// record without a key may be retried on another partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct RetryIdentity {
     producer: ProcessId,
@@ -77,16 +80,16 @@ pub(super) struct Attempt {
 }
 
 impl Attempt {
-    /// Creates the `Attempt` that represents a simulated producer's send. A simulated producer emits a send event only for its
-    /// first attempt.
+    /// Creates the `Attempt` that represents a simulated producer's send. A simulated producer
+    /// emits a send event only for its first attempt.
     pub(super) fn first(at: Instant) -> Self {
         Self { started_at: at, is_first: true, is_slow: false, origin: None }
     }
 }
 
 impl SendHistory {
-    /// Tracks an application's attempt to send a record, whether it is the first attempt or a retry. See [`QueueTimes::send`] for
-    /// the meaning of `leaderless`.
+    /// Tracks an application's attempt to send a record, whether it is the first attempt or a
+    /// retry. See [`QueueTimes::send`] for the meaning of `leaderless`.
     pub(super) fn begin(
         &mut self,
         (producer, at, step): (ProcessId, Instant, Step),
@@ -95,39 +98,59 @@ impl SendHistory {
         connection: ConnectionNumber,
     ) -> Attempt {
         let sender = RetryIdentity { producer, topic: partition.topic, digest: record.digest };
-        let content = self.contents.entry((partition.topic, record.digest)).or_insert_with(|| SentContent::new(record));
+        let content = self
+            .contents
+            .entry((partition.topic, record.digest))
+            .or_insert_with(|| SentContent::new(record));
         content.last_step = step;
         let failed_attempts = self.failed_attempts.entry(sender).or_default();
-        let at_same_time = |attempt: &Attempt| attempt.origin.is_some_and(|(_, timestamp, _)| timestamp == record.timestamp);
+        let at_same_time = |attempt: &Attempt| {
+            attempt.origin.is_some_and(|(_, timestamp, _)| timestamp == record.timestamp)
+        };
         let same_timestamp = failed_attempts.iter().position(at_same_time);
-        let retried = same_timestamp.or_else(|| (!content.is_intentional_duplicate && !failed_attempts.is_empty()).then_some(0));
+        let retried = same_timestamp.or_else(|| {
+            (!content.is_intentional_duplicate && !failed_attempts.is_empty()).then_some(0)
+        });
         let retried = retried.map(|index| failed_attempts.remove(index));
         content.send_count += usize::from(retried.is_none());
         content.send_count_by_timestamp += usize::from(same_timestamp.is_none());
         content.is_intentional_duplicate |= retried.is_none() && content.send_count > 1;
         let before = retried.and_then(|attempt| Some((attempt.origin?.2, attempt)));
-        let before = before.filter(|(index, _)| content.arrivals.get(*index).is_some_and(|arrival| arrival.partition == partition));
+        let before = before.filter(|(index, _)| {
+            content.arrivals.get(*index).is_some_and(|arrival| arrival.partition == partition)
+        });
         let index = before.map_or(content.arrivals.len(), |(index, _)| index);
         let first = if let Some(arrival) = content.arrivals.get(index) {
-            content.assumed_retries.extend(same_timestamp.is_none().then_some((producer, record.timestamp, self.count)));
+            content.assumed_retries.extend(same_timestamp.is_none().then_some((
+                producer,
+                record.timestamp,
+                self.count,
+            )));
             arrival.connection
         } else {
-            // If an assumed retry turns out to be a second record, that record keeps the position of its first attempt.
-            let assumed = content.assumed_retries.iter().position(|(by, at, _)| (*by, *at) == (producer, record.timestamp));
-            let number = assumed.map_or(self.count, |index| content.assumed_retries.remove(index).2);
+            // If an assumed retry turns out to be a second record, that record keeps the position
+            // of its first attempt.
+            let assumed = content
+                .assumed_retries
+                .iter()
+                .position(|(by, at, _)| (*by, *at) == (producer, record.timestamp));
+            let number =
+                assumed.map_or(self.count, |index| content.assumed_retries.remove(index).2);
             content.arrivals.push(SendPosition { partition, number, connection });
             connection
         };
         self.count += 1;
-        // Several producers may share a `client.id`. When a record from one connection is retried on another, both connections must
-        // belong to the same producer.
+        // Several producers may share a `client.id`. When a record from one connection is retried
+        // on another, both connections must belong to the same producer.
         let (first, connection) = (self.first_connection(first), self.first_connection(connection));
         if first != connection {
             self.earlier.insert(first.max(connection), first.min(connection));
         }
         let started_at = match retried {
             Some(first) => first.started_at,
-            None => Instant(at.0.saturating_sub(self.queued.send(producer, partition.topic, record.timestamp, at, leaderless).0)),
+            None => Instant(at.0.saturating_sub(
+                self.queued.send(producer, partition.topic, record.timestamp, at, leaderless).0,
+            )),
         };
         Attempt {
             started_at,
@@ -138,7 +161,12 @@ impl SendHistory {
     }
 
     /// Notes the offset with which an attempt was acknowledged.
-    pub(super) fn acknowledge(&mut self, attempt: Attempt, partition: TopicPartition, offset: Offset) {
+    pub(super) fn acknowledge(
+        &mut self,
+        attempt: Attempt,
+        partition: TopicPartition,
+        offset: Offset,
+    ) {
         if let Some((sender, _, index)) = attempt.origin {
             self.acknowledged.insert((partition, offset), (sender.digest, index));
         }
@@ -151,7 +179,8 @@ impl SendHistory {
         }
     }
 
-    /// Notes that a process or its transaction has ended. If the process sends the same content again, that send is not a retry.
+    /// Notes that a process or its transaction has ended. If the process sends the same content
+    /// again, that send is not a retry.
     pub(super) fn forget_failed_attempts(&mut self, process: ProcessId) {
         self.failed_attempts.retain(|sender, _| sender.producer != process);
     }
@@ -173,29 +202,48 @@ impl SendHistory {
         connection
     }
 
-    /// Returns the offsets of the reordered records. A reordered record is stored after a later send from the same producer.
-    /// `stored` yields the partition's records in offset order.
-    pub(super) fn reordered(&self, partition: TopicPartition, stored: impl Iterator<Item = (Offset, Digest)>) -> Vec<Offset> {
+    /// Returns the offsets of the reordered records. A reordered record is stored after a later
+    /// send from the same producer. `stored` yields the partition's records in offset order.
+    pub(super) fn reordered(
+        &self,
+        partition: TopicPartition,
+        stored: impl Iterator<Item = (Offset, Digest)>,
+    ) -> Vec<Offset> {
         let mut latest: SortedMap<ConnectionNumber, u64> = SortedMap::new();
         let mut waiting: SortedMap<Digest, Vec<(u64, ConnectionNumber)>> = SortedMap::new();
         let mut reordered = Vec::new();
         for (offset, digest) in stored {
             let Some(sent) = self.get(partition.topic, digest) else { continue };
             let arrivals = || {
-                let in_partition = sent.arrivals.iter().filter(|arrival| arrival.partition == partition);
-                in_partition.map(|arrival| (arrival.number, self.first_connection(arrival.connection))).collect()
+                let in_partition =
+                    sent.arrivals.iter().filter(|arrival| arrival.partition == partition);
+                in_partition
+                    .map(|arrival| (arrival.number, self.first_connection(arrival.connection)))
+                    .collect()
             };
             let waiting = waiting.entry(digest).or_insert_with(arrivals);
-            // After a rebalance, two producers may send the same content. Only the acknowledgment shows whose record this is.
-            let acknowledged = self.acknowledged.get(&(partition, offset)).filter(|(acknowledged, _)| *acknowledged == digest);
-            let owner =
-                acknowledged.and_then(|(_, index)| sent.arrivals.get(*index)).map(|it| self.first_connection(it.connection));
-            let only_sender = || waiting.first().map(|(_, first)| *first).filter(|first| waiting.iter().all(|(_, it)| it == first));
+            // After a rebalance, two producers may send the same content. Only the acknowledgment
+            // shows whose record this is.
+            let acknowledged = self
+                .acknowledged
+                .get(&(partition, offset))
+                .filter(|(acknowledged, _)| *acknowledged == digest);
+            let owner = acknowledged
+                .and_then(|(_, index)| sent.arrivals.get(*index))
+                .map(|it| self.first_connection(it.connection));
+            let only_sender = || {
+                waiting
+                    .first()
+                    .map(|(_, first)| *first)
+                    .filter(|first| waiting.iter().all(|(_, it)| it == first))
+            };
             let Some(producer) = owner.or_else(only_sender) else { continue };
-            // The identical records of one producer are indistinguishable, so assume that this record is the earliest copy that is
-            // consistent with the send order.
+            // The identical records of one producer are indistinguishable, so assume that this
+            // record is the earliest copy that is consistent with the send order.
             let follows = |number: &u64| latest.get(&producer).is_none_or(|latest| latest < number);
-            if let Some(index) = waiting.iter().position(|(number, sender)| *sender == producer && follows(number)) {
+            if let Some(index) =
+                waiting.iter().position(|(number, sender)| *sender == producer && follows(number))
+            {
                 latest.insert(producer, waiting.remove(index).0);
             } else if let Some(index) = waiting.iter().position(|(_, sender)| *sender == producer) {
                 waiting.remove(index);
@@ -229,13 +277,14 @@ impl SentContent {
         if self.is_intentional_duplicate { self.send_count_by_timestamp } else { self.send_count }
     }
 
-    /// Returns the record's key, if any. An empty key counts as no key, because librdkafka sends an empty key for a keyless record
-    /// and its partitioner treats both alike.
+    /// Returns the record's key, if any. An empty key counts as no key, because librdkafka sends an
+    /// empty key for a keyless record and its partitioner treats both alike.
     pub(super) fn key(&self) -> Option<&[u8]> {
         self.record.key.as_deref().filter(|key| !key.is_empty())
     }
 
-    /// Returns the bytes that identify the record, which are its key or, if it has no key, its value.
+    /// Returns the bytes that identify the record, which are its key or, if it has no key, its
+    /// value.
     pub(super) fn name(&self) -> &[u8] {
         self.key().or(self.record.value.as_deref()).unwrap_or_default()
     }
@@ -259,16 +308,26 @@ mod tests {
     }
 
     fn record(content: u64, at: i64) -> Arc<SentRecord> {
-        Arc::new(SentRecord { key: None, value: None, timestamp: Timestamp(at), digest: Digest(content) })
+        Arc::new(SentRecord {
+            key: None,
+            value: None,
+            timestamp: Timestamp(at),
+            digest: Digest(content),
+        })
     }
 
-    /// Builds a history from tuples of content, timestamp, connection and whether the send was acknowledged.
+    /// Builds a history from tuples of content, timestamp, connection and whether the send was
+    /// acknowledged.
     fn build_history(sends: &[(u64, i64, u32, bool)]) -> SendHistory {
         let mut history = SendHistory::default();
         for (second, (content, at, connection, is_acknowledged)) in (0..).zip(sends) {
             let sender = (ProcessId::Client(1), Instant(second * 1_000_000), Step(0));
-            let attempt =
-                history.begin(sender, (partition(0), Span::default()), &record(*content, *at), ConnectionNumber(*connection));
+            let attempt = history.begin(
+                sender,
+                (partition(0), Span::default()),
+                &record(*content, *at),
+                ConnectionNumber(*connection),
+            );
             if !is_acknowledged {
                 history.fail_attempt(attempt);
             }
@@ -277,7 +336,9 @@ mod tests {
     }
 
     fn reordered_count(sends: &SendHistory, stored: &[u64]) -> u64 {
-        sends.reordered(partition(0), (0..).map(Offset).zip(stored.iter().copied().map(Digest))).len() as u64
+        sends
+            .reordered(partition(0), (0..).map(Offset).zip(stored.iter().copied().map(Digest)))
+            .len() as u64
     }
 
     fn send_count(sends: &SendHistory, content: u64) -> Option<usize> {
@@ -303,8 +364,16 @@ mod tests {
     fn send_latency_spans_retries_across_partitions() {
         let mut history = build_history(&[(1, 10, 1, false)]);
         let sender = (ProcessId::Client(1), Instant(5_000_000), Step(0));
-        let attempt = history.begin(sender, (partition(3), Span::default()), &record(1, 60), ConnectionNumber(2));
-        assert_eq!((attempt.started_at, attempt.is_first, send_count(&history, 1)), (Instant(0), false, Some(1)));
+        let attempt = history.begin(
+            sender,
+            (partition(3), Span::default()),
+            &record(1, 60),
+            ConnectionNumber(2),
+        );
+        assert_eq!(
+            (attempt.started_at, attempt.is_first, send_count(&history, 1)),
+            (Instant(0), false, Some(1))
+        );
     }
 
     #[test]
@@ -316,7 +385,9 @@ mod tests {
     #[test]
     fn second_record_that_looked_like_a_retry_keeps_its_position() {
         let failed = [(1, 10, 1, false), (1, 20, 1, false), (2, 30, 1, false)];
-        let count = |retries: [(u64, i64, u32, bool); 3]| reordered_count(&build_history(&[failed, retries].concat()), &[1, 1, 2]);
+        let count = |retries: [(u64, i64, u32, bool); 3]| {
+            reordered_count(&build_history(&[failed, retries].concat()), &[1, 1, 2])
+        };
         assert_eq!(count([(1, 10, 1, true), (1, 20, 1, true), (2, 30, 1, true)]), 0);
         assert_eq!(count([(1, 10, 1, true), (1, 40, 1, true), (2, 30, 1, true)]), 1);
     }
@@ -327,8 +398,14 @@ mod tests {
         let count = |sends: &[(u64, u32, u64)], stored: &[u64]| {
             let mut history = SendHistory::default();
             for (at, (content, producer, offset)) in (0..).zip(sends) {
-                let (sender, record) = ((ProcessId::Client(1), Instant(0), Step(0)), record(*content, at));
-                let attempt = history.begin(sender, (partition(0), Span::default()), &record, ConnectionNumber(*producer));
+                let (sender, record) =
+                    ((ProcessId::Client(1), Instant(0), Step(0)), record(*content, at));
+                let attempt = history.begin(
+                    sender,
+                    (partition(0), Span::default()),
+                    &record,
+                    ConnectionNumber(*producer),
+                );
                 history.acknowledge(attempt, partition(0), Offset(*offset));
             }
             reordered_count(&history, stored)
@@ -339,16 +416,33 @@ mod tests {
 
     #[test]
     fn counts_intentional_duplicates_as_sends() {
-        // In the first case, the application sends the same content twice within a millisecond. In the second case, one of the
-        // application's periodic sends fails, so the next send may or may not be a retry.
+        // In the first case, the application sends the same content twice within a millisecond. In
+        // the second case, one of the application's periodic sends fails, so the next send may or
+        // may not be a retry.
         assert_eq!(send_count(&build_history(&[(1, 10, 1, true), (1, 10, 1, true)]), 1), Some(2));
         assert_eq!(
-            send_count(&build_history(&[(1, 10, 1, true), (1, 20, 1, false), (1, 30, 1, true), (1, 40, 1, true)]), 1),
+            send_count(
+                &build_history(&[
+                    (1, 10, 1, true),
+                    (1, 20, 1, false),
+                    (1, 30, 1, true),
+                    (1, 40, 1, true)
+                ]),
+                1
+            ),
             Some(4)
         );
         // An identical timestamp identifies the retry.
         assert_eq!(
-            send_count(&build_history(&[(1, 10, 1, true), (1, 20, 1, false), (1, 20, 1, true), (1, 40, 1, true)]), 1),
+            send_count(
+                &build_history(&[
+                    (1, 10, 1, true),
+                    (1, 20, 1, false),
+                    (1, 20, 1, true),
+                    (1, 40, 1, true)
+                ]),
+                1
+            ),
             Some(3)
         );
     }

@@ -1,6 +1,7 @@
 //! Measures how long records wait for a consumer group, and how many records wait at the same time.
 //!
-//! Lag only grows between two steps of a group's progress, so it is sampled just before each step and at the end of the run.
+//! Lag only grows between two steps of a group's progress, so it is sampled just before each step
+//! and at the end of the run.
 
 use super::readable::ReadableTimes;
 use crate::check::shared::state::SharedState;
@@ -8,7 +9,8 @@ use tribunal_model::ids::{Offset, TopicId, TopicPartition};
 use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::{Duration, Instant};
 
-/// The event that ends a record's wait. The client summary uses the latest event that is visible for each group.
+/// The event that ends a record's wait. The client summary uses the latest event that is visible
+/// for each group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum LagEndpoint {
@@ -37,11 +39,12 @@ impl LagEndpoint {
 #[non_exhaustive]
 pub struct TopicLag {
     pub topic: String,
-    /// The longest time from a record becoming readable until it was handled or the run ended. The time before the group started
-    /// does not count.
+    /// The longest time from a record becoming readable until it was handled or the run ended. The
+    /// time before the group started does not count.
     pub longest_wait: Duration,
     pub until: LagEndpoint,
-    /// The largest number of offsets that were waiting at the same time, summed over the topic's partitions.
+    /// The largest number of offsets that were waiting at the same time, summed over the topic's
+    /// partitions.
     pub peak: u64,
     pub peak_at: Instant,
 }
@@ -68,7 +71,8 @@ impl LagTracker {
         *next = offset.max(*next);
     }
 
-    /// Notes that a partition was truncated, so that the records which reuse its offsets are measured.
+    /// Notes that a partition was truncated, so that the records which reuse its offsets are
+    /// measured.
     pub(super) fn truncate(&mut self, partition: TopicPartition, end: Offset) {
         if let Some(next) = self.next.get_mut(&partition) {
             *next = end.min(*next);
@@ -79,7 +83,8 @@ impl LagTracker {
         self.next.get(&partition).copied()
     }
 
-    /// Notes that the records at `offsets` were handled at the time `at`, by a group that started at `started`.
+    /// Notes that the records at `offsets` were handled at the time `at`, by a group that started
+    /// at `started`.
     pub(super) fn advance(
         &mut self,
         partition: TopicPartition,
@@ -95,18 +100,26 @@ impl LagTracker {
         }
     }
 
-    fn sample(&mut self, partition: TopicPartition, oldest: Offset, (started, at): (Instant, Instant), readable: &ReadableTimes) {
+    fn sample(
+        &mut self,
+        partition: TopicPartition,
+        oldest: Offset,
+        (started, at): (Instant, Instant),
+        readable: &ReadableTimes,
+    ) {
         let in_topic = self.next.iter().filter(|(other, _)| other.topic == partition.topic);
         let lag = in_topic.map(|(other, next)| readable.end(*other).0.saturating_sub(next.0)).sum();
         let peak_lag = self.peaks.entry(partition.topic).or_default();
-        peak_lag.wait = peak_lag.wait.max(at.since(readable.readable_since(partition, oldest).unwrap_or(at).max(started)));
+        peak_lag.wait = peak_lag
+            .wait
+            .max(at.since(readable.readable_since(partition, oldest).unwrap_or(at).max(started)));
         if lag > peak_lag.peak {
             (peak_lag.peak, peak_lag.peak_at) = (lag, at);
         }
     }
 
-    /// Returns the lag in each topic. If `waiting` holds the group's start time and the current time, the records that have not
-    /// been handled yet are included.
+    /// Returns the lag in each topic. If `waiting` holds the group's start time and the current
+    /// time, the records that have not been handled yet are included.
     pub(super) fn report(
         &self,
         until: LagEndpoint,
@@ -116,9 +129,13 @@ impl LagTracker {
     ) -> Vec<TopicLag> {
         let mut tracker = self.clone();
         for (partition, next) in self.next.iter() {
-            let Some((times, ledger)) = waiting.zip(state.ledger.partition(*partition)) else { continue };
+            let Some((times, ledger)) = waiting.zip(state.ledger.partition(*partition)) else {
+                continue;
+            };
             let mut remaining = (next.0..ledger.committed_end().0).map(Offset);
-            if let Some(oldest) = remaining.find(|offset| !ledger.is_deleted && ledger.is_readable(*offset)) {
+            if let Some(oldest) =
+                remaining.find(|offset| !ledger.is_deleted && ledger.is_readable(*offset))
+            {
                 tracker.sample(*partition, oldest, times, readable);
             }
         }

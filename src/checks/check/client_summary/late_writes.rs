@@ -1,6 +1,7 @@
-//! Tracks records that were stored after their producer had abandoned the attempt. The operating system retransmits data that a
-//! producer wrote before closing a connection, and Kafka still processes those requests. If the producer is idempotent, the broker
-//! recognizes a late attempt as a duplicate. Otherwise, the broker stores the records again.
+//! Tracks records that were stored after their producer had abandoned the attempt. The operating
+//! system retransmits data that a producer wrote before closing a connection, and Kafka still
+//! processes those requests. If the producer is idempotent, the broker recognizes a late attempt as
+//! a duplicate. Otherwise, the broker stores the records again.
 
 use tribunal_model::event::{ConnectionNumber, Event, NetworkFact};
 use tribunal_model::ids::{ProcessId, Step};
@@ -19,7 +20,8 @@ pub(super) struct LateRecords {
 pub(super) struct LateWrites {
     /// The times at which clients closed their connections.
     closed_at: SortedMap<ConnectionNumber, Instant>,
-    /// The step, client and delay of the most recent request that arrived after its connection was closed.
+    /// The step, client and delay of the most recent request that arrived after its connection was
+    /// closed.
     last_late_request: Option<(Step, ProcessId, Duration)>,
     producers: SortedMap<ProcessId, LateRecords>,
 }
@@ -27,11 +29,15 @@ pub(super) struct LateWrites {
 impl LateWrites {
     pub(super) fn observe(&mut self, event: &Event, fact: &NetworkFact) {
         match fact {
-            NetworkFact::ConnectionClosed { connection, .. } if matches!(event.process, ProcessId::Client(_)) => {
+            NetworkFact::ConnectionClosed { connection, .. }
+                if matches!(event.process, ProcessId::Client(_)) =>
+            {
                 self.closed_at.insert(*connection, event.at);
             }
             // Skip messages between brokers, which make up most of the traffic.
-            NetworkFact::MessageDelivered { connection, from: from @ ProcessId::Client(_), .. } => {
+            NetworkFact::MessageDelivered {
+                connection, from: from @ ProcessId::Client(_), ..
+            } => {
                 if let Some(closed_at) = self.closed_at.get(connection) {
                     self.last_late_request = Some((event.step, *from, event.at.since(*closed_at)));
                 }
@@ -40,9 +46,12 @@ impl LateWrites {
         }
     }
 
-    /// Counts appended records as late if the Produce request arrived after the producer had closed its connection.
+    /// Counts appended records as late if the Produce request arrived after the producer had closed
+    /// its connection.
     pub(super) fn append(&mut self, event: &Event, records: usize) {
-        let Some((_, producer, delay)) = self.last_late_request.filter(|(arrival, ..)| *arrival == event.trail.cause) else {
+        let Some((_, producer, delay)) =
+            self.last_late_request.filter(|(arrival, ..)| *arrival == event.trail.cause)
+        else {
             return;
         };
         let stats = self.producers.entry(producer).or_default();

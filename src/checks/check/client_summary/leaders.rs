@@ -31,9 +31,16 @@ impl LeaderTracker {
     }
 
     /// Updates leadership after a controller decision.
-    pub(super) fn observe_controller(&mut self, at: Instant, fact: &ControllerFact, ledger: &Ledger) {
+    pub(super) fn observe_controller(
+        &mut self,
+        at: Instant,
+        fact: &ControllerFact,
+        ledger: &Ledger,
+    ) {
         match fact {
-            ControllerFact::PartitionChanged { partition, .. } => self.update(at, ledger.partition(*partition)),
+            ControllerFact::PartitionChanged { partition, .. } => {
+                self.update(at, ledger.partition(*partition))
+            }
             ControllerFact::TopicDeleted { .. } => self.update_all(at, ledger),
             _ => {}
         }
@@ -46,8 +53,8 @@ impl LeaderTracker {
 
     fn update(&mut self, at: Instant, ledger: Option<&PartitionLedger>) {
         let Some(ledger) = ledger.filter(|ledger| ledger.is_data()) else { return };
-        // Only a broker that is acting as leader counts. Clients can neither write nor read until the elected broker has taken on
-        // the leader role.
+        // Only a broker that is acting as leader counts. Clients can neither write nor read until
+        // the elected broker has taken on the leader role.
         let has_leader = ledger.newest_leader.is_some() || ledger.is_deleted;
         let leadership = self.0.entry(ledger.partition).or_default();
         match leadership.leaderless_since {
@@ -82,8 +89,11 @@ impl LeaderTracker {
                 topic.partition = names.partition(*partition);
             }
         }
-        let named = topics.into_iter().map(|(id, summary)| TopicSummary { topic: names.topic(id).into_owned(), ..summary });
-        let mut summaries: Vec<TopicSummary> = named.filter(|summary| summary.without_leader.length.0 > 0).collect();
+        let named = topics
+            .into_iter()
+            .map(|(id, summary)| TopicSummary { topic: names.topic(id).into_owned(), ..summary });
+        let mut summaries: Vec<TopicSummary> =
+            named.filter(|summary| summary.without_leader.length.0 > 0).collect();
         // List application topics before internal topics.
         summaries.stable_sort_by_key(|summary| is_internal(&summary.topic));
         summaries

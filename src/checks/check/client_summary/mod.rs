@@ -1,16 +1,17 @@
-//! The client summary, which reports lost records, rejected sends, unread records, and periods without writes, reads or a leader.
-//! Unlike the checks, which report whether Kafka's guarantees were upheld, the summary reports the impact on clients even if no
-//! guarantee applied.
+//! The client summary, which reports lost records, rejected sends, unread records, and periods
+//! without writes, reads or a leader. Unlike the checks, which report whether Kafka's guarantees
+//! were upheld, the summary reports the impact on clients even if no guarantee applied.
 //!
-//! The summary is computed by folding over events and shares the checks' [`Ledger`], so it works on both live runs and saved
-//! traces. Every verdict takes its lost, skipped and duplicated records from this summary. Call
-//! [`super::Checks::enable_client_summary`] to enable the summary.
+//! The summary is computed by folding over events and shares the checks' [`Ledger`], so it works on
+//! both live runs and saved traces. Every verdict takes its lost, skipped and duplicated records
+//! from this summary. Call [`super::Checks::enable_client_summary`] to enable the summary.
 //!
-//! Invariant: the cost of processing an event depends only on the records in that event. A whole partition is examined only when a
-//! server terminates or a leader takes over, and only from the first offset at which the leader's log diverges.
+//! Invariant: the cost of processing an event depends only on the records in that event. A whole
+//! partition is examined only when a server terminates or a leader takes over, and only from the
+//! first offset at which the leader's log diverges.
 //!
-//! The summary does not cover records that were read but neither processed nor committed. The `processed-at-least-once` check
-//! covers those records.
+//! The summary does not cover records that were read but neither processed nor committed. The
+//! `processed-at-least-once` check covers those records.
 
 mod activity;
 mod append_times;
@@ -47,7 +48,10 @@ use reads::ReadTracker;
 use sends::SendTracker;
 use text::MIN_REPORTED_WAIT;
 use tribunal_model::error::ErrorCode;
-use tribunal_model::event::{Acks, ClientFact, ConnectionNumber, ControllerFact, Event, Fact, LogFact, ReplicaFact, WorldFact};
+use tribunal_model::event::{
+    Acks, ClientFact, ConnectionNumber, ControllerFact, Event, Fact, LogFact, ReplicaFact,
+    WorldFact,
+};
 use tribunal_model::ids::{Offset, ProcessId};
 use tribunal_model::time::{Duration, Instant};
 use writes::WriteTracker;
@@ -59,8 +63,8 @@ pub use lag::{LagEndpoint, TopicLag};
 pub use shares::ShareGroupSummary;
 pub use skips::{SkipCause, SkippedRecords};
 
-/// The grace period at the end of a run. Records written during the grace period may still be in flight and do not count as
-/// missing.
+/// The grace period at the end of a run. Records written during the grace period may still be in
+/// flight and do not count as missing.
 const GRACE_PERIOD: Duration = Duration(5_000_000);
 
 /// A span of simulated time.
@@ -83,7 +87,8 @@ pub struct MissingRecords {
 pub struct ProducerSummary {
     /// The producer's name in the scenario.
     pub client: String,
-    /// The producer's acknowledged records that were lost. Deliberately deleted records do not count.
+    /// The producer's acknowledged records that were lost. Deliberately deleted records do not
+    /// count.
     pub lost: Vec<MissingRecords>,
     /// The number of failed sends, by error.
     pub failed: BTreeMap<ErrorCode, u64>,
@@ -93,18 +98,22 @@ pub struct ProducerSummary {
     pub behind_timeouts: BTreeMap<ErrorCode, u64>,
     /// The number of records sent with `acks=0` that no leader ever wrote to its log.
     pub never_stored: u64,
-    /// The number of records sent with `acks=0` that a leader wrote to its log but that were later lost.
+    /// The number of records sent with `acks=0` that a leader wrote to its log but that were later
+    /// lost.
     pub stored_and_lost: u64,
-    /// The number of records that were stored after the producer had abandoned the attempt and closed its connection.
+    /// The number of records that were stored after the producer had abandoned the attempt and
+    /// closed its connection.
     pub stored_late: u64,
-    /// The longest delay of a late write, measured from when the producer closed the connection until the broker stored the record.
+    /// The longest delay of a late write, measured from when the producer closed the connection
+    /// until the broker stored the record.
     pub latest: Duration,
-    /// The longest period during which the producer had records to send but received no acknowledgment.
+    /// The longest period during which the producer had records to send but received no
+    /// acknowledgment.
     pub without_writes: Span,
     /// The longest period without an acknowledgment for any single partition.
     pub partition_without_writes: Span,
-    /// The partition that `partition_without_writes` refers to, such as `orders-0`. The name is empty if no partition had such a
-    /// period.
+    /// The partition that `partition_without_writes` refers to, such as `orders-0`. The name is
+    /// empty if no partition had such a period.
     pub longest_partition: String,
     /// The time that the producer waited before it could assign its first record to a partition.
     pub without_sends: Span,
@@ -114,8 +123,8 @@ pub struct ProducerSummary {
     pub slow_sends: u64,
     /// The duration of the slowest send.
     pub longest_send: Span,
-    /// The destinations of sends that failed or had an unknown outcome. Each entry holds a partition, its leader and the number of
-    /// unsuccessful sends.
+    /// The destinations of sends that failed or had an unknown outcome. Each entry holds a
+    /// partition, its leader and the number of unsuccessful sends.
     pub failed_at: Vec<(String, String, u64)>,
 }
 
@@ -133,21 +142,25 @@ pub struct ConsumerSummary {
     pub passed_over: Vec<MissingRecords>,
     /// The longest wait of a record and the peak lag, for each topic.
     pub lag: Vec<TopicLag>,
-    /// The number of acknowledged records that were still unread at the end of the run, after being readable for at least 5 s.
+    /// The number of acknowledged records that were still unread at the end of the run, after being
+    /// readable for at least 5 s.
     pub unread: u64,
     /// Like `unread`, but for a group or consumer that had shut down for good before the run ended.
     pub unread_after_stop: u64,
-    /// The number of records that were read again although the application did not seek back to them.
+    /// The number of records that were read again although the application did not seek back to
+    /// them.
     pub read_again: u64,
     /// The number of records that were lost after being consumed.
     pub read_and_lost: u64,
-    /// The number of records whose offsets were committed although the records were never processed.
+    /// The number of records whose offsets were committed although the records were never
+    /// processed.
     pub never_processed: u64,
     /// The number of failed commits, by error.
     pub failed_commits: BTreeMap<ErrorCode, u64>,
     /// The longest period during which a partition had unread records but none were read.
     pub without_reads: Span,
-    /// The partition that `without_reads` refers to, such as `orders-0`. The name is empty if no partition had such a period.
+    /// The partition that `without_reads` refers to, such as `orders-0`. The name is empty if no
+    /// partition had such a period.
     pub longest_partition: String,
 }
 
@@ -198,7 +211,8 @@ pub struct ClientSummary {
     /// The consumer groups and standalone consumers.
     pub readers: Vec<ConsumerSummary>,
     pub share_groups: Vec<ShareGroupSummary>,
-    /// The replication factor of `__share_group_state` and the number of brokers, if too few brokers prevent its creation.
+    /// The replication factor of `__share_group_state` and the number of brokers, if too few
+    /// brokers prevent its creation.
     pub missing_share_state: Option<(u32, u32)>,
     pub topics: Vec<TopicSummary>,
     /// The clients that made transaction, group membership or admin calls.
@@ -207,9 +221,11 @@ pub struct ClientSummary {
     pub without_quorum: Duration,
     /// The number of records that were stored more often than their applications sent them.
     pub duplicates: u64,
-    /// The topics that rejected writes because their `min.insync.replicas` exceeds their replication factor.
+    /// The topics that rejected writes because their `min.insync.replicas` exceeds their
+    /// replication factor.
     pub unwritable: Vec<UnwritableTopic>,
-    /// The names of the topics that had at least one committed record, apart from the records of aborted transactions.
+    /// The names of the topics that had at least one committed record, apart from the records of
+    /// aborted transactions.
     pub topics_with_records: BTreeSet<String>,
     pub health: Health,
     pub activity: Activity,
@@ -249,27 +265,42 @@ pub(super) struct SummaryBuilder {
 }
 
 impl SummaryBuilder {
-    /// Creates the initial state. `client_starts` specifies when each client starts and which topics it reads.
+    /// Creates the initial state. `client_starts` specifies when each client starts and which
+    /// topics it reads.
     pub(super) fn new(client_starts: &BTreeMap<ProcessId, ClientStart>) -> Self {
-        Self { producers: WriteTracker::new(client_starts), consumers: ReadTracker::new(client_starts), ..Self::default() }
+        Self {
+            producers: WriteTracker::new(client_starts),
+            consumers: ReadTracker::new(client_starts),
+            ..Self::default()
+        }
     }
 
-    /// Creates the initial state for external applications, which produce a separate event for every send attempt.
+    /// Creates the initial state for external applications, which produce a separate event for
+    /// every send attempt.
     pub(super) fn for_applications() -> Self {
-        Self { sends: SendTracker::for_applications(), consumers: ReadTracker::for_applications(), ..Self::default() }
+        Self {
+            sends: SendTracker::for_applications(),
+            consumers: ReadTracker::for_applications(),
+            ..Self::default()
+        }
     }
 
-    /// Processes a `MessageSent` or `MessageDelivered` event. These events do not change any log, so this method is called instead
-    /// of `observe`.
+    /// Processes a `MessageSent` or `MessageDelivered` event. These events do not change any log,
+    /// so this method is called instead of `observe`.
     #[inline]
-    pub(super) fn observe_message(&mut self, event: &Event, fact: &tribunal_model::event::NetworkFact) {
+    pub(super) fn observe_message(
+        &mut self,
+        event: &Event,
+        fact: &tribunal_model::event::NetworkFact,
+    ) {
         self.sends.observe_message(event.process, fact);
         self.now = event.at;
         self.activity.observe_message(event, fact);
         self.late_writes.observe(event, fact);
     }
 
-    /// Processes an event after the `Ledger` has applied it. See [`SendTracker`] for the meaning of `sender`.
+    /// Processes an event after the `Ledger` has applied it. See [`SendTracker`] for the meaning of
+    /// `sender`.
     pub(super) fn observe(&mut self, event: &Event, state: &SharedState, sender: ConnectionNumber) {
         let ledger = &state.ledger;
         self.now = event.at;
@@ -281,11 +312,19 @@ impl SummaryBuilder {
                 self.sends.observe(event, fact, (ledger, &self.leaders), sender);
                 self.observe_client(event, fact, state);
             }
-            // With acks=0 there is no response, so only the leader's append shows that a record arrived.
+            // With acks=0 there is no response, so only the leader's append shows that a record
+            // arrived.
             Fact::Log(LogFact::RecordsAppended { batch, partition }) => {
                 self.late_writes.append(event, batch.records.len());
                 for (producer, offset, digest) in self.producers.store(*partition, batch) {
-                    let ack = Acknowledgment { producer, acks: Acks::None, by: None, offset, digest, time: event.into() };
+                    let ack = Acknowledgment {
+                        producer,
+                        acks: Acks::None,
+                        by: None,
+                        offset,
+                        digest,
+                        time: event.into(),
+                    };
                     self.losses.acknowledge(ledger.partition(*partition), ack);
                 }
             }
@@ -311,7 +350,9 @@ impl SummaryBuilder {
                 }
                 self.leaders.observe_controller(event.at, fact, ledger);
             }
-            Fact::World(WorldFact::RunEnded { .. }) if state.guarantees.skips_tail => self.losses.forget_lost_disks(),
+            Fact::World(WorldFact::RunEnded { .. }) if state.guarantees.skips_tail => {
+                self.losses.forget_lost_disks()
+            }
             Fact::World(fact) => self.observe_world(event, fact, ledger),
             _ => {}
         }
@@ -319,8 +360,23 @@ impl SummaryBuilder {
 
     fn observe_client(&mut self, event: &Event, fact: &ClientFact, state: &SharedState) {
         let ledger = &state.ledger;
-        if let ClientFact::SendAcknowledged { partition, acks, offset: Some(offset), by, digest, .. } = *fact {
-            let ack = Acknowledgment { producer: event.process, acks, by, offset, digest, time: event.into() };
+        if let ClientFact::SendAcknowledged {
+            partition,
+            acks,
+            offset: Some(offset),
+            by,
+            digest,
+            ..
+        } = *fact
+        {
+            let ack = Acknowledgment {
+                producer: event.process,
+                acks,
+                by,
+                offset,
+                digest,
+                time: event.into(),
+            };
             self.losses.acknowledge(ledger.partition(partition), ack);
         }
         self.producers.observe(event, fact);
@@ -329,15 +385,18 @@ impl SummaryBuilder {
     }
 
     fn observe_world(&mut self, event: &Event, fact: &WorldFact, ledger: &Ledger) {
-        // Scenarios never set a client's clock, so this event describes the host clock of an external client.
-        if let (ProcessId::Client(_), WorldFact::ClockSet { offset_us, .. }) = (event.process, fact) {
+        // Scenarios never set a client's clock, so this event describes the host clock of an
+        // external client.
+        if let (ProcessId::Client(_), WorldFact::ClockSet { offset_us, .. }) = (event.process, fact)
+        {
             self.sends.set_clock(*offset_us);
         }
         if fact.is_end_of_process() {
             self.sends.end_incarnation(event.process);
             self.producers.end_incarnation(event.process, event.at);
             self.calls.end_incarnation(event.process);
-            self.consumers.end_incarnation(event.process, matches!(fact, WorldFact::ProcessStopped { .. }));
+            self.consumers
+                .end_incarnation(event.process, matches!(fact, WorldFact::ProcessStopped { .. }));
             self.leaders.update_all(event.at, ledger);
         }
         self.losses.observe_world(event, fact);
@@ -347,12 +406,14 @@ impl SummaryBuilder {
     pub(super) fn report(&self, state: &SharedState) -> ClientSummary {
         let SharedState { ledger, names, .. } = state;
         let mut losses = self.losses.explain(ledger);
-        let producers = self.producers.report(self.now, names, &losses, &self.late_writes, &self.sends);
+        let producers =
+            self.producers.report(self.now, names, &losses, &self.late_writes, &self.sends);
         losses.extend(self.producers.never_stored(self.now, &self.losses.index));
         let has_record = |ledger: &&PartitionLedger| {
             ledger.is_deleted
                 || ledger.has_lost_committed
-                || (0..ledger.committed_end().0).any(|offset| !ledger.transactions.is_hidden(Offset(offset)))
+                || (0..ledger.committed_end().0)
+                    .any(|offset| !ledger.transactions.is_hidden(Offset(offset)))
         };
         ClientSummary {
             producers,
@@ -386,7 +447,8 @@ fn keep_longest(longest: &mut Span, from: Instant, to: Instant) {
 // These former names remain available for existing programs.
 #[doc(hidden)]
 pub use self::{
-    CallSummary as CallAccount, ClientSummary as Account, ConsumerSummary as ReaderAccount, LagEndpoint as Handled,
-    MissingRecords as Missing, ProducerSummary as ProducerAccount, ShareGroupSummary as ShareGroupAccount,
-    SkippedRecords as Skipped, TopicSummary as TopicAccount,
+    CallSummary as CallAccount, ClientSummary as Account, ConsumerSummary as ReaderAccount,
+    LagEndpoint as Handled, MissingRecords as Missing, ProducerSummary as ProducerAccount,
+    ShareGroupSummary as ShareGroupAccount, SkippedRecords as Skipped,
+    TopicSummary as TopicAccount,
 };

@@ -9,7 +9,8 @@ use tribunal_model::time::Instant;
 struct PartitionTimes {
     /// The time at which the partition first had a leader.
     created_at: Instant,
-    /// Pairs of an exclusive end offset and the time at which the records below that offset became readable.
+    /// Pairs of an exclusive end offset and the time at which the records below that offset became
+    /// readable.
     ends: Vec<(Offset, Instant)>,
 }
 
@@ -17,13 +18,18 @@ struct PartitionTimes {
 pub(super) struct ReadableTimes(SortedMap<TopicPartition, PartitionTimes>);
 
 impl ReadableTimes {
-    /// Updates a partition after its committed log has changed. Returns whether the committed log became shorter.
+    /// Updates a partition after its committed log has changed. Returns whether the committed log
+    /// became shorter.
     pub(super) fn update(&mut self, at: Instant, ledger: &PartitionLedger) -> bool {
         let end = ledger.committed_end();
-        let ends = &mut self.0.entry(ledger.partition).or_insert_with(|| PartitionTimes { created_at: at, ends: Vec::new() }).ends;
+        let ends = &mut self
+            .0
+            .entry(ledger.partition)
+            .or_insert_with(|| PartitionTimes { created_at: at, ends: Vec::new() })
+            .ends;
         let (mut since, mut was_truncated) = (at, false);
-        // The committed log shrinks when a new leader lacks records. For the surviving records, preserve the time at which they
-        // first became readable.
+        // The committed log shrinks when a new leader lacks records. For the surviving records,
+        // preserve the time at which they first became readable.
         while let Some((_, earlier)) = ends.pop_if(|(known_end, _)| *known_end > end) {
             (since, was_truncated) = (earlier, true);
         }
@@ -38,7 +44,11 @@ impl ReadableTimes {
     }
 
     /// Returns the time at which the record at an offset became readable.
-    pub(super) fn readable_since(&self, partition: TopicPartition, offset: Offset) -> Option<Instant> {
+    pub(super) fn readable_since(
+        &self,
+        partition: TopicPartition,
+        offset: Offset,
+    ) -> Option<Instant> {
         let ends = self.ends(partition);
         ends.get(ends.partition_point(|(end, _)| *end <= offset)).map(|(_, since)| *since)
     }

@@ -1,7 +1,9 @@
-//! Tracks what consumer groups and standalone consumers have read, and how long they went without reading.
+//! Tracks what consumer groups and standalone consumers have read, and how long they went without
+//! reading.
 //!
-//! A group's *frontier* is the offset up to which it has read a partition. A *gap* is a range of records below the frontier that no
-//! member ever read. For each gap, the tracker stores the reason why the consumer skipped the records.
+//! A group's *frontier* is the offset up to which it has read a partition. A *gap* is a range of
+//! records below the frontier that no member ever read. For each gap, the tracker stores the reason
+//! why the consumer skipped the records.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +19,9 @@ use crate::check::shared::ledger::{Ledger, PartitionLedger};
 use crate::check::shared::ranges::Ranges;
 use crate::check::shared::state::SharedState;
 use tribunal_model::error::ErrorCode;
-use tribunal_model::event::{ClientFact, Event, GroupFact, GroupId, PollFacts, PositionReason, ReadRecord};
+use tribunal_model::event::{
+    ClientFact, Event, GroupFact, GroupId, PollFacts, PositionReason, ReadRecord,
+};
 use tribunal_model::ids::{Offset, ProcessId, TopicId, TopicPartition};
 use tribunal_model::pattern::Pattern;
 use tribunal_model::sorted::{SortedMap, SortedSet};
@@ -26,7 +30,8 @@ use tribunal_trace::Names;
 
 #[derive(Clone, Debug)]
 struct ReadProgress {
-    /// The highest position that any member has reached. Seeking backward does not lower this offset, but a log truncation does.
+    /// The highest position that any member has reached. Seeking backward does not lower this
+    /// offset, but a log truncation does.
     max_position: Offset,
     position: Offset,
     gaps: Vec<Gap>,
@@ -39,8 +44,8 @@ struct ReadProgress {
 #[derive(Clone, Debug, Default)]
 struct ConsumerProgress {
     group: Option<GroupId>,
-    /// The consumers that read on behalf of the group. A crashed consumer is still expected to read, but a consumer that left the
-    /// group is not.
+    /// The consumers that read on behalf of the group. A crashed consumer is still expected to
+    /// read, but a consumer that left the group is not.
     members: SortedSet<ProcessId>,
     topics: BTreeSet<String>,
     /// The time at which the group or consumer first subscribed, or its scheduled start time.
@@ -53,7 +58,8 @@ struct ConsumerProgress {
     positioned_at: Option<Instant>,
     partitions: SortedMap<TopicPartition, ReadProgress>,
     received: u64,
-    /// The progress of polls, which is tracked only until the application processes its first record.
+    /// The progress of polls, which is tracked only until the application processes its first
+    /// record.
     polled: LagTracker,
     processed: LagTracker,
     has_processed: bool,
@@ -87,15 +93,22 @@ impl ProcessingProgress {
         }
     }
 
-    /// Returns the number of unprocessed records below the group's committed offset. The group will never read those records again.
+    /// Returns the number of unprocessed records below the group's committed offset. The group will
+    /// never read those records again.
     fn unprocessed_count(&self, ledger: &PartitionLedger, now: Instant) -> u64 {
         let (committed, since) = self.committed;
         let Some(from) = self.from else { return 0 };
-        // An application that commits first may still be processing the records of a recent commit. With auto-commit, the last commit
-        // is always recent, so the records of an older commit count if the application has moved past them.
+        // An application that commits first may still be processing the records of a recent commit.
+        // With auto-commit, the last commit is always recent, so the records of an older commit
+        // count if the application has moved past them.
         let [(older, _), _] = self.earlier_commits;
-        let end = if now.since(since) >= GRACE_PERIOD { committed } else { committed.min(older).min(self.last_processed) };
-        let unprocessed_count = |offset: &Offset| ledger.is_readable(*offset) && !self.processed.contains(*offset);
+        let end = if now.since(since) >= GRACE_PERIOD {
+            committed
+        } else {
+            committed.min(older).min(self.last_processed)
+        };
+        let unprocessed_count =
+            |offset: &Offset| ledger.is_readable(*offset) && !self.processed.contains(*offset);
         (from.0..end.0).map(Offset).filter(unprocessed_count).count() as u64
     }
 }
@@ -128,9 +141,12 @@ pub(super) struct ReadTracker {
 impl ReadTracker {
     pub(super) fn new(client_starts: &BTreeMap<ProcessId, ClientStart>) -> Self {
         let mut tracker = Self::default();
-        for (process, client_start) in client_starts.iter().filter(|(_, client_start)| !client_start.reads.is_empty()) {
+        for (process, client_start) in
+            client_starts.iter().filter(|(_, client_start)| !client_start.reads.is_empty())
+        {
             let consumer = tracker.consumer_mut(*process);
-            (consumer.topics, consumer.subscribed_at) = (client_start.reads.clone(), Some(client_start.at));
+            (consumer.topics, consumer.subscribed_at) =
+                (client_start.reads.clone(), Some(client_start.at));
             consumer.members.insert(*process);
         }
         tracker
@@ -143,9 +159,13 @@ impl ReadTracker {
         tracker
     }
 
-    /// Processes a coordinator's event. Only the groups of external applications are tracked through these events.
+    /// Processes a coordinator's event. Only the groups of external applications are tracked
+    /// through these events.
     pub(super) fn observe_group(&mut self, event: &Event, fact: &GroupFact, ledger: &Ledger) {
-        if !matches!(fact, GroupFact::MemberJoined { group, .. } if self.index_by_group.contains_key(group)) {
+        if !matches!(
+            fact,
+            GroupFact::MemberJoined { group, .. } if self.index_by_group.contains_key(group)
+        ) {
             self.external.observe(event, fact, ledger, &self.readable);
         }
     }
@@ -175,12 +195,20 @@ impl ReadTracker {
             }
             ClientFact::PositionSet { partition, offset, why: reason, .. } => {
                 let (consumer, readable) = self.consumer_and_readable(process);
-                consumer.set_position(event, LogPosition::new(*partition, *offset), *reason, readable, state);
+                consumer.set_position(
+                    event,
+                    LogPosition::new(*partition, *offset),
+                    *reason,
+                    readable,
+                    state,
+                );
             }
-            ClientFact::RecordsFetched { partition, from, to, client } => self.external.receive(client, *partition, *from, *to),
+            ClientFact::RecordsFetched { partition, from, to, client } => {
+                self.external.receive(client, *partition, *from, *to)
+            }
             ClientFact::PollReturned { poll } if !poll.records.is_empty() => {
-                // Any record that a consumer has read counts as committed, even if the leader has not reported a high watermark
-                // above the record.
+                // Any record that a consumer has read counts as committed, even if the leader has
+                // not reported a high watermark above the record.
                 self.commit(event.at, ledger.partition(poll.partition));
                 let (consumer, readable) = self.consumer_and_readable(process);
                 consumer.read(event, poll, readable);
@@ -188,7 +216,12 @@ impl ReadTracker {
             ClientFact::RecordProcessed { partition, offset, .. } => {
                 let (consumer, readable) = self.consumer_and_readable(process);
                 consumer.has_processed = true;
-                consumer.processed.advance(*partition, *offset..offset.next(), (consumer.started(), event.at), readable);
+                consumer.processed.advance(
+                    *partition,
+                    *offset..offset.next(),
+                    (consumer.started(), event.at),
+                    readable,
+                );
                 let processing = consumer.processing.entry(*partition).or_default();
                 processing.processed.insert(*offset);
                 processing.last_processed = *offset;
@@ -213,33 +246,42 @@ impl ReadTracker {
     pub(super) fn commit(&mut self, at: Instant, ledger: Option<&PartitionLedger>) {
         let Some(ledger) = ledger.filter(|ledger| ledger.is_data()) else { return };
         let end = ledger.committed_end();
-        // New records will reuse the offsets from `end` onward, and no consumer has read those records.
+        // New records will reuse the offsets from `end` onward, and no consumer has read those
+        // records.
         if self.readable.update(at, ledger) {
             self.external.truncate(ledger.partition, end);
             for consumer in &mut self.consumers {
                 consumer.polled.truncate(ledger.partition, end);
                 consumer.processed.truncate(ledger.partition, end);
                 if let Some(progress) = consumer.partitions.get_mut(&ledger.partition) {
-                    consumer.read_and_lost += progress.max_position.since(end.min(progress.max_position));
+                    consumer.read_and_lost +=
+                        progress.max_position.since(end.min(progress.max_position));
                     progress.max_position = progress.max_position.min(end);
                 }
             }
         }
     }
 
-    /// Handles the termination of a process. A consumer that shut down cleanly is no longer expected to read, but a crashed
-    /// consumer is.
+    /// Handles the termination of a process. A consumer that shut down cleanly is no longer
+    /// expected to read, but a crashed consumer is.
     pub(super) fn end_incarnation(&mut self, process: ProcessId, is_clean_shutdown: bool) {
         if is_clean_shutdown
-            && let Some(consumer) = self.index_by_process.get(&process).and_then(|index| self.consumers.get_mut(*index))
+            && let Some(consumer) =
+                self.index_by_process.get(&process).and_then(|index| self.consumers.get_mut(*index))
         {
             consumer.members.remove(&process);
         }
     }
 
-    pub(super) fn report(&self, now: Instant, losses: &Losses, state: &SharedState) -> Vec<ConsumerSummary> {
+    pub(super) fn report(
+        &self,
+        now: Instant,
+        losses: &Losses,
+        state: &SharedState,
+    ) -> Vec<ConsumerSummary> {
         let SharedState { ledger, names, .. } = state;
-        let mut order: Vec<(ProcessId, usize)> = self.index_by_process.iter().map(|(process, index)| (*process, *index)).collect();
+        let mut order: Vec<(ProcessId, usize)> =
+            self.index_by_process.iter().map(|(process, index)| (*process, *index)).collect();
         let mut seen = SortedSet::new();
         order.retain(|(_, index)| seen.insert(*index));
         let summarize = |(process, index): (ProcessId, usize)| {
@@ -252,10 +294,10 @@ impl ReadTracker {
             };
             let waiting = (!consumer.members.is_empty()).then_some((consumer.started(), now));
             let mut summarize = ConsumerSummary {
-                name: consumer
-                    .group
-                    .as_ref()
-                    .map_or_else(|| names.process(process).into_owned(), |group| group.as_str().to_owned()),
+                name: consumer.group.as_ref().map_or_else(
+                    || names.process(process).into_owned(),
+                    |group| group.as_str().to_owned(),
+                ),
                 is_group: consumer.group.is_some(),
                 received: consumer.received,
                 passed_over: skips::by_topic(&skipped),
@@ -271,21 +313,29 @@ impl ReadTracker {
                 longest_partition: String::new(),
             };
             let mut longest = consumer.longest;
-            // A group without members is not expected to read anything, so it has no period without reads.
+            // A group without members is not expected to read anything, so it has no period without
+            // reads.
             if !consumer.members.is_empty() {
-                (summarize.unread, longest) = self.unread_and_longest_wait(consumer, now, ledger, losses, names);
+                (summarize.unread, longest) =
+                    self.unread_and_longest_wait(consumer, now, ledger, losses, names);
             } else {
-                summarize.unread_after_stop = self.unread_and_longest_wait(consumer, now, ledger, losses, names).0;
+                summarize.unread_after_stop =
+                    self.unread_and_longest_wait(consumer, now, ledger, losses, names).0;
             }
             summarize.without_reads = longest.span;
-            summarize.longest_partition = longest.partition.map_or_else(String::new, |partition| names.partition(partition));
+            summarize.longest_partition =
+                longest.partition.map_or_else(String::new, |partition| names.partition(partition));
             Some(summarize)
         };
-        order.into_iter().filter_map(summarize).chain(self.external.report(now, losses, &self.readable, state)).collect()
+        order
+            .into_iter()
+            .filter_map(summarize)
+            .chain(self.external.report(now, losses, &self.readable, state))
+            .collect()
     }
 
-    /// Returns the number of records that a group or consumer has not read yet, and its longest period without reads. The longest
-    /// period may be one that has not ended yet.
+    /// Returns the number of records that a group or consumer has not read yet, and its longest
+    /// period without reads. The longest period may be one that has not ended yet.
     fn unread_and_longest_wait(
         &self,
         consumer: &ConsumerProgress,
@@ -296,24 +346,45 @@ impl ReadTracker {
     ) -> (u64, ReadWait) {
         let (mut total_unread, mut longest) = (0, consumer.longest);
         let never_started = || {
-            let topics = names.topics().filter(|(_, name)| consumer.topics.contains(*name)).map(|(topic, _)| topic);
+            let topics = names
+                .topics()
+                .filter(|(_, name)| consumer.topics.contains(*name))
+                .map(|(topic, _)| topic);
             // A standalone consumer may be assigned only some partitions of a topic.
-            let is_started = |topic: &TopicId| consumer.partitions.keys().any(|partition| partition.topic == *topic);
-            let topics: SortedSet<_> = topics.filter(|topic| consumer.group.is_some() || !is_started(topic)).collect();
-            let subscribed = ledger.data_partitions().filter(move |ledger| topics.contains(&ledger.partition.topic));
-            let unread = subscribed.filter(|ledger| !consumer.partitions.contains_key(&ledger.partition));
-            unread.map(|ledger| (ledger.partition, ledger.highest_start, consumer.subscribed_at.unwrap_or(now)))
+            let is_started = |topic: &TopicId| {
+                consumer.partitions.keys().any(|partition| partition.topic == *topic)
+            };
+            let topics: SortedSet<_> =
+                topics.filter(|topic| consumer.group.is_some() || !is_started(topic)).collect();
+            let subscribed = ledger
+                .data_partitions()
+                .filter(move |ledger| topics.contains(&ledger.partition.topic));
+            let unread =
+                subscribed.filter(|ledger| !consumer.partitions.contains_key(&ledger.partition));
+            unread.map(|ledger| {
+                (ledger.partition, ledger.highest_start, consumer.subscribed_at.unwrap_or(now))
+            })
         };
         // The application deliberately leaves paused partitions unread.
         let started = consumer.partitions.iter().filter(|(_, progress)| !progress.is_paused);
-        let started = started.map(|(partition, progress)| (*partition, progress.max_position, progress.read_at));
+        let started = started
+            .map(|(partition, progress)| (*partition, progress.max_position, progress.read_at));
         let cutoff = Instant(now.0.saturating_sub(GRACE_PERIOD.0));
         for (partition, max_position, read_at) in started.chain(never_started()) {
-            let Some(ledger) = ledger.partition(partition).filter(|ledger| !ledger.is_deleted) else { continue };
-            let Some(readable_at) = self.readable.readable_since(partition, max_position) else { continue };
-            // A record that became readable just before the run ended may still be in flight in a fetch response.
+            let Some(ledger) = ledger.partition(partition).filter(|ledger| !ledger.is_deleted)
+            else {
+                continue;
+            };
+            let Some(readable_at) = self.readable.readable_since(partition, max_position) else {
+                continue;
+            };
+            // A record that became readable just before the run ended may still be in flight in a
+            // fetch response.
             let end = self.readable.end_at(partition, cutoff);
-            let unread = losses.offsets(partition, max_position, end).filter(|offset| ledger.is_readable(*offset)).count() as u64;
+            let unread = losses
+                .offsets(partition, max_position, end)
+                .filter(|offset| ledger.is_readable(*offset))
+                .count() as u64;
             if unread > 0 {
                 total_unread += unread;
                 longest.keep_longest(partition, read_at.max(readable_at), now);
@@ -335,7 +406,10 @@ impl ReadTracker {
         let next = self.consumers.len();
         let index = *self.index_by_group.entry(group.clone()).or_insert(next);
         if index == next {
-            self.consumers.push(ConsumerProgress { group: Some(group.clone()), ..ConsumerProgress::default() });
+            self.consumers.push(ConsumerProgress {
+                group: Some(group.clone()),
+                ..ConsumerProgress::default()
+            });
         }
         self.index_by_process.insert(process, index);
         index
@@ -345,20 +419,32 @@ impl ReadTracker {
         self.consumer_and_readable(process).0
     }
 
-    fn consumer_and_readable(&mut self, process: ProcessId) -> (&mut ConsumerProgress, &ReadableTimes) {
+    fn consumer_and_readable(
+        &mut self,
+        process: ProcessId,
+    ) -> (&mut ConsumerProgress, &ReadableTimes) {
         let next = self.consumers.len();
         let index = *self.index_by_process.entry(process).or_insert(next);
         if index == next {
             self.consumers.push(ConsumerProgress::default());
         }
-        (self.consumers.get_mut(index).expect("every index in `of_process` refers to an entry in `readers`"), &self.readable)
+        (
+            self.consumers
+                .get_mut(index)
+                .expect("every index in `of_process` refers to an entry in `readers`"),
+            &self.readable,
+        )
     }
 }
 
 impl ConsumerProgress {
     fn never_processed(&self, now: Instant, ledger: &Ledger) -> u64 {
-        let live = self.processing.iter().filter_map(|(partition, processing)| Some((ledger.partition(*partition)?, processing)));
-        live.filter(|(ledger, _)| !ledger.is_deleted).map(|(ledger, processing)| processing.unprocessed_count(ledger, now)).sum()
+        let live = self.processing.iter().filter_map(|(partition, processing)| {
+            Some((ledger.partition(*partition)?, processing))
+        });
+        live.filter(|(ledger, _)| !ledger.is_deleted)
+            .map(|(ledger, processing)| processing.unprocessed_count(ledger, now))
+            .sum()
     }
 
     /// Returns the time from which the group or consumer is expected to read.
@@ -366,13 +452,23 @@ impl ConsumerProgress {
         self.subscribed_at.or(self.positioned_at).unwrap_or_default()
     }
 
-    /// Returns whether the group was running, with a subscription that covers the partition, when the partition was created.
-    fn was_subscribed_at_creation(&self, partition: TopicPartition, readable: &ReadableTimes, names: &Names) -> bool {
+    /// Returns whether the group was running, with a subscription that covers the partition, when
+    /// the partition was created.
+    fn was_subscribed_at_creation(
+        &self,
+        partition: TopicPartition,
+        readable: &ReadableTimes,
+        names: &Names,
+    ) -> bool {
         let Some(joined_at) = self.joined_at else { return false };
         let topic = names.topic(partition.topic);
-        let mut earlier =
-            self.subscriptions.iter().filter(|(_, since)| readable.is_created_after(partition, joined_at.max(**since)));
-        earlier.any(|(name, _)| *name == topic || Pattern::compile(name).is_ok_and(|pattern| pattern.matches(&topic)))
+        let mut earlier = self
+            .subscriptions
+            .iter()
+            .filter(|(_, since)| readable.is_created_after(partition, joined_at.max(**since)));
+        earlier.any(|(name, _)| {
+            *name == topic || Pattern::compile(name).is_ok_and(|pattern| pattern.matches(&topic))
+        })
     }
 
     fn set_position(
@@ -387,10 +483,12 @@ impl ConsumerProgress {
         self.members.insert(event.process);
         self.polled.skip_to(partition, offset);
         self.processed.skip_to(partition, offset);
-        let is_new = readable.is_created_after(partition, *self.positioned_at.get_or_insert(event.at));
+        let is_new =
+            readable.is_created_after(partition, *self.positioned_at.get_or_insert(event.at));
         let late_start = (!self.partitions.contains_key(&partition)).then(|| {
             let is_older = |other: &TopicPartition| {
-                other.topic == partition.topic && self.positioned_at.is_some_and(|at| !readable.is_created_after(*other, at))
+                other.topic == partition.topic
+                    && self.positioned_at.is_some_and(|at| !readable.is_created_after(*other, at))
             };
             let was_subscribed = self.was_subscribed_at_creation(partition, readable, &state.names);
             skips::cause_of_late_start(
@@ -405,16 +503,20 @@ impl ConsumerProgress {
             max_position: Offset::ZERO,
             position: offset,
             gaps: Vec::new(),
-            // The period without reads starts when the consumer subscribes, not when its position is first set.
+            // The period without reads starts when the consumer subscribes, not when its position
+            // is first set.
             read_at: self.subscribed_at.unwrap_or(event.at),
             is_paused: false,
             is_set_by_seek: false,
         });
         progress.position = offset;
-        // Records that the application skips by seeking do not count as missed. Records that are skipped by an automatic offset
-        // reset (`auto.offset.reset`) do count as missed.
+        // Records that the application skips by seeking do not count as missed. Records that are
+        // skipped by an automatic offset reset (`auto.offset.reset`) do count as missed.
         let cause = match reason {
-            PositionReason::Beginning | PositionReason::End | PositionReason::Seek | PositionReason::Timestamp => None,
+            PositionReason::Beginning
+            | PositionReason::End
+            | PositionReason::Seek
+            | PositionReason::Timestamp => None,
             PositionReason::Reset => Some(SkipCause::OutOfRange),
             PositionReason::Truncation => Some(SkipCause::Truncation),
             PositionReason::Committed => Some(SkipCause::CommittedPast),
@@ -422,22 +524,38 @@ impl ConsumerProgress {
         };
         progress.is_set_by_seek = cause.is_none();
         if let Some(cause) = cause.filter(|_| offset > progress.max_position) {
-            let log_start = state.ledger.partition(partition).map_or(Offset::ZERO, |ledger| ledger.highest_start);
-            let (retained_start, step) = (log_start.clamp(progress.max_position, offset), Some(event.step));
-            // Deleted records do not count as missed if they were written before the consumer started.
-            let from = if late_start.is_some() { readable.end_at(partition, started) } else { progress.max_position };
+            let log_start = state
+                .ledger
+                .partition(partition)
+                .map_or(Offset::ZERO, |ledger| ledger.highest_start);
+            let (retained_start, step) =
+                (log_start.clamp(progress.max_position, offset), Some(event.step));
+            // Deleted records do not count as missed if they were written before the consumer
+            // started.
+            let from = if late_start.is_some() {
+                readable.end_at(partition, started)
+            } else {
+                progress.max_position
+            };
             let deleted = Gap { from, to: retained_start, cause: SkipCause::Retention, step };
-            let skipped = Gap { from: retained_start, to: offset, cause: late_start.unwrap_or(cause), step };
+            let skipped =
+                Gap { from: retained_start, to: offset, cause: late_start.unwrap_or(cause), step };
             progress.gaps.extend([deleted, skipped].into_iter().filter(|gap| gap.from < gap.to));
         }
         progress.max_position = progress.max_position.max(offset);
     }
 
     fn read(&mut self, event: &Event, poll: &PollFacts, readable: &ReadableTimes) {
-        let (at, first) = (event.at, poll.records.first().map_or(poll.position, |record| record.offset));
+        let (at, first) =
+            (event.at, poll.records.first().map_or(poll.position, |record| record.offset));
         self.received += poll.records.len() as u64;
         if !self.has_processed {
-            self.polled.advance(poll.partition, first..poll.position, (self.started(), at), readable);
+            self.polled.advance(
+                poll.partition,
+                first..poll.position,
+                (self.started(), at),
+                readable,
+            );
         }
         let Some(progress) = self.partitions.get_mut(&poll.partition) else { return };
         self.longest.keep_longest(
@@ -451,10 +569,16 @@ impl ConsumerProgress {
             let is_known = |record: &&ReadRecord| record.offset < progress.max_position;
             self.reread += poll.records.iter().filter(is_known).count() as u64;
         }
-        // The consumer's position can be ahead of the highest offset read only after a log truncation. Without KIP-320, the
-        // consumer continues from its old position and misses the new records below that position.
+        // The consumer's position can be ahead of the highest offset read only after a log
+        // truncation. Without KIP-320, the consumer continues from its old position and misses the
+        // new records below that position.
         if from > progress.max_position {
-            progress.gaps.push(Gap { from: progress.max_position, to: from, cause: SkipCause::Truncation, step: Some(event.step) });
+            progress.gaps.push(Gap {
+                from: progress.max_position,
+                to: from,
+                cause: SkipCause::Truncation,
+                step: Some(event.step),
+            });
         }
         // Skipped records may still be read later, either by another member or after a rewind.
         if !progress.gaps.is_empty() {
@@ -464,20 +588,42 @@ impl ConsumerProgress {
         progress.max_position = progress.max_position.max(to);
     }
 
-    fn skipped(&self, readable: &ReadableTimes, losses: &Losses, state: &SharedState) -> Vec<SkippedRecords> {
-        let is_subscribed = |partition: TopicPartition| self.topics.contains(&*state.names.topic(partition.topic));
+    fn skipped(
+        &self,
+        readable: &ReadableTimes,
+        losses: &Losses,
+        state: &SharedState,
+    ) -> Vec<SkippedRecords> {
+        let is_subscribed =
+            |partition: TopicPartition| self.topics.contains(&*state.names.topic(partition.topic));
         let skipped_in = |ledger: &PartitionLedger| {
             let (partition, progress) = (ledger.partition, self.partitions.get(&ledger.partition));
-            // A consumer that is down or stuck at the end of the run has not noticed yet that its next records were deleted.
-            let not_started =
-                || (self.group.is_some() && is_subscribed(partition)).then(|| readable.end_at(partition, self.started()));
-            let next = progress.map(|progress| progress.max_position).or_else(not_started).filter(|_| !self.members.is_empty());
-            let deleted = next.map(|from| Gap { from, to: ledger.highest_start, cause: SkipCause::Retention, step: None });
+            // A consumer that is down or stuck at the end of the run has not noticed yet that its
+            // next records were deleted.
+            let not_started = || {
+                (self.group.is_some() && is_subscribed(partition))
+                    .then(|| readable.end_at(partition, self.started()))
+            };
+            let next = progress
+                .map(|progress| progress.max_position)
+                .or_else(not_started)
+                .filter(|_| !self.members.is_empty());
+            let deleted = next.map(|from| Gap {
+                from,
+                to: ledger.highest_start,
+                cause: SkipCause::Retention,
+                step: None,
+            });
             let gaps = progress.into_iter().flat_map(|progress| progress.gaps.iter().copied());
             skips::skipped_records(partition, gaps.chain(deleted), losses, state)
         };
         let ledgers = state.ledger.data_partitions();
-        let has_gaps = |partition| self.partitions.get(&partition).is_some_and(|progress| !progress.gaps.is_empty());
-        ledgers.filter(|ledger| ledger.highest_start > Offset::ZERO || has_gaps(ledger.partition)).flat_map(skipped_in).collect()
+        let has_gaps = |partition| {
+            self.partitions.get(&partition).is_some_and(|progress| !progress.gaps.is_empty())
+        };
+        ledgers
+            .filter(|ledger| ledger.highest_start > Offset::ZERO || has_gaps(ledger.partition))
+            .flat_map(skipped_in)
+            .collect()
     }
 }

@@ -1,7 +1,9 @@
-//! Tracks how long each send took from its first attempt to its final response. Also counts the failed sends for each leader.
+//! Tracks how long each send took from its first attempt to its final response. Also counts the
+//! failed sends for each leader.
 //!
-//! A simulated producer reports each send once, regardless of how often it retries. For an external application, every attempt is
-//! visible, and [`SendHistory`] determines which attempts belong to the same send.
+//! A simulated producer reports each send once, regardless of how often it retries. For an external
+//! application, every attempt is visible, and [`SendHistory`] determines which attempts belong to
+//! the same send.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,8 +34,8 @@ pub(super) struct SendStats {
     /// The number of sends that took [`MIN_REPORTED_WAIT`] or longer.
     pub(super) slow: u64,
     pub(super) longest: Span,
-    /// The number of unsuccessful sends, grouped by partition, leader and error. A failure is attributed to the partition's leader
-    /// at the time of the failure.
+    /// The number of unsuccessful sends, grouped by partition, leader and error. A failure is
+    /// attributed to the partition's leader at the time of the failure.
     pub(super) failed: SortedMap<(TopicPartition, Option<ProcessId>), BTreeMap<ErrorCode, u64>>,
 }
 
@@ -43,7 +45,8 @@ impl SendTracker {
         Self { history: Some(SendHistory::default()), ..Self::default() }
     }
 
-    /// Processes a client event. For an external application, `sender` is the connection that carried the record.
+    /// Processes a client event. For an external application, `sender` is the connection that
+    /// carried the record.
     pub(super) fn observe(
         &mut self,
         event: &Event,
@@ -57,7 +60,12 @@ impl SendTracker {
                 let attempt = match &mut self.history {
                     Some(history) => {
                         let leaderless = leaders.longest_leaderless(*partition, event.at);
-                        history.begin((producer, event.at, event.step), (*partition, leaderless), record, sender)
+                        history.begin(
+                            (producer, event.at, event.step),
+                            (*partition, leaderless),
+                            record,
+                            sender,
+                        )
                     }
                     None => Attempt::first(event.at),
                 };
@@ -72,9 +80,19 @@ impl SendTracker {
                     self.end(producer, attempt, event.at);
                 }
             }
-            ClientFact::SendUnknown { partition, send, code, .. } | ClientFact::SendFailed { partition, send, code, .. } => {
-                let leader = ledger.partition(*partition).and_then(|ledger| ledger.newest_leader).map(|(leader, _)| leader);
-                let failed = self.stats.entry(producer).or_default().failed.entry((*partition, leader)).or_default();
+            ClientFact::SendUnknown { partition, send, code, .. }
+            | ClientFact::SendFailed { partition, send, code, .. } => {
+                let leader = ledger
+                    .partition(*partition)
+                    .and_then(|ledger| ledger.newest_leader)
+                    .map(|(leader, _)| leader);
+                let failed = self
+                    .stats
+                    .entry(producer)
+                    .or_default()
+                    .failed
+                    .entry((*partition, leader))
+                    .or_default();
                 *failed.entry(*code).or_default() += 1;
                 let Some(attempt) = self.pending.remove(&(producer, *send)) else { return };
                 let attempt = self.end(producer, attempt, event.at);
@@ -86,23 +104,31 @@ impl SendTracker {
         }
     }
 
-    /// Processes the requests with which an application ends a transaction. The failed sends of that transaction are never retried.
-    /// If the application sends their content again, it is repeating the aborted work, possibly in another order.
+    /// Processes the requests with which an application ends a transaction. The failed sends of
+    /// that transaction are never retried. If the application sends their content again, it is
+    /// repeating the aborted work, possibly in another order.
     #[inline]
     pub(super) fn observe_message(&mut self, process: ProcessId, fact: &NetworkFact) {
-        let (Some(history), NetworkFact::MessageSent { message, .. }) = (&mut self.history, fact) else { return };
+        let (Some(history), NetworkFact::MessageSent { message, .. }) = (&mut self.history, fact)
+        else {
+            return;
+        };
         match message.api {
             ApiKey::AddPartitionsToTxn | ApiKey::AddOffsetsToTxn | ApiKey::TxnOffsetCommit => {
                 _ = self.transactional.insert(process);
             }
             ApiKey::EndTxn => history.forget_failed_attempts(process),
-            // An idempotent producer also sends this request, but its earlier records may still be stored.
-            ApiKey::InitProducerId if self.transactional.contains(&process) => history.forget_failed_attempts(process),
+            // An idempotent producer also sends this request, but its earlier records may still be
+            // stored.
+            ApiKey::InitProducerId if self.transactional.contains(&process) => {
+                history.forget_failed_attempts(process)
+            }
             _ => {}
         }
     }
 
-    /// Marks the end of an attempt. A retry of the same send is still timed from the start of the first attempt.
+    /// Marks the end of an attempt. A retry of the same send is still timed from the start of the
+    /// first attempt.
     fn end(&mut self, producer: ProcessId, mut attempt: Attempt, at: Instant) -> Attempt {
         let stats = self.stats.entry(producer).or_default();
         keep_longest(&mut stats.longest, attempt.started_at, at);
@@ -129,9 +155,14 @@ impl SendTracker {
     /// Returns a producer's send statistics up to `now`, including pending sends.
     pub(super) fn stats(&self, producer: ProcessId, now: Instant) -> SendStats {
         let mut stats = self.stats.get(&producer).cloned().unwrap_or_default();
-        for attempt in self.pending.range((producer, SendId(0))..=(producer, SendId(u32::MAX))).map(|(_, attempt)| attempt) {
+        for attempt in self
+            .pending
+            .range((producer, SendId(0))..=(producer, SendId(u32::MAX)))
+            .map(|(_, attempt)| attempt)
+        {
             keep_longest(&mut stats.longest, attempt.started_at, now);
-            stats.slow += u64::from(!attempt.is_slow && now.since(attempt.started_at) >= MIN_REPORTED_WAIT);
+            stats.slow +=
+                u64::from(!attempt.is_slow && now.since(attempt.started_at) >= MIN_REPORTED_WAIT);
         }
         stats
     }

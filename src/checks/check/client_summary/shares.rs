@@ -15,12 +15,14 @@ pub struct ShareGroupSummary {
     pub rejected: u64,
     /// The number of records that were archived because they reached the delivery count limit.
     pub exhausted: u64,
-    /// The number of records that were deleted from the log before the group had acknowledged or archived them.
+    /// The number of records that were deleted from the log before the group had acknowledged or
+    /// archived them.
     pub deleted: u64,
-    /// The number of records that were never delivered because a leader applied `share.auto.offset.reset` a second time.
+    /// The number of records that were never delivered because a leader applied
+    /// `share.auto.offset.reset` a second time.
     pub skipped: u64,
-    /// The number of records that were delivered again although their previous holder had not released them. An application may
-    /// have processed these records twice.
+    /// The number of records that were delivered again although their previous holder had not
+    /// released them. An application may have processed these records twice.
     pub redelivered: u64,
     /// The number of records that the simulated applications processed more than once.
     pub processed_twice: u64,
@@ -35,7 +37,10 @@ impl ShareGroupSummary {
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
         let duplicates = match self.processed_twice {
-            0 => (self.redelivered, "delivered again without a release, and possibly processed twice"),
+            0 => (
+                self.redelivered,
+                "delivered again without a release, and possibly processed twice",
+            ),
             count => (count, "processed more than once"),
         };
         let problems = [
@@ -58,8 +63,14 @@ impl ShareGroupSummary {
 pub(super) fn report(state: &SharedState) -> Vec<ShareGroupSummary> {
     let mut groups: SortedMap<&str, ShareGroupSummary> = SortedMap::new();
     for ((group, partition), share_partition) in &state.shares.partitions {
-        let Some(ledger) = state.ledger.partition(*partition).filter(|_| share_partition.start.is_some()) else { continue };
-        let summary = groups.entry(group).or_insert_with(|| ShareGroupSummary { name: group.to_string(), ..Default::default() });
+        let Some(ledger) =
+            state.ledger.partition(*partition).filter(|_| share_partition.start.is_some())
+        else {
+            continue;
+        };
+        let summary = groups
+            .entry(group)
+            .or_insert_with(|| ShareGroupSummary { name: group.to_string(), ..Default::default() });
         // Transaction markers are delivered too, but they are not records.
         let is_record = |offset: &Offset| !ledger.transactions.is_hidden(*offset);
         let records = |offsets: &Ranges| offsets.iter().filter(is_record).count() as u64;
@@ -69,11 +80,14 @@ pub(super) fn report(state: &SharedState) -> Vec<ShareGroupSummary> {
         summary.exhausted += records(&outcomes.exhausted);
         // A member can still acknowledge a record through a former leader.
         let is_open = |offset: &Offset| {
-            ![&outcomes.accepted, &outcomes.rejected, &outcomes.exhausted].iter().any(|ranges| ranges.contains(*offset))
+            ![&outcomes.accepted, &outcomes.rejected, &outcomes.exhausted]
+                .iter()
+                .any(|ranges| ranges.contains(*offset))
         };
         summary.deleted += outcomes.deleted.iter().filter(is_record).filter(is_open).count() as u64;
         let is_undelivered = |offset: &Offset| !outcomes.delivered.contains(*offset);
-        summary.skipped += outcomes.skipped.iter().filter(is_record).filter(is_undelivered).count() as u64;
+        summary.skipped +=
+            outcomes.skipped.iter().filter(is_record).filter(is_undelivered).count() as u64;
         summary.redelivered += records(&outcomes.redelivered);
         summary.processed_twice += records(&outcomes.reprocessed);
         if !ledger.is_deleted {

@@ -1,7 +1,8 @@
 //! Decides which records a consumer group skipped, and why.
 //!
-//! A record is skipped if it was acknowledged, is not lost, and lies in a range of offsets that the group moved past without
-//! receiving it. Records that compaction removed and records of aborted transactions do not count.
+//! A record is skipped if it was acknowledged, is not lost, and lies in a range of offsets that the
+//! group moved past without receiving it. Records that compaction removed and records of aborted
+//! transactions do not count.
 
 use super::MissingRecords;
 use super::losses::Losses;
@@ -25,7 +26,8 @@ pub enum SkipCause {
     CommittedPast,
     /// The log was truncated below the consumer's position and then rewritten.
     Truncation,
-    /// The records precede the position at which the group first started, as with `auto.offset.reset=latest`.
+    /// The records precede the position at which the group first started, as with
+    /// `auto.offset.reset=latest`.
     BeforeStart,
 }
 
@@ -36,11 +38,19 @@ impl SkipCause {
         match self {
             Self::Retention => "retention deleted the records before they were read",
             Self::OutOfRange => "the position was out of range, so auto.offset.reset applied",
-            Self::NoCommittedOffset => "the group had no committed offset, so auto.offset.reset applied",
-            Self::RecreatedTopic => "the topic was recreated, and the group did not start at its beginning",
+            Self::NoCommittedOffset => {
+                "the group had no committed offset, so auto.offset.reset applied"
+            }
+            Self::RecreatedTopic => {
+                "the topic was recreated, and the group did not start at its beginning"
+            }
             Self::CommittedPast => "the group's committed offset was already past those records",
-            Self::Truncation => "the log was truncated below the consumer's position and then rewritten",
-            Self::BeforeStart => "reading started after those records, as it does with auto.offset.reset=latest",
+            Self::Truncation => {
+                "the log was truncated below the consumer's position and then rewritten"
+            }
+            Self::BeforeStart => {
+                "reading started after those records, as it does with auto.offset.reset=latest"
+            }
         }
     }
 }
@@ -82,10 +92,16 @@ impl Gap {
     }
 }
 
-/// Returns why a group did not start at the beginning of a partition. Only a partition that `is_new`, which means that it was
-/// created after the group had started, must be read from its beginning. Such a partition belongs to a topic that was recreated or
-/// that the group already subscribed to, by name or with a pattern.
-pub(super) fn cause_of_late_start(partition: TopicPartition, is_new: bool, knows_topic: bool, state: &SharedState) -> SkipCause {
+/// Returns why a group did not start at the beginning of a partition. Only a partition that
+/// `is_new`, which means that it was created after the group had started, must be read from its
+/// beginning. Such a partition belongs to a topic that was recreated or that the group already
+/// subscribed to, by name or with a pattern.
+pub(super) fn cause_of_late_start(
+    partition: TopicPartition,
+    is_new: bool,
+    knows_topic: bool,
+    state: &SharedState,
+) -> SkipCause {
     match (is_new, state.recreated_topics.contains_key(&partition.topic)) {
         (true, true) => SkipCause::RecreatedTopic,
         (true, false) if knows_topic => SkipCause::NoCommittedOffset,
@@ -102,17 +118,33 @@ pub(super) fn skipped_records(
 ) -> Vec<SkippedRecords> {
     let Some(ledger) = state.ledger.partition(partition) else { return Vec::new() };
     // Deleting a topic does not undo an earlier skip.
-    let gaps = gaps.into_iter().filter(|gap| ledger.deleted_at.is_none_or(|deleted| gap.step.is_some_and(|step| step < deleted)));
-    // Consumers do not need to read a record that compaction removed, because a newer record has the same key.
-    let is_needed = |offset: Offset| !ledger.cleaned.contains(offset) && !ledger.transactions.is_hidden(offset);
+    let gaps = gaps.into_iter().filter(|gap| {
+        ledger.deleted_at.is_none_or(|deleted| gap.step.is_some_and(|step| step < deleted))
+    });
+    // Consumers do not need to read a record that compaction removed, because a newer record has
+    // the same key.
+    let is_needed =
+        |offset: Offset| !ledger.cleaned.contains(offset) && !ledger.transactions.is_hidden(offset);
     let mut by_cause: SortedMap<SkipCause, SkippedRecords> = SortedMap::new();
     for Gap { from, to, cause, step } in gaps {
         for offset in losses.offsets(partition, from, to).filter(|offset| is_needed(*offset)) {
             let entry = by_cause.entry(cause).or_insert_with(|| {
-                let (topic, partition) = (state.names.topic(partition.topic).into_owned(), state.names.partition(partition));
-                SkippedRecords { topic, partition, records: 0, first: offset, last: offset, cause, step }
+                let (topic, partition) = (
+                    state.names.topic(partition.topic).into_owned(),
+                    state.names.partition(partition),
+                );
+                SkippedRecords {
+                    topic,
+                    partition,
+                    records: 0,
+                    first: offset,
+                    last: offset,
+                    cause,
+                    step,
+                }
             });
-            (entry.records, entry.first, entry.last) = (entry.records + 1, entry.first.min(offset), entry.last.max(offset));
+            (entry.records, entry.first, entry.last) =
+                (entry.records + 1, entry.first.min(offset), entry.last.max(offset));
         }
     }
     by_cause.into_values().collect()

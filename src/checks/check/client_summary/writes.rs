@@ -1,4 +1,5 @@
-//! Tracks the responses that producers received and how long producers went without an acknowledgment.
+//! Tracks the responses that producers received and how long producers went without an
+//! acknowledgment.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +22,8 @@ use tribunal_trace::record_index::{EventTime, RecordIndex};
 struct ProducerStats {
     failed: BTreeMap<ErrorCode, u64>,
     unknown: BTreeMap<ErrorCode, u64>,
-    /// The last error that a broker returned for each partition since the partition's last acknowledgment.
+    /// The last error that a broker returned for each partition since the partition's last
+    /// acknowledgment.
     last_errors: SortedMap<TopicPartition, ErrorCode>,
     timeout_causes: BTreeMap<ErrorCode, u64>,
     total: SendCounts,
@@ -59,22 +61,29 @@ pub(super) struct WriteTracker {
 struct UnconfirmedSend {
     producer: ProcessId,
     sent_at: Instant,
-    /// The number of the producer's successful sends to the partition up to this one, and the event of this success.
+    /// The number of the producer's successful sends to the partition up to this one, and the event
+    /// of this success.
     success: Option<(u64, EventTime)>,
 }
 
 impl WriteTracker {
     pub(super) fn new(client_starts: &BTreeMap<ProcessId, ClientStart>) -> Self {
-        let producers = client_starts.iter().filter(|(_, client_start)| client_start.reads.is_empty());
+        let producers =
+            client_starts.iter().filter(|(_, client_start)| client_start.reads.is_empty());
         let stats = |(process, client_start): (&ProcessId, &ClientStart)| {
-            (*process, ProducerStats { starts_at: Some(client_start.at), ..ProducerStats::default() })
+            (
+                *process,
+                ProducerStats { starts_at: Some(client_start.at), ..ProducerStats::default() },
+            )
         };
         Self { producers: producers.map(stats).collect(), ..Self::default() }
     }
 
     /// Processes a client event.
     pub(super) fn observe(&mut self, event: &Event, fact: &ClientFact) {
-        let live = |partition: TopicPartition| (!self.deleted.contains(&partition.topic)).then_some(partition);
+        let live = |partition: TopicPartition| {
+            (!self.deleted.contains(&partition.topic)).then_some(partition)
+        };
         if let ClientFact::SendRetried { partition, code, .. }
         | ClientFact::SendUnknown { partition, code, .. }
         | ClientFact::SendFailed { partition, code, .. } = fact
@@ -84,11 +93,19 @@ impl WriteTracker {
         }
         match fact {
             ClientFact::SendRetried { partition, code, .. } if !is_without_response(*code) => {
-                self.producers.entry(event.process).or_default().last_errors.insert(*partition, *code);
+                self.producers
+                    .entry(event.process)
+                    .or_default()
+                    .last_errors
+                    .insert(*partition, *code);
             }
             ClientFact::SendInvoked { partition, acks, record, .. } => {
                 if *acks == Acks::None {
-                    let send = UnconfirmedSend { producer: event.process, sent_at: event.at, success: None };
+                    let send = UnconfirmedSend {
+                        producer: event.process,
+                        sent_at: event.at,
+                        success: None,
+                    };
                     self.unconfirmed.insert((*partition, record.digest), send);
                 }
                 let stats = self.producers.entry(event.process).or_default();
@@ -119,8 +136,8 @@ impl WriteTracker {
                 stats.note_timeout(*partition, *code);
                 stats.update_counts(live(*partition), |counts| counts.fail(event.at));
             }
-            // The record was never queued (`max.block.ms`), so no response is pending. The time that the producer spent blocked
-            // still counts as waiting time.
+            // The record was never queued (`max.block.ms`), so no response is pending. The time
+            // that the producer spent blocked still counts as waiting time.
             ClientFact::SendRefused { code, .. } => {
                 let stats = self.producers.entry(event.process).or_default();
                 *stats.failed.entry(*code).or_default() += 1;
@@ -131,21 +148,26 @@ impl WriteTracker {
         }
     }
 
-    /// Processes a batch that a leader wrote. Returns the records in the batch that were sent with `acks=0`, each with its
-    /// producer.
-    pub(super) fn store(&mut self, partition: TopicPartition, batch: &BatchFacts) -> Vec<(ProcessId, Offset, Digest)> {
+    /// Processes a batch that a leader wrote. Returns the records in the batch that were sent with
+    /// `acks=0`, each with its producer.
+    pub(super) fn store(
+        &mut self,
+        partition: TopicPartition,
+        batch: &BatchFacts,
+    ) -> Vec<(ProcessId, Offset, Digest)> {
         if self.unconfirmed.is_empty() {
             return Vec::new();
         }
         let mut confirm = |record: &RecordFacts| {
-            let UnconfirmedSend { producer, .. } = self.unconfirmed.remove(&(partition, record.digest))?;
+            let UnconfirmedSend { producer, .. } =
+                self.unconfirmed.remove(&(partition, record.digest))?;
             Some((producer, record.offset, record.digest))
         };
         batch.records.iter().filter_map(&mut confirm).collect()
     }
 
-    /// Stops measuring the time without acknowledgments for the partitions of a deleted topic. Sends to a recreated topic with the
-    /// same name are tracked separately.
+    /// Stops measuring the time without acknowledgments for the partitions of a deleted topic.
+    /// Sends to a recreated topic with the same name are tracked separately.
     pub(super) fn delete(&mut self, topic: TopicId, at: Instant) {
         self.deleted.insert(topic);
         let by_partition = self.producers.values_mut().flat_map(|stats| &mut stats.by_partition);
@@ -163,31 +185,49 @@ impl WriteTracker {
         }
     }
 
-    /// Returns the topics that rejected writes because they have fewer replicas than `min.insync.replicas`.
+    /// Returns the topics that rejected writes because they have fewer replicas than
+    /// `min.insync.replicas`.
     pub(super) fn unwritable(&self, state: &SharedState) -> Vec<UnwritableTopic> {
         let unwritable = self.under_min_isr.iter().filter_map(|partition| {
             let replicas = state.ledger.partition(*partition)?.facts.as_ref()?.replicas.len();
             let min_insync_replicas = state.retention_state.min_insync_replicas(partition.topic)?;
             let topic = state.names.topic(partition.topic).into_owned();
-            (min_insync_replicas > replicas).then_some(UnwritableTopic { topic, min_insync_replicas, replicas })
+            (min_insync_replicas > replicas).then_some(UnwritableTopic {
+                topic,
+                min_insync_replicas,
+                replicas,
+            })
         });
         let mut unwritable: Vec<_> = unwritable.collect();
         unwritable.dedup();
         unwritable
     }
 
-    /// Returns the successful sends with `acks=0` that no leader stored. Consecutive sends to a partition are one loss.
+    /// Returns the successful sends with `acks=0` that no leader stored. Consecutive sends to a
+    /// partition are one loss.
     pub(super) fn never_stored(&self, now: Instant, index: &RecordIndex) -> Vec<Loss> {
         let mut sends = SortedMap::new();
-        for (&(partition, digest), &UnconfirmedSend { producer, sent_at, success }) in &self.unconfirmed {
+        for (&(partition, digest), &UnconfirmedSend { producer, sent_at, success }) in
+            &self.unconfirmed
+        {
             if let Some((number, time)) = success.filter(|_| now.since(sent_at) >= GRACE_PERIOD) {
-                let ack = Acknowledgment { producer, acks: Acks::None, by: None, offset: Offset::ZERO, digest, time };
+                let ack = Acknowledgment {
+                    producer,
+                    acks: Acks::None,
+                    by: None,
+                    offset: Offset::ZERO,
+                    digest,
+                    time,
+                };
                 sends.insert((producer, partition, number), ack);
             }
         }
         let mut losses: Vec<Loss> = Vec::new();
         for (&(producer, partition, number), ack) in &sends {
-            match losses.last_mut().filter(|_| sends.contains_key(&(producer, partition, number - 1))) {
+            match losses
+                .last_mut()
+                .filter(|_| sends.contains_key(&(producer, partition, number - 1)))
+            {
                 Some(loss) => loss.records += 1,
                 None => losses.push(Loss::never_stored(index, partition, *ack)),
             }
@@ -204,32 +244,45 @@ impl WriteTracker {
         late: &LateWrites,
         sends: &SendTracker,
     ) -> Vec<ProducerSummary> {
-        let mut losses: SortedMap<ProcessId, SortedMap<Option<LossCause>, Vec<&Loss>>> = SortedMap::new();
+        let mut losses: SortedMap<ProcessId, SortedMap<Option<LossCause>, Vec<&Loss>>> =
+            SortedMap::new();
         let mut stored_and_lost: SortedMap<ProcessId, u64> = SortedMap::new();
         for lost in lost {
             if lost.first.acks == Acks::None {
                 *stored_and_lost.entry(lost.first.producer).or_default() += lost.records;
                 continue;
             }
-            losses.entry(lost.first.producer).or_default().entry(lost.cause).or_default().push(lost);
+            losses
+                .entry(lost.first.producer)
+                .or_default()
+                .entry(lost.cause)
+                .or_default()
+                .push(lost);
         }
         let mut never_stored: SortedMap<ProcessId, u64> = SortedMap::new();
         for UnconfirmedSend { producer, sent_at, .. } in self.unconfirmed.values() {
-            *never_stored.entry(*producer).or_default() += u64::from(now.since(*sent_at) >= GRACE_PERIOD);
+            *never_stored.entry(*producer).or_default() +=
+                u64::from(now.since(*sent_at) >= GRACE_PERIOD);
         }
         let summarize = |(process, stats): (&ProcessId, &ProducerStats)| {
             let lost = losses.get(process).into_iter().flatten();
-            let spans = stats.by_partition.iter().map(|(partition, counts)| (counts.longest_until(now), *partition));
+            let spans = stats
+                .by_partition
+                .iter()
+                .map(|(partition, counts)| (counts.longest_until(now), *partition));
             // If several partitions have equally long waits, choose the first partition.
-            let longest = spans.reduce(|best, other| if other.0.length > best.0.length { other } else { best });
+            let longest = spans
+                .reduce(|best, other| if other.0.length > best.0.length { other } else { best });
             let (partition_without_writes, partition) = longest.unzip();
             let starts_at = stats.starts_at.unwrap_or_default();
-            let without_sends =
-                stats.starts_at.map_or(Duration::ZERO, |starts_at| stats.first_send.unwrap_or(now).since(starts_at));
+            let without_sends = stats.starts_at.map_or(Duration::ZERO, |starts_at| {
+                stats.first_send.unwrap_or(now).since(starts_at)
+            });
             let late = late.for_producer(*process);
             let send_stats = sends.stats(*process, now);
             let failed_at = send_stats.failed.iter().map(|((partition, leader), codes)| {
-                let leader = leader.map_or_else(String::new, |leader| names.process(leader).into_owned());
+                let leader =
+                    leader.map_or_else(String::new, |leader| names.process(leader).into_owned());
                 (names.partition(*partition), leader, codes.values().sum())
             });
             ProducerSummary {
@@ -248,7 +301,8 @@ impl WriteTracker {
                 stored_and_lost: stored_and_lost.get(process).copied().unwrap_or_default(),
                 without_writes: stats.total.longest_until(now),
                 partition_without_writes: partition_without_writes.unwrap_or_default(),
-                longest_partition: partition.map_or_else(String::new, |partition| names.partition(partition)),
+                longest_partition: partition
+                    .map_or_else(String::new, |partition| names.partition(partition)),
                 without_sends: Span { from: starts_at, length: without_sends },
             }
         };
@@ -264,13 +318,19 @@ fn is_without_response(code: ErrorCode) -> bool {
 impl ProducerStats {
     /// Attributes a send that timed out to the last error that a broker returned for its partition.
     fn note_timeout(&mut self, partition: TopicPartition, code: ErrorCode) {
-        if let Some(last) = self.last_errors.get(&partition).filter(|_| code == ErrorCode::RequestTimedOut) {
+        if let Some(last) =
+            self.last_errors.get(&partition).filter(|_| code == ErrorCode::RequestTimedOut)
+        {
             *self.timeout_causes.entry(*last).or_default() += 1;
         }
     }
 
     /// Applies `change` to the send counters of both the partition and the producer as a whole.
-    fn update_counts(&mut self, partition: Option<TopicPartition>, change: impl Fn(&mut SendCounts)) {
+    fn update_counts(
+        &mut self,
+        partition: Option<TopicPartition>,
+        change: impl Fn(&mut SendCounts),
+    ) {
         change(&mut self.total);
         if let Some(partition) = partition {
             change(self.by_partition.entry(partition).or_default());
@@ -298,7 +358,8 @@ impl SendCounts {
         self.waiting_since = (self.pending > 0).then_some(at);
     }
 
-    /// Handles an unsuccessful send. The period without acknowledgments continues until a later send succeeds.
+    /// Handles an unsuccessful send. The period without acknowledgments continues until a later
+    /// send succeeds.
     fn fail(&mut self, at: Instant) {
         self.pending = self.pending.saturating_sub(1);
         self.failed_at = at;
@@ -307,7 +368,8 @@ impl SendCounts {
     fn longest_until(&self, now: Instant) -> Span {
         let mut longest = self.longest;
         if let Some(since) = self.waiting_since {
-            // If no sends are pending, the producer stopped waiting when it abandoned its last send.
+            // If no sends are pending, the producer stopped waiting when it abandoned its last
+            // send.
             keep_longest(&mut longest, since, if self.pending > 0 { now } else { self.failed_at });
         }
         longest

@@ -1,16 +1,17 @@
 //! `healthy`: clients see no errors or long delays before the first fault.
 //!
-//! Kafka does not guarantee this property, because a configuration can demand the impossible, such as sending an oversized record
-//! or producing without brokers. The check is therefore advisory. This check affects the verdict only if the scenario's expectation
-//! names it, as `scenarios/chaos/calm.toml` does.
+//! Kafka does not guarantee this property, because a configuration can demand the impossible, such
+//! as sending an oversized record or producing without brokers. The check is therefore advisory.
+//! This check affects the verdict only if the scenario's expectation names it, as
+//! `scenarios/chaos/calm.toml` does.
 //!
 //! The check fails if a client reports one of these problems before the first fault:
 //!
 //! * A send, an offset commit, a transactional call or a read fails.
 //! * A consumer loses its group membership.
 //! * A record is not acknowledged within [`MAX_ACK_WAIT`].
-//! * A group reads a record twice although its members only joined and left cleanly. A member is expected to commit its position
-//!   before it revokes a partition.
+//! * A group reads a record twice although its members only joined and left cleanly. A member is
+//!   expected to commit its position before it revokes a partition.
 //!
 //! The check is not exercised if no client was active before the first fault.
 
@@ -20,12 +21,15 @@ use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::violation::Detection;
 use crate::check::{CheckInfo, LogPosition, ViolationKind};
-use tribunal_model::event::{ClientFact, Fact, FaultFact, GroupId, PollFacts, PositionReason, TransactionCall};
+use tribunal_model::event::{
+    ClientFact, Fact, FaultFact, GroupId, PollFacts, PositionReason, TransactionCall,
+};
 use tribunal_model::ids::{Offset, ProcessId, SendId, TopicPartition};
 use tribunal_model::time::{Duration, Instant};
 
-/// The longest acceptable wait for an acknowledgment. This limit is not based on measurements of Apache Kafka. The value was chosen
-/// to be far below the 55 s that a stalled transaction takes to time out.
+/// The longest acceptable wait for an acknowledgment. This limit is not based on measurements of
+/// Apache Kafka. The value was chosen to be far below the 55 s that a stalled transaction takes to
+/// time out.
 const MAX_ACK_WAIT: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Debug, Default)]
@@ -33,12 +37,13 @@ pub(in crate::check) struct Healthy {
     finding: Finding,
     /// The unacknowledged sends, each with its partition and start time.
     pending_sends: SortedMap<(ProcessId, SendId), (TopicPartition, Instant)>,
-    /// The producers that are aborting a transaction. An aborting producer drops its unsent records and reports each of them as
-    /// failed.
+    /// The producers that are aborting a transaction. An aborting producer drops its unsent records
+    /// and reports each of them as failed.
     aborting: SortedSet<ProcessId>,
     /// The group of each subscribed consumer.
     groups: SortedMap<ProcessId, GroupId>,
-    /// The groups that commit offsets. In a group that does not commit, each new member may start from the beginning.
+    /// The groups that commit offsets. In a group that does not commit, each new member may start
+    /// from the beginning.
     committing: SortedSet<GroupId>,
     /// The highest position that each group has reached in each partition.
     positions: SortedMap<(GroupId, TopicPartition), Offset>,
@@ -50,7 +55,9 @@ pub(in crate::check) struct Healthy {
 
 impl Healthy {
     fn end_send(&mut self, ctx: CheckContext<'_>, send: SendId) {
-        let Some((partition, since)) = self.pending_sends.remove(&(ctx.event.process, send)) else { return };
+        let Some((partition, since)) = self.pending_sends.remove(&(ctx.event.process, send)) else {
+            return;
+        };
         self.finding.count_case();
         let waited = ctx.event.at.since(since);
         if waited > MAX_ACK_WAIT {
@@ -70,15 +77,29 @@ impl Healthy {
         let (first, before) = (poll.records.first().map(|record| record.offset), *end);
         *end = poll.position.max(before);
         if let Some(first) = first.filter(|first| *first < before && is_committing) {
-            let description = format!("read again from offset {first}, although its group had already reached offset {before}");
+            let description = format!(
+                "read again from offset {first}, although its group had already reached offset \
+                 {before}"
+            );
             self.fail(ctx, ViolationKind("reread"), Some(poll.partition), &description);
         }
     }
 
-    fn fail(&mut self, ctx: CheckContext<'_>, kind: ViolationKind, partition: Option<TopicPartition>, description: &str) {
+    fn fail(
+        &mut self,
+        ctx: CheckContext<'_>,
+        kind: ViolationKind,
+        partition: Option<TopicPartition>,
+        description: &str,
+    ) {
         let location = partition.map(|partition| LogPosition::new(partition, Offset::ZERO));
         let client = ctx.names.process(ctx.event.process);
-        self.finding.violate(ctx, kind, location, format!("before any fault was injected, {client} {description}"));
+        self.finding.violate(
+            ctx,
+            kind,
+            location,
+            format!("before any fault was injected, {client} {description}"),
+        );
         self.is_stopped = true;
     }
 }
@@ -86,7 +107,8 @@ impl Healthy {
 impl Check for Healthy {
     const INFO: CheckInfo = CheckInfo {
         name: "healthy",
-        sentence: "Before the first fault, no client call fails or stalls (advisory: a bad configuration can cause failures).",
+        sentence: "Before the first fault, no client call fails or stalls (advisory: a bad \
+                   configuration can cause failures).",
         needs: "client calls",
         unexercised: "no client was active before the first fault",
         advisory: true,
@@ -102,8 +124,13 @@ impl Check for Healthy {
         }
         self.last_event_at = ctx.event.at;
         let Fact::Client(fact) = &ctx.event.fact else {
-            // Sends that are still pending at the first fault are evaluated by how long they have waited so far.
-            let late = self.pending_sends.values().find(|(_, since)| ctx.event.at.since(*since) > MAX_ACK_WAIT).copied();
+            // Sends that are still pending at the first fault are evaluated by how long they have
+            // waited so far.
+            let late = self
+                .pending_sends
+                .values()
+                .find(|(_, since)| ctx.event.at.since(*since) > MAX_ACK_WAIT)
+                .copied();
             if let Some((partition, since)) = late {
                 self.fail(
                     ctx,
@@ -126,11 +153,22 @@ impl Check for Healthy {
             ClientFact::SendFailed { send, .. } if self.aborting.contains(&ctx.event.process) => {
                 self.pending_sends.remove(&(ctx.event.process, *send));
             }
-            ClientFact::SendUnknown { partition, code, .. } | ClientFact::SendFailed { partition, code, .. } => {
-                self.fail(ctx, ViolationKind("send-failed"), Some(*partition), &format!("failed to send a record ({code})"));
+            ClientFact::SendUnknown { partition, code, .. }
+            | ClientFact::SendFailed { partition, code, .. } => {
+                self.fail(
+                    ctx,
+                    ViolationKind("send-failed"),
+                    Some(*partition),
+                    &format!("failed to send a record ({code})"),
+                );
             }
             ClientFact::SendRefused { code, .. } => {
-                self.fail(ctx, ViolationKind("send-rejected"), None, &format!("had a send rejected ({code})"));
+                self.fail(
+                    ctx,
+                    ViolationKind("send-rejected"),
+                    None,
+                    &format!("had a send rejected ({code})"),
+                );
             }
             ClientFact::ReadFailed { partition, code, .. } => {
                 self.fail(
@@ -141,7 +179,12 @@ impl Check for Healthy {
                 );
             }
             ClientFact::MembershipLost { code, .. } => {
-                self.fail(ctx, ViolationKind("membership-lost"), None, &format!("lost its group membership ({code})"));
+                self.fail(
+                    ctx,
+                    ViolationKind("membership-lost"),
+                    None,
+                    &format!("lost its group membership ({code})"),
+                );
             }
             ClientFact::Subscribed { group, .. } => {
                 self.groups.insert(ctx.event.process, group.clone());
@@ -151,7 +194,11 @@ impl Check for Healthy {
             ClientFact::PositionSet {
                 partition,
                 offset,
-                why: PositionReason::Seek | PositionReason::Beginning | PositionReason::End | PositionReason::Timestamp,
+                why:
+                    PositionReason::Seek
+                    | PositionReason::Beginning
+                    | PositionReason::End
+                    | PositionReason::Timestamp,
                 ..
             } => {
                 if let Some(group) = self.groups.get(&ctx.event.process) {
@@ -161,7 +208,8 @@ impl Check for Healthy {
             ClientFact::CommitInvoked { commit } => {
                 self.committing.insert(commit.group.clone());
             }
-            ClientFact::CommitAnswered { code, .. } | ClientFact::TransactionReturned { code, .. } => {
+            ClientFact::CommitAnswered { code, .. }
+            | ClientFact::TransactionReturned { code, .. } => {
                 self.finding.count_case();
                 self.aborting.remove(&ctx.event.process);
                 if let Some(code) = code {
@@ -169,12 +217,19 @@ impl Check for Healthy {
                         ctx,
                         ViolationKind("call-failed"),
                         None,
-                        &format!("got an error from an offset commit or a transactional call ({code})"),
+                        &format!(
+                            "got an error from an offset commit or a transactional call ({code})"
+                        ),
                     );
                 }
             }
             ClientFact::TransactionCallRefused { call, .. } => {
-                self.fail(ctx, ViolationKind("call-rejected"), None, &format!("had its {} call rejected", call.text()));
+                self.fail(
+                    ctx,
+                    ViolationKind("call-rejected"),
+                    None,
+                    &format!("had its {} call rejected", call.text()),
+                );
             }
             _ => {}
         }
@@ -182,10 +237,17 @@ impl Check for Healthy {
 
     fn finish(mut self, end: &RunEnd<'_>) -> Finding {
         let at_end = self.last_event_at;
-        if let Some((partition, since)) = self.pending_sends.values().find(|(_, since)| at_end.since(*since) > MAX_ACK_WAIT) {
+        if let Some((partition, since)) =
+            self.pending_sends.values().find(|(_, since)| at_end.since(*since) > MAX_ACK_WAIT)
+        {
             let location = LogPosition::new(*partition, Offset::ZERO);
-            let detail = format!("a record sent at {since} was never acknowledged, although no fault was injected");
-            self.finding.report_at_end(end, Detection::new(ViolationKind("unacknowledged-send"), Some(location), detail));
+            let detail = format!(
+                "a record sent at {since} was never acknowledged, although no fault was injected"
+            );
+            self.finding.report_at_end(
+                end,
+                Detection::new(ViolationKind("unacknowledged-send"), Some(location), detail),
+            );
         }
         self.finding
     }

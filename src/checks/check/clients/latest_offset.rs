@@ -1,12 +1,15 @@
-//! `latest-offset`: a consumer never receives an end offset that is lower than any consumer's earlier end offset or position.
+//! `latest-offset`: a consumer never receives an end offset that is lower than any consumer's
+//! earlier end offset or position.
 //!
-//! A new leader does not initially know the previous leader's high watermark. The new leader must respond with OFFSET_NOT_AVAILABLE
-//! (KIP-207) instead of a stale end offset, which would make the consumer treat old records as new.
+//! A new leader does not initially know the previous leader's high watermark. The new leader must
+//! respond with OFFSET_NOT_AVAILABLE (KIP-207) instead of a stale end offset, which would make the
+//! consumer treat old records as new.
 //!
-//! The check fails at a `PositionSet` event that seeks to the end and gets a stale offset. An offset is stale if any consumer had
-//! received or reached a higher offset before the request was sent. Responses from a former leader are ignored, because that broker
-//! does not know yet that it was replaced. Consumers with `read_committed` receive the last stable offset, so they are compared
-//! only with each other.
+//! The check fails at a `PositionSet` event that seeks to the end and gets a stale offset. An
+//! offset is stale if any consumer had received or reached a higher offset before the request was
+//! sent. Responses from a former leader are ignored, because that broker does not know yet that it
+//! was replaced. Consumers with `read_committed` receive the last stable offset, so they are
+//! compared only with each other.
 //!
 //! The check is not exercised if no partition's end offset was requested twice.
 
@@ -22,8 +25,9 @@ use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct LatestOffset {
-    /// The highest end offset that any consumer has observed, either in a response or as its own position, and the step at which it
-    /// was observed. The `bool` in the map key is true for `read_committed` consumers, which are tracked separately.
+    /// The highest end offset that any consumer has observed, either in a response or as its own
+    /// position, and the step at which it was observed. The `bool` in the map key is true for
+    /// `read_committed` consumers, which are tracked separately.
     known_ends: SortedMap<(TopicPartition, bool), (Offset, Step)>,
     read_committed: BTreeSet<ProcessId>,
     /// The step of each client's latest ListOffsets request, and the broker that responded.
@@ -41,7 +45,8 @@ impl LatestOffset {
             return;
         }
         let is_committed = self.read_committed.contains(&consumer);
-        // The last stable offset never exceeds the high watermark, so it is also a lower bound for `read_uncommitted` consumers.
+        // The last stable offset never exceeds the high watermark, so it is also a lower bound for
+        // `read_uncommitted` consumers.
         let kinds = if is_committed { &[true][..] } else { &[true, false] };
         let known_end = kinds
             .iter()
@@ -50,16 +55,22 @@ impl LatestOffset {
         if let Some((before, seen)) = known_end.copied().max() {
             self.finding.count_case();
             if end < before {
-                let (name, partition_name) = (ctx.names.process(consumer), ctx.names.partition(partition));
+                let (name, partition_name) =
+                    (ctx.names.process(consumer), ctx.names.partition(partition));
                 let detail = format!(
-                    "{name} received end offset {end} for {partition_name}, although a consumer had already seen end offset \
-                     {before}"
+                    "{name} received end offset {end} for {partition_name}, although a consumer \
+                     had already seen end offset {before}"
                 );
-                let detection =
-                    ctx.detection(ViolationKind("end-offset-decreased"), Some(LogPosition::new(partition, end)), detail);
+                let detection = ctx.detection(
+                    ViolationKind("end-offset-decreased"),
+                    Some(LogPosition::new(partition, end)),
+                    detail,
+                );
                 self.finding.report(ctx, detection.up_to(before).after(seen));
-                // Later responses are compared with this one, so that the decrease is reported only once.
-                self.known_ends.retain(|(other, _), (_, step)| (*other, *step) != (partition, seen));
+                // Later responses are compared with this one, so that the decrease is reported only
+                // once.
+                self.known_ends
+                    .retain(|(other, _), (_, step)| (*other, *step) != (partition, seen));
             }
         }
         self.note_end_offset(ctx, partition, end);
@@ -94,8 +105,13 @@ impl Check for LatestOffset {
 
     fn observes(fact: &Fact) -> bool {
         match fact {
-            Fact::Network(NetworkFact::MessageSent { message, .. }) => message.api == ApiKey::ListOffsets,
-            Fact::Client(ClientFact::PositionSet { why: PositionReason::End, .. } | ClientFact::PollReturned { .. }) => true,
+            Fact::Network(NetworkFact::MessageSent { message, .. }) => {
+                message.api == ApiKey::ListOffsets
+            }
+            Fact::Client(
+                ClientFact::PositionSet { why: PositionReason::End, .. }
+                | ClientFact::PollReturned { .. },
+            ) => true,
             Fact::Replica(ReplicaFact::BecameLeader { .. }) => true,
             _ => false,
         }
@@ -115,8 +131,12 @@ impl Check for LatestOffset {
                 let newest = self.leaders.entry(*partition).or_insert((*epoch, ctx.event.process));
                 *newest = (*newest).max((*epoch, ctx.event.process));
             }
-            Fact::Client(ClientFact::PositionSet { partition, offset, .. }) => self.evaluate_end(ctx, *partition, *offset),
-            Fact::Client(ClientFact::PollReturned { poll }) => self.note_end_offset(ctx, poll.partition, poll.position),
+            Fact::Client(ClientFact::PositionSet { partition, offset, .. }) => {
+                self.evaluate_end(ctx, *partition, *offset)
+            }
+            Fact::Client(ClientFact::PollReturned { poll }) => {
+                self.note_end_offset(ctx, poll.partition, poll.position)
+            }
             _ => {}
         }
     }

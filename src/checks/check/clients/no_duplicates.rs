@@ -1,9 +1,10 @@
 //! `no-duplicates`: a record is stored only once, unless it was retried without idempotence.
 //!
-//! The committed log must not contain a record more often than the application sent it. If an application sends the same key and
-//! value several times, each send is counted.
+//! The committed log must not contain a record more often than the application sent it. If an
+//! application sends the same key and value several times, each send is counted.
 //!
-//! The check fails at the `HighWatermarkAdvanced` or `ProduceCommitted` event that commits the duplicate.
+//! The check fails at the `HighWatermarkAdvanced` or `ProduceCommitted` event that commits the
+//! duplicate.
 //!
 //! The check is not exercised if no record was committed.
 
@@ -24,15 +25,23 @@ pub(in crate::check) struct NoDuplicates {
 impl Check for NoDuplicates {
     const INFO: CheckInfo = CheckInfo {
         name: "no-duplicates",
-        sentence: "A record that is sent once is stored once, unless it is retried without idempotence.",
+        sentence: "A record that is sent once is stored once, unless it is retried without \
+                   idempotence.",
         needs: "committed records covered by the guarantee",
         unexercised: "no committed record was covered by the guarantee",
         advisory: false,
     };
 
     #[inline(always)]
-    fn on_change(&mut self, ctx: CheckContext<'_>, _shared: Shared<'_>, change: ObservedChange<'_>) {
-        let ObservedChange::Committed { partition, stored: Some(stored), .. } = change else { return };
+    fn on_change(
+        &mut self,
+        ctx: CheckContext<'_>,
+        _shared: Shared<'_>,
+        change: ObservedChange<'_>,
+    ) {
+        let ObservedChange::Committed { partition, stored: Some(stored), .. } = change else {
+            return;
+        };
         self.finding.count_cases(stored.records);
         self.finding.retried_cases += stored.resent;
         for duplicate in &stored.duplicates {
@@ -45,7 +54,11 @@ impl Check for NoDuplicates {
             );
             self.finding.report(
                 ctx,
-                Detection::new(ViolationKind("duplicate"), Some(LogPosition::new(partition, duplicate.offset)), detail),
+                Detection::new(
+                    ViolationKind("duplicate"),
+                    Some(LogPosition::new(partition, duplicate.offset)),
+                    detail,
+                ),
             );
         }
     }

@@ -1,11 +1,12 @@
 //! `no-foreign-values`: consumers read only records that were sent to the partition.
 //!
-//! Every key and value that a consumer reads must have been sent to that partition by a producer. A record that was sent n times
-//! may appear at no more than n offsets. Without idempotence, a record that the client or the network resent may be stored twice,
-//! regardless of the response to the first attempt.
+//! Every key and value that a consumer reads must have been sent to that partition by a producer. A
+//! record that was sent n times may appear at no more than n offsets. Without idempotence, a record
+//! that the client or the network resent may be stored twice, regardless of the response to the
+//! first attempt.
 //!
-//! The check fails at the `PollReturned` event that contains the unexpected record. If the record is a duplicate, `no-duplicates`
-//! also fails.
+//! The check fails at the `PollReturned` event that contains the unexpected record. If the record
+//! is a duplicate, `no-duplicates` also fails.
 //!
 //! The check is not exercised if no record was read.
 
@@ -28,20 +29,36 @@ impl Check for NoForeignValues {
     };
 
     #[inline(always)]
-    fn on_change(&mut self, ctx: CheckContext<'_>, _shared: Shared<'_>, change: ObservedChange<'_>) {
-        let (ObservedChange::Read { foreign }, Fact::Client(ClientFact::PollReturned { poll })) = (change, &ctx.event.fact) else {
+    fn on_change(
+        &mut self,
+        ctx: CheckContext<'_>,
+        _shared: Shared<'_>,
+        change: ObservedChange<'_>,
+    ) {
+        let (ObservedChange::Read { foreign }, Fact::Client(ClientFact::PollReturned { poll })) =
+            (change, &ctx.event.fact)
+        else {
             return;
         };
         self.0.count_cases(poll.records.len() as u64);
         if let Some(foreign) = foreign {
             let (kind, description) = match foreign.sent_and_read {
-                None => (ViolationKind("never-sent"), "no producer sent that key and value to the partition".to_owned()),
+                None => (
+                    ViolationKind("never-sent"),
+                    "no producer sent that key and value to the partition".to_owned(),
+                ),
                 Some((sent, read)) => (
                     ViolationKind("more-than-sent"),
-                    format!("the same record appears at {read} offsets but was sent only {}", counted(sent, "time")),
+                    format!(
+                        "the same record appears at {read} offsets but was sent only {}",
+                        counted(sent, "time")
+                    ),
                 ),
             };
-            let (name, location) = (ctx.names.process(ctx.event.process), ctx.names.location(poll.partition, foreign.offset));
+            let (name, location) = (
+                ctx.names.process(ctx.event.process),
+                ctx.names.location(poll.partition, foreign.offset),
+            );
             self.0.violate(
                 ctx,
                 kind,

@@ -1,14 +1,17 @@
 //! `no-poll-skip`: a consumer never skips a readable record.
 //!
-//! A consumer must read every committed record of a partition, starting at its position. A seek, a rebalance or a committed offset
-//! sets a new starting point. When `auto.offset.reset` moves the position forward, the consumer may skip only deleted records.
+//! A consumer must read every committed record of a partition, starting at its position. A seek, a
+//! rebalance or a committed offset sets a new starting point. When `auto.offset.reset` moves the
+//! position forward, the consumer may skip only deleted records.
 //!
-//! The check fails at a `PollReturned` or `PositionSet` event that skips a readable record. The check also fails if a consumer
-//! continues from its old position after the log was truncated below that position and grew again. Such a consumer never reads the
-//! records that replaced the truncated ones (KIP-320). This failure does not apply to records that were fetched before the
+//! The check fails at a `PollReturned` or `PositionSet` event that skips a readable record. The
+//! check also fails if a consumer continues from its old position after the log was truncated below
+//! that position and grew again. Such a consumer never reads the records that replaced the
+//! truncated ones (KIP-320). This failure does not apply to records that were fetched before the
 //! truncation, as shown by their leader epoch.
 //!
-//! Records that were removed by retention, by compaction or by an advance of the log start offset do not count as skipped.
+//! Records that were removed by retention, by compaction or by an advance of the log start offset
+//! do not count as skipped.
 //!
 //! The check is not exercised if no record was read.
 
@@ -26,7 +29,8 @@ use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, TopicPartition};
 struct PollPosition {
     /// The next offset to read.
     next: Offset,
-    /// The offset at which the log diverged from the records that the consumer read, and the epoch of the leader that truncated it.
+    /// The offset at which the log diverged from the records that the consumer read, and the epoch
+    /// of the leader that truncated it.
     diverged_at: Option<(Offset, LeaderEpoch)>,
 }
 
@@ -36,7 +40,8 @@ pub(in crate::check) struct NoPollSkip {
     finding: Finding,
 }
 
-/// A predicate that returns whether a record is committed, at or above the log start offset, and not removed by compaction.
+/// A predicate that returns whether a record is committed, at or above the log start offset, and
+/// not removed by compaction.
 type IsReadable<'a> = &'a dyn Fn(Offset) -> bool;
 
 impl NoPollSkip {
@@ -49,7 +54,8 @@ impl NoPollSkip {
     ) {
         let new = PollPosition { next: position, diverged_at: None };
         let Some(old) = self.consumers.insert((ctx.event.process, partition), new) else { return };
-        // A reset replaces an out-of-range position, so every record between the old and the new position must have been deleted.
+        // A reset replaces an out-of-range position, so every record between the old and the new
+        // position must have been deleted.
         if reason == PositionReason::Reset {
             self.evaluate_gap(ctx, partition, old.next, position, is_readable);
         }
@@ -61,18 +67,27 @@ impl NoPollSkip {
         let key = (ctx.event.process, poll.partition);
         let old = self.consumers.get(&key).copied();
         let existing = old.and_then(|old| old.diverged_at);
-        // These records were fetched before the truncation. The next poll shows whether the consumer has detected the truncation.
+        // These records were fetched before the truncation. The next poll shows whether the
+        // consumer has detected the truncation.
         let diverged_at = existing.filter(|(_, epoch)| first.leader_epoch < *epoch);
         self.consumers.insert(key, PollPosition { next: poll.position, diverged_at });
         let Some(old) = old else { return };
-        if let Some((from, _)) = existing.filter(|(from, _)| *from < first.offset && diverged_at.is_none()) {
-            let (name, location_text) = (ctx.names.process(ctx.event.process), ctx.names.location(poll.partition, from));
+        if let Some((from, _)) =
+            existing.filter(|(from, _)| *from < first.offset && diverged_at.is_none())
+        {
+            let (name, location_text) =
+                (ctx.names.process(ctx.event.process), ctx.names.location(poll.partition, from));
             let detail = format!(
-                "{name} continued at offset {} after a log truncation, so it missed the replacement records that start at \
-                 {location_text}",
+                "{name} continued at offset {} after a log truncation, so it missed the \
+                 replacement records that start at {location_text}",
                 first.offset
             );
-            self.finding.violate(ctx, ViolationKind("missed-truncation"), Some(LogPosition::new(poll.partition, from)), detail);
+            self.finding.violate(
+                ctx,
+                ViolationKind("missed-truncation"),
+                Some(LogPosition::new(poll.partition, from)),
+                detail,
+            );
         }
         self.evaluate_gap(ctx, poll.partition, old.next, first.offset, is_readable);
     }
@@ -86,20 +101,31 @@ impl NoPollSkip {
         is_readable: IsReadable<'_>,
     ) {
         if let Some(missed) = (from.0..to.0).map(Offset).find(|offset| is_readable(*offset)) {
-            let (name, location_text) = (ctx.names.process(ctx.event.process), ctx.names.location(partition, missed));
-            let detail = format!("{name} skipped {location_text} because it continued at offset {to} instead of offset {from}");
-            self.finding.violate(ctx, ViolationKind("skipped-record"), Some(LogPosition::new(partition, missed)), detail);
+            let (name, location_text) =
+                (ctx.names.process(ctx.event.process), ctx.names.location(partition, missed));
+            let detail = format!(
+                "{name} skipped {location_text} because it continued at offset {to} instead of \
+                 offset {from}"
+            );
+            self.finding.violate(
+                ctx,
+                ViolationKind("skipped-record"),
+                Some(LogPosition::new(partition, missed)),
+                detail,
+            );
         }
     }
 
     /// Notes that the leader of `epoch` truncated the partition's committed log at `from`.
     fn diverge(&mut self, partition: TopicPartition, from: Offset, epoch: LeaderEpoch) {
-        let consumers = self
-            .consumers
-            .iter_mut()
-            .filter(|((_, entry_partition), consumer)| *entry_partition == partition && consumer.next > from);
+        let consumers = self.consumers.iter_mut().filter(|((_, entry_partition), consumer)| {
+            *entry_partition == partition && consumer.next > from
+        });
         for (_, consumer) in consumers {
-            consumer.diverged_at = Some((consumer.diverged_at.map_or(from, |(existing, _)| existing.min(from)), epoch));
+            consumer.diverged_at = Some((
+                consumer.diverged_at.map_or(from, |(existing, _)| existing.min(from)),
+                epoch,
+            ));
         }
     }
 }
@@ -122,13 +148,20 @@ impl Check for NoPollSkip {
         match &ctx.event.fact {
             Fact::Client(ClientFact::PositionSet { partition, offset, why: reason, .. }) => {
                 let is_readable = |offset| shared.ledger.is_readable(*partition, offset);
-                self.set_position(ctx, LogPosition::new(*partition, *offset), *reason, &is_readable);
+                self.set_position(
+                    ctx,
+                    LogPosition::new(*partition, *offset),
+                    *reason,
+                    &is_readable,
+                );
             }
             Fact::Client(ClientFact::PollReturned { poll }) => {
-                self.evaluate(ctx, poll, &|offset| shared.ledger.is_readable(poll.partition, offset));
+                self.evaluate(ctx, poll, &|offset| {
+                    shared.ledger.is_readable(poll.partition, offset)
+                });
             }
-            // When a partition is assigned to the consumer again, the consumer starts at the committed offset instead of its old
-            // position.
+            // When a partition is assigned to the consumer again, the consumer starts at the
+            // committed offset instead of its old position.
             Fact::Client(
                 ClientFact::PartitionsAssigned { partitions, .. }
                 | ClientFact::PartitionsRevoked { partitions, .. }
@@ -138,14 +171,23 @@ impl Check for NoPollSkip {
                     self.consumers.remove(&(consumer, *partition));
                 }
             }
-            Fact::World(fact) if fact.is_end_of_process() => self.consumers.retain(|(process, _), _| *process != consumer),
+            Fact::World(fact) if fact.is_end_of_process() => {
+                self.consumers.retain(|(process, _), _| *process != consumer)
+            }
             _ => {}
         }
     }
 
     #[inline(always)]
-    fn on_change(&mut self, _ctx: CheckContext<'_>, _shared: Shared<'_>, change: ObservedChange<'_>) {
-        if let ObservedChange::CommittedLogTruncated { partition, epoch, from, lost: [_, ..] } = change {
+    fn on_change(
+        &mut self,
+        _ctx: CheckContext<'_>,
+        _shared: Shared<'_>,
+        change: ObservedChange<'_>,
+    ) {
+        if let ObservedChange::CommittedLogTruncated { partition, epoch, from, lost: [_, ..] } =
+            change
+        {
             self.diverge(partition, from, epoch);
         }
     }

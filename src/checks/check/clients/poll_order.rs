@@ -1,10 +1,11 @@
 //! `poll-order`: a consumer reads each partition in offset order.
 //!
-//! A consumer must not read an offset twice or read below its position. The check starts again from the new position after a seek,
-//! an offset reset (`auto.offset.reset`) or a log truncation (KIP-320).
+//! A consumer must not read an offset twice or read below its position. The check starts again from
+//! the new position after a seek, an offset reset (`auto.offset.reset`) or a log truncation
+//! (KIP-320).
 //!
-//! The check fails at a `PollReturned` event that returns a record below the consumer's position. The check is not exercised if no
-//! record was read.
+//! The check fails at a `PollReturned` event that returns a record below the consumer's position.
+//! The check is not exercised if no record was read.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -31,7 +32,10 @@ impl PollOrder {
             if record.offset < expected {
                 let name = ctx.names.process(ctx.event.process);
                 let location = ctx.names.location(poll.partition, record.offset);
-                let detail = format!("{name} read {location}, although its position was already at offset {expected}");
+                let detail = format!(
+                    "{name} read {location}, although its position was already at offset \
+                     {expected}"
+                );
                 self.finding.violate(
                     ctx,
                     ViolationKind("read-before-position"),
@@ -56,7 +60,11 @@ impl Check for PollOrder {
     };
 
     fn observes(fact: &Fact) -> bool {
-        matches!(fact, Fact::World(_) | Fact::Client(ClientFact::PositionSet { .. } | ClientFact::PollReturned { .. }))
+        matches!(
+            fact,
+            Fact::World(_)
+                | Fact::Client(ClientFact::PositionSet { .. } | ClientFact::PollReturned { .. })
+        )
     }
 
     fn observe(&mut self, ctx: CheckContext<'_>, _shared: Shared<'_>) {

@@ -1,6 +1,7 @@
 //! Detects standalone consumers that have stopped reading although more records are available.
 //!
-//! No other check detects a stalled consumer, because a stalled consumer skips no records. This test is part of `converges`.
+//! No other check detects a stalled consumer, because a stalled consumer skips no records. This
+//! test is part of `converges`.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -24,7 +25,8 @@ pub(in crate::check) struct StallDetector {
 struct ConsumerProgress {
     /// The consumer's next offset in each partition.
     positions: SortedMap<TopicPartition, Offset>,
-    /// The last time that the consumer made progress in any partition. A backlog in one partition can delay the other partitions.
+    /// The last time that the consumer made progress in any partition. A backlog in one partition
+    /// can delay the other partitions.
     last_progress_at: Instant,
 }
 
@@ -39,7 +41,9 @@ impl StallDetector {
                     | ClientFact::ReadFailed { .. }
                     | ClientFact::TruncationDetected { .. }
             ),
-            Fact::World(fact) => fact.is_end_of_process() || matches!(fact, WorldFact::ProcessResumed {}),
+            Fact::World(fact) => {
+                fact.is_end_of_process() || matches!(fact, WorldFact::ProcessResumed {})
+            }
             _ => false,
         }
     }
@@ -54,8 +58,12 @@ impl StallDetector {
             Fact::Client(ClientFact::PollReturned { poll }) => {
                 consumer.positions.insert(poll.partition, poll.position);
             }
-            // After a read error or a detected truncation, the application must choose a new position itself.
-            Fact::Client(ClientFact::ReadFailed { partition, .. } | ClientFact::TruncationDetected { partition, .. }) => {
+            // After a read error or a detected truncation, the application must choose a new
+            // position itself.
+            Fact::Client(
+                ClientFact::ReadFailed { partition, .. }
+                | ClientFact::TruncationDetected { partition, .. },
+            ) => {
                 consumer.positions.remove(partition);
             }
             Fact::World(fact) if fact.is_end_of_process() => consumer.positions.clear(),
@@ -63,35 +71,63 @@ impl StallDetector {
         }
     }
 
-    /// Returns the consumers that have a readable record available but have made no progress for half of `heal-time`.
-    pub(in crate::check) fn stalled(&self, ctx: CheckContext<'_>, shared: Shared<'_>, is_quiet: bool) -> Vec<Stall> {
+    /// Returns the consumers that have a readable record available but have made no progress for
+    /// half of `heal-time`.
+    pub(in crate::check) fn stalled(
+        &self,
+        ctx: CheckContext<'_>,
+        shared: Shared<'_>,
+        is_quiet: bool,
+    ) -> Vec<Stall> {
         let (now, timeout) = (ctx.event.at, Duration(shared.guarantees.heal_time.0 / 2));
         let mut stalls = Vec::new();
-        for (process, consumer) in self.consumers.iter().filter(|(_, consumer)| now.since(consumer.last_progress_at) >= timeout) {
+        for (process, consumer) in self
+            .consumers
+            .iter()
+            .filter(|(_, consumer)| now.since(consumer.last_progress_at) >= timeout)
+        {
             let is_read_committed = shared.guarantees.read_committed.contains(process);
             stalls.extend(consumer.positions.iter().filter_map(|(partition, position)| {
                 let ledger = shared.ledger.partition(*partition)?;
                 let end = readable_end(ledger, is_read_committed, is_quiet.then_some(now))?;
-                let unread = (position.0..end.0).map(Offset).find(|offset| ledger.is_readable(*offset))?;
-                let (name, location_text) = (ctx.names.process(*process), ctx.names.location(*partition, unread));
-                let detail =
-                    format!("{name} has read nothing since {}, although {location_text} is available", consumer.last_progress_at);
-                let detection =
-                    Detection::new(ViolationKind("stalled-consumer"), Some(ledger.position(unread)), detail).for_process(*process);
-                Some(Stall::new(shared, detection, Dependencies::new(shared, &[*partition], &[*process]), position.0))
+                let unread =
+                    (position.0..end.0).map(Offset).find(|offset| ledger.is_readable(*offset))?;
+                let (name, location_text) =
+                    (ctx.names.process(*process), ctx.names.location(*partition, unread));
+                let detail = format!(
+                    "{name} has read nothing since {}, although {location_text} is available",
+                    consumer.last_progress_at
+                );
+                let detection = Detection::new(
+                    ViolationKind("stalled-consumer"),
+                    Some(ledger.position(unread)),
+                    detail,
+                )
+                .for_process(*process);
+                Some(Stall::new(
+                    shared,
+                    detection,
+                    Dependencies::new(shared, &[*partition], &[*process]),
+                    position.0,
+                ))
             }));
         }
         stalls
     }
 }
 
-/// Returns the offset up to which the leader lets a consumer read. Returns `None` if there is no leader, or if the log has grown
-/// shortly before `now`, because a transaction marker may have just made the records visible.
-fn readable_end(ledger: &PartitionLedger, is_read_committed: bool, now: Option<Instant>) -> Option<Offset> {
+/// Returns the offset up to which the leader lets a consumer read. Returns `None` if there is no
+/// leader, or if the log has grown shortly before `now`, because a transaction marker may have just
+/// made the records visible.
+fn readable_end(
+    ledger: &PartitionLedger,
+    is_read_committed: bool,
+    now: Option<Instant>,
+) -> Option<Offset> {
     let (leader, _) = ledger.newest_leader.filter(|_| !ledger.is_deleted)?;
-    let leader = ledger
-        .replica(leader)
-        .filter(|leader| now.is_none_or(|now| ledger.recent_ends.delayed_end(now, leader.end()) == leader.end()))?;
+    let leader = ledger.replica(leader).filter(|leader| {
+        now.is_none_or(|now| ledger.recent_ends.delayed_end(now, leader.end()) == leader.end())
+    })?;
     let open = ledger.transactions.open().map(|(_, first)| first).filter(|_| is_read_committed);
     open.chain([leader.high_watermark]).min()
 }

@@ -1,18 +1,21 @@
 //! `acks-all-durable`: no record acknowledged with acks=all is lost.
 //!
-//! Every later leader must have the acknowledged record at the same offset, unless the log start offset has passed the record.
+//! Every later leader must have the acknowledged record at the same offset, unless the log start
+//! offset has passed the record.
 //!
-//! The check fails at the first of these events at which the log lacks an acknowledged record or has a different record at its
-//! offset:
+//! The check fails at the first of these events at which the log lacks an acknowledged record or
+//! has a different record at its offset:
 //!
-//! * A broker becomes the leader in the newest epoch (`BecameLeader`). A broker that acts on stale metadata is ignored, because it
-//!   serves no clients.
+//! * A broker becomes the leader in the newest epoch (`BecameLeader`). A broker that acts on stale
+//!   metadata is ignored, because it serves no clients.
 //! * The only member of the committed ISR recovers its log (`LogRecovered`).
-//! * An acknowledgment arrives after a leader without the record has taken over (`SendAcknowledged`).
-//! * The last replica that has the record loses its disk and does not restart before the run ends (`ProcessCrashed`).
+//! * An acknowledgment arrives after a leader without the record has taken over
+//!   (`SendAcknowledged`).
+//! * The last replica that has the record loses its disk and does not restart before the run ends
+//!   (`ProcessCrashed`).
 //!
-//! The result is `at-risk` if an acknowledged record of a replicated partition is on fewer than two live replicas when the run
-//! ends.
+//! The result is `at-risk` if an acknowledged record of a replicated partition is on fewer than two
+//! live replicas when the run ends.
 //!
 //! The check is not exercised if no record was acknowledged.
 
@@ -40,15 +43,19 @@ impl Check for AcksAllDurable {
         match change {
             ObservedChange::Acknowledged { partition, record, .. } if record.acks == Acks::All => {
                 let ledger = shared.ledger.expect_partition(partition);
-                let other = ledger.committed(record.offset).filter(|stored| stored.digest != record.digest);
+                let other =
+                    ledger.committed(record.offset).filter(|stored| stored.digest != record.digest);
                 let is_stored = || {
-                    ledger
-                        .replicas()
-                        .iter()
-                        .any(|replica| ledger.entry(replica, record.offset).is_some_and(|entry| entry.digest == record.digest))
+                    ledger.replicas().iter().any(|replica| {
+                        ledger
+                            .entry(replica, record.offset)
+                            .is_some_and(|entry| entry.digest == record.digest)
+                    })
                 };
-                if other.is_some_and(|other| shared.applications.is_aborted(partition, record.offset, other.digest) && !is_stored())
-                {
+                if other.is_some_and(|other| {
+                    shared.applications.is_aborted(partition, record.offset, other.digest)
+                        && !is_stored()
+                }) {
                     self.0.finding.report(ctx, never_stored(ctx, ledger, record));
                 } else {
                     self.0.acknowledge(ctx, ledger, record);

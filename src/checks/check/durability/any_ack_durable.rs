@@ -1,11 +1,13 @@
 //! `any-ack-durable`: no acknowledged record is lost, whether it was sent with acks=1 or acks=all.
 //!
-//! Kafka does not guarantee this property, because acks=1 confirms only that the leader appended the record. The check is therefore
-//! advisory. This check shows the cost of acks=1 and affects the verdict only if the scenario's expectation names it. Records sent
-//! with acks=0 are never acknowledged.
+//! Kafka does not guarantee this property, because acks=1 confirms only that the leader appended
+//! the record. The check is therefore advisory. This check shows the cost of acks=1 and affects the
+//! verdict only if the scenario's expectation names it. Records sent with acks=0 are never
+//! acknowledged.
 //!
-//! The check fails, or reports `at-risk`, under the same conditions as `acks-all-durable`. If the lost record was acknowledged with
-//! acks=all, both checks fail. This check also fails if the only replica of a partition restarts with an empty disk.
+//! The check fails, or reports `at-risk`, under the same conditions as `acks-all-durable`. If the
+//! lost record was acknowledged with acks=all, both checks fail. This check also fails if the only
+//! replica of a partition restarts with an empty disk.
 //!
 //! The check is not exercised if no record was acknowledged.
 
@@ -34,7 +36,9 @@ impl Check for AnyAckDurable {
             ObservedChange::Acknowledged { partition, record, .. } if record.acks != Acks::None => {
                 self.0.acknowledge(ctx, shared.ledger.expect_partition(partition), record);
             }
-            ObservedChange::DiskReplaced => self.0.evaluate_new_disk(ctx, &shared.ledger, &shared.liveness),
+            ObservedChange::DiskReplaced => {
+                self.0.evaluate_new_disk(ctx, &shared.ledger, &shared.liveness)
+            }
             _ => self.0.on_change(ctx, &shared.ledger, change),
         }
     }

@@ -1,4 +1,5 @@
-//! Checks that acknowledged and committed records survive, and that the in-sync replicas store them.
+//! Checks that acknowledged and committed records survive, and that the in-sync replicas store
+//! them.
 
 pub(super) mod ack_on_min_isr;
 pub(super) mod acked;

@@ -1,8 +1,9 @@
 //! Excuses the loss of committed records.
 //!
-//! Kafka may lose committed records in an unclean election, after every eligible replica has shut down uncleanly, and if
-//! `min.insync.replicas` disks lose the same record. Each such incident ends when the partition's next leader takes over. The
-//! incident then explains exactly the records from earlier epochs that are missing from that leader's log.
+//! Kafka may lose committed records in an unclean election, after every eligible replica has shut
+//! down uncleanly, and if `min.insync.replicas` disks lose the same record. Each such incident ends
+//! when the partition's next leader takes over. The incident then explains exactly the records from
+//! earlier epochs that are missing from that leader's log.
 
 use super::disks::DiskLosses;
 use super::{Case, Excuse, ExcuseReason};
@@ -12,7 +13,9 @@ use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::replica_log::ReplicaLog;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ControllerFact, Event, Fact, OFFSETS_TOPIC, PartitionFacts};
-use tribunal_model::ids::{BrokerId, LeaderEpoch, Offset, PartitionEpoch, ProcessId, Step, TopicPartition};
+use tribunal_model::ids::{
+    BrokerId, LeaderEpoch, Offset, PartitionEpoch, ProcessId, Step, TopicPartition,
+};
 use tribunal_model::sorted::SortedMap;
 
 /// A situation in which a partition may lose committed records.
@@ -39,9 +42,15 @@ struct SurvivingLog {
 }
 
 impl SurvivingLog {
-    fn new(ledger: &PartitionLedger, leader: &ReplicaLog, step: Step, leader_epoch: LeaderEpoch) -> Self {
+    fn new(
+        ledger: &PartitionLedger,
+        leader: &ReplicaLog,
+        step: Step,
+        leader_epoch: LeaderEpoch,
+    ) -> Self {
         let offsets = (leader.start.0..leader.end().0).map(Offset);
-        let mut epochs: Vec<_> = offsets.map(|offset| (offset, ledger.epoch_at(leader, offset))).collect();
+        let mut epochs: Vec<_> =
+            offsets.map(|offset| (offset, ledger.epoch_at(leader, offset))).collect();
         epochs.dedup_by_key(|(_, epoch)| *epoch);
         Self {
             step,
@@ -53,9 +62,11 @@ impl SurvivingLog {
         }
     }
 
-    /// Returns whether a record from an earlier epoch is missing. An offset and an epoch identify a record.
+    /// Returns whether a record from an earlier epoch is missing. An offset and an epoch identify a
+    /// record.
     fn lacks(&self, offset: Offset, epoch: LeaderEpoch) -> bool {
-        let stored = self.epochs.iter().rfind(|(start, _)| *start <= offset).and_then(|(_, stored)| *stored);
+        let stored =
+            self.epochs.iter().rfind(|(start, _)| *start <= offset).and_then(|(_, stored)| *stored);
         epoch < self.leader_epoch && (offset >= self.end || stored != Some(epoch))
     }
 }
@@ -66,7 +77,8 @@ pub(super) struct DataLossEvidence {
     disks: DiskLosses,
     /// The brokers that have registered after an unclean shutdown and are still fenced.
     unclean_shutdowns: SortedMap<BrokerId, Step>,
-    /// The partition epoch and the step at which the controller last rejected a proposal to add each replica to the ISR.
+    /// The partition epoch and the step at which the controller last rejected a proposal to add
+    /// each replica to the ISR.
     rejected: SortedMap<(TopicPartition, ProcessId), (PartitionEpoch, Step)>,
 }
 
@@ -77,55 +89,102 @@ impl DataLossEvidence {
             Fact::Controller(ControllerFact::UncleanShutdownFound { broker, .. }) => {
                 self.unclean_shutdowns.insert(*broker, event.step);
             }
-            Fact::Controller(ControllerFact::BrokerUnfenced { broker, .. }) => _ = self.unclean_shutdowns.remove(broker),
+            Fact::Controller(ControllerFact::BrokerUnfenced { broker, .. }) => {
+                _ = self.unclean_shutdowns.remove(broker)
+            }
             Fact::Controller(ControllerFact::PartitionChanged { partition, now }) => {
-                if let Some(ledger) = state.ledger.partition(*partition).filter(|ledger| ledger.is_newer(now)) {
+                if let Some(ledger) =
+                    state.ledger.partition(*partition).filter(|ledger| ledger.is_newer(now))
+                {
                     self.observe_change(event, state, ledger, now);
                 }
             }
-            Fact::Controller(ControllerFact::AlterPartitionRefused { partition, leader, code: ErrorCode::IneligibleReplica }) => {
+            Fact::Controller(ControllerFact::AlterPartitionRefused {
+                partition,
+                leader,
+                code: ErrorCode::IneligibleReplica,
+            }) => {
                 let Some(ledger) = state.ledger.partition(*partition) else { return };
-                let proposal = ledger.replica(ProcessId::Broker(*leader)).and_then(|replica| replica.isr_state.proposed);
+                let proposal = ledger
+                    .replica(ProcessId::Broker(*leader))
+                    .and_then(|replica| replica.isr_state.proposed);
                 let (Some(facts), Some((proposed, _))) = (&ledger.facts, proposal) else { return };
                 for broker in proposed.iter().filter(|broker| !facts.isr.contains(*broker)) {
-                    self.rejected.insert((*partition, ProcessId::Broker(broker)), (facts.partition_epoch, event.step));
+                    self.rejected.insert(
+                        (*partition, ProcessId::Broker(broker)),
+                        (facts.partition_epoch, event.step),
+                    );
                 }
             }
             _ => {}
         }
     }
 
-    fn observe_change(&mut self, event: &Event, state: Shared<'_>, ledger: &PartitionLedger, now: &PartitionFacts) {
+    fn observe_change(
+        &mut self,
+        event: &Event,
+        state: Shared<'_>,
+        ledger: &PartitionLedger,
+        now: &PartitionFacts,
+    ) {
         let Some(before) = &ledger.facts else { return };
         self.disks.observe_isr(state, ledger, now);
         let candidates = ledger.candidates();
         if candidates.iter().any(|broker| now.isr.union(now.elr).contains(broker)) {
             return;
         }
-        let shutdowns: Option<Vec<Step>> = candidates.iter().map(|broker| self.unclean_shutdowns.get(&broker).copied()).collect();
-        // The controller then waits for the last known leader and elects it, regardless of what its log contains (KIP-966).
-        let shutdowns = shutdowns.filter(|_| now.leader.is_none_or(|leader| before.last_known_elr.contains(leader)));
-        let excuse = shutdowns.and_then(|shutdowns| Excuse::citing(ExcuseReason::UncleanShutdowns, &shutdowns));
-        let is_unclean = now.leader.is_some() && state.retention_state.allows_unclean_election(ledger.partition.topic);
-        if let Some(excuse) = excuse.or(Excuse::citing(ExcuseReason::UncleanElection, &[event.step]).filter(|_| is_unclean)) {
-            let incident = Incident { excuse, elected: now.leader.map(ProcessId::Broker), survivor: None };
+        let shutdowns: Option<Vec<Step>> =
+            candidates.iter().map(|broker| self.unclean_shutdowns.get(&broker).copied()).collect();
+        // The controller then waits for the last known leader and elects it, regardless of what its
+        // log contains (KIP-966).
+        let shutdowns = shutdowns
+            .filter(|_| now.leader.is_none_or(|leader| before.last_known_elr.contains(leader)));
+        let excuse = shutdowns
+            .and_then(|shutdowns| Excuse::citing(ExcuseReason::UncleanShutdowns, &shutdowns));
+        let is_unclean = now.leader.is_some()
+            && state.retention_state.allows_unclean_election(ledger.partition.topic);
+        if let Some(excuse) =
+            excuse
+                .or(Excuse::citing(ExcuseReason::UncleanElection, &[event.step])
+                    .filter(|_| is_unclean))
+        {
+            let incident =
+                Incident { excuse, elected: now.leader.map(ProcessId::Broker), survivor: None };
             self.incidents.entry(ledger.partition).or_default().push(incident);
         }
     }
 
-    pub(super) fn observe_new_leader(&mut self, event: &Event, state: Shared<'_>, ledger: &PartitionLedger, epoch: LeaderEpoch) {
+    pub(super) fn observe_new_leader(
+        &mut self,
+        event: &Event,
+        state: Shared<'_>,
+        ledger: &PartitionLedger,
+        epoch: LeaderEpoch,
+    ) {
         let Some(leader) = ledger.replica(event.process) else { return };
         if let Some(lost) = ledger.committed(leader.matched_end())
             && let Some(excuse) = self.lost_disks(state, ledger, leader.matched_end(), lost.epoch)
         {
-            self.incidents.entry(ledger.partition).or_default().push(Incident { excuse, elected: None, survivor: None });
+            self.incidents.entry(ledger.partition).or_default().push(Incident {
+                excuse,
+                elected: None,
+                survivor: None,
+            });
         }
         for incident in self.incidents.get_mut(&ledger.partition).into_iter().flatten() {
-            incident.survivor.get_or_insert_with(|| SurvivingLog::new(ledger, leader, event.step, epoch));
+            incident
+                .survivor
+                .get_or_insert_with(|| SurvivingLog::new(ledger, leader, event.step, epoch));
         }
     }
 
-    fn lost_disks(&self, state: Shared<'_>, ledger: &PartitionLedger, offset: Offset, epoch: LeaderEpoch) -> Option<Excuse> {
+    fn lost_disks(
+        &self,
+        state: Shared<'_>,
+        ledger: &PartitionLedger,
+        offset: Offset,
+        epoch: LeaderEpoch,
+    ) -> Option<Excuse> {
         Excuse::citing(ExcuseReason::LostDisks, &self.disks.losses_of(state, ledger, offset, epoch))
     }
 
@@ -134,22 +193,33 @@ impl DataLossEvidence {
     }
 
     /// Returns the incidents that have ended, latest first.
-    fn ended_incidents(&self, partition: TopicPartition) -> impl Iterator<Item = (&Excuse, &SurvivingLog)> {
-        self.incidents(partition).iter().rev().filter_map(|incident| Some((&incident.excuse, incident.survivor.as_ref()?)))
+    fn ended_incidents(
+        &self,
+        partition: TopicPartition,
+    ) -> impl Iterator<Item = (&Excuse, &SurvivingLog)> {
+        self.incidents(partition)
+            .iter()
+            .rev()
+            .filter_map(|incident| Some((&incident.excuse, incident.survivor.as_ref()?)))
     }
 
     /// Excuses records from `epoch` that are missing from a log.
     pub(super) fn missing_records(&self, case: Case<'_>, epoch: LeaderEpoch) -> Option<Excuse> {
         let offsets = case.subject.offsets.as_ref()?;
-        let (ledger, offset) = (case.state.ledger.partition(case.subject.partition?)?, offsets.start);
+        let (ledger, offset) =
+            (case.state.ledger.partition(case.subject.partition?)?, offsets.start);
         let explains = |incident: &&Incident| {
             let elected = incident.elected.and_then(|elected| ledger.replica(elected));
-            let is_missing = elected.is_none_or(|elected| ledger.epoch_at(elected, offset) != Some(epoch));
+            let is_missing =
+                elected.is_none_or(|elected| ledger.epoch_at(elected, offset) != Some(epoch));
             let Some(survivor) = &incident.survivor else { return is_missing };
-            // An uncleanly elected replica can learn of its election after it has already been replaced.
+            // An uncleanly elected replica can learn of its election after it has already been
+            // replaced.
             let is_late = case.check == "leader-completeness"
                 && case.subject.process == incident.elected
-                && elected.and_then(|elected| elected.leader_epoch).is_some_and(|led| led < survivor.leader_epoch);
+                && elected
+                    .and_then(|elected| elected.leader_epoch)
+                    .is_some_and(|led| led < survivor.leader_epoch);
             survivor.lacks(offset, epoch) || is_late
         };
         match self.incidents(ledger.partition).iter().find(explains) {
@@ -162,56 +232,82 @@ impl DataLossEvidence {
         Excuse::citing(ExcuseReason::LostVoterDisks, &self.disks.voter_losses(case.state))
     }
 
-    /// Returns the incidents after which something that was true at `step` may no longer be true. A replaced leader can still commit
-    /// records after its successor has taken over, so an incident also counts if `step` belongs to such a leader.
+    /// Returns the incidents after which something that was true at `step` may no longer be true. A
+    /// replaced leader can still commit records after its successor has taken over, so an incident
+    /// also counts if `step` belongs to such a leader.
     fn incidents_since<'a>(
         &'a self,
         ledger: &'a PartitionLedger,
         step: Step,
     ) -> impl Iterator<Item = (&'a Excuse, &'a SurvivingLog)> {
-        let is_current = |survivor: &SurvivingLog| ledger.committed_before(survivor.leader_epoch) > survivor.matched_end;
-        self.ended_incidents(ledger.partition).filter(move |(_, survivor)| step < survivor.step || is_current(survivor))
+        let is_current = |survivor: &SurvivingLog| {
+            ledger.committed_before(survivor.leader_epoch) > survivor.matched_end
+        };
+        self.ended_incidents(ledger.partition)
+            .filter(move |(_, survivor)| step < survivor.step || is_current(survivor))
     }
 
-    /// Excuses an end offset that is lower than an earlier one, if the record before the earlier end offset has been lost.
+    /// Excuses an end offset that is lower than an earlier one, if the record before the earlier
+    /// end offset has been lost.
     pub(super) fn lower_end_offset(&self, case: Case<'_>) -> Option<Excuse> {
-        let (ledger, earlier_end) = (case.state.ledger.partition(case.subject.partition?)?, case.subject.offsets.as_ref()?.end);
+        let (ledger, earlier_end) = (
+            case.state.ledger.partition(case.subject.partition?)?,
+            case.subject.offsets.as_ref()?.end,
+        );
         let mut incidents = self.incidents_since(ledger, case.detection.earlier_step?);
-        incidents.find(|(_, survivor)| survivor.matched_end < earlier_end).map(|(excuse, _)| excuse.clone())
+        incidents
+            .find(|(_, survivor)| survivor.matched_end < earlier_end)
+            .map(|(excuse, _)| excuse.clone())
     }
 
-    /// Excuses a stale committed offset if the group's partition of `__consumer_offsets` has lost records since the commit.
+    /// Excuses a stale committed offset if the group's partition of `__consumer_offsets` has lost
+    /// records since the commit.
     pub(super) fn lost_offsets(&self, case: Case<'_>) -> Option<Excuse> {
         let log = case.state.coordinator_log(OFFSETS_TOPIC, case.subject.group.as_ref()?)?;
         self.lost_state(case.state, log, case.detection.earlier_step?)
     }
 
-    /// Excuses a violation in a share partition that has lost its stored state or the record itself.
+    /// Excuses a violation in a share partition that has lost its stored state or the record
+    /// itself.
     pub(super) fn lost_share_state(&self, case: Case<'_>) -> Option<Excuse> {
         let (group, position) = (case.subject.group.as_ref()?, case.subject.position()?);
         let since = case.state.shares.partition(group, position.partition)?.first_load?;
         let lost_record = self.ended_incidents(position.partition).find(|(_, survivor)| {
-            since < survivor.step && (survivor.matched_end..survivor.committed_end).contains(&position.offset)
+            since < survivor.step
+                && (survivor.matched_end..survivor.committed_end).contains(&position.offset)
         });
         let lost_record = lost_record.map(|(excuse, _)| excuse.clone());
-        lost_record.or_else(|| self.lost_state(case.state, case.state.share_state_log(group, position.partition)?, since))
+        lost_record.or_else(|| {
+            self.lost_state(
+                case.state,
+                case.state.share_state_log(group, position.partition)?,
+                since,
+            )
+        })
     }
 
     fn lost_state(&self, state: Shared<'_>, log: TopicPartition, since: Step) -> Option<Excuse> {
         let ledger = state.ledger.partition(log)?;
         let (excuse, survivor) = self.incidents_since(ledger, since).find(|(_, survivor)| {
-            survivor.matched_end < survivor.committed_end.max(ledger.committed_before(survivor.leader_epoch))
+            survivor.matched_end
+                < survivor.committed_end.max(ledger.committed_before(survivor.leader_epoch))
         })?;
-        Excuse::citing(ExcuseReason::LostState, &[excuse.evidence.as_slice(), &[survivor.step]].concat())
+        Excuse::citing(
+            ExcuseReason::LostState,
+            &[excuse.evidence.as_slice(), &[survivor.step]].concat(),
+        )
     }
 
-    /// Excuses a replica that a delayed request added to the ISR, until the leader learns of that change. Any records that are lost
-    /// as a result are not excused.
+    /// Excuses a replica that a delayed request added to the ISR, until the leader learns of that
+    /// change. Any records that are lost as a result are not excused.
     pub(super) fn late_isr_change(&self, case: Case<'_>) -> Option<Excuse> {
         let ledger = case.state.ledger.partition(case.subject.partition?)?;
-        let (rejected_epoch, step) = *self.rejected.get(&(ledger.partition, case.subject.process?))?;
+        let (rejected_epoch, step) =
+            *self.rejected.get(&(ledger.partition, case.subject.process?))?;
         let epoch = ledger.facts.as_ref()?.epoch;
-        let leader = ledger.replicas().iter().find(|replica| replica.leader_epoch == Some(epoch))?;
-        Excuse::citing(KnownKafkaBug::LateIsrChange, &[step]).filter(|_| leader.isr_state.partition_epoch == Some(rejected_epoch))
+        let leader =
+            ledger.replicas().iter().find(|replica| replica.leader_epoch == Some(epoch))?;
+        Excuse::citing(KnownKafkaBug::LateIsrChange, &[step])
+            .filter(|_| leader.isr_state.partition_epoch == Some(rejected_epoch))
     }
 }

@@ -1,4 +1,5 @@
-//! Excuses violations in consumer groups and share groups. The evidence must concern the same group, partition and member.
+//! Excuses violations in consumer groups and share groups. The evidence must concern the same
+//! group, partition and member.
 
 use std::ops::Range;
 
@@ -8,15 +9,16 @@ use crate::check::list::Shared;
 use crate::check::violation::Particulars;
 use crate::check::{KnownKafkaBug, LogPosition};
 use tribunal_model::event::{
-    ApiKey, ClientFact, ControllerFact, Event, Fact, GroupFact, GroupId, GroupKind, GroupState, InstanceId, MemberId, NetworkFact,
-    PositionReason,
+    ApiKey, ClientFact, ControllerFact, Event, Fact, GroupFact, GroupId, GroupKind, GroupState,
+    InstanceId, MemberId, NetworkFact, PositionReason,
 };
 use tribunal_model::ids::{Offset, ProcessId, Step, TopicId, TopicPartition};
 use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::Duration;
 
-/// How long group members that use the consumer protocol may keep reading a recreated topic, which they identify by name. This
-/// grace period is long enough for the members' next heartbeats and the offset commits that follow.
+/// How long group members that use the consumer protocol may keep reading a recreated topic, which
+/// they identify by name. This grace period is long enough for the members' next heartbeats and the
+/// offset commits that follow.
 const RECREATED_TOPIC_GRACE: Duration = Duration::from_secs(10);
 
 /// What has happened in a group since its latest assignment.
@@ -43,13 +45,16 @@ type StalePosition = (Offset, [Step; 2]);
 pub(super) struct GroupEvidence {
     groups: SortedMap<GroupId, SinceAssignment>,
     instances: SortedMap<MemberId, InstanceId>,
-    /// The members that owned a partition when its topic was deleted, or that received the partition afterward.
+    /// The members that owned a partition when its topic was deleted, or that received the
+    /// partition afterward.
     owners_of_deleted: SortedMap<(GroupId, TopicPartition, MemberId), Step>,
     /// The step at which each consumer last completed a rebalance.
     joined: SortedMap<ProcessId, Step>,
-    /// The consumers for which the coordinator has since accepted a JoinGroup request that was sent before that step.
+    /// The consumers for which the coordinator has since accepted a JoinGroup request that was sent
+    /// before that step.
     joined_late: SortedMap<ProcessId, Step>,
-    /// The latest step at which each consumer lost control of its requests to the coordinator, which can then arrive at any time.
+    /// The latest step at which each consumer lost control of its requests to the coordinator,
+    /// which can then arrive at any time.
     abandoned_requests: SortedMap<ProcessId, Step>,
     /// The requests of clients that were retransmitted, each with the step of the loss.
     retransmitted: SortedMap<Step, Step>,
@@ -67,8 +72,12 @@ impl GroupEvidence {
         match &event.fact {
             Fact::Group(fact) => self.observe_coordinator(event, fact, state),
             Fact::Network(fact) => self.observe_network(event, fact, state),
-            Fact::World(fact) if fact.is_end_of_process() => _ = self.abandoned_requests.insert(event.process, event.step),
-            Fact::Controller(ControllerFact::TopicDeleted { topic }) => self.observe_deletion(event, *topic, state),
+            Fact::World(fact) if fact.is_end_of_process() => {
+                _ = self.abandoned_requests.insert(event.process, event.step)
+            }
+            Fact::Controller(ControllerFact::TopicDeleted { topic }) => {
+                self.observe_deletion(event, *topic, state)
+            }
             Fact::Client(ClientFact::GroupJoined { .. }) => {
                 self.joined.insert(event.process, event.step);
                 self.joined_late.remove(&event.process);
@@ -79,8 +88,13 @@ impl GroupEvidence {
                 why: PositionReason::Committed | PositionReason::NoCommit,
                 ..
             }) => {
-                if let Some((response, consumer)) = self.stale_responses.get(&event.process).zip(consumer()) {
-                    let positions = self.stale_positions.entry((consumer.group.clone(), *partition)).or_default();
+                if let Some((response, consumer)) =
+                    self.stale_responses.get(&event.process).zip(consumer())
+                {
+                    let positions = self
+                        .stale_positions
+                        .entry((consumer.group.clone(), *partition))
+                        .or_default();
                     positions.push((*offset, [*response, event.step]));
                 }
             }
@@ -90,14 +104,23 @@ impl GroupEvidence {
 
     fn observe_network(&mut self, event: &Event, fact: &NetworkFact, state: Shared<'_>) {
         match fact {
-            NetworkFact::MessageSent { to, message } if message.is_response && message.error.is_none() => {
+            NetworkFact::MessageSent { to, message }
+                if message.is_response && message.error.is_none() =>
+            {
                 let Some(consumer) = state.groups.consumer(*to) else { return };
                 match message.api {
                     // The origin of a response is the step at which its request was sent.
-                    ApiKey::JoinGroup if self.joined.get(to).is_some_and(|joined| event.trail.origin < *joined) => {
+                    ApiKey::JoinGroup
+                        if self
+                            .joined
+                            .get(to)
+                            .is_some_and(|joined| event.trail.origin < *joined) =>
+                    {
                         self.joined_late.insert(*to, event.step);
                     }
-                    ApiKey::OffsetFetch if state.groups.is_coordinator(event.process, &consumer.group) => {
+                    ApiKey::OffsetFetch
+                        if state.groups.is_coordinator(event.process, &consumer.group) =>
+                    {
                         self.stale_responses.remove(to);
                     }
                     ApiKey::OffsetFetch => _ = self.stale_responses.insert(*to, event.step),
@@ -107,9 +130,12 @@ impl GroupEvidence {
             NetworkFact::ConnectionClosed { purpose, .. } if purpose.is_for_coordinator() => {
                 self.abandoned_requests.insert(event.process, event.step);
             }
-            NetworkFact::MessageDuplicated { .. } => _ = self.abandoned_requests.insert(event.process, event.step),
+            NetworkFact::MessageDuplicated { .. } => {
+                _ = self.abandoned_requests.insert(event.process, event.step)
+            }
             NetworkFact::MessageHeld { sent, .. }
-                if is_client(event.process) && state.guarantees.processing_of(event.process).is_some() =>
+                if is_client(event.process)
+                    && state.guarantees.processing_of(event.process).is_some() =>
             {
                 self.retransmitted.insert(*sent, event.step);
             }
@@ -118,37 +144,64 @@ impl GroupEvidence {
     }
 
     fn observe_coordinator(&mut self, event: &Event, fact: &GroupFact, state: Shared<'_>) {
-        let Some(id) = fact.group().filter(|group| state.groups.is_coordinator(event.process, group)) else { return };
+        let Some(id) =
+            fact.group().filter(|group| state.groups.is_coordinator(event.process, group))
+        else {
+            return;
+        };
         let group = self.groups.entry(id.clone()).or_default();
         match fact {
             GroupFact::AssignmentDecided { .. } | GroupFact::GroupDeleted { .. } => {
                 let [latest, _] = group.assignments;
-                *group = SinceAssignment { assignments: [Some(event.step), latest], ..SinceAssignment::default() };
+                *group = SinceAssignment {
+                    assignments: [Some(event.step), latest],
+                    ..SinceAssignment::default()
+                };
             }
             GroupFact::MemberJoined { member, .. } => {
                 let Some(instance) = &member.instance else { return };
                 self.instances.insert(member.member.clone(), instance.clone());
-                if state.groups.group(id).is_some_and(|observed| observed.state() == GroupState::Stable) {
+                if state
+                    .groups
+                    .group(id)
+                    .is_some_and(|observed| observed.state() == GroupState::Stable)
+                {
                     group.rejoined.insert(instance.clone(), event.step);
                 }
             }
-            GroupFact::GroupProtocolChanged { to: GroupKind::Classic, .. } => group.downgraded = Some(event.step),
-            GroupFact::GroupStateChanged { state: GroupState::PreparingRebalance, .. } if group.downgraded.is_some() => {
+            GroupFact::GroupProtocolChanged { to: GroupKind::Classic, .. } => {
+                group.downgraded = Some(event.step)
+            }
+            GroupFact::GroupStateChanged { state: GroupState::PreparingRebalance, .. }
+                if group.downgraded.is_some() =>
+            {
                 (group.rebalancing, group.loaded) = (Some(event.step), None);
             }
-            GroupFact::GroupLoaded { .. } if group.rebalancing.is_some() => _ = group.loaded.get_or_insert(event.step),
+            GroupFact::GroupLoaded { .. } if group.rebalancing.is_some() => {
+                _ = group.loaded.get_or_insert(event.step)
+            }
             // The coordinator can assign a partition before it learns of the deletion.
             GroupFact::MemberReconciled { member, owned, .. } => {
-                for partition in
-                    owned.iter().filter(|owned| state.ledger.partition(**owned).is_some_and(|ledger| ledger.is_deleted))
-                {
-                    self.owners_of_deleted.entry((id.clone(), *partition, member.clone())).or_insert(event.step);
+                for partition in owned.iter().filter(|owned| {
+                    state.ledger.partition(**owned).is_some_and(|ledger| ledger.is_deleted)
+                }) {
+                    self.owners_of_deleted
+                        .entry((id.clone(), *partition, member.clone()))
+                        .or_insert(event.step);
                 }
             }
             GroupFact::OffsetCommitted { partition, offset, .. } => {
-                let before = self.committed.insert((id.clone(), *partition), *offset).filter(|before| offset < before);
-                if let Some(before) = before.filter(|_| self.retransmitted.contains_key(&event.trail.origin)) {
-                    self.late_commits.entry((id.clone(), *partition)).or_default().push((*offset..before, event.step));
+                let before = self
+                    .committed
+                    .insert((id.clone(), *partition), *offset)
+                    .filter(|before| offset < before);
+                if let Some(before) =
+                    before.filter(|_| self.retransmitted.contains_key(&event.trail.origin))
+                {
+                    self.late_commits
+                        .entry((id.clone(), *partition))
+                        .or_default()
+                        .push((*offset..before, event.step));
                 }
             }
             _ => {}
@@ -156,42 +209,68 @@ impl GroupEvidence {
     }
 
     fn observe_deletion(&mut self, event: &Event, topic: TopicId, state: Shared<'_>) {
-        for partition in state.ledger.data_partitions().map(|ledger| ledger.partition).filter(|partition| partition.topic == topic)
+        for partition in state
+            .ledger
+            .data_partitions()
+            .map(|ledger| ledger.partition)
+            .filter(|partition| partition.topic == topic)
         {
             for (id, group) in state.groups.all() {
-                let consumers = state.groups.consumers_of(id).filter(|(_, consumer)| consumer.owned.contains(&partition));
-                for member in consumers.map(|(_, consumer)| &consumer.member).chain(group.owner(partition)) {
-                    self.owners_of_deleted.entry((id.clone(), partition, member.clone())).or_insert(event.step);
+                let consumers = state
+                    .groups
+                    .consumers_of(id)
+                    .filter(|(_, consumer)| consumer.owned.contains(&partition));
+                for member in
+                    consumers.map(|(_, consumer)| &consumer.member).chain(group.owner(partition))
+                {
+                    self.owners_of_deleted
+                        .entry((id.clone(), partition, member.clone()))
+                        .or_insert(event.step);
                 }
             }
         }
     }
 
-    /// Excuses a current member that keeps a partition of a deleted topic shortly after the topic was recreated.
+    /// Excuses a current member that keeps a partition of a deleted topic shortly after the topic
+    /// was recreated.
     fn owner_of_deleted(&self, case: Case<'_>, member: &MemberId) -> Option<Excuse> {
-        let (id, partition, state, now) = (case.subject.group.as_ref()?, case.subject.partition?, case.state, case.event?.at);
-        state.groups.group(id).filter(|group| group.kind() == GroupKind::Consumer && group.has_member(member))?;
+        let (id, partition, state, now) =
+            (case.subject.group.as_ref()?, case.subject.partition?, case.state, case.event?.at);
+        state
+            .groups
+            .group(id)
+            .filter(|group| group.kind() == GroupKind::Consumer && group.has_member(member))?;
         // A member with stale metadata still uses the ID of the deleted topic.
         let name = state.names.topic(partition.topic);
-        let mut recent = state.recreated_topics.iter().filter(|(_, (at, _))| now.since(*at) < RECREATED_TOPIC_GRACE);
+        let mut recent = state
+            .recreated_topics
+            .iter()
+            .filter(|(_, (at, _))| now.since(*at) < RECREATED_TOPIC_GRACE);
         let (_, (_, recreated)) = recent.find(|(topic, _)| state.names.topic(**topic) == name)?;
-        let owned =
-            state.deleted_namesakes(partition).find_map(|old| self.owners_of_deleted.get(&(id.clone(), old, member.clone())))?;
+        let owned = state
+            .deleted_namesakes(partition)
+            .find_map(|old| self.owners_of_deleted.get(&(id.clone(), old, member.clone())))?;
         Excuse::citing(KnownKafkaBug::TwoOwners, &[*owned, *recreated])
     }
 
     pub(super) fn two_owners(&self, case: Case<'_>, other: ProcessId) -> Option<Excuse> {
-        let mut owners = [other, case.subject.process?].into_iter().filter_map(|owner| case.state.groups.consumer(owner));
+        let mut owners = [other, case.subject.process?]
+            .into_iter()
+            .filter_map(|owner| case.state.groups.consumer(owner));
         owners.find_map(|owner| self.owner_of_deleted(case, &owner.member)).or_else(|| {
-            let response = self.joined_late.get(&other).filter(|_| case.detection.kind.0 == "two-owners")?;
+            let response =
+                self.joined_late.get(&other).filter(|_| case.detection.kind.0 == "two-owners")?;
             Excuse::citing(KnownKafkaBug::LateJoin, &[*response])
         })
     }
 
-    /// Excuses a commit that a member sent while it owned the partition, and that arrived after the member had stopped waiting for
-    /// it. Under KIP-848, a member keeps its epoch while it has other partitions to revoke.
+    /// Excuses a commit that a member sent while it owned the partition, and that arrived after the
+    /// member had stopped waiting for it. Under KIP-848, a member keeps its epoch while it has
+    /// other partitions to revoke.
     pub(super) fn commit_by_former_owner(&self, case: Case<'_>) -> Option<Excuse> {
-        let Fact::Group(GroupFact::OffsetCommitted { group, partition, member, epoch, .. }) = &case.event?.fact else {
+        let Fact::Group(GroupFact::OffsetCommitted { group, partition, member, epoch, .. }) =
+            &case.event?.fact
+        else {
             return None;
         };
         if let Some(excuse) = self.owner_of_deleted(case, member) {
@@ -202,39 +281,61 @@ impl GroupEvidence {
         let mut periods = case.state.ownership.periods(group, *partition).iter();
         let period = periods.rfind(|period| period.member == *member && period.assigned < sent)?;
         let revoked = period.ended.filter(|revoked| *revoked > sent)?;
-        let abandoned = self.abandoned_requests.get(&period.consumer).filter(|abandoned| **abandoned > sent)?;
+        let abandoned =
+            self.abandoned_requests.get(&period.consumer).filter(|abandoned| **abandoned > sent)?;
         Excuse::citing(KnownKafkaBug::CommitAfterHandover, &[sent, *abandoned, revoked])
     }
 
-    /// Excuses a partition that the assignment of a classic group omits, if the rebalance that would have assigned it was lost.
+    /// Excuses a partition that the assignment of a classic group omits, if the rebalance that
+    /// would have assigned it was lost.
     pub(super) fn unassigned(&self, case: Case<'_>) -> Option<Excuse> {
-        let (id, partition) = (case.subject.group.as_ref().filter(|_| case.detection.kind == NO_OWNER)?, case.subject.partition?);
-        case.state.groups.group(id).filter(|group| group.kind() == GroupKind::Classic && !group.is_assigned(partition))?;
+        let (id, partition) = (
+            case.subject.group.as_ref().filter(|_| case.detection.kind == NO_OWNER)?,
+            case.subject.partition?,
+        );
+        case.state
+            .groups
+            .group(id)
+            .filter(|group| group.kind() == GroupKind::Classic && !group.is_assigned(partition))?;
         let group = self.groups.get(id)?;
-        if let (Some(downgraded), Some(rebalancing), Some(loaded)) = (group.downgraded, group.rebalancing, group.loaded) {
-            return Excuse::citing(KnownKafkaBug::LostDowngradeRebalance, &[downgraded, rebalancing, loaded]);
+        if let (Some(downgraded), Some(rebalancing), Some(loaded)) =
+            (group.downgraded, group.rebalancing, group.loaded)
+        {
+            return Excuse::citing(
+                KnownKafkaBug::LostDowngradeRebalance,
+                &[downgraded, rebalancing, loaded],
+            );
         }
-        // The member that must revoke a partition also requests the second rebalance, unless it restarts first.
+        // The member that must revoke a partition also requests the second rebalance, unless it
+        // restarts first.
         let [latest, previous] = group.assignments;
         let periods = case.state.ownership.periods(id, partition).iter();
         let mut recent = periods.filter(|period| period.ended.is_none() || period.ended > previous);
-        let rejoined = recent.find_map(|period| group.rejoined.get(self.instances.get(&period.member)?))?;
-        Excuse::citing(KnownKafkaBug::HalfAssigned, &[latest?, *rejoined]).filter(|_| case.state.idle_times.is_cooperative(id))
+        let rejoined =
+            recent.find_map(|period| group.rejoined.get(self.instances.get(&period.member)?))?;
+        Excuse::citing(KnownKafkaBug::HalfAssigned, &[latest?, *rejoined])
+            .filter(|_| case.state.idle_times.is_cooperative(id))
     }
 
-    /// Excuses the reprocessing of a record over which a retransmitted commit moved the group's offset backward.
+    /// Excuses the reprocessing of a record over which a retransmitted commit moved the group's
+    /// offset backward.
     pub(super) fn late_commit(&self, case: Case<'_>) -> Option<Excuse> {
         let position = case.subject.position()?;
         let rewinds = self.late_commits.get(&(case.subject.group.clone()?, position.partition))?;
-        let (_, commit) = rewinds.iter().rfind(|(offsets, _)| offsets.contains(&position.offset))?;
+        let (_, commit) =
+            rewinds.iter().rfind(|(offsets, _)| offsets.contains(&position.offset))?;
         Excuse::citing(ExcuseReason::LateCommit, &[*commit])
     }
 
-    /// Excuses a second output for `input` if a replaced coordinator sent the group back to that record after the first output.
+    /// Excuses a second output for `input` if a replaced coordinator sent the group back to that
+    /// record after the first output.
     pub(super) fn stale_offset(&self, case: Case<'_>, input: LogPosition) -> Option<Excuse> {
-        let positions = self.stale_positions.get(&(case.subject.group.clone()?, input.partition))?;
+        let positions =
+            self.stale_positions.get(&(case.subject.group.clone()?, input.partition))?;
         let first_output = case.detection.earlier_step?;
-        let (_, evidence) = positions.iter().rfind(|(offset, [_, rewound])| *offset <= input.offset && first_output < *rewound)?;
+        let (_, evidence) = positions
+            .iter()
+            .rfind(|(offset, [_, rewound])| *offset <= input.offset && first_output < *rewound)?;
         Excuse::citing(KnownKafkaBug::StaleOffset, evidence)
     }
 }
@@ -244,17 +345,27 @@ pub(super) fn inherited_position(case: Case<'_>) -> Option<Excuse> {
     Excuse::citing(KnownKafkaBug::SkippedAtFirst, &[*recreated, case.event?.step])
 }
 
-/// Excuses a leader that has loaded a share partition whose state was discarded or has never been stored.
+/// Excuses a leader that has loaded a share partition whose state was discarded or has never been
+/// stored.
 pub(super) fn share_state(case: Case<'_>) -> Option<Excuse> {
     let Particulars::LoadedState = case.detection.particulars else { return None };
     let position = case.subject.position()?;
-    let share_partition = case.state.shares.partition(case.subject.group.as_ref()?, position.partition)?;
+    let share_partition =
+        case.state.shares.partition(case.subject.group.as_ref()?, position.partition)?;
     match case.detection.kind.0 {
-        "reset-again" => Excuse::citing(ExcuseReason::RepeatedReset, &[share_partition.first_load?, case.event?.step]),
-        "skipped-record" => Excuse::citing(KnownKafkaBug::LateShareInitialization, &[share_partition.lost_start?]),
+        "reset-again" => Excuse::citing(
+            ExcuseReason::RepeatedReset,
+            &[share_partition.first_load?, case.event?.step],
+        ),
+        "skipped-record" => {
+            Excuse::citing(KnownKafkaBug::LateShareInitialization, &[share_partition.lost_start?])
+        }
         _ => match share_partition.discarded.get(&position.offset) {
             Some(step) => Excuse::citing(KnownKafkaBug::LateShareInitialization, &[*step]),
-            None => Excuse::citing(KnownKafkaBug::StaleShareWrite, &[*share_partition.rewound.get(&position.offset)?]),
+            None => Excuse::citing(
+                KnownKafkaBug::StaleShareWrite,
+                &[*share_partition.rewound.get(&position.offset)?],
+            ),
         },
     }
 }

@@ -1,8 +1,10 @@
-//! Decides whether Apache Kafka would violate a property in the same way, either because it does not guarantee the property in that
-//! situation or because it has a known bug. No other module excuses a violation.
+//! Decides whether Apache Kafka would violate a property in the same way, either because it does
+//! not guarantee the property in that situation or because it has a known bug. No other module
+//! excuses a violation.
 //!
-//! Invariant: an excuse applies to one violation and cites events that concern the subject of that violation. A setting alone never
-//! excuses anything. For example, `unclean.leader.election.enable=true` excuses only the records that an unclean election removed.
+//! Invariant: an excuse applies to one violation and cites events that concern the subject of that
+//! violation. A setting alone never excuses anything. For example,
+//! `unclean.leader.election.enable=true` excuses only the records that an unclean election removed.
 //!
 //! Each submodule collects its evidence from the events, before the shared state applies them.
 //!
@@ -43,9 +45,17 @@ impl Evidence {
     #[inline(always)]
     pub(super) fn observes(fact: &Fact) -> bool {
         match fact {
-            Fact::Replica(fact) => matches!(fact, ReplicaFact::RequestRefused { .. } | ReplicaFact::MarkersUnanswered { .. }),
-            Fact::Client(fact) => matches!(fact, ClientFact::GroupJoined { .. } | ClientFact::PositionSet { .. }),
-            Fact::Network(fact) => !matches!(fact, NetworkFact::MessageDelayed { .. } | NetworkFact::ConnectionOpened { .. }),
+            Fact::Replica(fact) => matches!(
+                fact,
+                ReplicaFact::RequestRefused { .. } | ReplicaFact::MarkersUnanswered { .. }
+            ),
+            Fact::Client(fact) => {
+                matches!(fact, ClientFact::GroupJoined { .. } | ClientFact::PositionSet { .. })
+            }
+            Fact::Network(fact) => !matches!(
+                fact,
+                NetworkFact::MessageDelayed { .. } | NetworkFact::ConnectionOpened { .. }
+            ),
             Fact::Log(_) | Fact::Raft(_) | Fact::Share(_) | Fact::Fault(_) => false,
             Fact::Controller(_) | Fact::Group(_) | Fact::Transaction(_) | Fact::World(_) => true,
         }
@@ -58,9 +68,21 @@ impl Evidence {
         self.progress.observe(event, state);
     }
 
-    /// Notes that the process that emitted `event` has become the newest leader, so its log shows which records have survived.
-    pub(super) fn observe_new_leader(&mut self, event: &Event, state: Shared<'_>, partition: TopicPartition, epoch: LeaderEpoch) {
-        self.data_loss.observe_new_leader(event, state, state.ledger.expect_partition(partition), epoch);
+    /// Notes that the process that emitted `event` has become the newest leader, so its log shows
+    /// which records have survived.
+    pub(super) fn observe_new_leader(
+        &mut self,
+        event: &Event,
+        state: Shared<'_>,
+        partition: TopicPartition,
+        epoch: LeaderEpoch,
+    ) {
+        self.data_loss.observe_new_leader(
+            event,
+            state,
+            state.ledger.expect_partition(partition),
+            epoch,
+        );
     }
 }
 
@@ -76,18 +98,25 @@ struct Case<'a> {
 }
 
 /// Returns the excuse for a violation of `check`, or `None` if the violation is a failure.
-pub(super) fn classify(check: &'static str, detection: &Detection, event: Option<&Event>, state: Shared<'_>) -> Option<Excuse> {
+pub(super) fn classify(
+    check: &'static str,
+    detection: &Detection,
+    event: Option<&Event>,
+    state: Shared<'_>,
+) -> Option<Excuse> {
     let Evidence { data_loss, groups, producers, progress } = state.evidence.as_deref()?;
     let case = Case { check, detection, subject: &detection.subject, event, state };
     match (check, detection.kind.0, &detection.particulars) {
         ("election-safety" | "metadata-log-matching", ..) => data_loss.lost_voter_disks(case),
-        ("committed-kept" | "leader-completeness", ..) if case.subject.partition == Some(TopicPartition::METADATA) => {
+        ("committed-kept" | "leader-completeness", ..)
+            if case.subject.partition == Some(TopicPartition::METADATA) =>
+        {
             data_loss.lost_voter_disks(case)
         }
         // This advisory check exists to show the losses that a configuration accepts.
-        ("any-ack-durable", _, Particulars::MissingRecords(epoch)) => {
-            data_loss.missing_records(case, *epoch).filter(|excuse| excuse.reason == ExcuseReason::UncleanShutdowns)
-        }
+        ("any-ack-durable", _, Particulars::MissingRecords(epoch)) => data_loss
+            .missing_records(case, *epoch)
+            .filter(|excuse| excuse.reason == ExcuseReason::UncleanShutdowns),
         (_, _, Particulars::MissingRecords(epoch)) => data_loss.missing_records(case, *epoch),
         ("latest-offset", ..) => data_loss.lower_end_offset(case),
         ("fetched-offset", "stale-offset", _) => data_loss.lost_offsets(case),
@@ -109,9 +138,15 @@ pub(super) fn classify(check: &'static str, detection: &Detection, event: Option
             groups::share_state(case).or_else(|| data_loss.lost_share_state(case))
         }
 
-        ("transactions-complete", "unanswered-markers", _) => progress.unanswered_markers(case, &|_| true),
-        (_, _, Particulars::Stalled(dependencies)) => groups.unassigned(case).or_else(|| progress.stall(case, dependencies)),
-        ("converges", "no-partition-leader", _) => progress.no_eligible_leader(case, case.subject.partition?),
+        ("transactions-complete", "unanswered-markers", _) => {
+            progress.unanswered_markers(case, &|_| true)
+        }
+        (_, _, Particulars::Stalled(dependencies)) => {
+            groups.unassigned(case).or_else(|| progress.stall(case, dependencies))
+        }
+        ("converges", "no-partition-leader", _) => {
+            progress.no_eligible_leader(case, case.subject.partition?)
+        }
         _ => None,
     }
 }

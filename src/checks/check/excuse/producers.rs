@@ -1,4 +1,5 @@
-//! Excuses duplicated and reordered records, and fenced producers. An excuse covers only the records that were resent.
+//! Excuses duplicated and reordered records, and fenced producers. An excuse covers only the
+//! records that were resent.
 
 use super::{Case, Excuse, ExcuseReason};
 use crate::check::KnownKafkaBug;
@@ -7,16 +8,19 @@ use crate::check::list::Shared;
 use crate::check::shared::digests::{Resend, ResendCause};
 use tribunal_model::config::TransactionRules;
 use tribunal_model::error::ErrorCode;
-use tribunal_model::event::{ApiKey, ControllerFact, Event, Fact, LogFact, ReplicaFact, TransactionFact, TransactionalId};
+use tribunal_model::event::{
+    ApiKey, ControllerFact, Event, Fact, LogFact, ReplicaFact, TransactionFact, TransactionalId,
+};
 use tribunal_model::ids::{LeaderEpoch, Step, TopicPartition};
 use tribunal_model::sorted::SortedMap;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct ProducerEvidence {
-    /// The latest change of leader epoch or rejected Produce request of each partition. Only after such an event can a batch
-    /// overtake an earlier batch of the same producer.
+    /// The latest change of leader epoch or rejected Produce request of each partition. Only after
+    /// such an event can a batch overtake an earlier batch of the same producer.
     interruptions: SortedMap<TopicPartition, Step>,
-    /// The transactional IDs whose producers were last fenced by a coordinator that had been replaced.
+    /// The transactional IDs whose producers were last fenced by a coordinator that had been
+    /// replaced.
     fenced_by_former: SortedMap<TransactionalId, Step>,
     /// Whether `transaction.version` has been below 2.
     has_old_version: bool,
@@ -25,16 +29,24 @@ pub(super) struct ProducerEvidence {
 impl ProducerEvidence {
     pub(super) fn observe(&mut self, event: &Event, state: Shared<'_>) {
         match &event.fact {
-            Fact::Controller(ControllerFact::PartitionChanged { partition, now }) if now.epoch > LeaderEpoch::ZERO => {
+            Fact::Controller(ControllerFact::PartitionChanged { partition, now })
+                if now.epoch > LeaderEpoch::ZERO =>
+            {
                 self.interruptions.insert(*partition, event.step);
             }
-            Fact::Replica(ReplicaFact::RequestRefused { api: ApiKey::Produce, partition, .. }) => {
+            Fact::Replica(ReplicaFact::RequestRefused {
+                api: ApiKey::Produce, partition, ..
+            }) => {
                 self.interruptions.insert(*partition, event.step);
             }
             Fact::Controller(ControllerFact::FeatureChanged { feature, level }) => {
                 self.has_old_version |= feature.as_str() == "transaction.version" && *level < 2;
             }
-            Fact::Transaction(TransactionFact::TransactionRefused { id, code: ErrorCode::ProducerFenced, .. }) => {
+            Fact::Transaction(TransactionFact::TransactionRefused {
+                id,
+                code: ErrorCode::ProducerFenced,
+                ..
+            }) => {
                 if state.coordinator_transactions.is_stale_coordinator(event.process, id) {
                     self.fenced_by_former.insert(id.clone(), event.step);
                 } else {
@@ -45,25 +57,38 @@ impl ProducerEvidence {
         }
     }
 
-    /// Excuses a first batch that does not start at sequence number 0, if the producer's earlier records are still in flight.
+    /// Excuses a first batch that does not start at sequence number 0, if the producer's earlier
+    /// records are still in flight.
     pub(super) fn overtaken_first_batch(&self, case: Case<'_>) -> Option<Excuse> {
-        let Fact::Log(LogFact::RecordsAppended { partition, batch }) = &case.event?.fact else { return None };
+        let Fact::Log(LogFact::RecordsAppended { partition, batch }) = &case.event?.fact else {
+            return None;
+        };
         let mut evidence = vec![*self.interruptions.get(partition)?];
         // No event reports the sends of an external application.
         if let Some(producer) = case.subject.process {
-            evidence.push(case.state.sends.pending_before(producer, *partition, batch.records.first()?.digest)?);
+            evidence.push(case.state.sends.pending_before(
+                producer,
+                *partition,
+                batch.records.first()?.digest,
+            )?);
         }
         Excuse::citing(KnownKafkaBug::AnyFirstSequence, &evidence)
     }
 
     pub(super) fn former_coordinator(&self, case: Case<'_>) -> Option<Excuse> {
-        Excuse::citing(KnownKafkaBug::FormerCoordinator, &[*self.fenced_by_former.get(case.subject.transactional_id.as_ref()?)?])
+        Excuse::citing(
+            KnownKafkaBug::FormerCoordinator,
+            &[*self.fenced_by_former.get(case.subject.transactional_id.as_ref()?)?],
+        )
     }
 
-    /// Excuses a late record that joined the next transaction. The evidence is the end of the transaction that the record belongs to.
+    /// Excuses a late record that joined the next transaction. The evidence is the end of the
+    /// transaction that the record belongs to.
     pub(super) fn shared_epoch(&self, case: Case<'_>) -> Option<Excuse> {
-        let is_shared = self.has_old_version || case.state.guarantees.variants.transactions != TransactionRules::Version2;
-        Excuse::citing(ExcuseReason::SharedEpoch, &[case.detection.earlier_step?]).filter(|_| is_shared)
+        let is_shared = self.has_old_version
+            || case.state.guarantees.variants.transactions != TransactionRules::Version2;
+        Excuse::citing(ExcuseReason::SharedEpoch, &[case.detection.earlier_step?])
+            .filter(|_| is_shared)
     }
 }
 
@@ -78,17 +103,25 @@ fn resent(resend: Resend) -> Option<Excuse> {
     Excuse::citing(reason, &[resend.step])
 }
 
-/// Excuses one additional copy of a record for each time that the record was resent in a form that a broker cannot recognize.
+/// Excuses one additional copy of a record for each time that the record was resent in a form that
+/// a broker cannot recognize.
 pub(super) fn duplicate(case: Case<'_>) -> Option<Excuse> {
     let position = case.subject.position()?;
-    let digest = case.state.ledger.partition(position.partition)?.committed(position.offset)?.digest;
+    let digest =
+        case.state.ledger.partition(position.partition)?.committed(position.offset)?.digest;
     let counts = case.state.sends.counts(position.partition, digest)?;
-    resent(counts.resend.filter(|resend| counts.stored <= counts.sent.saturating_add(resend.times.into()))?)
+    resent(
+        counts
+            .resend
+            .filter(|resend| counts.stored <= counts.sent.saturating_add(resend.times.into()))?,
+    )
 }
 
 pub(super) fn reordering(case: Case<'_>, reordering: Reordering) -> Option<Excuse> {
-    let (partition, producer, sends) = (case.subject.partition?, case.subject.process?, &case.state.sends);
-    // The leader of a recreated topic has no state for the producer, so it can accept the first batches in any order.
+    let (partition, producer, sends) =
+        (case.subject.partition?, case.subject.process?, &case.state.sends);
+    // The leader of a recreated topic has no state for the producer, so it can accept the first
+    // batches in any order.
     if let Some(moved) = sends.moved_at(producer, reordering) {
         return Excuse::citing(ExcuseReason::RecreatedTopic, &[moved]);
     }
@@ -104,9 +137,11 @@ pub(super) fn reordering(case: Case<'_>, reordering: Reordering) -> Option<Excus
     resent(sends.counts(partition, reordering.first.digest)?.resend.filter(can_reorder)?)
 }
 
-/// Excuses a record that a broker took for the retry of an aborted record with the same sequence number.
+/// Excuses a record that a broker took for the retry of an aborted record with the same sequence
+/// number.
 pub(super) fn reused_sequence(case: Case<'_>) -> Option<Excuse> {
-    let abandoned = case.state.sends.renumbered_at(case.subject.process?, case.subject.partition?)?;
+    let abandoned =
+        case.state.sends.renumbered_at(case.subject.process?, case.subject.partition?)?;
     let keeps_epoch = case.state.guarantees.variants.transactions != TransactionRules::Version2;
     Excuse::citing(KnownKafkaBug::ReusedSequence, &[abandoned]).filter(|_| keeps_epoch)
 }

@@ -1,4 +1,5 @@
-//! Excuses stalled partitions, groups and transactions. The evidence must concern one of the dependencies of the stalled subject.
+//! Excuses stalled partitions, groups and transactions. The evidence must concern one of the
+//! dependencies of the stalled subject.
 
 use super::{Case, Excuse, ExcuseReason, is_client};
 use crate::check::KnownKafkaBug;
@@ -16,12 +17,13 @@ const RESEND_GRACE: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct ProgressEvidence {
-    /// The first rejected password, token or certificate between each pair of processes. Such an error can stop a client for good.
+    /// The first rejected password, token or certificate between each pair of processes. Such an
+    /// error can stop a client for good.
     rejections: SortedMap<(ProcessId, ProcessId), Step>,
     /// The first request for each resource that the ACLs denied to each client.
     denials: SortedMap<(ProcessId, ResourceKind, String), Step>,
-    /// The WriteTxnMarkers requests that will never receive a response, keyed by coordinator and leader. Each value includes the
-    /// time at which the coordinator timed out the request.
+    /// The WriteTxnMarkers requests that will never receive a response, keyed by coordinator and
+    /// leader. Each value includes the time at which the coordinator timed out the request.
     unanswered: SortedMap<(ProcessId, ProcessId), (Step, Option<Instant>)>,
     /// The changes of `min.insync.replicas`, keyed by their time and their topic name or `cluster`.
     min_isr_changes: SortedMap<(Instant, String), Step>,
@@ -38,12 +40,18 @@ impl ProgressEvidence {
                 | NetworkFact::CertificateRefused { peer, .. },
             ) => _ = self.rejections.entry((event.process, *peer)).or_insert(event.step),
             Fact::Network(NetworkFact::AccessDenied { client, denial, .. }) => {
-                self.denials.entry((*client, denial.kind, denial.name.clone())).or_insert(event.step);
+                self.denials
+                    .entry((*client, denial.kind, denial.name.clone()))
+                    .or_insert(event.step);
             }
             Fact::Replica(ReplicaFact::MarkersUnanswered { coordinator, .. }) => {
                 self.unanswered.insert((*coordinator, event.process), (event.step, None));
             }
-            Fact::Network(NetworkFact::ConnectionClosed { server, purpose: Purpose::Markers, .. }) => {
+            Fact::Network(NetworkFact::ConnectionClosed {
+                server,
+                purpose: Purpose::Markers,
+                ..
+            }) => {
                 if let Some((_, timed_out)) = self.unanswered.get_mut(&(event.process, *server)) {
                     timed_out.get_or_insert(event.at);
                 }
@@ -51,12 +59,20 @@ impl ProgressEvidence {
             Fact::World(fact) if fact.is_end_of_process() => {
                 self.unanswered.retain(|(coordinator, _), _| *coordinator != event.process);
             }
-            Fact::Controller(ControllerFact::ConfigChanged { change }) if change.key == "min.insync.replicas" => {
+            Fact::Controller(ControllerFact::ConfigChanged { change })
+                if change.key == "min.insync.replicas" =>
+            {
                 self.min_isr_changes.insert((event.at, change.resource.clone()), event.step);
             }
             Fact::Controller(ControllerFact::PartitionChanged { partition, now }) => {
-                let Some(ledger) = state.ledger.partition(*partition).filter(|ledger| ledger.is_newer(now)) else { return };
-                if !ledger.electable().is_empty() && now.isr.union(now.elr).union(now.last_known_elr).is_empty() {
+                let Some(ledger) =
+                    state.ledger.partition(*partition).filter(|ledger| ledger.is_newer(now))
+                else {
+                    return;
+                };
+                if !ledger.electable().is_empty()
+                    && now.isr.union(now.elr).union(now.last_known_elr).is_empty()
+                {
                     self.cleared.insert(*partition, (event.at, event.step));
                 }
             }
@@ -67,38 +83,68 @@ impl ProgressEvidence {
     pub(super) fn stall(&self, case: Case<'_>, dependencies: &Dependencies) -> Option<Excuse> {
         let state = case.state;
         let known_bug = match case.check {
-            "converges" if case.detection.kind == NO_QUORUM_LEADER => {
-                Excuse::citing(KnownKafkaBug::RemovedLeader, state.liveness.uncommitted_self_removal().as_slice())
-            }
+            "converges" if case.detection.kind == NO_QUORUM_LEADER => Excuse::citing(
+                KnownKafkaBug::RemovedLeader,
+                state.liveness.uncommitted_self_removal().as_slice(),
+            ),
             "converges" => None,
             _ => {
-                let ledgers = || dependencies.partitions.iter().filter_map(|partition| state.ledger.partition(*partition));
+                let ledgers = || {
+                    dependencies
+                        .partitions
+                        .iter()
+                        .filter_map(|partition| state.ledger.partition(*partition))
+                };
                 let is_awaited = |leader| ledgers().any(|ledger| ledger.replica(leader).is_some());
                 let unanswered = self.unanswered_markers(case, &is_awaited);
-                unanswered.or_else(|| ledgers().find_map(|ledger| self.no_eligible_leader(case, ledger.partition)))
+                unanswered.or_else(|| {
+                    ledgers().find_map(|ledger| self.no_eligible_leader(case, ledger.partition))
+                })
             }
         };
         known_bug.or_else(|| self.denied_access(case, dependencies)).or_else(|| {
-            let fault = state.disruptions.active_fault(dependencies, case.event?.at, dependencies.deadline(state).length)?;
+            let fault = state.disruptions.active_fault(
+                dependencies,
+                case.event?.at,
+                dependencies.deadline(state).length,
+            )?;
             Excuse::citing(ExcuseReason::ActiveFault, &fault)
         })
     }
 
-    /// Excuses a coordinator that is waiting for a response that one of the awaited leaders will never send.
-    pub(super) fn unanswered_markers(&self, case: Case<'_>, is_awaited: &dyn Fn(ProcessId) -> bool) -> Option<Excuse> {
+    /// Excuses a coordinator that is waiting for a response that one of the awaited leaders will
+    /// never send.
+    pub(super) fn unanswered_markers(
+        &self,
+        case: Case<'_>,
+        is_awaited: &dyn Fn(ProcessId) -> bool,
+    ) -> Option<Excuse> {
         let (coordinator, now) = (case.subject.process?, case.event?.at);
-        let mut blocked =
-            self.unanswered.iter().filter(|(_, (_, timed_out))| timed_out.is_none_or(|at| now < at.plus(RESEND_GRACE)));
-        let (_, (step, _)) = blocked.find(|((waiting, leader), _)| *waiting == coordinator && is_awaited(*leader))?;
+        let mut blocked = self
+            .unanswered
+            .iter()
+            .filter(|(_, (_, timed_out))| timed_out.is_none_or(|at| now < at.plus(RESEND_GRACE)));
+        let (_, (step, _)) = blocked
+            .find(|((waiting, leader), _)| *waiting == coordinator && is_awaited(*leader))?;
         Excuse::citing(KnownKafkaBug::UnansweredMarkers, &[*step])
     }
 
-    /// Excuses a partition whose last electable replica was removed together with a change of its `min.insync.replicas`.
-    pub(super) fn no_eligible_leader(&self, case: Case<'_>, partition: TopicPartition) -> Option<Excuse> {
-        case.state.ledger.partition(partition).filter(|ledger| !ledger.is_deleted && ledger.electable().is_empty())?;
+    /// Excuses a partition whose last electable replica was removed together with a change of its
+    /// `min.insync.replicas`.
+    pub(super) fn no_eligible_leader(
+        &self,
+        case: Case<'_>,
+        partition: TopicPartition,
+    ) -> Option<Excuse> {
+        case.state
+            .ledger
+            .partition(partition)
+            .filter(|ledger| !ledger.is_deleted && ledger.electable().is_empty())?;
         let (at, cleared) = *self.cleared.get(&partition)?;
-        let resources = [case.state.names.topic(partition.topic).into_owned(), "cluster".to_owned()];
-        let changed = resources.into_iter().find_map(|resource| self.min_isr_changes.get(&(at, resource)))?;
+        let resources =
+            [case.state.names.topic(partition.topic).into_owned(), "cluster".to_owned()];
+        let changed =
+            resources.into_iter().find_map(|resource| self.min_isr_changes.get(&(at, resource)))?;
         Excuse::citing(KnownKafkaBug::NoEligibleLeader, &[*changed, cleared])
     }
 
@@ -109,20 +155,34 @@ impl ProgressEvidence {
             _ if !is_client(process) => true,
             (Some(stalled), _) => process == stalled,
             (None, Some(group)) if case.check == "converges" => {
-                let owns = |partition| state.groups.consumer(process).is_some_and(|consumer| consumer.owned.contains(&partition));
+                let owns = |partition| {
+                    state
+                        .groups
+                        .consumer(process)
+                        .is_some_and(|consumer| consumer.owned.contains(&partition))
+                };
                 state.groups.is_member(process, group) || subject.partition.is_some_and(owns)
             }
             (None, _) => true,
         };
-        let is_needed = |client: ProcessId, kind: ResourceKind, name: &str| match (kind, subject.partition) {
-            (ResourceKind::Group, _) => subject.group.as_ref().is_some_and(|group| group.as_str() == name),
-            (ResourceKind::Topic, Some(partition)) => state.names.topic(partition.topic) == name,
-            _ => subject.process == Some(client),
-        };
+        let is_needed =
+            |client: ProcessId, kind: ResourceKind, name: &str| match (kind, subject.partition) {
+                (ResourceKind::Group, _) => {
+                    subject.group.as_ref().is_some_and(|group| group.as_str() == name)
+                }
+                (ResourceKind::Topic, Some(partition)) => {
+                    state.names.topic(partition.topic) == name
+                }
+                _ => subject.process == Some(client),
+            };
         let mut rejections = self.rejections.iter();
-        let rejection = rejections.find(|((from, to), _)| dependencies.has_link((*from, *to)) && matters(*from) && matters(*to));
+        let rejection = rejections.find(|((from, to), _)| {
+            dependencies.has_link((*from, *to)) && matters(*from) && matters(*to)
+        });
         let denial = self.denials.iter().find(|((client, kind, name), _)| {
-            dependencies.processes.contains(client) && matters(*client) && is_needed(*client, *kind, name)
+            dependencies.processes.contains(client)
+                && matters(*client)
+                && is_needed(*client, *kind, name)
         });
         let step = rejection.map(|(_, step)| *step).or(denial.map(|(_, step)| *step))?;
         Excuse::citing(ExcuseReason::DeniedAccess, &[step])

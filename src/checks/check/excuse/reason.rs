@@ -33,7 +33,8 @@ macro_rules! reasons {
         }
 
         impl ExcuseReason {
-            /// Returns the reason as it appears in JSON and in a run's conclusion. A known bug has the name of its scenario.
+            /// Returns the reason as it appears in JSON and in a run's conclusion. A known bug has
+            /// the name of its scenario.
             #[must_use]
             pub fn name(self) -> &'static str {
                 match self {

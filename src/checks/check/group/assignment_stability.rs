@@ -1,20 +1,24 @@
-//! Verifies, as part of the `converges` check, that a stable group receives no new assignment until the next disruption. A group
-//! that keeps rebalancing has not converged, even if it is stable between rebalances.
+//! Verifies, as part of the `converges` check, that a stable group receives no new assignment until
+//! the next disruption. A group that keeps rebalancing has not converged, even if it is stable
+//! between rebalances.
 //!
-//! A new assignment is justified if the coordinator removed a member that no longer corresponds to a live consumer. The coordinator
-//! removes such a member when the application stops polling, or when the session of a terminated consumer finally expires. The
-//! session of a static member often expires long after its process has terminated. Removing a live consumer that then rejoins does
+//! A new assignment is justified if the coordinator removed a member that no longer corresponds to
+//! a live consumer. The coordinator removes such a member when the application stops polling, or
+//! when the session of a terminated consumer finally expires. The session of a static member often
+//! expires long after its process has terminated. Removing a live consumer that then rejoins does
 //! not justify a new assignment.
 //!
-//! After a topic is created or deleted, each group may receive one more assignment at any later time. Members with a pattern
-//! subscription notice the change only when they refresh their metadata after `metadata.max.age.ms`.
+//! After a topic is created or deleted, each group may receive one more assignment at any later
+//! time. Members with a pattern subscription notice the change only when they refresh their
+//! metadata after `metadata.max.age.ms`.
 
 use tribunal_model::sorted::SortedSet;
 
 use super::ObservedGroups;
 use tribunal_model::event::{GroupFact, GroupId};
 
-/// Tracks whether assignments must stay unchanged, and which groups may still receive a new assignment.
+/// Tracks whether assignments must stay unchanged, and which groups may still receive a new
+/// assignment.
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct AssignmentStability {
     is_enforced: bool,
@@ -26,7 +30,8 @@ pub(in super::super) struct AssignmentStability {
 }
 
 impl AssignmentStability {
-    /// Requires assignments to stay unchanged from now on. Call this method once all groups are stable.
+    /// Requires assignments to stay unchanged from now on. Call this method once all groups are
+    /// stable.
     pub(in super::super) fn begin(&mut self) {
         self.is_enforced = true;
         self.exempt.clear();
@@ -47,8 +52,9 @@ impl AssignmentStability {
         self.is_enforced = false;
     }
 
-    /// Returns the group ID if the event `fact` gives the group a new assignment for no valid reason. Call this method before the
-    /// event is applied. `is_settled` is true if this group must be stable even while other parts of the cluster are disrupted.
+    /// Returns the group ID if the event `fact` gives the group a new assignment for no valid
+    /// reason. Call this method before the event is applied. `is_settled` is true if this group
+    /// must be stable even while other parts of the cluster are disrupted.
     pub(in super::super) fn evaluate<'a>(
         &mut self,
         groups: &ObservedGroups,
@@ -64,7 +70,8 @@ impl AssignmentStability {
                 None
             }
             GroupFact::AssignmentDecided { group, .. } => {
-                let is_exempt = self.exempt.remove(group) || (self.have_topics_changed && self.reassigned.insert(group.clone()));
+                let is_exempt = self.exempt.remove(group)
+                    || (self.have_topics_changed && self.reassigned.insert(group.clone()));
                 (!is_exempt).then_some(group)
             }
             _ => None,

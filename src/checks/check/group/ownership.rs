@@ -1,4 +1,5 @@
-//! The history of each consumer group: its consumers, and the periods in which they owned each partition.
+//! The history of each consumer group: its consumers, and the periods in which they owned each
+//! partition.
 
 use super::ObservedGroups;
 use tribunal_model::event::{ClientFact, Event, GroupId, MemberId};
@@ -21,9 +22,11 @@ pub(in crate::check) struct OwnershipHistory {
     /// The time at which each consumer of each group first subscribed.
     subscriptions: SortedMap<GroupId, SortedMap<ProcessId, Instant>>,
     periods: SortedMap<(GroupId, TopicPartition), Vec<OwnershipPeriod>>,
-    /// The consumers that have sent a JoinGroup request and have not completed the rebalance, each with the time of the request.
+    /// The consumers that have sent a JoinGroup request and have not completed the rebalance, each
+    /// with the time of the request.
     joining: SortedMap<ProcessId, Instant>,
-    /// The last time at which each consumer repeated a JoinGroup request after waiting for longer than `max.poll.interval.ms`.
+    /// The last time at which each consumer repeated a JoinGroup request after waiting for longer
+    /// than `max.poll.interval.ms`.
     pub(in crate::check) join_timeouts: SortedMap<ProcessId, Instant>,
     /// The last time at which an application of each group exceeded `max.poll.interval.ms`.
     overdue: SortedMap<GroupId, Instant>,
@@ -32,22 +35,43 @@ pub(in crate::check) struct OwnershipHistory {
 }
 
 impl OwnershipHistory {
-    pub(in crate::check) fn apply(&mut self, event: &Event, fact: &ClientFact, groups: &ObservedGroups) {
+    pub(in crate::check) fn apply(
+        &mut self,
+        event: &Event,
+        fact: &ClientFact,
+        groups: &ObservedGroups,
+    ) {
         match fact {
             ClientFact::Subscribed { group, .. } => {
-                self.subscriptions.entry(group.clone()).or_default().entry(event.process).or_insert(event.at);
+                self.subscriptions
+                    .entry(group.clone())
+                    .or_default()
+                    .entry(event.process)
+                    .or_insert(event.at);
             }
             ClientFact::PollOverdue { group } => _ = self.overdue.insert(group.clone(), event.at),
             ClientFact::AdminAnswered { .. } => self.last_admin_operation = event.at,
             ClientFact::GroupJoined { .. } => _ = self.joining.remove(&event.process),
             ClientFact::PartitionsAssigned { group, partitions, .. } => {
-                let member = groups.consumer(event.process).map(|consumer| consumer.member.clone()).unwrap_or_default();
-                let period = OwnershipPeriod { consumer: event.process, member, assigned: event.step, ended: None };
+                let member = groups
+                    .consumer(event.process)
+                    .map(|consumer| consumer.member.clone())
+                    .unwrap_or_default();
+                let period = OwnershipPeriod {
+                    consumer: event.process,
+                    member,
+                    assigned: event.step,
+                    ended: None,
+                };
                 for partition in partitions.iter() {
-                    self.periods.entry((group.clone(), *partition)).or_default().push(period.clone());
+                    self.periods
+                        .entry((group.clone(), *partition))
+                        .or_default()
+                        .push(period.clone());
                 }
             }
-            ClientFact::PartitionsRevoked { group, partitions, .. } | ClientFact::PartitionsLost { group, partitions, .. } => {
+            ClientFact::PartitionsRevoked { group, partitions, .. }
+            | ClientFact::PartitionsLost { group, partitions, .. } => {
                 self.end(event, group, partitions);
             }
             _ => {}
@@ -55,9 +79,15 @@ impl OwnershipHistory {
     }
 
     /// Notes that the consumer that `event` concerns no longer owns these partitions.
-    pub(in crate::check) fn end(&mut self, event: &Event, group: &GroupId, partitions: &[TopicPartition]) {
+    pub(in crate::check) fn end(
+        &mut self,
+        event: &Event,
+        group: &GroupId,
+        partitions: &[TopicPartition],
+    ) {
         for partition in partitions {
-            let mut periods = self.periods.get_mut(&(group.clone(), *partition)).into_iter().flatten();
+            let mut periods =
+                self.periods.get_mut(&(group.clone(), *partition)).into_iter().flatten();
             if let Some(period) = periods.rfind(|period| period.consumer == event.process) {
                 period.ended.get_or_insert(event.step);
             }
@@ -75,7 +105,8 @@ impl OwnershipHistory {
         self.joining.contains_key(&consumer)
     }
 
-    /// Returns every consumer that has subscribed with this group, including those that have terminated.
+    /// Returns every consumer that has subscribed with this group, including those that have
+    /// terminated.
     pub(in crate::check) fn consumers_of(&self, group: &GroupId) -> Vec<ProcessId> {
         self.subscriptions.get(group).into_iter().flat_map(SortedMap::keys).copied().collect()
     }
@@ -89,8 +120,13 @@ impl OwnershipHistory {
         self.subscriptions.get(group)?.values().min().copied()
     }
 
-    /// Returns the periods in which the group's consumers owned a partition, ordered by their start.
-    pub(in crate::check) fn periods(&self, group: &GroupId, partition: TopicPartition) -> &[OwnershipPeriod] {
+    /// Returns the periods in which the group's consumers owned a partition, ordered by their
+    /// start.
+    pub(in crate::check) fn periods(
+        &self,
+        group: &GroupId,
+        partition: TopicPartition,
+    ) -> &[OwnershipPeriod] {
         self.periods.get(&(group.clone(), partition)).map_or(&[], Vec::as_slice)
     }
 }

@@ -2,9 +2,11 @@
 
 use tribunal_model::config::{Release, Variants};
 
-/// Returns the advice to apply `settings`, as an imperative clause in lowercase. Each setting has the form that `--set` takes.
+/// Returns the advice to apply `settings`, as an imperative clause in lowercase. Each setting has
+/// the form that `--set` takes.
 ///
-/// A variant exists only in Tribunal, so the advice for a variant names the Kafka release that has the behavior.
+/// A variant exists only in Tribunal, so the advice for a variant names the Kafka release that has
+/// the behavior.
 #[must_use]
 #[doc(hidden)]
 pub fn advice(settings: &[String]) -> String {
@@ -36,7 +38,8 @@ pub(super) fn capitalized_advice(verb: &str, settings: &[String]) -> String {
     text
 }
 
-/// Removes every `--set` option for `key` from a command, so that the key can be set again without contradicting the command.
+/// Removes every `--set` option for `key` from a command, so that the key can be set again without
+/// contradicting the command.
 #[must_use]
 #[doc(hidden)]
 pub fn without_setting(command: &str, key: &str) -> String {
@@ -48,8 +51,12 @@ pub fn without_setting(command: &str, key: &str) -> String {
         let setting = quote.and_then(|quote| part.strip_prefix(quote)).unwrap_or(part);
         match (setting.strip_prefix(key).and_then(|rest| rest.strip_prefix('=')), quote) {
             (None, _) => result.extend([OPTION, part]),
-            (Some(value), Some(quote)) => result.extend(value.split_once(quote).map(|(_, rest)| rest)),
-            (Some(value), None) => result.extend(value.find(" --").and_then(|end| value.get(end..))),
+            (Some(value), Some(quote)) => {
+                result.extend(value.split_once(quote).map(|(_, rest)| rest))
+            }
+            (Some(value), None) => {
+                result.extend(value.find(" --").and_then(|end| value.get(end..)))
+            }
         }
     }
     result
@@ -63,17 +70,25 @@ mod tests {
     fn advice_does_not_show_simulator_switches_as_kafka_settings() {
         for variant in Variants::ALL {
             let text = advice(&[format!("{}={}", variant.name, variant.default)]);
-            assert!(!text.starts_with("set") && text.contains("which Tribunal simulates as"), "{text}");
+            assert!(
+                !text.starts_with("set") && text.contains("which Tribunal simulates as"),
+                "{text}"
+            );
         }
         assert_eq!(
-            capitalized_advice("set", &["min-isr-hw=on".to_owned(), "producer.p1.acks=all".to_owned()]),
-            "Set producer.p1.acks=all, and use Kafka 3.7 or later (KAFKA-15583), which Tribunal simulates as min-isr-hw=on"
+            capitalized_advice(
+                "set",
+                &["min-isr-hw=on".to_owned(), "producer.p1.acks=all".to_owned()]
+            ),
+            "Set producer.p1.acks=all, and use Kafka 3.7 or later (KAFKA-15583), which Tribunal \
+             simulates as min-isr-hw=on"
         );
     }
 
     #[test]
     fn removes_only_options_for_given_key() {
-        let command = "run a --set elr=off --set elrs=1 --set 'elr=o n' --seed 1 --set elr=on --choose 'x' --set elr=off";
+        let command = "run a --set elr=off --set elrs=1 --set 'elr=o n' --seed 1 --set elr=on \
+                       --choose 'x' --set elr=off";
         assert_eq!(without_setting(command, "elr"), "run a --set elrs=1 --seed 1 --choose 'x'");
     }
 }

@@ -1,8 +1,8 @@
 //! Explains a violated check from the events of its run.
 //!
-//! For a lost record, a verdict names the broker that acknowledged the record and the replicas that had it at that time. The
-//! verdict then shows when the record became unrecoverable and how each replica lost it. The verdict ends with the cause and the
-//! settings that prevent the loss.
+//! For a lost record, a verdict names the broker that acknowledged the record and the replicas that
+//! had it at that time. The verdict then shows when the record became unrecoverable and how each
+//! replica lost it. The verdict ends with the cause and the settings that prevent the loss.
 //!
 //! Invariant: a verdict has at most [`Explanation::LINES_MAX`] lines.
 
@@ -39,7 +39,8 @@ pub use Explanation as Verdict;
 /// The explanation of a violated check. [`fmt::Display`] prints its [lines](Explanation::lines).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Explanation {
-    /// The lines of the verdict: the headline, the evidence, the cause, the fix and the suggested commands.
+    /// The lines of the verdict: the headline, the evidence, the cause, the fix and the suggested
+    /// commands.
     lines: Vec<String>,
     /// The number of lines that precede the explanation of the cause.
     evidence_lines: usize,
@@ -68,7 +69,8 @@ pub struct LostRecord {
 pub struct Fix {
     /// The advice, in complete sentences.
     pub text: String,
-    /// The settings to change, in the form that `--set` takes. The list is empty if no setting helps.
+    /// The settings to change, in the form that `--set` takes. The list is empty if no setting
+    /// helps.
     pub settings: Vec<String>,
     /// Whether the run was repeated with the settings and the problem disappeared.
     pub is_confirmed: bool,
@@ -88,7 +90,11 @@ pub struct Suggestion {
 impl Suggestion {
     #[must_use]
     pub fn new(settings: Vec<String>, reason: &str) -> Self {
-        Self { words: format!("{}: {reason}", settings.join(" and ")), settings, reason: reason.to_owned() }
+        Self {
+            words: format!("{}: {reason}", settings.join(" and ")),
+            settings,
+            reason: reason.to_owned(),
+        }
     }
 
     fn to_fix(&self, is_confirmed: bool) -> Fix {
@@ -99,7 +105,8 @@ impl Suggestion {
 }
 
 impl Fix {
-    /// Returns the action to take, such as `Set producer.p1.acks=all`, without the reason and without a final period.
+    /// Returns the action to take, such as `Set producer.p1.acks=all`, without the reason and
+    /// without a final period.
     #[must_use]
     pub fn action(&self) -> String {
         capitalized_advice("set", &self.settings)
@@ -114,22 +121,30 @@ impl Explanation {
     /// The maximum number of lines in a verdict.
     pub const LINES_MAX: usize = 12;
 
-    /// Explains a violated check. The suggested fix is derived from the events and has not been tested. Use
-    /// `tribunal::trial::fixes` to confirm the fix.
+    /// Explains a violated check. The suggested fix is derived from the events and has not been
+    /// tested. Use `tribunal::trial::fixes` to confirm the fix.
     ///
-    /// `events` contains all events of the run, in order. `rerun_command` is the command that repeats the run. If `rerun_command` is `None`, the
-    /// command is derived from the trace.
+    /// `events` contains all events of the run, in order. `rerun_command` is the command that
+    /// repeats the run. If `rerun_command` is `None`, the command is derived from the trace.
     #[must_use]
-    pub fn from_events(events: &[Event], result: &CheckResult, rerun_command: Option<&str>) -> Self {
+    pub fn from_events(
+        events: &[Event],
+        result: &CheckResult,
+        rerun_command: Option<&str>,
+    ) -> Self {
         let writer = VerdictWriter::new(events);
-        let mut verdict = match (LossHistory::from_events(events, result), MetadataLossHistory::from_events(events, result)) {
+        let mut verdict = match (
+            LossHistory::from_events(events, result),
+            MetadataLossHistory::from_events(events, result),
+        ) {
             (Some(loss), _) => writer.record_loss(&loss, result),
             (None, Some(loss)) => writer.metadata_loss(&loss, result),
             (None, None) => writer.violation(result),
         };
         verdict.command = rerun_command.map(str::to_owned).or_else(|| run(events).map(command));
         verdict.evidence_lines = verdict.lines.len();
-        let fix = verdict.suggestions.first().map(|first| first.to_fix(false)).or(verdict.fix.take());
+        let fix =
+            verdict.suggestions.first().map(|first| first.to_fix(false)).or(verdict.fix.take());
         verdict.with_fix(fix)
     }
 
@@ -166,14 +181,13 @@ impl Explanation {
     pub fn fix_command(&self) -> Option<String> {
         let fix = self.fix.as_ref().filter(|fix| !fix.settings.is_empty())?;
         let settings = fix.settings.iter().filter_map(|setting| setting.split_once('='));
-        Some(
-            settings.fold(self.command.clone()?, |command, (key, value)| {
-                format!("{} --set {key}={value}", without_setting(&command, key))
-            }),
-        )
+        Some(settings.fold(self.command.clone()?, |command, (key, value)| {
+            format!("{} --set {key}={value}", without_setting(&command, key))
+        }))
     }
 
-    /// Marks the settings in `suggestion` as a verified fix, because a rerun with those settings did not reproduce the problem.
+    /// Marks the settings in `suggestion` as a verified fix, because a rerun with those settings
+    /// did not reproduce the problem.
     #[must_use]
     pub fn with_verified_fix(self, suggestion: &Suggestion) -> Self {
         self.with_fix(Some(suggestion.to_fix(true)))
@@ -184,11 +198,15 @@ impl Explanation {
     pub fn with_failed_fixes(self, tried: &[Vec<String>]) -> Self {
         let tried: Vec<String> = tried.iter().map(|settings| settings.join(" and ")).collect();
         let text = match tried.as_slice() {
-            [] => {
-                "No configuration change prevents this failure, because the settings that would help are already in use.".to_owned()
-            }
+            [] => "No configuration change prevents this failure, because the settings that would \
+                   help are already in use."
+                .to_owned(),
             tried => {
-                format!("No fix was found. These changes to the simulation did not help with the same seed: {}.", tried.join("; "))
+                format!(
+                    "No fix was found. These changes to the simulation did not help with the same \
+                     seed: {}.",
+                    tried.join("; ")
+                )
             }
         };
         self.with_fix(Some(Fix::without_settings(text)))
@@ -201,7 +219,8 @@ impl Explanation {
         Self { cause: None, ..self }.with_fix(None)
     }
 
-    /// Adds a fingerprint to the command that repeats the run. The command for a fix has none, because it produces another run.
+    /// Adds a fingerprint to the command that repeats the run. The command for a fix has none,
+    /// because it produces another run.
     #[must_use]
     #[doc(hidden)]
     pub fn with_fingerprint(self, fingerprint: Fingerprint) -> Self {
@@ -211,7 +230,11 @@ impl Explanation {
 
     fn replay_command(&self) -> Option<String> {
         let command = self.command.as_ref()?;
-        Some(self.fingerprint.as_ref().map_or_else(|| command.clone(), |fingerprint| fingerprint.append_to(command)))
+        Some(
+            self.fingerprint
+                .as_ref()
+                .map_or_else(|| command.clone(), |fingerprint| fingerprint.append_to(command)),
+        )
     }
 
     fn with_fix(mut self, fix: Option<Fix>) -> Self {
@@ -243,7 +266,8 @@ impl fmt::Display for Explanation {
 #[must_use]
 #[doc(hidden)]
 pub fn command(run: &RunFacts) -> String {
-    let mut command = format!("tribunal run {} --seed {:#X}", run.scenario, run.seed).replace("0X", "0x");
+    let mut command =
+        format!("tribunal run {} --seed {:#X}", run.scenario, run.seed).replace("0X", "0x");
     for (key, value) in &run.settings {
         command = format!("{} --set {key}={value}", without_setting(&command, key));
     }
@@ -275,14 +299,18 @@ impl<'a> VerdictWriter<'a> {
     }
 
     fn headline(&self, result: &CheckResult, problem: &str) -> String {
-        let step_text = result.step.map_or_else(String::new, |step| format!(" {}", self.step_text(step)));
+        let step_text =
+            result.step.map_or_else(String::new, |step| format!(" {}", self.step_text(step)));
         format!("{} {}{step_text}: {problem}", result.name, result.label())
     }
 
     fn violation(&self, result: &CheckResult) -> Explanation {
         let mut lines = vec![self.headline(result, &result.detail)];
-        // Show only a key event, because a missed deadline is detected at whichever unrelated event comes next.
-        if let Some(event) = result.step.and_then(|step| self.event(step)).filter(|event| event.is_key_event()) {
+        // Show only a key event, because a missed deadline is detected at whichever unrelated event
+        // comes next.
+        if let Some(event) =
+            result.step.and_then(|step| self.event(step)).filter(|event| event.is_key_event())
+        {
             let text = event.text(&self.names, self.events).words;
             lines.push(line("Event", &format!("{} {text}", self.names.process(event.process))));
         }
@@ -295,32 +323,53 @@ impl<'a> VerdictWriter<'a> {
         let loss = &history.loss;
         let Acknowledgment { producer, acks, by, offset, time, .. } = loss.first;
         let location = format!("{}, offset {offset}", self.names.partition(loss.partition));
-        let mut lines = vec![self.headline(result, &format!("an acknowledged record was lost ({location}, {})", history.record))];
-        let leader = by.map_or_else(|| "the leader".into(), |broker| self.names.process(ProcessId::Broker(broker)));
+        let mut lines = vec![self.headline(
+            result,
+            &format!("an acknowledged record was lost ({location}, {})", history.record),
+        )];
+        let leader = by.map_or_else(
+            || "the leader".into(),
+            |broker| self.names.process(ProcessId::Broker(broker)),
+        );
         let (producer, acks) = (self.names.process(producer), acks_value(acks));
-        let epoch = loss.stored.first().map(|stored| format!(" in leader epoch {}", stored.epoch.0)).unwrap_or_default();
-        let acked =
-            format!("{}: {leader} acknowledged the record to {producer} with acks={acks}{epoch}", self.step_text(time.step));
+        let epoch = loss
+            .stored
+            .first()
+            .map(|stored| format!(" in leader epoch {}", stored.epoch.0))
+            .unwrap_or_default();
+        let acked = format!(
+            "{}: {leader} acknowledged the record to {producer} with acks={acks}{epoch}",
+            self.step_text(time.step)
+        );
         lines.push(line("Acked", &acked));
         lines.push(line("Replicas", &self.replicas_text(&history.replicas_at_ack)));
         if let Some(point_of_no_return) = result.step {
             lines.push(line(
                 "Lost",
-                &format!("{}: {}", self.step_text(point_of_no_return), history.point_of_no_return(&self.names)),
+                &format!(
+                    "{}: {}",
+                    self.step_text(point_of_no_return),
+                    history.point_of_no_return(&self.names)
+                ),
             ));
         }
-        // The verdict has a limited number of lines, so show only the last replicas that lost the record. The last removals are the
-        // most relevant to the loss.
+        // The verdict has a limited number of lines, so show only the last replicas that lost the
+        // record. The last removals are the most relevant to the loss.
         let shown_max = if history.replicas_with_record.is_empty() { 3 } else { 2 };
-        let removals = history.removals.iter().skip(history.removals.len().saturating_sub(shown_max));
+        let removals =
+            history.removals.iter().skip(history.removals.len().saturating_sub(shown_max));
         lines.extend(removals.map(|removal| line("Removed", &self.removal_text(removal))));
         if !history.replicas_with_record.is_empty() {
             let replicas_with_record = self.names.brokers(history.replicas_with_record);
-            lines.push(line("Remains", &format!("the record is still on {replicas_with_record}, but not on the leader")));
+            lines.push(line(
+                "Remains",
+                &format!("the record is still on {replicas_with_record}, but not on the leader"),
+            ));
         }
         lines.push(line("Now", &self.leader_text(&history.now)));
 
-        let suggestions: Vec<_> = loss.candidates(&self.names).into_iter().map(|(suggestion, _)| suggestion).collect();
+        let suggestions: Vec<_> =
+            loss.candidates(&self.names).into_iter().map(|(suggestion, _)| suggestion).collect();
         let advice = match loss.advice() {
             Some(advice) => format!("No setting prevents this loss. {advice}"),
             None => "No fix is known, because no rule explains this loss.".to_owned(),
@@ -338,42 +387,94 @@ impl<'a> VerdictWriter<'a> {
 
     fn metadata_loss(&self, loss: &MetadataLossHistory, result: &CheckResult) -> Explanation {
         let (offset, epoch) = (loss.location.offset, loss.epoch.0);
-        let mut lines =
-            vec![self.headline(result, &format!("a committed metadata record was lost (offset {offset}, epoch {epoch})"))];
+        let mut lines = vec![self.headline(
+            result,
+            &format!("a committed metadata record was lost (offset {offset}, epoch {epoch})"),
+        )];
         let leader = self.names.process(loss.committed_by);
-        lines.push(line("Committed", &format!("{}: {leader} committed the record", self.step_text(loss.committed_at))));
-        let replicas_with_record: Vec<_> = loss.replicas_with_record.iter().map(|process| self.names.process(*process)).collect();
-        lines.push(line("Replicas", &format!("{} had the record", join_names(&replicas_with_record))));
+        lines.push(line(
+            "Committed",
+            &format!("{}: {leader} committed the record", self.step_text(loss.committed_at)),
+        ));
+        let replicas_with_record: Vec<_> =
+            loss.replicas_with_record.iter().map(|process| self.names.process(*process)).collect();
+        lines.push(line(
+            "Replicas",
+            &format!("{} had the record", join_names(&replicas_with_record)),
+        ));
         lines.push(line("Lost", &result.detail));
-        lines.extend(loss.removals.iter().take(3).map(|removal| line("Removed", &self.removal_text(removal))));
+        lines.extend(
+            loss.removals
+                .iter()
+                .take(3)
+                .map(|removal| line("Removed", &self.removal_text(removal))),
+        );
         if let Some((leader, epoch)) = loss.now {
-            lines.push(line("Now", &format!("the last quorum leader was {}, in epoch {}", self.names.process(leader), epoch.0)));
+            lines.push(line(
+                "Now",
+                &format!(
+                    "the last quorum leader was {}, in epoch {}",
+                    self.names.process(leader),
+                    epoch.0
+                ),
+            ));
         }
         let Some(cause) = &loss.cause else {
-            let text = "No setting prevents this loss. A majority of the voters should have kept the record.".to_owned();
-            return Explanation { lines, fix: Some(Fix::without_settings(text)), ..Explanation::default() };
+            let text = "No setting prevents this loss. A majority of the voters should have kept \
+                        the record."
+                .to_owned();
+            return Explanation {
+                lines,
+                fix: Some(Fix::without_settings(text)),
+                ..Explanation::default()
+            };
         };
         let suggestions = vec![cause.candidate.0.clone()];
-        Explanation { lines, cause: Some(cause.explanation.to_owned()), suggestions, ..Explanation::default() }
+        Explanation {
+            lines,
+            cause: Some(cause.explanation.to_owned()),
+            suggestions,
+            ..Explanation::default()
+        }
     }
 
     fn replicas_text(&self, replicas: &ReplicasAtAck) -> String {
-        let lagging = replicas.lagging.iter().map(|(process, end)| format!("{} at offset {end}", self.names.process(*process)));
+        let lagging = replicas
+            .lagging
+            .iter()
+            .map(|(process, end)| format!("{} at offset {end}", self.names.process(*process)));
         let lagging: Vec<String> = lagging.collect();
-        let others =
-            if lagging.is_empty() { String::new() } else { format!("; the other logs ended earlier ({})", lagging.join(", ")) };
-        format!("{} had the record, and the ISR was {}{others}", self.names.brokers(replicas.with_record), replicas.isr)
+        let others = if lagging.is_empty() {
+            String::new()
+        } else {
+            format!("; the other logs ended earlier ({})", lagging.join(", "))
+        };
+        format!(
+            "{} had the record, and the ISR was {}{others}",
+            self.names.brokers(replicas.with_record),
+            replicas.isr
+        )
     }
 
     fn removal_text(&self, removal: &Removal) -> String {
-        format!("{}: {} {}", self.step_text(removal.step), self.names.process(removal.process), removal.kind)
+        format!(
+            "{}: {} {}",
+            self.step_text(removal.step),
+            self.names.process(removal.process),
+            removal.kind
+        )
     }
 
     fn leader_text(&self, now: &FinalLeader) -> String {
-        let Some((leader, epoch)) = now.leader else { return "the partition has no leader".to_owned() };
+        let Some((leader, epoch)) = now.leader else {
+            return "the partition has no leader".to_owned();
+        };
         let leader = format!("{} is the leader in epoch {}", self.names.process(leader), epoch.0);
         match &now.replacement {
-            Some((epoch, record)) => format!("{leader} and has a different record at that offset ({record}, epoch {})", epoch.0),
+            Some((epoch, record)) => format!(
+                "{leader} and has a different record at that offset ({record}, epoch {})",
+                epoch.0
+            ),
             None => format!("{leader}, and its log end offset is {}", now.end),
         }
     }

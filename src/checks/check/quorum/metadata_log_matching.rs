@@ -1,11 +1,11 @@
-//! `metadata-log-matching`: if two replicas of the metadata log have the same epoch at an offset, they are identical up to that
-//! offset.
+//! `metadata-log-matching`: if two replicas of the metadata log have the same epoch at an offset,
+//! they are identical up to that offset.
 //!
-//! This check applies `log-matching` to the metadata log on voters, observers and brokers. A log that starts with a snapshot is
-//! compared from the end of the snapshot.
+//! This check applies `log-matching` to the metadata log on voters, observers and brokers. A log
+//! that starts with a snapshot is compared from the end of the snapshot.
 //!
-//! The check runs whenever a node appends to its metadata log or recovers it. If an epoch had two leaders, `election-safety` and
-//! `single-vote-per-epoch` may also fail.
+//! The check runs whenever a node appends to its metadata log or recovers it. If an epoch had two
+//! leaders, `election-safety` and `single-vote-per-epoch` may also fail.
 //!
 //! The check is not exercised if no two nodes wrote the same offset.
 
@@ -21,7 +21,8 @@ pub(in crate::check) struct MetadataLogMatching(LogMatching);
 impl Check for MetadataLogMatching {
     const INFO: CheckInfo = CheckInfo {
         name: "metadata-log-matching",
-        sentence: "If two metadata logs have the same epoch at an offset, they are identical up to that offset.",
+        sentence: "If two metadata logs have the same epoch at an offset, they are identical up \
+                   to that offset.",
         needs: "metadata batches replicated to a second node",
         unexercised: "no metadata batch was replicated to a second node",
         advisory: false,

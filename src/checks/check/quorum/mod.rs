@@ -13,7 +13,13 @@ use tribunal_model::files::{DirectoryPath, FileName, FilePath};
 /// Returns whether a disk fault may have silently changed a voter's stored epoch or vote.
 pub(super) fn is_quorum_state_unreliable(fact: &WorldFact) -> bool {
     let is_unreliable = |fault: DiskFault| {
-        matches!(fault, DiskFault::SyncLied | DiskFault::MisdirectedWrite | DiskFault::BitRot | DiskFault::ShortRead)
+        matches!(
+            fault,
+            DiskFault::SyncLied
+                | DiskFault::MisdirectedWrite
+                | DiskFault::BitRot
+                | DiskFault::ShortRead
+        )
     };
     match fact {
         WorldFact::DiskCorrupted { file, .. } => is_quorum_state(*file),
@@ -22,7 +28,8 @@ pub(super) fn is_quorum_state_unreliable(fact: &WorldFact) -> bool {
     }
 }
 
-/// Returns whether this file stores a voter's epoch and vote. The temporary file that is written before the rename also counts.
+/// Returns whether this file stores a voter's epoch and vote. The temporary file that is written
+/// before the rename also counts.
 pub(super) fn is_quorum_state(file: FilePath) -> bool {
     let state = FilePath { name: FileName::QuorumState, ..file };
     matches!(file.folder, DirectoryPath::Root(_)) && (file == state || file == state.temporary())

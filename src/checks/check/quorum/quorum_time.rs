@@ -1,7 +1,9 @@
-//! Measures how long the metadata quorum had no leader or several leaders, and counts voter set changes.
+//! Measures how long the metadata quorum had no leader or several leaders, and counts voter set
+//! changes.
 //!
-//! Two simultaneous leaders are not a safety violation, because they have different epochs and only one of them can commit. The
-//! overlap is still measured, because KAFKA-15489 is about how long a former leader keeps serving requests.
+//! Two simultaneous leaders are not a safety violation, because they have different epochs and only
+//! one of them can commit. The overlap is still measured, because KAFKA-15489 is about how long a
+//! former leader keeps serving requests.
 //!
 //! Invariant: the counters always include all time up to the latest leadership change.
 
@@ -17,7 +19,8 @@ use tribunal_model::time::Instant;
 pub(in crate::check) struct QuorumTime {
     leaders: SortedSet<ProcessId>,
     since: Instant,
-    /// The duration of the first election, in microseconds. Cluster startup does not count as an outage.
+    /// The duration of the first election, in microseconds. Cluster startup does not count as an
+    /// outage.
     pub(in crate::check) first_election_us: u64,
     had_leader: bool,
     voter_sets: SortedSet<(Offset, LeaderEpoch)>,
@@ -25,7 +28,13 @@ pub(in crate::check) struct QuorumTime {
 
 impl QuorumTime {
     /// Stores a node's new role.
-    pub(in crate::check) fn change_role(&mut self, at: Instant, process: ProcessId, role: QuorumRole, counts: &mut Counts) {
+    pub(in crate::check) fn change_role(
+        &mut self,
+        at: Instant,
+        process: ProcessId,
+        role: QuorumRole,
+        counts: &mut Counts,
+    ) {
         if role == QuorumRole::Leader {
             self.begin(at, process, counts);
         } else {
@@ -42,7 +51,8 @@ impl QuorumTime {
         }
     }
 
-    /// Notes that a node is not acting as the leader, because it learned of another leader or terminated.
+    /// Notes that a node is not acting as the leader, because it learned of another leader or
+    /// terminated.
     pub(in crate::check) fn end(&mut self, at: Instant, process: ProcessId, counts: &mut Counts) {
         if self.leaders.contains(&process) {
             self.count_until(at, counts);
@@ -69,7 +79,8 @@ impl QuorumTime {
         self.since = at;
     }
 
-    /// Notes that a node uses this voter set. Each set is counted once, when the first node uses it.
+    /// Notes that a node uses this voter set. Each set is counted once, when the first node uses
+    /// it.
     pub(in crate::check) fn change_voters(&mut self, voters: &VoterSetFacts, counts: &mut Counts) {
         if voters.offset > Offset::ZERO && self.voter_sets.insert((voters.offset, voters.epoch)) {
             counts.voter_changes += 1;

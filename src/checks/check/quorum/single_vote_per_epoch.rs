@@ -1,12 +1,14 @@
-//! `single-vote-per-epoch`: a voter votes for at most one candidate per epoch, even across restarts.
+//! `single-vote-per-epoch`: a voter votes for at most one candidate per epoch, even across
+//! restarts.
 //!
-//! A voter must write its vote to disk before sending it, and must not vote for another candidate in the same epoch. A voter is
-//! identified by its node ID and directory ID (KIP-853), so a node with a new disk is a different voter. With `voter-uuid = off`,
-//! voters are identified by node ID alone, and replacing a disk can make a node vote twice. A voter is exempt if a disk fault
+//! A voter must write its vote to disk before sending it, and must not vote for another candidate
+//! in the same epoch. A voter is identified by its node ID and directory ID (KIP-853), so a node
+//! with a new disk is a different voter. With `voter-uuid = off`, voters are identified by node ID
+//! alone, and replacing a disk can make a node vote twice. A voter is exempt if a disk fault
 //! silently corrupted its quorum state file.
 //!
-//! The check fails at a `VoteCast` event for a second candidate in the same epoch. If both candidates win, `election-safety` also
-//! fails.
+//! The check fails at a `VoteCast` event for a second candidate in the same epoch. If both
+//! candidates win, `election-safety` also fails.
 //!
 //! The check is not exercised if no vote was cast.
 
@@ -35,9 +37,11 @@ impl SingleVotePerEpoch {
         let first = *self.votes.entry((voter, epoch)).or_insert(candidate);
         if first != candidate {
             let name = ctx.names.process(voter);
-            let (first_name, second_name) = (ctx.names.process(first.voter), ctx.names.process(candidate.voter));
+            let (first_name, second_name) =
+                (ctx.names.process(first.voter), ctx.names.process(candidate.voter));
             let detail = format!(
-                "{name} voted for both {first_name} and {second_name} in epoch {epoch} of the metadata quorum",
+                "{name} voted for both {first_name} and {second_name} in epoch {epoch} of the \
+                 metadata quorum",
                 epoch = epoch.0
             );
             self.finding.violate(ctx, ViolationKind("two-votes"), None, detail);
@@ -46,7 +50,8 @@ impl SingleVotePerEpoch {
 
     /// Handles the replacement of a node's disk.
     fn replace_disk(&mut self, process: ProcessId) {
-        // With directory IDs (KIP-853), the node is now a different voter and does not inherit the old votes.
+        // With directory IDs (KIP-853), the node is now a different voter and does not inherit the
+        // old votes.
         if self.uses_directory_ids {
             self.forget_votes(process);
         }
@@ -77,9 +82,13 @@ impl Check for SingleVotePerEpoch {
 
     fn observe(&mut self, ctx: CheckContext<'_>, _shared: Shared<'_>) {
         match &ctx.event.fact {
-            Fact::Raft(RaftFact::VoteCast { epoch, candidate }) => self.evaluate(ctx, *epoch, *candidate),
+            Fact::Raft(RaftFact::VoteCast { epoch, candidate }) => {
+                self.evaluate(ctx, *epoch, *candidate)
+            }
             Fact::World(WorldFact::DiskReplaced { .. }) => self.replace_disk(ctx.event.process),
-            Fact::World(fact) if is_quorum_state_unreliable(fact) => self.forget_votes(ctx.event.process),
+            Fact::World(fact) if is_quorum_state_unreliable(fact) => {
+                self.forget_votes(ctx.event.process)
+            }
             _ => {}
         }
     }

@@ -1,7 +1,9 @@
-//! Follows each record from its send to its processing, so that custom checks and properties can read keys and values.
+//! Follows each record from its send to its processing, so that custom checks and properties can
+//! read keys and values.
 //!
-//! Only the event of a send contains the record's value. Later events identify the record by its digest. If several sends have the
-//! same key and value, an appended record belongs to the send with the same timestamp that has been appended least often.
+//! Only the event of a send contains the record's value. Later events identify the record by its
+//! digest. If several sends have the same key and value, an appended record belongs to the send
+//! with the same timestamp that has been appended least often.
 
 mod queries;
 mod record;
@@ -24,7 +26,8 @@ pub(super) struct RecordHistory {
     failed: Vec<Record>,
     received: Vec<Record>,
     processed: Vec<Record>,
-    /// The records that leaders have appended at each offset, including those that were later truncated.
+    /// The records that leaders have appended at each offset, including those that were later
+    /// truncated.
     appended: SortedMap<(TopicPartition, Offset), Vec<Record>>,
     /// What happened to each send, indexed by its number.
     histories: Vec<SendHistory>,
@@ -45,7 +48,9 @@ impl RecordHistory {
     pub(super) fn observe(&mut self, event: &Event, state: Shared<'_>) {
         match &event.fact {
             Fact::Client(fact) => _ = self.observe_client(event, fact, state),
-            Fact::Log(LogFact::RecordsAppended { partition, batch }) => self.append(event, *partition, batch),
+            Fact::Log(LogFact::RecordsAppended { partition, batch }) => {
+                self.append(event, *partition, batch)
+            }
             Fact::Share(ShareFact::ShareRecordProcessed { group, partition, offset, .. }) => {
                 if let Some(record) = self.consumed(event, state, (*partition, *offset), None) {
                     self.process(Record { group: Some(group.clone()), ..record });
@@ -60,7 +65,12 @@ impl RecordHistory {
     }
 
     /// Returns `None` if the event concerns a record that no simulated client has sent.
-    fn observe_client(&mut self, event: &Event, fact: &ClientFact, state: Shared<'_>) -> Option<()> {
+    fn observe_client(
+        &mut self,
+        event: &Event,
+        fact: &ClientFact,
+        state: Shared<'_>,
+    ) -> Option<()> {
         let (process, at) = (event.process, event.at);
         match fact {
             ClientFact::SendInvoked { partition, send, record, .. } => {
@@ -68,18 +78,37 @@ impl RecordHistory {
                 self.by_id.insert((process, *send), number);
                 self.by_content.entry((*partition, record.digest)).or_default().push(number);
                 self.histories.push(SendHistory::default());
-                let (producer, topic) =
-                    (state.names.process(process).into_owned(), state.names.topic(partition.topic).into_owned());
-                let send = Arc::new(SendCall { number, producer, topic, content: Arc::clone(record) });
-                self.sent.push(Record { send, partition: *partition, offset: None, epoch: None, at, consumer: None, group: None });
+                let (producer, topic) = (
+                    state.names.process(process).into_owned(),
+                    state.names.topic(partition.topic).into_owned(),
+                );
+                let send =
+                    Arc::new(SendCall { number, producer, topic, content: Arc::clone(record) });
+                self.sent.push(Record {
+                    send,
+                    partition: *partition,
+                    offset: None,
+                    epoch: None,
+                    at,
+                    consumer: None,
+                    group: None,
+                });
             }
             ClientFact::SendMoved { to, send, digest, .. } => {
-                self.by_content.entry((*to, *digest)).or_default().push(*self.by_id.get(&(process, *send))?);
+                self.by_content
+                    .entry((*to, *digest))
+                    .or_default()
+                    .push(*self.by_id.get(&(process, *send))?);
             }
             ClientFact::SendAcknowledged { partition, send, offset, .. } => {
                 let number = self.by_id.remove(&(process, *send))?;
                 self.histories.get_mut(number)?.is_acknowledged = true;
-                self.acknowledged.push(Record { partition: *partition, offset: *offset, at, ..self.sent.get(number)?.clone() });
+                self.acknowledged.push(Record {
+                    partition: *partition,
+                    offset: *offset,
+                    at,
+                    ..self.sent.get(number)?.clone()
+                });
             }
             ClientFact::SendFailed { send, .. } | ClientFact::SendUnknown { send, .. } => {
                 let number = self.by_id.remove(&(process, *send))?;
@@ -88,7 +117,12 @@ impl RecordHistory {
 
             ClientFact::PollReturned { poll } => {
                 for read in &poll.records {
-                    self.received.extend(self.consumed(event, state, (poll.partition, read.offset), Some(read.digest)));
+                    self.received.extend(self.consumed(
+                        event,
+                        state,
+                        (poll.partition, read.offset),
+                        Some(read.digest),
+                    ));
                 }
             }
             ClientFact::RecordProcessed { partition, offset, digest } => {
@@ -102,12 +136,19 @@ impl RecordHistory {
     fn append(&mut self, event: &Event, partition: TopicPartition, batch: &BatchFacts) {
         for appended in &batch.records {
             let numbers = self.by_content.get(&(partition, appended.digest)).into_iter().flatten();
-            let candidates = numbers.filter_map(|number| self.sent.get(*number).zip(self.histories.get(*number)));
-            let best =
-                candidates.min_by_key(|(sent, history)| (sent.send.content.timestamp != appended.timestamp, history.appends.len()));
+            let candidates = numbers
+                .filter_map(|number| self.sent.get(*number).zip(self.histories.get(*number)));
+            let best = candidates.min_by_key(|(sent, history)| {
+                (sent.send.content.timestamp != appended.timestamp, history.appends.len())
+            });
             let Some((sent, _)) = best else { continue };
-            let record =
-                Record { partition, offset: Some(appended.offset), epoch: Some(batch.leader_epoch), at: event.at, ..sent.clone() };
+            let record = Record {
+                partition,
+                offset: Some(appended.offset),
+                epoch: Some(batch.leader_epoch),
+                at: event.at,
+                ..sent.clone()
+            };
             if let Some(history) = self.histories.get_mut(record.number()) {
                 history.appends.push(record.clone());
             }
@@ -122,9 +163,18 @@ impl RecordHistory {
         position: (TopicPartition, Offset),
         digest: Option<Digest>,
     ) -> Option<Record> {
-        let record = self.appended.get(&position)?.iter().rfind(|record| digest.is_none_or(|digest| digest == record.digest()))?;
+        let record = self
+            .appended
+            .get(&position)?
+            .iter()
+            .rfind(|record| digest.is_none_or(|digest| digest == record.digest()))?;
         let group = state.groups.consumer(event.process).map(|consumer| consumer.group.clone());
-        Some(Record { at: event.at, consumer: Some(state.names.process(event.process).into()), group, ..record.clone() })
+        Some(Record {
+            at: event.at,
+            consumer: Some(state.names.process(event.process).into()),
+            group,
+            ..record.clone()
+        })
     }
 
     fn process(&mut self, record: Record) {

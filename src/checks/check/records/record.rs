@@ -18,7 +18,8 @@ pub(super) struct SendCall {
 
 /// A record at one of four stages: sent, acknowledged, stored or processed.
 ///
-/// [`Record::number`] identifies the send that created the record, so it is the same at every stage and in every duplicate.
+/// [`Record::number`] identifies the send that created the record, so it is the same at every stage
+/// and in every duplicate.
 #[derive(Clone)]
 pub struct Record {
     pub(super) send: Arc<SendCall>,
@@ -43,7 +44,8 @@ impl Record {
     /// Panics if the key is not UTF-8. Use [`Record::key_bytes`] for such keys.
     #[track_caller]
     pub fn key(&self) -> &str {
-        str::from_utf8(self.key_bytes().unwrap_or_default()).expect("the key is not UTF-8, so use `key_bytes`")
+        str::from_utf8(self.key_bytes().unwrap_or_default())
+            .expect("the key is not UTF-8, so use `key_bytes`")
     }
 
     /// Returns the value as text, or an empty string for a tombstone.
@@ -53,7 +55,8 @@ impl Record {
     /// Panics if the value is not UTF-8. Use [`Record::value_bytes`] for such values.
     #[track_caller]
     pub fn value(&self) -> &str {
-        str::from_utf8(self.value_bytes().unwrap_or_default()).expect("the value is not UTF-8, so use `value_bytes`")
+        str::from_utf8(self.value_bytes().unwrap_or_default())
+            .expect("the value is not UTF-8, so use `value_bytes`")
     }
 
     pub fn key_bytes(&self) -> Option<&[u8]> {
@@ -105,7 +108,8 @@ impl Record {
 
 impl fmt::Debug for Record {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let [key, value] = [self.key_bytes(), self.value_bytes()].map(|bytes| String::from_utf8_lossy(bytes.unwrap_or_default()));
+        let [key, value] = [self.key_bytes(), self.value_bytes()]
+            .map(|bytes| String::from_utf8_lossy(bytes.unwrap_or_default()));
         write!(
             f,
             "send {} of {} (key {key:?}, value {value:?}) in {}-{}",

@@ -26,9 +26,11 @@ impl EpochModel {
     /// Adds an epoch and removes any conflicting entries.
     pub(in crate::check) fn start(&mut self, epoch: LeaderEpoch, start: Offset) {
         self.is_unknown = false;
-        // This mirrors `LeaderEpochFileCache.assign`. If the entries were not increasing, a follower would truncate at the wrong
-        // offset (KIP-101).
-        while self.entries.pop_if(|(existing, from)| *existing >= epoch || *from >= start).is_some() {}
+        // This mirrors `LeaderEpochFileCache.assign`. If the entries were not increasing, a
+        // follower would truncate at the wrong offset (KIP-101).
+        while self.entries.pop_if(|(existing, from)| *existing >= epoch || *from >= start).is_some()
+        {
+        }
         self.entries.push((epoch, start));
     }
 
@@ -37,11 +39,12 @@ impl EpochModel {
         while self.entries.pop_if(|(_, from)| *from >= to).is_some() {}
     }
 
-    /// Returns the cached epoch for `offset`. Returns `Some(None)` if the cache has no entry for the offset, and `None` if the
-    /// cache's contents are unknown.
+    /// Returns the cached epoch for `offset`. Returns `Some(None)` if the cache has no entry for
+    /// the offset, and `None` if the cache's contents are unknown.
     pub(in crate::check) fn epoch_at(&self, offset: Offset) -> Option<Option<LeaderEpoch>> {
         let after = self.entries.partition_point(|(_, from)| *from <= offset);
-        let entry = after.checked_sub(1).and_then(|index| self.entries.get(index)).map(|(epoch, _)| *epoch);
+        let entry =
+            after.checked_sub(1).and_then(|index| self.entries.get(index)).map(|(epoch, _)| *epoch);
         (!self.is_unknown || entry.is_some()).then_some(entry)
     }
 }

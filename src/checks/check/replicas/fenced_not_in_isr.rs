@@ -1,12 +1,14 @@
 //! `fenced-not-in-isr`: no ISR contains a fenced broker or a stale broker incarnation.
 //!
-//! The controller must remove a fenced broker from every ISR. The controller must not add a broker that is shutting down (KIP-841)
-//! or that has restarted since the leader proposed it (KIP-903). Without eligible leader replicas (`elr = off`), the last ISR
-//! member stays in the ISR, because no other replica can safely become the leader.
+//! The controller must remove a fenced broker from every ISR. The controller must not add a broker
+//! that is shutting down (KIP-841) or that has restarted since the leader proposed it (KIP-903).
+//! Without eligible leader replicas (`elr = off`), the last ISR member stays in the ISR, because no
+//! other replica can safely become the leader.
 //!
-//! The check fails at a new `PartitionChanged` event whose ISR contains a fenced broker. It fails too if the event adds a broker
-//! that is shutting down or has re-registered since the proposal. The check also fails if a broker is still in an ISR once
-//! simulated time has advanced past its `BrokerFenced` or `BrokerRegistered` event. If the broker lacks committed records,
+//! The check fails at a new `PartitionChanged` event whose ISR contains a fenced broker. It fails
+//! too if the event adds a broker that is shutting down or has re-registered since the proposal.
+//! The check also fails if a broker is still in an ISR once simulated time has advanced past its
+//! `BrokerFenced` or `BrokerRegistered` event. If the broker lacks committed records,
 //! `committed-kept` also fails.
 //!
 //! The check is not exercised if no broker was in an ISR.
@@ -31,7 +33,8 @@ pub(in crate::check) struct FencedNotInIsr {
     brokers: SortedMap<BrokerId, ObservedRegistration>,
     fenced: BrokerSet,
     shutting_down: BrokerSet,
-    /// The brokers that were fenced at the current instant. The events that remove these brokers from ISRs may still follow.
+    /// The brokers that were fenced at the current instant. The events that remove these brokers
+    /// from ISRs may still follow.
     just_fenced: Option<(Instant, BrokerSet)>,
     keeps_last_member: bool,
     finding: Finding,
@@ -50,7 +53,8 @@ impl FencedNotInIsr {
         }
         self.brokers.insert(broker, ObservedRegistration { epoch, registered_at: event.step });
         self.shutting_down = self.shutting_down.without(broker);
-        // A newly registered broker is fenced until it has caught up with the metadata log (KIP-631).
+        // A newly registered broker is fenced until it has caught up with the metadata log
+        // (KIP-631).
         self.fence(event, broker, epoch);
     }
 
@@ -67,7 +71,8 @@ impl FencedNotInIsr {
         let Some((_, brokers)) = self.just_fenced.take() else { return };
 
         // The broker may have been unfenced at the same instant.
-        let fenced: BrokerSet = brokers.iter().filter(|broker| self.fenced.contains(*broker)).collect();
+        let fenced: BrokerSet =
+            brokers.iter().filter(|broker| self.fenced.contains(*broker)).collect();
         self.finding.count_case();
         for partition in ledger.data_partitions() {
             if let Some(facts) = &partition.facts {
@@ -76,12 +81,21 @@ impl FencedNotInIsr {
         }
     }
 
-    fn evaluate_change(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, before: Option<&PartitionFacts>) {
-        let Some(now) = ledger.facts.clone().filter(|_| !self.finding.has_failed_in(ledger.partition)) else { return };
+    fn evaluate_change(
+        &mut self,
+        ctx: CheckContext<'_>,
+        ledger: &PartitionLedger,
+        before: Option<&PartitionFacts>,
+    ) {
+        let Some(now) =
+            ledger.facts.clone().filter(|_| !self.finding.has_failed_in(ledger.partition))
+        else {
+            return;
+        };
         self.finding.count_case();
         self.require_unfenced(ctx, ledger, &now, self.fenced);
-        // Within a leader epoch, the ISR grows only through the leader's proposals (KIP-497). The initial ISR of a new epoch is
-        // determined by the election.
+        // Within a leader epoch, the ISR grows only through the leader's proposals (KIP-497). The
+        // initial ISR of a new epoch is determined by the election.
         let Some(before) = before.filter(|before| before.epoch == now.epoch) else { return };
         for joined in now.isr.iter().filter(|broker| !before.isr.contains(*broker)) {
             self.evaluate_joined(ctx, ledger, joined);
@@ -92,9 +106,15 @@ impl FencedNotInIsr {
         self.brokers.get(&broker).is_some_and(|registration| registration.epoch == epoch)
     }
 
-    fn require_unfenced(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, facts: &PartitionFacts, fenced: BrokerSet) {
-        // Without eligible leader replicas (KIP-966), the last member stays in the ISR because no other replica has all committed
-        // records.
+    fn require_unfenced(
+        &mut self,
+        ctx: CheckContext<'_>,
+        ledger: &PartitionLedger,
+        facts: &PartitionFacts,
+        fenced: BrokerSet,
+    ) {
+        // Without eligible leader replicas (KIP-966), the last member stays in the ISR because no
+        // other replica has all committed records.
         if self.keeps_last_member && facts.isr.len() == 1 {
             return;
         }
@@ -108,7 +128,12 @@ impl FencedNotInIsr {
         }
     }
 
-    fn evaluate_joined(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, joined: BrokerId) {
+    fn evaluate_joined(
+        &mut self,
+        ctx: CheckContext<'_>,
+        ledger: &PartitionLedger,
+        joined: BrokerId,
+    ) {
         if self.shutting_down.contains(joined) {
             self.report(
                 ctx,
@@ -118,18 +143,33 @@ impl FencedNotInIsr {
             );
         }
         let Some(facts) = &ledger.facts else { return };
-        let leader = ledger.replicas().iter().find(|replica| replica.leader_epoch == Some(facts.epoch));
-        let proposed_at = leader.and_then(|leader| leader.isr_state.proposed).filter(|(isr, _)| isr.contains(joined));
-        let (Some((_, proposed_at)), Some(registration)) = (proposed_at, self.brokers.get(&joined)) else { return };
+        let leader =
+            ledger.replicas().iter().find(|replica| replica.leader_epoch == Some(facts.epoch));
+        let proposed_at = leader
+            .and_then(|leader| leader.isr_state.proposed)
+            .filter(|(isr, _)| isr.contains(joined));
+        let (Some((_, proposed_at)), Some(registration)) = (proposed_at, self.brokers.get(&joined))
+        else {
+            return;
+        };
         // The new incarnation may have lost records that the old incarnation had fetched (KIP-903).
         if registration.registered_at > proposed_at {
             let isr = ledger.isr();
-            let detail = format!("{joined} joined the ISR {isr} through a proposal meant for its previous incarnation");
+            let detail = format!(
+                "{joined} joined the ISR {isr} through a proposal meant for its previous \
+                 incarnation"
+            );
             self.report(ctx, ViolationKind("stale-proposal"), ledger, &detail);
         }
     }
 
-    fn report(&mut self, ctx: CheckContext<'_>, kind: ViolationKind, ledger: &PartitionLedger, description: &str) {
+    fn report(
+        &mut self,
+        ctx: CheckContext<'_>,
+        kind: ViolationKind,
+        ledger: &PartitionLedger,
+        description: &str,
+    ) {
         let detail = format!("{}: {description}", ctx.names.partition(ledger.partition));
         self.finding.violate(ctx, kind, Some(ledger.position(Offset::ZERO)), detail);
     }
@@ -168,17 +208,27 @@ impl Check for FencedNotInIsr {
         let Fact::Controller(fact) = &ctx.event.fact else { return };
         match fact {
             _ if shared.liveness.is_stale_controller(ctx.event.process) => {}
-            ControllerFact::BrokerRegistered { broker, epoch, .. } => self.register(ctx.event, *broker, *epoch),
-            ControllerFact::BrokerFenced { broker, epoch } => self.fence(ctx.event, *broker, *epoch),
-            ControllerFact::BrokerUnfenced { broker, epoch } if self.is_current_epoch(*broker, *epoch) => {
+            ControllerFact::BrokerRegistered { broker, epoch, .. } => {
+                self.register(ctx.event, *broker, *epoch)
+            }
+            ControllerFact::BrokerFenced { broker, epoch } => {
+                self.fence(ctx.event, *broker, *epoch)
+            }
+            ControllerFact::BrokerUnfenced { broker, epoch }
+                if self.is_current_epoch(*broker, *epoch) =>
+            {
                 self.fenced = self.fenced.without(*broker);
             }
-            ControllerFact::BrokerShuttingDown { broker, epoch } if self.is_current_epoch(*broker, *epoch) => {
+            ControllerFact::BrokerShuttingDown { broker, epoch }
+                if self.is_current_epoch(*broker, *epoch) =>
+            {
                 self.shutting_down = self.shutting_down.with(*broker);
             }
-            // The eligible leader replicas feature was toggled, so decisions made under the old setting are not checked.
+            // The eligible leader replicas feature was toggled, so decisions made under the old
+            // setting are not checked.
             ControllerFact::FeatureChanged { feature, level }
-                if feature.as_str() == ELR && shared.guarantees.variants.level(ELR) != Some(*level) =>
+                if feature.as_str() == ELR
+                    && shared.guarantees.variants.level(ELR) != Some(*level) =>
             {
                 self.keeps_last_member = true;
             }

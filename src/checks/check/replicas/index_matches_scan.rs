@@ -1,9 +1,10 @@
 //! `index-matches-scan`: an index lookup finds the same batch as a scan of the segment.
 //!
-//! The property applies to lookups by offset and by timestamp. A log compares its sparse index with a scan when it closes a segment
-//! and after recovery.
+//! The property applies to lookups by offset and by timestamp. A log compares its sparse index with
+//! a scan when it closes a segment and after recovery.
 //!
-//! The check fails at an `IndexProbed` event that reports two different batches. No other check detects this error.
+//! The check fails at an `IndexProbed` event that reports two different batches. No other check
+//! detects this error.
 //!
 //! The check is not exercised if no lookup was compared.
 
@@ -22,8 +23,10 @@ impl IndexMatchesScan {
         if probe.indexed == probe.scanned {
             return;
         }
-        let batch =
-            |found: Option<Offset>| found.map_or_else(|| "no batch".to_owned(), |base| format!("the batch at offset {base}"));
+        let batch = |found: Option<Offset>| {
+            found
+                .map_or_else(|| "no batch".to_owned(), |base| format!("the batch at offset {base}"))
+        };
         let target = match probe.timestamp {
             Some(timestamp) => format!("timestamp {}", timestamp.0),
             None => format!("offset {}", probe.offset),
@@ -36,7 +39,12 @@ impl IndexMatchesScan {
             batch(probe.indexed),
             batch(probe.scanned),
         );
-        self.0.violate(ctx, ViolationKind("lookup-differs"), Some(LogPosition::new(probe.partition, probe.offset)), detail);
+        self.0.violate(
+            ctx,
+            ViolationKind("lookup-differs"),
+            Some(LogPosition::new(probe.partition, probe.offset)),
+            detail,
+        );
     }
 }
 

@@ -1,4 +1,5 @@
-//! Checks that a partition's replicas have consistent logs, leader epochs and high watermarks, including after recovery.
+//! Checks that a partition's replicas have consistent logs, leader epochs and high watermarks,
+//! including after recovery.
 
 pub(super) mod epoch_cache;
 pub(super) mod epoch_model;

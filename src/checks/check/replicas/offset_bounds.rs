@@ -1,14 +1,16 @@
-//! `offset-bounds`: on every replica, log start offset ≤ last stable offset ≤ high watermark ≤ log end offset.
+//! `offset-bounds`: on every replica, log start offset ≤ last stable offset ≤ high watermark ≤ log
+//! end offset.
 //!
 //! If no transaction is open, the last stable offset equals the high watermark.
 //!
-//! The check fails if a replica's log start offset exceeds its high watermark, or if its high watermark exceeds its log end offset.
-//! The offsets are compared after each `HighWatermarkAdvanced`, `HighWatermarkLearned`, `BecameLeader`, `BecameFollower`,
-//! `LogStartAdvanced` and `LogRecovered` event. The check also fails at a `StableOffsetHeld` event whose last stable offset is
-//! outside the log or above the high watermark.
+//! The check fails if a replica's log start offset exceeds its high watermark, or if its high
+//! watermark exceeds its log end offset. The offsets are compared after each
+//! `HighWatermarkAdvanced`, `HighWatermarkLearned`, `BecameLeader`, `BecameFollower`,
+//! `LogStartAdvanced` and `LogRecovered` event. The check also fails at a `StableOffsetHeld` event
+//! whose last stable offset is outside the log or above the high watermark.
 //!
-//! A truncation alone never violates the bounds, because it also lowers the high watermark. If no follower has reached the leader's
-//! high watermark, `strong-isr` also fails.
+//! A truncation alone never violates the bounds, because it also lowers the high watermark. If no
+//! follower has reached the leader's high watermark, `strong-isr` also fails.
 //!
 //! The check is not exercised if no replica has a high watermark.
 
@@ -36,10 +38,15 @@ impl OffsetBounds {
             let name = ctx.names.process(replica.process);
             let partition = ctx.names.partition(ledger.partition);
             let detail = format!(
-                "{partition} on {name} has inconsistent offsets: log start offset {start}, high watermark {high_watermark}, \
-                 log end offset {end}"
+                "{partition} on {name} has inconsistent offsets: log start offset {start}, high \
+                 watermark {high_watermark}, log end offset {end}"
             );
-            self.0.violate(ctx, ViolationKind("high-watermark"), Some(ledger.position(high_watermark)), detail);
+            self.0.violate(
+                ctx,
+                ViolationKind("high-watermark"),
+                Some(ledger.position(high_watermark)),
+                detail,
+            );
         }
     }
 
@@ -52,10 +59,15 @@ impl OffsetBounds {
             let partition = ctx.names.partition(ledger.partition);
             let (start, high_watermark) = (replica.start, replica.high_watermark);
             let detail = format!(
-                "{partition} on {name} has inconsistent offsets: log start offset {start}, last stable offset {stable}, high \
-                 watermark {high_watermark}"
+                "{partition} on {name} has inconsistent offsets: log start offset {start}, last \
+                 stable offset {stable}, high watermark {high_watermark}"
             );
-            self.0.violate(ctx, ViolationKind("last-stable-offset"), Some(ledger.position(stable)), detail);
+            self.0.violate(
+                ctx,
+                ViolationKind("last-stable-offset"),
+                Some(ledger.position(stable)),
+                detail,
+            );
         }
     }
 }
@@ -63,7 +75,8 @@ impl OffsetBounds {
 impl Check for OffsetBounds {
     const INFO: CheckInfo = CheckInfo {
         name: "offset-bounds",
-        sentence: "On every replica, log start offset ≤ last stable offset ≤ high watermark ≤ log end offset.",
+        sentence: "On every replica, log start offset ≤ last stable offset ≤ high watermark ≤ log \
+                   end offset.",
         needs: "evaluations of a replica's offsets",
         unexercised: "no replica's offsets were evaluated",
         advisory: false,
@@ -75,7 +88,8 @@ impl Check for OffsetBounds {
 
     fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
         match &ctx.event.fact {
-            // A truncation below the log start offset reports the new high watermark before the new log start offset.
+            // A truncation below the log start offset reports the new high watermark before the new
+            // log start offset.
             Fact::Log(LogFact::LogStartAdvanced { partition, old, new }) if new < old => {
                 self.0.retract(ctx.event, *partition);
                 self.evaluate(ctx, shared.ledger.expect_partition(*partition));
@@ -98,8 +112,12 @@ impl Check for OffsetBounds {
     #[inline(always)]
     fn on_change(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
         match change {
-            ObservedChange::BecameLeader { partition, .. } => self.evaluate(ctx, shared.ledger.expect_partition(partition)),
-            ObservedChange::Recovered { recovery, .. } => self.evaluate(ctx, shared.ledger.expect_partition(recovery.partition)),
+            ObservedChange::BecameLeader { partition, .. } => {
+                self.evaluate(ctx, shared.ledger.expect_partition(partition))
+            }
+            ObservedChange::Recovered { recovery, .. } => {
+                self.evaluate(ctx, shared.ledger.expect_partition(recovery.partition))
+            }
             _ => {}
         }
     }

@@ -33,17 +33,25 @@ pub(super) struct LeaderView {
     pub(super) start: Offset,
     /// The offsets that this broker has loaded or marked as acknowledged or archived.
     pub(super) terminal: Ranges,
-    /// The offsets whose terminal state had been stored when this broker loaded the share partition.
+    /// The offsets whose terminal state had been stored when this broker loaded the share
+    /// partition.
     pub(super) stored_at_load: Ranges,
     pub(super) locks: SortedMap<Offset, ObservedLock>,
-    /// Whether the broker has learned that it was replaced as the leader, or that the share coordinator fences its writes.
+    /// Whether the broker has learned that it was replaced as the leader, or that the share
+    /// coordinator fences its writes.
     pub(super) is_fenced: bool,
     /// The delivery count of each offset in flight.
     pub(super) delivery_counts: SortedMap<Offset, u16>,
 }
 
 impl LeaderView {
-    pub(super) fn lock(&mut self, records: &AcquiredRecords, holder: (&MemberId, ProcessId), duration: Duration, event: &Event) {
+    pub(super) fn lock(
+        &mut self,
+        records: &AcquiredRecords,
+        holder: (&MemberId, ProcessId),
+        duration: Duration,
+        event: &Event,
+    ) {
         let lock = ObservedLock {
             member: holder.0.clone(),
             client: holder.1,
@@ -76,7 +84,9 @@ impl LeaderView {
     }
 
     pub(super) fn close_session(&mut self, member: &MemberId) {
-        for lock in self.locks.values_mut().filter(|lock| lock.member == *member && !lock.is_write_pending) {
+        for lock in
+            self.locks.values_mut().filter(|lock| lock.member == *member && !lock.is_write_pending)
+        {
             lock.is_orphaned = true;
         }
     }

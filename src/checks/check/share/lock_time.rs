@@ -1,7 +1,8 @@
 //! Decides whether a lock has expired too early or too late.
 //!
-//! A leader measures a lock with its own clock, so the rules allow for the fastest and the slowest clock drift that has occurred in
-//! the run. A lock cannot expire while its leader is paused or stalled, or while a change to the record is being stored.
+//! A leader measures a lock with its own clock, so the rules allow for the fastest and the slowest
+//! clock drift that has occurred in the run. A lock cannot expire while its leader is paused or
+//! stalled, or while a change to the record is being stored.
 
 use super::Problem;
 use super::leader::ObservedLock;
@@ -43,8 +44,13 @@ impl LockTime {
     /// Checks a lock that expires at the given event of its leader.
     pub(super) fn check_expiry(&self, lock: &ObservedLock, event: &Event) -> Result<(), Problem> {
         let held_for = event.at.since(lock.acquired_at);
-        if drifted_micros(held_for, self.fastest_drift_ppm) + ROUNDING_US < i128::from(lock.duration.0) {
-            return Err(("early-expiry", format!("lost its lock after {held_for} instead of {}", lock.duration)));
+        if drifted_micros(held_for, self.fastest_drift_ppm) + ROUNDING_US
+            < i128::from(lock.duration.0)
+        {
+            return Err((
+                "early-expiry",
+                format!("lost its lock after {held_for} instead of {}", lock.duration),
+            ));
         }
         Ok(())
     }
@@ -52,14 +58,20 @@ impl LockTime {
     /// Checks a lock that is still in effect at the given event of its leader.
     pub(super) fn check_age(&self, lock: &ObservedLock, event: &Event) -> Result<(), Problem> {
         let held_for = event.at.since(lock.acquired_at);
-        let is_overdue =
-            drifted_micros(held_for, self.slowest_drift_ppm) > i128::from(lock.duration.0) + i128::from(EXPIRY_GRACE.0);
+        let is_overdue = drifted_micros(held_for, self.slowest_drift_ppm)
+            > i128::from(lock.duration.0) + i128::from(EXPIRY_GRACE.0);
         let could_expire = || {
             let resumed_at = self.resumed_at.get(&event.process).copied().unwrap_or_default();
             !lock.is_write_pending && event.at.since(resumed_at.max(lock.written_at)) > EXPIRY_GRACE
         };
         if is_overdue && could_expire() {
-            return Err(("late-expiry", format!("was still locked after {held_for}, although its lock lasts {}", lock.duration)));
+            return Err((
+                "late-expiry",
+                format!(
+                    "was still locked after {held_for}, although its lock lasts {}",
+                    lock.duration
+                ),
+            ));
         }
         Ok(())
     }

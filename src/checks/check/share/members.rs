@@ -1,8 +1,9 @@
-//! Follows each delivery through a simulated share consumer: from the acquisition to the application's decision, and from that
-//! decision to the result of its acknowledgment.
+//! Follows each delivery through a simulated share consumer: from the acquisition to the
+//! application's decision, and from that decision to the result of its acknowledgment.
 //!
-//! A response can be lost, so a delivery may never reach the application. A connection preserves order, however, so the checks can
-//! detect a dropped record or acknowledgment when a later one from the same broker overtakes it.
+//! A response can be lost, so a delivery may never reach the application. A connection preserves
+//! order, however, so the checks can detect a dropped record or acknowledgment when a later one
+//! from the same broker overtakes it.
 
 use std::sync::Arc;
 
@@ -38,30 +39,38 @@ pub(super) struct MemberProgress {
     current: Option<Acquisition>,
     /// The application's latest decision about each offset, with the delivery count at that time.
     decisions: SortedMap<Offset, (SettleReason, u16)>,
-    /// The broker and the step of each acceptance or rejection that has no result yet. An offset that the application has handled
-    /// more than once is omitted, because a result could belong to either decision.
+    /// The broker and the step of each acceptance or rejection that has no result yet. An offset
+    /// that the application has handled more than once is omitted, because a result could belong to
+    /// either decision.
     unreported: SortedMap<Offset, (ProcessId, Step)>,
 }
 
-/// Returns the offset and the delivery count of the record that an application has handled, if the event reports one.
+/// Returns the offset and the delivery count of the record that an application has handled, if the
+/// event reports one.
 pub(super) fn handled_delivery(fact: &ShareFact) -> Option<(Offset, u16)> {
     match fact {
         ShareFact::ShareRecordProcessed { offset, delivery_count, .. }
-        | ShareFact::ShareRecordFailed { offset, delivery_count, .. } => Some((*offset, *delivery_count)),
+        | ShareFact::ShareRecordFailed { offset, delivery_count, .. } => {
+            Some((*offset, *delivery_count))
+        }
         _ => None,
     }
 }
 
 fn deliveries(records: &[AcquiredRecords]) -> impl Iterator<Item = (Offset, u16)> {
-    records.iter().flat_map(|range| offsets(range.first, range.last).map(|offset| (offset, range.delivery_count)))
+    records.iter().flat_map(|range| {
+        offsets(range.first, range.last).map(|offset| (offset, range.delivery_count))
+    })
 }
 
 impl MemberProgress {
     pub(super) fn deliver(&mut self, event: &Event, records: &Arc<Vec<AcquiredRecords>>) {
-        let source = Acquisition { broker: event.process, step: event.step, records: Arc::clone(records) };
+        let source =
+            Acquisition { broker: event.process, step: event.step, records: Arc::clone(records) };
         for key in deliveries(records) {
             let entry = self.unhandled.entry(key).or_insert(Deliveries { number: 0, source: None });
-            (entry.source, entry.number) = ((entry.number == 0).then(|| source.clone()), entry.number + 1);
+            (entry.source, entry.number) =
+                ((entry.number == 0).then(|| source.clone()), entry.number + 1);
         }
     }
 
@@ -69,8 +78,12 @@ impl MemberProgress {
     pub(super) fn apply(&mut self, event: &Event, fact: &ShareFact) {
         let decision = match fact {
             ShareFact::ShareRecordProcessed { .. } => SettleReason::Accepted,
-            ShareFact::ShareRecordFailed { action: FailureAction::Release, .. } => SettleReason::Released,
-            ShareFact::ShareRecordFailed { action: FailureAction::Reject, .. } => SettleReason::Rejected,
+            ShareFact::ShareRecordFailed { action: FailureAction::Release, .. } => {
+                SettleReason::Released
+            }
+            ShareFact::ShareRecordFailed { action: FailureAction::Reject, .. } => {
+                SettleReason::Rejected
+            }
             // The event does not say which acknowledgments have failed.
             ShareFact::ShareAcknowledgmentFailed { .. } => return self.unreported.clear(),
             ShareFact::ShareAcknowledgmentSucceeded { ranges, .. } => {
@@ -89,7 +102,8 @@ impl MemberProgress {
         }
     }
 
-    /// Forgets the work in progress after the application or its process has ended. Its acknowledgments may still be in flight.
+    /// Forgets the work in progress after the application or its process has ended. Its
+    /// acknowledgments may still be in flight.
     pub(super) fn abandon(&mut self) {
         *self = Self { decisions: std::mem::take(&mut self.decisions), ..Self::default() };
     }
@@ -108,24 +122,36 @@ impl MemberProgress {
         self.decisions.get(&offset).copied()
     }
 
-    /// Returns a readable record that the application has left out, if it now handles the delivery `next` of another acquisition.
-    pub(super) fn dropped_record(&self, next: (Offset, u16), ledger: &PartitionLedger) -> Option<Offset> {
+    /// Returns a readable record that the application has left out, if it now handles the delivery
+    /// `next` of another acquisition.
+    pub(super) fn dropped_record(
+        &self,
+        next: (Offset, u16),
+        ledger: &PartitionLedger,
+    ) -> Option<Offset> {
         let step_of = |key: &(Offset, u16)| Some(self.unhandled.get(key)?.source.as_ref()?.step);
-        let current = self.current.as_ref().filter(|current| step_of(&next).is_some_and(|step| step != current.step))?;
+        let current = self
+            .current
+            .as_ref()
+            .filter(|current| step_of(&next).is_some_and(|step| step != current.step))?;
         let left = deliveries(&current.records).filter(|key| step_of(key) == Some(current.step));
         left.map(|(offset, _)| offset).find(|offset| ledger.is_readable(*offset))
     }
 
-    /// Returns an offset whose acknowledgment has no result, if the later acknowledgments in `ranges` now succeed.
+    /// Returns an offset whose acknowledgment has no result, if the later acknowledgments in
+    /// `ranges` now succeed.
     pub(super) fn dropped_acknowledgment(&self, ranges: &[(Offset, Offset)]) -> Option<Offset> {
         let succeeded = self.unreported.iter().filter(|(offset, _)| is_listed(ranges, **offset));
         let (broker, latest) = succeeded.map(|(_, sent)| *sent).max_by_key(|(_, step)| *step)?;
-        let mut earlier = self.unreported.iter().filter(|(_, (to, step))| *to == broker && *step < latest);
+        let mut earlier =
+            self.unreported.iter().filter(|(_, (to, step))| *to == broker && *step < latest);
         earlier.find(|(offset, _)| !is_listed(ranges, **offset)).map(|(offset, _)| *offset)
     }
 }
 
 /// Returns whether one of the sorted ranges contains `offset`.
 fn is_listed(ranges: &[(Offset, Offset)], offset: Offset) -> bool {
-    ranges.get(ranges.partition_point(|(_, last)| *last < offset)).is_some_and(|(first, _)| *first <= offset)
+    ranges
+        .get(ranges.partition_point(|(_, last)| *last < offset))
+        .is_some_and(|(first, _)| *first <= offset)
 }

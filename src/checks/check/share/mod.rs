@@ -1,8 +1,9 @@
 //! The checks for share groups, and the state that they share.
 //!
-//! A broker that has been replaced as the leader keeps serving a share partition until it learns of the election. The share
-//! coordinator fences its writes but not its deliveries, so two brokers can briefly deliver the same record. The checks therefore
-//! track each broker's view of a share partition separately, and compare a view with the stored state from which it was loaded.
+//! A broker that has been replaced as the leader keeps serving a share partition until it learns of
+//! the election. The share coordinator fences its writes but not its deliveries, so two brokers can
+//! briefly deliver the same record. The checks therefore track each broker's view of a share
+//! partition separately, and compare a view with the stored state from which it was loaded.
 
 pub(super) mod completes;
 mod leader;
@@ -34,15 +35,24 @@ fn offsets(first: Offset, last: Offset) -> impl Iterator<Item = Offset> {
 }
 
 fn each_offset(batches: &[StateBatch]) -> impl Iterator<Item = (Offset, &StateBatch)> {
-    batches.iter().flat_map(|batch| offsets(batch.first, batch.last).map(move |offset| (offset, batch)))
+    batches
+        .iter()
+        .flat_map(|batch| offsets(batch.first, batch.last).map(move |offset| (offset, batch)))
 }
 
 fn terminal_offsets(batches: &[StateBatch]) -> impl Iterator<Item = Offset> {
-    batches.iter().filter(|batch| batch.state.is_terminal()).flat_map(|batch| offsets(batch.first, batch.last))
+    batches
+        .iter()
+        .filter(|batch| batch.state.is_terminal())
+        .flat_map(|batch| offsets(batch.first, batch.last))
 }
 
 /// Returns the settings of a group that a broker must be using.
-pub(super) fn settings_of<'a>(shared: Shared<'a>, group: &str, broker: ProcessId) -> AppliedSettings<'a> {
+pub(super) fn settings_of<'a>(
+    shared: Shared<'a>,
+    group: &str,
+    broker: ProcessId,
+) -> AppliedSettings<'a> {
     shared.shares.settings.applied_for(group, shared.liveness.applied(broker))
 }
 
@@ -65,12 +75,17 @@ pub(in crate::check) struct ObservedShares {
     /// The share consumers that are running.
     subscribers: SortedMap<ProcessId, Subscriber>,
     pub(in crate::check) settings: GroupSettings,
-    /// The replication factor of `__share_group_state` and the number of brokers, while too few brokers prevent its creation.
+    /// The replication factor of `__share_group_state` and the number of brokers, while too few
+    /// brokers prevent its creation.
     pub(in crate::check) insufficient_brokers: Option<(u32, u32)>,
 }
 
 impl ObservedShares {
-    pub(in crate::check) fn partition(&self, group: &GroupId, partition: TopicPartition) -> Option<&ObservedSharePartition> {
+    pub(in crate::check) fn partition(
+        &self,
+        group: &GroupId,
+        partition: TopicPartition,
+    ) -> Option<&ObservedSharePartition> {
         self.partitions.get(&(group.clone(), partition))
     }
 
@@ -87,8 +102,15 @@ impl ObservedShares {
     }
 
     /// Notes that a broker has become a follower of a partition.
-    pub(in crate::check) fn become_follower(&mut self, broker: ProcessId, partition: TopicPartition, epoch: LeaderEpoch) {
-        for (_, share_partition) in self.partitions.iter_mut().filter(|((_, other), _)| *other == partition) {
+    pub(in crate::check) fn become_follower(
+        &mut self,
+        broker: ProcessId,
+        partition: TopicPartition,
+        epoch: LeaderEpoch,
+    ) {
+        for (_, share_partition) in
+            self.partitions.iter_mut().filter(|((_, other), _)| *other == partition)
+        {
             share_partition.become_follower(broker, epoch);
         }
     }
@@ -102,10 +124,20 @@ impl ObservedShares {
             ShareFact::ShareCoordinatorLoaded { .. } => self.insufficient_brokers = None,
             ShareFact::ShareSubscribed { group, topics, record_limit } => {
                 let (group, topics, record_limit) = (group.clone(), topics.to_vec(), *record_limit);
-                self.subscribers
-                    .insert(event.process, Subscriber { group, topics, record_limit, unprocessed: 0, last_processed_at: event.at });
+                self.subscribers.insert(
+                    event.process,
+                    Subscriber {
+                        group,
+                        topics,
+                        record_limit,
+                        unprocessed: 0,
+                        last_processed_at: event.at,
+                    },
+                );
             }
-            ShareFact::ShareRecordFailed { action: FailureAction::Restart, .. } => self.abandon_work(event.process),
+            ShareFact::ShareRecordFailed { action: FailureAction::Restart, .. } => {
+                self.abandon_work(event.process)
+            }
             _ => {}
         }
         if let Some(subscriber) = self.subscribers.get_mut(&event.process) {
@@ -128,7 +160,9 @@ impl Subscriber {
         self.unprocessed = match fact {
             ShareFact::ShareRecordsPolled { records, .. } => *records,
             ShareFact::ShareRecordFailed { action: FailureAction::Restart, .. } => 0,
-            ShareFact::ShareRecordProcessed { .. } | ShareFact::ShareRecordFailed { .. } => self.unprocessed.saturating_sub(1),
+            ShareFact::ShareRecordProcessed { .. } | ShareFact::ShareRecordFailed { .. } => {
+                self.unprocessed.saturating_sub(1)
+            }
             _ => return,
         };
         self.last_processed_at = event.at;

@@ -7,12 +7,14 @@ use tribunal_model::ids::Offset;
 use tribunal_model::protocol::RecordState;
 use tribunal_model::sorted::SortedMap;
 
-/// What a share group did with the records of one partition, regardless of which broker served them.
+/// What a share group did with the records of one partition, regardless of which broker served
+/// them.
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct Outcomes {
     pub(in crate::check) delivered: Ranges,
-    /// The offsets that were delivered but are neither acknowledged nor archived. The value is `true` if the last holder released
-    /// the record, which shows that it did not process the record.
+    /// The offsets that were delivered but are neither acknowledged nor archived. The value is
+    /// `true` if the last holder released the record, which shows that it did not process the
+    /// record.
     pub(in crate::check) in_flight: SortedMap<Offset, bool>,
     /// The offsets that were delivered again although the previous holder had not released them.
     pub(in crate::check) redelivered: Ranges,
@@ -22,16 +24,24 @@ pub(in crate::check) struct Outcomes {
     pub(in crate::check) exhausted: Ranges,
     /// The offsets that a leader passed because they had been deleted from the log.
     pub(in crate::check) deleted: Ranges,
-    /// The offsets that a leader passed because it found no stored start offset and applied `share.auto.offset.reset` again.
+    /// The offsets that a leader passed because it found no stored start offset and applied
+    /// `share.auto.offset.reset` again.
     pub(in crate::check) skipped: Ranges,
-    /// The reason for each offset that a leader has started to archive, until the new state takes effect.
+    /// The reason for each offset that a leader has started to archive, until the new state takes
+    /// effect.
     pub(super) archiving: SortedMap<Offset, SettleReason>,
     pub(in crate::check) processed: Ranges,
     pub(in crate::check) reprocessed: Ranges,
 }
 
 impl Outcomes {
-    pub(super) fn record_outcome(&mut self, offset: Offset, state: RecordState, reason: SettleReason, counts: &mut Counts) {
+    pub(super) fn record_outcome(
+        &mut self,
+        offset: Offset,
+        state: RecordState,
+        reason: SettleReason,
+        counts: &mut Counts,
+    ) {
         if !state.is_terminal() {
             self.in_flight.insert(offset, reason == SettleReason::Released);
             return;

@@ -1,4 +1,5 @@
-//! The state of one share partition: what its leaders hold, what the share coordinator has stored, and what the members have done.
+//! The state of one share partition: what its leaders hold, what the share coordinator has stored,
+//! and what the members have done.
 
 use super::leader::LeaderView;
 use super::members::MemberProgress;
@@ -34,7 +35,8 @@ impl RecordStates {
         }
     }
 
-    /// Returns whether the states include the state that `batch` gives to `offset`, or a release with a higher delivery count.
+    /// Returns whether the states include the state that `batch` gives to `offset`, or a release
+    /// with a higher delivery count.
     pub(super) fn includes(&self, offset: Offset, batch: &StateBatch) -> bool {
         if batch.state.is_terminal() {
             self.terminal.contains(offset)
@@ -47,10 +49,12 @@ impl RecordStates {
 /// The reason why the share coordinator initializes a share partition that already has state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 enum Reinitialization {
-    /// Every request was made before the group used the partition, so one of those requests must have arrived late.
+    /// Every request was made before the group used the partition, so one of those requests must
+    /// have arrived late.
     #[default]
     Late,
-    /// The group coordinator requested the initialization although the group was already using the partition.
+    /// The group coordinator requested the initialization although the group was already using the
+    /// partition.
     Unjustified,
     /// An operator has started to reset or delete the state.
     ByOperator,
@@ -69,20 +73,24 @@ pub(in crate::check) struct ObservedSharePartition {
     pub(super) epoch: LeaderEpoch,
     /// The states that the share coordinator has committed.
     pub(super) stored: RecordStates,
-    /// The delivery count of each offset whose terminal state is stored, but which no leader has applied yet.
+    /// The delivery count of each offset whose terminal state is stored, but which no leader has
+    /// applied yet.
     unconfirmed: SortedMap<Offset, u16>,
     /// The start offset that the share coordinator committed last.
     pub(super) stored_start: Option<Offset>,
-    /// The offsets over which a write has moved the stored start offset backward, each with the step of that write.
+    /// The offsets over which a write has moved the stored start offset backward, each with the
+    /// step of that write.
     pub(in crate::check) rewound: SortedMap<Offset, Step>,
-    /// The offsets whose stored state a late initialization has discarded, each with the step of that initialization.
+    /// The offsets whose stored state a late initialization has discarded, each with the step of
+    /// that initialization.
     pub(in crate::check) discarded: SortedMap<Offset, Step>,
     /// The step at which a late initialization discarded a stored start offset.
     pub(in crate::check) lost_start: Option<Step>,
     /// The step at which a leader first loaded the share partition.
     pub(in crate::check) first_load: Option<Step>,
     reinitialization: Reinitialization,
-    /// The highest start offset that any broker has had, or `None` until a broker loads the share partition.
+    /// The highest start offset that any broker has had, or `None` until a broker loads the share
+    /// partition.
     pub(in crate::check) start: Option<Offset>,
     /// The time of the latest acquisition or change of state.
     pub(super) changed_at: Instant,
@@ -95,7 +103,9 @@ impl ObservedSharePartition {
             member.apply(event, fact);
         }
         match fact {
-            ShareFact::ShareStateRequested { is_by_operator: true, .. } => self.reinitialization = Reinitialization::ByOperator,
+            ShareFact::ShareStateRequested { is_by_operator: true, .. } => {
+                self.reinitialization = Reinitialization::ByOperator
+            }
             ShareFact::ShareStateRequested { .. } if self.start.is_some() => {
                 self.reinitialization = self.reinitialization.max(Reinitialization::Unjustified);
             }
@@ -116,11 +126,13 @@ impl ObservedSharePartition {
                 self.store(batches, counts);
             }
             ShareFact::ShareStartOffsetMovedBack { from, to, .. } => {
-                (to.0..from.0).for_each(|offset| _ = self.rewound.insert(Offset(offset), event.step));
+                (to.0..from.0)
+                    .for_each(|offset| _ = self.rewound.insert(Offset(offset), event.step));
             }
             ShareFact::SharePartitionLoaded { epoch, start, batches, .. } => {
                 self.load(event, *epoch, *start, batches);
-                // No event reports a write that was committed after its coordinator had resigned, so the loaded state may be newer.
+                // No event reports a write that was committed after its coordinator had resigned,
+                // so the loaded state may be newer.
                 self.store(batches, counts);
             }
             ShareFact::SharePartitionUnloaded { .. } => _ = self.leaders.remove(&event.process),
@@ -133,7 +145,8 @@ impl ObservedSharePartition {
         }
     }
 
-    /// Discards the stored state. A broker may still serve the old state until its next write is fenced.
+    /// Discards the stored state. A broker may still serve the old state until its next write is
+    /// fenced.
     fn reset(&mut self, stored_start: Option<Offset>) {
         let Self { leaders, followers, members, written, .. } = std::mem::take(self);
         *self = Self { leaders, followers, members, written, stored_start, ..Self::default() };
@@ -146,7 +159,8 @@ impl ObservedSharePartition {
         written.for_each(|offset| _ = self.discarded.insert(offset, step));
     }
 
-    /// Notes that a broker has become a follower in `epoch`, so it must not serve any state that it has loaded as an earlier leader.
+    /// Notes that a broker has become a follower in `epoch`, so it must not serve any state that it
+    /// has loaded as an earlier leader.
     pub(super) fn become_follower(&mut self, broker: ProcessId, epoch: LeaderEpoch) {
         self.followers.insert(broker, epoch);
         if let Some(leader) = self.leaders.get_mut(&broker) {
@@ -154,14 +168,17 @@ impl ObservedSharePartition {
         }
     }
 
-    /// Records the outcome of each record that is stored as terminal. The leader that wrote the state may never see the response.
+    /// Records the outcome of each record that is stored as terminal. The leader that wrote the
+    /// state may never see the response.
     fn store(&mut self, batches: &[StateBatch], counts: &mut Counts) {
         for (offset, batch) in each_offset(batches) {
             if !batch.state.is_terminal() || self.stored.terminal.contains(offset) {
                 continue;
             }
-            let accepted = (batch.state == RecordState::Acknowledged).then_some(SettleReason::Accepted);
-            if let Some(reason) = accepted.or_else(|| self.outcomes.archiving.get(&offset).copied()) {
+            let accepted =
+                (batch.state == RecordState::Acknowledged).then_some(SettleReason::Accepted);
+            if let Some(reason) = accepted.or_else(|| self.outcomes.archiving.get(&offset).copied())
+            {
                 self.outcomes.record_outcome(offset, batch.state, reason, counts);
             }
         }
@@ -173,33 +190,56 @@ impl ObservedSharePartition {
         let mut terminal = Ranges::default();
         terminal_offsets(batches).for_each(|offset| _ = terminal.insert(offset));
         let available = batches.iter().filter(|batch| batch.state == RecordState::Available);
-        let deliveries: SortedMap<Offset, u16> =
-            available.flat_map(|batch| offsets(batch.first, batch.last).map(|at| (at, batch.delivery_count))).collect();
-        // A response that was delayed until after the next leader's load cannot contain what that leader has stored.
-        let mut stored_at_load = if epoch >= self.epoch { self.stored.terminal.clone() } else { Ranges::default() };
-        // If a write was stored but reported as failed, its leader delivers the record again, and that delivery replaces the state.
-        let is_replaced = |offset: &Offset| self.unconfirmed.get(offset).is_some_and(|count| deliveries.get(offset) > Some(count));
+        let deliveries: SortedMap<Offset, u16> = available
+            .flat_map(|batch| offsets(batch.first, batch.last).map(|at| (at, batch.delivery_count)))
+            .collect();
+        // A response that was delayed until after the next leader's load cannot contain what that
+        // leader has stored.
+        let mut stored_at_load =
+            if epoch >= self.epoch { self.stored.terminal.clone() } else { Ranges::default() };
+        // If a write was stored but reported as failed, its leader delivers the record again, and
+        // that delivery replaces the state.
+        let is_replaced = |offset: &Offset| {
+            self.unconfirmed.get(offset).is_some_and(|count| deliveries.get(offset) > Some(count))
+        };
         if deliveries.keys().any(is_replaced) {
             let all = std::mem::take(&mut stored_at_load);
-            all.iter().filter(|offset| !is_replaced(offset)).for_each(|offset| _ = stored_at_load.insert(offset));
+            all.iter()
+                .filter(|offset| !is_replaced(offset))
+                .for_each(|offset| _ = stored_at_load.insert(offset));
         }
         terminal.iter().for_each(|offset| _ = self.unconfirmed.remove(&offset));
         if let (Some(previous), None) = (self.start, self.stored_start) {
-            (previous.0..start.0).for_each(|offset| _ = self.outcomes.skipped.insert(Offset(offset)));
+            (previous.0..start.0)
+                .for_each(|offset| _ = self.outcomes.skipped.insert(Offset(offset)));
         }
         let is_fenced = self.followers.get(&event.process).is_some_and(|later| *later > epoch);
         self.leaders.insert(
             event.process,
-            LeaderView { epoch, start, terminal, stored_at_load, locks: SortedMap::new(), is_fenced, delivery_counts: deliveries },
+            LeaderView {
+                epoch,
+                start,
+                terminal,
+                stored_at_load,
+                locks: SortedMap::new(),
+                is_fenced,
+                delivery_counts: deliveries,
+            },
         );
-        (self.epoch, self.start, self.changed_at) = (self.epoch.max(epoch), self.start.max(Some(start)), event.at);
+        (self.epoch, self.start, self.changed_at) =
+            (self.epoch.max(epoch), self.start.max(Some(start)), event.at);
     }
 
     fn apply_to_leader(&mut self, event: &Event, fact: &ShareFact, counts: &mut Counts) {
-        let (Some(leader), outcomes) = (self.leaders.get_mut(&event.process), &mut self.outcomes) else { return };
+        let (Some(leader), outcomes) = (self.leaders.get_mut(&event.process), &mut self.outcomes)
+        else {
+            return;
+        };
         match fact {
             ShareFact::RecordsAcquired { member, client, records, lock, .. } => {
-                records.iter().for_each(|range| leader.lock(range, (member, *client), *lock, event));
+                records
+                    .iter()
+                    .for_each(|range| leader.lock(range, (member, *client), *lock, event));
                 for offset in records.iter().flat_map(|range| offsets(range.first, range.last)) {
                     let was_released = outcomes.in_flight.insert(offset, false) == Some(true);
                     if !outcomes.delivered.insert(offset) && !was_released {
@@ -217,7 +257,9 @@ impl ObservedSharePartition {
             }
             ShareFact::SettlingStarted { why: reason, batches, .. } => {
                 if !matches!(reason, SettleReason::Accepted | SettleReason::Gap) {
-                    outcomes.archiving.extend(terminal_offsets(batches).map(|offset| (offset, *reason)));
+                    outcomes
+                        .archiving
+                        .extend(terminal_offsets(batches).map(|offset| (offset, *reason)));
                 }
                 self.written.add(batches);
                 return leader.set_write_pending(batches, true, self.epoch, event.at);
@@ -228,7 +270,9 @@ impl ObservedSharePartition {
             }
             ShareFact::ShareSessionClosed { member, .. } => return leader.close_session(member),
             ShareFact::RecordsSettled { why: reason, batches, .. } => {
-                for (offset, state) in each_offset(batches).map(|(offset, batch)| (offset, batch.state)) {
+                for (offset, state) in
+                    each_offset(batches).map(|(offset, batch)| (offset, batch.state))
+                {
                     leader.locks.remove(&offset);
                     outcomes.record_outcome(offset, state, *reason, counts);
                     if state.is_terminal() {
@@ -243,7 +287,9 @@ impl ObservedSharePartition {
             }
             ShareFact::ShareStartOffsetAdvanced { offset, .. } => {
                 let skipped = (self.start.unwrap_or(leader.start).0..offset.0).map(Offset);
-                skipped.filter(|at| !leader.terminal.contains(*at)).for_each(|at| _ = outcomes.deleted.insert(at));
+                skipped
+                    .filter(|at| !leader.terminal.contains(*at))
+                    .for_each(|at| _ = outcomes.deleted.insert(at));
                 (leader.start, leader.locks) = (*offset, leader.locks.split_off(offset));
                 self.start = self.start.max(Some(*offset));
             }
@@ -252,19 +298,33 @@ impl ObservedSharePartition {
         self.changed_at = event.at;
     }
 
-    /// Returns the latest decision about a record, and its delivery count at that time, if a simulated member holds the record.
-    pub(super) fn holder_decision(&self, leader: &LeaderView, offset: Offset) -> Option<(SettleReason, u16)> {
+    /// Returns the latest decision about a record, and its delivery count at that time, if a
+    /// simulated member holds the record.
+    pub(super) fn holder_decision(
+        &self,
+        leader: &LeaderView,
+        offset: Offset,
+    ) -> Option<(SettleReason, u16)> {
         self.members.get(&leader.locks.get(&offset)?.client)?.decision(offset)
     }
 
     /// Returns the readable offsets that the group has neither delivered nor passed.
-    pub(in crate::check) fn undelivered<'a>(&'a self, ledger: &'a PartitionLedger) -> impl Iterator<Item = Offset> {
-        let all = (self.start.unwrap_or(ledger.committed_end()).0..ledger.committed_end().0).map(Offset);
-        all.filter(|offset| ledger.is_readable(*offset) && !self.outcomes.delivered.contains(*offset))
+    pub(in crate::check) fn undelivered<'a>(
+        &'a self,
+        ledger: &'a PartitionLedger,
+    ) -> impl Iterator<Item = Offset> {
+        let all =
+            (self.start.unwrap_or(ledger.committed_end()).0..ledger.committed_end().0).map(Offset);
+        all.filter(|offset| {
+            ledger.is_readable(*offset) && !self.outcomes.delivered.contains(*offset)
+        })
     }
 
     /// Returns the readable offsets that were delivered but are neither acknowledged nor archived.
-    pub(in crate::check) fn unacknowledged<'a>(&'a self, ledger: &'a PartitionLedger) -> impl Iterator<Item = Offset> {
+    pub(in crate::check) fn unacknowledged<'a>(
+        &'a self,
+        ledger: &'a PartitionLedger,
+    ) -> impl Iterator<Item = Offset> {
         self.outcomes
             .in_flight
             .keys()

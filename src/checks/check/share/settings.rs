@@ -1,7 +1,7 @@
 //! The configuration of share groups, as the controller has committed it.
 //!
-//! The checks compare this configuration with the values that a partition leader reports, so they do not depend on how the leader
-//! reads its configuration. Broker defaults are not tracked.
+//! The checks compare this configuration with the values that a partition leader reports, so they
+//! do not depend on how the leader reads its configuration. Broker defaults are not tracked.
 
 use tribunal_model::event::ConfigFacts;
 use tribunal_model::ids::Offset;
@@ -28,7 +28,10 @@ pub(in crate::check) struct AppliedSettings<'a> {
 impl GroupSettings {
     pub(in crate::check) fn change(&mut self, change: &ConfigFacts, metadata_end: Offset) {
         if let Some(group) = change.resource.strip_prefix("group ") {
-            let setting = Setting { value: change.value.as_deref().map(|value| value.trim().to_owned()), metadata_end };
+            let setting = Setting {
+                value: change.value.as_deref().map(|value| value.trim().to_owned()),
+                metadata_end,
+            };
             self.0.entry(group.to_owned()).or_default().insert(change.key.clone(), setting);
         }
     }
@@ -40,9 +43,14 @@ impl GroupSettings {
 }
 
 impl<'a> AppliedSettings<'a> {
-    /// Returns the value of a key, or `None` if the key has its default value or the broker may not know the value yet.
+    /// Returns the value of a key, or `None` if the key has its default value or the broker may not
+    /// know the value yet.
     pub(in crate::check) fn get(self, key: &str) -> Option<&'a str> {
-        self.settings?.get(key).filter(|setting| setting.metadata_end <= self.applied)?.value.as_deref()
+        self.settings?
+            .get(key)
+            .filter(|setting| setting.metadata_end <= self.applied)?
+            .value
+            .as_deref()
     }
 
     pub(super) fn number<T: std::str::FromStr>(self, key: &str) -> Option<T> {

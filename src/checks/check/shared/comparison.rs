@@ -1,5 +1,5 @@
-//! Compares a partition's leaders with the replicas that could be elected to replace them. `strong-isr` and `weak-isr` use the
-//! result.
+//! Compares a partition's leaders with the replicas that could be elected to replace them.
+//! `strong-isr` and `weak-isr` use the result.
 
 use crate::check::shared::ledger::PartitionLedger;
 use tribunal_model::ids::{Offset, ProcessId};
@@ -22,14 +22,23 @@ pub(in crate::check) struct LogDifference {
 impl IsrComparison {
     pub(in crate::check) fn from_ledger(ledger: &PartitionLedger) -> Self {
         let mut comparison = Self::default();
-        for leader in ledger.intact_leaders().filter(|leader| leader.high_watermark > leader.start) {
+        for leader in ledger.intact_leaders().filter(|leader| leader.high_watermark > leader.start)
+        {
             for member in ledger.replicas() {
-                if member.process == leader.process || member.is_suspect || !ledger.is_candidate(member.process) {
+                if member.process == leader.process
+                    || member.is_suspect
+                    || !ledger.is_candidate(member.process)
+                {
                     continue;
                 }
                 comparison.pairs += 1;
-                if let Some(offset) = ledger.first_difference(leader, member, leader.high_watermark) {
-                    comparison.differences.push(LogDifference { leader: leader.process, member: member.process, offset });
+                if let Some(offset) = ledger.first_difference(leader, member, leader.high_watermark)
+                {
+                    comparison.differences.push(LogDifference {
+                        leader: leader.process,
+                        member: member.process,
+                        offset,
+                    });
                 }
             }
         }

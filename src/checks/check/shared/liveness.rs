@@ -2,7 +2,9 @@
 
 use std::collections::VecDeque;
 
-use tribunal_model::ids::{BrokerEpoch, BrokerId, BrokerSet, Incarnation, LeaderEpoch, Offset, ProcessId, Step, VoterKey};
+use tribunal_model::ids::{
+    BrokerEpoch, BrokerId, BrokerSet, Incarnation, LeaderEpoch, Offset, ProcessId, Step, VoterKey,
+};
 use tribunal_model::sorted::{SortedMap, SortedSet};
 use tribunal_model::time::{Duration, Instant};
 
@@ -20,14 +22,16 @@ pub(in crate::check) struct Liveness {
     registered: SortedMap<BrokerId, BrokerEpoch>,
     /// The newest incarnation that each broker has ever registered.
     newest_incarnations: SortedMap<BrokerId, Incarnation>,
-    /// The live brokers whose registration was overwritten by an earlier incarnation. This happens when the old registration
-    /// request arrives after the current incarnation's session has expired. The controller then rejects the broker's heartbeats,
-    /// and Kafka's `BrokerLifecycleManager` recovers only through a restart.
+    /// The live brokers whose registration was overwritten by an earlier incarnation. This happens
+    /// when the old registration request arrives after the current incarnation's session has
+    /// expired. The controller then rejects the broker's heartbeats, and Kafka's
+    /// `BrokerLifecycleManager` recovers only through a restart.
     stale_registrations: BrokerSet,
     voters: Vec<VoterKey>,
     /// The voter keys that are no longer in use because the node's disk was replaced.
     replaced_voters: Vec<VoterKey>,
-    /// The latest quorum leader that removed itself from the voters, and the offset and step of that change.
+    /// The latest quorum leader that removed itself from the voters, and the offset and step of
+    /// that change.
     self_removed: Option<(ProcessId, Offset, Step)>,
     /// The end offset of the committed metadata.
     pub(in crate::check) metadata_end: Offset,
@@ -37,15 +41,17 @@ pub(in crate::check) struct Liveness {
     stale_controller: Option<ProcessId>,
     /// The time and end offset of each recent metadata commit.
     commits: VecDeque<(Instant, Offset)>,
-    /// The time of the controller's latest decision. Decisions are tracked separately from commits because the controller also
-    /// commits no-op records.
+    /// The time of the controller's latest decision. Decisions are tracked separately from commits
+    /// because the controller also commits no-op records.
     pub(in crate::check) metadata_changed_at: Instant,
-    /// The servers that lost their disks in a crash and have not restarted, each with the step of the crash.
+    /// The servers that lost their disks in a crash and have not restarted, each with the step of
+    /// the crash.
     pub(in crate::check) lost_disks: SortedMap<ProcessId, Step>,
 }
 
 impl Liveness {
-    /// Moves the recent metadata commits past skipped idle time, in which they would have been repeated.
+    /// Moves the recent metadata commits past skipped idle time, in which they would have been
+    /// repeated.
     pub(in crate::check) fn skip_idle(&mut self, length: Duration) {
         self.commits.iter_mut().for_each(|(at, _)| *at = at.plus(length));
     }
@@ -66,13 +72,19 @@ impl Liveness {
         if let Some(broker) = broker_of(process) {
             self.brokers = self.brokers.without(broker);
             self.stale_registrations = self.stale_registrations.without(broker);
-            // The metadata image is held in memory, so a restarted broker applies the metadata again.
+            // The metadata image is held in memory, so a restarted broker applies the metadata
+            // again.
             self.applied.remove(&broker);
         }
     }
 
     /// Stores a broker registration. Returns false if the registration was already known.
-    pub(in crate::check) fn register(&mut self, broker: BrokerId, incarnation: Incarnation, epoch: BrokerEpoch) -> bool {
+    pub(in crate::check) fn register(
+        &mut self,
+        broker: BrokerId,
+        incarnation: Incarnation,
+        epoch: BrokerEpoch,
+    ) -> bool {
         let is_new = self.registered.get(&broker).is_none_or(|existing| *existing < epoch);
         if is_new {
             self.registered.insert(broker, epoch);
@@ -103,26 +115,35 @@ impl Liveness {
         }
     }
 
-    /// Returns whether a controller's decisions are outdated. A deposed controller that resumes after a pause can still learn that
-    /// its last records were committed. It then reports decisions that its successor has already reported and may have reversed.
+    /// Returns whether a controller's decisions are outdated. A deposed controller that resumes
+    /// after a pause can still learn that its last records were committed. It then reports
+    /// decisions that its successor has already reported and may have reversed.
     pub(in crate::check) fn is_stale_controller(&self, controller: ProcessId) -> bool {
         self.stale_controller == Some(controller)
     }
 
-    pub(in crate::check) fn commit_metadata(&mut self, (leader, epoch): (ProcessId, LeaderEpoch), end: Offset, at: Instant) {
+    pub(in crate::check) fn commit_metadata(
+        &mut self,
+        (leader, epoch): (ProcessId, LeaderEpoch),
+        end: Offset,
+        at: Instant,
+    ) {
         self.stale_controller = (epoch < self.metadata_epoch).then_some(leader);
         self.metadata_epoch = self.metadata_epoch.max(epoch);
         if end > self.metadata_end {
             self.metadata_end = end;
             self.commits.push_back((at, end));
-            // Among the metadata commits that every broker should have applied by now, keep only the newest.
-            while self.commits.get(1).is_some_and(|(next, _)| next.plus(METADATA_APPLY_TIME) <= at) {
+            // Among the metadata commits that every broker should have applied by now, keep only
+            // the newest.
+            while self.commits.get(1).is_some_and(|(next, _)| next.plus(METADATA_APPLY_TIME) <= at)
+            {
                 self.commits.pop_front();
             }
         }
     }
 
-    /// Returns the step at which a running server removed itself from the voters with a record that was never committed.
+    /// Returns the step at which a running server removed itself from the voters with a record that
+    /// was never committed.
     pub(in crate::check) fn uncommitted_self_removal(&self) -> Option<Step> {
         let (server, offset, step) = self.self_removed?;
         (self.alive.contains(&server) && offset >= self.metadata_end).then_some(step)
@@ -134,20 +155,29 @@ impl Liveness {
 
     /// Returns whether a process is paused, or has been stalled on disk I/O since before `since`.
     pub(in crate::check) fn is_suspended(&self, process: ProcessId, since: Instant) -> bool {
-        self.paused.contains(&process) || self.stalled.get(&process).is_some_and(|stalled| *stalled < since)
+        self.paused.contains(&process)
+            || self.stalled.get(&process).is_some_and(|stalled| *stalled < since)
     }
 
     pub(in crate::check) fn is_running(&self, process: ProcessId) -> bool {
         self.alive.contains(&process)
     }
 
-    /// Returns whether the quorum has recently committed a record. An idle quorum commits no-op records (KIP-835).
+    /// Returns whether the quorum has recently committed a record. An idle quorum commits no-op
+    /// records (KIP-835).
     pub(in crate::check) fn is_quorum_working(&self, now: Instant) -> bool {
         self.commits.back().is_some_and(|(at, _)| now.since(*at) <= METADATA_APPLY_TIME)
     }
 
-    /// Stores the latest voter set of the metadata quorum, which `server` found at `offset` of its log.
-    pub(in crate::check) fn change_voters(&mut self, server: ProcessId, voters: &[VoterKey], offset: Offset, step: Step) {
+    /// Stores the latest voter set of the metadata quorum, which `server` found at `offset` of its
+    /// log.
+    pub(in crate::check) fn change_voters(
+        &mut self,
+        server: ProcessId,
+        voters: &[VoterKey],
+        offset: Offset,
+        step: Step,
+    ) {
         // The leader reports a change before any other server does.
         let has_server = |voters: &[VoterKey]| voters.iter().any(|key| key.voter == server);
         if has_server(&self.voters) && !has_server(voters) && offset >= self.metadata_end {
@@ -156,7 +186,8 @@ impl Liveness {
         voters.clone_into(&mut self.voters);
     }
 
-    /// Notes that a node's disk was replaced. If voters are identified by directory ID, the node is no longer a voter.
+    /// Notes that a node's disk was replaced. If voters are identified by directory ID, the node is
+    /// no longer a voter.
     pub(in crate::check) fn replace_disk(&mut self, process: ProcessId) {
         let is_same_node = |voter: &&VoterKey| voter.voter == process && voter.directory.is_some();
         self.replaced_voters.extend(self.voters.iter().filter(is_same_node));
@@ -164,7 +195,9 @@ impl Liveness {
 
     /// Returns whether more than half of the known voters are running.
     pub(in crate::check) fn has_voter_majority(&self) -> bool {
-        let can_vote = |voter: &&VoterKey| self.alive.contains(&voter.voter) && !self.replaced_voters.contains(voter);
+        let can_vote = |voter: &&VoterKey| {
+            self.alive.contains(&voter.voter) && !self.replaced_voters.contains(voter)
+        };
         let alive = self.voters.iter().filter(can_vote).count();
         alive * 2 > self.voters.len()
     }
@@ -176,7 +209,9 @@ impl Liveness {
 
     /// Returns whether a broker is running and is neither paused nor stalled on disk I/O.
     pub(in crate::check) fn is_responsive(&self, process: ProcessId) -> bool {
-        self.is_live(process) && !self.paused.contains(&process) && !self.stalled.contains_key(&process)
+        self.is_live(process)
+            && !self.paused.contains(&process)
+            && !self.stalled.contains_key(&process)
     }
 
     /// Marks a process as stalled on disk I/O until its next event.
@@ -186,7 +221,8 @@ impl Liveness {
 
     /// Notes that a process emitted an event. Returns whether the event ends a disk stall.
     pub(in crate::check) fn end_stall(&mut self, process: ProcessId, now: Instant) -> bool {
-        // An event at the instant when the stall began comes from the same `step` call, so it does not end the stall.
+        // An event at the instant when the stall began comes from the same `step` call, so it does
+        // not end the stall.
         let has_resumed = self.stalled.get(&process).is_some_and(|at| *at < now);
         has_resumed && self.stalled.remove(&process).is_some()
     }
@@ -208,15 +244,23 @@ impl Liveness {
 
     /// Returns whether any live broker has not yet applied the latest metadata.
     pub(in crate::check) fn is_any_lagging(&self) -> bool {
-        self.brokers.iter().any(|broker| self.applied.get(&broker).copied().unwrap_or_default() < self.metadata_end)
+        self.brokers.iter().any(|broker| {
+            self.applied.get(&broker).copied().unwrap_or_default() < self.metadata_end
+        })
     }
 
-    /// Returns the live brokers that are overdue in applying committed metadata, each with the offset that it has reached.
+    /// Returns the live brokers that are overdue in applying committed metadata, each with the
+    /// offset that it has reached.
     pub(in crate::check) fn lagging_brokers(&self, now: Instant) -> Vec<(BrokerId, Offset)> {
         let is_old = |(at, _): &&(Instant, Offset)| at.plus(METADATA_APPLY_TIME) <= now;
-        let required = self.commits.iter().take_while(is_old).last().map_or(Offset::ZERO, |(_, end)| *end);
+        let required =
+            self.commits.iter().take_while(is_old).last().map_or(Offset::ZERO, |(_, end)| *end);
         let applied = |broker| self.applied.get(&broker).copied().unwrap_or_default();
-        self.brokers.iter().map(|broker| (broker, applied(broker))).filter(|(_, end)| *end < required).collect()
+        self.brokers
+            .iter()
+            .map(|broker| (broker, applied(broker)))
+            .filter(|(_, end)| *end < required)
+            .collect()
     }
 }
 

@@ -1,11 +1,13 @@
 //! The state that all checks share. This module contains no checks.
 //!
-//! * [`state`] applies each event and is the only module that modifies the state. [`run_state`] is the read-only view for custom
-//!   checks.
-//! * [`ledger`] stores each partition's committed log, and [`replica_log`] stores each replica's difference from that log.
-//! * [`liveness`], [`quiet_period`], [`electable`] and [`convergence`] track which processes are running and how long the cluster has been
-//!   free of faults.
-//! * [`comparison`] compares replicas. [`digests`] and [`ranges`] are collections of records and offsets.
+//! * [`state`] applies each event and is the only module that modifies the state. [`run_state`] is
+//!   the read-only view for custom checks.
+//! * [`ledger`] stores each partition's committed log, and [`replica_log`] stores each replica's
+//!   difference from that log.
+//! * [`liveness`], [`quiet_period`], [`electable`] and [`convergence`] track which processes are
+//!   running and how long the cluster has been free of faults.
+//! * [`comparison`] compares replicas. [`digests`] and [`ranges`] are collections of records and
+//!   offsets.
 
 pub(super) mod comparison;
 pub(super) mod convergence;

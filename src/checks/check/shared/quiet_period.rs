@@ -1,9 +1,11 @@
 //! Decides when the whole cluster is quiet, which is `heal-time` after the last disruption.
 //!
-//! The controller can also change the cluster on its own initiative. For example, it moves leadership back to the preferred
-//! replicas every `leader.imbalance.check.interval.seconds`. If the convergence check is due within one second of a change by the
-//! controller, the check is repeated one second later, at most three times. If a group coordinator moved, consumer groups have an
-//! additional `heal-time` to converge, because their members may still be waiting on dead connections.
+//! The controller can also change the cluster on its own initiative. For example, it moves
+//! leadership back to the preferred replicas every `leader.imbalance.check.interval.seconds`. If
+//! the convergence check is due within one second of a change by the controller, the check is
+//! repeated one second later, at most three times. If a group coordinator moved, consumer groups
+//! have an additional `heal-time` to converge, because their members may still be waiting on dead
+//! connections.
 
 use super::convergence::cluster_stalls;
 use crate::check::group::ObservedGroups;
@@ -16,7 +18,8 @@ use tribunal_model::time::{Duration, Instant};
 
 /// The time that brokers may take to apply a metadata change.
 const METADATA_APPLY_TIME: Duration = Duration::from_secs(1);
-/// The maximum number of consecutive postponements. A cluster that never stops changing has not converged.
+/// The maximum number of consecutive postponements. A cluster that never stops changing has not
+/// converged.
 const POSTPONEMENTS_MAX: u32 = 3;
 
 /// The shortest interval at which the checks look for stalls.
@@ -25,10 +28,11 @@ const SAMPLE_INTERVAL_MIN: Duration = Duration::from_millis(100);
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct QuietPeriod {
     heal_time: Duration,
-    /// The time at which convergence is evaluated next. After convergence has been evaluated, this field is `None` until the next
-    /// disruption.
+    /// The time at which convergence is evaluated next. After convergence has been evaluated, this
+    /// field is `None` until the next disruption.
     due: Option<Instant>,
-    /// The number of times that the convergence check was postponed because the cluster had just changed.
+    /// The number of times that the convergence check was postponed because the cluster had just
+    /// changed.
     postponements: u32,
     /// Whether consumer group assignments are currently required to stay unchanged.
     assignment_stability: AssignmentStability,
@@ -52,7 +56,8 @@ impl QuietPeriod {
         self.assignment_stability.end();
     }
 
-    /// Notes that a broker became a coordinator, either through a controller decision or because of a fault.
+    /// Notes that a broker became a coordinator, either through a controller decision or because of
+    /// a fault.
     pub(in crate::check) fn change_coordinator(&mut self, at: Instant) {
         self.coordinator_since = at;
         if self.assignment_stability.is_enforced() {
@@ -71,8 +76,8 @@ impl QuietPeriod {
         self.assignment_stability.change_topics();
     }
 
-    /// Returns the group ID if the event `fact` gives the group a new assignment for no valid reason. Call this method before the
-    /// event is applied.
+    /// Returns the group ID if the event `fact` gives the group a new assignment for no valid
+    /// reason. Call this method before the event is applied.
     pub(in crate::check) fn unexpected_assignment<'a>(
         &mut self,
         groups: &ObservedGroups,
@@ -84,7 +89,8 @@ impl QuietPeriod {
 
     /// Notes that a network link failed (`is_down` is true) or was restored.
     pub(in crate::check) fn count_link_change(&mut self, is_down: bool) {
-        self.failed_links = if is_down { self.failed_links + 1 } else { self.failed_links.saturating_sub(1) };
+        self.failed_links =
+            if is_down { self.failed_links + 1 } else { self.failed_links.saturating_sub(1) };
     }
 
     /// Returns whether it is time to evaluate convergence.
@@ -96,7 +102,10 @@ impl QuietPeriod {
     pub(in crate::check) fn advance(&mut self, state: &SharedState, now: Instant) -> bool {
         self.next_sample = now.plus(Duration(self.heal_time.0 / 10).max(SAMPLE_INTERVAL_MIN));
         // A new quiet period starts when a failed link is restored or a paused process resumes.
-        if self.due.take_if(|due| *due <= now).is_none() || self.failed_links > 0 || state.liveness.has_paused_process() {
+        if self.due.take_if(|due| *due <= now).is_none()
+            || self.failed_links > 0
+            || state.liveness.has_paused_process()
+        {
             return false;
         }
         let clocks_due = state.disruptions.clocks_caught_up_at().plus(self.heal_time);
@@ -104,8 +113,8 @@ impl QuietPeriod {
             self.due = Some(clocks_due);
             return false;
         }
-        // A metadata record was just committed and has not reached all brokers. Wait briefly, and then treat any broker that still
-        // has not applied the record as lagging.
+        // A metadata record was just committed and has not reached all brokers. Wait briefly, and
+        // then treat any broker that still has not applied the record as lagging.
         if state.liveness.is_any_lagging() && state.liveness.lagging_brokers(now).is_empty() {
             self.due = Some(now.plus(METADATA_APPLY_TIME));
             return false;
@@ -115,7 +124,8 @@ impl QuietPeriod {
         if !has_converged && is_changing && self.postpone(now.plus(METADATA_APPLY_TIME)) {
             return false;
         }
-        // Members find a new coordinator only after their requests to the old coordinator have timed out.
+        // Members find a new coordinator only after their requests to the old coordinator have
+        // timed out.
         let groups_due = self.coordinator_since.plus(self.heal_time);
         if groups_due > now {
             self.postpone(groups_due);

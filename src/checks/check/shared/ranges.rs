@@ -1,4 +1,5 @@
-//! A set of offsets stored as ranges. The set is compact when offsets are consecutive, as they almost always are.
+//! A set of offsets stored as ranges. The set is compact when offsets are consecutive, as they
+//! almost always are.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -30,7 +31,9 @@ impl Ranges {
             return false;
         }
         let (mut base, mut end) = (offset, offset.next());
-        if let Some((range_start_before, _)) = self.ranges.range(..offset).next_back().filter(|(_, end)| **end == offset) {
+        if let Some((range_start_before, _)) =
+            self.ranges.range(..offset).next_back().filter(|(_, end)| **end == offset)
+        {
             base = *range_start_before;
         }
         if let Some(after) = self.ranges.remove(&end) {
@@ -40,7 +43,8 @@ impl Ranges {
         true
     }
 
-    /// Returns the first offset of the range that contains the offset just before `end`, or `end` if there is no such range.
+    /// Returns the first offset of the range that contains the offset just before `end`, or `end`
+    /// if there is no such range.
     pub(in crate::check) fn range_start_before(&self, end: Offset) -> Offset {
         let run = self.ranges.range(..end).next_back().filter(|(_, after)| **after >= end);
         run.map_or(end, |(base, _)| *base)
@@ -74,17 +78,20 @@ mod tests {
             assert!(ranges.insert(Offset(offset)), "{offset} is new");
             assert!(!ranges.insert(Offset(offset)), "{offset} is known");
         }
-        let contained: Vec<u64> = (0..10).filter(|offset| ranges.contains(Offset(*offset))).collect();
+        let contained: Vec<u64> =
+            (0..10).filter(|offset| ranges.contains(Offset(*offset))).collect();
         assert_eq!(contained, [0, 1, 2, 3, 5, 7]);
         assert_eq!(ranges.ranges.len(), 3, "neighbours are one run");
         assert_eq!([4, 5, 6, 8].map(|end| ranges.range_start_before(Offset(end)).0), [0, 5, 5, 7]);
         let mut subset = Ranges::default();
         subset.insert(Offset(4));
         subset.extend(&ranges, Offset(3));
-        let contained_in_subset: Vec<u64> = (0..10).filter(|offset| subset.contains(Offset(*offset))).collect();
+        let contained_in_subset: Vec<u64> =
+            (0..10).filter(|offset| subset.contains(Offset(*offset))).collect();
         assert_eq!(contained_in_subset, [3, 4, 5, 7]);
         ranges.truncate(Offset(2));
-        let contained: Vec<u64> = (0..10).filter(|offset| ranges.contains(Offset(*offset))).collect();
+        let contained: Vec<u64> =
+            (0..10).filter(|offset| ranges.contains(Offset(*offset))).collect();
         assert_eq!(contained, [0, 1]);
     }
 }

@@ -1,6 +1,7 @@
 //! A read-only view of a run's state for custom checks ([`crate::check::CustomCheck`]).
 //!
-//! The state is derived entirely from events, without inspecting any broker. Reading the state has no side effects.
+//! The state is derived entirely from events, without inspecting any broker. Reading the state has
+//! no side effects.
 
 use crate::check::checks::Checks;
 use crate::check::counts::Counts;
@@ -53,22 +54,28 @@ impl<'a> RunState<'a> {
         self.ledger(partition)?.facts.as_deref()
     }
 
-    /// Returns the end offset (exclusive) of the committed records. A record is committed once the whole ISR has it, so the current
-    /// leader may not know this offset yet.
+    /// Returns the end offset (exclusive) of the committed records. A record is committed once the
+    /// whole ISR has it, so the current leader may not know this offset yet.
     #[must_use]
     pub fn committed_end(self, partition: TopicPartition) -> Offset {
         self.ledger(partition).map_or(Offset::ZERO, PartitionLedger::committed_end)
     }
 
-    /// Returns the committed record at an offset, even if retention or compaction has since removed the record.
+    /// Returns the committed record at an offset, even if retention or compaction has since removed
+    /// the record.
     #[must_use]
     pub fn committed(self, partition: TopicPartition, offset: Offset) -> Option<CommittedRecord> {
         let entry = self.ledger(partition)?.committed(offset)?;
-        Some(CommittedRecord { epoch: entry.epoch, digest: entry.digest, is_tombstone: entry.is_tombstone })
+        Some(CommittedRecord {
+            epoch: entry.epoch,
+            digest: entry.digest,
+            is_tombstone: entry.is_tombstone,
+        })
     }
 
-    /// Returns whether a consumer that reaches `offset` can expect to receive the record. The record must be committed, must not
-    /// have been removed from any replica, and must be neither a transaction marker nor aborted.
+    /// Returns whether a consumer that reaches `offset` can expect to receive the record. The
+    /// record must be committed, must not have been removed from any replica, and must be neither a
+    /// transaction marker nor aborted.
     #[must_use]
     pub fn is_readable(self, partition: TopicPartition, offset: Offset) -> bool {
         self.ledger(partition).is_some_and(|ledger| ledger.is_readable(offset))

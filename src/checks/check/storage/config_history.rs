@@ -1,11 +1,11 @@
 //! Tracks each topic's configuration history and the versions that a broker may be using.
 //!
-//! The event for a configuration change is emitted when the change is committed, but a broker uses the change only after applying
-//! that part of the metadata log. The broker may use either the old or the new configuration until it has applied metadata that was
-//! committed after the change.
+//! The event for a configuration change is emitted when the change is committed, but a broker uses
+//! the change only after applying that part of the metadata log. The broker may use either the old
+//! or the new configuration until it has applied metadata that was committed after the change.
 //!
-//! Invariant: old versions are never discarded, because a broker may be disconnected forever. Callers pass the metadata offset that
-//! the broker has applied.
+//! Invariant: old versions are never discarded, because a broker may be disconnected forever.
+//! Callers pass the metadata offset that the broker has applied.
 //!
 //! A broker with its own dynamic defaults has a separate copy of the histories.
 
@@ -18,7 +18,8 @@ use tribunal_model::ids::{Offset, ProcessId, TopicId};
 /// The resource name for cluster-wide broker settings.
 const CLUSTER: &str = "cluster";
 
-/// A version of a topic's configuration, and the metadata offset by which it has definitely taken effect.
+/// A version of a topic's configuration, and the metadata offset by which it has definitely taken
+/// effect.
 #[derive(Clone, Debug)]
 struct ConfigVersion {
     config: TopicConfig,
@@ -34,7 +35,8 @@ struct ConfigHistory {
     versions: Vec<ConfigVersion>,
 }
 
-/// The configuration histories of all topics, keyed by name. A recreated topic replaces the deleted topic.
+/// The configuration histories of all topics, keyed by name. A recreated topic replaces the deleted
+/// topic.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ConfigHistories {
     /// The defaults from the brokers' static configuration.
@@ -56,25 +58,32 @@ impl ConfigHistories {
     }
 
     pub(super) fn create(&mut self, facts: &TopicFacts) {
-        // A new controller may report an existing topic again, which must not reset the topic's configuration history.
+        // A new controller may report an existing topic again, which must not reset the topic's
+        // configuration history.
         if self.names.contains_key(&facts.id) {
             return;
         }
         self.brokers.values_mut().for_each(|broker| broker.create(facts));
-        let mut topic = ConfigHistory { id: facts.id, overrides: facts.config.iter().cloned().collect(), versions: Vec::new() };
+        let mut topic = ConfigHistory {
+            id: facts.id,
+            overrides: facts.config.iter().cloned().collect(),
+            versions: Vec::new(),
+        };
         let Some(defaults) = self.defaults() else { return };
         topic.change(&defaults, Offset::ZERO);
         self.names.insert(facts.id, facts.name.clone());
         self.topics.insert(facts.name.clone(), topic);
     }
 
-    /// Applies a configuration change that was reported when the committed metadata ended at `committed`. Returns the affected
-    /// topics.
+    /// Applies a configuration change that was reported when the committed metadata ended at
+    /// `committed`. Returns the affected topics.
     pub(super) fn change(&mut self, change: &ConfigFacts, committed: Offset) -> Vec<TopicId> {
         let is_default = matches!(Owner::Broker.lookup(&change.key), Lookup::TopicDefault(_));
         if is_default && change.resource != CLUSTER && !self.topics.contains_key(&change.resource) {
-            let mut histories =
-                self.brokers.remove(&change.resource).unwrap_or_else(|| Self { brokers: SortedMap::new(), ..self.clone() });
+            let mut histories = self
+                .brokers
+                .remove(&change.resource)
+                .unwrap_or_else(|| Self { brokers: SortedMap::new(), ..self.clone() });
             set(&mut histories.broker, change);
             let topics = histories.apply_defaults(committed);
             self.brokers.insert(change.resource.clone(), histories);
@@ -106,22 +115,32 @@ impl ConfigHistories {
             if let Lookup::TopicDefault(synonym) = Owner::Broker.lookup(key) {
                 let units = value.parse::<u64>().ok().filter(|_| synonym.factor > 1);
                 let scaled = units.map(|units| units.saturating_mul(synonym.factor).to_string());
-                // Invalid values are rejected before an event is emitted, so the error can be ignored.
+                // Invalid values are rejected before an event is emitted, so the error can be
+                // ignored.
                 let _ = config.set(synonym.topic, scaled.as_deref().unwrap_or(value));
             }
         }
         Some(config)
     }
 
-    /// Returns the versions that a broker may be using if it has applied the metadata up to `applied`, oldest first.
+    /// Returns the versions that a broker may be using if it has applied the metadata up to
+    /// `applied`, oldest first.
     pub(super) fn possible_versions(
         &self,
         broker: ProcessId,
         topic: TopicId,
         applied: Offset,
     ) -> impl Iterator<Item = &TopicConfig> {
-        let histories = if self.brokers.is_empty() { self } else { self.brokers.get(&broker.to_string()).unwrap_or(self) };
-        let topic = self.names.get(&topic).and_then(|name| histories.topics.get(name)).filter(|history| history.id == topic);
+        let histories = if self.brokers.is_empty() {
+            self
+        } else {
+            self.brokers.get(&broker.to_string()).unwrap_or(self)
+        };
+        let topic = self
+            .names
+            .get(&topic)
+            .and_then(|name| histories.topics.get(name))
+            .filter(|history| history.id == topic);
         let versions = topic.map_or(&[][..], |topic| topic.versions.as_slice());
         let last_applied = versions.iter().rposition(|version| applied > version.effective_after);
         versions.iter().skip(last_applied.unwrap_or_default()).map(|version| &version.config)
@@ -138,7 +157,11 @@ impl ConfigHistories {
 
     /// Returns the controller's current version of the topic's configuration.
     pub(super) fn current(&self, topic: TopicId) -> Option<&TopicConfig> {
-        let topic = self.names.get(&topic).and_then(|name| self.topics.get(name)).filter(|history| history.id == topic)?;
+        let topic = self
+            .names
+            .get(&topic)
+            .and_then(|name| self.topics.get(name))
+            .filter(|history| history.id == topic)?;
         topic.versions.last().map(|version| &version.config)
     }
 }
@@ -147,7 +170,8 @@ impl ConfigHistory {
     fn change(&mut self, defaults: &TopicConfig, effective_after: Offset) {
         let mut config = defaults.clone();
         for (key, value) in &self.overrides {
-            // Some configuration keys are accepted but have no effect in the simulator, so they leave `config` unchanged.
+            // Some configuration keys are accepted but have no effect in the simulator, so they
+            // leave `config` unchanged.
             let _ = config.set(key, value);
         }
         if self.versions.last().is_none_or(|last| last.config != config) {
@@ -170,7 +194,11 @@ mod tests {
     use tribunal_model::time::Duration;
 
     fn change(resource: &str, key: &str, value: Option<&str>) -> ConfigFacts {
-        ConfigFacts { resource: resource.to_owned(), key: key.to_owned(), value: value.map(str::to_owned) }
+        ConfigFacts {
+            resource: resource.to_owned(),
+            key: key.to_owned(),
+            value: value.map(str::to_owned),
+        }
     }
 
     #[test]
@@ -178,19 +206,35 @@ mod tests {
         let mut histories = ConfigHistories::new(&TopicConfig::of(Profile::Kafka));
         let id = TopicId(1);
         let config = vec![("retention.ms".to_owned(), "1000".to_owned())];
-        histories.create(&TopicFacts { id, name: "orders".to_owned(), partitions: 1, replication_factor: 1, config });
+        histories.create(&TopicFacts {
+            id,
+            name: "orders".to_owned(),
+            partitions: 1,
+            replication_factor: 1,
+            config,
+        });
         let visible = |histories: &ConfigHistories, applied| {
             histories
-                .possible_versions(ProcessId::Broker(tribunal_model::ids::BrokerId(1)), id, Offset(applied))
+                .possible_versions(
+                    ProcessId::Broker(tribunal_model::ids::BrokerId(1)),
+                    id,
+                    Offset(applied),
+                )
                 .map(|config| config.retention_ms.as_millis())
                 .collect::<Vec<_>>()
         };
         assert_eq!(visible(&histories, 0), [1_000]);
-        assert_eq!(histories.change(&change("orders", "retention.ms", Some("500")), Offset(7)), [id]);
+        assert_eq!(
+            histories.change(&change("orders", "retention.ms", Some("500")), Offset(7)),
+            [id]
+        );
         assert_eq!((visible(&histories, 7), visible(&histories, 8)), (vec![1_000, 500], vec![500]));
         histories.change(&change("orders", "retention.ms", None), Offset(9));
         histories.change(&change("cluster", "log.retention.hours", Some("2")), Offset(9));
-        assert_eq!(histories.current(id).map(|config| config.retention_ms), Some(Duration::from_secs(7_200)));
+        assert_eq!(
+            histories.current(id).map(|config| config.retention_ms),
+            Some(Duration::from_secs(7_200))
+        );
         histories.change(&change("cluster", "log.retention.hours", None), Offset(11));
         assert_eq!(visible(&histories, 12), [7 * 24 * 3_600_000]);
         histories.change(&change("b1", "log.retention.ms", Some("1")), Offset(12));

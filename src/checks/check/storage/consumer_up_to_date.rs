@@ -1,19 +1,22 @@
-//! `reader-up-to-date`: a consumer that has read to the end of a compacted topic has the latest value of every key.
+//! `reader-up-to-date`: a consumer that has read to the end of a compacted topic has the latest
+//! value of every key.
 //!
-//! A consumer that starts after compaction reads fewer records than one that started earlier, but should end up with the same
-//! values. However, a tombstone is retained only for `delete.retention.ms`. A consumer that read the old value and resumes after
-//! the tombstone is gone never sees the deletion. Kafka allows a consumer to miss a deletion in this way, so the check is only
-//! advisory.
+//! A consumer that starts after compaction reads fewer records than one that started earlier, but
+//! should end up with the same values. However, a tombstone is retained only for
+//! `delete.retention.ms`. A consumer that read the old value and resumes after the tombstone is
+//! gone never sees the deletion. Kafka allows a consumer to miss a deletion in this way, so the
+//! check is only advisory.
 //!
-//! The check fails at the `PollReturned` event at which a consumer reaches the end of the committed log, if the consumer missed the
-//! latest record of some key.
+//! The check fails at the `PollReturned` event at which a consumer reaches the end of the committed
+//! log, if the consumer missed the latest record of some key.
 //!
-//! The check discards the values that a consumer has read whenever the consumer's position is set: at startup, after a seek or an
-//! offset reset, or when the partition changes owner. The consumer is not expected to read any records before its new position.
+//! The check discards the values that a consumer has read whenever the consumer's position is set:
+//! at startup, after a seek or an offset reset, or when the partition changes owner. The consumer
+//! is not expected to read any records before its new position.
 //!
-//! Invariant: a key is stale if the consumer did not read the key's latest record below its position. However, the key is not stale
-//! if the missed record and the last consumed record are both tombstones. The check does not track any keys until the consumer
-//! skips a record.
+//! Invariant: a key is stale if the consumer did not read the key's latest record below its
+//! position. However, the key is not stale if the missed record and the last consumed record are
+//! both tombstones. The check does not track any keys until the consumer skips a record.
 //!
 //! The check is not exercised if no consumer reached the end of a compacted topic.
 
@@ -33,7 +36,8 @@ use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
 /// The state of a key after the consumer missed its latest record.
 #[derive(Clone, Copy, Debug)]
 struct MissedRecord {
-    /// The offset of the last record that the consumer read for the key, or `None` if it read no such record.
+    /// The offset of the last record that the consumer read for the key, or `None` if it read no
+    /// such record.
     last_read: Option<Offset>,
     /// The offset of the key's latest record, which the consumer missed.
     missing: Offset,
@@ -57,8 +61,16 @@ pub(in super::super) struct ConsumerUpToDate {
 
 impl ConsumerUpToDate {
     /// Checks a `PollReturned` event for a compacted topic.
-    fn evaluate(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, chains: &KeyChains, poll: &PollFacts) {
-        let Some(consumer) = self.consumers.get_mut(&(ctx.event.process, poll.partition)) else { return };
+    fn evaluate(
+        &mut self,
+        ctx: CheckContext<'_>,
+        ledger: &PartitionLedger,
+        chains: &KeyChains,
+        poll: &PollFacts,
+    ) {
+        let Some(consumer) = self.consumers.get_mut(&(ctx.event.process, poll.partition)) else {
+            return;
+        };
         for record in &poll.records {
             consumer.skip_to(ledger, chains, record.offset);
             consumer.mark_read(ledger, record.offset);
@@ -70,7 +82,11 @@ impl ConsumerUpToDate {
         }
         self.finding.count_case();
         if let Some(missed) = consumer.missed.values().min_by_key(|missed| missed.missing) {
-            let kind = if missed.last_read.is_some() { ViolationKind("stale-value") } else { ViolationKind("missing-value") };
+            let kind = if missed.last_read.is_some() {
+                ViolationKind("stale-value")
+            } else {
+                ViolationKind("missing-value")
+            };
             let detail = missed.describe(ctx, ledger);
             self.finding.violate(ctx, kind, Some(ledger.position(missed.missing)), detail);
         }
@@ -80,7 +96,8 @@ impl ConsumerUpToDate {
 impl Check for ConsumerUpToDate {
     const INFO: CheckInfo = CheckInfo {
         name: "reader-up-to-date",
-        sentence: "A consumer at the end of a compacted topic has the latest value of every key (advisory: tombstones expire).",
+        sentence: "A consumer at the end of a compacted topic has the latest value of every key \
+                   (advisory: tombstones expire).",
         needs: "reads to the end of a compacted topic",
         unexercised: "no consumer reached the end of a compacted topic",
         advisory: true,
@@ -94,12 +111,17 @@ impl Check for ConsumerUpToDate {
         let consumer = ctx.event.process;
         match &ctx.event.fact {
             Fact::Client(ClientFact::PositionSet { partition, offset, .. }) => {
-                self.consumers
-                    .insert((consumer, *partition), ConsumedKeys { from: *offset, next: *offset, ..ConsumedKeys::default() });
+                self.consumers.insert(
+                    (consumer, *partition),
+                    ConsumedKeys { from: *offset, next: *offset, ..ConsumedKeys::default() },
+                );
             }
             Fact::Client(ClientFact::PollReturned { poll }) => {
                 // Records are linked by key only in compacted topics.
-                let state = shared.ledger.partition(poll.partition).zip(shared.retention_state.chains(poll.partition));
+                let state = shared
+                    .ledger
+                    .partition(poll.partition)
+                    .zip(shared.retention_state.chains(poll.partition));
                 if let Some((ledger, chains)) = state {
                     self.evaluate(ctx, ledger, chains, poll);
                 }
@@ -114,13 +136,20 @@ impl Check for ConsumerUpToDate {
                     self.consumers.remove(&(consumer, *partition));
                 }
             }
-            Fact::World(fact) if fact.is_end_of_process() => self.consumers.retain(|(process, _), _| *process != consumer),
+            Fact::World(fact) if fact.is_end_of_process() => {
+                self.consumers.retain(|(process, _), _| *process != consumer)
+            }
             _ => {}
         }
     }
 
     #[inline(always)]
-    fn on_change(&mut self, _ctx: CheckContext<'_>, _shared: Shared<'_>, change: ObservedChange<'_>) {
+    fn on_change(
+        &mut self,
+        _ctx: CheckContext<'_>,
+        _shared: Shared<'_>,
+        change: ObservedChange<'_>,
+    ) {
         if let ObservedChange::CommittedLogTruncated { partition, lost: [_, ..], .. } = change {
             self.consumers.retain(|(_, entry_partition), _| *entry_partition != partition);
         }
@@ -144,16 +173,23 @@ impl ConsumedKeys {
     /// Marks the record at `offset` as read.
     fn mark_read(&mut self, ledger: &PartitionLedger, offset: Offset) {
         self.next = self.next.max(offset.next());
-        if let Some(key) = ledger.committed(offset).filter(|_| !self.missed.is_empty()).and_then(|entry| entry.key) {
+        if let Some(key) =
+            ledger.committed(offset).filter(|_| !self.missed.is_empty()).and_then(|entry| entry.key)
+        {
             self.missed.remove(&key);
         }
     }
 
     fn mark_missed(&mut self, ledger: &PartitionLedger, chains: &KeyChains, missing: Offset) {
         // Transaction markers and aborted records do not set a key's value.
-        let Some(entry) = ledger.committed(missing).filter(|_| !ledger.transactions.is_hidden(missing)) else { return };
+        let Some(entry) =
+            ledger.committed(missing).filter(|_| !ledger.transactions.is_hidden(missing))
+        else {
+            return;
+        };
         let Some(key) = entry.key else { return };
-        // If an earlier record with this key was also skipped, the last record that the consumer read for the key is already known.
+        // If an earlier record with this key was also skipped, the last record that the consumer
+        // read for the key is already known.
         let existing = self.missed.get(&key).and_then(|missed| missed.last_read);
         let was_read = |offset: &Offset| *offset >= self.from && !self.gaps.contains(*offset);
         let last_read = chains.before(missing).filter(was_read).or(existing);
@@ -177,8 +213,8 @@ impl MissedRecord {
         let name = ctx.names.process(ctx.event.process);
         let location = ctx.names.location(ledger.partition, self.missing);
         format!(
-            "{name} missed the record at {location}, which {action} a key, because the record was removed before it was read; \
-             {name} reached the end of the log and {consumer_state}"
+            "{name} missed the record at {location}, which {action} a key, because the record was \
+             removed before it was read; {name} reached the end of the log and {consumer_state}"
         )
     }
 }

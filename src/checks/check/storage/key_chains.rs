@@ -1,7 +1,7 @@
 //! Links each committed record in a partition to the previous and next records with the same key.
 //!
-//! Invariant: the links cover the committed log from its beginning. Adding a record costs one lookup of the latest record with the
-//! same key.
+//! Invariant: the links cover the committed log from its beginning. Adding a record costs one
+//! lookup of the latest record with the same key.
 
 use std::num::NonZeroU64;
 use tribunal_model::sorted::SortedMap;

@@ -1,7 +1,8 @@
 //! The checks that cover time-based retention, size-based retention and log compaction.
 //!
-//! The `config_history` module tracks topic configurations, and the `clocks` module tracks the brokers' wall clocks. The `segments` module
-//! tracks the segments of each log, and the `key_chains` module links committed records that have the same key.
+//! The `config_history` module tracks topic configurations, and the `clocks` module tracks the
+//! brokers' wall clocks. The `segments` module tracks the segments of each log, and the
+//! `key_chains` module links committed records that have the same key.
 
 mod clocks;
 pub(super) mod compaction_contract;
@@ -44,7 +45,9 @@ impl RetentionState {
 
     /// Returns whether the leaders of a topic set the timestamps of its records.
     pub(super) fn has_log_append_time(&self, topic: TopicId) -> bool {
-        self.configs.current(topic).is_some_and(|config| config.message_timestamp_type == TimestampType::LogAppendTime)
+        self.configs
+            .current(topic)
+            .is_some_and(|config| config.message_timestamp_type == TimestampType::LogAppendTime)
     }
 
     pub(super) fn create(&mut self, facts: &TopicFacts) {
@@ -83,12 +86,20 @@ impl RetentionState {
     pub(super) fn commit(&mut self, ledger: &PartitionLedger, commit: &CommitAdvance) {
         if self.compacted.contains(&ledger.partition.topic) {
             let chains = self.chains.entry(ledger.partition).or_default();
-            // The previously committed records are already linked, unless compaction was only just enabled for the topic. The key
-            // of a transaction marker encodes the outcome of the transaction, so it is not treated as a record key.
-            let without_key =
-                |offset, entry| if ledger.transactions.is_marker(offset) { ComparedRecord { key: None, ..entry } } else { entry };
+            // The previously committed records are already linked, unless compaction was only just
+            // enabled for the topic. The key of a transaction marker encodes the outcome of the
+            // transaction, so it is not treated as a record key.
+            let without_key = |offset, entry| {
+                if ledger.transactions.is_marker(offset) {
+                    ComparedRecord { key: None, ..entry }
+                } else {
+                    entry
+                }
+            };
             let offsets = (chains.end().0..commit.to.0).map(Offset);
-            let entries = offsets.map_while(|offset| ledger.committed(offset).map(|entry| without_key(offset, entry)));
+            let entries = offsets.map_while(|offset| {
+                ledger.committed(offset).map(|entry| without_key(offset, entry))
+            });
             entries.for_each(|entry| chains.push(entry));
         }
     }
@@ -96,12 +107,14 @@ impl RetentionState {
     /// Unlinks the records that were lost when the committed log was truncated.
     pub(super) fn truncate_committed(&mut self, ledger: &PartitionLedger, lost: &[ComparedRecord]) {
         if let Some(chains) = self.chains.get_mut(&ledger.partition) {
-            let linked = usize::try_from(chains.end().since(ledger.committed_end())).unwrap_or(usize::MAX);
+            let linked =
+                usize::try_from(chains.end().since(ledger.committed_end())).unwrap_or(usize::MAX);
             chains.pop(lost.get(..linked).unwrap_or(lost));
         }
     }
 
-    /// Returns a partition's committed records linked by key, or `None` if the topic was never compacted.
+    /// Returns a partition's committed records linked by key, or `None` if the topic was never
+    /// compacted.
     pub(super) fn chains(&self, partition: TopicPartition) -> Option<&KeyChains> {
         self.chains.get(&partition)
     }

@@ -1,8 +1,9 @@
 //! Tracks the sizes and ages of one replica's log segments for `retention-contract`.
 //!
-//! Invariant: batches are in offset order. `base_offsets` holds the base offsets of the segments, and the first base offset is at or below
-//! the first batch. An unknown segment boundary makes a segment look newer and larger than it is, so a segment is never wrongly
-//! considered eligible for deletion.
+//! Invariant: batches are in offset order. `base_offsets` holds the base offsets of the segments,
+//! and the first base offset is at or below the first batch. An unknown segment boundary makes a
+//! segment look newer and larger than it is, so a segment is never wrongly considered eligible for
+//! deletion.
 //!
 //! The cost of an event is proportional to the number of batches that it adds or removes.
 
@@ -12,8 +13,8 @@ use tribunal_model::event::{BatchFacts, CleanedFacts, RecoveryFacts};
 use tribunal_model::ids::Offset;
 use tribunal_model::time::{Instant, Timestamp};
 
-/// A range of offsets that is tracked as a unit, with one size and one age. A range is either a record batch or the result of
-/// compacting adjacent segments.
+/// A range of offsets that is tracked as a unit, with one size and one age. A range is either a
+/// record batch or the result of compacting adjacent segments.
 #[derive(Clone, Copy, Debug)]
 struct StoredRange {
     base: Offset,
@@ -21,7 +22,8 @@ struct StoredRange {
     size: u64,
     /// The largest timestamp in the range.
     max_timestamp: Timestamp,
-    /// Whether compaction may have removed records, in which case all remaining records may be older than `max_timestamp`.
+    /// Whether compaction may have removed records, in which case all remaining records may be
+    /// older than `max_timestamp`.
     is_sparse: bool,
     /// The time at which this replica appended the range.
     written_at: Instant,
@@ -42,7 +44,8 @@ pub(super) struct SegmentStats {
     pub(super) written_at: Instant,
 }
 
-/// The sizes and ages of one replica's log segments, which are compared with `retention.bytes` and `retention.ms`.
+/// The sizes and ages of one replica's log segments, which are compared with `retention.bytes` and
+/// `retention.ms`.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Segments {
     ranges: VecDeque<StoredRange>,
@@ -52,16 +55,25 @@ pub(super) struct Segments {
 
 impl Segments {
     pub(super) fn write(&mut self, batch: &BatchFacts, written_at: Instant) {
-        let max_timestamp = batch.records.iter().map(|record| record.timestamp).max().unwrap_or(Timestamp::NONE);
+        let max_timestamp =
+            batch.records.iter().map(|record| record.timestamp).max().unwrap_or(Timestamp::NONE);
         let size = u64::from(batch.size);
         if self.base_offsets.is_empty() {
             self.base_offsets.push_back(batch.base);
         }
         self.size += size;
         let end = batch.last.next();
-        // A compacted batch keeps its first and last offsets, so removed records appear as missing offsets.
+        // A compacted batch keeps its first and last offsets, so removed records appear as missing
+        // offsets.
         let is_sparse = end.since(batch.base) > batch.records.len() as u64;
-        self.ranges.push_back(StoredRange { base: batch.base, end, size, max_timestamp, is_sparse, written_at });
+        self.ranges.push_back(StoredRange {
+            base: batch.base,
+            end,
+            size,
+            max_timestamp,
+            is_sparse,
+            written_at,
+        });
     }
 
     pub(super) fn roll(&mut self, base: Offset) {
@@ -72,7 +84,9 @@ impl Segments {
         while let Some(range) = self.ranges.pop_back_if(|range| range.end > to) {
             self.size -= range.size;
         }
-        while self.base_offsets.len() > 1 && self.base_offsets.pop_back_if(|base| *base > to).is_some() {}
+        while self.base_offsets.len() > 1
+            && self.base_offsets.pop_back_if(|base| *base > to).is_some()
+        {}
     }
 
     /// Removes the segments that lie entirely below `start`, but always keeps the last segment.
@@ -145,25 +159,46 @@ impl Segments {
 
     /// Returns the oldest segment, or `None` if the log is empty.
     pub(super) fn oldest(&self) -> Option<SegmentStats> {
-        let end = self.base_offsets.get(1).copied().or_else(|| self.ranges.back().map(|range| range.end))?;
+        let end = self
+            .base_offsets
+            .get(1)
+            .copied()
+            .or_else(|| self.ranges.back().map(|range| range.end))?;
         self.segment(self.base_offsets.front().copied().or_else(|| self.first())?, end)
     }
 
     /// Returns the segment between two offsets, or `None` if that range contains no batch.
     pub(super) fn segment(&self, base: Offset, end: Offset) -> Option<SegmentStats> {
-        let mut ranges = self.ranges.iter().skip_while(|range| range.end <= base).take_while(|range| range.base < end).peekable();
+        let mut ranges = self
+            .ranges
+            .iter()
+            .skip_while(|range| range.end <= base)
+            .take_while(|range| range.base < end)
+            .peekable();
         ranges.peek()?;
-        let empty = SegmentStats { base, end, size: 0, max_timestamp: None, is_sparse: false, written_at: Instant::ZERO };
-        Some(ranges.fold(empty, |segment, range| SegmentStats {
-            size: segment.size + range.size,
-            max_timestamp: segment.max_timestamp.max((range.max_timestamp >= Timestamp(0)).then_some(range.max_timestamp)),
-            is_sparse: segment.is_sparse || range.is_sparse,
-            written_at: segment.written_at.max(range.written_at),
-            ..segment
+        let empty = SegmentStats {
+            base,
+            end,
+            size: 0,
+            max_timestamp: None,
+            is_sparse: false,
+            written_at: Instant::ZERO,
+        };
+        Some(ranges.fold(empty, |segment, range| {
+            SegmentStats {
+                size: segment.size + range.size,
+                max_timestamp: segment
+                    .max_timestamp
+                    .max((range.max_timestamp >= Timestamp(0)).then_some(range.max_timestamp)),
+                is_sparse: segment.is_sparse || range.is_sparse,
+                written_at: segment.written_at.max(range.written_at),
+                ..segment
+            }
         }))
     }
 
-    /// Adds a segment boundary at the first batch if no known segment starts at or before that batch.
+    /// Adds a segment boundary at the first batch if no known segment starts at or before that
+    /// batch.
     fn ensure_first_segment(&mut self) {
         let is_before = |first: &Offset| self.base_offsets.front().is_none_or(|base| first < base);
         if let Some(first) = self.first().filter(is_before) {

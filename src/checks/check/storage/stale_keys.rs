@@ -1,8 +1,8 @@
-//! Tracks the keys that have an outdated value in one replica's log. A key becomes stale when compaction removes the newer record
-//! on other replicas before this replica fetches it.
+//! Tracks the keys that have an outdated value in one replica's log. A key becomes stale when
+//! compaction removes the newer record on other replicas before this replica fetches it.
 //!
-//! Invariant: a key is listed if its latest record is missing from the log and the log has an earlier record with that key, unless
-//! both records are tombstones.
+//! Invariant: a key is listed if its latest record is missing from the log and the log has an
+//! earlier record with that key, unless both records are tombstones.
 
 use std::num::NonZeroU64;
 use tribunal_model::sorted::SortedMap;
@@ -20,7 +20,8 @@ pub(super) struct StaleKey {
     pub(super) stale_offset: Offset,
     /// The offset of the newer record with the same key, which is missing from the log.
     pub(super) missing: Offset,
-    /// The offset of a record that follows the missing record and supersedes the outdated value, if the log has one.
+    /// The offset of a record that follows the missing record and supersedes the outdated value, if
+    /// the log has one.
     superseded_at: Option<Offset>,
 }
 
@@ -29,7 +30,8 @@ pub(super) struct StaleKey {
 pub(super) struct StaleKeys(SortedMap<NonZeroU64, StaleKey>);
 
 impl StaleKeys {
-    /// Updates the stale keys after an append. `filled` lists the missing offsets before and within the batch.
+    /// Updates the stale keys after an append. `filled` lists the missing offsets before and within
+    /// the batch.
     pub(super) fn write(
         &mut self,
         ledger: &PartitionLedger,
@@ -54,15 +56,32 @@ impl StaleKeys {
     }
 
     /// Handles a committed record that is missing from the log.
-    fn mark_missing(&mut self, ledger: &PartitionLedger, replica: &ReplicaLog, chains: &KeyChains, missing: Offset) {
+    fn mark_missing(
+        &mut self,
+        ledger: &PartitionLedger,
+        replica: &ReplicaLog,
+        chains: &KeyChains,
+        missing: Offset,
+    ) {
         // An aborted record does not set a key's value.
-        let Some(entry) = ledger.committed(missing).filter(|_| !ledger.transactions.is_hidden(missing)) else { return };
+        let Some(entry) =
+            ledger.committed(missing).filter(|_| !ledger.transactions.is_hidden(missing))
+        else {
+            return;
+        };
         let Some(key) = entry.key else { return };
-        // If an earlier record with this key is also missing, the offset of the outdated value is already known.
-        let existing =
-            self.0.get(&key).filter(|stale_key| stale_key.superseded_at.is_none()).map(|stale_key| stale_key.stale_offset);
-        let is_present = |offset: &Offset| *offset >= replica.start && !replica.gaps.contains(*offset);
-        let Some(stale_offset) = chains.before(missing).filter(is_present).or(existing) else { return };
+        // If an earlier record with this key is also missing, the offset of the outdated value is
+        // already known.
+        let existing = self
+            .0
+            .get(&key)
+            .filter(|stale_key| stale_key.superseded_at.is_none())
+            .map(|stale_key| stale_key.stale_offset);
+        let is_present =
+            |offset: &Offset| *offset >= replica.start && !replica.gaps.contains(*offset);
+        let Some(stale_offset) = chains.before(missing).filter(is_present).or(existing) else {
+            return;
+        };
         let is_deleted = |offset| ledger.committed(offset).is_some_and(|entry| entry.is_tombstone);
         if is_deleted(stale_offset) && entry.is_tombstone {
             self.0.remove(&key);
@@ -81,7 +100,9 @@ impl StaleKeys {
 
     /// Returns the first stale key that a consumer would see when reading the log from `start`.
     pub(super) fn first(&self, start: Offset) -> Option<StaleKey> {
-        let stale_key = self.0.values().filter(|stale_key| stale_key.superseded_at.is_none() && stale_key.stale_offset >= start);
+        let stale_key = self.0.values().filter(|stale_key| {
+            stale_key.superseded_at.is_none() && stale_key.stale_offset >= start
+        });
         stale_key.copied().min_by_key(|stale_key| stale_key.stale_offset)
     }
 }

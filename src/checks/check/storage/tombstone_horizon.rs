@@ -1,7 +1,8 @@
 //! `tombstone-horizon`: a batch's delete horizon never changes on a replica.
 //!
-//! The first cleaning that retains a tombstone writes the delete horizon into the tombstone's batch (KIP-534). If every cleaning
-//! moved the horizon, tombstones would remain for as long as the log had records to clean (KAFKA-8522).
+//! The first cleaning that retains a tombstone writes the delete horizon into the tombstone's batch
+//! (KIP-534). If every cleaning moved the horizon, tombstones would remain for as long as the log
+//! had records to clean (KAFKA-8522).
 //!
 //! The check fails at a `SegmentCleaned` event that sets a batch's horizon a second time.
 //!
@@ -39,11 +40,17 @@ impl TombstoneHorizon {
                 old.0,
                 horizon.0,
             );
-            self.finding.violate(ctx, ViolationKind("horizon-moved"), Some(LogPosition::new(cleaned.partition, *batch)), detail);
+            self.finding.violate(
+                ctx,
+                ViolationKind("horizon-moved"),
+                Some(LogPosition::new(cleaned.partition, *batch)),
+                detail,
+            );
         }
     }
 
-    /// Discards the horizons of the batches at or after `from`, because those batches were removed or replaced.
+    /// Discards the horizons of the batches at or after `from`, because those batches were removed
+    /// or replaced.
     fn forget(&mut self, process: ProcessId, partition: TopicPartition, from: Offset) {
         if let Some(replica) = self.replicas.get_mut(&(process, partition)) {
             replica.split_off(&from);
@@ -68,13 +75,18 @@ impl Check for TombstoneHorizon {
         let process = ctx.event.process;
         match &ctx.event.fact {
             Fact::Log(LogFact::SegmentCleaned { cleaned }) => self.clean(ctx, cleaned),
-            Fact::Log(LogFact::LogTruncated { partition, to, .. }) => self.forget(process, *partition, *to),
+            Fact::Log(LogFact::LogTruncated { partition, to, .. }) => {
+                self.forget(process, *partition, *to)
+            }
             Fact::Log(LogFact::LogCreated { partition } | LogFact::LogDeleted { partition }) => {
                 self.forget(process, *partition, Offset::ZERO);
             }
             // The original segments were restored, and their batches have no delete horizon.
-            Fact::Log(LogFact::SwapRecovered { partition, base, was_completed: false }) => self.forget(process, *partition, *base),
-            // After data loss or corruption, the disk may hold a version of a batch from before it was cleaned.
+            Fact::Log(LogFact::SwapRecovered { partition, base, was_completed: false }) => {
+                self.forget(process, *partition, *base)
+            }
+            // After data loss or corruption, the disk may hold a version of a batch from before it
+            // was cleaned.
             Fact::World(
                 WorldFact::DiskLost { .. }
                 | WorldFact::DiskReplaced { .. }

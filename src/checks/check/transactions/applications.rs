@@ -1,4 +1,5 @@
-//! The applications' view of their transactions, including the records sent in each transaction and the reported outcome.
+//! The applications' view of their transactions, including the records sent in each transaction and
+//! the reported outcome.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -22,7 +23,8 @@ pub(in super::super) struct ApplicationTransaction {
     /// The transaction's number, where 1 is the application's first transaction.
     pub(in super::super) number: u32,
     pub(in super::super) outcome: KnownOutcome,
-    /// Whether any record of the transaction was committed (`is_committed`) or aborted (`is_aborted`).
+    /// Whether any record of the transaction was committed (`is_committed`) or aborted
+    /// (`is_aborted`).
     pub(super) is_committed: bool,
     pub(super) is_aborted: bool,
 }
@@ -45,13 +47,24 @@ struct TransactionalSend {
 
 impl ApplicationTransactions {
     /// Applies a client event. Returns the transaction whose outcome the event reports, if any.
-    pub(in super::super) fn apply(&mut self, process: ProcessId, fact: &ClientFact) -> Option<usize> {
+    pub(in super::super) fn apply(
+        &mut self,
+        process: ProcessId,
+        fact: &ClientFact,
+    ) -> Option<usize> {
         match fact {
             ClientFact::TransactionCalled { id, call: TransactionCall::Begin } => {
                 let number = self.counts.entry(process).or_default();
                 *number += 1;
-                let (id, number, outcome) = (TransactionalId::clone(id), *number, KnownOutcome::Unknown);
-                self.transactions.push(ApplicationTransaction { id, number, outcome, is_committed: false, is_aborted: false });
+                let (id, number, outcome) =
+                    (TransactionalId::clone(id), *number, KnownOutcome::Unknown);
+                self.transactions.push(ApplicationTransaction {
+                    id,
+                    number,
+                    outcome,
+                    is_committed: false,
+                    is_aborted: false,
+                });
                 self.current.insert(process, self.transactions.len() - 1);
                 None
             }
@@ -67,20 +80,22 @@ impl ApplicationTransactions {
             }
             ClientFact::SendInvoked { partition, send, record, .. } => {
                 let index = *self.current.get(&process)?;
-                self.by_record.entry((*partition, record.digest)).or_default().push(TransactionalSend {
-                    transaction: index,
-                    id: (process, *send),
-                    offset: None,
-                });
+                self.by_record.entry((*partition, record.digest)).or_default().push(
+                    TransactionalSend { transaction: index, id: (process, *send), offset: None },
+                );
                 None
             }
             ClientFact::SendAcknowledged { partition, send, offset, digest, .. } => {
-                self.by_record.get_mut(&(*partition, *digest))?.iter_mut().rfind(|sent| sent.id == (process, *send))?.offset =
-                    *offset;
+                self.by_record
+                    .get_mut(&(*partition, *digest))?
+                    .iter_mut()
+                    .rfind(|sent| sent.id == (process, *send))?
+                    .offset = *offset;
                 None
             }
-            // A record that was moved to a recreated topic still belongs to the same transaction. The moved record must not be
-            // confused with an identical record from the next transaction.
+            // A record that was moved to a recreated topic still belongs to the same transaction.
+            // The moved record must not be confused with an identical record from the next
+            // transaction.
             ClientFact::SendMoved { from, to, digest, .. } => {
                 let existing = self.by_record.get(&(*from, *digest))?.clone();
                 self.by_record.entry((*to, *digest)).or_default().extend(existing);
@@ -95,7 +110,12 @@ impl ApplicationTransactions {
     }
 
     /// Returns whether a record was sent in a transaction that its application aborted.
-    pub(in super::super) fn is_aborted(&self, partition: TopicPartition, offset: Offset, digest: Digest) -> bool {
+    pub(in super::super) fn is_aborted(
+        &self,
+        partition: TopicPartition,
+        offset: Offset,
+        digest: Digest,
+    ) -> bool {
         self.find_by_record(partition, offset, digest)
             .and_then(|index| self.get(index))
             .is_some_and(|transaction| transaction.outcome == KnownOutcome::Aborted)
@@ -105,13 +125,20 @@ impl ApplicationTransactions {
         self.transactions.get(index)
     }
 
-    /// Returns the transaction in which a record was sent. Returns `None` if the transaction is unknown or if identical records
-    /// make it ambiguous.
-    pub(in super::super) fn find_by_record(&self, partition: TopicPartition, offset: Offset, digest: Digest) -> Option<usize> {
+    /// Returns the transaction in which a record was sent. Returns `None` if the transaction is
+    /// unknown or if identical records make it ambiguous.
+    pub(in super::super) fn find_by_record(
+        &self,
+        partition: TopicPartition,
+        offset: Offset,
+        digest: Digest,
+    ) -> Option<usize> {
         let sends = self.by_record.get(&(partition, digest))?;
         // Identical records differ in the offsets at which they were acknowledged.
         let is_acknowledged = sends.iter().any(|send| send.offset == Some(offset));
-        let mut candidates = sends.iter().filter(|send| sends.len() == 1 || send.offset == is_acknowledged.then_some(offset));
+        let mut candidates = sends
+            .iter()
+            .filter(|send| sends.len() == 1 || send.offset == is_acknowledged.then_some(offset));
         let transaction = candidates.next()?.transaction;
         candidates.all(|send| send.transaction == transaction).then_some(transaction)
     }

@@ -1,10 +1,11 @@
 //! `atomic-transactions`: a transaction takes effect in all of its partitions or in none of them.
 //!
-//! After `commitTransaction` returns, every record in the transaction must be committed. After `abortTransaction` returns, no
-//! record may be committed. If the application received no response, the records must be either all committed or all aborted.
+//! After `commitTransaction` returns, every record in the transaction must be committed. After
+//! `abortTransaction` returns, no record may be committed. If the application received no response,
+//! the records must be either all committed or all aborted.
 //!
-//! The check reports a violation when a marker wrongly commits or aborts a record, or when the call that ends the transaction
-//! returns a result that contradicts the log.
+//! The check reports a violation when a marker wrongly commits or aborts a record, or when the call
+//! that ends the transaction returns a result that contradicts the log.
 //!
 //! The check is not exercised if no transaction ended.
 
@@ -30,18 +31,24 @@ impl AtomicTransactions {
     ) {
         let Some(transaction) = applications.get(index) else { return };
         self.finding.count_case();
-        let (kind, problem) = match (transaction.outcome, transaction.is_committed, transaction.is_aborted) {
-            (_, true, true) => (ViolationKind("partly-committed"), "was partly committed and partly aborted"),
-            (KnownOutcome::Committed, _, true) => {
-                (ViolationKind("committed-but-aborted"), "was acknowledged as committed, but some of its records were aborted")
-            }
-            (KnownOutcome::Aborted, true, _) => {
-                (ViolationKind("aborted-but-committed"), "was aborted by the application, but some of its records were committed")
-            }
-            _ => return,
-        };
+        let (kind, problem) =
+            match (transaction.outcome, transaction.is_committed, transaction.is_aborted) {
+                (_, true, true) => {
+                    (ViolationKind("partly-committed"), "was partly committed and partly aborted")
+                }
+                (KnownOutcome::Committed, _, true) => (
+                    ViolationKind("committed-but-aborted"),
+                    "was acknowledged as committed, but some of its records were aborted",
+                ),
+                (KnownOutcome::Aborted, true, _) => (
+                    ViolationKind("aborted-but-committed"),
+                    "was aborted by the application, but some of its records were committed",
+                ),
+                _ => return,
+            };
         let detail = format!("transaction {} of {} {problem}", transaction.number, transaction.id);
-        self.finding.report(ctx, ctx.detection(kind, record, detail).in_transaction(&transaction.id));
+        self.finding
+            .report(ctx, ctx.detection(kind, record, detail).in_transaction(&transaction.id));
     }
 }
 
@@ -59,7 +66,12 @@ impl Check for AtomicTransactions {
         match change {
             ObservedChange::TransactionEnded { partition, records, .. } => {
                 for (transaction, offset) in records {
-                    self.evaluate(ctx, &shared.applications, *transaction, Some(LogPosition::new(partition, *offset)));
+                    self.evaluate(
+                        ctx,
+                        &shared.applications,
+                        *transaction,
+                        Some(LogPosition::new(partition, *offset)),
+                    );
                 }
             }
             ObservedChange::TransactionOutcomeReported { transaction } => {

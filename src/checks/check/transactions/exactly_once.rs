@@ -1,11 +1,12 @@
 //! `exactly-once`: each input record produces exactly one committed output record.
 //!
-//! The guarantee applies to applications that write their output and commit their offsets in one transaction
-//! (`commit = "transaction"`). Every input record below the group's committed offset must have exactly one committed output record,
-//! despite crashes, pauses and rebalances.
+//! The guarantee applies to applications that write their output and commit their offsets in one
+//! transaction (`commit = "transaction"`). Every input record below the group's committed offset
+//! must have exactly one committed output record, despite crashes, pauses and rebalances.
 //!
-//! The check fails at the marker that commits a second output record for the same input. The check also fails when a transaction
-//! completes and leaves an input record below the committed offset without an output.
+//! The check fails at the marker that commits a second output record for the same input. The check
+//! also fails when a transaction completes and leaves an input record below the committed offset
+//! without an output.
 //!
 //! Output records in a deleted topic are deleted with the topic and count as committed.
 //!
@@ -35,17 +36,20 @@ pub(in super::super) struct ExactlyOnce {
     stored: SortedMap<(TopicPartition, Offset), InputRecord>,
     /// Maps each input record to its committed output records.
     outputs: SortedMap<InputRecord, Vec<LogPosition>>,
-    /// Maps each input record to its stored output records, each with the step of its acknowledgment.
+    /// Maps each input record to its stored output records, each with the step of its
+    /// acknowledgment.
     attempts: SortedMap<InputRecord, Vec<(LogPosition, Step)>>,
     /// The offset up to which each group's commits have been evaluated.
     evaluated: SortedMap<(GroupId, TopicPartition), Offset>,
-    /// The input records below a committed offset whose output is still waiting for its transaction marker.
+    /// The input records below a committed offset whose output is still waiting for its transaction
+    /// marker.
     awaited: SortedSet<InputRecord>,
     finding: Finding,
 }
 
 impl ExactlyOnce {
-    /// Exempts the output records in a deleted partition, because their transaction markers will never be written.
+    /// Exempts the output records in a deleted partition, because their transaction markers will
+    /// never be written.
     fn exempt_partition(&mut self, partition: TopicPartition) {
         let range = (partition, Offset::ZERO)..=(partition, Offset(u64::MAX));
         for (_, source) in self.stored.range(range) {
@@ -53,25 +57,51 @@ impl ExactlyOnce {
         }
     }
 
-    /// Returns whether an input record has an output record that is committed or can still be committed.
+    /// Returns whether an input record has an output record that is committed or can still be
+    /// committed.
     fn has_output(&self, shared: Shared<'_>, input: &InputRecord) -> bool {
         let is_alive = |(output, _): &(LogPosition, Step)| {
-            let status = shared.ledger.partition(output.partition).and_then(|ledger| ledger.transactions.status(output.offset));
+            let status = shared
+                .ledger
+                .partition(output.partition)
+                .and_then(|ledger| ledger.transactions.status(output.offset));
             status.is_some_and(|status| status != TransactionStatus::Aborted)
                 && self.stored.get(&(output.partition, output.offset)) == Some(input)
         };
-        self.outputs.contains_key(input) || self.attempts.get(input).is_some_and(|attempts| attempts.iter().any(is_alive))
+        self.outputs.contains_key(input)
+            || self.attempts.get(input).is_some_and(|attempts| attempts.iter().any(is_alive))
     }
 
     /// Requires an output for each input record that a commit has passed.
-    fn commit_input(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, group: &GroupId, next: LogPosition) {
-        let (key, input) = ((group.clone(), next.partition), |offset| (group.clone(), next.partition, offset));
+    fn commit_input(
+        &mut self,
+        ctx: CheckContext<'_>,
+        shared: Shared<'_>,
+        group: &GroupId,
+        next: LogPosition,
+    ) {
+        let (key, input) =
+            ((group.clone(), next.partition), |offset| (group.clone(), next.partition, offset));
         // The consumer group may have started reading in the middle of the log.
-        let first =
-            || self.attempts.range(input(Offset::ZERO)..input(next.offset)).find(|(input, _)| self.has_output(shared, input));
-        let Some(from) = self.evaluated.get(&key).copied().or_else(|| first().map(|((_, _, offset), _)| *offset)) else { return };
+        let first = || {
+            self.attempts
+                .range(input(Offset::ZERO)..input(next.offset))
+                .find(|(input, _)| self.has_output(shared, input))
+        };
+        let Some(from) = self
+            .evaluated
+            .get(&key)
+            .copied()
+            .or_else(|| first().map(|((_, _, offset), _)| *offset))
+        else {
+            return;
+        };
         self.evaluated.insert(key, from.max(next.offset));
-        let end = shared.ledger.partition(next.partition).map_or(from, PartitionLedger::committed_end).min(next.offset);
+        let end = shared
+            .ledger
+            .partition(next.partition)
+            .map_or(from, PartitionLedger::committed_end)
+            .min(next.offset);
         self.awaited.extend((from.0..end.0).map(Offset).map(input));
         self.evaluate_awaited(ctx, shared);
     }
@@ -79,8 +109,10 @@ impl ExactlyOnce {
     fn evaluate_awaited(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
         for input in std::mem::take(&mut self.awaited) {
             let (group, partition, offset) = &input;
-            let is_readable =
-                shared.ledger.partition(*partition).is_some_and(|ledger| !ledger.is_deleted && ledger.is_readable(*offset));
+            let is_readable = shared
+                .ledger
+                .partition(*partition)
+                .is_some_and(|ledger| !ledger.is_deleted && ledger.is_readable(*offset));
             if !is_readable || self.outputs.contains_key(&input) {
                 continue;
             }
@@ -88,16 +120,30 @@ impl ExactlyOnce {
                 self.awaited.insert(input);
                 continue;
             }
-            let (location, committed) =
-                (ctx.names.location(*partition, *offset), self.evaluated.get(&(group.clone(), *partition)).unwrap_or(offset));
-            let detail = format!("{location} has no committed output record, although group {group} committed offset {committed}");
-            let detection = Detection::new(ViolationKind("missing-output"), Some(LogPosition::new(*partition, *offset)), detail);
+            let (location, committed) = (
+                ctx.names.location(*partition, *offset),
+                self.evaluated.get(&(group.clone(), *partition)).unwrap_or(offset),
+            );
+            let detail = format!(
+                "{location} has no committed output record, although group {group} committed \
+                 offset {committed}"
+            );
+            let detection = Detection::new(
+                ViolationKind("missing-output"),
+                Some(LogPosition::new(*partition, *offset)),
+                detail,
+            );
             self.finding.report(ctx, detection.in_group(group));
         }
     }
 
     /// Counts the output records in the batches of a committed transaction.
-    fn commit(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, ended: &[(Offset, Offset)]) {
+    fn commit(
+        &mut self,
+        ctx: CheckContext<'_>,
+        ledger: &PartitionLedger,
+        ended: &[(Offset, Offset)],
+    ) {
         for offset in ended.iter().flat_map(|(base, last)| base.0..=last.0).map(Offset) {
             let Some(source) = self.stored.get(&(ledger.partition, offset)) else { continue };
             self.finding.count_case();
@@ -116,11 +162,19 @@ impl ExactlyOnce {
                     .and_then(|attempts| attempts.iter().find(|(output, _)| output == first))
                     .map(|(_, step)| *step);
                 let input_offset = ctx.names.location(*partition, *input_offset);
-                let (first, last) =
-                    (ctx.names.location(first.partition, first.offset), ctx.names.location(second.partition, second.offset));
-                let detail = format!("group {group} committed two output records for {input_offset}, at {first} and {last}");
-                let detection = Detection::new(ViolationKind("duplicate-output"), Some(*second), detail).in_group(group);
-                self.finding.report(ctx, detection.after(acknowledged).with(Particulars::Input(input)));
+                let (first, last) = (
+                    ctx.names.location(first.partition, first.offset),
+                    ctx.names.location(second.partition, second.offset),
+                );
+                let detail = format!(
+                    "group {group} committed two output records for {input_offset}, at {first} \
+                     and {last}"
+                );
+                let detection =
+                    Detection::new(ViolationKind("duplicate-output"), Some(*second), detail)
+                        .in_group(group);
+                self.finding
+                    .report(ctx, detection.after(acknowledged).with(Particulars::Input(input)));
             }
         }
     }
@@ -129,7 +183,8 @@ impl ExactlyOnce {
 impl Check for ExactlyOnce {
     const INFO: CheckInfo = CheckInfo {
         name: "exactly-once",
-        sentence: "Each record that is processed in a transaction produces exactly one committed output record.",
+        sentence: "Each record that is processed in a transaction produces exactly one committed \
+                   output record.",
         needs: "committed output records",
         unexercised: "no output record was committed in a transaction",
         advisory: false,
@@ -145,9 +200,17 @@ impl Check for ExactlyOnce {
             Fact::Client(ClientFact::ResultSent { group, source, offset, send }) => {
                 self.sent.insert((process, *send), (GroupId::clone(group), *source, *offset));
             }
-            Fact::Client(ClientFact::SendAcknowledged { partition, send, offset: Some(offset), .. }) => {
+            Fact::Client(ClientFact::SendAcknowledged {
+                partition,
+                send,
+                offset: Some(offset),
+                ..
+            }) => {
                 if let Some(source) = self.sent.remove(&(process, *send)) {
-                    self.attempts.entry(source.clone()).or_default().push((LogPosition::new(*partition, *offset), ctx.event.step));
+                    self.attempts
+                        .entry(source.clone())
+                        .or_default()
+                        .push((LogPosition::new(*partition, *offset), ctx.event.step));
                     self.stored.insert((*partition, *offset), source);
                     if shared.ledger.partition(*partition).is_some_and(|ledger| ledger.is_deleted) {
                         self.exempt_partition(*partition);

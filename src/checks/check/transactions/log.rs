@@ -1,4 +1,5 @@
-//! Tracks the transactions in a partition's log, including the records and outcome of each transaction.
+//! Tracks the transactions in a partition's log, including the records and outcome of each
+//! transaction.
 //!
 //! Invariant: the state reflects the log of the newest leader.
 
@@ -34,7 +35,8 @@ pub(in super::super) struct EndedTransaction {
 /// A batch or marker that a leader wrote.
 #[derive(Clone, Copy, Debug)]
 enum LogWrite {
-    /// A batch that has a producer ID. The batch belongs to the producer's open transaction, if there is one.
+    /// A batch that has a producer ID. The batch belongs to the producer's open transaction, if
+    /// there is one.
     Batch {
         last: Offset,
         producer: ProducerId,
@@ -51,14 +53,18 @@ pub(in super::super) struct PartitionTransactions {
     epoch: LeaderEpoch,
     /// The most recently appended batch and its leader epoch.
     last: Option<(BatchOffsets, LeaderEpoch)>,
-    /// All batches and markers that any leader has written since the first transaction. The map includes writes by a replaced
-    /// leader that has not stepped down yet, because a later leader may have replicated them.
+    /// All batches and markers that any leader has written since the first transaction. The map
+    /// includes writes by a replaced leader that has not stepped down yet, because a later leader
+    /// may have replicated them.
     writes: SortedMap<(Offset, LeaderEpoch), LogWrite>,
-    /// The transactions in the newest leader's log. This list and the indexes into it are computed from `writes`.
+    /// The transactions in the newest leader's log. This list and the indexes into it are computed
+    /// from `writes`.
     transactions: Vec<LoggedTransaction>,
-    /// The last offset of each batch and the index of its transaction in `transactions`, keyed by base offset.
+    /// The last offset of each batch and the index of its transaction in `transactions`, keyed by
+    /// base offset.
     batches: SortedMap<Offset, (Offset, usize)>,
-    /// For each marker offset, the index in `transactions` of the transaction that the marker ended, if any.
+    /// For each marker offset, the index in `transactions` of the transaction that the marker
+    /// ended, if any.
     markers: SortedMap<Offset, Option<usize>>,
     open: SortedMap<ProducerId, usize>,
 }
@@ -66,8 +72,9 @@ pub(in super::super) struct PartitionTransactions {
 impl PartitionTransactions {
     /// Rebuilds the state for a new leader and returns the completed transactions in its log.
     ///
-    /// The predicate `is_in_log` returns whether the new leader's log contains the batch with a given base offset and epoch. A marker
-    /// written by a former leader may not take effect until the new leader takes over.
+    /// The predicate `is_in_log` returns whether the new leader's log contains the batch with a
+    /// given base offset and epoch. A marker written by a former leader may not take effect until
+    /// the new leader takes over.
     pub(in super::super) fn rebuild_for_leader(
         &mut self,
         epoch: LeaderEpoch,
@@ -81,7 +88,8 @@ impl PartitionTransactions {
         self.batches.clear();
         self.markers.clear();
         self.open.clear();
-        let retained = self.writes.iter().filter(|((base, write_epoch), _)| is_in_log(*base, *write_epoch));
+        let retained =
+            self.writes.iter().filter(|((base, write_epoch), _)| is_in_log(*base, *write_epoch));
         let retained: Vec<_> = retained.map(|((base, _), write)| (*base, *write)).collect();
         retained.into_iter().filter_map(|(base, write)| self.apply(base, write)).collect()
     }
@@ -90,7 +98,9 @@ impl PartitionTransactions {
     pub(in super::super) fn append(&mut self, batch: &BatchFacts) {
         self.epoch = self.epoch.max(batch.leader_epoch);
         self.last = Some(((batch.base, batch.last), batch.leader_epoch));
-        if let Some(producer) = batch.producer.map(|producer| producer.id).filter(|_| !self.writes.is_empty()) {
+        if let Some(producer) =
+            batch.producer.map(|producer| producer.id).filter(|_| !self.writes.is_empty())
+        {
             self.write(LogWrite::Batch { last: batch.last, producer, begins_transaction: false });
         }
     }
@@ -102,12 +112,18 @@ impl PartitionTransactions {
         }
     }
 
-    /// Marks the most recently appended batch as a transaction marker. Returns the transaction that the marker ended, if any.
-    pub(in super::super) fn end(&mut self, producer: ProducerId, is_committed: bool) -> Option<EndedTransaction> {
+    /// Marks the most recently appended batch as a transaction marker. Returns the transaction that
+    /// the marker ended, if any.
+    pub(in super::super) fn end(
+        &mut self,
+        producer: ProducerId,
+        is_committed: bool,
+    ) -> Option<EndedTransaction> {
         self.write(LogWrite::Marker { producer, is_committed })
     }
 
-    /// Stores the most recently written batch or marker, and updates the transactions if the newest leader wrote it.
+    /// Stores the most recently written batch or marker, and updates the transactions if the newest
+    /// leader wrote it.
     fn write(&mut self, write: LogWrite) -> Option<EndedTransaction> {
         let ((base, _), write_epoch) = self.last?;
         self.writes.insert((base, write_epoch), write);
@@ -122,7 +138,8 @@ impl PartitionTransactions {
             LogWrite::Batch { last, producer, begins_transaction } => {
                 if begins_transaction {
                     self.open.insert(producer, self.transactions.len());
-                    self.transactions.push(LoggedTransaction { status: TransactionStatus::Open, first: base });
+                    self.transactions
+                        .push(LoggedTransaction { status: TransactionStatus::Open, first: base });
                 }
                 if let Some(index) = self.open.get(&producer) {
                     self.batches.insert(base, (last, *index));
@@ -134,8 +151,15 @@ impl PartitionTransactions {
                 self.markers.insert(base, ended);
                 let index = ended?;
                 let transaction = self.transactions.get_mut(index)?;
-                transaction.status = if is_committed { TransactionStatus::Committed } else { TransactionStatus::Aborted };
-                let transaction_batches = self.batches.range(transaction.first..base).filter(|(_, (_, other))| *other == index);
+                transaction.status = if is_committed {
+                    TransactionStatus::Committed
+                } else {
+                    TransactionStatus::Aborted
+                };
+                let transaction_batches = self
+                    .batches
+                    .range(transaction.first..base)
+                    .filter(|(_, (_, other))| *other == index);
                 Some(EndedTransaction {
                     is_committed,
                     batches: transaction_batches.map(|(base, (last, _))| (*base, *last)).collect(),
@@ -147,13 +171,20 @@ impl PartitionTransactions {
     /// Returns the state of the record's transaction, or `None` if the record is not transactional.
     pub(in super::super) fn status(&self, offset: Offset) -> Option<TransactionStatus> {
         let (_, (last, index)) = self.batches.range(..=offset).next_back()?;
-        self.transactions.get(*index).filter(|_| offset <= *last).map(|transaction| transaction.status)
+        self.transactions
+            .get(*index)
+            .filter(|_| offset <= *last)
+            .map(|transaction| transaction.status)
     }
 
-    /// Returns whether `offset` lies between the first record and the marker of an aborted transaction.
+    /// Returns whether `offset` lies between the first record and the marker of an aborted
+    /// transaction.
     pub(in super::super) fn is_within_aborted(&self, offset: Offset) -> bool {
-        let mut ended_later = self.markers.range(offset..).filter_map(|(_, index)| self.transactions.get((*index)?));
-        ended_later.any(|transaction| transaction.status == TransactionStatus::Aborted && transaction.first <= offset)
+        let mut ended_later =
+            self.markers.range(offset..).filter_map(|(_, index)| self.transactions.get((*index)?));
+        ended_later.any(|transaction| {
+            transaction.status == TransactionStatus::Aborted && transaction.first <= offset
+        })
     }
 
     pub(in super::super) fn is_marker(&self, offset: Offset) -> bool {
@@ -163,18 +194,25 @@ impl PartitionTransactions {
     /// Returns the offsets of the records in the transaction that this marker ended.
     pub(in super::super) fn ended_by(&self, marker: Offset) -> impl Iterator<Item = Offset> {
         let ended = self.markers.get(&marker).copied().flatten();
-        let first = ended.and_then(|index| self.transactions.get(index)).map_or(marker, |transaction| transaction.first);
-        let transaction_batches = self.batches.range(first..marker).filter(move |(_, (_, index))| Some(*index) == ended);
+        let first = ended
+            .and_then(|index| self.transactions.get(index))
+            .map_or(marker, |transaction| transaction.first);
+        let transaction_batches =
+            self.batches.range(first..marker).filter(move |(_, (_, index))| Some(*index) == ended);
         transaction_batches.flat_map(|(base, (last, _))| base.0..=last.0).map(Offset)
     }
 
-    /// Returns whether a record is a transaction marker or was aborted, so that an application does not need to see it.
+    /// Returns whether a record is a transaction marker or was aborted, so that an application does
+    /// not need to see it.
     pub(in super::super) fn is_hidden(&self, offset: Offset) -> bool {
         self.is_marker(offset) || self.status(offset) == Some(TransactionStatus::Aborted)
     }
 
-    /// Returns each producer that has an open transaction, together with the transaction's first offset.
+    /// Returns each producer that has an open transaction, together with the transaction's first
+    /// offset.
     pub(in super::super) fn open(&self) -> impl Iterator<Item = (ProducerId, Offset)> {
-        self.open.iter().filter_map(|(producer, index)| Some((*producer, self.transactions.get(*index)?.first)))
+        self.open
+            .iter()
+            .filter_map(|(producer, index)| Some((*producer, self.transactions.get(*index)?.first)))
     }
 }

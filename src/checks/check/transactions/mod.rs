@@ -1,7 +1,8 @@
 //! The transaction checks and their shared state.
 //!
-//! The checks compare three views of each transaction: the outcome that the application received ([`applications`]), the
-//! coordinator's decision ([`CoordinatorTransactions`]) and the contents of the logs ([`log`]).
+//! The checks compare three views of each transaction: the outcome that the application received
+//! ([`applications`]), the coordinator's decision ([`CoordinatorTransactions`]) and the contents of
+//! the logs ([`log`]).
 
 pub(super) mod applications;
 pub(super) mod atomic;
@@ -16,7 +17,9 @@ use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;
 
 use crate::check::shared::ledger::Ledger;
-use tribunal_model::event::{Event, TransactionFact, TransactionFacts, TransactionalId, offsets_partition};
+use tribunal_model::event::{
+    Event, TransactionFact, TransactionFacts, TransactionalId, offsets_partition,
+};
 use tribunal_model::ids::{LeaderEpoch, PartitionIndex, ProcessId, ProducerId, TopicPartition};
 use tribunal_model::time::Instant;
 
@@ -24,8 +27,8 @@ use tribunal_model::time::Instant;
 #[derive(Clone, Debug, Default)]
 pub(super) struct CoordinatorTransactions {
     ids: SortedMap<TransactionalId, (ProcessId, Instant, Arc<TransactionFacts>)>,
-    /// The latest leader epoch and coordinator of each `__transaction_state` partition. A former coordinator may still report
-    /// outdated state.
+    /// The latest leader epoch and coordinator of each `__transaction_state` partition. A former
+    /// coordinator may still report outdated state.
     coordinators: SortedMap<PartitionIndex, (LeaderEpoch, ProcessId)>,
     /// The number of partitions in `__transaction_state`.
     partitions: u32,
@@ -36,14 +39,20 @@ impl CoordinatorTransactions {
         let coordinator = event.process;
         match fact {
             TransactionFact::TransactionsLoaded { partition, epoch, .. } => {
-                let count = ledger.data_partitions().filter(|other| other.partition.topic == partition.topic).count();
+                let count = ledger
+                    .data_partitions()
+                    .filter(|other| other.partition.topic == partition.topic)
+                    .count();
                 self.partitions = u32::try_from(count).unwrap_or(u32::MAX);
-                let newest = self.coordinators.entry(partition.partition).or_insert((*epoch, coordinator));
+                let newest =
+                    self.coordinators.entry(partition.partition).or_insert((*epoch, coordinator));
                 *newest = (*epoch, coordinator).max(*newest);
                 // The new coordinator knows only the transactions that it reports as loaded.
                 if *newest == (*epoch, coordinator) {
-                    self.ids
-                        .retain(|id, (_, at, _)| *at == event.at || offsets_partition(id, self.partitions) != partition.partition);
+                    self.ids.retain(|id, (_, at, _)| {
+                        *at == event.at
+                            || offsets_partition(id, self.partitions) != partition.partition
+                    });
                 }
             }
             TransactionFact::TransactionChanged { id, now: transaction }
@@ -59,8 +68,13 @@ impl CoordinatorTransactions {
         }
     }
 
-    /// Returns whether another broker has replaced `coordinator` as the coordinator of a transactional ID.
-    pub(super) fn is_stale_coordinator(&self, coordinator: ProcessId, id: &TransactionalId) -> bool {
+    /// Returns whether another broker has replaced `coordinator` as the coordinator of a
+    /// transactional ID.
+    pub(super) fn is_stale_coordinator(
+        &self,
+        coordinator: ProcessId,
+        id: &TransactionalId,
+    ) -> bool {
         let newest = self.coordinators.get(&offsets_partition(id, self.partitions.max(1)));
         newest.is_some_and(|(_, newest)| *newest != coordinator)
     }
@@ -69,16 +83,21 @@ impl CoordinatorTransactions {
         self.ids.is_empty()
     }
 
-    /// Returns the decided transactions that are still missing markers, each with its coordinator and the time of its state.
-    pub(super) fn prepared(&self) -> impl Iterator<Item = (ProcessId, Instant, &TransactionalId, &TransactionFacts)> {
-        let prepared = self.ids.iter().filter(|(_, (.., transaction))| transaction.state.is_prepared());
+    /// Returns the decided transactions that are still missing markers, each with its coordinator
+    /// and the time of its state.
+    pub(super) fn prepared(
+        &self,
+    ) -> impl Iterator<Item = (ProcessId, Instant, &TransactionalId, &TransactionFacts)> {
+        let prepared =
+            self.ids.iter().filter(|(_, (.., transaction))| transaction.state.is_prepared());
         prepared.map(|(id, (coordinator, at, transaction))| (*coordinator, *at, id, &**transaction))
     }
 
-    /// Returns whether the coordinator knows about the producer's transaction in this partition and will therefore end it.
+    /// Returns whether the coordinator knows about the producer's transaction in this partition and
+    /// will therefore end it.
     pub(super) fn has_transaction(&self, producer: ProducerId, partition: TopicPartition) -> bool {
-        self.ids
-            .values()
-            .any(|(.., transaction)| transaction.producer.id == producer && transaction.partitions.contains(&partition))
+        self.ids.values().any(|(.., transaction)| {
+            transaction.producer.id == producer && transaction.partitions.contains(&partition)
+        })
     }
 }

@@ -1,9 +1,11 @@
 //! `transactions-complete` and `stable-offset-advances`: transactions do not hang.
 //!
-//! Every decided transaction must get its markers, and no partition may stay blocked by a transaction that no coordinator will end.
-//! The checks fail at the deadline of such a stall (see `shared::stalls`).
+//! Every decided transaction must get its markers, and no partition may stay blocked by a
+//! transaction that no coordinator will end. The checks fail at the deadline of such a stall (see
+//! `shared::stalls`).
 //!
-//! `transactions-complete` is also violated if a leader never responds to a WriteTxnMarkers request.
+//! `transactions-complete` is also violated if a leader never responds to a WriteTxnMarkers
+//! request.
 //!
 //! The checks are not exercised unless a run with transactions has a quiet period.
 
@@ -34,16 +36,29 @@ impl TransactionsComplete {
         self.finding.count_cases(is_quiet.into());
         let mut stalls = Vec::new();
         for (coordinator, decided, id, transaction) in shared.coordinator_transactions.prepared() {
-            let partitions: Vec<_> =
-                transaction.partitions.iter().copied().chain(shared.coordinator_log(TRANSACTIONS_TOPIC, id)).collect();
-            // A transaction can time out at any moment, so its markers may be in flight even in a quiet cluster.
-            if ctx.event.at.since(decided) < MARKER_TIME || partitions.iter().any(|partition| awaits_server(shared, *partition)) {
+            let partitions: Vec<_> = transaction
+                .partitions
+                .iter()
+                .copied()
+                .chain(shared.coordinator_log(TRANSACTIONS_TOPIC, id))
+                .collect();
+            // A transaction can time out at any moment, so its markers may be in flight even in a
+            // quiet cluster.
+            if ctx.event.at.since(decided) < MARKER_TIME
+                || partitions.iter().any(|partition| awaits_server(shared, *partition))
+            {
                 continue;
             }
             let detail = format!("transaction {id} is stuck in state {}", transaction.state.text());
-            let detection =
-                Detection::new(ViolationKind("stuck-transaction"), None, detail).in_transaction(id).for_process(coordinator);
-            stalls.push(Stall::new(shared, detection, Dependencies::of_coordinator(shared, &partitions, &[]), decided.0));
+            let detection = Detection::new(ViolationKind("stuck-transaction"), None, detail)
+                .in_transaction(id)
+                .for_process(coordinator);
+            stalls.push(Stall::new(
+                shared,
+                detection,
+                Dependencies::of_coordinator(shared, &partitions, &[]),
+                decided.0,
+            ));
         }
         self.tracker.evaluate(ctx, shared, stalls, is_quiet, &mut self.finding);
     }
@@ -51,7 +66,8 @@ impl TransactionsComplete {
 
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct StableOffsetAdvances {
-    /// The hanging transactions. A transaction counts as hanging until it ends, even if its producer starts another transaction.
+    /// The hanging transactions. A transaction counts as hanging until it ends, even if its
+    /// producer starts another transaction.
     hanging: SortedSet<(TopicPartition, ProducerId, Offset)>,
     tracker: StallTracker,
     finding: Finding,
@@ -65,17 +81,24 @@ impl StableOffsetAdvances {
         for ledger in shared.ledger.data_partitions().filter(|ledger| !ledger.is_deleted) {
             for (producer, first) in ledger.transactions.open() {
                 let key = (ledger.partition, producer, first);
-                if !was_hanging.contains(&key) && shared.coordinator_transactions.has_transaction(producer, ledger.partition) {
+                if !was_hanging.contains(&key)
+                    && shared.coordinator_transactions.has_transaction(producer, ledger.partition)
+                {
                     continue;
                 }
                 self.hanging.insert(key);
                 let location = ctx.names.location(ledger.partition, first);
                 let detail = format!(
-                    "producer {producer} has a hanging transaction at {location}: the transaction is open, but the coordinator does \
-                     not know about it"
+                    "producer {producer} has a hanging transaction at {location}: the transaction \
+                     is open, but the coordinator does not know about it"
                 );
-                let detection = Detection::new(ViolationKind("hanging-transaction"), Some(ledger.position(first)), detail);
-                // No process is going to end this transaction, so no fault can be the reason for the delay.
+                let detection = Detection::new(
+                    ViolationKind("hanging-transaction"),
+                    Some(ledger.position(first)),
+                    detail,
+                );
+                // No process is going to end this transaction, so no fault can be the reason for
+                // the delay.
                 stalls.push(Stall::new(shared, detection, Dependencies::default(), first.0));
             }
         }
@@ -88,7 +111,8 @@ impl Check for TransactionsComplete {
         name: "transactions-complete",
         sentence: "Once a transaction's outcome is decided, all of its markers are written.",
         needs: "evaluations after a quiet period",
-        unexercised: "the run had no transactions, or the cluster was never free of disruptions for `heal-time`",
+        unexercised: "the run had no transactions, or the cluster was never free of disruptions \
+                      for `heal-time`",
         advisory: false,
     };
 
@@ -107,13 +131,20 @@ impl Check for TransactionsComplete {
     }
 
     fn observe(&mut self, ctx: CheckContext<'_>, _: Shared<'_>) {
-        let Fact::Replica(ReplicaFact::MarkersUnanswered { coordinator, .. }) = ctx.event.fact else { return };
+        let Fact::Replica(ReplicaFact::MarkersUnanswered { coordinator, .. }) = ctx.event.fact
+        else {
+            return;
+        };
         let detail = format!(
-            "{} did not respond to a WriteTxnMarkers request from coordinator {coordinator}, which blocks that coordinator's \
-             transactions",
+            "{} did not respond to a WriteTxnMarkers request from coordinator {coordinator}, \
+             which blocks that coordinator's transactions",
             ctx.event.process
         );
-        self.finding.report(ctx, Detection::new(ViolationKind("unanswered-markers"), None, detail).for_process(coordinator));
+        self.finding.report(
+            ctx,
+            Detection::new(ViolationKind("unanswered-markers"), None, detail)
+                .for_process(coordinator),
+        );
     }
 
     fn finish(self, _end: &RunEnd<'_>) -> Finding {
@@ -126,7 +157,8 @@ impl Check for StableOffsetAdvances {
         name: "stable-offset-advances",
         sentence: "No transaction blocks the last stable offset forever.",
         needs: "evaluations after a quiet period",
-        unexercised: "the run had no transactions, or the cluster was never free of disruptions for `heal-time`",
+        unexercised: "the run had no transactions, or the cluster was never free of disruptions \
+                      for `heal-time`",
         advisory: false,
     };
 

@@ -1,8 +1,10 @@
-//! `read-committed`: a consumer with `isolation.level=read_committed` never reads a record from an open or aborted transaction.
+//! `read-committed`: a consumer with `isolation.level=read_committed` never reads a record from an
+//! open or aborted transaction.
 //!
-//! The check fails at a `PollReturned` event that contains such a record. A record also counts as aborted if the application
-//! aborted the transaction but the log marks it as committed. The same rule applies to the `RecordsAcquired` events of a share group
-//! with `share.isolation.level=read_committed`.
+//! The check fails at a `PollReturned` event that contains such a record. A record also counts as
+//! aborted if the application aborted the transaction but the log marks it as committed. The same
+//! rule applies to the `RecordsAcquired` events of a share group with
+//! `share.isolation.level=read_committed`.
 //!
 //! The check is not exercised if no `read_committed` consumer read a transactional record.
 
@@ -24,14 +26,31 @@ pub(in super::super) struct ReadCommitted {
 
 impl ReadCommitted {
     /// Checks the records that a leader delivered to a `read_committed` share group.
-    fn evaluate_acquired(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, group: &str, records: &[AcquiredRecords]) {
-        // A leader locks a whole range of offsets, including those whose records compaction has removed from its log.
-        let is_delivered = |offset: &Offset| ledger.replica(ctx.event.process).is_none_or(|leader| !leader.gaps.contains(*offset));
-        for offset in records.iter().flat_map(|range| range.first.0..=range.last.0).map(Offset).filter(is_delivered) {
+    fn evaluate_acquired(
+        &mut self,
+        ctx: CheckContext<'_>,
+        ledger: &PartitionLedger,
+        group: &str,
+        records: &[AcquiredRecords],
+    ) {
+        // A leader locks a whole range of offsets, including those whose records compaction has
+        // removed from its log.
+        let is_delivered = |offset: &Offset| {
+            ledger.replica(ctx.event.process).is_none_or(|leader| !leader.gaps.contains(*offset))
+        };
+        for offset in records
+            .iter()
+            .flat_map(|range| range.first.0..=range.last.0)
+            .map(Offset)
+            .filter(is_delivered)
+        {
             let Some(status) = ledger.transactions.status(offset) else { continue };
             self.finding.count_case();
             if let Some((kind, problem)) = violation_of(status) {
-                let detail = format!("share group {group} received {}, {problem}", ctx.names.location(ledger.partition, offset));
+                let detail = format!(
+                    "share group {group} received {}, {problem}",
+                    ctx.names.location(ledger.partition, offset)
+                );
                 self.finding.violate(ctx, kind, Some(ledger.position(offset)), detail);
             }
         }
@@ -53,23 +72,34 @@ impl ReadCommitted {
                 .and_then(|index| applications.get(index));
             let (kind, problem) = match violation_of(status) {
                 Some(violation) => violation,
-                None if send_transaction.is_some_and(|transaction| transaction.outcome == KnownOutcome::Aborted) => {
-                    (ViolationKind("aborted-by-application"), "whose transaction the application had aborted")
+                None if send_transaction
+                    .is_some_and(|transaction| transaction.outcome == KnownOutcome::Aborted) =>
+                {
+                    (
+                        ViolationKind("aborted-by-application"),
+                        "whose transaction the application had aborted",
+                    )
                 }
                 None => continue,
             };
             let location = ctx.names.location(ledger.partition, record.offset);
-            let detail = format!("{} read {location}, {problem}", ctx.names.process(ctx.event.process));
+            let detail =
+                format!("{} read {location}, {problem}", ctx.names.process(ctx.event.process));
             self.finding.violate(ctx, kind, Some(ledger.position(record.offset)), detail);
         }
     }
 }
 
-/// Returns the kind and the description of the violation if a `read_committed` consumer must not read a record in this state.
+/// Returns the kind and the description of the violation if a `read_committed` consumer must not
+/// read a record in this state.
 fn violation_of(status: TransactionStatus) -> Option<(ViolationKind, &'static str)> {
     match status {
-        TransactionStatus::Open => Some((ViolationKind("open-transaction"), "whose transaction was still open")),
-        TransactionStatus::Aborted => Some((ViolationKind("aborted-transaction"), "whose transaction was aborted")),
+        TransactionStatus::Open => {
+            Some((ViolationKind("open-transaction"), "whose transaction was still open"))
+        }
+        TransactionStatus::Aborted => {
+            Some((ViolationKind("aborted-transaction"), "whose transaction was aborted"))
+        }
         TransactionStatus::Committed => None,
     }
 }
@@ -77,27 +107,41 @@ fn violation_of(status: TransactionStatus) -> Option<(ViolationKind, &'static st
 impl Check for ReadCommitted {
     const INFO: CheckInfo = CheckInfo {
         name: "read-committed",
-        sentence: "A read_committed consumer never reads a record from an open or aborted transaction.",
+        sentence: "A read_committed consumer never reads a record from an open or aborted \
+                   transaction.",
         needs: "transactional records read with read_committed",
         unexercised: "no read_committed consumer read a transactional record",
         advisory: false,
     };
 
     fn observes(fact: &Fact) -> bool {
-        matches!(fact, Fact::Client(ClientFact::PollReturned { .. }) | Fact::Share(ShareFact::RecordsAcquired { .. }))
+        matches!(
+            fact,
+            Fact::Client(ClientFact::PollReturned { .. })
+                | Fact::Share(ShareFact::RecordsAcquired { .. })
+        )
     }
 
     fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
-        if let Fact::Share(ShareFact::RecordsAcquired { group, partition, records, is_read_committed, .. }) = &ctx.event.fact
+        if let Fact::Share(ShareFact::RecordsAcquired {
+            group,
+            partition,
+            records,
+            is_read_committed,
+            ..
+        }) = &ctx.event.fact
             && (*is_read_committed
-                || settings_of(shared, group, ctx.event.process).get("share.isolation.level") == Some("read_committed"))
+                || settings_of(shared, group, ctx.event.process).get("share.isolation.level")
+                    == Some("read_committed"))
             && let Some(ledger) = shared.ledger.partition(*partition)
         {
             self.evaluate_acquired(ctx, ledger, group, records);
         }
         let Fact::Client(ClientFact::PollReturned { poll }) = &ctx.event.fact else { return };
         let ledger = shared.ledger.partition(poll.partition);
-        if let Some(ledger) = ledger.filter(|_| shared.guarantees.read_committed.contains(&ctx.event.process)) {
+        if let Some(ledger) =
+            ledger.filter(|_| shared.guarantees.read_committed.contains(&ctx.event.process))
+        {
             self.evaluate(ctx, ledger, &shared.applications, poll);
         }
     }

@@ -1,13 +1,13 @@
 //! Finds dependency cycles between operations, in the same way as Elle.
 //!
-//! Operation B depends on operation A if B read a value that A wrote (wr), if B's value follows A's value in the log (ww, when
-//! enabled), or if A completed before B started (real time).
+//! Operation B depends on operation A if B read a value that A wrote (wr), if B's value follows A's
+//! value in the log (ww, when enabled), or if A completed before B started (real time).
 //!
-//! Real-time order is represented by a chain of extra nodes, one per completion. The chain needs only two edges per operation,
-//! regardless of the number of clients.
+//! Real-time order is represented by a chain of extra nodes, one per completion. The chain needs
+//! only two edges per operation, regardless of the number of clients.
 //!
-//! Source: Adya's G0 and G1c; `elle.txn`. Like Jepsen's Kafka checker, this module does not search for cycles with
-//! anti-dependencies (rw).
+//! Source: Adya's G0 and G1c; `elle.txn`. Like Jepsen's Kafka checker, this module does not search
+//! for cycles with anti-dependencies (rw).
 
 use super::findings::Findings;
 use super::policy::{CYCLE, CYCLE_REALTIME, WRITE_CYCLE, WRITE_CYCLE_REALTIME};
@@ -30,20 +30,36 @@ struct Graph {
     edges: Vec<(u32, DependencyKind)>,
 }
 
-/// Reports cycles that consist only of writes (G0), and cycles that contain at least one read (G1c).
-pub(super) fn evaluate(values: &ValueIndex<'_>, findings: &mut Findings<'_>, uses_write_order: bool) {
-    let (reads, writes) = (write_read_edges(values), if uses_write_order { write_write_edges(values) } else { Vec::new() });
+/// Reports cycles that consist only of writes (G0), and cycles that contain at least one read
+/// (G1c).
+pub(super) fn evaluate(
+    values: &ValueIndex<'_>,
+    findings: &mut Findings<'_>,
+    uses_write_order: bool,
+) {
+    let (reads, writes) = (
+        write_read_edges(values),
+        if uses_write_order { write_write_edges(values) } else { Vec::new() },
+    );
     if reads.is_empty() && writes.is_empty() {
         return;
     }
     let real_time = real_time_edges(values);
-    // Search twice, first without the real-time edges and then with them. A cycle that needs a real-time edge is a weaker anomaly:
-    // a serial order of the operations exists, but it is not the order in which they ran.
+    // Search twice, first without the real-time edges and then with them. A cycle that needs a
+    // real-time edge is a weaker anomaly: a serial order of the operations exists, but it is not
+    // the order in which they ran.
     let mut search = |anomaly, real_time_anomaly, required_kind, edges: &[Edge]| {
         findings.count_case(anomaly);
         findings.count_case(real_time_anomaly);
         let reported = report_cycles(values, findings, anomaly, required_kind, edges, None);
-        report_cycles(values, findings, real_time_anomaly, required_kind, &[edges, &real_time].concat(), Some(&reported));
+        report_cycles(
+            values,
+            findings,
+            real_time_anomaly,
+            required_kind,
+            &[edges, &real_time].concat(),
+            Some(&reported),
+        );
     };
     if !writes.is_empty() {
         search(WRITE_CYCLE, WRITE_CYCLE_REALTIME, DependencyKind::WriteWrite, &writes);
@@ -61,10 +77,14 @@ fn node(index: usize) -> u32 {
 fn write_read_edges(values: &ValueIndex<'_>) -> Vec<Edge> {
     let mut edges = Vec::new();
     for reader in 0..values.history.operations.len() {
-        let writers = values.actions(reader).filter(|(action, _)| action.is_read).filter_map(|(_, value)| values.writer(value));
+        let writers = values
+            .actions(reader)
+            .filter(|(action, _)| action.is_read)
+            .filter_map(|(_, value)| values.writer(value));
         for writer in writers.filter(|writer| *writer != reader) {
             let edge = (node(writer), node(reader), DependencyKind::WriteRead);
-            // The records of one transaction are usually read together, so skip consecutive duplicate edges.
+            // The records of one transaction are usually read together, so skip consecutive
+            // duplicate edges.
             if edges.last() != Some(&edge) {
                 edges.push(edge);
             }
@@ -76,21 +96,28 @@ fn write_read_edges(values: &ValueIndex<'_>) -> Vec<Edge> {
 /// Returns the write-write edges, which connect the writers of adjacent records in a partition.
 fn write_write_edges(values: &ValueIndex<'_>) -> Vec<Edge> {
     let pairs = values.slots.windows(2).filter_map(|pair| match pair {
-        [before, after] if before.key == after.key => Some((values.writer(before.value)?, values.writer(after.value)?)),
+        [before, after] if before.key == after.key => {
+            Some((values.writer(before.value)?, values.writer(after.value)?))
+        }
         _ => None,
     });
     let others = pairs.filter(|(before, after)| before != after);
     others.map(|(before, after)| (node(before), node(after), DependencyKind::WriteWrite)).collect()
 }
 
-/// Returns the real-time edges, which place operation A before operation B if A completed before B started. The completion of
-/// operation `i` is the extra node `operations.len() + i`.
+/// Returns the real-time edges, which place operation A before operation B if A completed before B
+/// started. The completion of operation `i` is the extra node `operations.len() + i`.
 fn real_time_edges(values: &ValueIndex<'_>) -> Vec<Edge> {
     let operations = &values.history.operations;
-    let is_client = |function: Function| matches!(function, Function::Send | Function::Poll | Function::Transaction);
-    let is_timed = |number: usize| operations.get(number).filter(|operation| is_client(operation.function));
+    let is_client = |function: Function| {
+        matches!(function, Function::Send | Function::Poll | Function::Transaction)
+    };
+    let is_timed =
+        |number: usize| operations.get(number).filter(|operation| is_client(operation.function));
     let mut points: Vec<(u64, bool, usize)> = Vec::new();
-    for (number, operation) in (0..operations.len()).filter_map(|number| Some((number, is_timed(number)?))) {
+    for (number, operation) in
+        (0..operations.len()).filter_map(|number| Some((number, is_timed(number)?)))
+    {
         if operation.outcome != OperationOutcome::Fail {
             points.push((operation.invoked.order, false, number));
         }
@@ -106,7 +133,11 @@ fn real_time_edges(values: &ValueIndex<'_>) -> Vec<Edge> {
         if is_completion {
             let completion = node(operations.len() + number);
             edges.push((node(number), completion, DependencyKind::RealTime));
-            edges.extend(latest.replace(completion).map(|earlier| (earlier, completion, DependencyKind::RealTime)));
+            edges.extend(
+                latest
+                    .replace(completion)
+                    .map(|earlier| (earlier, completion, DependencyKind::RealTime)),
+            );
         } else {
             edges.extend(latest.map(|earlier| (earlier, node(number), DependencyKind::RealTime)));
         }
@@ -114,8 +145,9 @@ fn real_time_edges(values: &ValueIndex<'_>) -> Vec<Edge> {
     edges
 }
 
-/// Reports one cycle for each strongly connected component that contains a `required_kind` edge, and returns the component of each node.
-/// If `edges` includes the real-time edges, `reported` holds the components without them, whose cycles are not reported again.
+/// Reports one cycle for each strongly connected component that contains a `required_kind` edge,
+/// and returns the component of each node. If `edges` includes the real-time edges, `reported`
+/// holds the components without them, whose cycles are not reported again.
 fn report_cycles(
     values: &ValueIndex<'_>,
     findings: &mut Findings<'_>,
@@ -129,15 +161,23 @@ fn report_cycles(
     let graph = Graph::from_edges(nodes, edges);
     let components = graph.components();
     let component = |node: u32| components.get(node as usize);
-    let is_reported =
-        |from: u32, to: u32| reported.is_some_and(|existing| existing.get(from as usize) == existing.get(to as usize));
+    let is_reported = |from: u32, to: u32| {
+        reported.is_some_and(|existing| existing.get(from as usize) == existing.get(to as usize))
+    };
     let mut is_shown = vec![false; nodes];
     for (from, to, dependency) in edges {
         // An edge lies on a cycle exactly if both of its ends are in the same component.
-        if *dependency != required_kind || component(*from) != component(*to) || is_reported(*from, *to) {
+        if *dependency != required_kind
+            || component(*from) != component(*to)
+            || is_reported(*from, *to)
+        {
             continue;
         }
-        let Some(is_shown) = component(*from).and_then(|component| is_shown.get_mut(*component as usize)) else { continue };
+        let Some(is_shown) =
+            component(*from).and_then(|component| is_shown.get_mut(*component as usize))
+        else {
+            continue;
+        };
         if std::mem::replace(is_shown, true) {
             continue;
         }
@@ -145,9 +185,17 @@ fn report_cycles(
             let mut path = graph.path(*to, *from, &components);
             // Completion nodes are not operations, so the message omits them.
             path.retain(|node| (*node as usize) < values.history.operations.len());
-            let clients: Vec<String> = path.iter().take(8).map(|node| values.client(*node as usize)).collect();
-            let more = if path.len() > 8 { format!(" and {} more", path.len() - 8) } else { String::new() };
-            format!("these operations form a cycle in which each depends on the previous one: {}{more}", clients.join(", "))
+            let clients: Vec<String> =
+                path.iter().take(8).map(|node| values.client(*node as usize)).collect();
+            let more = if path.len() > 8 {
+                format!(" and {} more", path.len() - 8)
+            } else {
+                String::new()
+            };
+            format!(
+                "these operations form a cycle in which each depends on the previous one: {}{more}",
+                clients.join(", ")
+            )
         });
     }
     components
@@ -155,7 +203,8 @@ fn report_cycles(
 
 impl Graph {
     fn from_edges(nodes: usize, edges: &[Edge]) -> Self {
-        // This is a counting sort by source node. A history can have millions of nodes, so one list per node would be too slow.
+        // This is a counting sort by source node. A history can have millions of nodes, so one list
+        // per node would be too slow.
         let mut starts = vec![0_u32; nodes + 1];
         for (from, ..) in edges {
             if let Some(count) = starts.get_mut(*from as usize + 1) {
@@ -184,8 +233,9 @@ impl Graph {
         self.edges.get(at(node as usize)..at(node as usize + 1)).unwrap_or_default()
     }
 
-    /// Returns the strongly connected component of each node, using an iterative version of Tarjan's algorithm. The recursive
-    /// version would overflow the stack, because the real-time chain is as long as the history.
+    /// Returns the strongly connected component of each node, using an iterative version of
+    /// Tarjan's algorithm. The recursive version would overflow the stack, because the real-time
+    /// chain is as long as the history.
     fn components(&self) -> Vec<u32> {
         const UNVISITED: u32 = u32::MAX;
         let nodes = self.starts.len() - 1;
@@ -247,7 +297,9 @@ impl Graph {
         let mut before = std::collections::BTreeMap::from([(from, from)]);
         let mut queue = std::collections::VecDeque::from([from]);
         while let Some(node) = queue.pop_front().filter(|node| *node != to) {
-            for (next, _) in self.successors(node).iter().filter(|(next, _)| component(*next) == component(from)) {
+            for (next, _) in
+                self.successors(node).iter().filter(|(next, _)| component(*next) == component(from))
+            {
                 before.entry(*next).or_insert_with(|| {
                     queue.push_back(*next);
                     node
@@ -255,7 +307,9 @@ impl Graph {
             }
         }
         let mut path = vec![to];
-        while let Some(node) = path.last().and_then(|node| before.get(node)).filter(|_| path.last() != Some(&from)) {
+        while let Some(node) =
+            path.last().and_then(|node| before.get(node)).filter(|_| path.last() != Some(&from))
+        {
             path.push(*node);
         }
         path.reverse();

@@ -1,4 +1,5 @@
-//! Collects the anomalies found so far, and counts the cases in which each kind of anomaly could have occurred.
+//! Collects the anomalies found so far, and counts the cases in which each kind of anomaly could
+//! have occurred.
 
 use super::policy::{ANOMALIES, Policy, Severity, WRITE_CYCLE, WRITE_CYCLE_REALTIME};
 use crate::history::Key;
@@ -43,12 +44,27 @@ impl<'h> Findings<'h> {
     }
 
     /// Records an occurrence of an anomaly. `example` is called only for the first few occurrences.
-    pub(super) fn add(&mut self, anomaly: &'static str, key: Option<Key>, example: impl FnOnce() -> String) {
+    pub(super) fn add(
+        &mut self,
+        anomaly: &'static str,
+        key: Option<Key>,
+        example: impl FnOnce() -> String,
+    ) {
         let severity = self.policy.severity(anomaly, key);
-        let existing = self.found.iter().position(|existing| existing.name == anomaly && existing.standing == severity);
+        let existing = self
+            .found
+            .iter()
+            .position(|existing| existing.name == anomaly && existing.standing == severity);
         let index = existing.unwrap_or_else(|| {
-            let description = ANOMALIES.iter().find(|kind| kind.name == anomaly).map_or("", |kind| kind.sentence);
-            self.found.push(Anomaly { name: anomaly, sentence: description, standing: severity, count: 0, examples: Vec::new() });
+            let description =
+                ANOMALIES.iter().find(|kind| kind.name == anomaly).map_or("", |kind| kind.sentence);
+            self.found.push(Anomaly {
+                name: anomaly,
+                sentence: description,
+                standing: severity,
+                count: 0,
+                examples: Vec::new(),
+            });
             self.found.len() - 1
         });
         if let Some(found) = self.found.get_mut(index) {
@@ -59,14 +75,21 @@ impl<'h> Findings<'h> {
         }
     }
 
-    /// Returns the anomalies that were found, most severe first. Also returns the names of the anomalies that could not be tested
-    /// with this history.
+    /// Returns the anomalies that were found, most severe first. Also returns the names of the
+    /// anomalies that could not be tested with this history.
     pub(super) fn finish(mut self) -> (Vec<Anomaly>, Vec<&'static str>) {
         let rank = |name: &str| ANOMALIES.iter().position(|kind| kind.name == name);
-        self.found.sort_by(|left, right| (&left.standing, rank(left.name)).cmp(&(&right.standing, rank(right.name))));
+        self.found.sort_by(|left, right| {
+            (&left.standing, rank(left.name)).cmp(&(&right.standing, rank(right.name)))
+        });
         // Write cycles are checked only on request.
-        let is_checked = |name: &str| self.policy.uses_write_order || ![WRITE_CYCLE, WRITE_CYCLE_REALTIME].contains(&name);
-        let untested = ANOMALIES.iter().zip(&self.cases).filter(|(kind, cases)| **cases == 0 && is_checked(kind.name));
+        let is_checked = |name: &str| {
+            self.policy.uses_write_order || ![WRITE_CYCLE, WRITE_CYCLE_REALTIME].contains(&name)
+        };
+        let untested = ANOMALIES
+            .iter()
+            .zip(&self.cases)
+            .filter(|(kind, cases)| **cases == 0 && is_checked(kind.name));
         let untested = untested.map(|(kind, _)| kind.name);
         (self.found, untested.collect())
     }

@@ -1,12 +1,12 @@
-//! Checks that clients read and wrote records in log order. The checks detect skipped records and backward jumps, both within an
-//! operation and between consecutive operations.
+//! Checks that clients read and wrote records in log order. The checks detect skipped records and
+//! backward jumps, both within an operation and between consecutive operations.
 
 use std::collections::BTreeMap;
 
 use super::findings::Findings;
 use super::policy::{
-    DUPLICATE, INT_NONMONOTONIC_POLL, INT_NONMONOTONIC_SEND, INT_POLL_SKIP, INT_SEND_SKIP, NONMONOTONIC_POLL, NONMONOTONIC_SEND,
-    POLL_SKIP, Severity,
+    DUPLICATE, INT_NONMONOTONIC_POLL, INT_NONMONOTONIC_SEND, INT_POLL_SKIP, INT_SEND_SKIP,
+    NONMONOTONIC_POLL, NONMONOTONIC_SEND, POLL_SKIP, Severity,
 };
 use super::values::{ValueId, ValueIndex};
 use crate::history::{Function, Key, Operation, OperationOutcome};
@@ -34,7 +34,8 @@ pub(super) fn evaluate(values: &ValueIndex<'_>, findings: &mut Findings<'_>) {
     for (number, operation) in values.history.operations.iter().enumerate() {
         if matches!(operation.function, Function::Assign | Function::Subscribe) {
             if operation.outcome != OperationOutcome::Fail {
-                // When a process's assignment changes, Jepsen's checker also stops tracking the last records that the process sent.
+                // When a process's assignment changes, Jepsen's checker also stops tracking the
+                // last records that the process sent.
                 clear_unassigned(&mut read, operation);
                 clear_unassigned(&mut sent, operation);
             }
@@ -52,8 +53,9 @@ pub(super) fn evaluate(values: &ValueIndex<'_>, findings: &mut Findings<'_>) {
 /// Returns the records that an operation read or sent, grouped by partition.
 fn by_key(values: &ValueIndex<'_>, operation: usize, is_read: bool) -> Vec<Vec<ObservedValue>> {
     let matching = values.actions(operation).filter(|(action, _)| action.is_read == is_read);
-    let mut all: Vec<(Key, ObservedValue)> =
-        matching.map(|(action, value)| (action.key, ObservedValue { value, offset: action.offset })).collect();
+    let mut all: Vec<(Key, ObservedValue)> = matching
+        .map(|(action, value)| (action.key, ObservedValue { value, offset: action.offset }))
+        .collect();
     // The sort is stable, so the records of each partition keep their order.
     all.sort_by_key(|(key, _)| *key);
     all.chunk_by(|left, right| left.0 == right.0)
@@ -67,8 +69,10 @@ fn clear_unassigned(last: &mut LastRecords, operation: &Operation) {
     let existing = last.range((process, Key(0))..=(process, Key(u32::MAX)));
     let mut assigned = operation.keys.clone();
     assigned.sort_unstable();
-    let unassigned: Vec<_> =
-        existing.map(|(existing, _)| *existing).filter(|(_, key)| assigned.binary_search(key).is_err()).collect();
+    let unassigned: Vec<_> = existing
+        .map(|(existing, _)| *existing)
+        .filter(|(_, key)| assigned.binary_search(key).is_err())
+        .collect();
     for key in unassigned {
         last.remove(&key);
     }
@@ -81,7 +85,9 @@ fn evaluate_reads(
     read: &[ObservedValue],
     last: &mut LastRecords,
 ) {
-    let (Some(operation), Some((first, newest))) = (values.history.operations.get(number), read.first().zip(read.last())) else {
+    let (Some(operation), Some((first, newest))) =
+        (values.history.operations.get(number), read.first().zip(read.last()))
+    else {
         return;
     };
     let key = values.key(first.value);
@@ -93,7 +99,8 @@ fn evaluate_reads(
     if operation.outcome == OperationOutcome::Ok {
         last.insert((operation.process, key), *newest);
     }
-    // A rebalance during the poll can move the position within this partition, so a jump is then not an anomaly.
+    // A rebalance during the poll can move the position within this partition, so a jump is then
+    // not an anomaly.
     if !operation.keys.contains(&key) {
         for pair in read.windows(2) {
             if let [before, after] = pair {
@@ -111,14 +118,17 @@ fn evaluate_sends(
     sent: &[ObservedValue],
     last: &mut LastRecords,
 ) {
-    let (Some(operation), Some((first, newest))) = (values.history.operations.get(number), sent.first().zip(sent.last())) else {
+    let (Some(operation), Some((first, newest))) =
+        (values.history.operations.get(number), sent.first().zip(sent.last()))
+    else {
         return;
     };
     let key = values.key(first.value);
     if operation.outcome != OperationOutcome::Fail
         && let Some(before) = last.insert((operation.process, key), *newest)
     {
-        // Only the order is checked, because other producers can write between two operations of this process.
+        // Only the order is checked, because other producers can write between two operations of
+        // this process.
         findings.count_case(NONMONOTONIC_SEND);
         let pair = Pair { operation: number, before, after: *first };
         if positions(values, findings, pair).is_some_and(|(before, after)| after <= before) {
@@ -133,12 +143,20 @@ fn evaluate_sends(
     }
 }
 
-/// Returns the positions of the two records of `pair` in Jepsen's version order, or `None` if either record has no position.
-fn positions(values: &ValueIndex<'_>, findings: &Findings<'_>, pair: Pair) -> Option<(usize, usize)> {
-    let is_duplicate = [pair.before, pair.after].iter().any(|observed| values.offset_count(observed.value) > 1);
-    // A duplicated record has only one position in Jepsen's version order, so the record's second occurrence appears to be out of
-    // order. If duplicates are allowed, use the offset at which each occurrence was observed instead.
-    let is_exact = is_duplicate && findings.severity(DUPLICATE, Some(values.key(pair.after.value))) != Severity::Bad;
+/// Returns the positions of the two records of `pair` in Jepsen's version order, or `None` if
+/// either record has no position.
+fn positions(
+    values: &ValueIndex<'_>,
+    findings: &Findings<'_>,
+    pair: Pair,
+) -> Option<(usize, usize)> {
+    let is_duplicate =
+        [pair.before, pair.after].iter().any(|observed| values.offset_count(observed.value) > 1);
+    // A duplicated record has only one position in Jepsen's version order, so the record's second
+    // occurrence appears to be out of order. If duplicates are allowed, use the offset at which
+    // each occurrence was observed instead.
+    let is_exact = is_duplicate
+        && findings.severity(DUPLICATE, Some(values.key(pair.after.value))) != Severity::Bad;
     let position = |observed: ObservedValue| match observed.offset.filter(|_| is_exact) {
         Some(offset) => values.index_at(values.key(observed.value), offset),
         None => values.index(observed.value),
@@ -146,22 +164,42 @@ fn positions(values: &ValueIndex<'_>, findings: &Findings<'_>, pair: Pair) -> Op
     Some((position(pair.before)?, position(pair.after)?))
 }
 
-fn evaluate_pair(values: &ValueIndex<'_>, findings: &mut Findings<'_>, pair: Pair, skip: &'static str, nonmonotonic: &'static str) {
+fn evaluate_pair(
+    values: &ValueIndex<'_>,
+    findings: &mut Findings<'_>,
+    pair: Pair,
+    skip: &'static str,
+    nonmonotonic: &'static str,
+) {
     findings.count_case(skip);
     findings.count_case(nonmonotonic);
     match positions(values, findings, pair) {
         Some((before, after)) if after <= before => add(values, findings, nonmonotonic, pair),
-        Some((before, after)) if values.skipped(before, after) > 0 => add(values, findings, skip, pair),
+        Some((before, after)) if values.skipped(before, after) > 0 => {
+            add(values, findings, skip, pair)
+        }
         _ => {}
     }
 }
 
 fn add(values: &ValueIndex<'_>, findings: &mut Findings<'_>, anomaly: &'static str, pair: Pair) {
     findings.add(anomaly, Some(values.key(pair.after.value)), || {
-        let verb = if matches!(anomaly, INT_SEND_SKIP | INT_NONMONOTONIC_SEND | NONMONOTONIC_SEND) { "sent" } else { "read" };
+        let verb = if matches!(anomaly, INT_SEND_SKIP | INT_NONMONOTONIC_SEND | NONMONOTONIC_SEND) {
+            "sent"
+        } else {
+            "read"
+        };
         let text = |observed: ObservedValue| values.text_at(observed.value, observed.offset);
-        let is_duplicate = [pair.before, pair.after].iter().any(|observed| values.offset_count(observed.value) > 1);
-        let note = if is_duplicate { ", and one of these values is duplicated in the log" } else { "" };
-        format!("{} {verb} {} immediately after {}{note}", values.client(pair.operation), text(pair.after), text(pair.before))
+        let is_duplicate = [pair.before, pair.after]
+            .iter()
+            .any(|observed| values.offset_count(observed.value) > 1);
+        let note =
+            if is_duplicate { ", and one of these values is duplicated in the log" } else { "" };
+        format!(
+            "{} {verb} {} immediately after {}{note}",
+            values.client(pair.operation),
+            text(pair.after),
+            text(pair.before)
+        )
     });
 }

@@ -15,7 +15,11 @@ pub struct AnomalyKind {
     pub needs: &'static str,
 }
 
-const fn kind(name: &'static str, description: &'static str, precondition: &'static str) -> AnomalyKind {
+const fn kind(
+    name: &'static str,
+    description: &'static str,
+    precondition: &'static str,
+) -> AnomalyKind {
     AnomalyKind { name, sentence: description, needs: precondition }
 }
 
@@ -40,28 +44,54 @@ pub(super) const CYCLE_REALTIME: &str = "G1c-realtime";
 
 /// All anomalies that the checker detects, starting with the most severe.
 ///
-/// Jepsen also reports `G0-process` and `G1c-process`. This checker reports those cycles as `-realtime` anomalies, because a
-/// process runs only one operation at a time. Jepsen uses additional anomaly names when it times out while classifying a cycle.
-/// This checker classifies every cycle.
+/// Jepsen also reports `G0-process` and `G1c-process`. This checker reports those cycles as
+/// `-realtime` anomalies, because a process runs only one operation at a time. Jepsen uses
+/// additional anomaly names when it times out while classifying a cycle. This checker classifies
+/// every cycle.
 pub const ANOMALIES: &[AnomalyKind] = &[
     kind(
         LOST_WRITE,
         "An acknowledged record was lost, although later records in the same partition were read.",
         "acknowledged records in a partition that was read",
     ),
-    kind(INCONSISTENT_OFFSETS, "Two different records were observed at the same offset.", "records with offsets"),
+    kind(
+        INCONSISTENT_OFFSETS,
+        "Two different records were observed at the same offset.",
+        "records with offsets",
+    ),
     kind(DUPLICATE, "A record is stored at more than one offset.", "records with offsets"),
-    kind(ABORTED_READ, "A consumer read a record from a failed send or transaction.", "failed sends or transactions"),
-    kind(PRECOMMITTED_READ, "A transaction read its own write before committing.", "transactions that send and poll"),
+    kind(
+        ABORTED_READ,
+        "A consumer read a record from a failed send or transaction.",
+        "failed sends or transactions",
+    ),
+    kind(
+        PRECOMMITTED_READ,
+        "A transaction read its own write before committing.",
+        "transactions that send and poll",
+    ),
     kind(
         NO_WRITER,
-        "A consumer read a record that no producer sent to that partition. (Jepsen's checker aborts in this case.)",
+        "A consumer read a record that no producer sent to that partition. (Jepsen's checker \
+         aborts in this case.)",
         "reads",
     ),
     kind(UNSEEN, "An acknowledged record was never read by any consumer.", "acknowledged records"),
-    kind(POLL_SKIP, "A consumer skipped records between two polls.", "consumers that poll a partition twice"),
-    kind(NONMONOTONIC_POLL, "A consumer moved backward in the log between two polls.", "consumers that poll a partition twice"),
-    kind(INT_POLL_SKIP, "A consumer skipped records within a single operation.", "polls that return multiple records"),
+    kind(
+        POLL_SKIP,
+        "A consumer skipped records between two polls.",
+        "consumers that poll a partition twice",
+    ),
+    kind(
+        NONMONOTONIC_POLL,
+        "A consumer moved backward in the log between two polls.",
+        "consumers that poll a partition twice",
+    ),
+    kind(
+        INT_POLL_SKIP,
+        "A consumer skipped records within a single operation.",
+        "polls that return multiple records",
+    ),
     kind(
         INT_NONMONOTONIC_POLL,
         "A consumer moved backward in the log within a single operation.",
@@ -79,10 +109,15 @@ pub const ANOMALIES: &[AnomalyKind] = &[
     ),
     kind(
         INT_SEND_SKIP,
-        "Two records from one operation are separated in the log by a record from another operation.",
+        "Two records from one operation are separated in the log by a record from another \
+         operation.",
         "operations with multiple sends",
     ),
-    kind(CYCLE, "Operations read each other's writes in a cycle, so no serial order explains the reads.", "reads"),
+    kind(
+        CYCLE,
+        "Operations read each other's writes in a cycle, so no serial order explains the reads.",
+        "reads",
+    ),
     kind(CYCLE_REALTIME, "The reads contradict the real-time order of the operations.", "reads"),
     kind(
         WRITE_CYCLE,
@@ -103,8 +138,8 @@ pub enum Severity {
     Bad,
     /// Kafka allows the anomaly, for the given reason.
     Allowed(&'static str),
-    /// The anomaly is allowed because the run's configuration does not prevent it. The string holds the reason, as stated in the
-    /// history.
+    /// The anomaly is allowed because the run's configuration does not prevent it. The string holds
+    /// the reason, as stated in the history.
     NotPromised(String),
 }
 
@@ -117,25 +152,30 @@ pub(super) struct Policy<'h> {
 
 impl<'h> Policy<'h> {
     pub(super) fn new(history: &'h History, uses_write_order: bool) -> Self {
-        let is_subscribing = history.operations.iter().any(|operation| operation.function == Function::Subscribe);
+        let is_subscribing =
+            history.operations.iter().any(|operation| operation.function == Function::Subscribe);
         Self { history, is_subscribing, uses_write_order }
     }
 
     /// Classifies an anomaly found in the partition `key`. For a dependency cycle, `key` is `None`.
     pub(super) fn severity(&self, anomaly: &str, key: Option<Key>) -> Severity {
-        let covers_key = |keys: &Option<Vec<Key>>| keys.as_ref().is_none_or(|keys| key.is_some_and(|key| keys.contains(&key)));
+        let covers_key = |keys: &Option<Vec<Key>>| {
+            keys.as_ref().is_none_or(|keys| key.is_some_and(|key| keys.contains(&key)))
+        };
         let matching = self.history.unpromised.iter().filter(|allowed| allowed.anomaly == anomaly);
         if let Some(allowed) = matching.into_iter().find(|allowed| covers_key(&allowed.keys)) {
             return Severity::NotPromised(allowed.why.clone());
         }
         match anomaly {
-            INT_SEND_SKIP | WRITE_CYCLE | WRITE_CYCLE_REALTIME => Severity::Allowed("Kafka does not isolate writes"),
-            POLL_SKIP | NONMONOTONIC_POLL if self.is_subscribing => {
-                Severity::Allowed("the consumers use subscribe, so a rebalance can move their positions")
+            INT_SEND_SKIP | WRITE_CYCLE | WRITE_CYCLE_REALTIME => {
+                Severity::Allowed("Kafka does not isolate writes")
             }
-            CYCLE | CYCLE_REALTIME if self.uses_write_order => {
-                Severity::Allowed("Kafka does not isolate writes, and write-write dependencies are enabled")
-            }
+            POLL_SKIP | NONMONOTONIC_POLL if self.is_subscribing => Severity::Allowed(
+                "the consumers use subscribe, so a rebalance can move their positions",
+            ),
+            CYCLE | CYCLE_REALTIME if self.uses_write_order => Severity::Allowed(
+                "Kafka does not isolate writes, and write-write dependencies are enabled",
+            ),
             _ => Severity::Bad,
         }
     }

@@ -1,7 +1,8 @@
-//! Indexes a history by value, recording each value's writer, its reader and its position in the partition.
+//! Indexes a history by value, recording each value's writer, its reader and its position in the
+//! partition.
 //!
-//! Jepsen's *index* counts only the offsets at which a record was observed. Transaction markers and gaps left by compaction
-//! therefore do not count as skipped records.
+//! Jepsen's *index* counts only the offsets at which a record was observed. Transaction markers and
+//! gaps left by compaction therefore do not count as skipped records.
 
 use std::ops::Range;
 
@@ -19,14 +20,17 @@ pub(super) struct ValueIndex<'h> {
     /// The index in `ids` of each operation's first action.
     starts: Vec<u32>,
     facts: Vec<ValueFacts>,
-    /// Whether each operation committed. An operation counts as committed if it was acknowledged or if a consumer read any value
-    /// that it wrote. Transactions are atomic, so reading one value proves that the whole transaction committed.
+    /// Whether each operation committed. An operation counts as committed if it was acknowledged or
+    /// if a consumer read any value that it wrote. Transactions are atomic, so reading one value
+    /// proves that the whole transaction committed.
     committed: Vec<bool>,
     /// Every value observed at every offset, sorted by partition, offset and value.
     pub(super) log: Vec<StoredValue>,
-    /// One value per observed offset, sorted by partition and offset. In this module, an *index* means a position in `slots`.
+    /// One value per observed offset, sorted by partition and offset. In this module, an *index*
+    /// means a position in `slots`.
     pub(super) slots: Vec<StoredValue>,
-    /// For each entry in `slots`, the number of earlier entries whose records were removed by retention, compaction or deletion.
+    /// For each entry in `slots`, the number of earlier entries whose records were removed by
+    /// retention, compaction or deletion.
     removed_before: Vec<u32>,
 }
 
@@ -48,7 +52,8 @@ struct ValueFacts {
     reader: u32,
     /// The value's position in Jepsen's version order.
     index: u32,
-    /// The lowest position in `slots` at which the value was observed. The `last` field holds the highest position.
+    /// The lowest position in `slots` at which the value was observed. The `last` field holds the
+    /// highest position.
     first: u32,
     last: u32,
     /// The number of offsets at which the value was observed.
@@ -90,7 +95,16 @@ impl<'h> ValueIndex<'h> {
             let Some((key, value, _)) = same_value.first().copied() else { continue };
             let id = to_u32(self.facts.len());
             let (writer, reader, index, first, last) = (NONE, NONE, NONE, NONE, NONE);
-            self.facts.push(ValueFacts { key, value, writer, reader, index, first, last, offset_count: 0 });
+            self.facts.push(ValueFacts {
+                key,
+                value,
+                writer,
+                reader,
+                index,
+                first,
+                last,
+                offset_count: 0,
+            });
             for (_, _, action) in same_value {
                 if let Some(slot) = self.ids.get_mut(*action as usize) {
                     *slot = id;
@@ -101,10 +115,14 @@ impl<'h> ValueIndex<'h> {
 
     fn find_clients(&mut self) {
         for (number, operation) in self.history.operations.iter().enumerate() {
-            for (action, id) in operation.actions.iter().zip(self.ids.get(self.range(number)).unwrap_or_default()) {
+            for (action, id) in
+                operation.actions.iter().zip(self.ids.get(self.range(number)).unwrap_or_default())
+            {
                 let Some(facts) = self.facts.get_mut(*id as usize) else { continue };
                 let existing = if action.is_read { &mut facts.reader } else { &mut facts.writer };
-                if *existing == NONE && (!action.is_read || operation.outcome == OperationOutcome::Ok) {
+                if *existing == NONE
+                    && (!action.is_read || operation.outcome == OperationOutcome::Ok)
+                {
                     *existing = to_u32(number);
                 }
             }
@@ -112,7 +130,9 @@ impl<'h> ValueIndex<'h> {
         let is_committed = |(number, operation): (usize, &Operation)| match operation.outcome {
             OperationOutcome::Ok => true,
             OperationOutcome::Fail => false,
-            OperationOutcome::Info => self.actions(number).any(|(action, id)| !action.is_read && self.is_read(id)),
+            OperationOutcome::Info => {
+                self.actions(number).any(|(action, id)| !action.is_read && self.is_read(id))
+            }
         };
         self.committed = self.history.operations.iter().enumerate().map(is_committed).collect();
     }
@@ -121,19 +141,25 @@ impl<'h> ValueIndex<'h> {
         let mut log = Vec::new();
         for number in 0..self.history.operations.len() {
             let is_committed = self.is_committed(number);
-            // Include polled records regardless of the operation's outcome, because a consumer must never receive uncommitted data.
-            let observed = self.actions(number).filter(|(action, _)| action.is_read || is_committed);
-            log.extend(observed.filter_map(|(action, value)| Some(StoredValue { key: action.key, offset: action.offset?, value })));
+            // Include polled records regardless of the operation's outcome, because a consumer must
+            // never receive uncommitted data.
+            let observed =
+                self.actions(number).filter(|(action, _)| action.is_read || is_committed);
+            log.extend(observed.filter_map(|(action, value)| {
+                Some(StoredValue { key: action.key, offset: action.offset?, value })
+            }));
         }
         log.sort_unstable();
         log.dedup();
-        for at_offset in log.chunk_by(|left, right| (left.key, left.offset) == (right.key, right.offset)) {
+        for at_offset in
+            log.chunk_by(|left, right| (left.key, left.offset) == (right.key, right.offset))
+        {
             let index = to_u32(self.slots.len());
             self.slots.extend(at_offset.first());
             for (position, stored) in at_offset.iter().enumerate() {
                 let Some(facts) = self.facts.get_mut(stored.value as usize) else { continue };
-                // Jepsen's version order contains only one value per offset. A value that was observed at several offsets is
-                // ordered by its last offset.
+                // Jepsen's version order contains only one value per offset. A value that was
+                // observed at several offsets is ordered by its last offset.
                 if position == 0 {
                     facts.index = index;
                 }
@@ -162,7 +188,8 @@ impl<'h> ValueIndex<'h> {
 
     /// Returns an operation's actions paired with their value ids.
     pub(super) fn actions(&self, operation: usize) -> impl Iterator<Item = (&'h Action, ValueId)> {
-        let actions = self.history.operations.get(operation).map_or(&[][..], |operation| &operation.actions);
+        let actions =
+            self.history.operations.get(operation).map_or(&[][..], |operation| &operation.actions);
         actions.iter().zip(self.ids.get(self.range(operation)).unwrap_or_default().iter().copied())
     }
 
@@ -209,7 +236,8 @@ impl<'h> ValueIndex<'h> {
 
     /// Returns the lowest and highest positions in `slots` at which the value was observed.
     pub(super) fn bounds(&self, value: ValueId) -> Option<(usize, usize)> {
-        self.facts(value).and_then(|facts| Some((optional_index(facts.first)?, optional_index(facts.last)?)))
+        self.facts(value)
+            .and_then(|facts| Some((optional_index(facts.first)?, optional_index(facts.last)?)))
     }
 
     /// Returns the number of offsets at which the value was observed.
@@ -217,19 +245,25 @@ impl<'h> ValueIndex<'h> {
         self.facts(value).map_or(0, |facts| facts.offset_count)
     }
 
-    /// Returns the number of records between two indexes, excluding records removed by retention, compaction or deletion.
+    /// Returns the number of records between two indexes, excluding records removed by retention,
+    /// compaction or deletion.
     pub(super) fn skipped(&self, from: usize, to: usize) -> usize {
-        let removed = |index: usize| self.removed_before.get(index).map_or(0, |count| *count as usize);
+        let removed =
+            |index: usize| self.removed_before.get(index).map_or(0, |count| *count as usize);
         let between = to.saturating_sub(from + 1);
         between.saturating_sub(removed(to).saturating_sub(removed(from + 1)))
     }
 
-    /// Returns whether the history lists the record at an offset as removed by retention, compaction or deletion.
+    /// Returns whether the history lists the record at an offset as removed by retention,
+    /// compaction or deletion.
     pub(super) fn is_removed(&self, key: Key, offset: u64) -> bool {
         let ranges = self.history.removed.as_ref().and_then(|removed| removed.get(&key));
         let Some(ranges) = ranges else { return false };
         let after = ranges.partition_point(|(from, _)| *from <= offset);
-        after.checked_sub(1).and_then(|index| ranges.get(index)).is_some_and(|(_, end)| offset < *end)
+        after
+            .checked_sub(1)
+            .and_then(|index| ranges.get(index))
+            .is_some_and(|(_, end)| offset < *end)
     }
 
     /// Formats a value for display, such as `value 17 of orders-0 (offset 5)`.
@@ -241,7 +275,11 @@ impl<'h> ValueIndex<'h> {
     pub(super) fn text_at(&self, value: ValueId, offset: Option<u64>) -> String {
         let Some(facts) = self.facts(value) else { return String::new() };
         let offset = offset.map_or_else(String::new, |offset| format!(" (offset {offset})"));
-        format!("value {} of {}{offset}", self.history.scalar(facts.value), self.history.key_name(facts.key))
+        format!(
+            "value {} of {}{offset}",
+            self.history.scalar(facts.value),
+            self.history.key_name(facts.key)
+        )
     }
 
     /// Formats an operation's client and source line for display, such as `p1 on line 17`.
@@ -257,7 +295,8 @@ fn optional_index(index: u32) -> Option<usize> {
     (index != NONE).then_some(index as usize)
 }
 
-/// Converts an index to `u32`. The parser rejects histories that are too long for this conversion (`RECORDS_MAX`).
+/// Converts an index to `u32`. The parser rejects histories that are too long for this conversion
+/// (`RECORDS_MAX`).
 fn to_u32(index: usize) -> u32 {
     u32::try_from(index).expect("a history has fewer than 2^32 actions")
 }

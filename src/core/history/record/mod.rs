@@ -1,21 +1,24 @@
 //! Builds the history of a run from its events.
 //!
-//! A Jepsen process runs one operation at a time, but a producer can have many sends in flight. Each client therefore uses a
-//! separate Jepsen process for each concurrent call. A process whose operation ends with an unknown outcome is never reused.
+//! A Jepsen process runs one operation at a time, but a producer can have many sends in flight.
+//! Each client therefore uses a separate Jepsen process for each concurrent call. A process whose
+//! operation ends with an unknown outcome is never reused.
 //!
-//! An acknowledged send is recorded as `:ok`. A send that was rejected on its only attempt is recorded as `:fail`, and any other
-//! send is recorded as `:info`. An acknowledgment with acks=1 does not guarantee durability, and the history is annotated
-//! accordingly. If acks=all producers write to the same partition, acks=1 sends are recorded as `:info` instead, so that the
-//! acks=all records can still be checked.
+//! An acknowledged send is recorded as `:ok`. A send that was rejected on its only attempt is
+//! recorded as `:fail`, and any other send is recorded as `:info`. An acknowledgment with acks=1
+//! does not guarantee durability, and the history is annotated accordingly. If acks=all producers
+//! write to the same partition, acks=1 sends are recorded as `:info` instead, so that the acks=all
+//! records can still be checked.
 //!
-//! Concurrent sends that are stored out of order are merged into one operation, because Jepsen compares the order of sends only
-//! within a process.
+//! Concurrent sends that are stored out of order are merged into one operation, because Jepsen
+//! compares the order of sends only within a process.
 //!
-//! As in Jepsen's tests, the run ends with an extra client that reads every partition from the beginning. This final read makes it
-//! possible to check records that no consumer reached. The final read sees the leader's log as a `read_committed` consumer would.
+//! As in Jepsen's tests, the run ends with an extra client that reads every partition from the
+//! beginning. This final read makes it possible to check records that no consumer reached. The
+//! final read sees the leader's log as a `read_committed` consumer would.
 //!
-//! Invariant: an operation contains only information that its client could observe. Separate annotations list the allowed anomalies
-//! and the records removed by retention or compaction.
+//! Invariant: an operation contains only information that its client could observe. Separate
+//! annotations list the allowed anomalies and the records removed by retention or compaction.
 
 mod final_state;
 mod reordered;
@@ -24,7 +27,9 @@ mod values;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::check::Guarantees;
-use crate::event::{Acks, ClientFact, Event, Fact, FaultFact, Names, PollFacts, PositionReason, TransactionCall};
+use crate::event::{
+    Acks, ClientFact, Event, Fact, FaultFact, Names, PollFacts, PositionReason, TransactionCall,
+};
 use crate::ids::{Offset, ProcessId, SendId, TopicPartition};
 use crate::trace::View;
 
@@ -32,8 +37,8 @@ use super::{Action, Function, History, HistoryPoint, Key, Operation, OperationOu
 use final_state::HiddenRecords;
 use values::RecordNumbers;
 
-/// Returns the history of a run. `guarantees` holds the scenario's guarantees, which determine the clients' isolation levels and
-/// whether data loss is allowed.
+/// Returns the history of a run. `guarantees` holds the scenario's guarantees, which determine the
+/// clients' isolation levels and whether data loss is allowed.
 #[must_use]
 pub fn record(events: &[Event], guarantees: &Guarantees) -> History {
     let view = View::from_events(events);
@@ -54,13 +59,17 @@ pub fn record(events: &[Event], guarantees: &Guarantees) -> History {
     for event in events {
         recorder.observe(event);
     }
-    let end = events.last().map_or(HistoryPoint::default(), |event| point_at(event, EntryOrder::End));
+    let end =
+        events.last().map_or(HistoryPoint::default(), |event| point_at(event, EntryOrder::End));
     recorder.end_all(end);
     recorder.merge_reordered_sends();
     recorder.add_final_read(&view, end);
     recorder.annotate_removals(events);
     recorder.annotate_allowed_anomalies(events, &view);
-    recorder.history.operations.sort_by_key(|operation| (operation.completed.order, operation.process));
+    recorder
+        .history
+        .operations
+        .sort_by_key(|operation| (operation.completed.order, operation.process));
     recorder.history
 }
 
@@ -94,7 +103,8 @@ struct PendingSend {
     invoked: HistoryPoint,
     action: Action,
     partition: TopicPartition,
-    /// Whether the record was retried. After a retry, a rejection does not prove that the first attempt failed.
+    /// Whether the record was retried. After a retry, a rejection does not prove that the first
+    /// attempt failed.
     is_retried: bool,
 }
 
@@ -107,7 +117,8 @@ struct OpenTransaction {
 
 struct RecordedConsumer {
     process: i64,
-    /// The completion time of the consumer's last operation, which is used as the start of its next poll.
+    /// The completion time of the consumer's last operation, which is used as the start of its next
+    /// poll.
     since: HistoryPoint,
     assigned: BTreeSet<Key>,
     is_member: bool,
@@ -115,7 +126,8 @@ struct RecordedConsumer {
     rebalanced: BTreeSet<Key>,
 }
 
-/// The relative order of history entries that come from the same event. The gaps leave room for [`HistoryPoint::next`].
+/// The relative order of history entries that come from the same event. The gaps leave room for
+/// [`HistoryPoint::next`].
 #[derive(Clone, Copy)]
 enum EntryOrder {
     /// A consumer releases a partition in order to reassign it at a different position.
@@ -129,7 +141,10 @@ enum EntryOrder {
 const PHASES: u64 = 8;
 
 fn point_at(event: &Event, phase: EntryOrder) -> HistoryPoint {
-    HistoryPoint { order: u64::from(event.step.0) * PHASES + phase as u64, time: event.at.0 * 1_000 }
+    HistoryPoint {
+        order: u64::from(event.step.0) * PHASES + phase as u64,
+        time: event.at.0 * 1_000,
+    }
 }
 
 impl HistoryPoint {
@@ -142,7 +157,9 @@ impl HistoryRecorder<'_> {
     fn observe(&mut self, event: &Event) {
         match &event.fact {
             Fact::Client(fact) => self.observe_client(event, fact),
-            Fact::World(fact) if fact.is_end_of_process() && matches!(event.process, ProcessId::Client(_)) => {
+            Fact::World(fact)
+                if fact.is_end_of_process() && matches!(event.process, ProcessId::Client(_)) =>
+            {
                 self.end(event.process, point_at(event, EntryOrder::Completed));
             }
             Fact::Fault(FaultFact::FaultStruck { fault, .. }) => {
@@ -159,42 +176,59 @@ impl HistoryRecorder<'_> {
 
     fn observe_client(&mut self, event: &Event, fact: &ClientFact) {
         let client = event.process;
-        let (invoked, completed) = (point_at(event, EntryOrder::Invoked), point_at(event, EntryOrder::Completed));
+        let (invoked, completed) =
+            (point_at(event, EntryOrder::Invoked), point_at(event, EntryOrder::Completed));
         match fact {
             ClientFact::SendInvoked { send, .. } => self.send(client, *send, invoked),
             ClientFact::SendAcknowledged { partition, send, acks, offset, .. } => {
-                let is_mixed = self.acks.get(partition).is_some_and(|acks| acks.contains(&Acks::All));
+                let is_mixed =
+                    self.acks.get(partition).is_some_and(|acks| acks.contains(&Acks::All));
                 let is_response = *acks == Acks::All || *acks == Acks::Leader && !is_mixed;
-                let outcome = if is_response { OperationOutcome::Ok } else { OperationOutcome::Info };
+                let outcome =
+                    if is_response { OperationOutcome::Ok } else { OperationOutcome::Info };
                 self.complete_send(client, *send, *offset, outcome, completed);
             }
-            ClientFact::SendUnknown { send, .. } => self.complete_send(client, *send, None, OperationOutcome::Info, completed),
-            ClientFact::SendFailed { send, .. } => self.complete_send(client, *send, None, OperationOutcome::Fail, completed),
+            ClientFact::SendUnknown { send, .. } => {
+                self.complete_send(client, *send, None, OperationOutcome::Info, completed)
+            }
+            ClientFact::SendFailed { send, .. } => {
+                self.complete_send(client, *send, None, OperationOutcome::Fail, completed)
+            }
             ClientFact::SendRetried { partition, first, records, .. } => {
                 let sends = self.producers.entry(client).or_default().sends.range_mut(first..);
-                let partition_sends = sends.map(|(_, send)| send).filter(|send| send.partition == *partition);
+                let partition_sends =
+                    sends.map(|(_, send)| send).filter(|send| send.partition == *partition);
                 partition_sends.take(*records as usize).for_each(|send| send.is_retried = true);
             }
             ClientFact::TransactionCalled { call: TransactionCall::Begin, .. } => {
-                // If the previous transaction is still open, neither its commit nor its abort succeeded, so its outcome is unknown.
+                // If the previous transaction is still open, neither its commit nor its abort
+                // succeeded, so its outcome is unknown.
                 self.end_transaction(client, OperationOutcome::Info, invoked);
                 let process = self.idle_process(client);
-                let transaction = OpenTransaction { process, invoked: invoked.next(), sends: Vec::new() };
+                let transaction =
+                    OpenTransaction { process, invoked: invoked.next(), sends: Vec::new() };
                 self.producers.entry(client).or_default().transaction = Some(transaction);
             }
-            ClientFact::TransactionReturned { call: TransactionCall::Commit, code: None, .. } => {
+            ClientFact::TransactionReturned {
+                call: TransactionCall::Commit, code: None, ..
+            } => {
                 self.end_transaction(client, OperationOutcome::Ok, completed);
             }
-            ClientFact::TransactionReturned { call: TransactionCall::Abort, code: None, .. } => {
+            ClientFact::TransactionReturned {
+                call: TransactionCall::Abort, code: None, ..
+            } => {
                 self.end_transaction(client, OperationOutcome::Fail, completed);
             }
             ClientFact::PollReturned { poll } => self.poll(event, poll),
-            ClientFact::PositionSet { partition, why: reason, .. } => self.set_position(event, *partition, *reason),
+            ClientFact::PositionSet { partition, why: reason, .. } => {
+                self.set_position(event, *partition, *reason)
+            }
             ClientFact::Subscribed { topics, .. } => self.subscribe(event, topics),
             ClientFact::PartitionsAssigned { partitions, .. }
             | ClientFact::PartitionsRevoked { partitions, .. }
             | ClientFact::PartitionsLost { partitions, .. } => {
-                let keys: Vec<Key> = partitions.iter().map(|partition| self.key(*partition)).collect();
+                let keys: Vec<Key> =
+                    partitions.iter().map(|partition| self.key(*partition)).collect();
                 self.consumer(client, invoked).rebalanced.extend(keys);
             }
             _ => {}
@@ -211,7 +245,12 @@ impl HistoryRecorder<'_> {
 
     fn send(&mut self, client: ProcessId, send: SendId, invoked: HistoryPoint) {
         let Some((partition, value)) = self.values.next_send(client, send) else { return };
-        let action = Action { is_read: false, key: self.key(partition), value: Scalar::Number(value), offset: None };
+        let action = Action {
+            is_read: false,
+            key: self.key(partition),
+            value: Scalar::Number(value),
+            offset: None,
+        };
         if let Some(transaction) = &mut self.producers.entry(client).or_default().transaction {
             transaction.sends.push((send, action));
             return;
@@ -232,7 +271,8 @@ impl HistoryRecorder<'_> {
         let producer = self.producers.entry(client).or_default();
         let offset = offset.map(|offset| offset.0);
         if let Some(transaction) = &mut producer.transaction
-            && let Ok(index) = transaction.sends.binary_search_by_key(&send, |(existing, _)| *existing)
+            && let Ok(index) =
+                transaction.sends.binary_search_by_key(&send, |(existing, _)| *existing)
         {
             if let Some((_, action)) = transaction.sends.get_mut(index) {
                 action.offset = offset;
@@ -243,19 +283,34 @@ impl HistoryRecorder<'_> {
         let is_indeterminate = outcome == OperationOutcome::Fail && open.is_retried;
         let outcome = if is_indeterminate { OperationOutcome::Info } else { outcome };
         let actions = vec![Action { offset, ..open.action }];
-        let send = Operation { function: Function::Send, outcome, actions, ..Operation::empty(open.process, open.invoked, at) };
+        let send = Operation {
+            function: Function::Send,
+            outcome,
+            actions,
+            ..Operation::empty(open.process, open.invoked, at)
+        };
         self.complete(client, send);
     }
 
     fn end_transaction(&mut self, client: ProcessId, outcome: OperationOutcome, at: HistoryPoint) {
-        let Some(open) = self.producers.entry(client).or_default().transaction.take() else { return };
+        let Some(open) = self.producers.entry(client).or_default().transaction.take() else {
+            return;
+        };
         if open.sends.is_empty() {
             self.producers.entry(client).or_default().idle.push(open.process);
             return;
         }
         let actions = open.sends.into_iter().map(|(_, action)| action).collect();
         let function = Function::Transaction;
-        self.complete(client, Operation { function, outcome, actions, ..Operation::empty(open.process, open.invoked, at) });
+        self.complete(
+            client,
+            Operation {
+                function,
+                outcome,
+                actions,
+                ..Operation::empty(open.process, open.invoked, at)
+            },
+        );
     }
 
     /// Adds a completed producer operation to the history.
@@ -268,18 +323,22 @@ impl HistoryRecorder<'_> {
         self.history.operations.push(Operation { client, ..operation });
     }
 
-    /// Records a completed poll. The trace does not show when a poll starts, so the start time is assumed to be the end of the
-    /// consumer's previous operation.
+    /// Records a completed poll. The trace does not show when a poll starts, so the start time is
+    /// assumed to be the end of the consumer's previous operation.
     fn poll(&mut self, event: &Event, poll: &PollFacts) {
         let (client, completed) = (event.process, point_at(event, EntryOrder::Completed));
         let key = self.key(poll.partition);
         let reads_committed = self.guarantees.read_committed.contains(&client);
         let mut actions = Vec::with_capacity(poll.records.len());
         for record in &poll.records {
-            // Jepsen's checker assumes `read_committed` consumers. A `read_uncommitted` consumer is allowed to see the records of
-            // open and aborted transactions, so omit those records from the history.
-            if reads_committed || !self.hidden.contains(poll.partition, record.offset, record.leader_epoch) {
-                let value = Scalar::Number(self.values.read(poll.partition, record.offset, record.digest));
+            // Jepsen's checker assumes `read_committed` consumers. A `read_uncommitted` consumer is
+            // allowed to see the records of open and aborted transactions, so omit those records
+            // from the history.
+            if reads_committed
+                || !self.hidden.contains(poll.partition, record.offset, record.leader_epoch)
+            {
+                let value =
+                    Scalar::Number(self.values.read(poll.partition, record.offset, record.digest));
                 actions.push(Action { is_read: true, key, value, offset: Some(record.offset.0) });
             }
         }
@@ -300,8 +359,8 @@ impl HistoryRecorder<'_> {
         self.history.operations.push(operation);
     }
 
-    /// Represents an application's seek as an `:assign` operation, because Jepsen's clients have no other way to change their
-    /// position.
+    /// Represents an application's seek as an `:assign` operation, because Jepsen's clients have no
+    /// other way to change their position.
     fn set_position(&mut self, event: &Event, partition: TopicPartition, reason: PositionReason) {
         let key = self.key(partition);
         let consumer = self.consumer(event.process, point_at(event, EntryOrder::Released));
@@ -309,16 +368,32 @@ impl HistoryRecorder<'_> {
             return;
         }
         let is_known = !consumer.assigned.insert(key);
-        let is_seek =
-            matches!(reason, PositionReason::Beginning | PositionReason::End | PositionReason::Seek | PositionReason::Timestamp);
+        let is_seek = matches!(
+            reason,
+            PositionReason::Beginning
+                | PositionReason::End
+                | PositionReason::Seek
+                | PositionReason::Timestamp
+        );
         let all: Vec<Key> = consumer.assigned.iter().copied().collect();
-        // The checker forgets a position only when its partition is unassigned, so a seek first removes the partition.
+        // The checker forgets a position only when its partition is unassigned, so a seek first
+        // removes the partition.
         if is_known && is_seek {
             let others = all.iter().copied().filter(|other| *other != key).collect();
-            self.assign(event.process, Function::Assign, others, point_at(event, EntryOrder::Released));
+            self.assign(
+                event.process,
+                Function::Assign,
+                others,
+                point_at(event, EntryOrder::Released),
+            );
         }
         if !is_known || is_seek {
-            self.assign(event.process, Function::Assign, all, point_at(event, EntryOrder::Assigned));
+            self.assign(
+                event.process,
+                Function::Assign,
+                all,
+                point_at(event, EntryOrder::Assigned),
+            );
         }
     }
 
@@ -326,14 +401,30 @@ impl HistoryRecorder<'_> {
         let partitions = self.hidden.partitions_of(topics, &self.names);
         let keys = partitions.into_iter().map(|partition| self.key(partition)).collect();
         self.consumer(event.process, point_at(event, EntryOrder::Released)).is_member = true;
-        self.assign(event.process, Function::Subscribe, keys, point_at(event, EntryOrder::Assigned));
+        self.assign(
+            event.process,
+            Function::Subscribe,
+            keys,
+            point_at(event, EntryOrder::Assigned),
+        );
     }
 
-    fn assign(&mut self, client: ProcessId, function: Function, keys: Vec<Key>, invoked: HistoryPoint) {
+    fn assign(
+        &mut self,
+        client: ProcessId,
+        function: Function,
+        keys: Vec<Key>,
+        invoked: HistoryPoint,
+    ) {
         let name = Some(self.client(client));
         let consumer = self.consumer(client, invoked);
         consumer.since = invoked.next();
-        let operation = Operation { function, keys, client: name, ..Operation::empty(consumer.process, invoked, invoked.next()) };
+        let operation = Operation {
+            function,
+            keys,
+            client: name,
+            ..Operation::empty(consumer.process, invoked, invoked.next())
+        };
         self.history.operations.push(operation);
     }
 
@@ -342,8 +433,17 @@ impl HistoryRecorder<'_> {
         self.end_transaction(client, OperationOutcome::Info, at);
         let sends = std::mem::take(&mut self.producers.entry(client).or_default().sends);
         for open in sends.into_values() {
-            let (function, outcome, actions) = (Function::Send, OperationOutcome::Info, vec![open.action]);
-            self.complete(client, Operation { function, outcome, actions, ..Operation::empty(open.process, open.invoked, at) });
+            let (function, outcome, actions) =
+                (Function::Send, OperationOutcome::Info, vec![open.action]);
+            self.complete(
+                client,
+                Operation {
+                    function,
+                    outcome,
+                    actions,
+                    ..Operation::empty(open.process, open.invoked, at)
+                },
+            );
         }
         self.consumers.remove(&client);
     }
@@ -366,7 +466,13 @@ impl HistoryRecorder<'_> {
     fn consumer(&mut self, client: ProcessId, since: HistoryPoint) -> &mut RecordedConsumer {
         if !self.consumers.contains_key(&client) {
             let process = self.new_process();
-            let new = RecordedConsumer { process, since, assigned: BTreeSet::new(), is_member: false, rebalanced: BTreeSet::new() };
+            let new = RecordedConsumer {
+                process,
+                since,
+                assigned: BTreeSet::new(),
+                is_member: false,
+                rebalanced: BTreeSet::new(),
+            };
             self.consumers.insert(client, new);
         }
         self.consumers.get_mut(&client).expect("the consumer was inserted above")

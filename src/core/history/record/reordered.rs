@@ -6,12 +6,15 @@ use super::HistoryRecorder;
 use crate::history::{Function, Key, Operation, OperationOutcome};
 
 impl HistoryRecorder<'_> {
-    /// Merges two concurrent sends into one operation if they were stored in reverse order. As separate operations, the sends would
-    /// belong to different processes, and the checker would not compare their order.
+    /// Merges two concurrent sends into one operation if they were stored in reverse order. As
+    /// separate operations, the sends would belong to different processes, and the checker would
+    /// not compare their order.
     pub(super) fn merge_reordered_sends(&mut self) {
         let mut sends_by_partition: BTreeMap<(Option<u32>, Key), Vec<usize>> = BTreeMap::new();
         for (index, operation) in self.history.operations.iter().enumerate() {
-            if let (Function::Send, OperationOutcome::Ok, [action]) = (operation.function, operation.outcome, &*operation.actions) {
+            if let (Function::Send, OperationOutcome::Ok, [action]) =
+                (operation.function, operation.outcome, &*operation.actions)
+            {
                 sends_by_partition.entry((operation.client, action.key)).or_default().push(index);
             }
         }
@@ -23,7 +26,8 @@ impl HistoryRecorder<'_> {
             for pair in sends.windows(2) {
                 if let [earlier, later] = pair
                     && let (Some(first), Some(second)) = (operation(earlier), operation(later))
-                    && first.actions.first().map(|action| action.offset) > second.actions.first().map(|action| action.offset)
+                    && first.actions.first().map(|action| action.offset)
+                        > second.actions.first().map(|action| action.offset)
                     && second.invoked < first.completed
                     && last_merged != Some(*earlier)
                 {
@@ -33,8 +37,8 @@ impl HistoryRecorder<'_> {
             }
         }
         for (earlier, later) in merged {
-            // Allocate a new Jepsen process, because the process of the first send may have been reused before the second send
-            // completed.
+            // Allocate a new Jepsen process, because the process of the first send may have been
+            // reused before the second send completed.
             let process = self.new_process();
             let Some(second) = self.history.operations.get_mut(later) else { continue };
             let (actions, completed) = (std::mem::take(&mut second.actions), second.completed);
@@ -43,7 +47,9 @@ impl HistoryRecorder<'_> {
                 (first.process, first.completed) = (process, first.completed.max(completed));
             }
         }
-        let is_empty_send = |operation: &Operation| operation.function == Function::Send && operation.actions.is_empty();
+        let is_empty_send = |operation: &Operation| {
+            operation.function == Function::Send && operation.actions.is_empty()
+        };
         self.history.operations.retain(|operation| !is_empty_send(operation));
     }
 }

@@ -1,7 +1,8 @@
-//! Assigns a unique number to each record that is sent, and looks up the number of each record that is read.
+//! Assigns a unique number to each record that is sent, and looks up the number of each record that
+//! is read.
 //!
-//! Jepsen requires unique values, but a simulated application can send identical records. A consumed record is therefore matched to
-//! the send that was acknowledged at the same offset.
+//! Jepsen requires unique values, but a simulated application can send identical records. A
+//! consumed record is therefore matched to the send that was acknowledged at the same offset.
 
 use std::collections::BTreeMap;
 
@@ -12,10 +13,11 @@ use crate::ids::{Digest, Offset, ProcessId, SendId, TopicPartition};
 pub(super) struct RecordNumbers {
     /// The final destination partition of each sent record, indexed by record number.
     sent: Vec<TopicPartition>,
-    /// The record numbers for each producer and `SendId`. One `SendId` can map to several records, because send IDs start again at
-    /// 1 after the producer restarts.
+    /// The record numbers for each producer and `SendId`. One `SendId` can map to several records,
+    /// because send IDs start again at 1 after the producer restarts.
     by_send: BTreeMap<(ProcessId, SendId), Vec<usize>>,
-    /// The number of entries in `by_send` that have already been looked up, per producer and `SendId`.
+    /// The number of entries in `by_send` that have already been looked up, per producer and
+    /// `SendId`.
     lookups: BTreeMap<(ProcessId, SendId), usize>,
     /// The groups of identical records in each partition.
     identical: BTreeMap<(TopicPartition, Digest), IdenticalRecords>,
@@ -43,7 +45,12 @@ impl RecordNumbers {
                     let number = values.sent.len();
                     values.sent.push(*partition);
                     values.by_send.entry((event.process, *send)).or_default().push(number);
-                    values.identical.entry((*partition, record.digest)).or_default().numbers.push(number);
+                    values
+                        .identical
+                        .entry((*partition, record.digest))
+                        .or_default()
+                        .numbers
+                        .push(number);
                 }
                 ClientFact::SendMoved { to, send, digest, .. } => {
                     if let Some(number) = values.last_number(event.process, *send) {
@@ -53,7 +60,13 @@ impl RecordNumbers {
                         values.identical.entry((*to, *digest)).or_default().numbers.push(number);
                     }
                 }
-                ClientFact::SendAcknowledged { partition, send, offset: Some(offset), digest, .. } => {
+                ClientFact::SendAcknowledged {
+                    partition,
+                    send,
+                    offset: Some(offset),
+                    digest,
+                    ..
+                } => {
                     if let Some(number) = values.last_number(event.process, *send) {
                         values.by_offset.insert((*partition, *offset, *digest), number);
                     }
@@ -76,7 +89,11 @@ impl RecordNumbers {
     }
 
     /// Returns the partition and value of the next send with the given id, in event order.
-    pub(super) fn next_send(&mut self, producer: ProcessId, send: SendId) -> Option<(TopicPartition, i64)> {
+    pub(super) fn next_send(
+        &mut self,
+        producer: ProcessId,
+        send: SendId,
+    ) -> Option<(TopicPartition, i64)> {
         let lookups = self.lookups.entry((producer, send)).or_default();
         let number = *self.by_send.get(&(producer, send))?.get(*lookups)?;
         *lookups += 1;
@@ -84,20 +101,35 @@ impl RecordNumbers {
     }
 
     /// Returns the value that identifies a consumed record in the history.
-    pub(super) fn read(&mut self, partition: TopicPartition, offset: Offset, digest: Digest) -> i64 {
+    pub(super) fn read(
+        &mut self,
+        partition: TopicPartition,
+        offset: Offset,
+        digest: Digest,
+    ) -> i64 {
         let location = (partition, offset, digest);
         if let Some(number) = self.by_offset.get(&location) {
             return value_of(*number);
         }
         let identical = self.identical.entry((partition, digest)).or_default();
-        while identical.numbers.get(identical.next).is_some_and(|number| self.has_offset.get(*number) == Some(&true)) {
+        while identical
+            .numbers
+            .get(identical.next)
+            .is_some_and(|number| self.has_offset.get(*number) == Some(&true))
+        {
             identical.next += 1;
         }
-        // If all identical records have already been matched to other offsets, the consumed record is a duplicate.
-        let number = identical.numbers.get(identical.next).or(identical.numbers.last()).copied().unwrap_or_else(|| {
-            self.next_foreign += 1;
-            self.next_foreign - 1
-        });
+        // If all identical records have already been matched to other offsets, the consumed record
+        // is a duplicate.
+        let number = identical
+            .numbers
+            .get(identical.next)
+            .or(identical.numbers.last())
+            .copied()
+            .unwrap_or_else(|| {
+                self.next_foreign += 1;
+                self.next_foreign - 1
+            });
         if let Some(has_offset) = self.has_offset.get_mut(number) {
             *has_offset = true;
         }

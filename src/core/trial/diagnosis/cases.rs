@@ -1,4 +1,5 @@
-//! Combines affected records into incidents. Records belong to one incident if the same rule and the same fault explain them.
+//! Combines affected records into incidents. Records belong to one incident if the same rule and
+//! the same fault explain them.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +9,8 @@ use super::{Incident, IncidentKind, Mechanism};
 use crate::event::{Event, Fact, FaultFact, event_at};
 use crate::ids::Step;
 
-/// The number of explanations that are computed for one subject. Any further records form an incident without a cause.
+/// The number of explanations that are computed for one subject. Any further records form an
+/// incident without a cause.
 const EXPLANATIONS_MAX: usize = 256;
 
 #[derive(Default)]
@@ -28,7 +30,8 @@ struct Case {
 }
 
 impl Cases {
-    /// Counts records that `event` shows. All records with the same `origin` have the same explanation.
+    /// Counts records that `event` shows. All records with the same `origin` have the same
+    /// explanation.
     pub fn add(
         &mut self,
         run: &Run<'_>,
@@ -40,24 +43,29 @@ impl Cases {
         let index = *self.origins.entry(origin).or_insert_with(|| {
             let mechanism = may_explain.then(explain_case).flatten();
             let is_fault = |step: &Step| {
-                event_at(run.events, *step)
-                    .is_some_and(|event| is_stop(event) || matches!(event.fact, Fact::Fault(FaultFact::FaultStruck { .. })))
+                event_at(run.events, *step).is_some_and(|event| {
+                    is_stop(event)
+                        || matches!(event.fact, Fact::Fault(FaultFact::FaultStruck { .. }))
+                })
             };
             let (rule, fault) = (
                 mechanism.as_ref().map(|found| found.rule),
                 mechanism.iter().flat_map(|found| &found.steps).copied().find(is_fault),
             );
-            self.cases.iter().position(|case| (case.rule, case.fault) == (rule, fault)).unwrap_or_else(|| {
-                self.cases.push(Case {
-                    rule,
-                    fault,
-                    mechanism,
-                    first: event.step,
-                    period: Period::new(event.at, event.at),
-                    count: 0,
-                });
-                self.cases.len() - 1
-            })
+            self.cases
+                .iter()
+                .position(|case| (case.rule, case.fault) == (rule, fault))
+                .unwrap_or_else(|| {
+                    self.cases.push(Case {
+                        rule,
+                        fault,
+                        mechanism,
+                        first: event.step,
+                        period: Period::new(event.at, event.at),
+                        count: 0,
+                    });
+                    self.cases.len() - 1
+                })
         });
         if let Some(case) = self.cases.get_mut(index) {
             case.count += count;
@@ -65,12 +73,23 @@ impl Cases {
         }
     }
 
-    /// Returns the incidents. `describe` receives the number of records and returns a sentence without its period.
-    pub fn incidents(self, kind: IncidentKind, subject: &str, describe: impl Fn(u64) -> String) -> impl Iterator<Item = Incident> {
+    /// Returns the incidents. `describe` receives the number of records and returns a sentence
+    /// without its period.
+    pub fn incidents(
+        self,
+        kind: IncidentKind,
+        subject: &str,
+        describe: impl Fn(u64) -> String,
+    ) -> impl Iterator<Item = Incident> {
         self.cases.into_iter().map(move |Case { mechanism, first, period, count, .. }| {
-            let symptom =
-                format!("{}{} at {}.", describe(count), if period.from < period.to { ", starting" } else { "" }, period.from);
-            Incident { size: count, ..Incident::lasting(kind, subject, period, symptom, mechanism) }.with_evidence([first])
+            let symptom = format!(
+                "{}{} at {}.",
+                describe(count),
+                if period.from < period.to { ", starting" } else { "" },
+                period.from
+            );
+            Incident { size: count, ..Incident::lasting(kind, subject, period, symptom, mechanism) }
+                .with_evidence([first])
         })
     }
 }

@@ -1,10 +1,12 @@
-//! The blockers at the end of every chain of waits: a process that does not run, a disk that stalls, and a connection that fails.
+//! The blockers at the end of every chain of waits: a process that does not run, a disk that
+//! stalls, and a connection that fails.
 
 use super::Mechanism;
 use super::run::{Run, after, before, fraction, is_stop, seconds, within};
 use super::waits::{MIN_WAIT, Period, Wait, periods};
 use crate::event::{
-    ApiKey, ControllerFact, DiskFault, DropReason, Event, Fact, FaultFact, FaultIndex, NetworkFact, WorldFact, event_at,
+    ApiKey, ControllerFact, DiskFault, DropReason, Event, Fact, FaultFact, FaultIndex, NetworkFact,
+    WorldFact, event_at,
 };
 use crate::ids::ProcessId;
 use crate::scenario::FaultAction;
@@ -16,7 +18,11 @@ const BACKOFF: Duration = Duration::from_secs(2);
 /// Adds the periods in which a process was down or paused.
 pub(super) fn process(run: &Run<'_>, wait: &mut Wait, process: ProcessId) {
     for (start, end) in periods(run.index.processes.get(process), is_stop, |event| {
-        matches!(&event.fact, Fact::World(WorldFact::ProcessStarted { .. }) | Fact::World(WorldFact::ProcessResumed { .. }))
+        matches!(
+            &event.fact,
+            Fact::World(WorldFact::ProcessStarted { .. })
+                | Fact::World(WorldFact::ProcessResumed { .. })
+        )
     }) {
         let end_step = end.filter(|end| end.at <= wait.period.to).map(|end| end.step);
         wait.add(run.period(start, end), |_| stop(run, start).with_steps(end_step));
@@ -25,28 +31,38 @@ pub(super) fn process(run: &Run<'_>, wait: &mut Wait, process: ProcessId) {
 
 /// Describes the event at which a process stopped running.
 pub(super) fn stop(run: &Run<'_>, event: &Event) -> Mechanism {
-    let (name, at, events) = (run.name(event.process), event.at, run.index.processes.get(event.process));
+    let (name, at, events) =
+        (run.name(event.process), event.at, run.index.processes.get(event.process));
     let (rule, text) = match &event.fact {
         Fact::World(WorldFact::ProcessPaused { .. }) => {
             let length = run
                 .period(
                     event,
-                    after(events, event.step).find(|event| matches!(&event.fact, Fact::World(WorldFact::ProcessResumed { .. }))),
+                    after(events, event.step).find(|event| {
+                        matches!(&event.fact, Fact::World(WorldFact::ProcessResumed { .. }))
+                    }),
                 )
                 .length();
             ("pause", format!("{name} was paused for {} at {at}.", seconds(length)))
         }
         Fact::World(WorldFact::ProcessHalted { why, .. }) => {
-            let halt = Mechanism::new("halt", format!("{name} halted at {at}: {}.", run.verdict.names.message(why)), [event.step]);
+            let halt = Mechanism::new(
+                "halt",
+                format!("{name} halted at {at}: {}.", run.verdict.names.message(why)),
+                [event.step],
+            );
             return halt.and(disk_error(run, event));
         }
-        Fact::World(WorldFact::ProcessStopped { .. }) => ("shutdown", format!("{name} shut down at {at}.")),
+        Fact::World(WorldFact::ProcessStopped { .. }) => {
+            ("shutdown", format!("{name} shut down at {at}."))
+        }
         Fact::World(WorldFact::ProcessCrashed { kind: crate::event::CrashKind::Power, .. }) => {
             ("crash", format!("{name} lost power at {at}."))
         }
-        Fact::World(WorldFact::ProcessCrashed { kind: crate::event::CrashKind::DiskReplaced, .. }) => {
-            ("crash", format!("{name} crashed and lost its disk at {at}."))
-        }
+        Fact::World(WorldFact::ProcessCrashed {
+            kind: crate::event::CrashKind::DiskReplaced,
+            ..
+        }) => ("crash", format!("{name} crashed and lost its disk at {at}.")),
         _ => ("crash", format!("{name} crashed at {at}.")),
     };
     Mechanism::new(rule, text, [event.step])
@@ -54,81 +70,110 @@ pub(super) fn stop(run: &Run<'_>, event: &Event) -> Mechanism {
 
 /// Describes the disk error that immediately preceded a failure.
 pub(super) fn disk_error(run: &Run<'_>, failure: &Event) -> Option<Mechanism> {
-    let mut recent = within(run.index.processes.get(failure.process), Period::ending(failure.at, MIN_WAIT));
+    let mut recent =
+        within(run.index.processes.get(failure.process), Period::ending(failure.at, MIN_WAIT));
     let (error, name) = (
-        recent.rfind(
-            |event| matches!(&event.fact, Fact::World(WorldFact::DiskFaulted { fault, .. }) if *fault != DiskFault::Stalled),
-        )?,
+        recent.rfind(|event| {
+            matches!(
+                &event.fact,
+                Fact::World(WorldFact::DiskFaulted { fault, .. }) if *fault != DiskFault::Stalled
+            )
+        })?,
         run.name(failure.process),
     );
-    Some(if matches!(error.fact, Fact::World(WorldFact::DiskFaulted { fault: DiskFault::Full, .. })) {
-        Mechanism::new("disk-full", format!("The disk of {name} was full."), [error.step])
-            .with_advice("Add disk space, or limit each partition with retention.bytes and a smaller segment.bytes.")
-    } else {
-        Mechanism::new("disk-error", format!("The disk of {name} had failed."), [error.step])
-    })
+    Some(
+        if matches!(error.fact, Fact::World(WorldFact::DiskFaulted { fault: DiskFault::Full, .. }))
+        {
+            Mechanism::new("disk-full", format!("The disk of {name} was full."), [error.step])
+                .with_advice(
+                    "Add disk space, or limit each partition with retention.bytes and a smaller \
+                     segment.bytes.",
+                )
+        } else {
+            Mechanism::new("disk-error", format!("The disk of {name} had failed."), [error.step])
+        },
+    )
 }
 
 /// Adds the periods in which a server waited for its disk.
 pub(super) fn disk(run: &Run<'_>, wait: &mut Wait, server: ProcessId) {
     let mut busy_until = Instant::ZERO;
-    for event in run
-        .index
-        .processes
-        .get(server)
-        .iter()
-        .filter(|event| matches!(&event.fact, Fact::World(WorldFact::DiskFaulted { fault: DiskFault::Stalled, .. })))
-    {
+    for event in run.index.processes.get(server).iter().filter(|event| {
+        matches!(&event.fact, Fact::World(WorldFact::DiskFaulted { fault: DiskFault::Stalled, .. }))
+    }) {
         let length = |(fault, events): (FaultIndex, &[&Event])| {
-            let start = before(events, event.step)
-                .next()
-                .filter(|event| matches!(&event.fact, Fact::Fault(FaultFact::FaultStruck { .. })))?;
+            let start = before(events, event.step).next().filter(|event| {
+                matches!(&event.fact, Fact::Fault(FaultFact::FaultStruck { .. }))
+            })?;
             match run.scenario.faults.get(usize::from(fault.0))?.action {
-                FaultAction::Disk { fault: DiskFault::Stalled, stall, .. } => Some((stall, start.step)),
+                FaultAction::Disk { fault: DiskFault::Stalled, stall, .. } => {
+                    Some((stall, start.step))
+                }
                 _ => None,
             }
         };
-        let Some((stall, start)) = run.index.faults.iter().filter_map(length).min() else { continue };
+        let Some((stall, start)) = run.index.faults.iter().filter_map(length).min() else {
+            continue;
+        };
         // A disk handles one operation at a time, so the stalls of consecutive operations add up.
         busy_until = busy_until.max(event.at).plus(stall);
         wait.add(Period::new(event.at, busy_until), |_| {
             let text = format!(
-                "The disk of {} stalled. A broker with a stalled disk keeps sending heartbeats, so the controller \
-             does not replace it.",
+                "The disk of {} stalled. A broker with a stalled disk keeps sending heartbeats, \
+                 so the controller does not replace it.",
                 run.name(server)
             );
-            Mechanism::new("disk-stall", text, [start, event.step])
-                .with_advice("Alert on disk latency, and stop a broker whose disk stalls so that its partitions move.")
+            Mechanism::new("disk-stall", text, [start, event.step]).with_advice(
+                "Alert on disk latency, and stop a broker whose disk stalls so that its \
+                 partitions move.",
+            )
         });
     }
 }
 
-/// Adds the periods in which requests of the given kinds could not pass from a client to a server and back.
-pub(super) fn link(run: &Run<'_>, wait: &mut Wait, (client, server): (ProcessId, ProcessId), apis: &[ApiKey]) {
+/// Adds the periods in which requests of the given kinds could not pass from a client to a server
+/// and back.
+pub(super) fn link(
+    run: &Run<'_>,
+    wait: &mut Wait,
+    (client, server): (ProcessId, ProcessId),
+    apis: &[ApiKey],
+) {
     let events = run.index.link(client, server);
     for event in within(events, Period::new(Instant::ZERO, wait.period.to)) {
         let mut heal = None;
         let period = match event.fact {
             Fact::Fault(FaultFact::LinkCut { fault, .. }) => {
-                heal = after(events, event.step).find(
-                    |event| matches!(&event.fact, Fact::Fault(FaultFact::LinkHealed { fault: healed, .. }) if *healed == fault),
-                );
+                heal = after(events, event.step).find(|event| {
+                    matches!(
+                        &event.fact,
+                        Fact::Fault(FaultFact::LinkHealed { fault: healed, .. }) if *healed == fault
+                    )
+                });
                 run.period(event, heal)
             }
-            Fact::Fault(FaultFact::LinkHealed { .. }) | Fact::Network(NetworkFact::MessageDuplicated { .. }) => continue,
-            Fact::Network(NetworkFact::MessageHeld { sent, .. }) => {
-                Period::new(event.at, run.index.arrivals.get(&sent).copied().flatten().unwrap_or(run.end))
+            Fact::Fault(FaultFact::LinkHealed { .. })
+            | Fact::Network(NetworkFact::MessageDuplicated { .. }) => continue,
+            Fact::Network(NetworkFact::MessageHeld { sent, .. }) => Period::new(
+                event.at,
+                run.index.arrivals.get(&sent).copied().flatten().unwrap_or(run.end),
+            ),
+            Fact::Network(NetworkFact::MessageDelayed { by_us, .. }) => {
+                Period::starting(event.at, Duration(by_us))
             }
-            Fact::Network(NetworkFact::MessageDelayed { by_us, .. }) => Period::starting(event.at, Duration(by_us)),
             Fact::Network(NetworkFact::ClientThrottled { throttle_ms, .. }) => {
                 Period::starting(event.at, Duration::from_millis(throttle_ms))
             }
             _ => Period::starting(event.at, BACKOFF),
         };
-        // A message that was lost long before the wait belongs to a connection that the client has since replaced.
+        // A message that was lost long before the wait belongs to a connection that the client has
+        // since replaced.
         let is_stale = matches!(event.fact, Fact::Network(NetworkFact::MessageHeld { .. }))
             && event.at.plus(wait.period.length()) < wait.period.from;
-        if period.to > wait.period.from && !is_stale && api(run, event).is_none_or(|api| apis.contains(&api)) {
+        if period.to > wait.period.from
+            && !is_stale
+            && api(run, event).is_none_or(|api| apis.contains(&api))
+        {
             let heal = heal.filter(|heal| heal.at <= wait.period.to).map(|heal| heal.step);
             wait.add(period, |_| link_failure(run, event, (client, server)).with_steps(heal));
         }
@@ -145,72 +190,114 @@ pub(super) fn api(run: &Run<'_>, event: &Event) -> Option<ApiKey> {
         | Fact::Network(NetworkFact::MessageDelayed { sent, .. })
         | Fact::Network(NetworkFact::MessageDropped { sent, .. })
         | Fact::Network(NetworkFact::MessageDuplicated { sent, .. })
-        | Fact::Network(NetworkFact::RequestRefused { sent, .. }) => api(run, event_at(run.events, *sent)?),
+        | Fact::Network(NetworkFact::RequestRefused { sent, .. }) => {
+            api(run, event_at(run.events, *sent)?)
+        }
         _ => None,
     }
 }
 
 /// Describes an event of [`Index::links`](super::index::Index::links).
-pub(super) fn link_failure(run: &Run<'_>, event: &Event, ends: (ProcessId, ProcessId)) -> Mechanism {
+pub(super) fn link_failure(
+    run: &Run<'_>,
+    event: &Event,
+    ends: (ProcessId, ProcessId),
+) -> Mechanism {
     let (client, server) = (run.name(ends.0), run.name(ends.1));
     let api = api(run, event).map(|api| format!("{api:?} ")).unwrap_or_default();
-    let injected = |rule, text: String, fault| Mechanism::new(rule, text, run.fault_start(fault, event).or(Some(event.step)));
-    let cut = |fault| injected("network-partition", format!("A network partition separated {client} from {server}."), fault);
+    let injected = |rule, text: String, fault| {
+        Mechanism::new(rule, text, run.fault_start(fault, event).or(Some(event.step)))
+    };
+    let cut = |fault| {
+        injected(
+            "network-partition",
+            format!("A network partition separated {client} from {server}."),
+            fault,
+        )
+    };
     match event.fact {
         Fact::Fault(FaultFact::LinkCut { fault, .. }) => cut(Some(fault)),
         Fact::Network(NetworkFact::MessageHeld { why: DropReason::Cut, fault, .. }) => cut(fault),
         Fact::Network(NetworkFact::MessageHeld { why: DropReason::Forgotten, fault, .. }) => {
             forgotten_connection(run, ends, fault).with_steps([event.step])
         }
-        Fact::Network(NetworkFact::MessageHeld { fault, .. }) => {
-            injected("packet-loss", format!("The network lost {api}messages between {client} and {server}."), fault)
-        }
+        Fact::Network(NetworkFact::MessageHeld { fault, .. }) => injected(
+            "packet-loss",
+            format!("The network lost {api}messages between {client} and {server}."),
+            fault,
+        ),
         Fact::Network(NetworkFact::MessageDelayed { by_us, fault, .. }) => injected(
             "network-delay",
-            format!("{api}messages between {client} and {server} were delayed by {}.", seconds(Duration(by_us))),
+            format!(
+                "{api}messages between {client} and {server} were delayed by {}.",
+                seconds(Duration(by_us))
+            ),
             fault,
         ),
         Fact::Network(NetworkFact::MessageDropped { fault, .. }) => injected(
             "connection-closed",
-            format!("The connection between {client} and {server} was closed before the {api}response arrived."),
+            format!(
+                "The connection between {client} and {server} was closed before the {api}response \
+                 arrived."
+            ),
             fault,
         ),
-        Fact::Network(NetworkFact::MessageDuplicated { .. }) => {
-            injected("duplicated-request", format!("The network delivered a request of {client} to {server} twice."), None)
-        }
-        Fact::Network(NetworkFact::RequestRefused { code, fault, .. }) => {
-            injected("injected-error", format!("A fault made {server} reject {api}requests of {client} with {code}."), Some(fault))
-        }
+        Fact::Network(NetworkFact::MessageDuplicated { .. }) => injected(
+            "duplicated-request",
+            format!("The network delivered a request of {client} to {server} twice."),
+            None,
+        ),
+        Fact::Network(NetworkFact::RequestRefused { code, fault, .. }) => injected(
+            "injected-error",
+            format!("A fault made {server} reject {api}requests of {client} with {code}."),
+            Some(fault),
+        ),
         Fact::Network(NetworkFact::ClientThrottled { api, .. }) => {
-            let quota = if api == ApiKey::Produce { "producer_byte_rate" } else { "consumer_byte_rate" };
+            let quota =
+                if api == ApiKey::Produce { "producer_byte_rate" } else { "consumer_byte_rate" };
             injected(
                 "quota",
-                format!("{client} exceeded its quota {quota}, so {server} throttled it without returning an error."),
+                format!(
+                    "{client} exceeded its quota {quota}, so {server} throttled it without \
+                     returning an error."
+                ),
                 None,
             )
             .with_advice(format!(
-                "Raise {quota} above the client's throughput. The client then takes more of each broker's capacity."
+                "Raise {quota} above the client's throughput. The client then takes more of each \
+                 broker's capacity."
             ))
         }
         _ => rejection(run, event, &client, &server),
     }
 }
 
-fn forgotten_connection(run: &Run<'_>, (client, server): (ProcessId, ProcessId), fault: Option<FaultIndex>) -> Mechanism {
+fn forgotten_connection(
+    run: &Run<'_>,
+    (client, server): (ProcessId, ProcessId),
+    fault: Option<FaultIndex>,
+) -> Mechanism {
     let name = run.name(client);
     let text = format!(
-        "A network device had forgotten the connection from {name} to {} and dropped its packets. A client \
-             notices that only when its request times out.",
+        "A network device had forgotten the connection from {name} to {} and dropped its packets. \
+         A client notices that only when its request times out.",
         run.name(server)
     );
-    let setting = match fault.and_then(|fault| run.scenario.faults.get(usize::from(fault.0))).map(|fault| &fault.action) {
+    let setting = match fault
+        .and_then(|fault| run.scenario.faults.get(usize::from(fault.0)))
+        .map(|fault| &fault.action)
+    {
         Some(FaultAction::ForgetConnections { idle: Some(idle), .. }) => {
             Some(format!("connections.max.idle.ms={}", fraction(*idle, 2)))
         }
         _ => None,
     };
     let for_client = |setting: String| {
-        if run.consumer(client).is_some() { format!("consumer.{name}.{setting}") } else { run.for_producer(client, &setting) }
+        if run.consumer(client).is_some() {
+            format!("consumer.{name}.{setting}")
+        } else {
+            run.for_producer(client, &setting)
+        }
     };
     let timeout = run
         .producer_config(client)
@@ -219,30 +306,72 @@ fn forgotten_connection(run: &Run<'_>, (client, server): (ProcessId, ProcessId),
     Mechanism::new("forgotten-connection", text, [])
         .with_fix(setting.map(for_client), "The client then reconnects more often.")
         .with_fix(
-            timeout.map(|timeout| for_client(format!("request.timeout.ms={}", fraction(timeout, 4)))),
+            timeout
+                .map(|timeout| for_client(format!("request.timeout.ms={}", fraction(timeout, 4)))),
             "A slow response then causes a retry.",
         )
 }
 
-/// Describes a failure of authentication or authorization, together with the change that preceded it.
+/// Describes a failure of authentication or authorization, together with the change that preceded
+/// it.
 fn rejection(run: &Run<'_>, event: &Event, client: &str, server: &str) -> Mechanism {
     let changes = || before(&run.index.control, event.step);
     let expiries = || run.index.processes.iter().flat_map(|(_, events)| before(events, event.step));
     let (rule, text, change, advice) = match &event.fact {
         Fact::Network(NetworkFact::CertificateRefused { holder, off_ms, .. }) => {
-            let expiry = expiries().find(|event| matches!(&event.fact, Fact::World(WorldFact::CertificateExpired { holder: other, .. }) if other == holder));
+            let expiry = expiries().find(|event| {
+                matches!(
+                    &event.fact,
+                    Fact::World(WorldFact::CertificateExpired { holder: other, .. })
+                        if other == holder
+                )
+            });
             let state = if *off_ms < 0 { "was not yet valid" } else { "had expired" };
-            let text = format!("{client} could not connect to {server}, because the certificate of {holder} {state} by the clock of \
-             {}. Certificates are checked only when a connection is opened.", run.name(event.process));
-            ("certificate", text, expiry.or(run.clock_change(event.process, event.step)), "Renew certificates before they expire, and keep the clocks synchronized.")
+            let text = format!(
+                "{client} could not connect to {server}, because the certificate of {holder} {state} by the clock of \
+             {}. Certificates are checked only when a connection is opened.",
+                run.name(event.process)
+            );
+            (
+                "certificate",
+                text,
+                expiry.or(run.clock_change(event.process, event.step)),
+                "Renew certificates before they expire, and keep the clocks synchronized.",
+            )
         }
-        Fact::Network(NetworkFact::LoginRefused { identity, .. }) => ("password", format!("{server} rejected the password of {client}. Passwords are checked only when a connection is opened, \
-             so a changed password fails at the next reconnection."),
-            changes().find(|event| matches!(&event.fact, Fact::Controller(ControllerFact::PasswordChanged { user, .. }) if **user == identity.user())), "Move the clients to a new user before you change or remove the old password."),
-        Fact::Network(NetworkFact::AccessDenied { denial, .. }) => ("acl", format!("{server} denied a request of {client}: {denial}."), None, "Grant the permission with an ACL, and remove any ACL that denies it."),
-        _ => ("token", format!("{server} rejected the OAuth token of {client}, which was not valid at that time."), None, "Refresh tokens before they expire, and give them a lifetime that outlasts an outage of their issuer."),
+        Fact::Network(NetworkFact::LoginRefused { identity, .. }) => (
+            "password",
+            format!(
+                "{server} rejected the password of {client}. Passwords are checked only when a connection is opened, \
+             so a changed password fails at the next reconnection."
+            ),
+            changes().find(|event| {
+                matches!(
+                    &event.fact,
+                    Fact::Controller(ControllerFact::PasswordChanged { user, .. })
+                        if **user == identity.user()
+                )
+            }),
+            "Move the clients to a new user before you change or remove the old password.",
+        ),
+        Fact::Network(NetworkFact::AccessDenied { denial, .. }) => (
+            "acl",
+            format!("{server} denied a request of {client}: {denial}."),
+            None,
+            "Grant the permission with an ACL, and remove any ACL that denies it.",
+        ),
+        _ => (
+            "token",
+            format!(
+                "{server} rejected the OAuth token of {client}, which was not valid at that time."
+            ),
+            None,
+            "Refresh tokens before they expire, and give them a lifetime that outlasts an outage of their issuer.",
+        ),
     };
-    Mechanism::new(rule, text, change.map(|change| change.step)).with_steps([event.step]).with_advice(advice)
+    Mechanism::new(rule, text, change.map(|change| change.step))
+        .with_steps([event.step])
+        .with_advice(advice)
 }
 
 /// Describes a jump of a process's wall clock by at least `least` during a period.
@@ -254,8 +383,11 @@ pub(super) fn clock_jump(
 ) -> Option<Mechanism> {
     within(run.index.processes.get(process), period).find_map(|event| {
         let Fact::World(WorldFact::ClockJumped { by_us, .. }) = event.fact else { return None };
-        let (direction, effect) =
-            if is_forward { ("forward", "made its deadlines expire early") } else { ("back", "postponed its timers") };
+        let (direction, effect) = if is_forward {
+            ("forward", "made its deadlines expire early")
+        } else {
+            ("back", "postponed its timers")
+        };
         let text = format!(
             "The wall clock of {} jumped {direction} by {}, which {effect}.",
             run.name(process),
@@ -266,4 +398,5 @@ pub(super) fn clock_jump(
     })
 }
 
-pub(super) const CLOCK_ADVICE: &str = "Keep the clocks synchronized, and configure NTP to slew rather than step.";
+pub(super) const CLOCK_ADVICE: &str =
+    "Keep the clocks synchronized, and configure NTP to slew rather than step.";

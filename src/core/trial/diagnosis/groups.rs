@@ -1,4 +1,5 @@
-//! A consumer group or a standalone consumer, and the reasons why its members were busy or were removed.
+//! A consumer group or a standalone consumer, and the reasons why its members were busy or were
+//! removed.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +9,9 @@ use super::{Mechanism, causes, partition_waits, stalls};
 use crate::check::client_summary::ConsumerSummary;
 use crate::client::application::CommitMode;
 use crate::config::{ConsumerConfig, GroupProtocol};
-use crate::event::{ApiKey, ClientFact, Event, Fact, GroupFact, LeaveReason, MemberId, OFFSETS_TOPIC, counted};
+use crate::event::{
+    ApiKey, ClientFact, Event, Fact, GroupFact, LeaveReason, MemberId, OFFSETS_TOPIC, counted,
+};
 use crate::ids::{ProcessId, TopicPartition};
 use crate::time::{Duration, Instant};
 
@@ -44,48 +47,72 @@ pub(super) struct Member<'a> {
     pub stop: Option<&'a Event>,
 }
 
-/// Returns the process of a member that has joined. The instances of an application share a `client.id`, which names none of them.
+/// Returns the process of a member that has joined. The instances of an application share a
+/// `client.id`, which names none of them.
 fn member_process(run: &Run<'_>, client_id: &str, joined: &Event) -> Option<ProcessId> {
-    let request = run.events.get(joined.trail.origin.0 as usize).filter(|event| event.step == joined.trail.origin);
-    run.process(client_id).or(request.map(|event| event.process).filter(|process| matches!(process, ProcessId::Client(_))))
+    let request = run
+        .events
+        .get(joined.trail.origin.0 as usize)
+        .filter(|event| event.step == joined.trail.origin);
+    run.process(client_id).or(request
+        .map(|event| event.process)
+        .filter(|process| matches!(process, ProcessId::Client(_))))
 }
 
 impl<'a> Group<'a> {
     pub fn new(run: &'a Run<'a>, summary: &'a ConsumerSummary) -> Self {
         let events = if summary.is_group { run.index.groups.get(&summary.name) } else { &[] };
-        let mut processes: BTreeSet<ProcessId> = run.process(&summary.name).filter(|_| !summary.is_group).into_iter().collect();
+        let mut processes: BTreeSet<ProcessId> =
+            run.process(&summary.name).filter(|_| !summary.is_group).into_iter().collect();
         let mut members: Vec<Member<'a>> = Vec::new();
         for &event in events {
             match &event.fact {
                 Fact::Client(ClientFact::Subscribed { .. }) => _ = processes.insert(event.process),
                 Fact::Group(GroupFact::MemberJoined { member, .. }) => {
                     members.extend(member_process(run, &member.client, event).map(|process| {
-                        let stop = after(run.index.processes.get(process), event.step).find(|event| is_end(event));
+                        let stop = after(run.index.processes.get(process), event.step)
+                            .find(|event| is_end(event));
                         Member { id: &member.member, process, joined: event, left: None, stop }
                     }));
                 }
                 Fact::Group(GroupFact::MemberLeft { member: id, .. }) => {
-                    members.iter_mut().filter(|member| member.id == id).for_each(|member| _ = member.left.get_or_insert(event));
+                    members
+                        .iter_mut()
+                        .filter(|member| member.id == id)
+                        .for_each(|member| _ = member.left.get_or_insert(event));
                 }
                 Fact::Group(GroupFact::GroupLoaded { members: loaded, .. }) => {
-                    for member in members.iter_mut().filter(|member| loaded.members.iter().all(|(id, _)| id != member.id)) {
+                    for member in members
+                        .iter_mut()
+                        .filter(|member| loaded.members.iter().all(|(id, _)| id != member.id))
+                    {
                         member.left.get_or_insert(event);
                     }
                 }
                 _ => {}
             }
         }
-        let label = if summary.is_group { format!("Group {}", summary.name) } else { summary.name.clone() };
-        Self { run, summary, label, processes, events, members, rebalances: std::cell::OnceCell::new() }
+        let label =
+            if summary.is_group { format!("Group {}", summary.name) } else { summary.name.clone() };
+        Self {
+            run,
+            summary,
+            label,
+            processes,
+            events,
+            members,
+            rebalances: std::cell::OnceCell::new(),
+        }
     }
 
     /// Returns the group's events that concern a partition.
     pub fn reads(&self, partition: TopicPartition) -> Vec<&'a Event> {
-        let assigned = self.processes.first().and_then(|process| self.config(*process)?.group_id.as_deref());
+        let assigned =
+            self.processes.first().and_then(|process| self.config(*process)?.group_id.as_deref());
         let is_own = |event: &&Event| match &event.fact {
-            Fact::Group(fact) => {
-                fact.group().is_some_and(|group| **group == self.summary.name || assigned.is_some_and(|id| **group == *id))
-            }
+            Fact::Group(fact) => fact.group().is_some_and(|group| {
+                **group == self.summary.name || assigned.is_some_and(|id| **group == *id)
+            }),
             _ => self.processes.contains(&event.process),
         };
         self.run.index.reads.get(partition).iter().copied().filter(is_own).collect()
@@ -93,17 +120,21 @@ impl<'a> Group<'a> {
 
     /// Returns the member ID that a consumer had at one of its events.
     pub fn member_at(&self, event: &Event) -> Option<&Member<'a>> {
-        self.members.iter().rfind(|member| member.process == event.process && member.joined.step < event.step)
+        self.members
+            .iter()
+            .rfind(|member| member.process == event.process && member.joined.step < event.step)
     }
 
     pub fn config(&self, process: ProcessId) -> Option<&'a ConsumerConfig> {
         self.run.consumer(process).map(|spec| &spec.setup.config)
     }
 
-    /// Applies a setting such as `max.poll.records=1` to each entry of `[[consumers]]` that belongs to the group.
+    /// Applies a setting such as `max.poll.records=1` to each entry of `[[consumers]]` that belongs
+    /// to the group.
     pub fn for_all(&self, setting: &str) -> Vec<String> {
         let specs = self.processes.iter().filter_map(|process| self.run.consumer(*process));
-        let entries: BTreeSet<&String> = specs.map(|spec| spec.crew.as_ref().unwrap_or(&spec.setup.name)).collect();
+        let entries: BTreeSet<&String> =
+            specs.map(|spec| spec.crew.as_ref().unwrap_or(&spec.setup.name)).collect();
         if entries.is_empty() {
             return vec![setting.to_owned()];
         }
@@ -116,30 +147,60 @@ impl<'a> Group<'a> {
         Some(if config.group_protocol == GroupProtocol::Classic {
             ("session.timeout.ms", config.session_timeout)
         } else {
-            ("group.consumer.session.timeout.ms", self.run.scenario.cluster.config.group_consumer_session_timeout)
+            (
+                "group.consumer.session.timeout.ms",
+                self.run.scenario.cluster.config.group_consumer_session_timeout,
+            )
         })
     }
 
-    fn with_session_timeout(&self, mechanism: Mechanism, process: ProcessId, timeout: Duration, cost: &'static str) -> Mechanism {
-        let (Some(config), broker) = (self.config(process), &self.run.scenario.cluster.config) else { return mechanism };
+    fn with_session_timeout(
+        &self,
+        mechanism: Mechanism,
+        process: ProcessId,
+        timeout: Duration,
+        cost: &'static str,
+    ) -> Mechanism {
+        let (Some(config), broker) = (self.config(process), &self.run.scenario.cluster.config)
+        else {
+            return mechanism;
+        };
         let is_classic = config.group_protocol == GroupProtocol::Classic;
-        let timeout =
-            if is_classic { timeout.max(broker.group_min_session_timeout).min(broker.group_max_session_timeout) } else { timeout }
-                .as_millis();
-        let heartbeat = if is_classic { config.heartbeat_interval } else { broker.group_consumer_heartbeat_interval }
-            .as_millis()
-            .min(timeout / 3);
-        let settings = [format!("session.timeout.ms={timeout}"), format!("heartbeat.interval.ms={heartbeat}")];
+        let timeout = if is_classic {
+            timeout.max(broker.group_min_session_timeout).min(broker.group_max_session_timeout)
+        } else {
+            timeout
+        }
+        .as_millis();
+        let heartbeat = if is_classic {
+            config.heartbeat_interval
+        } else {
+            broker.group_consumer_heartbeat_interval
+        }
+        .as_millis()
+        .min(timeout / 3);
+        let settings =
+            [format!("session.timeout.ms={timeout}"), format!("heartbeat.interval.ms={heartbeat}")];
         mechanism.with_fix(
-            settings
-                .iter()
-                .flat_map(|setting| if is_classic { self.for_all(setting) } else { vec![format!("group.consumer.{setting}")] }),
+            settings.iter().flat_map(|setting| {
+                if is_classic {
+                    self.for_all(setting)
+                } else {
+                    vec![format!("group.consumer.{setting}")]
+                }
+            }),
             cost,
         )
     }
 
     pub fn coordinator(&self, wait: &mut Wait, clients: &[ProcessId]) {
-        partition_waits::coordinator(self.run, wait, (OFFSETS_TOPIC, &self.summary.name), clients, COORDINATOR_APIS);
+        partition_waits::coordinator(
+            self.run,
+            wait,
+            (OFFSETS_TOPIC, &self.summary.name),
+            clients,
+            COORDINATOR_APIS,
+        );
     }
 
     /// Explains why the coordinator received no heartbeat from a member before its session expired.
@@ -163,37 +224,54 @@ impl<'a> Group<'a> {
 
     /// Adds the period in which a member was gone but the coordinator had not yet removed it.
     pub fn absence(&self, wait: &mut Wait, member: &Member<'_>) {
-        let expiry = member
-            .left
-            .filter(|event| matches!(&event.fact, Fact::Group(GroupFact::MemberLeft { why: LeaveReason::SessionExpired, .. })));
+        let expiry = member.left.filter(|event| {
+            matches!(
+                &event.fact,
+                Fact::Group(GroupFact::MemberLeft { why: LeaveReason::SessionExpired, .. })
+            )
+        });
         let stop = member.stop.filter(|stop| member.left.is_none_or(|left| stop.step < left.step));
         let Some((key, timeout)) = self.session_timeout(member.process) else {
-            // The session timeout of an application is unknown, so only its expiry shows how long the group waited.
+            // The session timeout of an application is unknown, so only its expiry shows how long
+            // the group waited.
             let Some((stop, expiry)) = stop.zip(expiry) else { return };
-            let text = "A member that does not leave its group keeps its membership and its partitions for session.timeout.ms.";
+            let text = "A member that does not leave its group keeps its membership and its \
+                        partitions for session.timeout.ms.";
             return wait.add(self.run.period(stop, Some(expiry)), |_| {
                 Mechanism::new("member-session", text.to_owned(), [expiry.step])
-                    .with_advice("Close the consumer when the application stops. A lower session.timeout.ms shortens the wait after a crash.")
+                    .with_advice(
+                        "Close the consumer when the application stops. A lower \
+                         session.timeout.ms shortens the wait after a crash.",
+                    )
                     .caused_by(Some(causes::stop(self.run, stop)))
             });
         };
         let period = match (stop, expiry) {
             // A session that outlasts its timeout was waiting for a coordinator.
-            (Some(stop), _) => self.run.period(stop, member.left).min(Period::starting(stop.at, timeout)),
+            (Some(stop), _) => {
+                self.run.period(stop, member.left).min(Period::starting(stop.at, timeout))
+            }
             (None, Some(expiry)) => Period::ending(expiry.at, timeout),
             (None, None) => return,
         };
         wait.add(period, |_| {
-            let is_static =
-                matches!(&member.joined.fact, Fact::Group(GroupFact::MemberJoined { member, .. }) if member.instance.is_some());
+            let is_static = matches!(
+                &member.joined.fact,
+                Fact::Group(GroupFact::MemberJoined { member, .. }) if member.instance.is_some()
+            );
             let kind = if is_static {
                 "A static member does not leave its group when it stops, so it"
             } else {
                 "A member that does not leave its group"
             };
-            let text = format!("{kind} keeps its membership and its partitions for {key} ({}).", seconds(timeout));
+            let text = format!(
+                "{kind} keeps its membership and its partitions for {key} ({}).",
+                seconds(timeout)
+            );
             let rule = Mechanism::new("member-session", text, member.left.map(|left| left.step));
-            let cause = stop.map(|stop| causes::stop(self.run, stop)).or_else(|| self.silence(member, expiry?));
+            let cause = stop
+                .map(|stop| causes::stop(self.run, stop))
+                .or_else(|| self.silence(member, expiry?));
             self.with_session_timeout(
                 rule,
                 member.process,
@@ -209,21 +287,27 @@ impl<'a> Group<'a> {
         let (run, left, name) = (self.run, member.left?, self.run.name(member.process));
         let Fact::Group(GroupFact::MemberLeft { why, .. }) = left.fact else { return None };
         let rule = |rule, text: String| Mechanism::new(rule, text, [left.step]);
-        let overdue = within(self.events, run.period(member.joined, Some(left)))
-            .rfind(|event| event.process == member.process && matches!(event.fact, Fact::Client(ClientFact::PollOverdue { .. })));
+        let overdue = within(self.events, run.period(member.joined, Some(left))).rfind(|event| {
+            event.process == member.process
+                && matches!(event.fact, Fact::Client(ClientFact::PollOverdue { .. }))
+        });
         if let Some(overdue) = overdue {
             return Some(self.overdue(overdue));
         }
         let stop = member.stop.filter(|stop| stop.at <= left.at.plus(MIN_WAIT));
         Some(match (why, stop) {
-            (_, Some(stop)) => rule("member-restart", "A group rebalances whenever a member leaves or joins.".to_owned())
-                .caused_by(Some(causes::stop(run, stop))),
+            (_, Some(stop)) => rule(
+                "member-restart",
+                "A group rebalances whenever a member leaves or joins.".to_owned(),
+            )
+            .caused_by(Some(causes::stop(run, stop))),
             (LeaveReason::SessionExpired, _) => {
                 let (key, timeout) = self.session_timeout(member.process)?;
                 let expiry = rule(
                     "session-expired",
                     format!(
-                        "The coordinator removed {name}, because it received no heartbeat within {key} ({}).",
+                        "The coordinator removed {name}, because it received no heartbeat within \
+                         {key} ({}).",
                         seconds(timeout)
                     ),
                 );
@@ -242,39 +326,54 @@ impl<'a> Group<'a> {
             (LeaveReason::RebalanceTimedOut, _) => self.with_more_poll_time(
                 rule(
                     "poll-interval",
-                    format!("The coordinator removed {name}, because it did not complete a rebalance within max.poll.interval.ms."),
+                    format!(
+                        "The coordinator removed {name}, because it did not complete a rebalance \
+                         within max.poll.interval.ms."
+                    ),
                 ),
                 member.process,
             ),
             (LeaveReason::Replaced, _) => rule(
                 "duplicate-instance-id",
-                format!("Another consumer joined with the group.instance.id of {name} and replaced it."),
+                format!(
+                    "Another consumer joined with the group.instance.id of {name} and replaced it."
+                ),
             )
             .with_advice("Give each consumer a unique group.instance.id."),
-            (LeaveReason::Injected, _) => {
-                rule("injected-error", format!("A fault removed {name} from its group with UNKNOWN_MEMBER_ID."))
-            }
+            (LeaveReason::Injected, _) => rule(
+                "injected-error",
+                format!("A fault removed {name} from its group with UNKNOWN_MEMBER_ID."),
+            ),
             _ => return None,
         })
     }
 
     fn with_more_poll_time(&self, mechanism: Mechanism, process: ProcessId) -> Mechanism {
-        let Some(setup) = self.run.consumer(process).map(|spec| &spec.setup) else { return mechanism };
+        let Some(setup) = self.run.consumer(process).map(|spec| &spec.setup) else {
+            return mechanism;
+        };
         let (interval, application) = (setup.config.max_poll_interval, &setup.application);
         let fitting = (interval.0 / 2).checked_div(application.per_record.0).unwrap_or(1).max(1);
-        let needed = application.per_record.as_millis().saturating_mul(setup.config.max_poll_records.into())
-            + application.per_poll.as_millis();
-        mechanism.with_fix(self.for_all(&format!("max.poll.records={fitting}")), POLL_COST).with_fix(
-            self.for_all(&format!("max.poll.interval.ms={}", needed.max(interval.as_millis() * 2).saturating_mul(2))),
-            "A consumer that hangs then keeps its partitions for longer.",
-        )
+        let needed =
+            application.per_record.as_millis().saturating_mul(setup.config.max_poll_records.into())
+                + application.per_poll.as_millis();
+        mechanism
+            .with_fix(self.for_all(&format!("max.poll.records={fitting}")), POLL_COST)
+            .with_fix(
+                self.for_all(&format!(
+                    "max.poll.interval.ms={}",
+                    needed.max(interval.as_millis() * 2).saturating_mul(2)
+                )),
+                "A consumer that hangs then keeps its partitions for longer.",
+            )
     }
 
     /// Explains why a consumer exceeded `max.poll.interval.ms`.
     pub fn overdue(&self, event: &Event) -> Mechanism {
         let (run, process) = (self.run, event.process);
         let text = format!(
-            "{} did not poll within max.poll.interval.ms, so it left its group and could no longer commit.",
+            "{} did not poll within max.poll.interval.ms, so it left its group and could no \
+             longer commit.",
             run.name(process)
         );
         let cause = self.config(process).and_then(|config| {
@@ -282,19 +381,23 @@ impl<'a> Group<'a> {
             causes::clock_jump(run, process, period, (true, Duration(period.length().0 / 2)))
                 .or_else(|| explain(period, |wait| self.busy(wait, process)))
         });
-        self.with_more_poll_time(Mechanism::new("poll-interval", text, [event.step]), process).caused_by(cause)
+        self.with_more_poll_time(Mechanism::new("poll-interval", text, [event.step]), process)
+            .caused_by(cause)
     }
 
     /// Adds the periods in which a consumer's application could not poll.
     pub fn busy(&self, wait: &mut Wait, process: ProcessId) {
         let (run, name) = (self.run, self.run.name(process));
         causes::process(run, wait, process);
-        let Some(application) = run.consumer(process).map(|spec| &spec.setup.application) else { return };
+        let Some(application) = run.consumer(process).map(|spec| &spec.setup.application) else {
+            return;
+        };
         let (events, mut busy_until) = (run.index.clients.get(process), Instant::ZERO);
         let mut end = None;
         for event in within(events, Period::new(Instant::ZERO, wait.period.to)) {
             if end.is_none_or(|end| event.at > end) {
-                let stop = after(run.index.processes.get(process), event.step).find(|event| is_end(event));
+                let stop =
+                    after(run.index.processes.get(process), event.step).find(|event| is_end(event));
                 (end, busy_until) = (Some(run.period(event, stop).to), Instant::ZERO);
             }
             let until = |to: Instant| Period::new(event.at, to.min(end.unwrap_or(to)));
@@ -302,22 +405,34 @@ impl<'a> Group<'a> {
                 Fact::Client(ClientFact::RecordFailed { partition, offset, .. }) => {
                     wait.add(until(event.at.plus(MIN_WAIT).plus(application.per_record)), |_| {
                         let text = format!(
-                            "{name} could not process offset {offset} of {} and kept retrying it, which blocks all later records.",
+                            "{name} could not process offset {offset} of {} and kept retrying it, \
+                             which blocks all later records.",
                             run.partition_name(*partition)
                         );
-                        Mechanism::new("bad-record", text, [event.step])
-                            .with_advice("Limit the retries, and then skip the record or move it to a dead letter topic.")
+                        Mechanism::new("bad-record", text, [event.step]).with_advice(
+                            "Limit the retries, and then skip the record or move it to a dead \
+                             letter topic.",
+                        )
                     });
                 }
                 Fact::Client(ClientFact::PollReturned { poll, .. }) => {
                     let overhead = if busy_until > event.at { 0 } else { application.per_poll.0 };
-                    let length =
-                        Duration(application.per_record.0.saturating_mul(poll.records.len() as u64).saturating_add(overhead));
+                    let length = Duration(
+                        application
+                            .per_record
+                            .0
+                            .saturating_mul(poll.records.len() as u64)
+                            .saturating_add(overhead),
+                    );
                     busy_until = busy_until.max(event.at).plus(length);
                     wait.add(until(busy_until), |_| {
                         Mechanism::new(
                             "slow-processing",
-                            format!("{name} needed {} to process {}.", seconds(length), counted(poll.records.len(), "record")),
+                            format!(
+                                "{name} needed {} to process {}.",
+                                seconds(length),
+                                counted(poll.records.len(), "record")
+                            ),
                             [event.step],
                         )
                     });
@@ -325,27 +440,42 @@ impl<'a> Group<'a> {
                 Fact::Client(ClientFact::CommitInvoked { .. })
                     if matches!(
                         application.commit,
-                        CommitMode::BeforeProcessing | CommitMode::AfterProcessing | CommitMode::EachRecord
+                        CommitMode::BeforeProcessing
+                            | CommitMode::AfterProcessing
+                            | CommitMode::EachRecord
                     ) =>
                 {
                     let period = until(
                         run.period(
                             event,
-                            after(events, event.step)
-                                .find(|event| matches!(&event.fact, Fact::Client(ClientFact::CommitAnswered { .. }))),
+                            after(events, event.step).find(|event| {
+                                matches!(
+                                    &event.fact,
+                                    Fact::Client(ClientFact::CommitAnswered { .. })
+                                )
+                            }),
                         )
                         .to,
                     );
                     let rule = || {
                         Mechanism::new(
                             "synchronous-commit",
-                            format!("{name} waits for the response to each commit before it continues."),
+                            format!(
+                                "{name} waits for the response to each commit before it continues."
+                            ),
                             [event.step],
                         )
-                        .with_fix(self.for_all("processing.commit=after-async"), "A crash then repeats more records.")
+                        .with_fix(
+                            self.for_all("processing.commit=after-async"),
+                            "A crash then repeats more records.",
+                        )
                     };
                     if period.length().0 * 10 >= MIN_WAIT.0 {
-                        wait.depend(period, |wait| self.coordinator(wait, &[process]), |cause| cause.caused_by(Some(rule())));
+                        wait.depend(
+                            period,
+                            |wait| self.coordinator(wait, &[process]),
+                            |cause| cause.caused_by(Some(rule())),
+                        );
                     }
                     if period.length() < MIN_WAIT {
                         wait.add(period, |_| rule());

@@ -1,4 +1,5 @@
-//! Rules that the events suggest but cannot prove. A rule of this kind is reported only if switching it off removes the incident.
+//! Rules that the events suggest but cannot prove. A rule of this kind is reported only if
+//! switching it off removes the incident.
 
 use super::run::{Run, within};
 use super::waits::Period;
@@ -10,50 +11,62 @@ use crate::time::Instant;
 
 pub(super) const UPGRADE_COST: &str = "The brokers or the clients need an upgrade.";
 
-/// Each row has a variant, the rules, checks or kinds of incident that its older behavior can lead to, and that behavior.
+/// Each row has a variant, the rules, checks or kinds of incident that its older behavior can lead
+/// to, and that behavior.
 const OLD_BEHAVIORS: &[(&str, &[&str], &str)] = &[
     (
         "truncation",
         &["log-matching", "committed-kept"],
-        "With KIP-101 alone, a follower truncates too little if the leader never saw the follower's last \
-             epoch, so their logs stay different.",
+        "With KIP-101 alone, a follower truncates too little if the leader never saw the \
+         follower's last epoch, so their logs stay different.",
     ),
     (
         "epoch-fencing",
         &["strong-isr", "committed-kept", "log-matching", "lost"],
-        "Before KIP-320, a leader counts a fetch as an acknowledgment even if the follower has missed a \
-             leader change and its log has diverged.",
+        "Before KIP-320, a leader counts a fetch as an acknowledgment even if the follower has \
+         missed a leader change and its log has diverged.",
     ),
     (
         "isr-join-rule",
         &["strong-isr"],
-        "Before KAFKA-7128, a follower joins the ISR at the new leader's outdated high watermark, even if it \
-             lacks a committed record.",
+        "Before KAFKA-7128, a follower joins the ISR at the new leader's outdated high watermark, \
+         even if it lacks a committed record.",
     ),
     (
         "hw-isr",
         &["strong-isr", "replication-quorum-superset"],
-        "Before KIP-497, a leader commits records without waiting for a replica that it has proposed for the \
-             ISR.",
+        "Before KIP-497, a leader commits records without waiting for a replica that it has \
+         proposed for the ISR.",
     ),
     (
         "isr-eligibility",
         &["strong-isr", "fenced-not-in-isr"],
-        "Before KIP-903, a delayed request can add a broker to the ISR after that broker has restarted.",
+        "Before KIP-903, a delayed request can add a broker to the ISR after that broker has \
+         restarted.",
     ),
-    ("elr", &["no-eligible-leader"], "Without eligible leader replicas (KIP-966), only the last member of the ISR can be elected."),
+    (
+        "elr",
+        &["no-eligible-leader"],
+        "Without eligible leader replicas (KIP-966), only the last member of the ISR can be \
+         elected.",
+    ),
     (
         "prevote",
         &["higher-epoch"],
-        "Before KIP-996, an isolated voter raises its epoch with every failed election, and disrupts the \
-             leader when it returns.",
+        "Before KIP-996, an isolated voter raises its epoch with every failed election, and \
+         disrupts the leader when it returns.",
     ),
     (
         "check-quorum",
         &["deposed-controller"],
-        "Before KAFKA-15489, a quorum leader does not resign when it loses contact with the other voters.",
+        "Before KAFKA-15489, a quorum leader does not resign when it loses contact with the other \
+         voters.",
     ),
-    ("folder-sync", &["recovery-prefix"], "Before KAFKA-3968, a broker does not sync the directory of a new segment."),
+    (
+        "folder-sync",
+        &["recovery-prefix"],
+        "Before KAFKA-3968, a broker does not sync the directory of a new segment.",
+    ),
     ("formats-disks", &["halt"], "A server does not start with an unformatted disk."),
     (
         "position-validation",
@@ -63,28 +76,37 @@ const OLD_BEHAVIORS: &[(&str, &[&str], &str)] = &[
     (
         "out-of-range-asks-leader",
         &["offset-reset", "no-poll-skip"],
-        "The consumer reset its position because a follower lacked the offset, without asking the leader \
-             (KIP-392).",
+        "The consumer reset its position because a follower lacked the offset, without asking the \
+         leader (KIP-392).",
     ),
     (
         "commit-fencing",
         &["no-stale-commit", "late-commit"],
-        "The coordinator accepted a commit from a member that it had already removed, because it does not \
-             check the generation.",
+        "The coordinator accepted a commit from a member that it had already removed, because it \
+         does not check the generation.",
     ),
     (
         "static-member-fencing",
         &["member-session", "converges"],
-        "Before KAFKA-8500, a restarted static member does not replace its previous member ID, so the \
-             rebalance waits for that ID.",
+        "Before KAFKA-8500, a restarted static member does not replace its previous member ID, so \
+         the rebalance waits for that ID.",
     ),
     (
         "sync-timer",
         &["missing-sync", "converges"],
-        "Before KAFKA-12890, the coordinator does not remove a member that joins but never sends SyncGroup.",
+        "Before KAFKA-12890, the coordinator does not remove a member that joins but never sends \
+         SyncGroup.",
     ),
-    ("offset-expiry", &["offsets-expired"], "Before KIP-211, an offset expires even while its group is active."),
-    ("topic-ids", &["recreated-topic"], "Without topic IDs (KIP-516), a client discards the new topic's metadata as stale."),
+    (
+        "offset-expiry",
+        &["offsets-expired"],
+        "Before KIP-211, an offset expires even while its group is active.",
+    ),
+    (
+        "topic-ids",
+        &["recreated-topic"],
+        "Without topic IDs (KIP-516), a client discards the new topic's metadata as stale.",
+    ),
     (
         "tombstone-clock",
         &["tombstone-horizon", "reader-up-to-date"],
@@ -98,37 +120,44 @@ const OLD_BEHAVIORS: &[(&str, &[&str], &str)] = &[
     (
         "share-throttling",
         &["delivery-limit"],
-        "Before KAFKA-17541, the leader redelivers the whole batch each time, so all of its records reach \
-             the limit together.",
+        "Before KAFKA-17541, the leader redelivers the whole batch each time, so all of its \
+         records reach the limit together.",
     ),
     (
         "batch-split",
         &["size-limit"],
-        "Before KAFKA-8350, the producer resends a rejected batch unchanged if it is smaller than batch.size.",
+        "Before KAFKA-8350, the producer resends a rejected batch unchanged if it is smaller than \
+         batch.size.",
     ),
     (
         "transactions",
-        &["late-write", "late-end", "atomic-transactions", "read-committed", "stable-offset-advances"],
-        "Before KIP-890, consecutive transactions share a producer epoch, so a broker cannot recognize a \
-             late request.",
+        &[
+            "late-write",
+            "late-end",
+            "atomic-transactions",
+            "read-committed",
+            "stable-offset-advances",
+        ],
+        "Before KIP-890, consecutive transactions share a producer epoch, so a broker cannot \
+         recognize a late request.",
     ),
     (
         "txn-offset-fencing",
         &["exactly-once", "no-stale-commit"],
-        "Before KIP-447, the coordinator accepts the offsets in a transaction even if the consumer has lost \
-             its partitions, so two consumers commit the same work.",
+        "Before KIP-447, the coordinator accepts the offsets in a transaction even if the \
+         consumer has lost its partitions, so two consumers commit the same work.",
     ),
     (
         "marker-terms",
         &["transactions-complete", "transaction-markers"],
-        "Before KAFKA-16352, a late response to a marker from the coordinator's previous epoch cancels the \
-             wait for the new marker, so the transaction never completes.",
+        "Before KAFKA-16352, a late response to a marker from the coordinator's previous epoch \
+         cancels the wait for the new marker, so the transaction never completes.",
     ),
     (
         "sticky-partitioner",
         &["skew"],
-        "Before KIP-794, records without a key stay with a partition until a new batch starts, and the \
-             batches for a slow broker stay open the longest.",
+        "Before KIP-794, records without a key stay with a partition until a new batch starts, \
+         and the batches for a slow broker stay open the longest.",
     ),
 ];
 
@@ -141,17 +170,30 @@ pub(super) struct Hypothesis {
 
 pub(super) fn for_incident(run: &Run<'_>, incident: &Incident) -> Vec<Hypothesis> {
     let rules = incident.mechanism.iter().flat_map(Mechanism::rules);
-    let signs: Vec<&str> = rules.chain(incident.check).chain(incident.mechanism.is_none().then(|| incident.kind.name())).collect();
+    let signs: Vec<&str> = rules
+        .chain(incident.check)
+        .chain(incident.mechanism.is_none().then(|| incident.kind.name()))
+        .collect();
     let mut found = Vec::new();
     for &(name, known_signs, mut text) in OLD_BEHAVIORS {
-        let (current, Some(latest)) = (run.scenario.variants.word(name), Variants::default().word(name)) else { continue };
+        let (current, Some(latest)) =
+            (run.scenario.variants.word(name), Variants::default().word(name))
+        else {
+            continue;
+        };
         if (name, current) == ("truncation", Some("high-watermark")) {
-            text = "Before KIP-101, a follower truncates only to its own high watermark, so it keeps a record that the \
-             new leader has replaced.";
+            text = "Before KIP-101, a follower truncates only to its own high watermark, so it \
+                    keeps a record that the new leader has replaced.";
         }
-        if current != Some(latest) && !signs.contains(&name) && known_signs.iter().any(|sign| signs.contains(sign)) {
-            let mechanism = Mechanism::new(name, text, []).with_fix([format!("{name}={latest}")], UPGRADE_COST);
-            found.extend(mechanism.candidates.first().cloned().map(|test| Hypothesis { mechanism, test }));
+        if current != Some(latest)
+            && !signs.contains(&name)
+            && known_signs.iter().any(|sign| signs.contains(sign))
+        {
+            let mechanism =
+                Mechanism::new(name, text, []).with_fix([format!("{name}={latest}")], UPGRADE_COST);
+            found.extend(
+                mechanism.candidates.first().cloned().map(|test| Hypothesis { mechanism, test }),
+            );
         }
     }
     found
@@ -159,27 +201,47 @@ pub(super) fn for_incident(run: &Run<'_>, incident: &Incident) -> Vec<Hypothesis
 
 /// Returns the hypothesis that compaction caused a violation.
 pub(super) fn for_violation(run: &Run<'_>, violation: &Violation) -> Option<Hypothesis> {
-    const COST: &str = "The log then takes more disk space, and a longer outage still has the same effect.";
+    const COST: &str =
+        "The log then takes more disk space, and a longer outage still has the same effect.";
     let (partition, length) = (violation.subject.partition?, run.scenario.duration.as_millis());
-    let mut cleanings = within(run.index.logs.get(partition), Period::new(Instant::ZERO, violation.at))
-        .filter(|event| matches!(&event.fact, Fact::Log(LogFact::SegmentCleaned { .. })));
+    let mut cleanings =
+        within(run.index.logs.get(partition), Period::new(Instant::ZERO, violation.at))
+            .filter(|event| matches!(&event.fact, Fact::Log(LogFact::SegmentCleaned { .. })));
     let (mechanism, setting) = match violation.check {
         "log-matching" => {
-            let text = "Compaction removed the first records of a leader epoch. A later leader therefore reported the wrong \
-             end of the previous epoch, and the old leader did not truncate its uncommitted record.";
+            let text = "Compaction removed the first records of a leader epoch. A later leader \
+                        therefore reported the wrong end of the previous epoch, and the old \
+                        leader did not truncate its uncommitted record.";
             let mechanism = Mechanism::new("compacted-epoch", text, [cleanings.next()?.step])
-                .with_fix(run.for_topic(partition, &format!("min.compaction.lag.ms={length}")), COST);
+                .with_fix(
+                    run.for_topic(partition, &format!("min.compaction.lag.ms={length}")),
+                    COST,
+                );
             (mechanism, "cleaner-keeps-epochs=on".to_owned())
         }
         "compaction-contract" | "reader-up-to-date" => {
-            let removal = cleanings.find(|event| matches!(&event.fact, Fact::Log(LogFact::SegmentCleaned { cleaned, .. }) if cleaned.dropped.iter().any(|(_, reason)| *reason == crate::event::CleaningReason::Tombstone)))?;
+            let removal = cleanings.find(|event| {
+                matches!(
+                    &event.fact,
+                    Fact::Log(LogFact::SegmentCleaned { cleaned, .. })
+                        if cleaned.dropped.iter()
+                            .any(|(_, reason)| *reason == crate::event::CleaningReason::Tombstone)
+                )
+            })?;
 
-            let text = "The cleaner removed a tombstone after delete.retention.ms. A replica or a consumer that had not \
-             received it by then kept the deleted value.";
+            let text = "The cleaner removed a tombstone after delete.retention.ms. A replica or a \
+                        consumer that had not received it by then kept the deleted value.";
             let [setting] = run.for_topic(partition, &format!("delete.retention.ms={length}"));
-            (Mechanism::new("tombstone-retention", text, [removal.step]).with_fix([setting.clone()], COST), setting)
+            (
+                Mechanism::new("tombstone-retention", text, [removal.step])
+                    .with_fix([setting.clone()], COST),
+                setting,
+            )
         }
         _ => return None,
     };
-    Some(Hypothesis { mechanism, test: Remedy { settings: vec![setting], cost: COST, seeds: 0, only_shortens: false } })
+    Some(Hypothesis {
+        mechanism,
+        test: Remedy { settings: vec![setting], cost: COST, seeds: 0, only_shortens: false },
+    })
 }

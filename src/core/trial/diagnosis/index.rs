@@ -1,12 +1,14 @@
-//! Sorts the events of a run by their subject, so that a rule reads only the events that concern it.
+//! Sorts the events of a run by their subject, so that a rule reads only the events that concern
+//! it.
 //!
-//! Invariant: the index uses only events that an excerpt retains, so an excerpt and a complete trace have the same diagnosis.
+//! Invariant: the index uses only events that an excerpt retains, so an excerpt and a complete
+//! trace have the same diagnosis.
 
 use std::collections::BTreeMap;
 
 use crate::event::{
-    ApiKey, ClientFact, ControllerFact, DropReason, Event, Fact, FaultFact, FaultIndex, GroupFact, LogFact, NetworkFact, RaftFact,
-    ReplicaFact, ShareFact, TransactionFact, event_at,
+    ApiKey, ClientFact, ControllerFact, DropReason, Event, Fact, FaultFact, FaultIndex, GroupFact,
+    LogFact, NetworkFact, RaftFact, ReplicaFact, ShareFact, TransactionFact, event_at,
 };
 use crate::ids::{ProcessId, Step, TopicPartition};
 use crate::time::Instant;
@@ -58,7 +60,8 @@ pub(super) struct Index<'a> {
     pub faults: Lists<'a, FaultIndex>,
     /// The quorum's elections, and the controller's decisions about brokers and topics.
     pub control: Vec<&'a Event>,
-    /// The time at which each retransmitted message arrived or was abandoned, by the step at which it was sent.
+    /// The time at which each retransmitted message arrived or was abandoned, by the step at which
+    /// it was sent.
     pub arrivals: BTreeMap<Step, Option<Instant>>,
 }
 
@@ -85,7 +88,9 @@ impl<'a> Index<'a> {
 
     fn add_network(&mut self, events: &[Event], event: &'a Event, fact: &NetworkFact) {
         match *fact {
-            NetworkFact::MessageSent { message, .. } if matches!(message.api, ApiKey::JoinGroup) && !message.is_response => {
+            NetworkFact::MessageSent { message, .. }
+                if matches!(message.api, ApiKey::JoinGroup) && !message.is_response =>
+            {
                 self.clients.add(event.process, event);
             }
             NetworkFact::MessageDropped { to: peer, why: DropReason::Disconnected, .. }
@@ -95,19 +100,30 @@ impl<'a> Index<'a> {
             | NetworkFact::LoginRefused { client: peer, .. }
             | NetworkFact::TokenRefused { client: peer, .. }
             | NetworkFact::AccessDenied { client: peer, .. }
-            | NetworkFact::ClientThrottled { client: peer, .. } => self.add_link(event.process, peer, event),
-            NetworkFact::MessageDelivered { sent, .. } | NetworkFact::MessageDropped { sent, .. } => {
+            | NetworkFact::ClientThrottled { client: peer, .. } => {
+                self.add_link(event.process, peer, event)
+            }
+            NetworkFact::MessageDelivered { sent, .. }
+            | NetworkFact::MessageDropped { sent, .. } => {
                 if let Some(arrival) = self.arrivals.get_mut(&sent) {
                     arrival.get_or_insert(event.at);
                 }
             }
-            NetworkFact::MessageHeld { sent, to, why: DropReason::Cut | DropReason::Loss | DropReason::Forgotten, .. } => {
+            NetworkFact::MessageHeld {
+                sent,
+                to,
+                why: DropReason::Cut | DropReason::Loss | DropReason::Forgotten,
+                ..
+            } => {
                 self.arrivals.insert(sent, None);
                 self.add_link(event.process, to, event);
             }
             NetworkFact::MessageDelayed { sent, by_us, .. } if by_us >= NOTABLE_DELAY.0 => {
-                if let Some(Event { process, fact: Fact::Network(NetworkFact::MessageSent { to, .. }), .. }) =
-                    event_at(events, sent)
+                if let Some(Event {
+                    process,
+                    fact: Fact::Network(NetworkFact::MessageSent { to, .. }),
+                    ..
+                }) = event_at(events, sent)
                 {
                     self.add_link(*process, *to, event);
                 }
@@ -123,8 +139,12 @@ impl<'a> Index<'a> {
             | ClientFact::SendRetried { partition, .. }
             | ClientFact::SendFailed { partition, .. }
             | ClientFact::SendUnknown { partition, .. }
-            | ClientFact::SendMoved { from: partition, .. } => return self.sends.add(*partition, event),
-            ClientFact::PollReturned { poll } if !poll.records.is_empty() => self.reads.add(poll.partition, event),
+            | ClientFact::SendMoved { from: partition, .. } => {
+                return self.sends.add(*partition, event);
+            }
+            ClientFact::PollReturned { poll } if !poll.records.is_empty() => {
+                self.reads.add(poll.partition, event)
+            }
             ClientFact::PollReturned { .. } | ClientFact::MetadataRefreshed { .. } => return,
             ClientFact::PositionSet { partition, .. }
             | ClientFact::ReadFailed { partition, .. }
@@ -140,7 +160,8 @@ impl<'a> Index<'a> {
             | ClientFact::GroupJoined { group, .. }
             | ClientFact::MembershipLost { group, .. }
             | ClientFact::PollOverdue { group } => self.groups.add(group, event),
-            ClientFact::TransactionCalled { id, .. } | ClientFact::TransactionReturned { id, .. } => {
+            ClientFact::TransactionCalled { id, .. }
+            | ClientFact::TransactionReturned { id, .. } => {
                 self.transactions.add(id, event);
             }
             _ => {}
@@ -150,37 +171,53 @@ impl<'a> Index<'a> {
 
     fn add_server(&mut self, event: &'a Event) {
         match &event.fact {
-            Fact::World(_) | Fact::Log(LogFact::LogDirectoryFailed { .. }) | Fact::Log(LogFact::CleaningFailed { .. }) => {
+            Fact::World(_)
+            | Fact::Log(LogFact::LogDirectoryFailed { .. })
+            | Fact::Log(LogFact::CleaningFailed { .. }) => {
                 self.processes.add(event.process, event);
             }
-            Fact::Fault(FaultFact::LinkCut { from, to, .. }) | Fact::Fault(FaultFact::LinkHealed { from, to, .. }) => {
+            Fact::Fault(FaultFact::LinkCut { from, to, .. })
+            | Fact::Fault(FaultFact::LinkHealed { from, to, .. }) => {
                 self.add_link(*from, *to, event);
             }
-            Fact::Fault(FaultFact::FaultStruck { fault, .. }) | Fact::Fault(FaultFact::FaultHealed { fault, .. }) => {
+            Fact::Fault(FaultFact::FaultStruck { fault, .. })
+            | Fact::Fault(FaultFact::FaultHealed { fault, .. }) => {
                 self.faults.add(*fault, event);
             }
-            Fact::Controller(ControllerFact::PartitionChanged { partition, .. }) => self.metadata.add(*partition, event),
+            Fact::Controller(ControllerFact::PartitionChanged { partition, .. }) => {
+                self.metadata.add(*partition, event)
+            }
             Fact::Controller(ControllerFact::LeaderElected { partition, .. })
-            | Fact::Replica(ReplicaFact::ReplicaOffline { partition, .. }) => self.replicas.add(*partition, event),
+            | Fact::Replica(ReplicaFact::ReplicaOffline { partition, .. }) => {
+                self.replicas.add(*partition, event)
+            }
             Fact::Controller(_)
             | Fact::Raft(RaftFact::QuorumLeaderElected { .. })
             | Fact::Raft(RaftFact::QuorumLeaderResigned { .. })
             | Fact::Raft(RaftFact::QuorumRoleChanged { .. }) => self.control.push(event),
             Fact::Group(GroupFact::OffsetCommitted { partition, .. })
             | Fact::Group(GroupFact::OffsetExpired { partition, .. })
-            | Fact::Group(GroupFact::OffsetDeleted { partition, .. }) => self.reads.add(*partition, event),
-            Fact::Group(fact) => fact.group().into_iter().for_each(|group| self.groups.add(group, event)),
+            | Fact::Group(GroupFact::OffsetDeleted { partition, .. }) => {
+                self.reads.add(*partition, event)
+            }
+            Fact::Group(fact) => {
+                fact.group().into_iter().for_each(|group| self.groups.add(group, event))
+            }
             Fact::Share(ShareFact::ShareRecordsPolled { .. })
             | Fact::Replica(ReplicaFact::FollowerProgressed { .. })
             | Fact::Replica(ReplicaFact::HighWatermarkLearned { .. })
             | Fact::Replica(ReplicaFact::ProduceCommitted { .. })
             | Fact::Replica(ReplicaFact::RequestRefused { .. })
             | Fact::Log(LogFact::RecordsReplicated { .. }) => {}
-            Fact::Share(fact) => fact.group().into_iter().for_each(|group| self.groups.add(group, event)),
+            Fact::Share(fact) => {
+                fact.group().into_iter().for_each(|group| self.groups.add(group, event))
+            }
             Fact::Transaction(TransactionFact::TransactionChanged { id, .. })
             | Fact::Transaction(TransactionFact::TransactionLoaded { id, .. })
             | Fact::Transaction(TransactionFact::TransactionTimedOut { id, .. })
-            | Fact::Transaction(TransactionFact::TransactionalIdExpired { id, .. }) => self.transactions.add(id, event),
+            | Fact::Transaction(TransactionFact::TransactionalIdExpired { id, .. }) => {
+                self.transactions.add(id, event)
+            }
             Fact::Log(LogFact::TransactionBegan { partition, .. })
             | Fact::Log(LogFact::TransactionEnded { partition, .. })
             | Fact::Log(LogFact::SegmentRolled { partition, .. })

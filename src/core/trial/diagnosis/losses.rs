@@ -1,4 +1,5 @@
-//! Turns each loss of records into an incident. The client summary supplies the losses and their causes.
+//! Turns each loss of records into an incident. The client summary supplies the losses and their
+//! causes.
 //!
 //! Tests: `tests/runs/loss_diagnosis.rs`.
 
@@ -13,28 +14,38 @@ use faults::Disruptions;
 
 /// The time within which similar losses in different partitions are one incident.
 const SIMULTANEOUS: Duration = Duration::from_millis(500);
-/// The number of incidents after which further losses are combined by producer and cause, because each incident needs a timeline.
+/// The number of incidents after which further losses are combined by producer and cause, because
+/// each incident needs a timeline.
 const SEPARATE_MAX: usize = 16;
 
 pub(super) fn incidents(run: &Run<'_>) -> Vec<Incident> {
     let mut found = Vec::from_iter(metadata_loss(run));
     if !run.summary.health.losses.is_empty() {
         let disruptions = Disruptions::new(run.events);
-        found.extend(grouped(&run.summary.health.losses).iter().filter_map(|losses| incident(run, losses, &disruptions)));
+        found.extend(
+            grouped(&run.summary.health.losses)
+                .iter()
+                .filter_map(|losses| incident(run, losses, &disruptions)),
+        );
     }
     found
 }
 
 fn grouped(losses: &[Loss]) -> Vec<Vec<&Loss>> {
     let mut losses = Vec::from_iter(losses);
-    losses.sort_by_key(|loss| (loss.takeover.map_or(loss.time, |(_, since)| since), loss.first.offset));
+    losses.sort_by_key(|loss| {
+        (loss.takeover.map_or(loss.time, |(_, since)| since), loss.first.offset)
+    });
     let mut groups: Vec<Vec<&Loss>> = Vec::new();
     for loss in losses {
-        let is_similar = |other: &&Loss| (other.first.producer, other.cause) == (loss.first.producer, loss.cause);
+        let is_similar = |other: &&Loss| {
+            (other.first.producer, other.cause) == (loss.first.producer, loss.cause)
+        };
         let group = groups.iter_mut().enumerate().find(|(index, group)| {
             group.iter().any(|other| is_same_takeover(other, loss))
                 || (group.first().is_some_and(is_similar)
-                    && (*index >= SEPARATE_MAX || group.iter().all(|other| is_same_failure(other, loss))))
+                    && (*index >= SEPARATE_MAX
+                        || group.iter().all(|other| is_same_failure(other, loss))))
         });
         match group {
             Some((_, group)) => group.push(loss),
@@ -47,7 +58,8 @@ fn grouped(losses: &[Loss]) -> Vec<Vec<&Loss>> {
 /// One leader change can lose older and newer records for different reasons.
 fn is_same_takeover(one: &Loss, other: &Loss) -> bool {
     one.takeover.is_some()
-        && (one.takeover, one.partition, one.first.producer) == (other.takeover, other.partition, other.first.producer)
+        && (one.takeover, one.partition, one.first.producer)
+            == (other.takeover, other.partition, other.first.producer)
 }
 
 fn is_same_failure(earlier: &Loss, later: &Loss) -> bool {
@@ -57,75 +69,122 @@ fn is_same_failure(earlier: &Loss, later: &Loss) -> bool {
 fn incident(run: &Run<'_>, losses: &[&Loss], disruptions: &Disruptions) -> Option<Incident> {
     let (loss, others) = losses.split_first()?;
     let names = &run.verdict.names;
-    let (record, count) = (loss.lost_record(run.events, names), losses.iter().map(|loss| loss.records).sum::<u64>());
+    let (record, count) =
+        (loss.lost_record(run.events, names), losses.iter().map(|loss| loss.records).sum::<u64>());
     let records = match (loss.first.acks, loss.cause) {
-        (_, Some(LossCause::NeverStored)) => format!("{} sent with acks=0 but never stored", counted(count, "record")),
+        (_, Some(LossCause::NeverStored)) => {
+            format!("{} sent with acks=0 but never stored", counted(count, "record"))
+        }
         (Acks::None, _) => format!("{} sent with acks=0", counted(count, "record")),
         _ => counted(count, "acknowledged record"),
     };
-    let partitions = std::collections::BTreeSet::from_iter(losses.iter().map(|loss| loss.partition)).len();
+    let partitions =
+        std::collections::BTreeSet::from_iter(losses.iter().map(|loss| loss.partition)).len();
     let extent = match others.last() {
         None => String::new(),
         Some(_) if others.iter().all(|other| is_same_takeover(loss, other)) => String::new(),
-        Some(_) if others.iter().all(|other| is_same_failure(loss, other) || is_same_takeover(loss, other)) => {
+        Some(_)
+            if others
+                .iter()
+                .all(|other| is_same_failure(loss, other) || is_same_takeover(loss, other)) =>
+        {
             format!(" in {partitions} partitions")
         }
-        Some(last) => format!(" in {} similar losses from {} to {}", losses.len(), loss.time.at, last.time.at),
+        Some(last) => {
+            format!(" in {} similar losses from {} to {}", losses.len(), loss.time.at, last.time.at)
+        }
     };
-    let symptom = format!("Data loss: {records}{extent} ({}{})", if count > 1 { "first: " } else { "" }, record.description);
-    let steps = [record.history.steps.as_slice(), &loss.evidence, &disruptions.affecting(loss)].concat();
+    let symptom = format!(
+        "Data loss: {records}{extent} ({}{})",
+        if count > 1 { "first: " } else { "" },
+        record.description
+    );
+    let steps =
+        [record.history.steps.as_slice(), &loss.evidence, &disruptions.affecting(loss)].concat();
     let explain = |loss: &Loss| {
         loss.cause.zip(loss.explanation(names)).map(|(cause, explanation)| {
             let mut mechanism = Mechanism::new(cause.rule(), explanation, steps.iter().copied());
             for (suggestion, cost) in loss.candidates(names) {
-                mechanism = mechanism.with_fix(suggestion.settings.into_iter().filter(|setting| !is_set(run, loss, setting)), cost);
+                mechanism = mechanism.with_fix(
+                    suggestion.settings.into_iter().filter(|setting| !is_set(run, loss, setting)),
+                    cost,
+                );
             }
             loss.advice().into_iter().fold(mechanism, Mechanism::with_advice)
         })
     };
-    let later = others.iter().find(|other| other.cause != loss.cause).and_then(|other| explain(other));
+    let later =
+        others.iter().find(|other| other.cause != loss.cause).and_then(|other| explain(other));
     let later = later.map(|later| Mechanism {
         explanation: format!("Later records were lost for another reason. {}", later.explanation),
         ..later
     });
     let mechanism = explain(loss).map(|first| first.and(later));
-    let incident = Incident::new(IncidentKind::Lost, &run.name(loss.first.producer), (loss.time.at, count), symptom, mechanism);
-    let violations =
-        run.verdict.violations.iter().filter(|it| loss.cause.is_none() && it.subject.partition == Some(loss.partition));
-    let hypotheses = violations.filter_map(|violation| super::hypotheses::for_violation(run, violation)).take(1).collect();
+    let incident = Incident::new(
+        IncidentKind::Lost,
+        &run.name(loss.first.producer),
+        (loss.time.at, count),
+        symptom,
+        mechanism,
+    );
+    let violations = run
+        .verdict
+        .violations
+        .iter()
+        .filter(|it| loss.cause.is_none() && it.subject.partition == Some(loss.partition));
+    let hypotheses = violations
+        .filter_map(|violation| super::hypotheses::for_violation(run, violation))
+        .take(1)
+        .collect();
     Some(Incident { evidence: steps, record: Some(record.history), hypotheses, ..incident })
 }
 
-/// Returns whether the scenario already has a variant or a topic setting, without parsing the scenario again.
+/// Returns whether the scenario already has a variant or a topic setting, without parsing the
+/// scenario again.
 fn is_set(run: &Run<'_>, loss: &Loss, setting: &str) -> bool {
     let Some((key, value)) = setting.split_once('=') else { return false };
     let name = run.verdict.names.topic(loss.partition.topic);
     let key = key.strip_prefix(&format!("topic.{name}.")).unwrap_or(key);
     let current = run.scenario.topics.iter().find(|topic| topic.name == name).and_then(|topic| {
-        let topic_override = topic.config.iter().find(|(other, _)| other == key).map(|(_, value)| value.clone());
+        let topic_override =
+            topic.config.iter().find(|(other, _)| other == key).map(|(_, value)| value.clone());
         topic_override.or_else(|| run.scenario.cluster.topic_defaults.get(key))
     });
     match current {
         // A lower minimum prevents no loss.
-        Some(current) if key == "min.insync.replicas" => current.parse::<u32>().ok() >= value.parse().ok(),
+        Some(current) if key == "min.insync.replicas" => {
+            current.parse::<u32>().ok() >= value.parse().ok()
+        }
         current => current.as_deref().or(run.scenario.variants.word(key)) == Some(value),
     }
 }
 
 fn metadata_loss(run: &Run<'_>) -> Option<Incident> {
-    let (detected, loss) = run
-        .checks
-        .iter()
-        .find_map(|check| Some((event_at(run.events, check.step?)?, MetadataLossHistory::from_events(run.events, check)?)))?;
-    let symptom = format!("Data loss: committed metadata records (from offset {} of the metadata log)", loss.location.offset);
+    let (detected, loss) = run.checks.iter().find_map(|check| {
+        Some((
+            event_at(run.events, check.step?)?,
+            MetadataLossHistory::from_events(run.events, check)?,
+        ))
+    })?;
+    let symptom = format!(
+        "Data loss: committed metadata records (from offset {} of the metadata log)",
+        loss.location.offset
+    );
     let mut steps = vec![loss.committed_at, detected.step];
     steps.extend(loss.removals.iter().take(2).map(|removal| removal.step));
-    steps.extend(Disruptions::new(run.events).isolating(detected.process, loss.committed_by, loss.committed_at));
+    steps.extend(Disruptions::new(run.events).isolating(
+        detected.process,
+        loss.committed_by,
+        loss.committed_at,
+    ));
     let mechanism = loss.cause.map(|cause| {
         let (suggestion, cost) = cause.candidate;
         Mechanism::new(cause.rule, cause.explanation, steps.iter().copied().chain(cause.evidence))
             .with_fix(suggestion.settings, cost)
     });
     let subject = run.verdict.names.partition(loss.location.partition);
-    Some(Incident { evidence: steps, ..Incident::new(IncidentKind::Lost, &subject, (detected.at, 1), symptom, mechanism) })
+    Some(Incident {
+        evidence: steps,
+        ..Incident::new(IncidentKind::Lost, &subject, (detected.at, 1), symptom, mechanism)
+    })
 }

@@ -1,13 +1,16 @@
 //! Explains what went wrong in a run, and tests the explanation by running the scenario again.
 //!
-//! `symptoms` collects the incidents. Each incident gets its mechanism from the events of the run, and `experiments` then removes
-//! faults to find the trigger and applies the settings that the mechanism suggests.
+//! `symptoms` collects the incidents. Each incident gets its mechanism from the events of the run,
+//! and `experiments` then removes faults to find the trigger and applies the settings that the
+//! mechanism suggests.
 //!
-//! A wait is explained by following its dependencies. A consumer (`read_stalls`) waits for its group (`rebalances`, `groups`), which waits
-//! for a partition of an internal topic (`partition_waits`), which waits for the controller (`quorum`), which waits for a process or a
+//! A wait is explained by following its dependencies. A consumer (`read_stalls`) waits for its
+//! group (`rebalances`, `groups`), which waits for a partition of an internal topic
+//! (`partition_waits`), which waits for the controller (`quorum`), which waits for a process or a
 //! link (`causes`). `waits` selects the chain that covers the wait.
 //!
-//! Invariant: a mechanism is reported only together with the events or the experiment that show it. Otherwise, the cause is unknown.
+//! Invariant: a mechanism is reported only together with the events or the experiment that show it.
+//! Otherwise, the cause is unknown.
 //!
 //! Tests: `tests/runs/diagnosis.rs`.
 
@@ -70,16 +73,27 @@ impl Diagnosis {
     pub fn from_trace(scenario: &Scenario, trace: &Trace) -> Self {
         let (verdict, checks, summary) = Verdict::from_trace(scenario, trace);
         let seed = trace.run().map_or(scenario.seed, |run| run.seed);
-        Self::from_run(&Run::new(&scenario.for_seed(seed), &trace.events, (&verdict, &checks, &summary)), seed)
+        Self::from_run(
+            &Run::new(&scenario.for_seed(seed), &trace.events, (&verdict, &checks, &summary)),
+            seed,
+        )
     }
 
-    /// Like [`Diagnosis::from_trace`]. If the outcome has no events, the scenario is simulated again.
+    /// Like [`Diagnosis::from_trace`]. If the outcome has no events, the scenario is simulated
+    /// again.
     #[must_use]
     pub fn from_outcome(scenario: &Scenario, outcome: &Outcome) -> Self {
         match (&outcome.trace, &outcome.account) {
             (Some(trace), Some(summary)) => {
                 let scenario = scenario.for_seed(outcome.seed);
-                Self::from_run(&Run::new(&scenario, &trace.events, (&outcome.verdict, &outcome.checks, summary)), outcome.seed)
+                Self::from_run(
+                    &Run::new(
+                        &scenario,
+                        &trace.events,
+                        (&outcome.verdict, &outcome.checks, summary),
+                    ),
+                    outcome.seed,
+                )
             }
             (Some(trace), None) => Self::from_trace(scenario, trace),
             (None, _) => Self::from_seed(scenario, outcome.seed),
@@ -89,10 +103,14 @@ impl Diagnosis {
     /// Simulates one run and finds its incidents.
     #[must_use]
     pub fn from_seed(scenario: &Scenario, seed: u64) -> Self {
-        Self::from_outcome(scenario, &Trial::new(scenario).run_with_excerpt(seed, Selection::default()).0)
+        Self::from_outcome(
+            scenario,
+            &Trial::new(scenario).run_with_excerpt(seed, Selection::default()).0,
+        )
     }
 
-    /// Finds the triggers and confirms the fixes by simulating about `budget` events. The most severe incident is tested first.
+    /// Finds the triggers and confirms the fixes by simulating about `budget` events. The most
+    /// severe incident is tested first.
     #[must_use]
     pub fn tested(mut self, scenario: &Scenario, budget: u64) -> Self {
         let mut experiments = Experiments::new(scenario, &self, budget);
@@ -104,16 +122,21 @@ impl Diagnosis {
         let mut incidents = symptoms::incidents(run, None);
         let has_applications = applications::revise(run, &mut incidents);
         let omitted = incidents.drain(INCIDENTS_MAX.min(incidents.len())..).count();
-        // Comparing a setting with the scenario parses the scenario, and many incidents have the same candidates.
+        // Comparing a setting with the scenario parses the scenario, and many incidents have the
+        // same candidates.
         let mut changes = std::collections::BTreeMap::new();
         let mut is_change = |settings: &Vec<String>| {
-            *changes.entry(settings.clone()).or_insert_with(|| !super::fixes::are_already_set(run.scenario, settings))
+            *changes
+                .entry(settings.clone())
+                .or_insert_with(|| !super::fixes::are_already_set(run.scenario, settings))
         };
         for (index, incident) in incidents.iter_mut().enumerate() {
-            let mut candidates = incident.mechanism.iter().flat_map(|mechanism| &mechanism.candidates);
+            let mut candidates =
+                incident.mechanism.iter().flat_map(|mechanism| &mechanism.candidates);
             incident.fix = candidates.find(|fix| is_change(&fix.settings)).cloned();
             if index == 0 {
-                incident.fix = incident.fix.take().and_then(|fix| experiments::applicable(fix, run.scenario));
+                incident.fix =
+                    incident.fix.take().and_then(|fix| experiments::applicable(fix, run.scenario));
             }
             incident.evidence.extend(run.restarts(&incident.steps()));
             if incident.mechanism.is_none() {
@@ -122,9 +145,18 @@ impl Diagnosis {
         }
         // The verdict has no names for random faults.
         let mut names = run.verdict.names.clone();
-        run.events.iter().filter(|event| matches!(event.fact, crate::event::Fact::Fault(_))).for_each(|event| names.observe(event));
+        run.events
+            .iter()
+            .filter(|event| matches!(event.fact, crate::event::Fact::Fault(_)))
+            .for_each(|event| names.observe(event));
         incidents.iter_mut().for_each(|incident| incident.describe_steps(run.events, &names));
-        Self { incidents, omitted, has_applications, seed, event_count: run.events.last().map_or(0, |last| last.step.0.into()) }
+        Self {
+            incidents,
+            omitted,
+            has_applications,
+            seed,
+            event_count: run.events.last().map_or(0, |last| last.step.0.into()),
+        }
     }
 }
 
@@ -211,7 +243,8 @@ pub struct Incident {
     pub symptom: String,
     /// The time at which the incident began.
     pub at: Instant,
-    /// The few steps that matter, as sentences. If the cause is unknown, these steps are the evidence.
+    /// The few steps that matter, as sentences. If the cause is unknown, these steps are the
+    /// evidence.
     pub timeline: Vec<TimelineLine>,
     /// The Kafka rule that led to the symptom, or `None` if the cause is unknown.
     pub mechanism: Option<Mechanism>,
@@ -220,7 +253,8 @@ pub struct Incident {
     /// The check that the incident violates, if any.
     pub check: Option<&'static str>,
     period: Period,
-    /// Whether the incident may well be intended, such as a new group that starts at the end of a log.
+    /// Whether the incident may well be intended, such as a new group that starts at the end of a
+    /// log.
     is_minor: bool,
     hypotheses: Vec<hypotheses::Hypothesis>,
     size: u64,
@@ -232,7 +266,13 @@ pub struct Incident {
 
 impl Incident {
     /// Creates an incident. `size` is a number of records or, for a wait, a time in microseconds.
-    fn new(kind: IncidentKind, subject: &str, (at, size): (Instant, u64), symptom: String, mechanism: Option<Mechanism>) -> Self {
+    fn new(
+        kind: IncidentKind,
+        subject: &str,
+        (at, size): (Instant, u64),
+        symptom: String,
+        mechanism: Option<Mechanism>,
+    ) -> Self {
         let fix = mechanism.as_ref().and_then(|mechanism| mechanism.candidates.first().cloned());
         let (subject, trigger) = (subject.to_owned(), Trigger::NotConfirmed);
         Self {
@@ -254,8 +294,17 @@ impl Incident {
         }
     }
 
-    fn lasting(kind: IncidentKind, subject: &str, period: Period, symptom: String, mechanism: Option<Mechanism>) -> Self {
-        Self { period, ..Self::new(kind, subject, (period.from, period.length().0), symptom, mechanism) }
+    fn lasting(
+        kind: IncidentKind,
+        subject: &str,
+        period: Period,
+        symptom: String,
+        mechanism: Option<Mechanism>,
+    ) -> Self {
+        Self {
+            period,
+            ..Self::new(kind, subject, (period.from, period.length().0), symptom, mechanism)
+        }
     }
 
     fn with_evidence(mut self, steps: impl IntoIterator<Item = Step>) -> Self {
@@ -280,7 +329,8 @@ impl Incident {
     /// Returns the steps of the timeline, in order.
     #[must_use]
     pub fn steps(&self) -> Vec<Step> {
-        let steps = self.mechanism.iter().flat_map(|mechanism| &mechanism.steps).chain(&self.evidence);
+        let steps =
+            self.mechanism.iter().flat_map(|mechanism| &mechanism.steps).chain(&self.evidence);
         steps.copied().collect::<std::collections::BTreeSet<_>>().into_iter().collect()
     }
 
@@ -298,14 +348,19 @@ pub struct Mechanism {
     pub explanation: String,
     /// The events that show the rule at work, in order.
     pub steps: Vec<Step>,
-    /// An action that is not a setting, such as a change to the application. No experiment tests this advice.
+    /// An action that is not a setting, such as a change to the application. No experiment tests
+    /// this advice.
     pub advice: Option<String>,
     candidates: Vec<Remedy>,
     other_rules: Vec<&'static str>,
 }
 
 impl Mechanism {
-    fn new(rule: &'static str, explanation: impl Into<String>, steps: impl IntoIterator<Item = Step>) -> Self {
+    fn new(
+        rule: &'static str,
+        explanation: impl Into<String>,
+        steps: impl IntoIterator<Item = Step>,
+    ) -> Self {
         let steps: std::collections::BTreeSet<Step> = steps.into_iter().collect();
         Self {
             rule,
@@ -319,7 +374,8 @@ impl Mechanism {
 
     /// Returns the names of all rules in the explanation, starting with [`Mechanism::rule`].
     pub fn rules(&self) -> impl Iterator<Item = &'static str> {
-        std::iter::once(self.rule).chain(self.other_rules.iter().copied().filter(|rule| *rule != self.rule))
+        std::iter::once(self.rule)
+            .chain(self.other_rules.iter().copied().filter(|rule| *rule != self.rule))
     }
 
     fn with_steps(mut self, steps: impl IntoIterator<Item = Step>) -> Self {
@@ -349,7 +405,10 @@ impl Mechanism {
     /// Like [`Mechanism::and`], but the explanation starts with the other rule.
     fn caused_by(self, cause: Option<Self>) -> Self {
         let Some(cause) = cause else { return self };
-        Self { explanation: join_sentences(&cause.explanation, &self.explanation), ..self.and(Some(cause)) }
+        Self {
+            explanation: join_sentences(&cause.explanation, &self.explanation),
+            ..self.and(Some(cause))
+        }
     }
 
     fn with_advice(self, advice: impl Into<String>) -> Self {
@@ -358,14 +417,23 @@ impl Mechanism {
 
     fn with_fix(mut self, settings: impl IntoIterator<Item = String>, cost: &'static str) -> Self {
         let settings: Vec<String> = settings.into_iter().collect();
-        self.candidates.extend((!settings.is_empty()).then_some(Remedy { settings, cost, seeds: 0, only_shortens: false }));
+        self.candidates.extend((!settings.is_empty()).then_some(Remedy {
+            settings,
+            cost,
+            seeds: 0,
+            only_shortens: false,
+        }));
         self
     }
 }
 
-/// Joins two explanations. Two chains of waits can lead to the same fault, which is then mentioned once.
+/// Joins two explanations. Two chains of waits can lead to the same fault, which is then mentioned
+/// once.
 fn join_sentences(first: &str, second: &str) -> String {
-    let new = second.split_inclusive(". ").map(str::trim_end).filter(|sentence| !first.contains(sentence));
+    let new = second
+        .split_inclusive(". ")
+        .map(str::trim_end)
+        .filter(|sentence| !first.contains(sentence));
     std::iter::once(first).chain(new).collect::<Vec<_>>().join(" ")
 }
 
@@ -375,9 +443,11 @@ fn join_sentences(first: &str, second: &str) -> String {
 pub enum Trigger {
     /// The run could not be repeated within the budget.
     NotConfirmed,
-    /// The incident occurs with just these faults, and not if any one of them is removed. The list is empty if no fault is needed.
+    /// The incident occurs with just these faults, and not if any one of them is removed. The list
+    /// is empty if no fault is needed.
     Minimal(Vec<String>),
-    /// The incident occurs with just these faults, but the budget ended before each of them was shown to be necessary.
+    /// The incident occurs with just these faults, but the budget ended before each of them was
+    /// shown to be necessary.
     Sufficient(Vec<String>),
 }
 
@@ -389,7 +459,8 @@ pub struct Remedy {
     pub settings: Vec<String>,
     /// A sentence that describes the disadvantage of the change.
     pub cost: &'static str,
-    /// The number of seeds that have the incident and with which the change was tried. The change worked with all of them.
+    /// The number of seeds that have the incident and with which the change was tried. The change
+    /// worked with all of them.
     pub seeds: usize,
     /// Whether the incident remains with at most half of its length or its records.
     pub only_shortens: bool,

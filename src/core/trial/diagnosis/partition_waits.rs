@@ -6,12 +6,14 @@ use super::run::{Run, after, before, fraction, is_end, seconds, within};
 use super::waits::{MIN_WAIT, Period, Wait, explain};
 use super::{Mechanism, causes, quorum};
 use crate::event::{
-    ApiKey, ControllerFact, Event, Fact, OFFSETS_TOPIC, PartitionFacts, ReplicaFact, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC, counted,
+    ApiKey, ControllerFact, Event, Fact, OFFSETS_TOPIC, PartitionFacts, ReplicaFact,
+    SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC, counted,
 };
 use crate::ids::{ProcessId, TopicPartition};
 use crate::time::{Duration, Instant};
 
-const REPLICA_COST: &str = "Each record then takes disk space and network capacity on three brokers.";
+const REPLICA_COST: &str =
+    "Each record then takes disk space and network capacity on three brokers.";
 
 /// Returns the setting that gives a partition's topic another replication factor.
 pub(super) fn replication_factor(topic: &str, factor: u16) -> String {
@@ -33,11 +35,20 @@ fn min_isr(topic: &str, count: usize) -> String {
 }
 
 /// Suggests three replicas for a partition that has fewer.
-pub(super) fn with_more_replicas(run: &Run<'_>, mechanism: Mechanism, partition: TopicPartition, replicas: usize) -> Mechanism {
+pub(super) fn with_more_replicas(
+    run: &Run<'_>,
+    mechanism: Mechanism,
+    partition: TopicPartition,
+    replicas: usize,
+) -> Mechanism {
     match (replicas, run.scenario.cluster.brokers) {
         (3.., _) => mechanism,
-        (_, 3..) => mechanism.with_fix([replication_factor(&run.topic_name(partition), 3)], REPLICA_COST),
-        _ => mechanism.with_advice("Run at least three brokers, and give each topic three replicas."),
+        (_, 3..) => {
+            mechanism.with_fix([replication_factor(&run.topic_name(partition), 3)], REPLICA_COST)
+        }
+        _ => {
+            mechanism.with_advice("Run at least three brokers, and give each topic three replicas.")
+        }
     }
 }
 
@@ -45,30 +56,41 @@ pub(super) fn with_more_replicas(run: &Run<'_>, mechanism: Mechanism, partition:
 fn replica(run: &Run<'_>, wait: &mut Wait, partition: TopicPartition, broker: ProcessId) {
     causes::process(run, wait, broker);
     crash_loop(run, wait, broker);
-    for failure in run
-        .index
-        .replicas
-        .get(partition)
-        .iter()
-        .filter(|event| event.process == broker && matches!(event.fact, Fact::Replica(ReplicaFact::ReplicaOffline { .. })))
-    {
+    for failure in run.index.replicas.get(partition).iter().filter(|event| {
+        event.process == broker
+            && matches!(event.fact, Fact::Replica(ReplicaFact::ReplicaOffline { .. }))
+    }) {
         let end = after(run.index.processes.get(broker), failure.step).find(|event| is_end(event));
-        let text = format!("{} took its replica offline, which lasts until the broker restarts.", run.name(broker));
+        let text = format!(
+            "{} took its replica offline, which lasts until the broker restarts.",
+            run.name(broker)
+        );
         wait.add(run.period(failure, end), |_| {
-            Mechanism::new("replica-offline", text, [failure.step]).and(causes::disk_error(run, failure))
+            Mechanism::new("replica-offline", text, [failure.step])
+                .and(causes::disk_error(run, failure))
         });
     }
 }
 
 /// Adds the periods in which a follower could not replicate from its leader.
-fn follower(run: &Run<'_>, wait: &mut Wait, partition: TopicPartition, (follower, leader): (ProcessId, ProcessId)) {
+fn follower(
+    run: &Run<'_>,
+    wait: &mut Wait,
+    partition: TopicPartition,
+    (follower, leader): (ProcessId, ProcessId),
+) {
     replica(run, wait, partition, follower);
     causes::link(run, wait, (follower, leader), &[ApiKey::Fetch]);
     causes::disk(run, wait, follower);
 }
 
 /// Explains why a replica was outside the ISR during a period.
-pub(super) fn out_of_sync(run: &Run<'_>, partition: TopicPartition, broker: ProcessId, period: Period) -> Option<Mechanism> {
+pub(super) fn out_of_sync(
+    run: &Run<'_>,
+    partition: TopicPartition,
+    broker: ProcessId,
+    period: Period,
+) -> Option<Mechanism> {
     explain(period, |wait| {
         for state in run.states(partition, period) {
             wait.depend(
@@ -78,40 +100,66 @@ pub(super) fn out_of_sync(run: &Run<'_>, partition: TopicPartition, broker: Proc
             );
         }
         quorum::access(run, wait, broker);
-        let is_throttled =
-            run.topic_overrides(partition, period.to).iter().any(|(_, key, _)| *key == "follower.replication.throttled.replicas");
+        let is_throttled = run
+            .topic_overrides(partition, period.to)
+            .iter()
+            .any(|(_, key, _)| *key == "follower.replication.throttled.replicas");
         if is_throttled {
             let text = format!(
-                "{} had not caught up, and follower.replication.throttled.rate limits a replica that is outside the \
-             ISR.",
+                "{} had not caught up, and follower.replication.throttled.rate limits a replica \
+                 that is outside the ISR.",
                 run.name(broker)
             );
             wait.add(period, |_| {
-                Mechanism::new("replication-throttle", text, [])
-                    .with_advice("Keep the throttle above the rate of the writes, and remove it after a reassignment.")
+                Mechanism::new("replication-throttle", text, []).with_advice(
+                    "Keep the throttle above the rate of the writes, and remove it after a \
+                     reassignment.",
+                )
             });
         }
     })
 }
 
-/// Returns the rule for a broker that a partition waited for, if the wait ended at `at` because the broker's session expired.
+/// Returns the rule for a broker that a partition waited for, if the wait ended at `at` because the
+/// broker's session expired.
 fn session_expiry(run: &Run<'_>, broker: ProcessId, at: Instant, role: &str) -> Option<Mechanism> {
     let config = &run.scenario.cluster.config;
     let timeout = config.broker_session_timeout;
     let recent = |length| within(&run.index.control, Period::ending(at, length));
-    let fenced = recent(Duration::ZERO).find(|event| matches!(&event.fact, Fact::Controller(ControllerFact::BrokerFenced { broker: other, .. }) if ProcessId::Broker(*other) == broker))?;
-    if recent(timeout).any(|event| matches!(&event.fact, Fact::Controller(ControllerFact::BrokerShuttingDown { broker: other, .. }) if ProcessId::Broker(*other) == broker)) { return None; }
+    let fenced = recent(Duration::ZERO).find(|event| {
+        matches!(
+            &event.fact,
+            Fact::Controller(ControllerFact::BrokerFenced { broker: other, .. })
+                if ProcessId::Broker(*other) == broker
+        )
+    })?;
+    if recent(timeout).any(|event| {
+        matches!(
+            &event.fact,
+            Fact::Controller(ControllerFact::BrokerShuttingDown { broker: other, .. })
+                if ProcessId::Broker(*other) == broker
+        )
+    }) {
+        return None;
+    }
     let text = format!(
-        "{} stayed {role} until the controller had received no heartbeat for broker.session.timeout.ms ({}).",
+        "{} stayed {role} until the controller had received no heartbeat for \
+         broker.session.timeout.ms ({}).",
         run.name(broker),
         seconds(timeout)
     );
     let shorter = fraction(timeout, 4);
     let settings = [
         format!("broker.session.timeout.ms={shorter}"),
-        format!("broker.heartbeat.interval.ms={}", config.broker_heartbeat_interval.as_millis().min(shorter / 4)),
+        format!(
+            "broker.heartbeat.interval.ms={}",
+            config.broker_heartbeat_interval.as_millis().min(shorter / 4)
+        ),
     ];
-    Some(Mechanism::new("broker-session", text, [fenced.step]).with_fix(settings, "A short pause then fences a healthy broker."))
+    Some(
+        Mechanism::new("broker-session", text, [fenced.step])
+            .with_fix(settings, "A short pause then fences a healthy broker."),
+    )
 }
 
 /// Returns the first change after `change` that satisfies a condition.
@@ -121,25 +169,42 @@ fn next_change<'a>(
     change: &Event,
     condition: impl Fn(&PartitionFacts) -> bool,
 ) -> Option<&'a Event> {
-    after(run.index.metadata.get(partition), change.step)
-        .find(|event| matches!(&event.fact, Fact::Controller(ControllerFact::PartitionChanged { now, .. }) if condition(now)))
+    after(run.index.metadata.get(partition), change.step).find(|event| {
+        matches!(
+            &event.fact,
+            Fact::Controller(ControllerFact::PartitionChanged { now, .. }) if condition(now)
+        )
+    })
 }
 
-/// Adds the periods in which a partition had no leader that `clients` could use for the given requests.
-pub(super) fn leadership(run: &Run<'_>, wait: &mut Wait, partition: TopicPartition, clients: &[ProcessId], apis: &[ApiKey]) {
+/// Adds the periods in which a partition had no leader that `clients` could use for the given
+/// requests.
+pub(super) fn leadership(
+    run: &Run<'_>,
+    wait: &mut Wait,
+    partition: TopicPartition,
+    clients: &[ProcessId],
+    apis: &[ApiKey],
+) {
     let (name, whole) = (run.partition_name(partition), wait.period);
     for state in run.states(partition, whole) {
-        let end = next_change(run, partition, state.change, |next| next.leader != state.facts.leader)
-            .filter(|end| end.at <= whole.to.plus(MIN_WAIT));
+        let end =
+            next_change(run, partition, state.change, |next| next.leader != state.facts.leader)
+                .filter(|end| end.at <= whole.to.plus(MIN_WAIT));
         let end_step = end.map(|end| end.step);
         let Some(leader) = state.leader else {
-            wait.add(state.period, |period| offline(run, partition, state.change, period).with_steps(end_step));
+            wait.add(state.period, |period| {
+                offline(run, partition, state.change, period).with_steps(end_step)
+            });
             continue;
         };
         let role = format!("the leader of {name}");
         let describe = |cause: Mechanism| {
-            let expiry = end.and_then(|end| session_expiry(run, leader, end.at, &role)).filter(|_| state.facts.replicas.len() > 1);
-            let unchanged = || Mechanism::new(cause.rule, format!("{} was {role}.", run.name(leader)), []);
+            let expiry = end
+                .and_then(|end| session_expiry(run, leader, end.at, &role))
+                .filter(|_| state.facts.replicas.len() > 1);
+            let unchanged =
+                || Mechanism::new(cause.rule, format!("{} was {role}.", run.name(leader)), []);
             let rule = explain(whole, |wait| quorum::outages(run, wait))
                 .filter(|_| state.facts.replicas.len() > 1)
                 .or(expiry)
@@ -151,29 +216,42 @@ pub(super) fn leadership(run: &Run<'_>, wait: &mut Wait, partition: TopicPartiti
             |wait| replica(run, wait, partition, leader),
             |cause| {
                 let timeout = run.scenario.cluster.config.broker_session_timeout;
-                let text = format!("The controller replaces a leader only after broker.session.timeout.ms ({}).", seconds(timeout));
+                let text = format!(
+                    "The controller replaces a leader only after broker.session.timeout.ms ({}).",
+                    seconds(timeout)
+                );
                 let (rule, mechanism) = (cause.rule, describe(cause));
                 match state.facts.replicas.len() {
                     1 => with_more_replicas(
                         run,
                         Mechanism::new(
                             "single-replica",
-                            format!("{name} has only one replica, so no other broker could take over."),
+                            format!(
+                                "{name} has only one replica, so no other broker could take over."
+                            ),
                             [],
                         ),
                         partition,
                         1,
                     )
                     .caused_by(Some(mechanism)),
-                    _ if mechanism.rule == rule && rule != "replica-offline" => Mechanism::new("broker-session", text, [])
-                        .with_fix(
-                            [
-                                format!("broker.session.timeout.ms={}", fraction(timeout.min(whole.length()), 4)),
-                                format!("broker.heartbeat.interval.ms={}", fraction(timeout.min(whole.length()), 16)),
-                            ],
-                            "A short pause then fences a healthy broker.",
-                        )
-                        .caused_by(Some(mechanism)),
+                    _ if mechanism.rule == rule && rule != "replica-offline" => {
+                        Mechanism::new("broker-session", text, [])
+                            .with_fix(
+                                [
+                                    format!(
+                                        "broker.session.timeout.ms={}",
+                                        fraction(timeout.min(whole.length()), 4)
+                                    ),
+                                    format!(
+                                        "broker.heartbeat.interval.ms={}",
+                                        fraction(timeout.min(whole.length()), 16)
+                                    ),
+                                ],
+                                "A short pause then fences a healthy broker.",
+                            )
+                            .caused_by(Some(mechanism))
+                    }
                     _ => mechanism,
                 }
             },
@@ -193,12 +271,15 @@ pub(super) fn leadership(run: &Run<'_>, wait: &mut Wait, partition: TopicPartiti
 /// Explains why the controller elected no leader.
 fn offline(run: &Run<'_>, partition: TopicPartition, change: &Event, period: Period) -> Mechanism {
     let name = run.partition_name(partition);
-    let last = before(run.index.metadata.get(partition), change.step).find_map(|event| match &event.fact {
-        Fact::Controller(ControllerFact::PartitionChanged { now, .. }) => {
-            Some((ProcessId::Broker(now.leader?), now.replicas.len()))
-        }
-        _ => None,
-    });
+    let last =
+        before(run.index.metadata.get(partition), change.step).find_map(|event| {
+            match &event.fact {
+                Fact::Controller(ControllerFact::PartitionChanged { now, .. }) => {
+                    Some((ProcessId::Broker(now.leader?), now.replicas.len()))
+                }
+                _ => None,
+            }
+        });
     let cause = last.and_then(|(leader, _)| {
         let why = |period| {
             explain(period, |wait| {
@@ -206,7 +287,9 @@ fn offline(run: &Run<'_>, partition: TopicPartition, change: &Event, period: Per
                 quorum::access(run, wait, leader);
             })
         };
-        why(period).or_else(|| why(Period::ending(change.at, run.scenario.cluster.config.broker_session_timeout)))
+        why(period).or_else(|| {
+            why(Period::ending(change.at, run.scenario.cluster.config.broker_session_timeout))
+        })
     });
     let replicas = last.map_or(3, |(_, replicas)| replicas);
     if replicas == 1 {
@@ -218,30 +301,40 @@ fn offline(run: &Run<'_>, partition: TopicPartition, change: &Event, period: Per
         return with_more_replicas(run, rule, partition, 1).caused_by(cause);
     }
     let text = format!(
-        "No in-sync or eligible replica of {name} was available. Any other replica may lack committed \
-             records, so it can lead only after an unclean election."
+        "No in-sync or eligible replica of {name} was available. Any other replica may lack \
+         committed records, so it can lead only after an unclean election."
     );
-    with_more_replicas(run, Mechanism::new("no-eligible-leader", text, [change.step]), partition, replicas)
-        .with_fix(
-            run.for_topic(partition, "min.insync.replicas=2").into_iter().filter(|_| replicas > 2),
-            "Writes with acks=all then fail while only one replica is in sync.",
-        )
-        .with_fix(
-            run.for_topic(partition, "unclean.leader.election.enable=true"),
-            "An unclean election can lose acknowledged records.",
-        )
-        .with_advice(
-            "Bring back the last in-sync replica. If it is gone for good, an unclean election restores the \
-             partition but can lose records.",
-        )
-        .caused_by(cause)
+    with_more_replicas(
+        run,
+        Mechanism::new("no-eligible-leader", text, [change.step]),
+        partition,
+        replicas,
+    )
+    .with_fix(
+        run.for_topic(partition, "min.insync.replicas=2").into_iter().filter(|_| replicas > 2),
+        "Writes with acks=all then fail while only one replica is in sync.",
+    )
+    .with_fix(
+        run.for_topic(partition, "unclean.leader.election.enable=true"),
+        "An unclean election can lose acknowledged records.",
+    )
+    .with_advice(
+        "Bring back the last in-sync replica. If it is gone for good, an unclean election \
+         restores the partition but can lose records.",
+    )
+    .caused_by(cause)
 }
 
-/// Adds the periods in which the old or the new leader had not yet received the result of an election.
+/// Adds the periods in which the old or the new leader had not yet received the result of an
+/// election.
 fn stale_metadata(run: &Run<'_>, wait: &mut Wait, partition: TopicPartition) {
     let (events, name) = (run.index.replicas.get(partition), run.partition_name(partition));
     for election in within(events, Period::new(Instant::ZERO, wait.period.to)) {
-        let Fact::Controller(ControllerFact::LeaderElected { from, leader: Some(leader), .. }) = election.fact else { continue };
+        let Fact::Controller(ControllerFact::LeaderElected { from, leader: Some(leader), .. }) =
+            election.fact
+        else {
+            continue;
+        };
         let is_start = wait.period.from < election.at.plus(wait.period.length());
         for (broker, role) in [(Some(leader), "now"), (from.filter(|_| is_start), "no longer")] {
             let Some(broker) = broker.map(ProcessId::Broker) else { continue };
@@ -255,11 +348,13 @@ fn stale_metadata(run: &Run<'_>, wait: &mut Wait, partition: TopicPartition) {
                                 | Fact::Replica(ReplicaFact::ReplicaResigned { .. })
                         ))
             });
-            let Some(period) = run.period(election, end).intersection(wait.period) else { continue };
+            let Some(period) = run.period(election, end).intersection(wait.period) else {
+                continue;
+            };
             if explain(period, |wait| causes::process(run, wait, broker)).is_none() {
                 let text = format!(
-                    "{} did not know that it was {role} the leader of {name}. A client keeps using a leader until it \
-             receives an error or new metadata.",
+                    "{} did not know that it was {role} the leader of {name}. A client keeps \
+                     using a leader until it receives an error or new metadata.",
                     run.name(broker)
                 );
                 wait.depend(
@@ -281,7 +376,11 @@ pub(super) fn replication(run: &Run<'_>, wait: &mut Wait, partition: TopicPartit
     let (name, whole) = (run.partition_name(partition), wait.period);
     for state in run.states(partition, whole) {
         let Some(leader) = state.leader else { continue };
-        wait.depend(state.period, |wait| small_isr(run, wait, partition, state.change, state.facts), |rule| rule);
+        wait.depend(
+            state.period,
+            |wait| small_isr(run, wait, partition, state.change, state.facts),
+            |rule| rule,
+        );
         for id in state.facts.isr.iter().filter(|id| Some(*id) != state.facts.leader) {
             let broker = ProcessId::Broker(id);
             wait.depend(
@@ -292,29 +391,41 @@ pub(super) fn replication(run: &Run<'_>, wait: &mut Wait, partition: TopicPartit
                         !next.isr.contains(id) || next.leader != state.facts.leader
                     })
                     .filter(|end| end.at <= whole.to);
-                    let expiry = |broker, role| session_expiry(run, broker, end?.at, &format!("{role} of {name}"));
+                    let expiry = |broker, role| {
+                        session_expiry(run, broker, end?.at, &format!("{role} of {name}"))
+                    };
                     let limit = run.scenario.cluster.config.replica_lag_time_max;
                     let lag = || {
                         let text = format!(
-                            "A follower that does not catch up stays in the ISR for up to 1.5 times replica.lag.time.max.ms ({}).",
+                            "A follower that does not catch up stays in the ISR for up to 1.5 \
+                             times replica.lag.time.max.ms ({}).",
                             seconds(limit)
                         );
                         Mechanism::new("replica-lag", text, []).with_fix(
-                            [format!("replica.lag.time.max.ms={}", fraction(limit.min(whole.length()), 4))],
+                            [format!(
+                                "replica.lag.time.max.ms={}",
+                                fraction(limit.min(whole.length()), 4)
+                            )],
                             "A follower that is briefly slow then leaves the ISR.",
                         )
                     };
                     let blocked = || {
                         explain(whole, |wait| quorum::access(run, wait, leader)).map(|cause| {
-                            Mechanism::new("isr-change-blocked", "A leader can shrink its ISR only through the controller.", [])
-                                .and(Some(cause))
+                            Mechanism::new(
+                                "isr-change-blocked",
+                                "A leader can shrink its ISR only through the controller.",
+                                [],
+                            )
+                            .and(Some(cause))
                         })
                     };
-                    let rule =
-                        expiry(leader, "the leader").or_else(blocked).or_else(|| expiry(broker, "in the ISR")).unwrap_or_else(lag);
+                    let rule = expiry(leader, "the leader")
+                        .or_else(blocked)
+                        .or_else(|| expiry(broker, "in the ISR"))
+                        .unwrap_or_else(lag);
                     let text = format!(
-                        "The leader of {name} waited for {}, because every in-sync replica must have a record before it is \
-             committed.",
+                        "The leader of {name} waited for {}, because every in-sync replica must \
+                         have a record before it is committed.",
                         run.name(broker)
                     );
                     let need = Mechanism::new(rule.rule, text, end.map(|end| end.step));
@@ -325,7 +436,13 @@ pub(super) fn replication(run: &Run<'_>, wait: &mut Wait, partition: TopicPartit
     }
 }
 
-fn small_isr(run: &Run<'_>, wait: &mut Wait, partition: TopicPartition, change: &Event, facts: &PartitionFacts) {
+fn small_isr(
+    run: &Run<'_>,
+    wait: &mut Wait,
+    partition: TopicPartition,
+    change: &Event,
+    facts: &PartitionFacts,
+) {
     let configured = [wait.period.from, wait.period.to]
         .map(|at| run.topic_config(partition, at).min_insync_replicas as usize)
         .into_iter()
@@ -333,19 +450,31 @@ fn small_isr(run: &Run<'_>, wait: &mut Wait, partition: TopicPartition, change: 
         .unwrap_or(1);
     let (replicas, size) = (facts.replicas.len(), facts.isr.len());
     // Since KAFKA-15583, the broker caps the setting at the replication factor.
-    if size >= if run.scenario.variants.min_isr_hw.is_on() { configured.min(replicas) } else { configured } {
+    if size
+        >= if run.scenario.variants.min_isr_hw.is_on() {
+            configured.min(replicas)
+        } else {
+            configured
+        }
+    {
         return;
     }
-    let end = next_change(run, partition, change, |next| next.isr.len() > size).filter(|end| end.at <= wait.period.to);
+    let end = next_change(run, partition, change, |next| next.isr.len() > size)
+        .filter(|end| end.at <= wait.period.to);
     wait.add(wait.period, |period| {
         let text = format!(
-            "{} had {} and a replication factor of {replicas}, but min.insync.replicas is {configured}, so its \
-             leader could commit no write.",
+            "{} had {} and a replication factor of {replicas}, but min.insync.replicas is \
+             {configured}, so its leader could commit no write.",
             run.partition_name(partition),
             counted(size, "in-sync replica")
         );
-        let mut rule = with_more_replicas(run, Mechanism::new("min-insync-replicas", text, [change.step]), partition, replicas)
-            .with_steps(end.map(|end| end.step));
+        let mut rule = with_more_replicas(
+            run,
+            Mechanism::new("min-insync-replicas", text, [change.step]),
+            partition,
+            replicas,
+        )
+        .with_steps(end.map(|end| end.step));
         let missing = facts.replicas.iter().filter(|id| !facts.isr.contains(**id));
         let cause = missing
             .filter_map(|id| out_of_sync(run, partition, ProcessId::Broker(*id), period))
@@ -363,21 +492,39 @@ fn small_isr(run: &Run<'_>, wait: &mut Wait, partition: TopicPartition, change: 
     });
 }
 
-/// Adds the periods in which the coordinator for `key` could not serve `clients`. Its state is in the internal topic `topic`.
-pub(super) fn coordinator(run: &Run<'_>, wait: &mut Wait, (topic, key): (&str, &str), clients: &[ProcessId], apis: &[ApiKey]) {
+/// Adds the periods in which the coordinator for `key` could not serve `clients`. Its state is in
+/// the internal topic `topic`.
+pub(super) fn coordinator(
+    run: &Run<'_>,
+    wait: &mut Wait,
+    (topic, key): (&str, &str),
+    clients: &[ProcessId],
+    apis: &[ApiKey],
+) {
     let config = &run.scenario.cluster.config;
     let (rule, role, factor) = match topic {
         OFFSETS_TOPIC => ("group-coordinator", "group", config.offsets_topic_replication),
-        TRANSACTIONS_TOPIC => ("transaction-coordinator", "transaction", config.transactions_topic_replication),
+        TRANSACTIONS_TOPIC => {
+            ("transaction-coordinator", "transaction", config.transactions_topic_replication)
+        }
         _ => ("share-coordinator", "share", config.share_topic_replication),
     };
     let partition = run.state_partition(topic, key);
-    let created = partition.and_then(|partition| run.index.metadata.get(partition).first()).map_or(run.end, |event| event.at);
+    let created = partition
+        .and_then(|partition| run.index.metadata.get(partition).first())
+        .map_or(run.end, |event| event.at);
     let (mut serving, period) = (BTreeSet::new(), Period::new(wait.period.from, created));
-    for event in within(&run.index.control, Period::new(Instant::ZERO, Instant(period.from.0.midpoint(period.to.0)))) {
+    for event in within(
+        &run.index.control,
+        Period::new(Instant::ZERO, Instant(period.from.0.midpoint(period.to.0))),
+    ) {
         match event.fact {
-            Fact::Controller(ControllerFact::BrokerUnfenced { broker, .. }) => _ = serving.insert(broker),
-            Fact::Controller(ControllerFact::BrokerFenced { broker, .. }) => _ = serving.remove(&broker),
+            Fact::Controller(ControllerFact::BrokerUnfenced { broker, .. }) => {
+                _ = serving.insert(broker)
+            }
+            Fact::Controller(ControllerFact::BrokerFenced { broker, .. }) => {
+                _ = serving.remove(&broker)
+            }
             _ => {}
         }
     }
@@ -385,12 +532,13 @@ pub(super) fn coordinator(run: &Run<'_>, wait: &mut Wait, (topic, key): (&str, &
         && u32::from(brokers) < factor
     {
         let text = format!(
-            "The {role} coordinator needs {topic}, which could not be created, because its replication factor is \
-             {factor} and the cluster had only {}.",
+            "The {role} coordinator needs {topic}, which could not be created, because its \
+             replication factor is {factor} and the cluster had only {}.",
             counted(brokers, "available broker")
         );
-        let settings =
-            [replication_factor(topic, brokers), min_isr(topic, 1)].into_iter().take(if topic == OFFSETS_TOPIC { 1 } else { 2 });
+        let settings = [replication_factor(topic, brokers), min_isr(topic, 1)]
+            .into_iter()
+            .take(if topic == OFFSETS_TOPIC { 1 } else { 2 });
         wait.add(period, |_| {
             Mechanism::new("missing-internal-topic", text, [])
                 .with_fix(settings, "The coordinator's state then survives fewer failures.")
@@ -398,7 +546,8 @@ pub(super) fn coordinator(run: &Run<'_>, wait: &mut Wait, (topic, key): (&str, &
     }
     let Some(partition) = partition else { return };
     let text = format!(
-        "The client waited for its {role} coordinator, which is the leader of {} and stores its state there.",
+        "The client waited for its {role} coordinator, which is the leader of {} and stores its \
+         state there.",
         run.partition_name(partition)
     );
     wait.depend(
@@ -414,15 +563,21 @@ pub(super) fn coordinator(run: &Run<'_>, wait: &mut Wait, (topic, key): (&str, &
 /// Adds the periods in which a broker restarted and stopped again without having been unfenced.
 fn crash_loop(run: &Run<'_>, wait: &mut Wait, broker: ProcessId) {
     let is_unfenced = |event: &Event| match event.fact {
-        Fact::Controller(ControllerFact::BrokerUnfenced { broker: other, .. }) => ProcessId::Broker(other) == broker,
+        Fact::Controller(ControllerFact::BrokerUnfenced { broker: other, .. }) => {
+            ProcessId::Broker(other) == broker
+        }
         _ => false,
     };
     for (stop, next) in super::waits::periods(run.index.processes.get(broker), is_end, is_end) {
         let period = run.period(stop, next);
-        if let Some(next) = next.filter(|next| stop.at < wait.period.to && next.at <= wait.period.to)
+        if let Some(next) =
+            next.filter(|next| stop.at < wait.period.to && next.at <= wait.period.to)
             && !within(&run.index.control, period).any(is_unfenced)
         {
-            let text = format!("{} restarted and stopped again before the controller had unfenced it.", run.name(broker));
+            let text = format!(
+                "{} restarted and stopped again before the controller had unfenced it.",
+                run.name(broker)
+            );
             wait.add(period, |_| Mechanism::new("crash-loop", text, [stop.step, next.step]));
         }
     }

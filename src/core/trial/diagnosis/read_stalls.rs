@@ -7,34 +7,45 @@ use super::groups::Group;
 use super::run::{after, is_end, seconds, within};
 use super::stalls::{Stall, bootstrap, explain_longest, is_routine, unnoticed_election};
 use super::waits::{MIN_WAIT, Period, Wait, explain, periods};
-use super::{Incident, IncidentKind, Mechanism, causes, partition_waits, reads, rebalances, transactions};
+use super::{
+    Incident, IncidentKind, Mechanism, causes, partition_waits, reads, rebalances, transactions,
+};
 use crate::check::client_summary::TopicLag;
 use crate::event::{
-    Acks, ApiKey, ClientFact, Event, Fact, GroupFact, GroupState, LogFact, OFFSETS_TOPIC, PositionReason, ReplicaFact, WorldFact,
-    counted,
+    Acks, ApiKey, ClientFact, Event, Fact, GroupFact, GroupState, LogFact, OFFSETS_TOPIC,
+    PositionReason, ReplicaFact, WorldFact, counted,
 };
 use crate::ids::{Offset, ProcessId, TopicPartition};
 use crate::time::Instant;
 
-const READ_APIS: &[ApiKey] = &[ApiKey::Fetch, ApiKey::ListOffsets, ApiKey::Metadata, ApiKey::OffsetForLeaderEpoch];
+const READ_APIS: &[ApiKey] =
+    &[ApiKey::Fetch, ApiKey::ListOffsets, ApiKey::Metadata, ApiKey::OffsetForLeaderEpoch];
 
-/// Returns the periods in which a group read nothing from a partition although a record had been committed or acknowledged.
+/// Returns the periods in which a group read nothing from a partition although a record had been
+/// committed or acknowledged.
 fn read_stalls(group: &Group<'_>, partition: TopicPartition) -> Vec<Stall> {
     let (run, reads) = (group.run, group.reads(partition));
     let Some(first) = reads.first() else { return Vec::new() };
     let mut available = BTreeMap::new();
     for event in run.index.sends.get(partition) {
-        if let Fact::Client(ClientFact::SendAcknowledged { offset: Some(offset), .. }) = event.fact {
+        if let Fact::Client(ClientFact::SendAcknowledged { offset: Some(offset), .. }) = event.fact
+        {
             available.insert(offset, event.at);
         }
     }
-    let (mut read_at, mut position, mut found) = (group.events.first().unwrap_or(first).at, Offset::ZERO, Vec::new());
+    let (mut read_at, mut position, mut found) =
+        (group.events.first().unwrap_or(first).at, Offset::ZERO, Vec::new());
     for event in &reads {
         match &event.fact {
             Fact::Client(ClientFact::PollReturned { poll, .. }) => {
-                let since = poll.records.first().and_then(|record| available.get(&record.offset.max(position)));
+                let since = poll
+                    .records
+                    .first()
+                    .and_then(|record| available.get(&record.offset.max(position)));
                 found.extend(
-                    since.map(|since| Period::new(read_at.max(*since), event.at)).filter(|period| period.length() >= MIN_WAIT),
+                    since
+                        .map(|since| Period::new(read_at.max(*since), event.at))
+                        .filter(|period| period.length() >= MIN_WAIT),
                 );
                 (read_at, position) = (event.at, poll.position.max(position));
             }
@@ -48,10 +59,16 @@ fn read_stalls(group: &Group<'_>, partition: TopicPartition) -> Vec<Stall> {
     }
     // The client summary omits records that were acknowledged with acks=1 and never committed.
     let committed = run.index.logs.get(partition).iter().rev().find_map(|event| {
-        if let Fact::Replica(ReplicaFact::HighWatermarkAdvanced { new, .. }) = event.fact { Some(new) } else { None }
+        if let Fact::Replica(ReplicaFact::HighWatermarkAdvanced { new, .. }) = event.fact {
+            Some(new)
+        } else {
+            None
+        }
     });
     if run.summary.lost_records() == 0 && committed.unwrap_or_default() == position {
-        found.extend(available.get(&position).map(|since| Period::new(read_at.max(*since), run.end)));
+        found.extend(
+            available.get(&position).map(|since| Period::new(read_at.max(*since), run.end)),
+        );
     }
     found.into_iter().map(|period| Stall { partition, period }).collect()
 }
@@ -60,20 +77,29 @@ fn read_stalls(group: &Group<'_>, partition: TopicPartition) -> Vec<Stall> {
 pub(super) fn read_blockers(group: &Group<'_>, wait: &mut Wait, partition: TopicPartition) {
     let (run, reads) = (group.run, group.reads(partition));
     let mut unowned = (Instant::ZERO, None);
-    let is_start = |event: &Event| matches!(event.fact, Fact::Client(ClientFact::PartitionsAssigned { .. }));
+    let is_start =
+        |event: &Event| matches!(event.fact, Fact::Client(ClientFact::PartitionsAssigned { .. }));
     for (start, next) in periods(&reads, is_start, is_start) {
-        wait.depend(Period::new(unowned.0, start.at), |wait| unowned_blockers(group, wait, partition, unowned.1), |cause| cause);
+        wait.depend(
+            Period::new(unowned.0, start.at),
+            |wait| unowned_blockers(group, wait, partition, unowned.1),
+            |cause| cause,
+        );
         let owner = start.process;
         let revoked = after(&reads, start.step).find(|event| {
             event.process == owner
                 && matches!(
                     event.fact,
-                    Fact::Client(ClientFact::PartitionsRevoked { .. }) | Fact::Client(ClientFact::PartitionsLost { .. })
+                    Fact::Client(ClientFact::PartitionsRevoked { .. })
+                        | Fact::Client(ClientFact::PartitionsLost { .. })
                 )
         });
         let stop = after(run.index.processes.get(owner), start.step).find(|event| is_end(event));
         let member = group.member_at(start);
-        let end = [next, revoked, stop, member.and_then(|member| member.left)].into_iter().flatten().min_by_key(|event| event.step);
+        let end = [next, revoked, stop, member.and_then(|member| member.left)]
+            .into_iter()
+            .flatten()
+            .min_by_key(|event| event.step);
         wait.depend(
             run.period(start, next),
             |wait| member.into_iter().for_each(|member| group.absence(wait, member)),
@@ -98,21 +124,33 @@ pub(super) fn read_blockers(group: &Group<'_>, wait: &mut Wait, partition: Topic
             },
             |cause| cause,
         );
-        wait.depend(run.period(start, end), |wait| owner_blockers(group, wait, partition, owner), |cause| cause);
+        wait.depend(
+            run.period(start, end),
+            |wait| owner_blockers(group, wait, partition, owner),
+            |cause| cause,
+        );
         unowned = (run.period(start, end).to, member);
     }
     if group.summary.is_group {
-        wait.depend(Period::new(unowned.0, run.end), |wait| unowned_blockers(group, wait, partition, unowned.1), |cause| cause);
+        wait.depend(
+            Period::new(unowned.0, run.end),
+            |wait| unowned_blockers(group, wait, partition, unowned.1),
+            |cause| cause,
+        );
     } else {
         group.processes.iter().for_each(|owner| owner_blockers(group, wait, partition, *owner));
     }
     // While the partition has no owner, any member that reaches a broker could take it.
-    let is_cut_off = |member: &ProcessId| explain(wait.period, |wait| bootstrap(run, wait, *member)).is_some();
-    if let Some(member) = group.processes.first().filter(|_| group.processes.iter().all(is_cut_off)) {
+    let is_cut_off =
+        |member: &ProcessId| explain(wait.period, |wait| bootstrap(run, wait, *member)).is_some();
+    if let Some(member) = group.processes.first().filter(|_| group.processes.iter().all(is_cut_off))
+    {
         bootstrap(run, wait, *member);
     }
-    if !reads.iter().any(|event| event.at < wait.period.to && matches!(event.fact, Fact::Client(ClientFact::PositionSet { .. })))
-        && let Some(rule) = reads::late_discovery(group, partition)
+    if !reads.iter().any(|event| {
+        event.at < wait.period.to
+            && matches!(event.fact, Fact::Client(ClientFact::PositionSet { .. }))
+    }) && let Some(rule) = reads::late_discovery(group, partition)
     {
         let age = group
             .processes
@@ -126,7 +164,12 @@ pub(super) fn read_blockers(group: &Group<'_>, wait: &mut Wait, partition: Topic
     }
 }
 
-fn unowned_blockers(group: &Group<'_>, wait: &mut Wait, partition: TopicPartition, last: Option<&super::groups::Member<'_>>) {
+fn unowned_blockers(
+    group: &Group<'_>,
+    wait: &mut Wait,
+    partition: TopicPartition,
+    last: Option<&super::groups::Member<'_>>,
+) {
     let (run, period) = (group.run, wait.period);
     let is_running = |process: &&ProcessId| {
         run.index
@@ -135,7 +178,8 @@ fn unowned_blockers(group: &Group<'_>, wait: &mut Wait, partition: TopicPartitio
             .iter()
             .rfind(|event| {
                 event.at.0 <= period.from.0.midpoint(period.to.0)
-                    && (is_end(event) || matches!(event.fact, Fact::World(WorldFact::ProcessStarted { .. })))
+                    && (is_end(event)
+                        || matches!(event.fact, Fact::World(WorldFact::ProcessStarted { .. })))
             })
             .is_some_and(|event| !is_end(event))
     };
@@ -146,21 +190,35 @@ fn unowned_blockers(group: &Group<'_>, wait: &mut Wait, partition: TopicPartitio
     if !running.is_empty() || group.processes.is_empty() {
         rebalances::add_blockers(group, wait);
     }
-    let is_change = |event: &Event| matches!(event.fact, Fact::Group(GroupFact::GroupStateChanged { .. }));
+    let is_change =
+        |event: &Event| matches!(event.fact, Fact::Group(GroupFact::GroupStateChanged { .. }));
     let empty = periods(
         group.events,
-        |event| matches!(&event.fact, Fact::Group(GroupFact::GroupStateChanged { state: GroupState::Empty, .. })),
+        |event| {
+            matches!(
+                &event.fact,
+                Fact::Group(GroupFact::GroupStateChanged { state: GroupState::Empty, .. })
+            )
+        },
         is_change,
     )
     .into_iter()
     .map(|(start, end)| run.period(start, end));
-    let initial = Period::new(Instant::ZERO, group.members.first().map_or(run.end, |member| member.joined.at));
+    let initial = Period::new(
+        Instant::ZERO,
+        group.members.first().map_or(run.end, |member| member.joined.at),
+    );
     for empty in empty.chain([initial]) {
         wait.depend(
             empty,
             |wait| {
-                rebalances::rejections(group).into_iter().for_each(|(period, rule)| wait.add(period, |_| rule));
-                if let Some(cause) = last.and_then(|member| group.removal(member)).filter(|cause| cause.rule != "member-restart") {
+                rebalances::rejections(group)
+                    .into_iter()
+                    .for_each(|(period, rule)| wait.add(period, |_| rule));
+                if let Some(cause) = last
+                    .and_then(|member| group.removal(member))
+                    .filter(|cause| cause.rule != "member-restart")
+                {
                     wait.add(empty, |_| cause);
                 }
                 if !running.is_empty() {
@@ -198,7 +256,13 @@ fn owner_blockers(group: &Group<'_>, wait: &mut Wait, partition: TopicPartition,
     for (failure, end) in periods(
         &group.reads(partition),
         |event| matches!(&event.fact, Fact::Client(ClientFact::ReadFailed { .. })),
-        |event| matches!(&event.fact, Fact::Client(ClientFact::PositionSet { .. }) | Fact::Client(ClientFact::PollReturned { .. })),
+        |event| {
+            matches!(
+                &event.fact,
+                Fact::Client(ClientFact::PositionSet { .. })
+                    | Fact::Client(ClientFact::PollReturned { .. })
+            )
+        },
     ) {
         if let Some(rule) = reads::read_failure(group, failure).filter(|_| failure.at < period.to) {
             wait.add(run.period(failure, end), |_| rule);
@@ -217,27 +281,39 @@ fn owner_blockers(group: &Group<'_>, wait: &mut Wait, partition: TopicPartition,
         },
     ) {
         wait.add(run.period(start, end), |_| {
-            Mechanism::new("paused-partition", format!("The application of {name} had paused the partition."), [start.step])
-                .with_steps(end.map(|end| end.step))
+            Mechanism::new(
+                "paused-partition",
+                format!("The application of {name} had paused the partition."),
+                [start.step],
+            )
+            .with_steps(end.map(|end| end.step))
         });
     }
     group.busy(wait, owner);
     partition_waits::leadership(run, wait, partition, &[owner], READ_APIS);
     let config = group.config(owner);
-    if config.is_some_and(|config| config.get("isolation.level").as_deref() == Some("read_committed")) {
+    if config
+        .is_some_and(|config| config.get("isolation.level").as_deref() == Some("read_committed"))
+    {
         transactions::open(run, wait, partition);
     }
-    let commit = within(run.index.logs.get(partition), period)
-        .find(|event| matches!(&event.fact, Fact::Replica(ReplicaFact::HighWatermarkAdvanced { .. })));
-    let latest = run
-        .index
-        .sends
-        .get(partition)
-        .iter()
-        .rfind(|event| event.at <= period.from && matches!(event.fact, Fact::Client(ClientFact::SendAcknowledged { .. })));
-    if latest.is_some_and(|event| matches!(&event.fact, Fact::Client(ClientFact::SendAcknowledged { acks: Acks::Leader, .. }))) {
+    let commit = within(run.index.logs.get(partition), period).find(|event| {
+        matches!(&event.fact, Fact::Replica(ReplicaFact::HighWatermarkAdvanced { .. }))
+    });
+    let latest = run.index.sends.get(partition).iter().rfind(|event| {
+        event.at <= period.from
+            && matches!(event.fact, Fact::Client(ClientFact::SendAcknowledged { .. }))
+    });
+    if latest.is_some_and(|event| {
+        matches!(&event.fact, Fact::Client(ClientFact::SendAcknowledged { acks: Acks::Leader, .. }))
+    }) {
         wait.depend(
-            Period::new(period.from, commit.filter(|commit| commit.at > period.from).map_or(period.to, |commit| commit.at)),
+            Period::new(
+                period.from,
+                commit
+                    .filter(|commit| commit.at > period.from)
+                    .map_or(period.to, |commit| commit.at),
+            ),
             |wait| partition_waits::replication(run, wait, partition),
             |cause| {
                 cause.and(Some(Mechanism::new(
@@ -250,20 +326,23 @@ fn owner_blockers(group: &Group<'_>, wait: &mut Wait, partition: TopicPartition,
     }
     if let Some(config) = config.filter(|config| config.fetch_min_bytes > 1) {
         let text = format!(
-            "The leader holds each fetch of {name} until it has fetch.min.bytes or until fetch.max.wait.ms ({}) \
-             has passed.",
+            "The leader holds each fetch of {name} until it has fetch.min.bytes or until \
+             fetch.max.wait.ms ({}) has passed.",
             seconds(config.fetch_max_wait)
         );
         wait.add(Period::ending(period.to, config.fetch_max_wait), |_| {
-            Mechanism::new("fetch-min-bytes", text, [])
-                .with_fix(group.for_all("fetch.min.bytes=1"), "The brokers then receive more requests.")
+            Mechanism::new("fetch-min-bytes", text, []).with_fix(
+                group.for_all("fetch.min.bytes=1"),
+                "The brokers then receive more requests.",
+            )
         });
     }
     unnoticed_election(run, wait, owner, partition);
     bootstrap(run, wait, owner);
 }
 
-/// Returns whether the poll at the end of a period started with records that the group had already received, and so had not waited for.
+/// Returns whether the poll at the end of a period started with records that the group had already
+/// received, and so had not waited for.
 fn ends_with_old_records(group: &Group<'_>, stall: &Stall) -> bool {
     let (reads, mut position) = (group.reads(stall.partition), Offset::ZERO);
     for event in within(&reads, Period::new(Instant::ZERO, stall.period.to)) {
@@ -278,11 +357,14 @@ fn ends_with_old_records(group: &Group<'_>, stall: &Stall) -> bool {
 
 pub(super) fn incidents(group: &Group<'_>) -> Vec<Incident> {
     let (run, summary, label) = (group.run, group.summary, &group.label);
-    let mut stalls: Vec<Stall> = run.index.reads.iter().flat_map(|(partition, _)| read_stalls(group, partition)).collect();
-    let longest =
-        run.partition(&summary.longest_partition).map(|partition| Stall { partition, period: summary.without_reads.into() });
+    let mut stalls: Vec<Stall> =
+        run.index.reads.iter().flat_map(|(partition, _)| read_stalls(group, partition)).collect();
+    let longest = run
+        .partition(&summary.longest_partition)
+        .map(|partition| Stall { partition, period: summary.without_reads.into() });
     stalls.extend(longest.filter(|stall| !ends_with_old_records(group, stall)));
-    let why = |stall: &Stall| explain(stall.period, |wait| read_blockers(group, wait, stall.partition));
+    let why =
+        |stall: &Stall| explain(stall.period, |wait| read_blockers(group, wait, stall.partition));
     let mut found = explain_longest(run, stalls, why, |name, period, mechanism| {
         Incident::lasting(
             IncidentKind::StalledReads,
@@ -293,12 +375,14 @@ pub(super) fn incidents(group: &Group<'_>) -> Vec<Incident> {
         )
     });
     // A consumer that is processing records makes progress, so its wait is reported as lag.
-    found.retain(|incident| incident.mechanism.as_ref().is_none_or(|found| found.rules().ne(["slow-processing"])));
+    found.retain(|incident| {
+        incident.mechanism.as_ref().is_none_or(|found| found.rules().ne(["slow-processing"]))
+    });
     let longest = found.iter().map(|incident| incident.size).max().unwrap_or(0);
     let exceeds_stalls = |lag: &TopicLag| lag.longest_wait.0 >= MIN_WAIT.0 + longest + longest / 10;
-    for lag in
-        summary.lag.iter().filter(|lag| exceeds_stalls(lag) || (summary.unread > 0 && lag.longest_wait.0 > longest.max(MIN_WAIT.0)))
-    {
+    for lag in summary.lag.iter().filter(|lag| {
+        exceeds_stalls(lag) || (summary.unread > 0 && lag.longest_wait.0 > longest.max(MIN_WAIT.0))
+    }) {
         let Some((partition, period)) = longest_lag(group, lag) else { continue };
         let mechanism = explain(period, |wait| read_blockers(group, wait, partition))
             .map(|cause| {
@@ -318,8 +402,14 @@ pub(super) fn incidents(group: &Group<'_>) -> Vec<Incident> {
             );
             // The removal of a member is reported with the records and the stalls that it causes.
             let is_minor = !exceeds_stalls(lag)
-                || mechanism.iter().flat_map(Mechanism::rules).any(|rule| ["poll-interval", "paused-partition"].contains(&rule));
-            found.push(Incident { is_minor, ..Incident::lasting(IncidentKind::Lag, &summary.name, period, symptom, mechanism) });
+                || mechanism
+                    .iter()
+                    .flat_map(Mechanism::rules)
+                    .any(|rule| ["poll-interval", "paused-partition"].contains(&rule));
+            found.push(Incident {
+                is_minor,
+                ..Incident::lasting(IncidentKind::Lag, &summary.name, period, symptom, mechanism)
+            });
         }
     }
     found
@@ -335,22 +425,40 @@ fn longest_lag(group: &Group<'_>, lag: &TopicLag) -> Option<(TopicPartition, Per
                 _ = handled.entry((*partition, *offset)).or_insert(event.at);
             }
             Fact::Client(ClientFact::PollReturned { poll, .. }) if !is_processed => {
-                poll.records.iter().for_each(|record| _ = handled.entry((poll.partition, record.offset)).or_insert(event.at));
+                poll.records.iter().for_each(|record| {
+                    _ = handled.entry((poll.partition, record.offset)).or_insert(event.at)
+                });
             }
-            Fact::Client(ClientFact::PositionSet { partition, offset, .. }) => _ = starts.insert(*partition, *offset),
+            Fact::Client(ClientFact::PositionSet { partition, offset, .. }) => {
+                _ = starts.insert(*partition, *offset)
+            }
             _ => {}
         }
     }
     let mut longest = None;
-    for partition in run.partitions(&lag.topic).into_iter().filter(|partition| starts.contains_key(partition)) {
+    for partition in
+        run.partitions(&lag.topic).into_iter().filter(|partition| starts.contains_key(partition))
+    {
         for event in run.index.sends.get(partition) {
-            let Fact::Client(ClientFact::SendAcknowledged { offset: Some(offset), .. }) = event.fact else { continue };
+            let Fact::Client(ClientFact::SendAcknowledged { offset: Some(offset), .. }) =
+                event.fact
+            else {
+                continue;
+            };
             let is_waiting = || {
                 starts.get(&partition) <= Some(&offset)
-                    && handled.range((partition, offset)..(partition, Offset(u64::MAX))).next().is_none()
+                    && handled
+                        .range((partition, offset)..(partition, Offset(u64::MAX)))
+                        .next()
+                        .is_none()
             };
-            let end = handled.get(&(partition, offset)).copied().or_else(|| is_waiting().then_some(run.end));
-            longest = longest.max(end.map(|end| (Reverse(end.since(event.at).0.abs_diff(lag.longest_wait.0)), partition, end)));
+            let end = handled
+                .get(&(partition, offset))
+                .copied()
+                .or_else(|| is_waiting().then_some(run.end));
+            longest = longest.max(end.map(|end| {
+                (Reverse(end.since(event.at).0.abs_diff(lag.longest_wait.0)), partition, end)
+            }));
         }
     }
     let fallback = || Some((*run.partitions(&lag.topic).first()?, lag.peak_at));
@@ -388,34 +496,58 @@ fn with_capacity(group: &Group<'_>, cause: Mechanism, partition: TopicPartition)
             ),
             [],
         )
-        .with_fix(run.for_topic(partition, &format!("partitions={members}")), "Adding partitions moves keys to other partitions.")
+        .with_fix(
+            run.for_topic(partition, &format!("partitions={members}")),
+            "Adding partitions moves keys to other partitions.",
+        )
     } else {
         Mechanism::new(cause.rule, "Records that arrive in the meantime must wait.", [])
-            .with_advice("Process records faster, or spread them over more partitions and more consumers.")
+            .with_advice(
+                "Process records faster, or spread them over more partitions and more consumers.",
+            )
     };
     cause.and(Some(limit))
 }
 
 /// Explains the lag of a consumer whose fetches kept ending well below the high watermark.
-fn small_fetches(group: &Group<'_>, partition: TopicPartition, period: Period) -> Option<Mechanism> {
+fn small_fetches(
+    group: &Group<'_>,
+    partition: TopicPartition,
+    period: Period,
+) -> Option<Mechanism> {
     let reads = group.reads(partition);
-    let polls: Vec<&Event> = within(&reads, period).filter(|event| matches!(&event.fact, Fact::Client(ClientFact::PollReturned { poll, .. }) if poll.position < poll.high_watermark)).collect();
+    let polls: Vec<&Event> = within(&reads, period)
+        .filter(|event| {
+            matches!(
+                &event.fact,
+                Fact::Client(ClientFact::PollReturned { poll, .. })
+                    if poll.position < poll.high_watermark
+            )
+        })
+        .collect();
     let first = polls.first().filter(|_| polls.len() >= 10)?;
     let config = group.config(first.process)?;
     let limit = config.max_partition_fetch_bytes.min(config.fetch_max_bytes);
-    let appends = within(group.run.index.logs.get(partition), Period::new(Instant::ZERO, period.to));
+    let appends =
+        within(group.run.index.logs.get(partition), Period::new(Instant::ZERO, period.to));
     let bytes: u64 = appends
         .filter_map(|event| {
-            if let Fact::Log(LogFact::RecordsAppended { batch, .. }) = &event.fact { Some(u64::from(batch.size)) } else { None }
+            if let Fact::Log(LogFact::RecordsAppended { batch, .. }) = &event.fact {
+                Some(u64::from(batch.size))
+            } else {
+                None
+            }
         })
         .sum();
     let text = format!(
         "Each fetch takes a round trip and returns at most one batch or {limit} bytes \
-             (max.partition.fetch.bytes and fetch.max.bytes)."
+         (max.partition.fetch.bytes and fetch.max.bytes)."
     );
     let settings = ["max.partition.fetch.bytes", "fetch.max.bytes"]
         .into_iter()
         .flat_map(|key| group.for_all(&format!("{key}={}", limit.saturating_mul(16).max(1 << 20))));
-    (bytes * 2 >= u64::from(limit) * polls.len() as u64)
-        .then(|| Mechanism::new("fetch-size", text, [first.step]).with_fix(settings, "The consumer then needs more memory."))
+    (bytes * 2 >= u64::from(limit) * polls.len() as u64).then(|| {
+        Mechanism::new("fetch-size", text, [first.step])
+            .with_fix(settings, "The consumer then needs more memory.")
+    })
 }

@@ -1,4 +1,5 @@
-//! Explains long and repeated rebalances, and the other periods in which a partition had no consumer.
+//! Explains long and repeated rebalances, and the other periods in which a partition had no
+//! consumer.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,17 +9,21 @@ use super::waits::{MIN_WAIT, Period, Wait, explain, periods};
 use super::{Incident, IncidentKind, Mechanism, causes, stalls};
 use crate::config::GroupProtocol;
 use crate::error::ErrorCode;
-use crate::event::{ApiKey, ClientFact, ControllerFact, Event, Fact, GroupFact, GroupState, NetworkFact};
+use crate::event::{
+    ApiKey, ClientFact, ControllerFact, Event, Fact, GroupFact, GroupState, NetworkFact,
+};
 use crate::ids::{PartitionIndex, TopicId, TopicPartition};
 use crate::time::{Duration, Instant};
 
 /// The number of rebalances in close succession that is an incident.
 const REPEATED: usize = 3;
 const PROTOCOL_COST: &str = "The brokers and the clients need Kafka 4.0 or later.";
-const COOPERATIVE_COST: &str = "Moving a partition then takes two rebalances, and the change needs two rolling restarts.";
+const COOPERATIVE_COST: &str =
+    "Moving a partition then takes two rebalances, and the change needs two rolling restarts.";
 
 fn state(event: &Event) -> Option<GroupState> {
-    if let Fact::Group(GroupFact::GroupStateChanged { state, .. }) | Fact::Group(GroupFact::GroupLoaded { state, .. }) = event.fact
+    if let Fact::Group(GroupFact::GroupStateChanged { state, .. })
+    | Fact::Group(GroupFact::GroupLoaded { state, .. }) = event.fact
     {
         Some(state)
     } else {
@@ -36,40 +41,53 @@ pub(super) fn add_blockers(group: &Group<'_>, wait: &mut Wait) {
     wait.extend(group.rebalances.get_or_init(|| {
         let mut all = Wait::new(Period::new(Instant::ZERO, group.run.end));
         let mut previous = GroupState::Empty;
-        for (start, end) in periods(group.events, |event| state(event).is_some(), |event| state(event).is_some()) {
+        for (start, end) in
+            periods(group.events, |event| state(event).is_some(), |event| state(event).is_some())
+        {
             let period = group.run.period(start, end);
-            let with_bounds = |rule: Mechanism| rule.with_steps([start.step]).with_steps(end.map(|end| end.step));
+            let with_bounds =
+                |rule: Mechanism| rule.with_steps([start.step]).with_steps(end.map(|end| end.step));
             match state(start) {
-                Some(GroupState::PreparingRebalance) if previous == GroupState::Empty => all.add(period, |_| {
-                    let text = "The first rebalance of an empty group waits for group.initial.rebalance.delay.ms, and waits again \
-             whenever another member joins.";
-                    with_bounds(Mechanism::new("initial-rebalance-delay", text, [])).with_fix(
-                        ["group.initial.rebalance.delay.ms=0".to_owned()],
-                        "Consumers that start together then cause several rebalances.",
-                    )
-                }),
+                Some(GroupState::PreparingRebalance) if previous == GroupState::Empty => {
+                    all.add(period, |_| {
+                        let text = "The first rebalance of an empty group waits for \
+                                    group.initial.rebalance.delay.ms, and waits again whenever \
+                                    another member joins.";
+                        with_bounds(Mechanism::new("initial-rebalance-delay", text, [])).with_fix(
+                            ["group.initial.rebalance.delay.ms=0".to_owned()],
+                            "Consumers that start together then cause several rebalances.",
+                        )
+                    })
+                }
                 Some(GroupState::PreparingRebalance | GroupState::Reconciling) => {
                     all.depend(period, |wait| barrier(group, wait, start), with_bounds);
                 }
-                Some(GroupState::CompletingRebalance) if period.length().0 * 4 >= MIN_WAIT.0 => all.depend(
-                    period,
-                    |wait| {
-                        for member in roster(group, start) {
-                            causes::link(group.run, wait, (member.process, start.process), &[ApiKey::SyncGroup, ApiKey::JoinGroup]);
-                            group.absence(wait, member);
-                        }
-                    },
-                    |cause| {
-                        with_bounds(
-                            Mechanism::new(
-                                "missing-sync",
-                                "No member receives its assignment until the group leader's SyncGroup request arrives.",
-                                [],
+                Some(GroupState::CompletingRebalance) if period.length().0 * 4 >= MIN_WAIT.0 => all
+                    .depend(
+                        period,
+                        |wait| {
+                            for member in roster(group, start) {
+                                causes::link(
+                                    group.run,
+                                    wait,
+                                    (member.process, start.process),
+                                    &[ApiKey::SyncGroup, ApiKey::JoinGroup],
+                                );
+                                group.absence(wait, member);
+                            }
+                        },
+                        |cause| {
+                            with_bounds(
+                                Mechanism::new(
+                                    "missing-sync",
+                                    "No member receives its assignment until the group leader's \
+                                     SyncGroup request arrives.",
+                                    [],
+                                )
+                                .caused_by(Some(cause)),
                             )
-                            .caused_by(Some(cause)),
-                        )
-                    },
-                ),
+                        },
+                    ),
                 _ => {}
             }
             previous = state(start).unwrap_or(previous);
@@ -79,38 +97,59 @@ pub(super) fn add_blockers(group: &Group<'_>, wait: &mut Wait) {
 }
 
 fn roster<'g, 'a>(group: &'g Group<'a>, at: &Event) -> impl Iterator<Item = &'g Member<'a>> {
-    group.members.iter().filter(|member| member.joined.at < at.at && member.left.is_none_or(|left| left.at > at.at))
+    group
+        .members
+        .iter()
+        .filter(|member| member.joined.at < at.at && member.left.is_none_or(|left| left.at > at.at))
 }
 
 /// Names the member that a rebalance waited for, and why that member was late.
 fn barrier(group: &Group<'_>, wait: &mut Wait, start: &Event) {
-    let (run, period, is_classic) = (group.run, wait.period, state(start) == Some(GroupState::PreparingRebalance));
+    let (run, period, is_classic) =
+        (group.run, wait.period, state(start) == Some(GroupState::PreparingRebalance));
     let done = |member: &Member<'_>| {
         let response = if is_classic {
             let is_round = |event: &&Event| {
-                matches!(event.fact, Fact::Network(NetworkFact::MessageSent { .. }) | Fact::Client(ClientFact::GroupJoined { .. }))
+                matches!(
+                    event.fact,
+                    Fact::Network(NetworkFact::MessageSent { .. })
+                        | Fact::Client(ClientFact::GroupJoined { .. })
+                )
             };
             let events = run.index.clients.get(member.process);
             before(events, start.step)
                 .find(is_round)
-                .filter(|event| matches!(&event.fact, Fact::Network(NetworkFact::MessageSent { .. })))
+                .filter(|event| {
+                    matches!(&event.fact, Fact::Network(NetworkFact::MessageSent { .. }))
+                })
                 .or_else(|| {
-                    within(events, period).find(|event| matches!(&event.fact, Fact::Network(NetworkFact::MessageSent { .. })))
+                    within(events, period).find(|event| {
+                        matches!(&event.fact, Fact::Network(NetworkFact::MessageSent { .. }))
+                    })
                 })
         } else {
-            within(group.events, period).rfind(
-                |event| matches!(&event.fact, Fact::Group(GroupFact::MemberReconciled { member: id, .. }) if id == member.id),
-            )
+            within(group.events, period).rfind(|event| {
+                matches!(
+                    &event.fact,
+                    Fact::Group(GroupFact::MemberReconciled { member: id, .. }) if id == member.id
+                )
+            })
         };
-        let response = response.filter(|response| member.stop.is_none_or(|stop| response.step < stop.step));
-        member.left.filter(|left| left.at <= period.to).or(response).map_or(period.to, |event| event.at)
+        let response =
+            response.filter(|response| member.stop.is_none_or(|stop| response.step < stop.step));
+        member
+            .left
+            .filter(|left| left.at <= period.to)
+            .or(response)
+            .map_or(period.to, |event| event.at)
     };
-    // With KIP-848, a member that receives a partition finishes just after the member that had to revoke it.
+    // With KIP-848, a member that receives a partition finishes just after the member that had to
+    // revoke it.
     let members: Vec<_> = roster(group, start).map(|member| (done(member), member)).collect();
     let Some(&(last, latest)) = members.iter().max_by_key(|(at, _)| *at) else { return };
-    let late = members
-        .iter()
-        .filter(|(at, _)| at.since(period.from).0 >= last.since(period.from).0 / 10 * if is_classic { 10 } else { 7 });
+    let late = members.iter().filter(|(at, _)| {
+        at.since(period.from).0 >= last.since(period.from).0 / 10 * if is_classic { 10 } else { 7 }
+    });
     let why = |member: &Member<'_>| {
         explain(period, |wait| {
             group.absence(wait, member);
@@ -118,17 +157,20 @@ fn barrier(group: &Group<'_>, wait: &mut Wait, start: &Event) {
             group.coordinator(wait, &[member.process]);
         })
     };
-    let (member, cause) = late.clone().find_map(|(_, member)| Some((*member, Some(why(member)?)))).unwrap_or((latest, None));
+    let (member, cause) = late
+        .clone()
+        .find_map(|(_, member)| Some((*member, Some(why(member)?))))
+        .unwrap_or((latest, None));
     let name = run.name(member.process);
     let text = if is_classic {
         format!(
-            "The whole group waited for {name}, because a classic rebalance completes only when every member has \
-             rejoined or has been removed."
+            "The whole group waited for {name}, because a classic rebalance completes only when \
+             every member has rejoined or has been removed."
         )
     } else {
         format!(
-            "The rebalance waited for {name}, because a partition moves only after its owner has revoked it or \
-             has been removed."
+            "The rebalance waited for {name}, because a partition moves only after its owner has \
+             revoked it or has been removed."
         )
     };
     let mut rule = Mechanism::new("rebalance-barrier", text, []);
@@ -137,30 +179,45 @@ fn barrier(group: &Group<'_>, wait: &mut Wait, start: &Event) {
     } else {
         Some(run.scenario.cluster.config.group_consumer_heartbeat_interval)
     };
-    if let Some(interval) = heartbeat.filter(|interval| cause.is_none() && period.length().0 <= interval.0 * 3) {
+    if let Some(interval) =
+        heartbeat.filter(|interval| cause.is_none() && period.length().0 <= interval.0 * 3)
+    {
         let setting = format!("heartbeat.interval.ms={}", fraction(interval, 4));
         let learns = Mechanism::new(
             "heartbeat-interval",
-            format!("A member learns of a rebalance only from its next heartbeat, which it sends every {}.", seconds(interval)),
+            format!(
+                "A member learns of a rebalance only from its next heartbeat, which it sends \
+                 every {}.",
+                seconds(interval)
+            ),
             [],
         );
         rule = rule.and(Some(learns.with_fix(
-            if is_classic { group.for_all(&setting) } else { vec![format!("group.consumer.{setting}")] },
+            if is_classic {
+                group.for_all(&setting)
+            } else {
+                vec![format!("group.consumer.{setting}")]
+            },
             "The coordinator then receives more requests.",
         )));
     }
-    let (is_slow, end) =
-        (cause.as_ref().is_some_and(|cause| cause.rule == "slow-processing"), if cause.is_some() { period.to } else { last });
+    let (is_slow, end) = (
+        cause.as_ref().is_some_and(|cause| cause.rule == "slow-processing"),
+        if cause.is_some() { period.to } else { last },
+    );
     rule = rule.and(cause);
     if is_slow {
         rule = rule
             .with_fix(group.for_all("max.poll.records=1"), "Smaller polls reduce the throughput.")
-            .with_advice("Move long work to another thread, and keep polling with the partitions paused.");
+            .with_advice(
+                "Move long work to another thread, and keep polling with the partitions paused.",
+            );
     }
     if is_classic {
-        rule = rule
-            .with_fix(group.for_all("group.protocol=consumer"), PROTOCOL_COST)
-            .with_fix(group.for_all("partition.assignment.strategy=cooperative-sticky"), COOPERATIVE_COST);
+        rule = rule.with_fix(group.for_all("group.protocol=consumer"), PROTOCOL_COST).with_fix(
+            group.for_all("partition.assignment.strategy=cooperative-sticky"),
+            COOPERATIVE_COST,
+        );
     }
     wait.add(Period::new(period.from, end), |_| rule);
 }
@@ -173,7 +230,10 @@ pub(super) fn rejections(group: &Group<'_>) -> Vec<(Period, Mechanism)> {
         let rule = |rule, reason: &str| {
             Mechanism::new(
                 rule,
-                format!("The coordinator rejected {} with {code}, because {reason}.", run.name(event.process)),
+                format!(
+                    "The coordinator rejected {} with {code}, because {reason}.",
+                    run.name(event.process)
+                ),
                 [event.step],
             )
         };
@@ -182,17 +242,28 @@ pub(super) fn rejections(group: &Group<'_>) -> Vec<(Period, Mechanism)> {
         }
         let mechanism = match code {
             ErrorCode::InconsistentGroupProtocol => {
-                let configs = || group.processes.iter().filter_map(|process| group.config(*process));
+                let configs =
+                    || group.processes.iter().filter_map(|process| group.config(*process));
                 if configs().any(|config| config.group_protocol != GroupProtocol::Classic) {
                     rule("mixed-protocols", "the members use a different group.protocol").with_fix(
                         ["group.consumer.migration.policy=bidirectional".to_owned()],
                         "The coordinator then converts the group while it is running.",
                     )
                 } else {
-                    let lists: Vec<String> = configs().filter_map(|config| config.get("partition.assignment.strategy")).collect();
-                    let all: BTreeSet<&str> = lists.iter().flat_map(|list| list.split(',')).collect();
-                    rule("no-common-assignor", "the members share no assignor with it in partition.assignment.strategy").with_fix(
-                        group.for_all(&format!("partition.assignment.strategy={}", Vec::from_iter(all).join(","))),
+                    let lists: Vec<String> = configs()
+                        .filter_map(|config| config.get("partition.assignment.strategy"))
+                        .collect();
+                    let all: BTreeSet<&str> =
+                        lists.iter().flat_map(|list| list.split(',')).collect();
+                    rule(
+                        "no-common-assignor",
+                        "the members share no assignor with it in partition.assignment.strategy",
+                    )
+                    .with_fix(
+                        group.for_all(&format!(
+                            "partition.assignment.strategy={}",
+                            Vec::from_iter(all).join(",")
+                        )),
                         "Removing the old assignor needs a second rolling restart.",
                     )
                 }
@@ -201,14 +272,19 @@ pub(super) fn rejections(group: &Group<'_>) -> Vec<(Period, Mechanism)> {
                 rule("duplicate-instance-id", "another member had the same group.instance.id")
                     .with_advice("Give each consumer a unique group.instance.id.")
             }
-            ErrorCode::GroupMaxSizeReached => rule("group-size", "the group had reached group.max.size or group.consumer.max.size")
-                .with_fix(
-                    ["group.max.size", "group.consumer.max.size"].map(|key| format!("{key}={}", group.processes.len() * 2)),
-                    "A larger group takes more of the coordinator's memory.",
-                ),
+            ErrorCode::GroupMaxSizeReached => rule(
+                "group-size",
+                "the group had reached group.max.size or group.consumer.max.size",
+            )
+            .with_fix(
+                ["group.max.size", "group.consumer.max.size"]
+                    .map(|key| format!("{key}={}", group.processes.len() * 2)),
+                "A larger group takes more of the coordinator's memory.",
+            ),
             ErrorCode::InvalidSessionTimeout => rule(
                 "session-timeout-range",
-                "its session.timeout.ms is outside group.min.session.timeout.ms and group.max.session.timeout.ms",
+                "its session.timeout.ms is outside group.min.session.timeout.ms and \
+                 group.max.session.timeout.ms",
             )
             .with_advice("Choose a session.timeout.ms within the broker's limits."),
             ErrorCode::GroupAuthorizationFailed | ErrorCode::TopicAuthorizationFailed => {
@@ -217,8 +293,10 @@ pub(super) fn rejections(group: &Group<'_>) -> Vec<(Period, Mechanism)> {
             }
             _ => continue,
         };
-        let end = after(group.events, event.step)
-            .find(|later| later.process == event.process && matches!(later.fact, Fact::Client(ClientFact::GroupJoined { .. })));
+        let end = after(group.events, event.step).find(|later| {
+            later.process == event.process
+                && matches!(later.fact, Fact::Client(ClientFact::GroupJoined { .. }))
+        });
         found.push((run.period(event, end), mechanism));
     }
     found
@@ -245,11 +323,20 @@ pub(super) fn incidents(group: &Group<'_>) -> Vec<Incident> {
         }
         let mechanism = explain(period, |wait| add_blockers(group, wait));
         let is_usual = period.length().0
-            <= crate::config::BrokerConfig::of(run.scenario.profile).group_consumer_heartbeat_interval.0 * 3
-            && mechanism.iter().flat_map(Mechanism::rules).eq(["rebalance-barrier", "heartbeat-interval"]);
+            <= crate::config::BrokerConfig::of(run.scenario.profile)
+                .group_consumer_heartbeat_interval
+                .0
+                * 3
+            && mechanism
+                .iter()
+                .flat_map(Mechanism::rules)
+                .eq(["rebalance-barrier", "heartbeat-interval"]);
         if !is_usual && !stalls::is_routine(run, mechanism.as_ref(), period) {
             let symptom = format!("{label} was rebalancing {period}.");
-            found.push(Incident::lasting(IncidentKind::Rebalances, name, period, symptom, mechanism).with_evidence([start.step]));
+            found.push(
+                Incident::lasting(IncidentKind::Rebalances, name, period, symptom, mechanism)
+                    .with_evidence([start.step]),
+            );
         }
     }
     let poll_interval = group
@@ -266,7 +353,10 @@ pub(super) fn incidents(group: &Group<'_>) -> Vec<Incident> {
         .filter(|series| series.len() >= REPEATED)
     {
         let Some(((first, _), (_, last))) = series.first().zip(series.last()) else { continue };
-        let (period, total) = (Period::new(first.at, last.to), Duration(series.iter().map(|(_, period)| period.length().0).sum()));
+        let (period, total) = (
+            Period::new(first.at, last.to),
+            Duration(series.iter().map(|(_, period)| period.length().0).sum()),
+        );
         let symptom = format!(
             "{label} rebalanced {} times between {} and {}, which took {} in total.",
             series.len(),
@@ -274,11 +364,19 @@ pub(super) fn incidents(group: &Group<'_>) -> Vec<Incident> {
             period.to,
             seconds(total)
         );
-        let incident =
-            Incident::lasting(IncidentKind::Rebalances, name, period, symptom, churn(group, period.widened(gap), series.len()));
+        let incident = Incident::lasting(
+            IncidentKind::Rebalances,
+            name,
+            period,
+            symptom,
+            churn(group, period.widened(gap), series.len()),
+        );
         // A few consumers that come and go are no incident if the group hardly waits for them.
         if total < MIN_WAIT
-            && incident.mechanism.as_ref().is_none_or(|cause| ["member-restart", "members-joining"].contains(&cause.rule))
+            && incident
+                .mechanism
+                .as_ref()
+                .is_none_or(|cause| ["member-restart", "members-joining"].contains(&cause.rule))
             && series.len() < 2 * REPEATED
         {
             continue;
@@ -288,7 +386,9 @@ pub(super) fn incidents(group: &Group<'_>) -> Vec<Incident> {
                 .with_evidence(series.iter().take(REPEATED).map(|(start, _)| start.step)),
         );
     }
-    for (period, mechanism) in rejections(group).into_iter().filter(|(period, _)| period.length() >= MIN_WAIT) {
+    for (period, mechanism) in
+        rejections(group).into_iter().filter(|(period, _)| period.length() >= MIN_WAIT)
+    {
         found.push(Incident::lasting(
             IncidentKind::StalledReads,
             name,
@@ -300,20 +400,28 @@ pub(super) fn incidents(group: &Group<'_>) -> Vec<Incident> {
     found
 }
 
-/// Returns the most frequent reason for the membership changes in a period, if it accounts for enough of the rebalances.
+/// Returns the most frequent reason for the membership changes in a period, if it accounts for
+/// enough of the rebalances.
 fn churn(group: &Group<'_>, period: Period, rebalances: usize) -> Option<Mechanism> {
     let (run, mut reasons, mut seen) = (group.run, BTreeMap::new(), BTreeSet::new());
     let is_within = |event: &Event| (period.from..=period.to).contains(&event.at);
-    let first_stable = group.events.iter().find(|event| state(event) == Some(GroupState::Stable))?;
+    let first_stable =
+        group.events.iter().find(|event| state(event) == Some(GroupState::Stable))?;
     for member in &group.members {
         // A removal causes two rebalances, because the consumer joins again.
-        if let Some(reason) = member.left.filter(|left| is_within(left)).and_then(|_| group.removal(member)) {
+        if let Some(reason) =
+            member.left.filter(|left| is_within(left)).and_then(|_| group.removal(member))
+        {
             reasons.entry(reason.rule).or_insert((0, reason)).0 += 2;
         }
-        if seen.insert(member.process) && is_within(member.joined) && member.joined.step > first_stable.step {
+        if seen.insert(member.process)
+            && is_within(member.joined)
+            && member.joined.step > first_stable.step
+        {
             let joins = Mechanism::new(
                 "members-joining",
-                "The consumers started one after another, and a group rebalances whenever a member joins.",
+                "The consumers started one after another, and a group rebalances whenever a \
+                 member joins.",
                 [member.joined.step],
             )
             .with_fix(
@@ -326,18 +434,24 @@ fn churn(group: &Group<'_>, period: Period, rebalances: usize) -> Option<Mechani
             reasons.entry(joins.rule).or_insert((0, joins)).0 += 1;
         }
     }
-    for change in within(&run.index.control, period).filter(|event| event.step > first_stable.step) {
+    for change in within(&run.index.control, period).filter(|event| event.step > first_stable.step)
+    {
         let (Fact::Controller(ControllerFact::PartitionsAdded { topic, .. })
         | Fact::Controller(ControllerFact::TopicDeleted { topic, .. })) = change.fact
         else {
-            let Fact::Controller(ControllerFact::TopicCreated { topic, .. }) = &change.fact else { continue };
+            let Fact::Controller(ControllerFact::TopicCreated { topic, .. }) = &change.fact else {
+                continue;
+            };
             add_topic_change(group, &mut reasons, change, topic.id);
             continue;
         };
         add_topic_change(group, &mut reasons, change, topic);
     }
     let has_other_reasons = reasons.len() > 1;
-    let (_, reason) = reasons.into_values().max_by_key(|(count, _)| *count).filter(|(count, _)| count * 3 >= rebalances)?;
+    let (_, reason) = reasons
+        .into_values()
+        .max_by_key(|(count, _)| *count)
+        .filter(|(count, _)| count * 3 >= rebalances)?;
     let note = "This was the most frequent reason, and other rebalances had other reasons.";
     let note = has_other_reasons.then(|| Mechanism::new(reason.rule, note, []));
     let reason = reason.and(note);
@@ -351,16 +465,26 @@ fn churn(group: &Group<'_>, period: Period, rebalances: usize) -> Option<Mechani
         .map(|spec| format!("consumer.{0}.group.instance.id={0}", spec.setup.name));
     Some(
         reason
-            .with_fix(instances, "The partitions of a stopped member then stay unread until it returns or its session expires.")
+            .with_fix(
+                instances,
+                "The partitions of a stopped member then stay unread until it returns or its \
+                 session expires.",
+            )
             .with_fix(group.for_all("group.protocol=consumer"), PROTOCOL_COST),
     )
 }
 
-fn add_topic_change(group: &Group<'_>, reasons: &mut BTreeMap<&str, (usize, Mechanism)>, change: &Event, topic: TopicId) {
+fn add_topic_change(
+    group: &Group<'_>,
+    reasons: &mut BTreeMap<&str, (usize, Mechanism)>,
+    change: &Event,
+    topic: TopicId,
+) {
     if !group.reads(TopicPartition::new(topic, PartitionIndex(0))).is_empty() {
         let reason = Mechanism::new(
             "subscription-change",
-            "A group rebalances whenever a topic or a partition is added to its subscription or removed from it.",
+            "A group rebalances whenever a topic or a partition is added to its subscription or \
+             removed from it.",
             [change.step],
         );
         reasons.entry(reason.rule).or_insert((0, reason)).0 += 1;

@@ -7,7 +7,8 @@ use super::run::{Run, after, before, fraction, seconds, within};
 use super::waits::{MIN_WAIT, Period, explain};
 use super::{Incident, IncidentKind, Mechanism, causes, transactions};
 use crate::event::{
-    ApiKey, ClientFact, ControllerFact, Event, Fact, LogFact, RetentionFacts, RetentionReason, WorldFact, counted, is_internal,
+    ApiKey, ClientFact, ControllerFact, Event, Fact, LogFact, RetentionFacts, RetentionReason,
+    WorldFact, counted, is_internal,
 };
 use crate::ids::{Offset, ProcessId, Step, TopicPartition};
 use crate::time::{Duration, Instant, Timestamp};
@@ -15,19 +16,27 @@ use crate::time::{Duration, Instant, Timestamp};
 pub(super) const APPEND_TIME_COST: &str = "The leader then overwrites the producer's timestamps.";
 const DISK_COST: &str = "The log then takes more disk space.";
 
-/// Returns how far a timestamp was ahead of the true time, and how far it was behind. One of the two is zero.
+/// Returns how far a timestamp was ahead of the true time, and how far it was behind. One of the
+/// two is zero.
 fn skew(timestamp: Timestamp, at: Instant) -> (Duration, Duration) {
     let millis = timestamp.0.saturating_sub(Timestamp::RUN_START.plus(Duration(at.0)).0);
-    [millis.max(0), millis.min(0)].map(|millis| Duration(millis.unsigned_abs().saturating_mul(1_000))).into()
+    [millis.max(0), millis.min(0)]
+        .map(|millis| Duration(millis.unsigned_abs().saturating_mul(1_000)))
+        .into()
 }
 
-/// Returns by how many microseconds the offset and the jumps of a process's wall clock had moved it at an event.
+/// Returns by how many microseconds the offset and the jumps of a process's wall clock had moved it
+/// at an event.
 fn clock_offset(run: &Run<'_>, process: ProcessId, event: &Event) -> i64 {
     let mut total = 0_i64;
     for change in before(run.index.processes.get(process), event.step) {
         match change.fact {
-            Fact::World(WorldFact::ClockJumped { by_us, .. }) => total = total.saturating_add(by_us),
-            Fact::World(WorldFact::ClockSet { offset_us, .. }) if offset_us != 0 => return total.saturating_add(offset_us),
+            Fact::World(WorldFact::ClockJumped { by_us, .. }) => {
+                total = total.saturating_add(by_us)
+            }
+            Fact::World(WorldFact::ClockSet { offset_us, .. }) if offset_us != 0 => {
+                return total.saturating_add(offset_us);
+            }
             _ => {}
         }
     }
@@ -35,23 +44,35 @@ fn clock_offset(run: &Run<'_>, process: ProcessId, event: &Event) -> i64 {
 }
 
 pub(super) fn wrong_clock(run: &Run<'_>, process: ProcessId, event: &Event) -> Option<Mechanism> {
-    let offset = Some(clock_offset(run, process, event)).filter(|offset| offset.unsigned_abs() * 10 >= MIN_WAIT.0)?;
+    let offset = Some(clock_offset(run, process, event))
+        .filter(|offset| offset.unsigned_abs() * 10 >= MIN_WAIT.0)?;
     let text = format!(
         "The wall clock of {} was {} {}.",
         run.name(process),
         seconds(Duration(offset.unsigned_abs())),
         if offset > 0 { "ahead" } else { "behind" }
     );
-    Some(Mechanism::new("wrong-clock", text, [run.clock_change(process, event.step)?.step]).with_advice(causes::CLOCK_ADVICE))
+    Some(
+        Mechanism::new("wrong-clock", text, [run.clock_change(process, event.step)?.step])
+            .with_advice(causes::CLOCK_ADVICE),
+    )
 }
 
 /// Explains why the record at an offset was removed from the start of the log.
-pub(super) fn deletion(run: &Run<'_>, partition: TopicPartition, offset: Offset) -> Option<Mechanism> {
+pub(super) fn deletion(
+    run: &Run<'_>,
+    partition: TopicPartition,
+    offset: Offset,
+) -> Option<Mechanism> {
     let events = run.index.logs.get(partition);
-    let advance =
-        events.iter().find(|event| matches!(&event.fact, Fact::Log(LogFact::LogStartAdvanced { new, .. }) if *new > offset))?;
-    for event in
-        within(events, run.period(advance, Some(advance)).widened(MIN_WAIT)).filter(|event| event.process == advance.process)
+    let advance = events.iter().find(|event| {
+        matches!(
+            &event.fact,
+            Fact::Log(LogFact::LogStartAdvanced { new, .. }) if *new > offset
+        )
+    })?;
+    for event in within(events, run.period(advance, Some(advance)).widened(MIN_WAIT))
+        .filter(|event| event.process == advance.process)
     {
         if let Fact::Log(LogFact::SegmentDeleted { segment, .. }) = &event.fact
             && segment.end > offset
@@ -60,38 +81,59 @@ pub(super) fn deletion(run: &Run<'_>, partition: TopicPartition, offset: Offset)
             return Some(segment_deletion(run, event, segment).0);
         }
     }
-    run.summary.activity.admin_results.iter().find(|result| result.api == ApiKey::DeleteRecords && result.step > advance.step)?;
-    Some(Mechanism::new("delete-records", "An operator deleted the records with a DeleteRecords request.", [advance.step]))
+    run.summary
+        .activity
+        .admin_results
+        .iter()
+        .find(|result| result.api == ApiKey::DeleteRecords && result.step > advance.step)?;
+    Some(Mechanism::new(
+        "delete-records",
+        "An operator deleted the records with a DeleteRecords request.",
+        [advance.step],
+    ))
 }
 
-/// Explains the deletion of a segment, and returns whether its records were much younger than the topic's retention time.
+/// Explains the deletion of a segment, and returns whether its records were much younger than the
+/// topic's retention time.
 fn segment_deletion(run: &Run<'_>, event: &Event, segment: &RetentionFacts) -> (Mechanism, bool) {
     let (partition, name) = (segment.partition, run.name(event.process));
-    let (retention, overrides) = (run.topic_config(partition, event.at).retention_ms, run.topic_overrides(partition, event.at));
+    let (retention, overrides) = (
+        run.topic_config(partition, event.at).retention_ms,
+        run.topic_overrides(partition, event.at),
+    );
     let append = before(run.index.logs.get(partition), event.step)
-        .find(|event| matches!(&event.fact, Fact::Log(LogFact::RecordsAppended { batch, .. }) if batch.base < segment.end))
+        .find(|event| {
+            matches!(
+                &event.fact,
+                Fact::Log(LogFact::RecordsAppended { batch, .. }) if batch.base < segment.end
+            )
+        })
         .unwrap_or(event);
     let (age, half) = (event.at.since(append.at), Duration(retention.0 / 2));
     let rule = |rule, text: String| Mechanism::new(rule, text, [append.step, event.step]);
     if segment.why == RetentionReason::Size {
         let text = format!(
-            "{name} deleted the records because the partition exceeded retention.bytes, which applies regardless \
-             of retention.ms."
+            "{name} deleted the records because the partition exceeded retention.bytes, which \
+             applies regardless of retention.ms."
         );
         let is_promised = overrides.iter().any(|(_, key, _)| *key == "retention.ms");
         return (
-            rule("retention-bytes", text).with_fix(run.for_topic(partition, "retention.bytes=-1"), DISK_COST),
+            rule("retention-bytes", text)
+                .with_fix(run.for_topic(partition, "retention.bytes=-1"), DISK_COST),
             is_promised && age < half,
         );
     }
     if skew(segment.wall, event.at).0 >= half {
         let text = format!(
-            "Retention compares the timestamps with the broker's clock, so {name} took the records for older \
-             than retention.ms. Followers adopt their leader's log start offset."
+            "Retention compares the timestamps with the broker's clock, so {name} took the \
+             records for older than retention.ms. Followers adopt their leader's log start offset."
         );
         return (
             rule("retention-clock", text)
-                .with_fix(run.for_topic(partition, "retention.ms=-1"), "Only retention.bytes then limits the log.")
+                .with_fix(
+                    run.for_topic(partition, "retention.ms=-1"),
+                    "Only retention.bytes then limits the log.",
+                )
                 .caused_by(wrong_clock(run, event.process, event)),
             age < half,
         );
@@ -99,29 +141,49 @@ fn segment_deletion(run: &Run<'_>, event: &Event, segment: &RetentionFacts) -> (
     let (_, behind) = skew(segment.largest_timestamp, append.at);
     if behind >= half {
         let text = format!(
-            "The records' timestamps were already {} old on arrival, and retention.ms ({}) counts from the \
-             timestamp.",
+            "The records' timestamps were already {} old on arrival, and retention.ms ({}) counts \
+             from the timestamp.",
             seconds(behind),
             seconds(retention)
         );
         return (
             rule("old-timestamps", text)
-                .with_fix(run.for_topic(partition, "message.timestamp.type=LogAppendTime"), APPEND_TIME_COST)
+                .with_fix(
+                    run.for_topic(partition, "message.timestamp.type=LogAppendTime"),
+                    APPEND_TIME_COST,
+                )
                 .caused_by(timestamp_clock(run, partition, append)),
             age < half,
         );
     }
     let expiry = rule(
         "retention",
-        format!("{name} deleted the records because they were older than retention.ms ({}).", seconds(retention)),
+        format!(
+            "{name} deleted the records because they were older than retention.ms ({}).",
+            seconds(retention)
+        ),
     );
     let original = run.topic_config(partition, append.at);
-    let change = before(&run.index.control, event.step).find(|event| matches!(&event.fact, Fact::Controller(ControllerFact::ConfigChanged { change, .. }) if ["retention.ms", "cleanup.policy"].contains(&change.key.trim_start_matches("log."))));
-    if let Some(change) = change.filter(|_| !original.cleanup_policy.delete || original.retention_ms.0 / 2 > age.0) {
-        let text = "An operator had changed the topic's retention, which also applies to the existing records.";
+    let change = before(&run.index.control, event.step).find(|event| {
+        matches!(
+            &event.fact,
+            Fact::Controller(ControllerFact::ConfigChanged { change, .. })
+                if ["retention.ms", "cleanup.policy"].contains(
+                    &change.key.trim_start_matches("log.")
+                )
+        )
+    });
+    if let Some(change) =
+        change.filter(|_| !original.cleanup_policy.delete || original.retention_ms.0 / 2 > age.0)
+    {
+        let text = "An operator had changed the topic's retention, which also applies to the \
+                    existing records.";
         return (
             Mechanism::new("retention-changed", text, [change.step])
-                .with_advice("Check the age of the data and the lag of every group before you shorten the retention.")
+                .with_advice(
+                    "Check the age of the data and the lag of every group before you shorten the \
+                     retention.",
+                )
                 .and(Some(expiry)),
             true,
         );
@@ -132,37 +194,73 @@ fn segment_deletion(run: &Run<'_>, event: &Event, segment: &RetentionFacts) -> (
             "With cleanup.policy=compact,delete, retention also deletes the latest value of a key.",
             [],
         );
-        return (policy.with_fix(run.for_topic(partition, "cleanup.policy=compact"), DISK_COST).caused_by(Some(expiry)), false);
+        return (
+            policy
+                .with_fix(run.for_topic(partition, "cleanup.policy=compact"), DISK_COST)
+                .caused_by(Some(expiry)),
+            false,
+        );
     }
-    (expiry.with_fix(run.for_topic(partition, &format!("retention.ms={}", run.scenario.duration.as_millis())), DISK_COST), false)
+    (
+        expiry.with_fix(
+            run.for_topic(
+                partition,
+                &format!("retention.ms={}", run.scenario.duration.as_millis()),
+            ),
+            DISK_COST,
+        ),
+        false,
+    )
 }
 
 fn uses_append_time(run: &Run<'_>, partition: TopicPartition, at: Instant) -> bool {
-    run.topic_config(partition, at).get("message.timestamp.type").as_deref() == Some("LogAppendTime")
+    run.topic_config(partition, at).get("message.timestamp.type").as_deref()
+        == Some("LogAppendTime")
 }
 
 /// Returns the append or the send at which a clock supplied the timestamps of a batch.
-fn timestamp_source<'a>(run: &Run<'a>, partition: TopicPartition, append: &'a Event) -> Option<&'a Event> {
+fn timestamp_source<'a>(
+    run: &Run<'a>,
+    partition: TopicPartition,
+    append: &'a Event,
+) -> Option<&'a Event> {
     let Fact::Log(LogFact::RecordsAppended { batch, .. }) = &append.fact else { return None };
     if uses_append_time(run, partition, append.at) {
         return Some(append);
     }
     let digest = batch.records.first()?.digest;
-    before(run.index.sends.get(partition), append.step)
-        .find(|event| matches!(&event.fact, Fact::Client(ClientFact::SendInvoked { record, .. }) if record.digest == digest))
+    before(run.index.sends.get(partition), append.step).find(|event| {
+        matches!(
+            &event.fact,
+            Fact::Client(ClientFact::SendInvoked { record, .. }) if record.digest == digest
+        )
+    })
 }
 
 fn timestamp_clock(run: &Run<'_>, partition: TopicPartition, append: &Event) -> Option<Mechanism> {
-    timestamp_source(run, partition, append).and_then(|source| wrong_clock(run, source.process, source))
+    timestamp_source(run, partition, append)
+        .and_then(|source| wrong_clock(run, source.process, source))
 }
 
 /// Lists at most one incident of each kind for each topic.
 pub(super) fn incidents(run: &Run<'_>) -> Vec<Incident> {
     let mut found = BTreeMap::new();
-    for (partition, _) in run.index.logs.iter().filter(|(partition, _)| !is_internal(&run.topic_name(*partition))) {
-        let is_deleted = run.index.control.iter().any(|event| matches!(&event.fact, Fact::Controller(ControllerFact::TopicDeleted { topic, .. }) if *topic == partition.topic));
-        let late = (!is_deleted).then(|| never_compacted(run, partition).or_else(|| never_deleted(run, partition))).flatten();
-        for incident in [deleted_early(run, partition), late, timestamps(run, partition)].into_iter().flatten() {
+    for (partition, _) in
+        run.index.logs.iter().filter(|(partition, _)| !is_internal(&run.topic_name(*partition)))
+    {
+        let is_deleted = run.index.control.iter().any(|event| {
+            matches!(
+                &event.fact,
+                Fact::Controller(ControllerFact::TopicDeleted { topic, .. })
+                    if *topic == partition.topic
+            )
+        });
+        let late = (!is_deleted)
+            .then(|| never_compacted(run, partition).or_else(|| never_deleted(run, partition)))
+            .flatten();
+        for incident in
+            [deleted_early(run, partition), late, timestamps(run, partition)].into_iter().flatten()
+        {
             found.entry((partition.topic, incident.kind)).or_insert(incident);
         }
     }
@@ -170,7 +268,8 @@ pub(super) fn incidents(run: &Run<'_>) -> Vec<Incident> {
 }
 
 fn deleted_early(run: &Run<'_>, partition: TopicPartition) -> Option<Incident> {
-    let (mut cases, mut end, name) = (Cases::default(), Offset::ZERO, run.partition_name(partition));
+    let (mut cases, mut end, name) =
+        (Cases::default(), Offset::ZERO, run.partition_name(partition));
     for event in run.index.logs.get(partition) {
         let Fact::Log(LogFact::SegmentDeleted { segment, .. }) = &event.fact else { continue };
         if segment.end <= end || segment.why == RetentionReason::BelowLogStart {
@@ -189,44 +288,68 @@ fn deleted_early(run: &Run<'_>, partition: TopicPartition) -> Option<Incident> {
 }
 
 fn never_deleted(run: &Run<'_>, partition: TopicPartition) -> Option<Incident> {
-    let (config, broker, leader) =
-        (run.topic_config(partition, run.end), &run.scenario.cluster.config, run.state(partition, run.end)?.leader?);
-    let (retention, events) = (Some(config.retention_ms).filter(|time| time.0 < run.end.0 / 2)?, run.index.logs.get(partition));
+    let (config, broker, leader) = (
+        run.topic_config(partition, run.end),
+        &run.scenario.cluster.config,
+        run.state(partition, run.end)?.leader?,
+    );
+    let (retention, events) = (
+        Some(config.retention_ms).filter(|time| time.0 < run.end.0 / 2)?,
+        run.index.logs.get(partition),
+    );
     let start = events
         .iter()
         .filter(|event| event.process == leader)
-        .filter_map(|event| if let Fact::Log(LogFact::LogStartAdvanced { new, .. }) = event.fact { Some(new) } else { None })
+        .filter_map(|event| {
+            if let Fact::Log(LogFact::LogStartAdvanced { new, .. }) = event.fact {
+                Some(new)
+            } else {
+                None
+            }
+        })
         .max()
         .unwrap_or_default();
     let mut log = run.final_log(partition);
     log.retain(|(_, batch)| batch.last >= start);
     let (oldest, _) = log.first()?;
-    let age = Some(run.end.since(oldest.at)).filter(|age| age.0 >= retention.0 * 2 + MIN_WAIT.0 * 2)?;
+    let age =
+        Some(run.end.since(oldest.at)).filter(|age| age.0 >= retention.0 * 2 + MIN_WAIT.0 * 2)?;
     let roll = after(events, oldest.step).find(|event| {
-        event.process == leader && matches!(event.fact, Fact::Log(LogFact::SegmentRolled { base, .. }) if base > start)
+        event.process == leader
+            && matches!(event.fact, Fact::Log(LogFact::SegmentRolled { base, .. }) if base > start)
     });
     log.retain(|(append, _)| roll.is_none_or(|roll| append.step < roll.step));
     let (newest, append) = log
         .iter()
-        .flat_map(|(append, batch)| batch.records.iter().map(move |record| (record.timestamp, *append)))
+        .flat_map(|(append, batch)| {
+            batch.records.iter().map(move |record| (record.timestamp, *append))
+        })
         .max_by_key(|(timestamp, _)| *timestamp)?;
-    let (ahead, delay) = (skew(newest, append.at).0, broker.retention_check_interval.max(broker.initial_task_delay));
-    let (rule, excess) = (|rule, text: &str| Mechanism::new(rule, text, [append.step]), (age.0 - retention.0) / 2);
+    let (ahead, delay) =
+        (skew(newest, append.at).0, broker.retention_check_interval.max(broker.initial_task_delay));
+    let (rule, excess) =
+        (|rule, text: &str| Mechanism::new(rule, text, [append.step]), (age.0 - retention.0) / 2);
     let last = run.events.last()?;
     let mechanism = if !config.cleanup_policy.delete {
-        Some(rule("cleanup-policy", "With cleanup.policy=compact, retention.ms has no effect.").with_fix(
-            run.for_topic(partition, "cleanup.policy=compact,delete"),
-            "Retention then also deletes the latest value of a key.",
-        ))
+        Some(
+            rule("cleanup-policy", "With cleanup.policy=compact, retention.ms has no effect.")
+                .with_fix(
+                    run.for_topic(partition, "cleanup.policy=compact,delete"),
+                    "Retention then also deletes the latest value of a key.",
+                ),
+        )
     } else if ahead.0 >= excess {
         let text = format!(
-            "A record's timestamp was {} in the future. Retention stops at the first segment whose newest \
-             timestamp has not expired.",
+            "A record's timestamp was {} in the future. Retention stops at the first segment \
+             whose newest timestamp has not expired.",
             seconds(ahead)
         );
         Some(
             rule("future-timestamp", &text)
-                .with_fix(run.for_topic(partition, "message.timestamp.type=LogAppendTime"), APPEND_TIME_COST)
+                .with_fix(
+                    run.for_topic(partition, "message.timestamp.type=LogAppendTime"),
+                    APPEND_TIME_COST,
+                )
                 .caused_by(timestamp_clock(run, partition, append)),
         )
     } else if clock_offset(run, leader, last).min(0).unsigned_abs() >= excess {
@@ -240,20 +363,23 @@ fn never_deleted(run: &Run<'_>, partition: TopicPartition) -> Option<Incident> {
         Some(
             rule(
                 "retention-check",
-                "A broker applies retention only every log.retention.check.interval.ms, starting after \
-             log.initial.task.delay.ms.",
+                "A broker applies retention only every log.retention.check.interval.ms, starting \
+                 after log.initial.task.delay.ms.",
             )
             .with_fix(settings, "The brokers then scan their logs more often."),
         )
     } else {
         let rule = rule(
             "active-segment",
-            "Retention deletes a segment only when its newest record has expired, and the segment stays open \
-             until segment.bytes or segment.ms is reached.",
+            "Retention deletes a segment only when its newest record has expired, and the segment \
+             stays open until segment.bytes or segment.ms is reached.",
         );
         (append.at.since(log.first()?.0.at).0 >= excess).then(|| {
             rule.with_fix(
-                run.for_topic(partition, &format!("segment.ms={}", retention.as_millis().div_ceil(2))),
+                run.for_topic(
+                    partition,
+                    &format!("segment.ms={}", retention.as_millis().div_ceil(2)),
+                ),
                 "The log then has more files.",
             )
         })
@@ -264,13 +390,22 @@ fn never_deleted(run: &Run<'_>, partition: TopicPartition) -> Option<Incident> {
         seconds(age),
         seconds(retention)
     );
-    Some(Incident::new(IncidentKind::NeverDeleted, &run.topic_name(partition), (log.first()?.0.at, 1), symptom, mechanism))
+    Some(Incident::new(
+        IncidentKind::NeverDeleted,
+        &run.topic_name(partition),
+        (log.first()?.0.at, 1),
+        symptom,
+        mechanism,
+    ))
 }
 
 /// Reports a compacted log in which an obsolete record outlasted several passes of the cleaner.
 fn never_compacted(run: &Run<'_>, partition: TopicPartition) -> Option<Incident> {
-    let (config, broker) =
-        (Some(run.topic_config(partition, run.end)).filter(|config| config.cleanup_policy.compact)?, &run.scenario.cluster.config);
+    let (config, broker) = (
+        Some(run.topic_config(partition, run.end))
+            .filter(|config| config.cleanup_policy.compact)?,
+        &run.scenario.cluster.config,
+    );
     let (events, leader) = (run.index.logs.get(partition), run.state(partition, run.end)?.leader?);
     let failure = run
         .index
@@ -278,13 +413,22 @@ fn never_compacted(run: &Run<'_>, partition: TopicPartition) -> Option<Incident>
         .get(leader)
         .iter()
         .rfind(|event| {
-            matches!(&event.fact, Fact::Log(LogFact::CleaningFailed { .. }) | Fact::World(WorldFact::ProcessStarted { .. }))
+            matches!(
+                &event.fact,
+                Fact::Log(LogFact::CleaningFailed { .. })
+                    | Fact::World(WorldFact::ProcessStarted { .. })
+            )
         })
         .filter(|event| matches!(&event.fact, Fact::Log(LogFact::CleaningFailed { .. })));
     let cleaning = events.iter().rfind(|event| {
-        matches!(&event.fact, Fact::Log(LogFact::CleaningFinished { .. }) | Fact::Log(LogFact::SegmentDeleted { .. }))
+        matches!(
+            &event.fact,
+            Fact::Log(LogFact::CleaningFinished { .. }) | Fact::Log(LogFact::SegmentDeleted { .. })
+        )
     });
-    let open = explain(Period::ending(run.end, Duration(run.end.0 / 2)), |wait| transactions::open(run, wait, partition));
+    let open = explain(Period::ending(run.end, Duration(run.end.0 / 2)), |wait| {
+        transactions::open(run, wait, partition)
+    });
     let mut keys = BTreeSet::new();
     let (append, _) = run
         .final_log(partition)
@@ -297,41 +441,71 @@ fn never_compacted(run: &Run<'_>, partition: TopicPartition) -> Option<Incident>
             failure.is_some()
                 || ((cleaning.is_none() || open.is_some())
                     && run.end.since(append.at).0
-                        >= (broker.cleaner_backoff.0 * 3).max(MIN_WAIT.0 * 5).saturating_add(broker.initial_task_delay.0))
+                        >= (broker.cleaner_backoff.0 * 3)
+                            .max(MIN_WAIT.0 * 5)
+                            .saturating_add(broker.initial_task_delay.0))
         })?;
     let age = run.end.since(append.at);
     let rule = |rule, text: &str, setting: String| {
-        Some(Mechanism::new(rule, text, [append.step]).with_fix([setting], "The cleaner then uses more memory and disk bandwidth."))
+        Some(
+            Mechanism::new(rule, text, [append.step])
+                .with_fix([setting], "The cleaner then uses more memory and disk bandwidth."),
+        )
     };
     let topic = |setting: &str| run.for_topic(partition, setting).concat();
-    let mechanism = if let Some(Event { step, fact: Fact::Log(LogFact::CleaningFailed { why, .. }), .. }) = failure {
-        let text =
-            format!("The log cleaner failed and does not try again until the broker restarts: {}.", run.verdict.names.message(why));
-        rule("cleaner-failed", &text, "log.cleaner.dedupe.buffer.size=134217728".to_owned()).map(|rule| rule.with_steps([*step]))
-    } else if !broker.cleaner_enable {
-        rule("cleaner-disabled", "The log cleaner is disabled (log.cleaner.enable=false).", "log.cleaner.enable=true".to_owned())
-    } else if config.min_compaction_lag.0 >= age.0 / 2 {
-        rule(
-            "compaction-lag",
-            "The cleaner skips records that are younger than min.compaction.lag.ms.",
-            topic("min.compaction.lag.ms=0"),
-        )
-    } else if open.is_some() {
-        Some(Mechanism::new("open-transaction", "The cleaner stops at that record too.", []).caused_by(open))
-    } else {
-        rule(
-            "active-segment",
-            "The cleaner never compacts the active segment, which stays open until segment.bytes or segment.ms \
-             is reached.",
-            topic(&format!("segment.ms={}", fraction(age, 10))),
-        )
-        .filter(|_| !after(events, append.step).any(|event| matches!(&event.fact, Fact::Log(LogFact::SegmentRolled { .. }))))
-    };
-    let symptom =
-        format!("{} still had an obsolete value after {}, although it is compacted.", run.partition_name(partition), seconds(age));
+    let mechanism =
+        if let Some(Event { step, fact: Fact::Log(LogFact::CleaningFailed { why, .. }), .. }) =
+            failure
+        {
+            let text = format!(
+                "The log cleaner failed and does not try again until the broker restarts: {}.",
+                run.verdict.names.message(why)
+            );
+            rule("cleaner-failed", &text, "log.cleaner.dedupe.buffer.size=134217728".to_owned())
+                .map(|rule| rule.with_steps([*step]))
+        } else if !broker.cleaner_enable {
+            rule(
+                "cleaner-disabled",
+                "The log cleaner is disabled (log.cleaner.enable=false).",
+                "log.cleaner.enable=true".to_owned(),
+            )
+        } else if config.min_compaction_lag.0 >= age.0 / 2 {
+            rule(
+                "compaction-lag",
+                "The cleaner skips records that are younger than min.compaction.lag.ms.",
+                topic("min.compaction.lag.ms=0"),
+            )
+        } else if open.is_some() {
+            Some(
+                Mechanism::new("open-transaction", "The cleaner stops at that record too.", [])
+                    .caused_by(open),
+            )
+        } else {
+            rule(
+                "active-segment",
+                "The cleaner never compacts the active segment, which stays open until \
+                 segment.bytes or segment.ms is reached.",
+                topic(&format!("segment.ms={}", fraction(age, 10))),
+            )
+            .filter(|_| {
+                !after(events, append.step)
+                    .any(|event| matches!(&event.fact, Fact::Log(LogFact::SegmentRolled { .. })))
+            })
+        };
+    let symptom = format!(
+        "{} still had an obsolete value after {}, although it is compacted.",
+        run.partition_name(partition),
+        seconds(age)
+    );
     Some(
-        Incident::new(IncidentKind::NeverDeleted, &run.topic_name(partition), (append.at, 1), symptom, mechanism)
-            .with_evidence([append.step]),
+        Incident::new(
+            IncidentKind::NeverDeleted,
+            &run.topic_name(partition),
+            (append.at, 1),
+            symptom,
+            mechanism,
+        )
+        .with_evidence([append.step]),
     )
 }
 
@@ -339,13 +513,20 @@ fn never_compacted(run: &Run<'_>, partition: TopicPartition) -> Option<Incident>
 fn timestamps(run: &Run<'_>, partition: TopicPartition) -> Option<Incident> {
     let (log, name) = (run.final_log(partition), run.partition_name(partition));
     let pairs = log.iter().zip(log.iter().skip(1)).filter_map(|((earlier, old), (later, new))| {
-        Some((old.records.last()?.timestamp.0.checked_sub(new.records.first()?.timestamp.0)?, *earlier, *later, new.base))
+        Some((
+            old.records.last()?.timestamp.0.checked_sub(new.records.first()?.timestamp.0)?,
+            *earlier,
+            *later,
+            new.base,
+        ))
     });
-    let (millis, earlier, later, offset) = pairs.max_by_key(|(millis, ..)| *millis).filter(|(millis, ..)| *millis >= 100)?;
+    let (millis, earlier, later, offset) =
+        pairs.max_by_key(|(millis, ..)| *millis).filter(|(millis, ..)| *millis >= 100)?;
     let by = Duration(millis.unsigned_abs().saturating_mul(1_000));
     let clock = |append| {
         Some((
-            timestamp_source(run, partition, append).map(|source| clock_offset(run, source.process, source))?,
+            timestamp_source(run, partition, append)
+                .map(|source| clock_offset(run, source.process, source))?,
             timestamp_clock(run, partition, append),
         ))
     };
@@ -353,21 +534,44 @@ fn timestamps(run: &Run<'_>, partition: TopicPartition) -> Option<Incident> {
     let cause = (if old.unsigned_abs() > new.unsigned_abs() { old_clock } else { new_clock })
         .filter(|_| old > new && old.abs_diff(new) >= by.0 / 2);
     let rule = if uses_append_time(run, partition, later.at) {
-        Mechanism::new("leader-clock", "With LogAppendTime, the clock of the current leader supplies the timestamps.", [])
+        Mechanism::new(
+            "leader-clock",
+            "With LogAppendTime, the clock of the current leader supplies the timestamps.",
+            [],
+        )
     } else {
         let is_explicit = |append: &Event| {
-            let Fact::Log(LogFact::RecordsAppended { batch, .. }) = &append.fact else { return false };
-            let is_skewed = |event: &Event| matches!(&event.fact, Fact::Client(ClientFact::SendInvoked { record, .. }) if batch.records.iter().any(|stored| stored.digest == record.digest) && { let (ahead, behind) = skew(record.timestamp, event.at); ahead.max(behind).0 >= by.0 / 2 });
+            let Fact::Log(LogFact::RecordsAppended { batch, .. }) = &append.fact else {
+                return false;
+            };
+            let is_skewed = |event: &Event| {
+                matches!(
+                    &event.fact,
+                    Fact::Client(ClientFact::SendInvoked { record, .. })
+                        if batch.records.iter().any(|stored| stored.digest == record.digest) && {
+                            let (ahead, behind) = skew(record.timestamp, event.at);
+                            ahead.max(behind).0 >= by.0 / 2
+                        }
+                )
+            };
             before(run.index.sends.get(partition), append.step)
                 .any(|event| is_skewed(event) && run.producer_config(event.process).is_some())
         };
         if by < MIN_WAIT || !(is_explicit(earlier) || is_explicit(later)) {
             return None;
         }
-        Mechanism::new("producer-clock", "With CreateTime, each producer or its application supplies the timestamps.", [])
-            .with_fix(run.for_topic(partition, "message.timestamp.type=LogAppendTime"), APPEND_TIME_COST)
+        Mechanism::new(
+            "producer-clock",
+            "With CreateTime, each producer or its application supplies the timestamps.",
+            [],
+        )
+        .with_fix(
+            run.for_topic(partition, "message.timestamp.type=LogAppendTime"),
+            APPEND_TIME_COST,
+        )
     };
-    let symptom = format!("The timestamps of {name} go back by {} at offset {offset}.", seconds(by));
+    let symptom =
+        format!("The timestamps of {name} go back by {} at offset {offset}.", seconds(by));
     Some(
         Incident::new(
             IncidentKind::TimestampsGoBack,

@@ -8,7 +8,8 @@ use super::waits::Period;
 use crate::check::{CheckResult, ClientSummary};
 use crate::config::{ProducerConfig, TopicConfig};
 use crate::event::{
-    ControllerFact, Event, Fact, FaultFact, FaultIndex, LogFact, PartitionFacts, WorldFact, event_at, offsets_partition,
+    ControllerFact, Event, Fact, FaultFact, FaultIndex, LogFact, PartitionFacts, WorldFact,
+    event_at, offsets_partition,
 };
 use crate::ids::{PartitionIndex, ProcessId, Step, TopicPartition};
 use crate::scenario::{ConsumerSpec, Scenario};
@@ -69,7 +70,8 @@ impl<'a> Run<'a> {
         self.verdict.names.processes().find(|(_, other)| *other == name).map(|(process, _)| process)
     }
 
-    /// Finds a partition by a name such as `orders-0`. If its topic was recreated, returns the latest partition.
+    /// Finds a partition by a name such as `orders-0`. If its topic was recreated, returns the
+    /// latest partition.
     pub fn partition(&self, name: &str) -> Option<TopicPartition> {
         let (topic, index) = name.rsplit_once('-')?;
         self.partitions(topic).get(index.parse::<usize>().ok()?).copied()
@@ -77,17 +79,24 @@ impl<'a> Run<'a> {
 
     /// Returns the partitions of the latest topic with the given name.
     pub fn partitions(&self, topic: &str) -> Vec<TopicPartition> {
-        let Some((id, _)) = self.verdict.names.topics().filter(|(_, other)| *other == topic).last() else { return Vec::new() };
+        let Some((id, _)) = self.verdict.names.topics().filter(|(_, other)| *other == topic).last()
+        else {
+            return Vec::new();
+        };
         (0..u32::MAX)
             .map(|index| TopicPartition::new(id, PartitionIndex(index)))
             .take_while(|partition| !self.index.metadata.get(*partition).is_empty())
             .collect()
     }
 
-    /// Returns the partition of an internal topic that stores the state of a group or a transaction.
+    /// Returns the partition of an internal topic that stores the state of a group or a
+    /// transaction.
     pub fn state_partition(&self, topic: &str, key: &str) -> Option<TopicPartition> {
         let partitions = self.partitions(topic);
-        Some(TopicPartition::new(partitions.first()?.topic, offsets_partition(key, partitions.len().try_into().ok()?)))
+        Some(TopicPartition::new(
+            partitions.first()?.topic,
+            offsets_partition(key, partitions.len().try_into().ok()?),
+        ))
     }
 
     /// Returns the period from one event to another, or to the end of the run.
@@ -100,10 +109,20 @@ impl<'a> Run<'a> {
         let changes = self.index.metadata.get(partition);
         let first = changes.partition_point(|change| change.at <= during.from).saturating_sub(1);
         let mut states = Vec::new();
-        for (index, &change) in changes.iter().enumerate().skip(first).take_while(|(_, change)| change.at <= during.to) {
-            let Fact::Controller(ControllerFact::PartitionChanged { now, .. }) = &change.fact else { continue };
+        for (index, &change) in
+            changes.iter().enumerate().skip(first).take_while(|(_, change)| change.at <= during.to)
+        {
+            let Fact::Controller(ControllerFact::PartitionChanged { now, .. }) = &change.fact
+            else {
+                continue;
+            };
             let period = self.period(change, changes.get(index + 1).copied());
-            states.push(PartitionState { period, change, facts: now, leader: now.leader.map(ProcessId::Broker) });
+            states.push(PartitionState {
+                period,
+                change,
+                facts: now,
+                leader: now.leader.map(ProcessId::Broker),
+            });
         }
         states
     }
@@ -112,13 +131,24 @@ impl<'a> Run<'a> {
         self.states(partition, Period::new(at, at)).pop()
     }
 
-    /// Returns the topic-level settings that were made up to a time, in order. A missing value restores the default.
-    pub fn topic_overrides(&self, partition: TopicPartition, at: Instant) -> Vec<(&'a Event, &'a str, Option<&'a str>)> {
+    /// Returns the topic-level settings that were made up to a time, in order. A missing value
+    /// restores the default.
+    pub fn topic_overrides(
+        &self,
+        partition: TopicPartition,
+        at: Instant,
+    ) -> Vec<(&'a Event, &'a str, Option<&'a str>)> {
         let mut overrides = Vec::new();
         for &event in &self.index.control {
             match &event.fact {
-                Fact::Controller(ControllerFact::TopicCreated { topic, .. }) if topic.id == partition.topic => {
-                    overrides = topic.config.iter().map(|(key, value)| (event, key.as_str(), Some(value.as_str()))).collect();
+                Fact::Controller(ControllerFact::TopicCreated { topic, .. })
+                    if topic.id == partition.topic =>
+                {
+                    overrides = topic
+                        .config
+                        .iter()
+                        .map(|(key, value)| (event, key.as_str(), Some(value.as_str())))
+                        .collect();
                 }
                 Fact::Controller(ControllerFact::ConfigChanged { change, .. })
                     if event.at <= at && change.resource == self.topic_name(partition) =>
@@ -140,7 +170,9 @@ impl<'a> Run<'a> {
                 settings.insert(change.key.trim_start_matches("log."), change.value.as_deref());
             }
         }
-        settings.extend(self.topic_overrides(partition, at).into_iter().map(|(_, key, value)| (key, value)));
+        settings.extend(
+            self.topic_overrides(partition, at).into_iter().map(|(_, key, value)| (key, value)),
+        );
         let mut config = self.scenario.cluster.topic_defaults.clone();
         for (key, value) in settings {
             // A key that the simulation does not model has no effect.
@@ -149,8 +181,12 @@ impl<'a> Run<'a> {
         config
     }
 
-    /// Returns the appends of a partition that no later leader has replaced, in the order of their offsets.
-    pub fn final_log(&self, partition: TopicPartition) -> Vec<(&'a Event, &'a crate::event::BatchFacts)> {
+    /// Returns the appends of a partition that no later leader has replaced, in the order of their
+    /// offsets.
+    pub fn final_log(
+        &self,
+        partition: TopicPartition,
+    ) -> Vec<(&'a Event, &'a crate::event::BatchFacts)> {
         let mut log = Vec::<(&Event, &crate::event::BatchFacts)>::new();
         for &event in self.index.logs.get(partition) {
             if let Fact::Log(LogFact::RecordsAppended { batch, .. }) = &event.fact
@@ -172,10 +208,13 @@ impl<'a> Run<'a> {
         self.scenario.consumers.iter().find(|spec| spec.setup.process == process)
     }
 
-    /// Returns the configuration of a simulated producer, or of the producer within a simulated application.
+    /// Returns the configuration of a simulated producer, or of the producer within a simulated
+    /// application.
     pub fn producer_config(&self, process: ProcessId) -> Option<&'a ProducerConfig> {
         let producer = self.scenario.producers.iter().find(|spec| spec.setup.process == process);
-        producer.map(|spec| &spec.setup.config).or_else(|| Some(&self.consumer(process)?.setup.application.writes.as_ref()?.config))
+        producer
+            .map(|spec| &spec.setup.config)
+            .or_else(|| Some(&self.consumer(process)?.setup.application.writes.as_ref()?.config))
     }
 
     /// Applies a setting such as `acks=all` to a producer.
@@ -196,12 +235,9 @@ impl<'a> Run<'a> {
 
     /// Returns the steps of the last few faults that fired before a time.
     pub fn latest_faults(&self, at: Instant) -> impl Iterator<Item = Step> {
-        let faults = self
-            .index
-            .faults
-            .iter()
-            .flat_map(|(_, events)| events)
-            .filter(|event| event.at <= at && matches!(event.fact, Fact::Fault(FaultFact::FaultStruck { .. })));
+        let faults = self.index.faults.iter().flat_map(|(_, events)| events).filter(|event| {
+            event.at <= at && matches!(event.fact, Fact::Fault(FaultFact::FaultStruck { .. }))
+        });
         faults.map(|event| event.step).collect::<BTreeSet<_>>().into_iter().rev().take(4)
     }
 
@@ -213,14 +249,23 @@ impl<'a> Run<'a> {
                 .find(|event| matches!(&event.fact, Fact::World(WorldFact::ProcessStarted { .. })))
         });
         restarts
-            .filter(|restart| events().any(|later| later.process == restart.process && later.step > restart.step))
+            .filter(|restart| {
+                events().any(|later| later.process == restart.process && later.step > restart.step)
+            })
             .map(|restart| restart.step)
             .collect()
     }
 
     /// Returns the latest event that gave a process a wrong wall clock.
     pub fn clock_change(&self, process: ProcessId, step: Step) -> Option<&'a Event> {
-        before(self.index.processes.get(process), step).find(|event| matches!(&event.fact, Fact::World(WorldFact::ClockJumped { by_us: offset, .. }) | Fact::World(WorldFact::ClockSet { offset_us: offset, .. }) if *offset != 0))
+        before(self.index.processes.get(process), step).find(|event| {
+            matches!(
+                &event.fact,
+                Fact::World(WorldFact::ClockJumped { by_us: offset, .. })
+                | Fact::World(WorldFact::ClockSet { offset_us: offset, .. })
+                    if *offset != 0
+            )
+        })
     }
 }
 
@@ -233,8 +278,12 @@ pub(super) fn after<'a>(events: &[&'a Event], step: Step) -> impl Iterator<Item 
     events.split_at(events.partition_point(|event| event.step <= step)).1.iter().copied()
 }
 
-pub(super) fn within<'a>(events: &[&'a Event], period: Period) -> impl DoubleEndedIterator<Item = &'a Event> {
-    let range = events.partition_point(|event| event.at < period.from)..events.partition_point(|event| event.at <= period.to);
+pub(super) fn within<'a>(
+    events: &[&'a Event],
+    period: Period,
+) -> impl DoubleEndedIterator<Item = &'a Event> {
+    let range = events.partition_point(|event| event.at < period.from)
+        ..events.partition_point(|event| event.at <= period.to);
     events.get(range).unwrap_or_default().iter().copied()
 }
 
@@ -246,7 +295,8 @@ pub(super) fn is_stop(event: &Event) -> bool {
     is_end(event) || matches!(event.fact, Fact::World(WorldFact::ProcessPaused { .. }))
 }
 
-/// Returns a fraction of a time in milliseconds, rounded down to one significant digit, as the value for a setting.
+/// Returns a fraction of a time in milliseconds, rounded down to one significant digit, as the
+/// value for a setting.
 pub(super) fn fraction(time: Duration, divisor: u64) -> u64 {
     let millis = (time.as_millis() / divisor).max(1);
     millis - millis % 10_u64.pow(millis.ilog10())

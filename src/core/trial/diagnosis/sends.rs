@@ -1,17 +1,24 @@
-//! Explains why a producer's records failed, were stored twice, were stored out of order, or piled up in one partition.
+//! Explains why a producer's records failed, were stored twice, were stored out of order, or piled
+//! up in one partition.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::cases::Cases;
 use super::run::{Run, after, before, seconds, within};
 use super::waits::{Period, explain};
-use super::{Incident, IncidentKind, Mechanism, causes, partition_waits, quorum, retention, stalls, symptoms, transactions};
+use super::{
+    Incident, IncidentKind, Mechanism, causes, partition_waits, quorum, retention, stalls,
+    symptoms, transactions,
+};
 use crate::error::ErrorCode;
-use crate::event::{ApiKey, ClientFact, ControllerFact, Event, Fact, LogFact, NetworkFact, counted};
+use crate::event::{
+    ApiKey, ClientFact, ControllerFact, Event, Fact, LogFact, NetworkFact, counted,
+};
 use crate::ids::{Digest, ProcessId, Step, TopicPartition};
 use crate::time::Duration;
 
-/// Lists the failed sends of the simulated producers. An external producer has an event for each attempt instead.
+/// Lists the failed sends of the simulated producers. An external producer has an event for each
+/// attempt instead.
 pub(super) fn failures(run: &Run<'_>) -> Vec<Incident> {
     let mut cases = BTreeMap::<(ProcessId, ErrorCode), Cases>::new();
     for (partition, events) in run.index.sends.iter().filter(|_| run.summary.failed_sends() > 0) {
@@ -20,24 +27,37 @@ pub(super) fn failures(run: &Run<'_>) -> Vec<Incident> {
             match event.fact {
                 // A permanent error has the same cause even if other records succeed in between.
                 Fact::Client(ClientFact::SendAcknowledged { .. }) => {
-                    origins.retain(|(process, code): &(ProcessId, ErrorCode), _| *process != event.process || !code.is_retriable());
+                    origins.retain(|(process, code): &(ProcessId, ErrorCode), _| {
+                        *process != event.process || !code.is_retriable()
+                    });
                 }
                 Fact::Client(ClientFact::SendFailed { send, code, .. })
                 | Fact::Client(ClientFact::SendUnknown { send, code, .. })
                     if run.producer_config(event.process).is_some() =>
                 {
                     let origin = *origins.entry((event.process, code)).or_insert(event.step);
-                    cases.entry((event.process, code)).or_default().add(run, (origin, event), 1, || {
-                        let sent = before(events, event.step).find(|sent| {
-                            sent.process == event.process
-                                && matches!(sent.fact, Fact::Client(ClientFact::SendInvoked { send: id, .. }) if id == send)
-                        })?;
-                        Some(
-                            permanent_error(run, event, code, Some(partition))
-                                .or_else(|| temporary_error(run, (sent, event), code, partition))?
-                                .with_steps([sent.step]),
-                        )
-                    });
+                    cases.entry((event.process, code)).or_default().add(
+                        run,
+                        (origin, event),
+                        1,
+                        || {
+                            let sent = before(events, event.step).find(|sent| {
+                                sent.process == event.process
+                                    && matches!(
+                                        sent.fact,
+                                        Fact::Client(ClientFact::SendInvoked { send: id, .. })
+                                            if id == send
+                                    )
+                            })?;
+                            Some(
+                                permanent_error(run, event, code, Some(partition))
+                                    .or_else(|| {
+                                        temporary_error(run, (sent, event), code, partition)
+                                    })?
+                                    .with_steps([sent.step]),
+                            )
+                        },
+                    );
                 }
                 _ => {}
             }
@@ -48,10 +68,9 @@ pub(super) fn failures(run: &Run<'_>) -> Vec<Incident> {
         for event in events {
             let Fact::Client(ClientFact::SendRefused { code, .. }) = event.fact else { continue };
             let origin = *origins.entry(code).or_insert(event.step);
-            cases
-                .entry((process, code))
-                .or_default()
-                .add(run, (origin, event), 1, || permanent_error(run, event, code, None).or_else(|| blocked(run, event)));
+            cases.entry((process, code)).or_default().add(run, (origin, event), 1, || {
+                permanent_error(run, event, code, None).or_else(|| blocked(run, event))
+            });
         }
     }
     let mut found = Vec::new();
@@ -75,11 +94,15 @@ fn own_partitions(run: &Run<'_>, producer: ProcessId) -> Vec<TopicPartition> {
 
 /// Explains a send that the producer could not queue within `max.block.ms`.
 fn blocked(run: &Run<'_>, failure: &Event) -> Option<Mechanism> {
-    let (producer, name, config) = (failure.process, run.name(failure.process), run.producer_config(failure.process)?);
-    let (period, partitions) =
-        (Period::ending(failure.at, config.max_block.max(Duration::from_millis(100))), own_partitions(run, producer));
+    let (producer, name, config) =
+        (failure.process, run.name(failure.process), run.producer_config(failure.process)?);
+    let (period, partitions) = (
+        Period::ending(failure.at, config.max_block.max(Duration::from_millis(100))),
+        own_partitions(run, producer),
+    );
     let has_pending = |partition: &&TopicPartition| {
-        let events = before(run.index.sends.get(**partition), failure.step).filter(|event| event.process == producer);
+        let events = before(run.index.sends.get(**partition), failure.step)
+            .filter(|event| event.process == producer);
         events
             .map(|event| match event.fact {
                 Fact::Client(ClientFact::SendInvoked { .. }) => 1,
@@ -91,33 +114,50 @@ fn blocked(run: &Run<'_>, failure: &Event) -> Option<Mechanism> {
     };
     let pending: Vec<_> = partitions.iter().filter(has_pending).collect();
     if pending.is_empty() {
-        let rule = Mechanism::new("max-block", format!("{name} had no metadata for the topic within max.block.ms."), []);
+        let rule = Mechanism::new(
+            "max-block",
+            format!("{name} had no metadata for the topic within max.block.ms."),
+            [],
+        );
         return Some(rule.caused_by(explain(period, |wait| {
             partitions.iter().for_each(|partition| stalls::deleted_topic(run, wait, *partition));
             stalls::bootstrap(run, wait, producer);
             quorum::outages(run, wait);
         })));
     }
-    let cause =
-        explain(period, |wait| pending.iter().for_each(|partition| stalls::write_blockers(run, wait, producer, **partition)));
+    let cause = explain(period, |wait| {
+        pending
+            .iter()
+            .for_each(|partition| stalls::write_blockers(run, wait, producer, **partition))
+    });
     if cause.as_ref().is_some_and(|cause| cause.rule == "deleted-topic") {
         return cause;
     }
     let text = format!(
-        "Unacknowledged records filled the buffer.memory of {name}, which all partitions share, so further \
-             sends failed after max.block.ms."
+        "Unacknowledged records filled the buffer.memory of {name}, which all partitions share, \
+         so further sends failed after max.block.ms."
     );
     Some(
         Mechanism::new("buffer-full", text, [])
             .with_fix(
-                [run.for_producer(producer, &format!("buffer.memory={}", config.buffer_memory.saturating_mul(8).max(32 << 20)))],
+                [run.for_producer(
+                    producer,
+                    &format!(
+                        "buffer.memory={}",
+                        config.buffer_memory.saturating_mul(8).max(32 << 20)
+                    ),
+                )],
                 "The producer then needs more memory, and a crash loses more unsent records.",
             )
             .caused_by(cause),
     )
 }
 
-pub(super) fn size_limit(run: &Run<'_>, producer: ProcessId, partition: Option<TopicPartition>) -> Mechanism {
+pub(super) fn size_limit(
+    run: &Run<'_>,
+    producer: ProcessId,
+    partition: Option<TopicPartition>,
+) -> Mechanism {
     const COST: &str = "Larger batches need more memory on the brokers and the clients.";
     let Some(config) = run.producer_config(producer) else {
         return Mechanism::new("size-limit", "The batch exceeded max.message.bytes.", []);
@@ -126,7 +166,10 @@ pub(super) fn size_limit(run: &Run<'_>, producer: ProcessId, partition: Option<T
         .map(|partition| (partition, run.topic_config(partition, run.end).max_message_bytes))
         .filter(|(_, limit)| *limit < config.max_request_size)
     else {
-        let text = format!("The record exceeded the producer's max.request.size ({}) or buffer.memory.", config.max_request_size);
+        let text = format!(
+            "The record exceeded the producer's max.request.size ({}) or buffer.memory.",
+            config.max_request_size
+        );
         let size = config.max_request_size.saturating_mul(2).max(2 << 20);
         let setting = run.for_producer(producer, &format!("max.request.size={size}"));
         return Mechanism::new("size-limit", text, [])
@@ -136,16 +179,24 @@ pub(super) fn size_limit(run: &Run<'_>, producer: ProcessId, partition: Option<T
     Mechanism::new(
         "size-limit",
         format!(
-            "The batch exceeded the topic's max.message.bytes ({limit}), which is below the producer's \
-             max.request.size."
+            "The batch exceeded the topic's max.message.bytes ({limit}), which is below the \
+             producer's max.request.size."
         ),
         [],
     )
     .with_advice("Send smaller records, or raise max.message.bytes.")
-    .with_fix(run.for_topic(partition, &format!("max.message.bytes={}", config.max_request_size)), COST)
+    .with_fix(
+        run.for_topic(partition, &format!("max.message.bytes={}", config.max_request_size)),
+        COST,
+    )
 }
 
-fn permanent_error(run: &Run<'_>, failure: &Event, code: ErrorCode, partition: Option<TopicPartition>) -> Option<Mechanism> {
+fn permanent_error(
+    run: &Run<'_>,
+    failure: &Event,
+    code: ErrorCode,
+    partition: Option<TopicPartition>,
+) -> Option<Mechanism> {
     let producer = failure.process;
     let recent = run
         .scenario
@@ -154,11 +205,14 @@ fn permanent_error(run: &Run<'_>, failure: &Event, code: ErrorCode, partition: O
         .map(ProcessId::Broker)
         .flat_map(|broker| before(run.index.link(producer, broker), failure.step).take(8));
     let mut rejections = recent.filter(|event| match event.fact {
-        Fact::Network(NetworkFact::RequestRefused { code: injected, .. }) => injected == code && !code.is_retriable(),
-        Fact::Network(NetworkFact::AccessDenied { .. }) => code.name().ends_with("AUTHORIZATION_FAILED"),
-        Fact::Network(NetworkFact::LoginRefused { .. }) | Fact::Network(NetworkFact::TokenRefused { .. }) => {
-            code.name().contains("AUTHENTICATION")
+        Fact::Network(NetworkFact::RequestRefused { code: injected, .. }) => {
+            injected == code && !code.is_retriable()
         }
+        Fact::Network(NetworkFact::AccessDenied { .. }) => {
+            code.name().ends_with("AUTHORIZATION_FAILED")
+        }
+        Fact::Network(NetworkFact::LoginRefused { .. })
+        | Fact::Network(NetworkFact::TokenRefused { .. }) => code.name().contains("AUTHENTICATION"),
         _ => false,
     });
     if let Some(rejection) = rejections.next() {
@@ -167,33 +221,46 @@ fn permanent_error(run: &Run<'_>, failure: &Event, code: ErrorCode, partition: O
     match code {
         ErrorCode::MessageTooLarge => Some(size_limit(run, producer, partition)),
         ErrorCode::InvalidTimestamp => {
-            let text = "The record's timestamp differed from the leader's clock by more than message.timestamp.after.max.ms \
-             or message.timestamp.before.max.ms.";
+            let text = "The record's timestamp differed from the leader's clock by more than \
+                        message.timestamp.after.max.ms or message.timestamp.before.max.ms.";
             let clock = [Some(producer), run.state(partition?, failure.at)?.leader]
                 .into_iter()
                 .flatten()
                 .find_map(|process| retention::wrong_clock(run, process, failure));
             Some(
                 Mechanism::new("timestamp-limit", text, [])
-                    .with_fix(run.for_topic(partition?, "message.timestamp.type=LogAppendTime"), retention::APPEND_TIME_COST)
+                    .with_fix(
+                        run.for_topic(partition?, "message.timestamp.type=LogAppendTime"),
+                        retention::APPEND_TIME_COST,
+                    )
                     .caused_by(clock),
             )
         }
-        ErrorCode::InvalidRecord if run.topic_config(partition?, failure.at).cleanup_policy.compact => Some(
-            Mechanism::new("missing-key", "A compacted topic rejects a batch in which a record has no key.", [])
+        ErrorCode::InvalidRecord
+            if run.topic_config(partition?, failure.at).cleanup_policy.compact =>
+        {
+            Some(
+                Mechanism::new(
+                    "missing-key",
+                    "A compacted topic rejects a batch in which a record has no key.",
+                    [],
+                )
                 .with_advice("Give every record a key.")
                 .with_fix(
                     run.for_topic(partition?, "cleanup.policy=delete"),
                     "The topic then no longer keeps the latest value of each key.",
                 ),
-        ),
+            )
+        }
         ErrorCode::OutOfOrderSequenceNumber => {
-            let expiry = before(run.index.logs.get(partition?), failure.step)
-                .find(|event| matches!(&event.fact, Fact::Log(LogFact::ProducersForgotten { .. })))?;
+            let expiry = before(run.index.logs.get(partition?), failure.step).find(|event| {
+                matches!(&event.fact, Fact::Log(LogFact::ProducersForgotten { .. }))
+            })?;
             Some(
                 Mechanism::new(
                     "producer-expiry",
-                    "The leader had discarded the producer's sequence numbers after producer.id.expiration.ms.",
+                    "The leader had discarded the producer's sequence numbers after \
+                     producer.id.expiration.ms.",
                     [expiry.step],
                 )
                 .with_fix(
@@ -208,7 +275,12 @@ fn permanent_error(run: &Run<'_>, failure: &Event, code: ErrorCode, partition: O
 }
 
 /// Explains why an attempt that was made during `period` was not acknowledged.
-fn failed_attempt(run: &Run<'_>, producer: ProcessId, partition: TopicPartition, period: Period) -> Option<Mechanism> {
+fn failed_attempt(
+    run: &Run<'_>,
+    producer: ProcessId,
+    partition: TopicPartition,
+    period: Period,
+) -> Option<Mechanism> {
     explain(period, |wait| {
         stalls::write_blockers(run, wait, producer, partition);
         stalls::bootstrap(run, wait, producer);
@@ -219,24 +291,33 @@ fn failed_attempt(run: &Run<'_>, producer: ProcessId, partition: TopicPartition,
         let closed = within(run.index.link(producer, state.leader?), period).find(|event| {
             matches!(
                 &event.fact,
-                Fact::Network(NetworkFact::MessageDropped { .. }) | Fact::Network(NetworkFact::RequestRefused { .. })
+                Fact::Network(NetworkFact::MessageDropped { .. })
+                    | Fact::Network(NetworkFact::RequestRefused { .. })
             )
         });
-        closed.map(|event| causes::link_failure(run, event, (producer, state.leader.unwrap_or(producer)))).or_else(|| {
-            let answered = run.index.sends.get(partition).iter().rfind(|event| {
-                event.at < period.from
-                    && event.process == producer
-                    && matches!(event.fact, Fact::Client(ClientFact::SendAcknowledged { .. }))
-            })?;
-            let election =
-                within(run.index.replicas.get(partition), Period::new(answered.at, period.to).widened(Duration::from_millis(50)))
-                    .find(|event| matches!(&event.fact, Fact::Controller(ControllerFact::LeaderElected { .. })))?;
-            Some(Mechanism::new(
-                "leader-change",
-                format!("The leader of {} changed.", run.partition_name(partition)),
-                [election.step],
-            ))
-        })
+        closed
+            .map(|event| {
+                causes::link_failure(run, event, (producer, state.leader.unwrap_or(producer)))
+            })
+            .or_else(|| {
+                let answered = run.index.sends.get(partition).iter().rfind(|event| {
+                    event.at < period.from
+                        && event.process == producer
+                        && matches!(event.fact, Fact::Client(ClientFact::SendAcknowledged { .. }))
+                })?;
+                let election = within(
+                    run.index.replicas.get(partition),
+                    Period::new(answered.at, period.to).widened(Duration::from_millis(50)),
+                )
+                .find(|event| {
+                    matches!(&event.fact, Fact::Controller(ControllerFact::LeaderElected { .. }))
+                })?;
+                Some(Mechanism::new(
+                    "leader-change",
+                    format!("The leader of {} changed.", run.partition_name(partition)),
+                    [election.step],
+                ))
+            })
     })
 }
 
@@ -246,15 +327,21 @@ fn temporary_error(
     code: ErrorCode,
     partition: TopicPartition,
 ) -> Option<Mechanism> {
-    let (producer, name, period) = (failure.process, run.name(failure.process), run.period(sent, Some(failure)));
+    let (producer, name, period) =
+        (failure.process, run.name(failure.process), run.period(sent, Some(failure)));
     let config = run.producer_config(producer).filter(|_| code.is_retriable())?;
     let retries = within(run.index.sends.get(partition), period)
-        .filter(|event| event.process == producer && matches!(event.fact, Fact::Client(ClientFact::SendRetried { .. })))
+        .filter(|event| {
+            event.process == producer
+                && matches!(event.fact, Fact::Client(ClientFact::SendRetried { .. }))
+        })
         .count();
     let has_waited = period.length().0 * 10 >= config.delivery_timeout.0 * 9;
-    let jump = causes::clock_jump(run, producer, period, (true, Duration(config.delivery_timeout.0 / 2)));
+    let jump =
+        causes::clock_jump(run, producer, period, (true, Duration(config.delivery_timeout.0 / 2)));
     if !has_waited && retries >= config.retries as usize {
-        let text = format!("{code} is a temporary error, but {name} has retries={}.", config.retries);
+        let text =
+            format!("{code} is a temporary error, but {name} has retries={}.", config.retries);
         let rule = Mechanism::new("retries", text, []).with_fix(
             [run.for_producer(producer, &format!("retries={}", i32::MAX))],
             "Without idempotence, a retry can create duplicates.",
@@ -264,26 +351,37 @@ fn temporary_error(
     if period.from == period.to {
         return blocked(run, failure);
     }
-    let Some(cause) = jump.or_else(|| failed_attempt(run, producer, partition, period).filter(|_| has_waited)) else {
+    let Some(cause) =
+        jump.or_else(|| failed_attempt(run, producer, partition, period).filter(|_| has_waited))
+    else {
         return transactions::failure(run, failure);
     };
     let rule = Mechanism::new(
         "delivery-timeout",
-        format!("{name} abandons a record after delivery.timeout.ms ({}).", seconds(config.delivery_timeout)),
+        format!(
+            "{name} abandons a record after delivery.timeout.ms ({}).",
+            seconds(config.delivery_timeout)
+        ),
         [],
     );
-    let recovery = after(run.index.sends.get(partition), failure.step)
-        .find(|event| event.process == producer && matches!(event.fact, Fact::Client(ClientFact::SendAcknowledged { .. })));
+    let recovery = after(run.index.sends.get(partition), failure.step).find(|event| {
+        event.process == producer
+            && matches!(event.fact, Fact::Client(ClientFact::SendAcknowledged { .. }))
+    });
     // A longer timeout helps only if the outage ends.
     let timeout = recovery.map(|recovery| {
         run.for_producer(
             producer,
-            &format!("delivery.timeout.ms={}", recovery.at.since(sent.at).as_millis().div_ceil(1_000) * 2_000),
+            &format!(
+                "delivery.timeout.ms={}",
+                recovery.at.since(sent.at).as_millis().div_ceil(1_000) * 2_000
+            ),
         )
     });
-    Some(cause.and(Some(
-        rule.with_fix(timeout, "Records then stay in the producer's buffer for longer, and a full buffer blocks sends."),
-    )))
+    Some(cause.and(Some(rule.with_fix(
+        timeout,
+        "Records then stay in the producer's buffer for longer, and a full buffer blocks sends.",
+    ))))
 }
 
 /// Explains a record that a retry duplicated or reordered.
@@ -303,7 +401,7 @@ fn retry(
             Mechanism::new(
                 "producer-expiry",
                 "The retry arrived after the leader had discarded the producer's sequence numbers \
-             (producer.id.expiration.ms).",
+                 (producer.id.expiration.ms).",
                 [sent.step, expiry.step],
             )
             .with_fix(
@@ -315,50 +413,77 @@ fn retry(
             run.verdict
                 .violations
                 .iter()
-                .filter(|violation| violation.check == check && violation.subject.partition == Some(partition))
+                .filter(|violation| {
+                    violation.check == check && violation.subject.partition == Some(partition)
+                })
                 .find_map(symptoms::excuse)
         });
     }
     let period = run.period(sent, Some(append));
     let (rule, cause) = match within(run.index.sends.get(partition), period).find(|event| {
         event.process == producer
-            && matches!(event.fact, Fact::Client(ClientFact::SendRetried { .. }) | Fact::Client(ClientFact::SendUnknown { .. }))
+            && matches!(
+                event.fact,
+                Fact::Client(ClientFact::SendRetried { .. })
+                    | Fact::Client(ClientFact::SendUnknown { .. })
+            )
     }) {
         Some(retry) => {
-            let action = if matches!(retry.fact, Fact::Client(ClientFact::SendRetried { .. })) { "resent" } else { "abandoned" };
+            let action = if matches!(retry.fact, Fact::Client(ClientFact::SendRetried { .. })) {
+                "resent"
+            } else {
+                "abandoned"
+            };
             let rule = Mechanism::new(
                 "retry-without-idempotence",
-                format!("{name} {action} a batch for which it had no acknowledgment. {consequence}"),
+                format!(
+                    "{name} {action} a batch for which it had no acknowledgment. {consequence}"
+                ),
                 [sent.step, retry.step],
             );
             (rule, failed_attempt(run, producer, partition, run.period(sent, Some(retry))))
         }
         None => {
-            let duplicate = within(run.index.link(producer, append.process), period)
-                .find(|event| matches!(&event.fact, Fact::Network(NetworkFact::MessageDuplicated { .. })))?;
+            let duplicate =
+                within(run.index.link(producer, append.process), period).find(|event| {
+                    matches!(&event.fact, Fact::Network(NetworkFact::MessageDuplicated { .. }))
+                })?;
             (
                 Mechanism::new("retry-without-idempotence", consequence, [sent.step]),
                 Some(causes::link_failure(run, duplicate, (producer, append.process))),
             )
         }
     };
-    let in_flight = format!("max.in.flight.requests.per.connection={}", config.max_in_flight.min(5));
-    let settings =
-        ["enable.idempotence=true", "acks=all", &in_flight, if config.retries == 0 { "retries=2147483647" } else { "acks=all" }]
-            .map(|setting| run.for_producer(producer, setting));
+    let in_flight =
+        format!("max.in.flight.requests.per.connection={}", config.max_in_flight.min(5));
+    let settings = [
+        "enable.idempotence=true",
+        "acks=all",
+        &in_flight,
+        if config.retries == 0 { "retries=2147483647" } else { "acks=all" },
+    ]
+    .map(|setting| run.for_producer(producer, setting));
     Some(
-        rule.with_fix(BTreeSet::from(settings), "Idempotence requires acks=all, so each write waits for the followers.")
-            .caused_by(cause),
+        rule.with_fix(
+            BTreeSet::from(settings),
+            "Idempotence requires acks=all, so each write waits for the followers.",
+        )
+        .caused_by(cause),
     )
 }
 
-/// Lists the records that a log contains twice, or behind a record that the same producer sent later.
+/// Lists the records that a log contains twice, or behind a record that the same producer sent
+/// later.
 pub(super) fn anomalies(run: &Run<'_>) -> Vec<Incident> {
     let mut cases = BTreeMap::<(ProcessId, IncidentKind), Cases>::new();
     for (partition, events) in run.index.sends.iter() {
         if run.summary.duplicates == 0
             && !events.iter().any(|event| {
-                matches!(&event.fact, Fact::Client(ClientFact::SendRetried { .. }) | Fact::Client(ClientFact::SendUnknown { .. }))
+                matches!(
+                    &event.fact,
+                    Fact::Client(ClientFact::SendRetried { .. })
+                        | Fact::Client(ClientFact::SendUnknown { .. })
+                )
             })
         {
             continue;
@@ -369,49 +494,65 @@ pub(super) fn anomalies(run: &Run<'_>) -> Vec<Incident> {
                 sends.entry(record.digest).or_default().push(event);
             }
         }
-        let (mut stored, mut latest) = (BTreeMap::new(), BTreeMap::<ProcessId, (Step, Step)>::new());
+        let (mut stored, mut latest) =
+            (BTreeMap::new(), BTreeMap::<ProcessId, (Step, Step)>::new());
         for (append, batch) in run.final_log(partition) {
             for record in &batch.records {
                 let Some(&[sent]) = sends.get(&record.digest).map(Vec::as_slice) else { continue };
                 let newest = latest.entry(sent.process).or_default();
-                let (kind, other, check, consequence) = match stored.insert(record.digest, append.step) {
-                    Some(_) if run.summary.duplicates == 0 => continue,
-                    Some(first) => (
-                        IncidentKind::Duplicated,
-                        first,
-                        "no-duplicates",
-                        "Without enable.idempotence, a leader cannot recognize a batch that it has already stored.",
-                    ),
-                    None if sent.step < newest.0 => (
-                        IncidentKind::Reordered,
-                        newest.1,
-                        "offset-order",
-                        "Without enable.idempotence, a later batch that is in flight at the same time can overtake it.",
-                    ),
-                    None => {
-                        *newest = (sent.step, append.step);
-                        continue;
-                    }
-                };
+                let (kind, other, check, consequence) =
+                    match stored.insert(record.digest, append.step) {
+                        Some(_) if run.summary.duplicates == 0 => continue,
+                        Some(first) => (
+                            IncidentKind::Duplicated,
+                            first,
+                            "no-duplicates",
+                            "Without enable.idempotence, a leader cannot recognize a batch that \
+                             it has already stored.",
+                        ),
+                        None if sent.step < newest.0 => (
+                            IncidentKind::Reordered,
+                            newest.1,
+                            "offset-order",
+                            "Without enable.idempotence, a later batch that is in flight at the \
+                             same time can overtake it.",
+                        ),
+                        None => {
+                            *newest = (sent.step, append.step);
+                            continue;
+                        }
+                    };
                 if run.producer_config(sent.process).is_some() {
-                    cases.entry((sent.process, kind)).or_default().add(run, (append.step, append), 1, || {
-                        Some(retry(run, partition, (sent, append), consequence, check)?.with_steps([other]))
-                    });
+                    cases.entry((sent.process, kind)).or_default().add(
+                        run,
+                        (append.step, append),
+                        1,
+                        || {
+                            Some(
+                                retry(run, partition, (sent, append), consequence, check)?
+                                    .with_steps([other]),
+                            )
+                        },
+                    );
                 }
             }
         }
     }
     let mut found = Vec::new();
     for ((process, kind), cases) in cases {
-        let (name, how) = (run.name(process), if kind == IncidentKind::Duplicated { "again" } else { "out of order" });
-        found.extend(
-            cases.incidents(kind, &name, |count| format!("The brokers stored {} of {name} {how}", counted(count, "record"))),
+        let (name, how) = (
+            run.name(process),
+            if kind == IncidentKind::Duplicated { "again" } else { "out of order" },
         );
+        found.extend(cases.incidents(kind, &name, |count| {
+            format!("The brokers stored {} of {name} {how}", counted(count, "record"))
+        }));
     }
     found
 }
 
-/// Lists the producers that sent most of their records without a key to a leader that they could reach only slowly.
+/// Lists the producers that sent most of their records without a key to a leader that they could
+/// reach only slowly.
 pub(super) fn skew(run: &Run<'_>) -> Vec<Incident> {
     const MIN_RECORDS: usize = 500;
     let incident = |spec: &crate::scenario::ProducerSpec| {
@@ -422,19 +563,33 @@ pub(super) fn skew(run: &Run<'_>) -> Vec<Incident> {
                 .sends
                 .get(partition)
                 .iter()
-                .filter(|event| event.process == producer && matches!(event.fact, Fact::Client(ClientFact::SendInvoked { .. })))
+                .filter(|event| {
+                    event.process == producer
+                        && matches!(event.fact, Fact::Client(ClientFact::SendInvoked { .. }))
+                })
                 .count()
         };
-        let (most, partition) = partitions.iter().map(|partition| (count(*partition), *partition)).max()?;
-        let (total, events) = (partitions.iter().copied().map(count).sum::<usize>(), run.index.sends.get(partition));
+        let (most, partition) =
+            partitions.iter().map(|partition| (count(*partition), *partition)).max()?;
+        let (total, events) =
+            (partitions.iter().copied().map(count).sum::<usize>(), run.index.sends.get(partition));
         let period = Some(run.period(events.first()?, events.last().copied()))
             .filter(|_| total >= MIN_RECORDS && most * partitions.len() >= total * 2)?;
-        let cause = explain(period, |wait| partition_waits::leadership(run, wait, partition, &[producer], &[ApiKey::Produce]))?;
-        let symptom =
-            format!("{} sent {}% of its records to {}.", spec.setup.name, most * 100 / total, run.partition_name(partition));
+        let cause = explain(period, |wait| {
+            partition_waits::leadership(run, wait, partition, &[producer], &[ApiKey::Produce])
+        })?;
+        let symptom = format!(
+            "{} sent {}% of its records to {}.",
+            spec.setup.name,
+            most * 100 / total,
+            run.partition_name(partition)
+        );
         Some(
-            Incident { size: most as u64, ..Incident::lasting(IncidentKind::Skew, &spec.setup.name, period, symptom, None) }
-                .with_evidence(cause.steps),
+            Incident {
+                size: most as u64,
+                ..Incident::lasting(IncidentKind::Skew, &spec.setup.name, period, symptom, None)
+            }
+            .with_evidence(cause.steps),
         )
     };
     run.scenario.producers.iter().filter_map(incident).collect()

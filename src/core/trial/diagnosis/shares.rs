@@ -8,41 +8,60 @@ use super::waits::{MIN_WAIT, explain};
 use super::{Incident, IncidentKind, Mechanism, partition_waits, retention, symptoms};
 use crate::check::Violation;
 use crate::event::{
-    Event, Fact, FailureAction, ReplicaFact, SHARE_STATE_TOPIC, SettleReason, ShareFact, counted, share_coordinator_key,
+    Event, Fact, FailureAction, ReplicaFact, SHARE_STATE_TOPIC, SettleReason, ShareFact, counted,
+    share_coordinator_key,
 };
 use crate::ids::TopicPartition;
 
 pub(super) fn incidents(run: &Run<'_>) -> Vec<Incident> {
     let mut found = Vec::new();
-    for (name, events) in
-        run.index.groups.iter().filter(|(_, events)| events.iter().any(|event| matches!(&event.fact, Fact::Share(_))))
+    for (name, events) in run
+        .index
+        .groups
+        .iter()
+        .filter(|(_, events)| events.iter().any(|event| matches!(&event.fact, Fact::Share(_))))
     {
-        let (mut archived, mut repeated, mut processed) = (Cases::default(), Cases::default(), BTreeSet::new());
-        // The first event since each partition's latest delivery that can make the leader deliver records again.
-        let (mut interruptions, mut pending, mut exhausted) = (BTreeMap::new(), BTreeMap::new(), BTreeSet::new());
+        let (mut archived, mut repeated, mut processed) =
+            (Cases::default(), Cases::default(), BTreeSet::new());
+        // The first event since each partition's latest delivery that can make the leader deliver
+        // records again.
+        let (mut interruptions, mut pending, mut exhausted) =
+            (BTreeMap::new(), BTreeMap::new(), BTreeSet::new());
         for &event in events {
             match &event.fact {
                 Fact::Share(ShareFact::SharePartitionLoaded { partition, .. })
-                | Fact::Share(ShareFact::ShareRecordFailed { partition, action: FailureAction::Restart, .. }) => {
+                | Fact::Share(ShareFact::ShareRecordFailed {
+                    partition,
+                    action: FailureAction::Restart,
+                    ..
+                }) => {
                     pending.entry(*partition).or_insert(event);
                 }
-                Fact::Share(ShareFact::RecordsAcquired { partition, .. }) => interruptions.extend(pending.remove_entry(partition)),
+                Fact::Share(ShareFact::RecordsAcquired { partition, .. }) => {
+                    interruptions.extend(pending.remove_entry(partition))
+                }
                 Fact::Share(ShareFact::SettlingStarted { partition, why, batches, .. })
                 | Fact::Share(ShareFact::RecordsSettled { partition, why, batches, .. })
                     if why.is_release() =>
                 {
                     let cause = *pending.entry(*partition).or_insert(event);
-                    for batch in
-                        batches.iter().filter(|batch| batch.state.is_terminal() && exhausted.insert((*partition, batch.first)))
-                    {
-                        archived.add(run, (event.step, event), batch.last.next().since(batch.first), || {
-                            let rule = Mechanism::new(
-                                "delivery-limit",
-                                "A record is archived when it reaches the delivery count limit.",
-                                [],
-                            );
-                            Some(rule.caused_by(redelivery(run, cause)))
-                        });
+                    for batch in batches.iter().filter(|batch| {
+                        batch.state.is_terminal() && exhausted.insert((*partition, batch.first))
+                    }) {
+                        archived.add(
+                            run,
+                            (event.step, event),
+                            batch.last.next().since(batch.first),
+                            || {
+                                let rule = Mechanism::new(
+                                    "delivery-limit",
+                                    "A record is archived when it reaches the delivery count \
+                                     limit.",
+                                    [],
+                                );
+                                Some(rule.caused_by(redelivery(run, cause)))
+                            },
+                        );
                     }
                 }
                 Fact::Share(ShareFact::ShareRecordProcessed { partition, offset, .. })
@@ -53,16 +72,27 @@ pub(super) fn incidents(run: &Run<'_>) -> Vec<Incident> {
                         let is_about_record = |violation: &&Violation| {
                             violation.check == "share-no-redelivery"
                                 && violation.subject.partition == Some(*partition)
-                                && violation.subject.offsets.as_ref().is_some_and(|offsets| offsets.contains(offset))
+                                && violation
+                                    .subject
+                                    .offsets
+                                    .as_ref()
+                                    .is_some_and(|offsets| offsets.contains(offset))
                         };
-                        run.verdict.violations.iter().find(is_about_record).map_or_else(|| redelivery(run, cause), symptoms::excuse)
+                        run.verdict
+                            .violations
+                            .iter()
+                            .find(is_about_record)
+                            .map_or_else(|| redelivery(run, cause), symptoms::excuse)
                     });
                 }
                 _ => {}
             }
         }
         found.extend(archived.incidents(IncidentKind::Skipped, name, |count| {
-            format!("Share group {name} archived {} without an acknowledgment", counted(count, "record"))
+            format!(
+                "Share group {name} archived {} without an acknowledgment",
+                counted(count, "record")
+            )
         }));
         found.extend(repeated.incidents(IncidentKind::Reprocessed, name, |count| {
             format!("Share group {name} processed {} again", counted(count, "record"))
@@ -75,16 +105,22 @@ pub(super) fn incidents(run: &Run<'_>) -> Vec<Incident> {
 
 fn redelivery(run: &Run<'_>, event: &Event) -> Option<Mechanism> {
     let rule = |rule, text: &str| {
-        Mechanism::new(rule, text, [event.step])
-            .with_advice("Make the processing idempotent, because a share group delivers at least once.")
+        Mechanism::new(rule, text, [event.step]).with_advice(
+            "Make the processing idempotent, because a share group delivers at least once.",
+        )
     };
     let members = |settings: &[&str]| {
         let Fact::Share(fact) = &event.fact else { return BTreeSet::new() };
-        let specs =
-            run.scenario.consumers.iter().filter(|spec| spec.setup.share.as_ref().map(|share| &share.group) == fact.group());
+        let specs = run
+            .scenario
+            .consumers
+            .iter()
+            .filter(|spec| spec.setup.share.as_ref().map(|share| &share.group) == fact.group());
         specs
             .flat_map(|spec| {
-                settings.iter().map(|setting| format!("consumer.{}.{setting}", spec.crew.as_ref().unwrap_or(&spec.setup.name)))
+                settings.iter().map(|setting| {
+                    format!("consumer.{}.{setting}", spec.crew.as_ref().unwrap_or(&spec.setup.name))
+                })
             })
             .collect()
     };
@@ -98,8 +134,16 @@ fn redelivery(run: &Run<'_>, event: &Event) -> Option<Mechanism> {
     let cause = match event.fact {
         Fact::Share(ShareFact::ShareRecordFailed { .. }) => {
             return Some(
-                rule("bad-record", "One record made the application restart, so it acknowledged no record of its poll.").with_fix(
-                    members(&["share.acknowledgement.mode=explicit", "processing.on-failure=reject"]),
+                rule(
+                    "bad-record",
+                    "One record made the application restart, so it acknowledged no record of its \
+                     poll.",
+                )
+                .with_fix(
+                    members(&[
+                        "share.acknowledgement.mode=explicit",
+                        "processing.on-failure=reject",
+                    ]),
                     "The application must then acknowledge each record itself.",
                 ),
             );
@@ -118,31 +162,48 @@ fn redelivery(run: &Run<'_>, event: &Event) -> Option<Mechanism> {
             | ShareFact::RecordsSettled { why: SettleReason::LockExpired, .. },
         ) => rule(
             "record-lock",
-            "The member did not acknowledge the records within share.record.lock.duration.ms, so the leader \
-             released them.",
+            "The member did not acknowledge the records within share.record.lock.duration.ms, so \
+             the leader released them.",
         ),
         Fact::Share(ShareFact::SettlingStarted { .. } | ShareFact::RecordsSettled { .. }) => rule(
             "share-session",
-            "The member's share session ended before it had acknowledged the records, so the leader released them.",
+            "The member's share session ended before it had acknowledged the records, so the \
+             leader released them.",
         ),
-        Fact::Share(ShareFact::SharePartitionLoaded { partition, .. }) if is_new_leader(partition) => rule(
-            "share-leader-change",
-            "The partition's leader restarted or changed. Locks and share sessions exist only in the leader's \
-             memory, so the pending acknowledgments failed.",
-        ),
+        Fact::Share(ShareFact::SharePartitionLoaded { partition, .. })
+            if is_new_leader(partition) =>
+        {
+            rule(
+                "share-leader-change",
+                "The partition's leader restarted or changed. Locks and share sessions exist only \
+                 in the leader's memory, so the pending acknowledgments failed.",
+            )
+        }
         _ => return None,
     };
-    Some(
-        cause.with_fix(members(&["share.acquire.mode=record_limit", "max.poll.records=1"]), "Smaller polls reduce the throughput."),
-    )
+    Some(cause.with_fix(
+        members(&["share.acquire.mode=record_limit", "max.poll.records=1"]),
+        "Smaller polls reduce the throughput.",
+    ))
 }
 
 fn deletion(run: &Run<'_>, name: &str, events: &[&Event]) -> Option<Incident> {
-    let count = run.summary.share_groups.iter().find(|group| group.name == name && group.deleted > 0)?.deleted;
-    let event = events
+    let count = run
+        .summary
+        .share_groups
         .iter()
-        .find(|event| matches!(&event.fact, Fact::Share(ShareFact::ShareStartOffsetAdvanced { is_log_start: true, .. })))?;
-    let Fact::Share(ShareFact::ShareStartOffsetAdvanced { partition, offset, .. }) = event.fact else { return None };
+        .find(|group| group.name == name && group.deleted > 0)?
+        .deleted;
+    let event = events.iter().find(|event| {
+        matches!(
+            &event.fact,
+            Fact::Share(ShareFact::ShareStartOffsetAdvanced { is_log_start: true, .. })
+        )
+    })?;
+    let Fact::Share(ShareFact::ShareStartOffsetAdvanced { partition, offset, .. }) = event.fact
+    else {
+        return None;
+    };
     let symptom = format!("Share group {name} missed {}.", counted(count, "deleted record"));
     Some(
         Incident::new(
@@ -156,25 +217,54 @@ fn deletion(run: &Run<'_>, name: &str, events: &[&Event]) -> Option<Incident> {
     )
 }
 
-/// Returns the longest period in which an acknowledged record was not delivered because a leader or a coordinator was unavailable.
+/// Returns the longest period in which an acknowledged record was not delivered because a leader or
+/// a coordinator was unavailable.
 fn stall(run: &Run<'_>, name: &str, events: &[&Event]) -> Option<Incident> {
     let (start, topics) = events.iter().find_map(|event| {
-        if let Fact::Share(ShareFact::ShareSubscribed { topics, .. }) = &event.fact { Some((event, topics)) } else { None }
+        if let Fact::Share(ShareFact::ShareSubscribed { topics, .. }) = &event.fact {
+            Some((event, topics))
+        } else {
+            None
+        }
     })?;
     let longest = |partition: TopicPartition| {
-        let deliveries: Vec<&Event> = events.iter().copied().filter(|event| matches!(&event.fact, Fact::Share(ShareFact::RecordsAcquired { partition: other, .. }) if *other == partition)).collect();
-        let commits = after(run.index.logs.get(partition), start.step)
-            .filter(|event| matches!(&event.fact, Fact::Replica(ReplicaFact::HighWatermarkAdvanced { .. })));
+        let deliveries: Vec<&Event> = events
+            .iter()
+            .copied()
+            .filter(|event| {
+                matches!(
+                    &event.fact,
+                    Fact::Share(ShareFact::RecordsAcquired { partition: other, .. })
+                        if *other == partition
+                )
+            })
+            .collect();
+        let commits = after(run.index.logs.get(partition), start.step).filter(|event| {
+            matches!(&event.fact, Fact::Replica(ReplicaFact::HighWatermarkAdvanced { .. }))
+        });
         let period = commits
             .map(|commit| run.period(commit, after(&deliveries, commit.step).next()))
             .max_by_key(|period| period.length())
             .filter(|period| period.length() >= MIN_WAIT)?;
         let cause = explain(period, |wait| {
             partition_waits::leadership(run, wait, partition, &[], &[]);
-            partition_waits::coordinator(run, wait, (SHARE_STATE_TOPIC, &share_coordinator_key(name, partition)), &[], &[]);
+            partition_waits::coordinator(
+                run,
+                wait,
+                (SHARE_STATE_TOPIC, &share_coordinator_key(name, partition)),
+                &[],
+                &[],
+            );
         })?;
-        let symptom = format!("Share group {name} received nothing from {} {period}.", run.partition_name(partition));
+        let symptom = format!(
+            "Share group {name} received nothing from {} {period}.",
+            run.partition_name(partition)
+        );
         Some(Incident::lasting(IncidentKind::StalledReads, name, period, symptom, Some(cause)))
     };
-    topics.iter().flat_map(|topic| run.partitions(topic)).filter_map(longest).max_by_key(|incident| incident.size)
+    topics
+        .iter()
+        .flat_map(|topic| run.partitions(topic))
+        .filter_map(longest)
+        .max_by_key(|incident| incident.size)
 }

@@ -1,13 +1,18 @@
-//! Lists the periods in which producers or partitions made no progress, and follows each one to the things that the client depends on.
+//! Lists the periods in which producers or partitions made no progress, and follows each one to the
+//! things that the client depends on.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::run::{Run, after, fraction, is_end, seconds, within};
 use super::waits::{MIN_WAIT, Period, Wait, explain};
-use super::{Incident, IncidentKind, Mechanism, causes, partition_waits, quorum, sends, transactions};
+use super::{
+    Incident, IncidentKind, Mechanism, causes, partition_waits, quorum, sends, transactions,
+};
 use crate::error::ErrorCode;
-use crate::event::{Acks, ApiKey, ClientFact, ControllerFact, Event, Fact, NetworkFact, counted, is_internal};
+use crate::event::{
+    Acks, ApiKey, ClientFact, ControllerFact, Event, Fact, NetworkFact, counted, is_internal,
+};
 use crate::ids::{ProcessId, TopicPartition};
 use crate::time::{Duration, Instant};
 
@@ -29,19 +34,23 @@ pub(super) fn explain_longest(
 ) -> Vec<Incident> {
     stalls.retain(|stall| stall.period.length() >= MIN_WAIT);
     stalls.sort_by_key(|stall| Reverse(stall.period.length()));
-    let (mut found, mut explained) = (Vec::<(Stall, Option<Mechanism>, BTreeSet<TopicPartition>)>::new(), 0);
+    let (mut found, mut explained) =
+        (Vec::<(Stall, Option<Mechanism>, BTreeSet<TopicPartition>)>::new(), 0);
     for stall in stalls {
         let overlaps = |other: &Stall| other.period.intersection(stall.period).is_some();
-        let ends_together = |other: &Stall| other.period.to.0.abs_diff(stall.period.to.0) * 10 < stall.period.length().0;
-        if let Some((.., partitions)) =
-            found.iter_mut().find(|(other, ..)| overlaps(other) && (ends_together(other) || other.partition == stall.partition))
-        {
+        let ends_together = |other: &Stall| {
+            other.period.to.0.abs_diff(stall.period.to.0) * 10 < stall.period.length().0
+        };
+        if let Some((.., partitions)) = found.iter_mut().find(|(other, ..)| {
+            overlaps(other) && (ends_together(other) || other.partition == stall.partition)
+        }) {
             partitions.insert(stall.partition);
         } else if explained < WAITS_MAX {
             explained += 1;
             let (mechanism, partition) = (explain_one(&stall), stall.partition);
             match found.iter_mut().find(|(other, found, _)| {
-                overlaps(other) && found.as_ref().map(|it| it.rule) == mechanism.as_ref().map(|it| it.rule)
+                overlaps(other)
+                    && found.as_ref().map(|it| it.rule) == mechanism.as_ref().map(|it| it.rule)
             }) {
                 Some((.., partitions)) => _ = partitions.insert(partition),
                 None => found.push((stall, mechanism, [partition].into())),
@@ -49,39 +58,67 @@ pub(super) fn explain_longest(
         }
     }
     found.retain(|(stall, mechanism, _)| !is_routine(run, mechanism.as_ref(), stall.period));
-    let incident = |(Stall { partition, period }, mechanism, all): (Stall, Option<Mechanism>, BTreeSet<TopicPartition>)| {
+    let incident = |(Stall { partition, period }, mechanism, all): (
+        Stall,
+        Option<Mechanism>,
+        BTreeSet<TopicPartition>,
+    )| {
         let mut incident = describe(&run.partition_name(partition), period, mechanism);
         if all.len() > 1 {
-            incident.symptom += &format!(" This also affected {}.", counted(all.len() - 1, "other partition"));
+            incident.symptom +=
+                &format!(" This also affected {}.", counted(all.len() - 1, "other partition"));
         }
         if incident.mechanism.is_some() {
             return incident;
         }
         let lists = [&run.index.metadata, &run.index.reads, &run.index.sends];
-        incident
-            .with_evidence(lists.into_iter().flat_map(|list| within(list.get(partition), period).take(2)).map(|event| event.step))
+        incident.with_evidence(
+            lists
+                .into_iter()
+                .flat_map(|list| within(list.get(partition), period).take(2))
+                .map(|event| event.step),
+        )
     };
     found.into_iter().map(incident).collect()
 }
 
 /// Returns whether a wait belongs to the normal start of a cluster or of a group.
 pub(super) fn is_routine(run: &Run<'_>, mechanism: Option<&Mechanism>, period: Period) -> bool {
-    let is_undisturbed = || run.index.faults.iter().all(|(_, events)| events.iter().all(|event| event.at >= period.to));
+    let is_undisturbed = || {
+        run.index.faults.iter().all(|(_, events)| events.iter().all(|event| event.at >= period.to))
+    };
     let defaults = crate::config::BrokerConfig::of(run.scenario.profile);
     let is_short = period.length().0 <= defaults.group_initial_rebalance_delay.0 * 3 + MIN_WAIT.0;
     is_short
         && mechanism.map_or_else(
             || period.from.0 <= defaults.broker_session_timeout.0 && is_undisturbed(),
-            |found| found.rules().all(|rule| ["initial-rebalance-delay", "missing-internal-topic"].contains(&rule)),
+            |found| {
+                found.rules().all(|rule| {
+                    ["initial-rebalance-delay", "missing-internal-topic"].contains(&rule)
+                })
+            },
         )
 }
 
 /// Adds everything that can keep a producer from receiving an acknowledgment.
-pub(super) fn write_blockers(run: &Run<'_>, wait: &mut Wait, producer: ProcessId, partition: TopicPartition) {
+pub(super) fn write_blockers(
+    run: &Run<'_>,
+    wait: &mut Wait,
+    producer: ProcessId,
+    partition: TopicPartition,
+) {
     causes::process(run, wait, producer);
-    partition_waits::leadership(run, wait, partition, &[producer], &[ApiKey::Produce, ApiKey::Metadata, ApiKey::InitProducerId]);
+    partition_waits::leadership(
+        run,
+        wait,
+        partition,
+        &[producer],
+        &[ApiKey::Produce, ApiKey::Metadata, ApiKey::InitProducerId],
+    );
     let first = run.index.sends.get(partition).iter().find(|event| event.process == producer);
-    if first.is_some_and(|event| matches!(&event.fact, Fact::Client(ClientFact::SendInvoked { acks: Acks::All, .. }))) {
+    if first.is_some_and(|event| {
+        matches!(&event.fact, Fact::Client(ClientFact::SendInvoked { acks: Acks::All, .. }))
+    }) {
         partition_waits::replication(run, wait, partition);
     }
     deleted_topic(run, wait, partition);
@@ -105,7 +142,8 @@ pub(super) fn write_blockers(run: &Run<'_>, wait: &mut Wait, producer: ProcessId
             |cause| {
                 Mechanism::new(
                     "producer-id",
-                    "An idempotent producer first needs a producer ID, which the controller allocates.",
+                    "An idempotent producer first needs a producer ID, which the controller \
+                     allocates.",
                     [],
                 )
                 .and(Some(cause))
@@ -119,7 +157,9 @@ pub(super) fn write_blockers(run: &Run<'_>, wait: &mut Wait, producer: ProcessId
     wait.add(Period::starting(period.from, config.linger), |_| {
         delay("linger", "linger.ms", config.linger, "Smaller batches need more requests.")
     });
-    for retry in within(run.index.sends.get(partition), period).filter(|event| event.process == producer) {
+    for retry in
+        within(run.index.sends.get(partition), period).filter(|event| event.process == producer)
+    {
         let Fact::Client(ClientFact::SendRetried { code, .. }) = retry.fact else { continue };
         if code == ErrorCode::MessageTooLarge {
             wait.add(Period::starting(retry.at, MIN_WAIT), |_| {
@@ -127,24 +167,44 @@ pub(super) fn write_blockers(run: &Run<'_>, wait: &mut Wait, producer: ProcessId
             });
         }
     }
-    if let Some(jump) = causes::clock_jump(run, producer, period.widened(MIN_WAIT), (false, Duration(period.length().0 / 2))) {
+    if let Some(jump) = causes::clock_jump(
+        run,
+        producer,
+        period.widened(MIN_WAIT),
+        (false, Duration(period.length().0 / 2)),
+    ) {
         wait.add(period, |_| jump);
     }
     unnoticed_election(run, wait, producer, partition);
 }
 
-/// Adds the periods in which a client still waited for a former leader that neither responded nor closed the connection.
-pub(super) fn unnoticed_election(run: &Run<'_>, wait: &mut Wait, client: ProcessId, partition: TopicPartition) {
+/// Adds the periods in which a client still waited for a former leader that neither responded nor
+/// closed the connection.
+pub(super) fn unnoticed_election(
+    run: &Run<'_>,
+    wait: &mut Wait,
+    client: ProcessId,
+    partition: TopicPartition,
+) {
     let consumer = run.consumer(client).map(|spec| spec.setup.config.request_timeout);
-    let Some(timeout) = consumer.or(run.producer_config(client).map(|config| config.request_timeout)) else { return };
+    let Some(timeout) =
+        consumer.or(run.producer_config(client).map(|config| config.request_timeout))
+    else {
+        return;
+    };
     for election in within(run.index.replicas.get(partition), wait.period.widened(timeout)) {
-        let Fact::Controller(ControllerFact::LeaderElected { from: Some(old), leader: Some(_), .. }) = election.fact else {
+        let Fact::Controller(ControllerFact::LeaderElected {
+            from: Some(old),
+            leader: Some(_),
+            ..
+        }) = election.fact
+        else {
             continue;
         };
         let old = ProcessId::Broker(old);
         let text = format!(
-            "After the election, {} still waited for {}. A client abandons a silent broker only after \
-             request.timeout.ms ({}) or the timeout for a new connection.",
+            "After the election, {} still waited for {}. A client abandons a silent broker only \
+             after request.timeout.ms ({}) or the timeout for a new connection.",
             run.name(client),
             run.name(old),
             seconds(timeout)
@@ -155,9 +215,10 @@ pub(super) fn unnoticed_election(run: &Run<'_>, wait: &mut Wait, client: Process
         } else {
             run.for_producer(client, &setting)
         };
-        let rule =
-            Mechanism::new("request-timeout", text, [election.step]).with_fix([setting], "A slow response then causes a retry.");
-        let recent = Period::ending(election.at, run.scenario.cluster.config.broker_session_timeout);
+        let rule = Mechanism::new("request-timeout", text, [election.step])
+            .with_fix([setting], "A slow response then causes a retry.");
+        let recent =
+            Period::ending(election.at, run.scenario.cluster.config.broker_session_timeout);
         if let Some(cause) = explain(recent, |wait| {
             causes::process(run, wait, old);
             causes::link(run, wait, (client, old), &[]);
@@ -167,13 +228,16 @@ pub(super) fn unnoticed_election(run: &Run<'_>, wait: &mut Wait, client: Process
             let lists = [&run.index.sends, &run.index.reads];
             let has_moved = lists.iter().any(|list| {
                 election.at < wait.period.from
-                    && within(list.get(partition), Period::new(election.at, wait.period.from)).any(|event| {
-                        event.process == client
-                            && matches!(
-                                event.fact,
-                                Fact::Client(ClientFact::SendAcknowledged { .. }) | Fact::Client(ClientFact::PollReturned { .. })
-                            )
-                    })
+                    && within(list.get(partition), Period::new(election.at, wait.period.from)).any(
+                        |event| {
+                            event.process == client
+                                && matches!(
+                                    event.fact,
+                                    Fact::Client(ClientFact::SendAcknowledged { .. })
+                                        | Fact::Client(ClientFact::PollReturned { .. })
+                                )
+                        },
+                    )
             });
             if !has_moved {
                 wait.add(Period::starting(election.at, timeout), |_| rule.caused_by(Some(cause)));
@@ -183,11 +247,19 @@ pub(super) fn unnoticed_election(run: &Run<'_>, wait: &mut Wait, client: Process
 }
 
 pub(super) fn deleted_topic(run: &Run<'_>, wait: &mut Wait, partition: TopicPartition) {
-    if let Some(deletion) = run.index.control.iter().find(
-        |event| matches!(&event.fact, Fact::Controller(ControllerFact::TopicDeleted { topic, .. }) if *topic == partition.topic),
-    ) {
+    if let Some(deletion) = run.index.control.iter().find(|event| {
+        matches!(
+            &event.fact,
+            Fact::Controller(ControllerFact::TopicDeleted { topic, .. })
+                if *topic == partition.topic
+        )
+    }) {
         wait.add(run.period(deletion, None), |_| {
-            Mechanism::new("deleted-topic", format!("The topic {} had been deleted.", run.topic_name(partition)), [deletion.step])
+            Mechanism::new(
+                "deleted-topic",
+                format!("The topic {} had been deleted.", run.topic_name(partition)),
+                [deletion.step],
+            )
         });
     }
 }
@@ -201,9 +273,16 @@ pub(super) fn bootstrap(run: &Run<'_>, wait: &mut Wait, client: ProcessId) {
         })
     };
     let brokers = || run.scenario.cluster.broker_ids().map(ProcessId::Broker);
-    if let Some(cause) = brokers().map(why).collect::<Option<Vec<_>>>().and_then(|mut all| all.pop()) {
+    if let Some(cause) =
+        brokers().map(why).collect::<Option<Vec<_>>>().and_then(|mut all| all.pop())
+    {
         wait.add(wait.period, |_| {
-            Mechanism::new("no-broker", format!("{} could get metadata from no broker.", run.name(client)), []).and(Some(cause))
+            Mechanism::new(
+                "no-broker",
+                format!("{} could get metadata from no broker.", run.name(client)),
+                [],
+            )
+            .and(Some(cause))
         });
     }
     for broker in brokers() {
@@ -216,15 +295,21 @@ pub(super) fn bootstrap(run: &Run<'_>, wait: &mut Wait, client: ProcessId) {
                     | Fact::Network(NetworkFact::CertificateRefused { .. })
             )
         };
-        for event in within(run.index.link(client, broker), wait.period.widened(MIN_WAIT)).filter(is_rejection) {
-            wait.add(run.period(event, Some(event)).widened(MIN_WAIT), |_| causes::link_failure(run, event, (client, broker)));
+        for event in within(run.index.link(client, broker), wait.period.widened(MIN_WAIT))
+            .filter(is_rejection)
+        {
+            wait.add(run.period(event, Some(event)).widened(MIN_WAIT), |_| {
+                causes::link_failure(run, event, (client, broker))
+            });
         }
     }
 }
 
-/// Returns the periods in which each producer had sent records to a partition but received no acknowledgment.
+/// Returns the periods in which each producer had sent records to a partition but received no
+/// acknowledgment.
 fn write_stalls(run: &Run<'_>, partition: TopicPartition) -> Vec<(ProcessId, Period)> {
-    let (mut found, mut producers) = (Vec::new(), BTreeMap::<ProcessId, (BTreeSet<_>, Period, Instant)>::new());
+    let (mut found, mut producers) =
+        (Vec::new(), BTreeMap::<ProcessId, (BTreeSet<_>, Period, Instant)>::new());
     let closed = |(pending, period, end): &(BTreeSet<_>, Period, Instant)| {
         if pending.is_empty() { *period } else { Period::new(period.from, *end) }
     };
@@ -233,12 +318,19 @@ fn write_stalls(run: &Run<'_>, partition: TopicPartition) -> Vec<(ProcessId, Per
             (
                 BTreeSet::new(),
                 Period::new(event.at, event.at),
-                run.period(event, after(run.index.processes.get(event.process), event.step).find(|event| is_end(event))).to,
+                run.period(
+                    event,
+                    after(run.index.processes.get(event.process), event.step)
+                        .find(|event| is_end(event)),
+                )
+                .to,
             )
         };
         let state = producers.entry(event.process).or_insert_with(start);
         // A producer that has no pending send and sends nothing for a while is not waiting.
-        if event.at > state.2 || (state.0.is_empty() && event.at.since(state.1.to) >= state.1.length()) {
+        if event.at > state.2
+            || (state.0.is_empty() && event.at.since(state.1.to) >= state.1.length())
+        {
             found.push((event.process, closed(&std::mem::replace(state, start()))));
         }
         let (pending, period, _) = state;
@@ -275,22 +367,35 @@ fn write_stalls(run: &Run<'_>, partition: TopicPartition) -> Vec<(ProcessId, Per
 /// Adds the periods in which one of a producer's sends was stalled.
 pub(super) fn pending_writes(run: &Run<'_>, wait: &mut Wait, producer: ProcessId) {
     for stall in by_producer(run, producer) {
-        wait.depend(stall.period, |wait| write_blockers(run, wait, producer, stall.partition), |cause| cause);
+        wait.depend(
+            stall.period,
+            |wait| write_blockers(run, wait, producer, stall.partition),
+            |cause| cause,
+        );
     }
 }
 
 fn by_producer(run: &Run<'_>, producer: ProcessId) -> Vec<Stall> {
-    let in_partition =
-        |partition| write_stalls(run, partition).into_iter().map(move |(producer, period)| (producer, Stall { partition, period }));
-    let all = run.write_stalls.get_or_init(|| run.index.sends.iter().flat_map(|(partition, _)| in_partition(partition)).collect());
+    let in_partition = |partition| {
+        write_stalls(run, partition)
+            .into_iter()
+            .map(move |(producer, period)| (producer, Stall { partition, period }))
+    };
+    let all = run.write_stalls.get_or_init(|| {
+        run.index.sends.iter().flat_map(|(partition, _)| in_partition(partition)).collect()
+    });
     all.iter().filter(|(other, _)| *other == producer).map(|(_, stall)| *stall).collect()
 }
 
 /// Adds the periods in which an application waited for its output records or its transaction.
 pub(super) fn output(run: &Run<'_>, wait: &mut Wait, application: ProcessId) {
     let describe = |cause| {
-        Mechanism::new("blocked-output", format!("{} waited for its output to be written.", run.name(application)), [])
-            .and(Some(cause))
+        Mechanism::new(
+            "blocked-output",
+            format!("{} waited for its output to be written.", run.name(application)),
+            [],
+        )
+        .and(Some(cause))
     };
     wait.depend(wait.period, |wait| pending_writes(run, wait, application), describe);
     for (call, period) in transactions::slow_calls(run, application) {
@@ -303,32 +408,51 @@ pub(super) fn writes(run: &Run<'_>) -> Vec<Incident> {
     for summary in &run.summary.producers {
         let (name, count) = (&summary.client, found.len());
         let Some(producer) = run.process(name) else { continue };
-        let incident =
-            |period, symptom, mechanism| Incident::lasting(IncidentKind::StalledWrites, name, period, symptom, mechanism);
+        let incident = |period, symptom, mechanism| {
+            Incident::lasting(IncidentKind::StalledWrites, name, period, symptom, mechanism)
+        };
         let why = |stall: &Stall| {
             explain(stall.period, |wait| {
                 write_blockers(run, wait, producer, stall.partition);
                 bootstrap(run, wait, producer);
             })
         };
-        found.extend(explain_longest(run, by_producer(run, producer), why, |partition, period, mechanism| {
-            incident(period, format!("{name} received no acknowledgment from {partition} {period}."), mechanism)
-        }));
+        found.extend(explain_longest(
+            run,
+            by_producer(run, producer),
+            why,
+            |partition, period, mechanism| {
+                incident(
+                    period,
+                    format!("{name} received no acknowledgment from {partition} {period}."),
+                    mechanism,
+                )
+            },
+        ));
         for (call, period) in transactions::slow_calls(run, producer) {
-            let Fact::Client(ClientFact::TransactionCalled { call: method, .. }) = call.fact else { continue };
+            let Fact::Client(ClientFact::TransactionCalled { call: method, .. }) = call.fact else {
+                continue;
+            };
             let mechanism = explain(period, |wait| transactions::call_blockers(run, wait, call));
-            let is_listed = found
-                .iter()
-                .skip(count)
-                .any(|other| other.period.intersection(period).is_some_and(|both| both.length().0 * 2 > period.length().0));
+            let is_listed = found.iter().skip(count).any(|other| {
+                other
+                    .period
+                    .intersection(period)
+                    .is_some_and(|both| both.length().0 * 2 > period.length().0)
+            });
             if !is_listed && !is_routine(run, mechanism.as_ref(), period) {
                 found.push(
-                    incident(period, format!("{name} was blocked in {} {period}.", method.text()), mechanism)
-                        .with_evidence([call.step]),
+                    incident(
+                        period,
+                        format!("{name} was blocked in {} {period}.", method.text()),
+                        mechanism,
+                    )
+                    .with_evidence([call.step]),
                 );
             }
         }
-        let (start, slowest) = (Period::from(summary.without_sends), Period::from(summary.longest_send));
+        let (start, slowest) =
+            (Period::from(summary.without_sends), Period::from(summary.longest_send));
         if start.length() >= MIN_WAIT
             && let Some(cause) = explain(start, |wait| bootstrap(run, wait, producer))
         {
@@ -336,11 +460,17 @@ pub(super) fn writes(run: &Run<'_>) -> Vec<Incident> {
         }
         if found.len() == count && slowest.length() >= MIN_WAIT {
             let mut partitions = run.index.sends.iter().filter(|(_, events)| {
-                within(events, Period::new(slowest.from, slowest.from)).any(|event| event.process == producer)
+                within(events, Period::new(slowest.from, slowest.from))
+                    .any(|event| event.process == producer)
             });
-            let mechanism = partitions.find_map(|(partition, _)| why(&Stall { partition, period: slowest }));
+            let mechanism =
+                partitions.find_map(|(partition, _)| why(&Stall { partition, period: slowest }));
             if !is_routine(run, mechanism.as_ref(), slowest) {
-                found.push(incident(slowest, format!("A send of {name} waited {slowest}."), mechanism));
+                found.push(incident(
+                    slowest,
+                    format!("A send of {name} waited {slowest}."),
+                    mechanism,
+                ));
             }
         }
     }
@@ -349,25 +479,42 @@ pub(super) fn writes(run: &Run<'_>) -> Vec<Incident> {
 
 /// Lists the partitions without a leader and the replicas that did not return to the ISR.
 pub(super) fn partitions(run: &Run<'_>) -> Vec<Incident> {
-    let longest = run
-        .summary
-        .topics
-        .iter()
-        .filter_map(|topic| Some(Stall { partition: run.partition(&topic.partition)?, period: topic.without_leader.into() }));
+    let longest = run.summary.topics.iter().filter_map(|topic| {
+        Some(Stall {
+            partition: run.partition(&topic.partition)?,
+            period: topic.without_leader.into(),
+        })
+    });
     let mut stalls: Vec<Stall> = longest.collect();
     for (partition, _) in run.index.metadata.iter() {
         let states = run.states(partition, Period::new(Instant::ZERO, run.end));
-        stalls.extend(states.iter().filter(|state| state.leader.is_none()).map(|state| Stall { partition, period: state.period }));
+        stalls.extend(
+            states
+                .iter()
+                .filter(|state| state.leader.is_none())
+                .map(|state| Stall { partition, period: state.period }),
+        );
     }
     // An internal topic matters only through the clients that wait for it.
     stalls.retain(|stall| !is_internal(&run.topic_name(stall.partition)));
-    let why = |stall: &Stall| explain(stall.period, |wait| partition_waits::leadership(run, wait, stall.partition, &[], &[]));
+    let why = |stall: &Stall| {
+        explain(stall.period, |wait| {
+            partition_waits::leadership(run, wait, stall.partition, &[], &[])
+        })
+    };
     let mut found = explain_longest(run, stalls, why, |name, period, mechanism| {
-        Incident::lasting(IncidentKind::NoLeader, name, period, format!("{name} had no leader {period}."), mechanism)
+        Incident::lasting(
+            IncidentKind::NoLeader,
+            name,
+            period,
+            format!("{name} had no leader {period}."),
+            mechanism,
+        )
     });
     for replicas in &run.summary.health.out_of_sync {
-        let Some((broker, partition)) =
-            run.process(&replicas.broker).zip(replicas.partitions.first().and_then(|name| run.partition(name)))
+        let Some((broker, partition)) = run
+            .process(&replicas.broker)
+            .zip(replicas.partitions.first().and_then(|name| run.partition(name)))
         else {
             continue;
         };

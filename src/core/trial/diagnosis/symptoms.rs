@@ -7,8 +7,8 @@ use super::groups::Group;
 use super::run::Run;
 use super::waits::MIN_WAIT;
 use super::{
-    Incident, IncidentKind, Mechanism, hypotheses, losses, quorum, read_stalls, reads, rebalances, retention, sends, shares,
-    stalls, transactions,
+    Incident, IncidentKind, Mechanism, hypotheses, losses, quorum, read_stalls, reads, rebalances,
+    retention, sends, shares, stalls, transactions,
 };
 use crate::check::{Status, Violation};
 use crate::config::Variants;
@@ -33,7 +33,10 @@ const DESCRIBED_CHECKS: &[(IncidentKind, &[&str])] = &[
     (IncidentKind::Skipped, &["processed-at-least-once", "no-poll-skip", "fetched-offset"]),
     (IncidentKind::Duplicated, &["no-duplicates"]),
     (IncidentKind::Reordered, &["offset-order"]),
-    (IncidentKind::Reprocessed, &["processed-at-most-once", "fetched-offset", "committed-kept", "leader-completeness"]),
+    (
+        IncidentKind::Reprocessed,
+        &["processed-at-most-once", "fetched-offset", "committed-kept", "leader-completeness"],
+    ),
     (IncidentKind::HangingTransaction, &["stable-offset-advances"]),
     (IncidentKind::StalledReads, &["converges", "healthy"]),
     (IncidentKind::StalledWrites, &["converges", "healthy"]),
@@ -44,7 +47,8 @@ const DESCRIBED_CHECKS: &[(IncidentKind, &[&str])] = &[
     (IncidentKind::Rebalances, &["converges", "healthy"]),
 ];
 
-/// Returns the incidents, with the most severe first. If `only` is set, incidents of other kinds may be missing.
+/// Returns the incidents, with the most severe first. If `only` is set, incidents of other kinds
+/// may be missing.
 pub(super) fn incidents(run: &Run<'_>, only: Option<IncidentKind>) -> Vec<Incident> {
     use IncidentKind as Kind;
     let needs = |kinds: &[Kind]| only.is_none_or(|kind| kinds.contains(&kind));
@@ -62,7 +66,11 @@ pub(super) fn incidents(run: &Run<'_>, only: Option<IncidentKind>) -> Vec<Incide
         (&[Kind::DeletedEarly, Kind::NeverDeleted, Kind::TimestampsGoBack], retention::incidents),
         (&[Kind::Skipped, Kind::Reprocessed, Kind::StalledReads], shares::incidents),
     ];
-    let mut found: Vec<Incident> = sources.iter().filter(|(kinds, _)| needs(kinds)).flat_map(|(_, source)| source(run)).collect();
+    let mut found: Vec<Incident> = sources
+        .iter()
+        .filter(|(kinds, _)| needs(kinds))
+        .flat_map(|(_, source)| source(run))
+        .collect();
     for summary in &run.summary.readers {
         let group = Group::new(run, summary);
         if needs(&[Kind::Skipped]) {
@@ -86,15 +94,17 @@ pub(super) fn incidents(run: &Run<'_>, only: Option<IncidentKind>) -> Vec<Incide
     found
 }
 
-/// Orders damaged data before delays, and delays before the health of the cluster. Among the delays, a failed send counts as ten seconds
-/// and a repeated record as a second.
+/// Orders damaged data before delays, and delays before the health of the cluster. Among the
+/// delays, a failed send counts as ten seconds and a repeated record as a second.
 fn severity(incident: &Incident) -> (u8, Option<IncidentKind>, Reverse<u64>) {
     let delay = |weight| (1, None, Reverse(incident.size.saturating_mul(weight)));
     match incident.kind {
         kind if incident.is_minor || kind >= IncidentKind::NeverDeleted => {
             (2 + u8::from(incident.is_minor), Some(kind), Reverse(incident.size))
         }
-        kind if kind < IncidentKind::Reprocessed || incident.check == Some("processed-at-most-once") => {
+        kind if kind < IncidentKind::Reprocessed
+            || incident.check == Some("processed-at-most-once") =>
+        {
             (0, Some(kind), Reverse(incident.size))
         }
         IncidentKind::Reprocessed => delay(MIN_WAIT.0),
@@ -109,35 +119,74 @@ fn add_violations(run: &Run<'_>, found: &mut Vec<Incident>) {
     let mut seen = BTreeSet::new();
     let is_reported = |violation: &&Violation| {
         violation.known_bug().is_some()
-            || run.checks.iter().any(|check| check.name == violation.check && check.status == Status::Violated)
+            || run
+                .checks
+                .iter()
+                .any(|check| check.name == violation.check && check.status == Status::Violated)
     };
-    for violation in run.verdict.violations.iter().filter(is_reported).filter(|violation| seen.insert(violation.check)) {
+    for violation in run
+        .verdict
+        .violations
+        .iter()
+        .filter(is_reported)
+        .filter(|violation| seen.insert(violation.check))
+    {
         let describes = |incident: &&mut Incident| {
-            DESCRIBED_CHECKS.iter().any(|(kind, checks)| *kind == incident.kind && checks.contains(&violation.check))
+            DESCRIBED_CHECKS
+                .iter()
+                .any(|(kind, checks)| *kind == incident.kind && checks.contains(&violation.check))
         };
         // A failure to recover belongs only to a wait that had not ended by then.
-        let is_current = |incident: &&mut Incident| violation.check != "converges" || incident.period.to >= violation.at;
-        if let Some(incident) = found.iter_mut().filter(describes).filter(is_current).max_by_key(|incident| incident.size) {
-            incident.check = incident.check.filter(|_| violation.check != "processed-at-most-once").or(Some(violation.check));
+        let is_current = |incident: &&mut Incident| {
+            violation.check != "converges" || incident.period.to >= violation.at
+        };
+        if let Some(incident) = found
+            .iter_mut()
+            .filter(describes)
+            .filter(is_current)
+            .max_by_key(|incident| incident.size)
+        {
+            incident.check = incident
+                .check
+                .filter(|_| violation.check != "processed-at-most-once")
+                .or(Some(violation.check));
             if violation.known_bug().is_some() {
-                incident.mechanism =
-                    incident.mechanism.take().map(|found| found.and(excuse(violation))).or_else(|| excuse(violation));
+                incident.mechanism = incident
+                    .mechanism
+                    .take()
+                    .map(|found| found.and(excuse(violation)))
+                    .or_else(|| excuse(violation));
             }
             continue;
         }
         let is_late = ["atomic-transactions", "read-committed"].contains(&violation.check)
             && run.scenario.variants.transactions != Variants::default().transactions;
-        let mechanism = is_late.then(|| transactions::late_request(run, violation)).flatten().or_else(|| excuse(violation));
+        let mechanism = is_late
+            .then(|| transactions::late_request(run, violation))
+            .flatten()
+            .or_else(|| excuse(violation));
         let symptom = format!("Violation of {}: {}", violation.check, violation.detail);
-        let incident = Incident::new(IncidentKind::Violation, violation.check, (violation.at, 1), symptom, mechanism);
+        let incident = Incident::new(
+            IncidentKind::Violation,
+            violation.check,
+            (violation.at, 1),
+            symptom,
+            mechanism,
+        );
         let steps = [violation.earlier_step, violation.step]
             .into_iter()
             .flatten()
             .filter(|step| event_at(run.events, *step).is_some_and(Event::is_key_event));
-        let (check, is_minor) = (Some(violation.check), ["healthy", "converges"].contains(&violation.check));
+        let (check, is_minor) =
+            (Some(violation.check), ["healthy", "converges"].contains(&violation.check));
         found.push(
-            Incident { check, is_minor, hypotheses: hypotheses::for_violation(run, violation).into_iter().collect(), ..incident }
-                .with_evidence(steps),
+            Incident {
+                check,
+                is_minor,
+                hypotheses: hypotheses::for_violation(run, violation).into_iter().collect(),
+                ..incident
+            }
+            .with_evidence(steps),
         );
     }
 }

@@ -10,31 +10,48 @@ use crate::event::keys::escaped;
 /// The number of faults that the text of a trigger lists.
 const FAULTS_MAX: usize = 6;
 
-/// A label such as `Cause` and its text. A row with an empty label continues the previous row. The text is not escaped.
+/// A label such as `Cause` and its text. A row with an empty label continues the previous row. The
+/// text is not escaped.
 type Row = (&'static str, String);
 
 impl Incident {
     /// Returns the explanation of the mechanism, or a sentence that says that the cause is unknown.
     #[must_use]
     pub fn cause(&self) -> &str {
-        self.mechanism.as_ref().map_or("The cause is unknown, because no rule matches the events.", |found| &found.explanation)
+        self.mechanism
+            .as_ref()
+            .map_or("The cause is unknown, because no rule matches the events.", |found| {
+                &found.explanation
+            })
     }
 
     /// Returns the labeled rows that follow the symptom.
     #[doc(hidden)]
     #[must_use]
     pub fn rows(&self) -> Vec<Row> {
-        [vec![("Cause", self.cause().to_owned())], self.step_rows(), self.trigger_rows(), self.fix_rows()].concat()
+        [
+            vec![("Cause", self.cause().to_owned())],
+            self.step_rows(),
+            self.trigger_rows(),
+            self.fix_rows(),
+        ]
+        .concat()
     }
 
     #[doc(hidden)]
     #[must_use]
     pub fn step_rows(&self) -> Vec<Row> {
-        let width = self.timeline.iter().map(|line| line.subject.chars().count()).max().unwrap_or(0);
+        let width =
+            self.timeline.iter().map(|line| line.subject.chars().count()).max().unwrap_or(0);
         let time_width = self.timeline.last().map_or(0, |line| line.at.to_string().len());
         let lines = self.timeline.iter().map(|line| {
             let ellipsis = if line.mark.is_none() { "… " } else { "" };
-            format!("{:>time_width$}  {:<width$}  {ellipsis}{}", line.at.to_string(), line.subject, line.text)
+            format!(
+                "{:>time_width$}  {:<width$}  {ellipsis}{}",
+                line.at.to_string(),
+                line.subject,
+                line.text
+            )
         });
         labeled(if self.mechanism.is_some() { "Steps" } else { "Events" }, lines)
     }
@@ -47,12 +64,25 @@ impl Incident {
             Trigger::Minimal(faults) => match faults.len() {
                 0 => ("The incident also occurs without any fault.", &[][..]),
                 1 => ("The incident occurs with only this fault, and not without it:", &faults[..]),
-                _ => ("The incident occurs with only these faults, and needs each of them:", &faults[..]),
+                _ => (
+                    "The incident occurs with only these faults, and needs each of them:",
+                    &faults[..],
+                ),
             },
-            Trigger::Sufficient(faults) => ("These faults are enough, but it is not confirmed that each is needed:", &faults[..]),
+            Trigger::Sufficient(faults) => (
+                "These faults are enough, but it is not confirmed that each is needed:",
+                &faults[..],
+            ),
         };
-        let omitted = (faults.len() > FAULTS_MAX).then(|| format!("… {}", counted(faults.len() - FAULTS_MAX, "more fault")));
-        labeled("Trigger", [text.to_owned()].into_iter().chain(faults.iter().take(FAULTS_MAX).cloned()).chain(omitted))
+        let omitted = (faults.len() > FAULTS_MAX)
+            .then(|| format!("… {}", counted(faults.len() - FAULTS_MAX, "more fault")));
+        labeled(
+            "Trigger",
+            [text.to_owned()]
+                .into_iter()
+                .chain(faults.iter().take(FAULTS_MAX).cloned())
+                .chain(omitted),
+        )
     }
 
     #[doc(hidden)]
@@ -62,7 +92,9 @@ impl Incident {
         let mut rows: Vec<Row> = advice.map(|text| ("Advice", text)).into_iter().collect();
         match &self.fix {
             Some(fix) => rows.extend([("Fix", fix.to_string()), ("Cost", fix.cost.to_owned())]),
-            None if rows.is_empty() => rows.push(("Fix", "No setting that prevents this incident was found.".to_owned())),
+            None if rows.is_empty() => {
+                rows.push(("Fix", "No setting that prevents this incident was found.".to_owned()))
+            }
             None => {}
         }
         rows
@@ -80,9 +112,15 @@ impl fmt::Display for Remedy {
         let effect = if self.only_shortens { "at least halves" } else { "prevents" };
         match self.seeds {
             0 => write!(f, "{action}. This fix is not confirmed."),
-            seeds if self.is_confirmed() => write!(f, "{action}. This {effect} the incident with {seeds} of {seeds} seeds."),
+            seeds if self.is_confirmed() => {
+                write!(f, "{action}. This {effect} the incident with {seeds} of {seeds} seeds.")
+            }
             seeds => {
-                write!(f, "{action}. This {effect} the incident with {}, but is not confirmed with more.", counted(seeds, "seed"))
+                write!(
+                    f,
+                    "{action}. This {effect} the incident with {}, but is not confirmed with more.",
+                    counted(seeds, "seed")
+                )
             }
         }
     }
@@ -91,12 +129,16 @@ impl fmt::Display for Remedy {
 impl fmt::Display for Incident {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&escaped(self.symptom.as_bytes()))?;
-        self.rows().iter().try_for_each(|(label, text)| write!(f, "\n  {label:<9}{}", escaped(text.as_bytes())))
+        self.rows()
+            .iter()
+            .try_for_each(|(label, text)| write!(f, "\n  {label:<9}{}", escaped(text.as_bytes())))
     }
 }
 
 impl fmt::Display for Diagnosis {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.incidents.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n\n"))
+        f.write_str(
+            &self.incidents.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n\n"),
+        )
     }
 }

@@ -10,8 +10,9 @@ use super::{Incident, IncidentKind, Mechanism, causes, partition_waits, quorum, 
 use crate::check::Violation;
 use crate::error::ErrorCode;
 use crate::event::{
-    ApiKey, ClientFact, ControllerFact, Event, Fact, LogFact, NetworkFact, OFFSETS_TOPIC, TRANSACTIONS_TOPIC, TransactionCall,
-    TransactionFact, TransactionFacts, TransactionState, counted, is_internal,
+    ApiKey, ClientFact, ControllerFact, Event, Fact, LogFact, NetworkFact, OFFSETS_TOPIC,
+    TRANSACTIONS_TOPIC, TransactionCall, TransactionFact, TransactionFacts, TransactionState,
+    counted, is_internal,
 };
 use crate::ids::{ProcessId, TopicPartition};
 use crate::time::Duration;
@@ -20,7 +21,8 @@ use crate::time::Duration;
 const MIN_OPEN: Duration = Duration::from_secs(2);
 /// The number of open transactions, and of slow calls of a producer, that are explained.
 const EXPLAINED_MAX: usize = 8;
-const APIS: &[ApiKey] = &[ApiKey::InitProducerId, ApiKey::AddPartitionsToTxn, ApiKey::AddOffsetsToTxn, ApiKey::EndTxn];
+const APIS: &[ApiKey] =
+    &[ApiKey::InitProducerId, ApiKey::AddPartitionsToTxn, ApiKey::AddOffsetsToTxn, ApiKey::EndTxn];
 
 fn state(event: &Event) -> Option<&TransactionFacts> {
     if let Fact::Transaction(TransactionFact::TransactionChanged { now, .. })
@@ -32,23 +34,33 @@ fn state(event: &Event) -> Option<&TransactionFacts> {
     }
 }
 
-/// Adds the periods in which the coordinator of a transactional ID was unavailable, or was still writing markers.
+/// Adds the periods in which the coordinator of a transactional ID was unavailable, or was still
+/// writing markers.
 pub(super) fn coordinator(run: &Run<'_>, wait: &mut Wait, id: &str, clients: &[ProcessId]) {
     partition_waits::coordinator(run, wait, (TRANSACTIONS_TOPIC, id), clients, APIS);
     let is_prepared = |event: &Event| state(event).map(|now| now.state.is_prepared());
-    for (start, end) in
-        periods(run.index.transactions.get(id), |event| is_prepared(event) == Some(true), |event| is_prepared(event) == Some(false))
-    {
+    for (start, end) in periods(
+        run.index.transactions.get(id),
+        |event| is_prepared(event) == Some(true),
+        |event| is_prepared(event) == Some(false),
+    ) {
         wait.add(run.period(start, end), |period| {
             let cause = explain(period, |wait| {
                 for partition in state(start).iter().flat_map(|now| &now.partitions) {
-                    partition_waits::leadership(run, wait, *partition, &[start.process], &[ApiKey::WriteTxnMarkers]);
+                    partition_waits::leadership(
+                        run,
+                        wait,
+                        *partition,
+                        &[start.process],
+                        &[ApiKey::WriteTxnMarkers],
+                    );
                     partition_waits::replication(run, wait, *partition);
                 }
             });
             Mechanism::new(
                 "transaction-markers",
-                "The coordinator completes a transaction only when every partition has acknowledged its marker.",
+                "The coordinator completes a transaction only when every partition has \
+                 acknowledged its marker.",
                 [start.step],
             )
             .with_steps(end.map(|end| end.step))
@@ -62,7 +74,9 @@ fn boundaries<'a>(run: &Run<'a>, partition: TopicPartition) -> Vec<(&'a Event, O
     let (mut found, mut open) = (Vec::new(), BTreeMap::new());
     for &event in run.index.logs.get(partition) {
         match event.fact {
-            Fact::Log(LogFact::TransactionBegan { producer, first, .. }) => _ = open.entry(producer).or_insert((event, first)),
+            Fact::Log(LogFact::TransactionBegan { producer, first, .. }) => {
+                _ = open.entry(producer).or_insert((event, first))
+            }
             Fact::Log(LogFact::TransactionEnded { producer, .. }) => {
                 found.extend(open.remove(&producer).map(|(start, _)| (start, Some(event))));
             }
@@ -72,9 +86,13 @@ fn boundaries<'a>(run: &Run<'a>, partition: TopicPartition) -> Vec<(&'a Event, O
             _ => {}
         }
     }
-    let deletion = run.index.control.iter().find(
-        |event| matches!(&event.fact, Fact::Controller(ControllerFact::TopicDeleted { topic, .. }) if *topic == partition.topic),
-    );
+    let deletion = run.index.control.iter().find(|event| {
+        matches!(
+            &event.fact,
+            Fact::Controller(ControllerFact::TopicDeleted { topic, .. })
+                if *topic == partition.topic
+        )
+    });
     found.extend(open.into_values().map(|(start, _)| (start, deletion.copied())));
     found
 }
@@ -88,10 +106,11 @@ pub(super) fn open(run: &Run<'_>, wait: &mut Wait, partition: TopicPartition) {
         }
         wait.add(run.period(start, end), |_| {
             let text = if is_internal(&run.topic_name(partition)) {
-                "The new owner of a partition waits until a transaction with offsets of its group has ended."
+                "The new owner of a partition waits until a transaction with offsets of its group \
+                 has ended."
             } else {
-                "With isolation.level=read_committed, a consumer reads nothing beyond the first record of an open \
-             transaction."
+                "With isolation.level=read_committed, a consumer reads nothing beyond the first \
+                 record of an open transaction."
             };
             Mechanism::new("open-transaction", text, [start.step])
                 .with_steps(end.map(|end| end.step))
@@ -101,17 +120,18 @@ pub(super) fn open(run: &Run<'_>, wait: &mut Wait, partition: TopicPartition) {
 }
 
 fn stayed_open(run: &Run<'_>, start: &Event, end: Option<&Event>) -> Option<Mechanism> {
-    let Fact::Log(LogFact::TransactionBegan { partition, producer, .. }) = start.fact else { return None };
-    let (id, events) = run
-        .index
-        .transactions
-        .iter()
-        .find(|(_, events)| events.iter().any(|event| state(event).is_some_and(|now| now.producer.id == producer)))?;
-    let (change, now) = before(events, start.step).find_map(|event| Some((event, state(event)?)))?;
+    let Fact::Log(LogFact::TransactionBegan { partition, producer, .. }) = start.fact else {
+        return None;
+    };
+    let (id, events) = run.index.transactions.iter().find(|(_, events)| {
+        events.iter().any(|event| state(event).is_some_and(|now| now.producer.id == producer))
+    })?;
+    let (change, now) =
+        before(events, start.step).find_map(|event| Some((event, state(event)?)))?;
     let period = run.period(start, end);
     if now.state != TransactionState::Ongoing || !now.partitions.contains(&partition) {
-        let text = "A Produce request arrived after its transaction had ended. The leader opened a new transaction, \
-             which the coordinator does not know about and never ends.";
+        let text = "A Produce request arrived after its transaction had ended. The leader opened \
+                    a new transaction, which the coordinator does not know about and never ends.";
         return Some(
             Mechanism::new("late-write", text, [change.step, start.step])
                 .with_advice("Abort the hanging transaction with kafka-transactions.sh."),
@@ -122,36 +142,59 @@ fn stayed_open(run: &Run<'_>, start: &Event, end: Option<&Event>) -> Option<Mech
         .map(|event| event.process);
     let ongoing = run.period(
         start,
-        after(events, start.step).find(|event| state(event).is_some_and(|now| now.state != TransactionState::Ongoing)),
+        after(events, start.step)
+            .find(|event| state(event).is_some_and(|now| now.state != TransactionState::Ongoing)),
     );
     let interval = run.scenario.cluster.config.transaction_abort_interval;
     let cause = explain(period, |wait| {
         if let Some(client) = client {
             let text = format!(
-                "The transaction stays open until a producer with the same transactional.id starts, or until the \
-             coordinator notices that transaction.timeout.ms ({}) has passed.",
+                "The transaction stays open until a producer with the same transactional.id \
+                 starts, or until the coordinator notices that transaction.timeout.ms ({}) has \
+                 passed.",
                 seconds(now.timeout)
             );
             let shorter = fraction(period.length(), 5);
             let settings = [
-                run.for_producer(client, &format!("transaction.timeout.ms={}", shorter.min(now.timeout.as_millis()))),
-                format!("transaction.abort.timed.out.transaction.cleanup.interval.ms={}", shorter.min(interval.as_millis())),
+                run.for_producer(
+                    client,
+                    &format!("transaction.timeout.ms={}", shorter.min(now.timeout.as_millis())),
+                ),
+                format!(
+                    "transaction.abort.timed.out.transaction.cleanup.interval.ms={}",
+                    shorter.min(interval.as_millis())
+                ),
             ];
-            let timeout = Mechanism::new("transaction-timeout", text, [])
-                .with_fix(settings, "The coordinator then also aborts a transaction that is only slow.");
-            wait.depend(ongoing, |wait| causes::process(run, wait, client), |cause| timeout.clone().caused_by(Some(cause)));
+            let timeout = Mechanism::new("transaction-timeout", text, []).with_fix(
+                settings,
+                "The coordinator then also aborts a transaction that is only slow.",
+            );
+            wait.depend(
+                ongoing,
+                |wait| causes::process(run, wait, client),
+                |cause| timeout.clone().caused_by(Some(cause)),
+            );
             let call = after(events, start.step).find(|event| {
                 matches!(
                     &event.fact,
                     Fact::Client(ClientFact::TransactionCalled {
-                        call: TransactionCall::Commit | TransactionCall::Abort | TransactionCall::Init,
+                        call: TransactionCall::Commit
+                            | TransactionCall::Abort
+                            | TransactionCall::Init,
                         ..
                     })
                 )
             });
-            let stop = after(run.index.processes.get(client), start.step).find(|event| is_end(event));
-            let text = format!("{} kept its transaction open without committing or aborting it.", run.name(client));
-            let working = Period::new(start.at, run.period(start, call).to.min(run.period(start, stop).to).min(ongoing.to));
+            let stop =
+                after(run.index.processes.get(client), start.step).find(|event| is_end(event));
+            let text = format!(
+                "{} kept its transaction open without committing or aborting it.",
+                run.name(client)
+            );
+            let working = Period::new(
+                start.at,
+                run.period(start, call).to.min(run.period(start, stop).to).min(ongoing.to),
+            );
             wait.depend(ongoing, |wait| stalls::pending_writes(run, wait, client), |cause| cause);
             wait.add(working, |_| {
                 Mechanism::new("long-transaction", text, [])
@@ -180,15 +223,30 @@ pub(super) fn hanging(run: &Run<'_>) -> Vec<Incident> {
             && found.len() < EXPLAINED_MAX
             && found.iter().all(|other| other.period.intersection(period).is_none())
         {
-            let symptom =
-                format!("A transaction was open in {name} {period}{}.", if end.is_none() { ", and never ended" } else { "" });
+            let symptom = format!(
+                "A transaction was open in {name} {period}{}.",
+                if end.is_none() { ", and never ended" } else { "" }
+            );
             let cause = stayed_open(run, start, end);
-            let is_minor = end
-                .is_some_and(|event| matches!(&event.fact, Fact::Log(LogFact::TransactionEnded { is_committed: true, .. })))
-                && cause.as_ref().is_some_and(|cause| cause.rule == "long-transaction");
+            let is_minor =
+                end.is_some_and(|event| {
+                    matches!(
+                        &event.fact,
+                        Fact::Log(LogFact::TransactionEnded { is_committed: true, .. })
+                    )
+                }) && cause.as_ref().is_some_and(|cause| cause.rule == "long-transaction");
             found.push(
-                Incident { is_minor, ..Incident::lasting(IncidentKind::HangingTransaction, &name, period, symptom, cause) }
-                    .with_evidence([start.step]),
+                Incident {
+                    is_minor,
+                    ..Incident::lasting(
+                        IncidentKind::HangingTransaction,
+                        &name,
+                        period,
+                        symptom,
+                        cause,
+                    )
+                }
+                .with_evidence([start.step]),
             );
         }
     }
@@ -199,7 +257,13 @@ pub(super) fn hanging(run: &Run<'_>) -> Vec<Incident> {
 pub(super) fn slow_calls<'a>(run: &Run<'a>, producer: ProcessId) -> Vec<(&'a Event, Period)> {
     let calls = periods(
         run.index.clients.get(producer),
-        |event| matches!(&event.fact, Fact::Client(ClientFact::TransactionCalled { call, .. }) if *call != TransactionCall::Begin),
+        |event| {
+            matches!(
+                &event.fact,
+                Fact::Client(ClientFact::TransactionCalled { call, .. })
+                    if *call != TransactionCall::Begin
+            )
+        },
         |event| {
             matches!(
                 &event.fact,
@@ -209,7 +273,9 @@ pub(super) fn slow_calls<'a>(run: &Run<'a>, producer: ProcessId) -> Vec<(&'a Eve
             )
         },
     );
-    let stop = |call: &Event| after(run.index.processes.get(producer), call.step).find(|event| is_end(event));
+    let stop = |call: &Event| {
+        after(run.index.processes.get(producer), call.step).find(|event| is_end(event))
+    };
     let mut calls: Vec<_> = calls
         .into_iter()
         .map(|(call, end)| (call, run.period(call, end).min(run.period(call, stop(call)))))
@@ -221,14 +287,23 @@ pub(super) fn slow_calls<'a>(run: &Run<'a>, producer: ProcessId) -> Vec<(&'a Eve
 }
 
 pub(super) fn call_blockers(run: &Run<'_>, wait: &mut Wait, call: &Event) {
-    let Fact::Client(ClientFact::TransactionCalled { id, call: method, .. }) = &call.fact else { return };
+    let Fact::Client(ClientFact::TransactionCalled { id, call: method, .. }) = &call.fact else {
+        return;
+    };
     causes::process(run, wait, call.process);
     stalls::pending_writes(run, wait, call.process);
     coordinator(run, wait, id, &[call.process]);
     if *method == TransactionCall::SendOffsets
-        && let Some(group) = run.consumer(call.process).and_then(|spec| spec.setup.config.group_id.as_deref())
+        && let Some(group) =
+            run.consumer(call.process).and_then(|spec| spec.setup.config.group_id.as_deref())
     {
-        partition_waits::coordinator(run, wait, (OFFSETS_TOPIC, group), &[call.process], &[ApiKey::TxnOffsetCommit]);
+        partition_waits::coordinator(
+            run,
+            wait,
+            (OFFSETS_TOPIC, group),
+            &[call.process],
+            &[ApiKey::TxnOffsetCommit],
+        );
     }
     if *method == TransactionCall::Init {
         quorum::outages(run, wait);
@@ -239,9 +314,12 @@ pub(super) fn call_blockers(run: &Run<'_>, wait: &mut Wait, call: &Event) {
 /// Explains why the coordinator no longer accepted a producer's transaction at `failure`.
 pub(super) fn failure(run: &Run<'_>, failure: &Event) -> Option<Mechanism> {
     let (producer, name) = (failure.process, run.name(failure.process));
-    let Fact::Client(ClientFact::TransactionCalled { id, .. }) = &before(run.index.clients.get(producer), failure.step)
-        .find(|event| matches!(&event.fact, Fact::Client(ClientFact::TransactionCalled { .. })))?
-        .fact
+    let Fact::Client(ClientFact::TransactionCalled { id, .. }) =
+        &before(run.index.clients.get(producer), failure.step)
+            .find(|event| {
+                matches!(&event.fact, Fact::Client(ClientFact::TransactionCalled { .. }))
+            })?
+            .fact
     else {
         return None;
     };
@@ -254,35 +332,49 @@ pub(super) fn failure(run: &Run<'_>, failure: &Event) -> Option<Mechanism> {
                 ..
             }) if event.process == producer => return None,
             Fact::Client(ClientFact::TransactionCalled { call: TransactionCall::Init, .. })
-            | Fact::Client(ClientFact::TransactionReturned { call: TransactionCall::Init, code: None, .. })
-                if event.process != producer =>
-            {
-                let text = format!("{} started with the same transactional.id, which fenced {name}.", run.name(event.process));
-                return Some(Mechanism::new("shared-transactional-id", text, [event.step]).with_fix(
-                    [run.for_producer(producer, &format!("transactional.id={id}-{name}"))],
-                    "The two producers then no longer fence each other.",
-                ));
+            | Fact::Client(ClientFact::TransactionReturned {
+                call: TransactionCall::Init,
+                code: None,
+                ..
+            }) if event.process != producer => {
+                let text = format!(
+                    "{} started with the same transactional.id, which fenced {name}.",
+                    run.name(event.process)
+                );
+                return Some(
+                    Mechanism::new("shared-transactional-id", text, [event.step]).with_fix(
+                        [run.for_producer(producer, &format!("transactional.id={id}-{name}"))],
+                        "The two producers then no longer fence each other.",
+                    ),
+                );
             }
             Fact::Transaction(TransactionFact::TransactionTimedOut { .. }) => {
                 let timeout = before(events, event.step).find_map(state)?.timeout;
                 let (period, text) = (
                     Period::ending(event.at, timeout),
                     format!(
-                        "The transaction exceeded transaction.timeout.ms ({}), so the coordinator aborted it and fenced {name}.",
+                        "The transaction exceeded transaction.timeout.ms ({}), so the coordinator \
+                         aborted it and fenced {name}.",
                         seconds(timeout)
                     ),
                 );
-                let cause = causes::clock_jump(run, event.process, period, (true, timeout)).or_else(|| {
-                    explain(period, |wait| {
-                        causes::process(run, wait, producer);
-                        stalls::pending_writes(run, wait, producer);
-                    })
-                });
-                let longer = Duration(timeout.0 * 10).min(run.scenario.cluster.config.transaction_max_timeout).as_millis();
+                let cause = causes::clock_jump(run, event.process, period, (true, timeout))
+                    .or_else(|| {
+                        explain(period, |wait| {
+                            causes::process(run, wait, producer);
+                            stalls::pending_writes(run, wait, producer);
+                        })
+                    });
+                let longer = Duration(timeout.0 * 10)
+                    .min(run.scenario.cluster.config.transaction_max_timeout)
+                    .as_millis();
                 return Some(
                     Mechanism::new("transaction-timeout", text, [event.step])
                         .with_fix(
-                            [run.for_producer(producer, &format!("transaction.timeout.ms={longer}"))],
+                            [run.for_producer(
+                                producer,
+                                &format!("transaction.timeout.ms={longer}"),
+                            )],
                             "A crashed producer then blocks read_committed consumers for longer.",
                         )
                         .caused_by(cause),
@@ -292,11 +384,17 @@ pub(super) fn failure(run: &Run<'_>, failure: &Event) -> Option<Mechanism> {
                 return Some(
                     Mechanism::new(
                         "transactional-id-expiry",
-                        format!("{name} was idle for transactional.id.expiration.ms, so the coordinator removed its ID."),
+                        format!(
+                            "{name} was idle for transactional.id.expiration.ms, so the \
+                             coordinator removed its ID."
+                        ),
                         [event.step],
                     )
                     .with_fix(
-                        [format!("transactional.id.expiration.ms={}", run.scenario.duration.as_millis())],
+                        [format!(
+                            "transactional.id.expiration.ms={}",
+                            run.scenario.duration.as_millis()
+                        )],
                         "The coordinators then keep unused IDs for longer.",
                     ),
                 );
@@ -309,26 +407,44 @@ pub(super) fn failure(run: &Run<'_>, failure: &Event) -> Option<Mechanism> {
 
 pub(super) fn failed_calls(run: &Run<'_>) -> Vec<Incident> {
     let mut found = Vec::new();
-    for (client, events) in run.index.clients.iter().filter(|_| run.summary.calls.iter().any(|calls| !calls.failed.is_empty())) {
+    for (client, events) in run
+        .index
+        .clients
+        .iter()
+        .filter(|_| run.summary.calls.iter().any(|calls| !calls.failed.is_empty()))
+    {
         let mut cases = Cases::default();
         for event in events {
-            let Fact::Client(ClientFact::TransactionReturned { code: Some(code), .. }) = event.fact else { continue };
+            let Fact::Client(ClientFact::TransactionReturned { code: Some(code), .. }) = event.fact
+            else {
+                continue;
+            };
             cases.add(run, (event.step, event), 1, || {
                 if code == ErrorCode::InvalidTransactionTimeout {
-                    let setting =
-                        format!("transaction.max.timeout.ms={}", run.producer_config(client)?.transaction_timeout.as_millis());
+                    let setting = format!(
+                        "transaction.max.timeout.ms={}",
+                        run.producer_config(client)?.transaction_timeout.as_millis()
+                    );
                     return Some(
                         Mechanism::new(
                             "transaction-timeout-limit",
-                            "The producer's transaction.timeout.ms exceeds the broker's transaction.max.timeout.ms.",
+                            "The producer's transaction.timeout.ms exceeds the broker's \
+                             transaction.max.timeout.ms.",
                             [],
                         )
-                        .with_fix([setting], "A crashed producer can then block read_committed consumers for longer."),
+                        .with_fix(
+                            [setting],
+                            "A crashed producer can then block read_committed consumers for \
+                             longer.",
+                        ),
                     );
                 }
-                let call = before(events, event.step)
-                    .find(|event| matches!(&event.fact, Fact::Client(ClientFact::TransactionCalled { .. })))?;
-                failure(run, event).or_else(|| explain(run.period(call, Some(event)), |wait| call_blockers(run, wait, call)))
+                let call = before(events, event.step).find(|event| {
+                    matches!(&event.fact, Fact::Client(ClientFact::TransactionCalled { .. }))
+                })?;
+                failure(run, event).or_else(|| {
+                    explain(run.period(call, Some(event)), |wait| call_blockers(run, wait, call))
+                })
             });
         }
         let name = run.name(client);
@@ -342,16 +458,29 @@ pub(super) fn failed_calls(run: &Run<'_>) -> Vec<Incident> {
 /// Finds the delayed request that made a transaction contain the wrong records.
 pub(super) fn late_request(run: &Run<'_>, violation: &Violation) -> Option<Mechanism> {
     run.index.links.iter().flat_map(|(_, events)| events).find_map(|event| {
-        let Fact::Network(NetworkFact::MessageDelayed { by_us, fault, .. }) = event.fact else { return None };
-        let flight = Some(Period::starting(event.at, Duration(by_us))).filter(|flight| flight.to <= violation.at)?;
-        let is_subject = |id| violation.subject.transactional_id.as_ref().is_none_or(|subject| subject == id);
-        let next = within(run.index.clients.get(event.process), flight).find(|event| matches!(&event.fact, Fact::Client(ClientFact::TransactionCalled { id, call: TransactionCall::Begin, .. }) if is_subject(id)))?;
+        let Fact::Network(
+            NetworkFact::MessageDelayed { by_us, fault, .. }
+        ) = event.fact else { return None };
+        let flight = Some(Period::starting(event.at, Duration(by_us)))
+            .filter(|flight| flight.to <= violation.at)?;
+        let is_subject = |id| violation.subject.transactional_id.as_ref()
+            .is_none_or(|subject| subject == id);
+        let next = within(run.index.clients.get(event.process), flight).find(
+            |event| matches!(
+                &event.fact,
+                Fact::Client(ClientFact::TransactionCalled { id, call: TransactionCall::Begin, .. })
+                    if is_subject(id)
+            )
+        )?;
         let (rule, text) = match causes::api(run, event)? {
             ApiKey::Produce => ("late-write", "A delayed Produce request arrived during the producer's next transaction, and its records became \
              part of that transaction."),
             ApiKey::EndTxn => ("late-end", "A delayed EndTxn request arrived during the producer's next transaction, and ended it halfway."),
             _ => return None,
         };
-        Some(Mechanism::new(rule, text, [event.step, next.step]).with_steps(run.fault_start(fault, event)))
+        Some(
+            Mechanism::new(rule, text, [event.step, next.step])
+                .with_steps(run.fault_start(fault, event))
+        )
     })
 }

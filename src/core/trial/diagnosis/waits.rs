@@ -1,7 +1,8 @@
 //! Attributes a wait to the rules that prevented progress during it.
 //!
-//! A *blocker* is a period in which something that the waiting process needs was unavailable. The rules add the blockers of everything
-//! that the process depends on, with the specific rules first. If the blockers cover too little of the wait, its cause is unknown.
+//! A *blocker* is a period in which something that the waiting process needs was unavailable. The
+//! rules add the blockers of everything that the process depends on, with the specific rules first.
+//! If the blockers cover too little of the wait, its cause is unknown.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -15,7 +16,8 @@ use crate::time::{Duration, Instant};
 /// The shortest wait that is an incident.
 pub(super) const MIN_WAIT: Duration = Duration::from_secs(1);
 
-/// The share of a wait that its blockers must cover. Exponential backoff can make a wait more than twice as long as its cause.
+/// The share of a wait that its blockers must cover. Exponential backoff can make a wait more than
+/// twice as long as its cause.
 const MIN_COVERED_PERCENT: u64 = 40;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -75,14 +77,23 @@ impl Wait {
 
     /// Adds a blocker if it overlaps the wait. `describe` receives the overlap.
     pub fn add(&mut self, period: Period, describe: impl FnOnce(Period) -> Mechanism) {
-        self.blockers.extend(period.intersection(self.period).map(|overlap| (overlap, describe(overlap))));
+        self.blockers
+            .extend(period.intersection(self.period).map(|overlap| (overlap, describe(overlap))));
     }
 
-    /// Adds the blockers of something that was needed only during `period`. `describe` can say why it was needed.
-    pub fn depend(&mut self, period: Period, collect: impl FnOnce(&mut Self), describe: impl Fn(Mechanism) -> Mechanism) {
+    /// Adds the blockers of something that was needed only during `period`. `describe` can say why
+    /// it was needed.
+    pub fn depend(
+        &mut self,
+        period: Period,
+        collect: impl FnOnce(&mut Self),
+        describe: impl Fn(Mechanism) -> Mechanism,
+    ) {
         let Some(mut inner) = period.intersection(self.period).map(Self::new) else { return };
         collect(&mut inner);
-        self.blockers.extend(inner.blockers.into_iter().map(|(period, mechanism)| (period, describe(mechanism))));
+        self.blockers.extend(
+            inner.blockers.into_iter().map(|(period, mechanism)| (period, describe(mechanism))),
+        );
     }
 
     pub fn extend(&mut self, other: &Self) {
@@ -93,8 +104,12 @@ impl Wait {
 
     /// Returns the number of microseconds that the blockers of the given rules cover.
     fn coverage(&self, rules: &[&str]) -> u64 {
-        let periods: BTreeSet<Period> =
-            self.blockers.iter().filter(|(_, found)| rules.contains(&found.rule)).map(|(period, _)| *period).collect();
+        let periods: BTreeSet<Period> = self
+            .blockers
+            .iter()
+            .filter(|(_, found)| rules.contains(&found.rule))
+            .map(|(period, _)| *period)
+            .collect();
         let (mut total, mut end) = (0, Instant::ZERO);
         for period in periods {
             total += period.to.since(period.from.max(end)).0;
@@ -104,13 +119,22 @@ impl Wait {
     }
 
     fn longest(&self, rule: &str) -> Option<&(Period, Mechanism)> {
-        self.blockers.iter().filter(|(_, found)| found.rule == rule).min_by_key(|(period, _)| Reverse(period.length()))
+        self.blockers
+            .iter()
+            .filter(|(_, found)| found.rule == rule)
+            .min_by_key(|(period, _)| Reverse(period.length()))
     }
 
-    /// Returns the first rule that covers nearly as much as any other, and a second rule if that covers another quarter of the wait.
+    /// Returns the first rule that covers nearly as much as any other, and a second rule if that
+    /// covers another quarter of the wait.
     fn select(&self) -> Option<Mechanism> {
         let mut seen = BTreeSet::new();
-        let rules: Vec<&str> = self.blockers.iter().map(|(_, found)| found.rule).filter(|rule| seen.insert(*rule)).collect();
+        let rules: Vec<&str> = self
+            .blockers
+            .iter()
+            .map(|(_, found)| found.rule)
+            .filter(|rule| seen.insert(*rule))
+            .collect();
         let largest = rules.iter().map(|rule| self.coverage(&[rule])).max()?;
         let main = *rules.iter().find(|rule| self.coverage(&[rule]) >= largest / 4 * 3)?;
         let (length, covered) = (self.period.length().0, self.coverage(&[main]));
@@ -118,10 +142,14 @@ impl Wait {
             return None;
         }
         let (period, mechanism) = self.longest(main)?.clone();
-        let second =
-            rules.iter().find(|rule| self.coverage(&[main, rule]) > covered + length / 4).and_then(|rule| self.longest(rule));
+        let second = rules
+            .iter()
+            .find(|rule| self.coverage(&[main, rule]) > covered + length / 4)
+            .and_then(|rule| self.longest(rule));
         Some(match second {
-            Some((other, earlier)) if other.from < period.from => Mechanism { rule: main, ..earlier.clone().and(Some(mechanism)) },
+            Some((other, earlier)) if other.from < period.from => {
+                Mechanism { rule: main, ..earlier.clone().and(Some(mechanism)) }
+            }
             _ => mechanism.and(second.map(|(_, later)| later.clone())),
         })
     }
@@ -134,7 +162,8 @@ pub(super) fn explain(period: Period, collect: impl FnOnce(&mut Wait)) -> Option
     wait.select()
 }
 
-/// Pairs each event that `opens` accepts with the next event that `closes` accepts, if any. The periods do not overlap.
+/// Pairs each event that `opens` accepts with the next event that `closes` accepts, if any. The
+/// periods do not overlap.
 pub(super) fn periods<'a>(
     events: &[&'a Event],
     opens: impl Fn(&Event) -> bool,

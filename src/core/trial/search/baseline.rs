@@ -16,19 +16,25 @@ pub(super) struct Baseline {
     pub menu: FaultMenu,
     pub steps: Vec<ProtocolStep>,
     pub totals: SearchTotals,
-    /// The reason why no search of this scenario can pass, such as a scripted fault that never fires.
+    /// The reason why no search of this scenario can pass, such as a scripted fault that never
+    /// fires.
     flaw: Option<String>,
 }
 
 impl Baseline {
-    pub fn new(scenario: &Scenario, model: &FaultModel, source: Option<&dyn CheckSource>) -> Result<Self, SearchError> {
+    pub fn new(
+        scenario: &Scenario,
+        model: &FaultModel,
+        source: Option<&dyn CheckSource>,
+    ) -> Result<Self, SearchError> {
         if scenario.chaos.is_some() && scenario.fault_model().is_none() {
             return Err(SearchError::RandomFaults);
         }
         if !scenario.matches_text() {
             return Err(SearchError::NotInText);
         }
-        let setup = Arc::new(RunSetup::new(&Scenario { chaos: None, ..scenario.clone() }, scenario.seed));
+        let setup =
+            Arc::new(RunSetup::new(&Scenario { chaos: None, ..scenario.clone() }, scenario.seed));
         let menu = FaultMenu::new(&setup.scenario, model)?;
         let mut run = CheckedRun::new(Arc::clone(&setup), source).with_details();
         run.driver.record_steps();
@@ -37,13 +43,20 @@ impl Baseline {
         let mut totals = SearchTotals::default();
         totals.add_run(&run, is_settled, &setup.original);
         if steps.is_empty() {
-            return Err(SearchError::NothingTested("no client sends a record or joins a group".to_owned()));
+            return Err(SearchError::NothingTested(
+                "no client sends a record or joins a group".to_owned(),
+            ));
         }
         let verdict = &run.outcome.verdict;
-        let is_flaw = |kind: &FailureKind, depends_on_seed: bool| kind.is_error_in_test() && !depends_on_seed;
-        let flaws = verdict.failures.iter().filter(|failure| is_flaw(&failure.kind, failure.depends_on_seed));
+        let is_flaw =
+            |kind: &FailureKind, depends_on_seed: bool| kind.is_error_in_test() && !depends_on_seed;
+        let flaws = verdict
+            .failures
+            .iter()
+            .filter(|failure| is_flaw(&failure.kind, failure.depends_on_seed));
         let flaw = flaws.map(|failure| &failure.summary).chain(&verdict.doubts).next().cloned();
-        let flaw = flaw.or((run.outcome.counts.acked == 0).then(|| "no record was acknowledged".to_owned()));
+        let flaw = flaw
+            .or((run.outcome.counts.acked == 0).then(|| "no record was acknowledged".to_owned()));
         Ok(Self { setup, menu, steps, totals, flaw })
     }
 

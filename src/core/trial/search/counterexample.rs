@@ -13,15 +13,21 @@ use crate::trial::simulation::setup::RunSetup;
 use crate::trial::{TestFailure, Trial};
 
 impl Finding {
-    /// Returns the example with as few faults and records as possible, or `None` if it does not violate the built-in `check`.
+    /// Returns the example with as few faults and records as possible, or `None` if it does not
+    /// violate the built-in `check`.
     #[must_use]
     pub fn shrink(&self, check: &str) -> Option<Scenario> {
         shrink(&Scenario::read(&self.scenario, "counterexample.toml").ok()?, check, None)
     }
 }
 
-/// Runs a scenario until it has settled. With `keeps_duration`, the run lasts at least for the scenario's duration.
-fn run_until_settled(scenario: &Scenario, keeps_duration: bool, source: Option<&dyn CheckSource>) -> FinishedRun {
+/// Runs a scenario until it has settled. With `keeps_duration`, the run lasts at least for the
+/// scenario's duration.
+fn run_until_settled(
+    scenario: &Scenario,
+    keeps_duration: bool,
+    source: Option<&dyn CheckSource>,
+) -> FinishedRun {
     let setup = Arc::new(RunSetup::new(scenario, scenario.seed));
     let min_end = if keeps_duration { setup.planned_end() } else { Instant::ZERO };
     let mut run = CheckedRun::new(setup, source);
@@ -29,12 +35,15 @@ fn run_until_settled(scenario: &Scenario, keeps_duration: bool, source: Option<&
     run.finish()
 }
 
-/// Every candidate runs until it has settled, because a property about the end of a run is trivially false in a truncated run.
+/// Every candidate runs until it has settled, because a property about the end of a run is
+/// trivially false in a truncated run.
 fn shrink(scenario: &Scenario, check: &str, source: Option<&dyn CheckSource>) -> Option<Scenario> {
-    // A smaller workload may violate a property for the sole reason that it is smaller, so compare each candidate with a run
-    // without faults. If there are no faults, nothing can reveal that.
-    let first_fault = |scenario: &Scenario| scenario.faults.iter().filter_map(|fault| fault.when.time()).min();
-    let earliest = first_fault(scenario)?.min(Instant(scenario.failure_timeouts().broker_session.0 / 2));
+    // A smaller workload may violate a property for the sole reason that it is smaller, so compare
+    // each candidate with a run without faults. If there are no faults, nothing can reveal that.
+    let first_fault =
+        |scenario: &Scenario| scenario.faults.iter().filter_map(|fault| fault.when.time()).min();
+    let earliest =
+        first_fault(scenario)?.min(Instant(scenario.failure_timeouts().broker_session.0 / 2));
     let fails = |run: &FinishedRun| run.violations().any(|failure| failure.check == check);
     // Some failures need the whole duration, for example because they depend on retention.
     [false, true].into_iter().find_map(|keeps_duration| {
@@ -43,8 +52,13 @@ fn shrink(scenario: &Scenario, check: &str, source: Option<&dyn CheckSource>) ->
                 return (false, 0);
             }
             let run = run_until_settled(candidate, keeps_duration, source);
-            let control = fails(&run)
-                .then(|| run_until_settled(&Scenario { faults: Vec::new(), ..candidate.clone() }, keeps_duration, source));
+            let control = fails(&run).then(|| {
+                run_until_settled(
+                    &Scenario { faults: Vec::new(), ..candidate.clone() },
+                    keeps_duration,
+                    source,
+                )
+            });
             let events = control.iter().chain([&run]).map(|run| run.outcome.summary.events).sum();
             (control.is_some_and(|control| !fails(&control)), events)
         };
@@ -56,23 +70,45 @@ fn shrink(scenario: &Scenario, check: &str, source: Option<&dyn CheckSource>) ->
 impl Trial<'_> {
     /// Returns the error for a finding. `runs` says which runs failed.
     #[track_caller]
-    pub(super) fn refutation(&self, (check, finding): (&String, &Finding), runs: String) -> TestFailure {
+    pub(super) fn refutation(
+        &self,
+        (check, finding): (&String, &Finding),
+        runs: String,
+    ) -> TestFailure {
         let source = self.check_source();
         let Ok(scenario) = Scenario::read(&finding.scenario, "counterexample.toml") else {
-            return self.untested(format!("{check} was violated in a run that a scenario file cannot express: {}", finding.detail));
+            return self.untested(format!(
+                "{check} was violated in a run that a scenario file cannot express: {}",
+                finding.detail
+            ));
         };
         let scenario = Scenario { functions: self.scenario.functions, ..scenario };
         let shrunk = self.search.shrinks.then(|| shrink(&scenario, check, source)).flatten();
         let custom = self.new_checks().names();
-        let mut names =
-            custom.into_iter().chain(crate::check::CLAIMS.iter().map(|info| info.name)).chain(crate::trial::verdict::RULES);
-        let failure = Failure::new(scenario.seed, names.find(|name| name == check).unwrap_or("search"), &finding.detail);
-        report_failure(failure, runs, shrunk.map_or((scenario, false), |shrunk| (shrunk, true)), source)
+        let mut names = custom
+            .into_iter()
+            .chain(crate::check::CLAIMS.iter().map(|info| info.name))
+            .chain(crate::trial::verdict::RULES);
+        let failure = Failure::new(
+            scenario.seed,
+            names.find(|name| name == check).unwrap_or("search"),
+            &finding.detail,
+        );
+        report_failure(
+            failure,
+            runs,
+            shrunk.map_or((scenario, false), |shrunk| (shrunk, true)),
+            source,
+        )
     }
 
     /// Returns the error for a test that cannot pass although it has found no violation.
     pub(super) fn untested(&self, reason: String) -> TestFailure {
-        TestFailure::new(Failure::new(self.scenario.seed, "search", reason), None, self.scenario.clone())
+        TestFailure::new(
+            Failure::new(self.scenario.seed, "search", reason),
+            None,
+            self.scenario.clone(),
+        )
     }
 }
 
@@ -84,7 +120,8 @@ pub(in crate::trial) fn report_failure(
     source: Option<&dyn CheckSource>,
 ) -> TestFailure {
     let run = |scenario: &Scenario| {
-        Trial::new(scenario).run_with_checks(scenario.seed, source.map(CheckSource::new_checks).unwrap_or_default())
+        Trial::new(scenario)
+            .run_with_checks(scenario.seed, source.map(CheckSource::new_checks).unwrap_or_default())
     };
     TestFailure::new(failure, Some(runs), scenario).showing_scenario(is_shrunk).with_replay(&run)
 }

@@ -1,12 +1,13 @@
 //! Generates the faults of one random case.
 //!
-//! A case consists of *bursts* of overlapping faults, and the cluster recovers after each burst. To place a fault, the generator
-//! runs a fork a little ahead and picks one of its protocol steps. Half of the time, every type of step is equally likely, so that a
-//! single ISR change is hit as often as hundreds of appends.
+//! A case consists of *bursts* of overlapping faults, and the cluster recovers after each burst. To
+//! place a fault, the generator runs a fork a little ahead and picks one of its protocol steps.
+//! Half of the time, every type of step is equally likely, so that a single ISR change is hit as
+//! often as hundreds of appends.
 //!
-//! Independent faults rarely combine into the situation in which replication matters most. One in three bursts therefore first
-//! shrinks the ISR of a partition, and then stops its leader while the ISR is smallest. That partition can also be the one that
-//! stores the offsets of a group.
+//! Independent faults rarely combine into the situation in which replication matters most. One in
+//! three bursts therefore first shrinks the ISR of a partition, and then stops its leader while the
+//! ISR is smallest. That partition can also be the one that stores the offsets of a group.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,8 +25,14 @@ use crate::trial::simulation::steps::ProtocolStep;
 const ATTEMPTS: usize = 16;
 
 /// The kinds of fault after which another replica becomes the leader.
-const OUTAGES: [ChaosKind; 6] =
-    [ChaosKind::Crash, ChaosKind::Power, ChaosKind::DiskReplaced, ChaosKind::Pause, ChaosKind::Cut, ChaosKind::ShutDown];
+const OUTAGES: [ChaosKind; 6] = [
+    ChaosKind::Crash,
+    ChaosKind::Power,
+    ChaosKind::DiskReplaced,
+    ChaosKind::Pause,
+    ChaosKind::Cut,
+    ChaosKind::ShutDown,
+];
 
 pub(super) struct Generator<'a> {
     menu: &'a FaultMenu,
@@ -55,7 +62,10 @@ impl Random {
         items.into_iter().nth(index)
     }
 
-    fn step<'s>(&mut self, steps: impl Iterator<Item = &'s ProtocolStep>) -> Option<&'s ProtocolStep> {
+    fn step<'s>(
+        &mut self,
+        steps: impl Iterator<Item = &'s ProtocolStep>,
+    ) -> Option<&'s ProtocolStep> {
         if self.one_in(2) {
             return self.pick(steps);
         }
@@ -76,9 +86,14 @@ impl<'a> Generator<'a> {
         for _ in 0..bursts {
             let now = run.driver.now();
             // An early burst leaves more of the workload for the recovery and for later bursts.
-            let times = [(); 2].map(|()| self.random.step(self.baseline.iter().filter(|step| step.at > now)).map(|step| step.at));
+            let times = [(); 2].map(|()| {
+                self.random
+                    .step(self.baseline.iter().filter(|step| step.at > now))
+                    .map(|step| step.at)
+            });
             let Some(start) = times.into_iter().min().flatten() else { return };
-            // The seed of this run differs from that of the baseline, so its steps can be slightly earlier.
+            // The seed of this run differs from that of the baseline, so its steps can be slightly
+            // earlier.
             run.advance(Instant(start.0.saturating_sub(self.menu.timeouts.brief().0)));
             self.burst(run);
             if !run.recover() {
@@ -90,13 +105,22 @@ impl<'a> Generator<'a> {
     fn burst(&mut self, run: &mut CheckedRun<'_>) {
         let overlap = u64::from(self.overlap);
         let is_focused = overlap > 1 && self.random.one_in(3);
-        let count = if !is_focused && self.random.one_in(4) { 1 + self.random.below(overlap) } else { overlap };
-        let hits_offsets = is_focused && self.baseline.iter().any(|step| step.is_commit) && self.random.one_in(2);
+        let count = if !is_focused && self.random.one_in(4) {
+            1 + self.random.below(overlap)
+        } else {
+            overlap
+        };
+        let hits_offsets =
+            is_focused && self.baseline.iter().any(|step| step.is_commit) && self.random.one_in(2);
         for remaining in (0..count).rev() {
             let steps = self.look_ahead(&run.driver);
             for attempt in 0..ATTEMPTS {
-                let steps = steps.get(steps.partition_point(|step| step.at < run.driver.now())..).unwrap_or_default();
-                let in_focus = steps.iter().filter(|step| step.is_commit == hits_offsets && leader(step).is_some());
+                let steps = steps
+                    .get(steps.partition_point(|step| step.at < run.driver.now())..)
+                    .unwrap_or_default();
+                let in_focus = steps
+                    .iter()
+                    .filter(|step| step.is_commit == hits_offsets && leader(step).is_some());
                 let generated = match (is_focused && attempt == 0, remaining) {
                     (true, 0) => self.stop_leader(&in_focus.collect::<Vec<_>>()),
                     (true, _) => self.shrink_isr(&in_focus.collect::<Vec<_>>()),
@@ -122,12 +146,17 @@ impl<'a> Generator<'a> {
         future.record_steps();
         let mut is_last = false;
         while !is_last && !future.is_over() {
-            let has_step = future.latest_step() > Some(start) || future.now() > future.setup.planned_end();
+            let has_step =
+                future.latest_step() > Some(start) || future.now() > future.setup.planned_end();
             is_last = has_step && !future.has_active_fault();
             future.advance(future.now().plus(interval), &mut |_| false);
         }
         let is_under_way = driver.latest_step().is_some();
-        is_under_way.then(|| ProtocolStep::anywhere(start)).into_iter().chain(future.take_steps()).collect()
+        is_under_way
+            .then(|| ProtocolStep::anywhere(start))
+            .into_iter()
+            .chain(future.take_steps())
+            .collect()
     }
 
     fn any_fault(&mut self, steps: &[ProtocolStep]) -> Option<(ChaosKind, PlannedFault)> {
@@ -137,15 +166,21 @@ impl<'a> Generator<'a> {
             return Some((*kind, self.menu.message_fault(*kind, step)?));
         }
         let involved = |step: &ProtocolStep| {
-            [Some(step.process), step.peer, leader(step)].into_iter().flatten().filter(|it| victims.contains(it))
+            [Some(step.process), step.peer, leader(step)]
+                .into_iter()
+                .flatten()
+                .filter(|it| victims.contains(it))
         };
-        let (step, victim) = match self.random.step(steps.iter().filter(|step| involved(step).next().is_some())) {
-            Some(step) if !self.random.one_in(4) => (step, self.random.pick(involved(step))?),
-            _ => (self.random.step(steps.iter())?, *self.random.pick(victims)?),
-        };
+        let (step, victim) =
+            match self.random.step(steps.iter().filter(|step| involved(step).next().is_some())) {
+                Some(step) if !self.random.one_in(4) => (step, self.random.pick(involved(step))?),
+                _ => (self.random.step(steps.iter())?, *self.random.pick(victims)?),
+            };
         let length = match self.random.below(4) {
             0 => Length::Fixed(self.menu.timeouts.brief()),
-            1 => Length::Fixed(Duration::from_millis(1 + self.random.below(self.menu.longest.as_millis()))),
+            1 => Length::Fixed(Duration::from_millis(
+                1 + self.random.below(self.menu.longest.as_millis()),
+            )),
             _ => self.long(),
         };
 
@@ -157,7 +192,8 @@ impl<'a> Generator<'a> {
     }
 
     fn shrink_isr(&mut self, steps: &[&ProtocolStep]) -> Option<(ChaosKind, PlannedFault)> {
-        let step = self.random.step(steps.iter().copied().filter(|step| isr_size(step) > Some(1)))?;
+        let step =
+            self.random.step(steps.iter().copied().filter(|step| isr_size(step) > Some(1)))?;
         let can_isolate = self.menu.kinds.iter().any(|(kind, _)| *kind == ChaosKind::BrokerCut);
         let (kind, victim) = if can_isolate && !self.random.one_in(3) {
             (ChaosKind::BrokerCut, leader(step)?)
@@ -169,7 +205,8 @@ impl<'a> Generator<'a> {
     }
 
     fn stop_leader(&mut self, steps: &[&ProtocolStep]) -> Option<(ChaosKind, PlannedFault)> {
-        // Below `min.insync.replicas`, nothing is acknowledged, but the leader can still lose its earlier records.
+        // Below `min.insync.replicas`, nothing is acknowledged, but the leader can still lose its
+        // earlier records.
         let safety = |step: &ProtocolStep| (isr_size(step), !step.is_acknowledgment);
         let lowest = steps.iter().copied().map(safety).min()?;
         let step = self.random.pick(steps.iter().copied().filter(|step| safety(step) == lowest))?;
@@ -178,16 +215,26 @@ impl<'a> Generator<'a> {
     }
 
     fn outage_of(&mut self, broker: ProcessId) -> Option<ChaosKind> {
-        let kinds = self.menu.kinds.iter().filter(|(kind, victims)| OUTAGES.contains(kind) && victims.contains(&broker));
-        // The kinds that lose data are three times as likely, because the others all have the same effect on replication.
-        let weight = |kind: ChaosKind| if matches!(kind, ChaosKind::Power | ChaosKind::DiskReplaced) { 3 } else { 1 };
+        let kinds = self
+            .menu
+            .kinds
+            .iter()
+            .filter(|(kind, victims)| OUTAGES.contains(kind) && victims.contains(&broker));
+        // The kinds that lose data are three times as likely, because the others all have the same
+        // effect on replication.
+        let weight = |kind: ChaosKind| {
+            if matches!(kind, ChaosKind::Power | ChaosKind::DiskReplaced) { 3 } else { 1 }
+        };
         self.random.pick(kinds.flat_map(|(kind, _)| std::iter::repeat_n(*kind, weight(*kind))))
     }
 }
 
 pub(super) fn has_running_target(driver: &Driver, fault: &PlannedFault) -> bool {
     let targets = fault.action.sides().map_or(fault.action.victims(), |(from, _)| from);
-    !driver.is_over() && targets.iter().all(|target| matches!(target, Target::Process(process) if driver.is_running(*process)))
+    !driver.is_over()
+        && targets
+            .iter()
+            .all(|target| matches!(target, Target::Process(process) if driver.is_running(*process)))
 }
 
 fn leader(step: &ProtocolStep) -> Option<ProcessId> {

@@ -1,4 +1,5 @@
-//! Tests properties under the faults of a [`FaultModel`], in random cases or in every schedule with a few faults.
+//! Tests properties under the faults of a [`FaultModel`], in random cases or in every schedule with
+//! a few faults.
 //!
 //! ```
 //! use tribunal::{Acks, FaultModel, Scenario, Trial};
@@ -8,13 +9,16 @@
 //!     .producer("till", "orders", |till| till.acks(Acks::All).records_per_second(10))
 //!     .build()?;
 //! Trial::new(&shop)
-//!     .at_end("durable", |run| run.acknowledged("orders").all(|record| run.times_stored(record) > 0))
+//!     .at_end("durable", |run| {
+//!         run.acknowledged("orders").all(|record| run.times_stored(record) > 0)
+//!     })
 //!     .cases(10)
 //!     .check_random(&FaultModel::default())?;
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! Both searches aim each fault at a [protocol step](crate::event::StepScope), and end each run when the cluster has settled.
+//! Both searches aim each fault at a [protocol step](crate::event::StepScope), and end each run
+//! when the cluster has settled.
 
 mod baseline;
 mod counterexample;
@@ -47,19 +51,29 @@ use crate::scenario::{ChaosKind, FaultModel, FaultModelError};
 pub enum SearchError {
     #[error(transparent)]
     Model(#[from] FaultModelError),
-    #[error("`{}` cannot be generated, because the run has no protocol step that this fault can hit", .0.word())]
+    #[error(
+        "`{}` cannot be generated, because the run has no protocol step that this fault can hit",
+        .0.word()
+    )]
     NeverGenerated(ChaosKind),
-    #[error("the search generates its own faults, so remove [chaos], or set its `overlap` to make it a fault model")]
+    #[error(
+        "the search generates its own faults, so remove [chaos], or set its `overlap` to make it \
+         a fault model"
+    )]
     RandomFaults,
     #[error(
-        "a counterexample could not be replayed, because a field of the scenario was edited; use the builder or `with_settings`"
+        "a counterexample could not be replayed, because a field of the scenario was edited; use \
+         the builder or `with_settings`"
     )]
     NotInText,
     #[error("the scenario does not work as a test even without added faults: {0}")]
     NothingTested(String),
     #[error("the number of faults must be from 1 to {DEPTH_MAX}, but it is {0}")]
     InvalidDepth(u32),
-    #[error("the run has {0} protocol steps, but an exhaustive search allows at most {STEPS_MAX}; send only a few records")]
+    #[error(
+        "the run has {0} protocol steps, but an exhaustive search allows at most {STEPS_MAX}; \
+         send only a few records"
+    )]
     TooManySteps(usize),
     #[error("the number of cases must be from 1 to 16777216, but it is {0}")]
     InvalidCases(u64),
@@ -77,7 +91,8 @@ pub struct SearchSummary {
 }
 
 impl SearchSummary {
-    /// Creates the summary and prints it, so that `cargo test -- --nocapture` shows what a passing test has covered.
+    /// Creates the summary and prints it, so that `cargo test -- --nocapture` shows what a passing
+    /// test has covered.
     fn print(conclusion: String, totals: SearchTotals) -> Self {
         eprintln!("{conclusion}");
         Self { conclusion, totals }
@@ -116,61 +131,105 @@ impl Trial<'_> {
         self
     }
 
-    /// Sets whether [`Trial::check_random`] saves failed cases and tries them first. The default is `true`.
+    /// Sets whether [`Trial::check_random`] saves failed cases and tries them first. The default is
+    /// `true`.
     pub fn save_regressions(mut self, saves: bool) -> Self {
         self.search.saves_regressions = saves;
         self
     }
 
-    /// Sets whether an exhaustive search makes an idle producer send one more record to each new leader. The default is `true`.
-    /// Properties see these records, whose keys start with `probe-`.
+    /// Sets whether an exhaustive search makes an idle producer send one more record to each new
+    /// leader. The default is `true`. Properties see these records, whose keys start with `probe-`.
     pub fn write_in_each_epoch(mut self, writes: bool) -> Self {
         self.search.sends_probes = writes;
         self
     }
 
-    /// Prepares a search of every schedule with up to `depth` faults of the model. The search uses the scenario's seed. All faults
-    /// of a schedule can overlap unless the model states a lower overlap.
+    /// Prepares a search of every schedule with up to `depth` faults of the model. The search uses
+    /// the scenario's seed. All faults of a schedule can overlap unless the model states a lower
+    /// overlap.
     ///
     /// # Errors
     ///
-    /// Returns an error if the model cannot be generated, or if the scenario is too large or tests nothing.
-    pub fn exhaustive(&self, model: &FaultModel, depth: u32) -> Result<ExhaustiveSearch<'_>, SearchError> {
-        ExhaustiveSearch::new(self.scenario, (model, depth), self.check_source(), self.search.sends_probes)
+    /// Returns an error if the model cannot be generated, or if the scenario is too large or tests
+    /// nothing.
+    pub fn exhaustive(
+        &self,
+        model: &FaultModel,
+        depth: u32,
+    ) -> Result<ExhaustiveSearch<'_>, SearchError> {
+        ExhaustiveSearch::new(
+            self.scenario,
+            (model, depth),
+            self.check_source(),
+            self.search.sends_probes,
+        )
     }
 
-    /// Tests the properties and Kafka's guarantees in every schedule with up to `depth` faults. See [`Trial::exhaustive`].
+    /// Tests the properties and Kafka's guarantees in every schedule with up to `depth` faults. See
+    /// [`Trial::exhaustive`].
     ///
     /// # Errors
     ///
-    /// Returns a violation with the fewest faults, together with a shrunk scenario and a replay command. Also returns an error if
-    /// the search cannot start or if no schedule exercised one of the properties.
+    /// Returns a violation with the fewest faults, together with a shrunk scenario and a replay
+    /// command. Also returns an error if the search cannot start or if no schedule exercised one of
+    /// the properties.
     #[track_caller]
-    pub fn check_exhaustive(&self, model: &FaultModel, depth: u32) -> Result<SearchSummary, TestFailure> {
-        let prepare = |depth| self.exhaustive(model, depth).map_err(|error| self.untested(error.to_string()));
+    pub fn check_exhaustive(
+        &self,
+        model: &FaultModel,
+        depth: u32,
+    ) -> Result<SearchSummary, TestFailure> {
+        let prepare =
+            |depth| self.exhaustive(model, depth).map_err(|error| self.untested(error.to_string()));
         let mut report = ExhaustiveReport::new(prepare(depth)?.space().clone());
-        // A search is hundreds of times smaller than the next deeper one, so running the shallow searches first costs little.
+        // A search is hundreds of times smaller than the next deeper one, so running the shallow
+        // searches first costs little.
         for depth in 1..=depth {
             let search = prepare(depth)?;
             report = ExhaustiveReport::new(search.space().clone());
-            let until_failure = |has_failed| if has_failed { ControlFlow::Break(()) } else { ControlFlow::Continue(()) };
+            let until_failure = |has_failed| {
+                if has_failed { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+            };
             let mut failed = std::collections::BTreeMap::new();
-            search.resume(&mut report, (Plan::from_seeds(0..0).jobs, Shard::WHOLE), &until_failure, &mut |branch| {
-                failed.extend((branch.totals.failed > 0).then(|| (branch.number, branch.totals.clone())));
-                ControlFlow::Continue(())
-            });
+            search.resume(
+                &mut report,
+                (Plan::from_seeds(0..0).jobs, Shard::WHOLE),
+                &until_failure,
+                &mut |branch| {
+                    failed.extend(
+                        (branch.totals.failed > 0).then(|| (branch.number, branch.totals.clone())),
+                    );
+                    ControlFlow::Continue(())
+                },
+            );
             // The first branch with a failure is the same for any number of threads.
             if let Some(finding) = failed.values().find_map(|totals| self.main_finding(totals)) {
-                return Err(self.refutation(finding, format!("A schedule with {} failed", counted(finding.1.faults, "fault"))));
+                return Err(self.refutation(
+                    finding,
+                    format!("A schedule with {} failed", counted(finding.1.faults, "fault")),
+                ));
             }
         }
         let conclusion = report.verdict(Shard::WHOLE).1;
-        if report.is_passed() { Ok(SearchSummary::print(conclusion, report.totals())) } else { Err(self.untested(conclusion)) }
+        if report.is_passed() {
+            Ok(SearchSummary::print(conclusion, report.totals()))
+        } else {
+            Err(self.untested(conclusion))
+        }
     }
 
-    /// Returns the finding to report for a failed run. The test's own requirements come before the other built-in checks.
+    /// Returns the finding to report for a failed run. The test's own requirements come before the
+    /// other built-in checks.
     fn main_finding<'t>(&self, totals: &'t SearchTotals) -> Option<(&'t String, &'t Finding)> {
-        let mut stated = self.new_checks().names().into_iter().map(str::to_owned).chain(self.scenario.listed_checks());
-        stated.find_map(|name| totals.findings.get_key_value(&name)).or(totals.findings.first_key_value())
+        let mut stated = self
+            .new_checks()
+            .names()
+            .into_iter()
+            .map(str::to_owned)
+            .chain(self.scenario.listed_checks());
+        stated
+            .find_map(|name| totals.findings.get_key_value(&name))
+            .or(totals.findings.first_key_value())
     }
 }

@@ -35,8 +35,9 @@ impl RandomCases {
         Ok(Self { baseline: Baseline::new(scenario, model, None)?, model: model.clone() })
     }
 
-    /// Returns the scenario with one burst of faults, of which it keeps those that `is_kept` selects by their index. A second burst
-    /// could overlap the first one if the scenario runs with another seed.
+    /// Returns the scenario with one burst of faults, of which it keeps those that `is_kept`
+    /// selects by their index. A second burst could overlap the first one if the scenario runs with
+    /// another seed.
     pub fn scenario(&self, case: u64, is_kept: &dyn Fn(usize) -> bool) -> Option<Scenario> {
         let Baseline { setup, menu, steps, .. } = &self.baseline;
         let mut run = CheckedRun::new(Arc::clone(setup), None);
@@ -52,14 +53,24 @@ impl RandomCases {
         self.model.stated_overlap().unwrap_or(FaultModel::DEFAULT_OVERLAP)
     }
 
-    /// Runs the case with this seed, which decides both the faults and the random choices of the run.
-    fn run(&self, seed: u64, source: Option<&dyn CheckSource>) -> (SearchTotals, BTreeSet<ChaosKind>) {
+    /// Runs the case with this seed, which decides both the faults and the random choices of the
+    /// run.
+    fn run(
+        &self,
+        seed: u64,
+        source: Option<&dyn CheckSource>,
+    ) -> (SearchTotals, BTreeSet<ChaosKind>) {
         let setup = Arc::new(RunSetup::new(&self.baseline.setup.original, seed));
         // `[[vary]]` can give each seed different timeouts.
         let menu = FaultMenu::new(&setup.scenario, &self.model);
-        let mut generator =
-            Generator::new(menu.as_ref().unwrap_or(&self.baseline.menu), &self.baseline.steps, self.overlap(), seed);
-        let (mut run, mut totals) = (CheckedRun::new(Arc::clone(&setup), source), SearchTotals::default());
+        let mut generator = Generator::new(
+            menu.as_ref().unwrap_or(&self.baseline.menu),
+            &self.baseline.steps,
+            self.overlap(),
+            seed,
+        );
+        let (mut run, mut totals) =
+            (CheckedRun::new(Arc::clone(&setup), source), SearchTotals::default());
         generator.inject(&mut run, BURSTS_MAX);
         let is_settled = run.settle(setup.planned_end());
         totals.add_run(&run.finish(), is_settled, &setup.original);
@@ -68,27 +79,41 @@ impl RandomCases {
 }
 
 impl Trial<'_> {
-    /// Tests the properties and Kafka's guarantees in random cases, each with different faults of the model.
+    /// Tests the properties and Kafka's guarantees in random cases, each with different faults of
+    /// the model.
     ///
-    /// The cases are the same in every run of the test. As in proptest, the environment variable `PROPTEST_RNG_SEED` selects other
-    /// cases, `PROPTEST_CASES` overrides their number, and a failed case is saved in the directory `proptest-regressions`.
+    /// The cases are the same in every run of the test. As in proptest, the environment variable
+    /// `PROPTEST_RNG_SEED` selects other cases, `PROPTEST_CASES` overrides their number, and a
+    /// failed case is saved in the directory `proptest-regressions`.
     ///
     /// # Errors
     ///
-    /// Returns the first violation with a shrunk scenario and a replay command. Also returns an error if the model cannot be
-    /// generated or if no case exercised one of the properties.
+    /// Returns the first violation with a shrunk scenario and a replay command. Also returns an
+    /// error if the model cannot be generated or if no case exercised one of the properties.
     #[track_caller]
     pub fn check_random(&self, model: &FaultModel) -> Result<SearchSummary, TestFailure> {
-        let (source, invalid) = (self.check_source(), |error: SearchError| self.untested(error.to_string()));
-        let regressions = Regressions::new(Location::caller()).filter(|_| self.search.saves_regressions);
+        let (source, invalid) =
+            (self.check_source(), |error: SearchError| self.untested(error.to_string()));
+        let regressions =
+            Regressions::new(Location::caller()).filter(|_| self.search.saves_regressions);
         let seeds = self.case_seeds(regressions.as_ref()).map_err(invalid)?;
-        let baseline = Baseline::new(self.scenario, model, source).and_then(Baseline::verified).map_err(invalid)?;
+        let baseline = Baseline::new(self.scenario, model, source)
+            .and_then(Baseline::verified)
+            .map_err(invalid)?;
         let (mut totals, mut injected) = (baseline.totals.clone(), BTreeSet::new());
         if let Some(finding) = self.main_finding(&totals) {
-            return Err(self.refutation(finding, "The test failed without any generated fault".to_owned()));
+            return Err(
+                self.refutation(finding, "The test failed without any generated fault".to_owned())
+            );
         }
         let (cases, mut failed) = (RandomCases { baseline, model: model.clone() }, BTreeMap::new());
-        let seed = |index: u64| usize::try_from(index).ok().and_then(|index| seeds.get(index)).copied().unwrap_or_default();
+        let seed = |index: u64| {
+            usize::try_from(index)
+                .ok()
+                .and_then(|index| seeds.get(index))
+                .copied()
+                .unwrap_or_default()
+        };
         explore(
             &Plan::from_seeds(0..seeds.len() as u64),
             |index| cases.run(seed(index), source),
@@ -99,23 +124,36 @@ impl Trial<'_> {
                 if failed.is_empty() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
             },
         );
-        if let Some((index, finding)) = failed.iter().find_map(|(index, case)| Some((*index, self.main_finding(case)?))) {
+        if let Some((index, finding)) =
+            failed.iter().find_map(|(index, case)| Some((*index, self.main_finding(case)?)))
+        {
             let error = regressions.and_then(|regressions| regressions.save(seed(index)).err());
-            let note = error.map(|error| format!(" and could not be saved ({error})")).unwrap_or_default();
-            return Err(self.refutation(finding, format!("Case {} of {} failed{note}", index + 1, seeds.len())));
+            let note =
+                error.map(|error| format!(" and could not be saved ({error})")).unwrap_or_default();
+            return Err(self.refutation(
+                finding,
+                format!("Case {} of {} failed{note}", index + 1, seeds.len()),
+            ));
         }
-        // A few cases cannot be expected to contain every kind, so the summary lists only the kinds that occurred.
+        // A few cases cannot be expected to contain every kind, so the summary lists only the kinds
+        // that occurred.
         let kinds = &cases.baseline.menu.kinds;
         let missing = kinds
             .iter()
             .find(|(kind, _)| !injected.contains(kind))
             .filter(|_| injected.is_empty() || seeds.len() >= 16 * kinds.len());
-        if let Some(reason) = missing.map(|(kind, _)| SearchError::NeverGenerated(*kind).to_string()).or(totals.gap("case")) {
+        if let Some(reason) = missing
+            .map(|(kind, _)| SearchError::NeverGenerated(*kind).to_string())
+            .or(totals.gap("case"))
+        {
             return Err(self.untested(reason));
         }
         let names = injected.iter().map(|kind| kind.word()).collect::<Vec<_>>().join(", ");
-        let covered =
-            format!("{} with up to {} of these faults at a time ({names})", counted(seeds.len(), "random case"), cases.overlap());
+        let covered = format!(
+            "{} with up to {} of these faults at a time ({names})",
+            counted(seeds.len(), "random case"),
+            cases.overlap()
+        );
         Ok(SearchSummary::print(format!("{}.", totals.conclusion(&covered)), totals))
     }
 
@@ -127,6 +165,10 @@ impl Trial<'_> {
         // A scenario file stores its seed as a signed integer.
         let first = number_from_env("PROPTEST_RNG_SEED")?.unwrap_or(0) % (1 << 38) * CASES_MAX;
         let saved = regressions.map(Regressions::seeds).unwrap_or_default();
-        Ok(saved.iter().copied().chain((first..first + count).filter(|seed| !saved.contains(seed))).collect())
+        Ok(saved
+            .iter()
+            .copied()
+            .chain((first..first + count).filter(|seed| !saved.contains(seed)))
+            .collect())
     }
 }

@@ -44,10 +44,16 @@ impl SearchSpace {
     #[must_use]
     pub fn describe(&self) -> String {
         let word = |count: u32| {
-            ["zero", "one", "two", "three", "four"].get(count as usize).map_or_else(|| count.to_string(), |word| (*word).to_owned())
+            ["zero", "one", "two", "three", "four"]
+                .get(count as usize)
+                .map_or_else(|| count.to_string(), |word| (*word).to_owned())
         };
         let kinds: Vec<_> = self.kinds.iter().map(|kind| kind.word()).collect();
-        let overlap = if self.overlap < self.depth { format!(", {} at a time", word(self.overlap)) } else { String::new() };
+        let overlap = if self.overlap < self.depth {
+            format!(", {} at a time", word(self.overlap))
+        } else {
+            String::new()
+        };
         format!("up to {} of these faults ({}){overlap}", word(self.depth), kinds.join(", "))
     }
 }
@@ -64,7 +70,8 @@ impl ExhaustiveReport {
         &self.space
     }
 
-    /// Adds the results of a branch. If the report already has that branch, the longer results are kept.
+    /// Adds the results of a branch. If the report already has that branch, the longer results are
+    /// kept.
     pub fn add(&mut self, branch: Branch) {
         let extent = |branch: &Branch| (branch.is_complete, branch.totals.runs);
         if self.branches.get(&branch.number).is_none_or(|known| extent(known) < extent(&branch)) {
@@ -82,8 +89,11 @@ impl ExhaustiveReport {
     /// Returns the numbers of the branches of a shard that are not complete.
     #[must_use]
     pub fn missing_branches(&self, shard: Shard) -> Vec<u64> {
-        let in_shard = (0..self.space.branches).filter(|number| number % shard.of.max(1) == shard.index);
-        in_shard.filter(|number| self.branches.get(number).is_none_or(|branch| !branch.is_complete)).collect()
+        let in_shard =
+            (0..self.space.branches).filter(|number| number % shard.of.max(1) == shard.index);
+        in_shard
+            .filter(|number| self.branches.get(number).is_none_or(|branch| !branch.is_complete))
+            .collect()
     }
 
     #[must_use]
@@ -91,38 +101,61 @@ impl ExhaustiveReport {
         self.verdict(Shard::WHOLE).0 == VerdictStatus::Passed
     }
 
-    /// Returns the status and the conclusion for a shard. A search that was cut short fails, and a part of a search has no verdict.
+    /// Returns the status and the conclusion for a shard. A search that was cut short fails, and a
+    /// part of a search has no verdict.
     #[must_use]
     pub fn verdict(&self, shard: Shard) -> (VerdictStatus, String) {
-        let (totals, missing, faults) = (self.totals(), self.missing_branches(shard).len(), self.space.describe());
-        let runs = format!("{} {}", grouped(totals.runs), if totals.runs == 1 { "schedule" } else { "schedules" });
-        let unfinished = format!("{missing} of {} did not finish", counted(self.space.branches, "branch"));
+        let (totals, missing, faults) =
+            (self.totals(), self.missing_branches(shard).len(), self.space.describe());
+        let runs = format!(
+            "{} {}",
+            grouped(totals.runs),
+            if totals.runs == 1 { "schedule" } else { "schedules" }
+        );
+        let unfinished =
+            format!("{missing} of {} did not finish", counted(self.space.branches, "branch"));
         if totals.failed > 0 {
             let checks = totals.findings.keys().map(String::as_str).collect::<Vec<_>>().join(", ");
             let rest = if missing > 0 { format!(", and {unfinished}") } else { String::new() };
             return match self.space.branches {
-                1 => (VerdictStatus::Failed, format!("FAILED: the scenario violates {checks} without any added fault.")),
+                1 => (
+                    VerdictStatus::Failed,
+                    format!("FAILED: the scenario violates {checks} without any added fault."),
+                ),
                 _ => (
                     VerdictStatus::Failed,
-                    format!("FAILED: {} of {runs} with {faults} violated {checks}{rest}.", grouped(totals.failed)),
+                    format!(
+                        "FAILED: {} of {runs} with {faults} violated {checks}{rest}.",
+                        grouped(totals.failed)
+                    ),
                 ),
             };
         }
         if missing > 0 {
-            return (VerdictStatus::Failed, format!("INCOMPLETE: {unfinished}. The {runs} that ran had no failure."));
+            return (
+                VerdictStatus::Failed,
+                format!("INCOMPLETE: {unfinished}. The {runs} that ran had no failure."),
+            );
         }
         if shard.of > 1 {
             let Shard { index, of } = shard;
             let advice = "Combine the results of all shards with `tribunal merge`.";
-            return (VerdictStatus::NoVerdict, format!("NO VERDICT: the {runs} of shard {index}/{of} had no failure. {advice}"));
+            return (
+                VerdictStatus::NoVerdict,
+                format!("NO VERDICT: the {runs} of shard {index}/{of} had no failure. {advice}"),
+            );
         }
         if let Some(gap) = totals.gap("schedule") {
             return (VerdictStatus::Failed, format!("FAILED: {gap}."));
         }
         let limits = format!(
-            "This is not a proof, because it covers one workload, a few durations and the timing of seed {}.",
+            "This is not a proof, because it covers one workload, a few durations and the timing \
+             of seed {}.",
             self.space.seed
         );
-        (VerdictStatus::Passed, format!("{}. {limits}", totals.conclusion(&format!("all {runs} with {faults}"))))
+        (
+            VerdictStatus::Passed,
+            format!("{}. {limits}", totals.conclusion(&format!("all {runs} with {faults}"))),
+        )
     }
 }

@@ -14,7 +14,8 @@ pub struct SearchTotals {
     pub failed: u64,
     /// The number of runs that had no violation but did not settle.
     pub unsettled: u64,
-    /// The number of runs that lost acknowledged records without failing, because the configuration allows the loss.
+    /// The number of runs that lost acknowledged records without failing, because the configuration
+    /// allows the loss.
     pub losses: u64,
     /// The number of runs with an excused, expected or advisory violation of each check.
     pub tolerated: BTreeMap<String, u64>,
@@ -43,8 +44,14 @@ impl SearchTotals {
         for failure in run.violations().filter(|failure| failed.insert(failure.check)) {
             let finding = self.findings.entry(failure.check.to_owned()).or_default();
             if finding.runs == 0 || schedule.fault_count() < finding.faults {
-                let scenario = schedule.add_to(base).map(|scenario| scenario.text).unwrap_or_default();
-                *finding = Finding { faults: schedule.fault_count(), detail: failure.detail.clone(), scenario, ..*finding };
+                let scenario =
+                    schedule.add_to(base).map(|scenario| scenario.text).unwrap_or_default();
+                *finding = Finding {
+                    faults: schedule.fault_count(),
+                    detail: failure.detail.clone(),
+                    scenario,
+                    ..*finding
+                };
             }
             finding.runs += 1;
         }
@@ -55,8 +62,13 @@ impl SearchTotals {
             events: outcome.summary.events,
             failed: has_failed.into(),
             unsettled: (!is_settled && !has_failed && violations.is_empty()).into(),
-            losses: (!has_failed && outcome.lost_records.max(outcome.verdict.lost_records) > 0).into(),
-            tolerated: violations.iter().filter(|_| !has_failed).map(|violation| (violation.check.to_owned(), 1)).collect(),
+            losses: (!has_failed && outcome.lost_records.max(outcome.verdict.lost_records) > 0)
+                .into(),
+            tolerated: violations
+                .iter()
+                .filter(|_| !has_failed)
+                .map(|violation| (violation.check.to_owned(), 1))
+                .collect(),
             findings: BTreeMap::new(),
             unexercised: unexercised.map(|failure| failure.check.to_owned()).collect(),
         });
@@ -91,20 +103,34 @@ impl SearchTotals {
     /// Returns the reason why a finished search does not pass although it has no failure.
     pub(super) fn gap(&self, noun: &str) -> Option<String> {
         if let Some(check) = self.unexercised.first() {
-            return Some(format!("no {noun} exercised {check} or met its condition, so it was not tested"));
+            return Some(format!(
+                "no {noun} exercised {check} or met its condition, so it was not tested"
+            ));
         }
         let unsettled = counted(self.unsettled, noun);
-        (self.unsettled > 0).then(|| format!("the cluster did not settle in {unsettled}, so its final state was not tested"))
+        (self.unsettled > 0).then(|| {
+            format!("the cluster did not settle in {unsettled}, so its final state was not tested")
+        })
     }
 
     /// Returns the conclusion of a search that has passed. `covered` describes its runs.
     pub(super) fn conclusion(&self, covered: &str) -> String {
-        let tolerated: Vec<_> = self.tolerated.iter().map(|(check, runs)| format!("{check} in {}", grouped(*runs))).collect();
+        let tolerated: Vec<_> = self
+            .tolerated
+            .iter()
+            .map(|(check, runs)| format!("{check} in {}", grouped(*runs)))
+            .collect();
         let tolerated = tolerated.join(", ");
         match self.losses {
             0 if tolerated.is_empty() => format!("PASSED: no violation in {covered}"),
-            0 => format!("PASSED: no failure in {covered}, with violations that are allowed or excused ({tolerated})"),
-            losses => format!("LOSS ALLOWED: no failure in {covered}, but {} of them lost acknowledged records", grouped(losses)),
+            0 => format!(
+                "PASSED: no failure in {covered}, with violations that are allowed or excused \
+                 ({tolerated})"
+            ),
+            losses => format!(
+                "LOSS ALLOWED: no failure in {covered}, but {} of them lost acknowledged records",
+                grouped(losses)
+            ),
         }
     }
 }
@@ -112,5 +138,9 @@ impl SearchTotals {
 /// Formats a number with thousands separators.
 #[doc(hidden)]
 pub fn grouped(number: u64) -> String {
-    if number < 1_000 { number.to_string() } else { format!("{},{:03}", grouped(number / 1_000), number % 1_000) }
+    if number < 1_000 {
+        number.to_string()
+    } else {
+        format!("{},{:03}", grouped(number / 1_000), number % 1_000)
+    }
 }

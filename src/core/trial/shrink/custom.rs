@@ -1,7 +1,7 @@
 //! Shrinks a scenario that fails a custom test, such as a custom check or a service test.
 //!
-//! The search tries the same edits in the same order as [`shrink`](super::shrink), but the caller runs and evaluates each
-//! candidate.
+//! The search tries the same edits in the same order as [`shrink`](super::shrink), but the caller
+//! runs and evaluates each candidate.
 
 use std::ops::ControlFlow;
 
@@ -16,8 +16,8 @@ use crate::trial::explore::Plan;
 /// The result of applying a custom test to one run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TestOutcome {
-    /// An identifier for the kind of failure, or `None` if the test passed. The identifier must not contain names or numbers that
-    /// can change when the scenario is shrunk.
+    /// An identifier for the kind of failure, or `None` if the test passed. The identifier must not
+    /// contain names or numbers that can change when the scenario is shrunk.
     pub kind: Option<String>,
     /// A one-sentence description of the failure.
     pub detail: String,
@@ -27,10 +27,11 @@ pub struct TestOutcome {
 /// A function that runs a scenario with the scenario's own seed and evaluates the run.
 pub type Test<'a> = dyn Fn(&Scenario) -> TestOutcome + Sync + 'a;
 
-/// Shrinks a run that fails `test`. The shrunk scenario has the same kind of failure as the original.
+/// Shrinks a run that fails `test`. The shrunk scenario has the same kind of failure as the
+/// original.
 ///
-/// The search stops after it has simulated `events_max` events in total. The budget is measured in events because a time limit
-/// would give different results on different machines.
+/// The search stops after it has simulated `events_max` events in total. The budget is measured in
+/// events because a time limit would give different results on different machines.
 ///
 /// ```
 /// use tribunal::trial::shrink::{Tested, shrink_by};
@@ -39,8 +40,15 @@ pub type Test<'a> = dyn Fn(&Scenario) -> TestOutcome + Sync + 'a;
 /// let scenario = Scenario::builder("orders")
 ///     .topic("orders", |topic| topic.replication_factor(3))
 ///     .producer("p1", "orders", |producer| producer.records_per_second(50))
-///     .fault(|fault| fault.at(Duration::from_secs(2)).crash("leader(orders-0)").restart_after(Duration::from_secs(1)))
-///     .fault(|fault| fault.at(Duration::from_secs(5)).pause("p1").resume_after(Duration::from_secs(1)))
+///     .fault(|fault| {
+///         fault
+///             .at(Duration::from_secs(2))
+///             .crash("leader(orders-0)")
+///             .restart_after(Duration::from_secs(1))
+///     })
+///     .fault(|fault| {
+///         fault.at(Duration::from_secs(5)).pause("p1").resume_after(Duration::from_secs(1))
+///     })
 ///     .build()?;
 ///
 /// // This test fails if any leader election occurs.
@@ -62,32 +70,53 @@ pub type Test<'a> = dyn Fn(&Scenario) -> TestOutcome + Sync + 'a;
 /// # Errors
 ///
 /// Returns an error if the run passes the test or if the scenario cannot be expressed as text.
-pub fn shrink_by(scenario: &Scenario, seed: u64, events_max: u64, test: &Test<'_>) -> Result<Shrunk, ShrinkError> {
+pub fn shrink_by(
+    scenario: &Scenario,
+    seed: u64,
+    events_max: u64,
+    test: &Test<'_>,
+) -> Result<Shrunk, ShrinkError> {
     let mut draft = Draft::for_seed(scenario, seed).ok_or(ShrinkError::NotInText)?;
-    // Shrinking normally removes the services and the expected result from a scenario. Restore the services and the expected
-    // result, because a custom test depends on both.
+    // Shrinking normally removes the services and the expected result from a scenario. Restore the
+    // services and the expected result, because a custom test depends on both.
     let Draft(original) = Draft::parse(scenario).ok_or(ShrinkError::NotInText)?;
     draft.0.extend(original.into_iter().filter(|(key, _)| key == "services" || key == "expect"));
     let original = test(&draft.to_scenario().ok_or(ShrinkError::NotInText)?);
-    let Some(kind) = original.kind else { return Err(ShrinkError::NotShown { seed, shows: Vec::new() }) };
+    let Some(kind) = original.kind else {
+        return Err(ShrinkError::NotShown { seed, shows: Vec::new() });
+    };
     let evaluate = |candidate: &Scenario, limit: u64| {
         let outcome = test(candidate);
         let is_same = outcome.kind.as_ref() == Some(&kind) && outcome.events <= limit;
-        (is_same.then(|| Measurement { events: outcome.events, ..Measurement::default() }), outcome.events)
+        (
+            is_same.then(|| Measurement { events: outcome.events, ..Measurement::default() }),
+            outcome.events,
+        )
     };
     let start = (draft, Measurement { events: original.events, ..Measurement::default() });
     let mut progress = |_: &Size| ControlFlow::Continue(());
-    let mut search = Search::new(start, &evaluate, Plan::from_seeds(0..0).jobs, events_max.min(BUDGET), &mut progress);
+    let mut search = Search::new(
+        start,
+        &evaluate,
+        Plan::from_seeds(0..0).jobs,
+        events_max.min(BUDGET),
+        &mut progress,
+    );
     search.run();
-    let scenario = search.best.to_scenario().expect("the smallest failing scenario has already been parsed and run");
-    // A custom test does not report the faults of its runs, so count the random faults in a separate run.
+    let scenario = search
+        .best
+        .to_scenario()
+        .expect("the smallest failing scenario has already been parsed and run");
+    // A custom test does not report the faults of its runs, so count the random faults in a
+    // separate run.
     if scenario.chaos.is_some() {
         search.measurement.random_faults = RandomEvents::collect(&scenario).faults.len();
     }
     let size = search.size();
     let mut draft = search.best;
     draft.0.insert("story".to_owned(), Value::String(test(&scenario).detail));
-    // If the failure message exceeds the limits for a scenario description, return the scenario without a description.
+    // If the failure message exceeds the limits for a scenario description, return the scenario
+    // without a description.
     let scenario = draft.to_scenario().unwrap_or(scenario);
     Ok(Shrunk { scenario, before: original.events, size, notes: Vec::new() })
 }

@@ -36,27 +36,32 @@ const ID_KEYS: [&str; 6] = ["name", "id", "at", "after", "topic", "group"];
 const COLUMNS: usize = 120;
 
 /// The keys that only describe or evaluate a run and do not affect its events.
-const DESCRIPTIVE_KEYS: [&str; 9] = ["story", "fixed-by", "sources", "kind", "expect", "rules", "lesson", "guide", "services"];
+const DESCRIPTIVE_KEYS: [&str; 9] =
+    ["story", "fixed-by", "sources", "kind", "expect", "rules", "lesson", "guide", "services"];
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Draft(pub(super) Table);
 
 impl Draft {
-    /// Creates an editable copy of the scenario as it runs with `seed`. The copy includes any overridden settings and omits the
-    /// keys that only describe the scenario. Returns `None` if the scenario cannot be expressed as text.
+    /// Creates an editable copy of the scenario as it runs with `seed`. The copy includes any
+    /// overridden settings and omits the keys that only describe the scenario. Returns `None` if
+    /// the scenario cannot be expressed as text.
     pub(super) fn for_seed(scenario: &Scenario, seed: u64) -> Option<Self> {
         let sampled = scenario.for_seed(seed);
         let mut draft = Self::parse(scenario)?;
         for key in DESCRIPTIVE_KEYS.into_iter().chain(["vary"]) {
             draft.0.remove(key);
         }
-        // A seed that exceeds the range of `toml`'s integers is stored as a string, which `text` prints without quotes.
-        let value = i64::try_from(seed).map_or_else(|_| Value::String(format!("{seed:#x}")), Value::Integer);
+        // A seed that exceeds the range of `toml`'s integers is stored as a string, which `text`
+        // prints without quotes.
+        let value = i64::try_from(seed)
+            .map_or_else(|_| Value::String(format!("{seed:#x}")), Value::Integer);
         draft.0.insert("seed".to_owned(), value);
         for (key, value) in scenario.settings.iter().chain(&scenario.sampled_settings(seed)) {
             draft = draft.with_setting(key, value);
         }
-        if let (Some(Value::Table(table)), Some(chaos)) = (draft.0.get_mut("chaos"), &sampled.chaos) {
+        if let (Some(Value::Table(table)), Some(chaos)) = (draft.0.get_mut("chaos"), &sampled.chaos)
+        {
             table.remove("swarm");
             let kinds = chaos.kinds.iter().map(|kind| Value::String(kind.word().to_owned()));
             table.insert("kinds".to_owned(), Value::Array(kinds.collect()));
@@ -66,7 +71,8 @@ impl Draft {
         }
         // The former names are needed only if a fault uses one of them.
         let mut shorter = draft.clone();
-        let is_unused = shorter.0.remove("former-names").is_some() && shorter.to_scenario().is_some();
+        let is_unused =
+            shorter.0.remove("former-names").is_some() && shorter.to_scenario().is_some();
         Some(if is_unused { shorter } else { draft })
     }
 
@@ -75,16 +81,22 @@ impl Draft {
     }
 
     fn disable(&mut self, client: &str) {
-        for list in ["producers", "consumers"].into_iter().filter(|list| self.count(list) > 0).collect::<Vec<_>>() {
+        for list in ["producers", "consumers"]
+            .into_iter()
+            .filter(|list| self.count(list) > 0)
+            .collect::<Vec<_>>()
+        {
             let tables = self.list(list).iter_mut().filter_map(Value::as_table_mut);
-            for table in tables.filter(|table| table.get("id").and_then(Value::as_str) == Some(client)) {
+            for table in
+                tables.filter(|table| table.get("id").and_then(Value::as_str) == Some(client))
+            {
                 table.insert("disabled".to_owned(), Value::Boolean(true));
             }
         }
     }
 
-    /// Adds a setting to the scenario. A switch for an older Kafka behavior goes into `[variants]`, and any other setting becomes a
-    /// `[[vary]]` entry with a single value.
+    /// Adds a setting to the scenario. A switch for an older Kafka behavior goes into `[variants]`,
+    /// and any other setting becomes a `[[vary]]` entry with a single value.
     fn with_setting(self, key: &str, value: &str) -> Self {
         let mut as_variant = self.clone();
         let variants = as_variant.0.entry("variants").or_insert_with(|| Value::Table(Table::new()));
@@ -95,26 +107,33 @@ impl Draft {
             }
         }
         let mut option = self;
-        let setting = [("setting", Value::String(key.to_owned())), ("values", Value::Array(vec![Value::String(value.to_owned())]))];
+        let setting = [
+            ("setting", Value::String(key.to_owned())),
+            ("values", Value::Array(vec![Value::String(value.to_owned())])),
+        ];
         let setting = setting.into_iter().map(|(key, value)| (key.to_owned(), value)).collect();
         option.list("vary").push(Value::Table(setting));
         option
     }
 
-    /// Returns the array of tables under `key`, such as `[[faults]]`, and creates the array if it is missing.
+    /// Returns the array of tables under `key`, such as `[[faults]]`, and creates the array if it
+    /// is missing.
     pub(super) fn list(&mut self, key: &str) -> &mut Vec<Value> {
         let list = self.0.entry(key).or_insert_with(|| Value::Array(Vec::new()));
         if !list.is_array() {
             *list = Value::Array(Vec::new());
         }
-        let Value::Array(list) = list else { unreachable!("the value was just replaced with an array") };
+        let Value::Array(list) = list else {
+            unreachable!("the value was just replaced with an array")
+        };
         list
     }
 
     /// Removes the entries with the given indexes from the array of tables under `key`.
     pub(super) fn remove_entries(&mut self, key: &str, indexes: &[usize]) {
         let entries = std::mem::take(self.list(key)).into_iter().enumerate();
-        self.list(key).extend(entries.filter(|(index, _)| !indexes.contains(index)).map(|(_, entry)| entry));
+        self.list(key)
+            .extend(entries.filter(|(index, _)| !indexes.contains(index)).map(|(_, entry)| entry));
         if self.count(key) == 0 {
             self.0.remove(key);
         }
@@ -128,7 +147,8 @@ impl Draft {
         self.to_scenario_ordered(&[])
     }
 
-    /// Like [`Self::read`], but keeps the settings of `topics` in their order, which determines the bytes of the metadata log.
+    /// Like [`Self::read`], but keeps the settings of `topics` in their order, which determines the
+    /// bytes of the metadata log.
     pub(super) fn to_scenario_ordered(&self, topics: &[NewTopic]) -> Option<Scenario> {
         Scenario::read(&self.text(topics), "small.toml").ok()
     }
@@ -137,7 +157,9 @@ impl Draft {
         let mut text = String::new();
         // Writing to a `String` cannot fail.
         let mut top_level: Vec<_> = self.0.iter().filter(|(_, value)| !is_section(value)).collect();
-        top_level.sort_by_key(|(key, _)| TOP_LEVEL_KEYS.iter().position(|first| first == key).unwrap_or(TOP_LEVEL_KEYS.len()));
+        top_level.sort_by_key(|(key, _)| {
+            TOP_LEVEL_KEYS.iter().position(|first| first == key).unwrap_or(TOP_LEVEL_KEYS.len())
+        });
         for (key, value) in top_level {
             let _ = match value {
                 Value::String(seed) if key == "seed" => writeln!(text, "{key} = {seed}"),
@@ -147,16 +169,19 @@ impl Draft {
         let rank = |key: &str| TABLE_ORDER.iter().position(|candidate| *candidate == key);
         let mut sections: Vec<_> = self.0.iter().filter(|(_, value)| is_section(value)).collect();
         sections.sort_by_key(|(key, _)| rank(key));
-        // Prefer inline tables for readability. Print the inline tables first, because in TOML every key after a section header
-        // belongs to that section.
-        let (short, long): (Vec<_>, Vec<_>) = sections.into_iter().partition(|(key, value)| inline(key, value, topics).is_some());
+        // Prefer inline tables for readability. Print the inline tables first, because in TOML
+        // every key after a section header belongs to that section.
+        let (short, long): (Vec<_>, Vec<_>) =
+            sections.into_iter().partition(|(key, value)| inline(key, value, topics).is_some());
         text.extend(short.iter().filter_map(|(key, value)| inline(key, value, topics)));
         for (key, section) in long {
             match section {
                 Value::Table(table) => write_section(&mut text, &format!("[{key}]"), table, topics),
                 Value::Array(tables) => {
                     let tables = tables.iter().filter_map(Value::as_table);
-                    tables.for_each(|table| write_section(&mut text, &format!("[[{key}]]"), table, topics));
+                    tables.for_each(|table| {
+                        write_section(&mut text, &format!("[[{key}]]"), table, topics)
+                    });
                 }
                 _ => {}
             }
@@ -165,7 +190,8 @@ impl Draft {
     }
 }
 
-/// Formats a TOML section as inline tables, one per line. Returns `None` if any line would be too long.
+/// Formats a TOML section as inline tables, one per line. Returns `None` if any line would be too
+/// long.
 fn inline(key: &str, section: &Value, topics: &[NewTopic]) -> Option<String> {
     let line = |table: &Table| format!("{{ {} }}", entries(table, topics).join(", "));
     let text = match section {
@@ -174,7 +200,10 @@ fn inline(key: &str, section: &Value, topics: &[NewTopic]) -> Option<String> {
             let lines: Vec<_> = tables.iter().filter_map(Value::as_table).map(line).collect();
             match lines.as_slice() {
                 [only] => format!("{key} = [{only}]\n"),
-                all => format!("{key} = [\n{}]\n", all.iter().map(|line| format!("    {line},\n")).collect::<String>()),
+                all => format!(
+                    "{key} = [\n{}]\n",
+                    all.iter().map(|line| format!("    {line},\n")).collect::<String>()
+                ),
             }
         }
         _ => return None,
@@ -200,17 +229,27 @@ fn write_section(text: &mut String, header: &str, table: &Table, topics: &[NewTo
 /// Formats a table's entries, with the identifying keys first.
 fn entries(table: &Table, topics: &[NewTopic]) -> Vec<String> {
     let format_entry = |(key, value): (&String, &Value)| format!("{} = {value}", format_key(key));
-    let topic = topics.iter().find(|topic| table.get("name").and_then(Value::as_str) == Some(&topic.name));
-    let entry = |(key, value): (&String, &Value)| match topic.zip(value.as_table().filter(|_| key == "config")) {
+    let topic =
+        topics.iter().find(|topic| table.get("name").and_then(Value::as_str) == Some(&topic.name));
+    let entry = |(key, value): (&String, &Value)| match topic
+        .zip(value.as_table().filter(|_| key == "config"))
+    {
         Some((topic, config)) => {
             let mut settings: Vec<_> = config.iter().collect();
-            settings.sort_by_key(|(key, _)| topic.config.iter().position(|(candidate, _)| candidate == *key));
-            format!("config = {{ {} }}", settings.into_iter().map(format_entry).collect::<Vec<_>>().join(", "))
+            settings.sort_by_key(|(key, _)| {
+                topic.config.iter().position(|(candidate, _)| candidate == *key)
+            });
+            format!(
+                "config = {{ {} }}",
+                settings.into_iter().map(format_entry).collect::<Vec<_>>().join(", ")
+            )
         }
         None => format_entry((key, value)),
     };
     let mut entries: Vec<_> = table.iter().collect();
-    entries.sort_by_key(|(key, _)| ID_KEYS.iter().position(|first| first == key).unwrap_or(ID_KEYS.len()));
+    entries.sort_by_key(|(key, _)| {
+        ID_KEYS.iter().position(|first| first == key).unwrap_or(ID_KEYS.len())
+    });
     entries.into_iter().map(entry).collect()
 }
 

@@ -1,5 +1,5 @@
-//! The edits that shrinking tries. Each function returns candidate scenarios with one change each. The search runs the candidates
-//! to see which ones still fail.
+//! The edits that shrinking tries. Each function returns candidate scenarios with one change each.
+//! The search runs the candidates to see which ones still fail.
 
 use toml::{Table, Value};
 
@@ -8,16 +8,26 @@ use crate::scenario::fault_kinds::{Bounds, Ending, FaultKind};
 use crate::scenario::{format_time, read_time};
 use crate::time::Duration;
 
-/// The lists in a scenario that the shrinker can shorten. The lists are ordered by how many events their elements generate, highest
-/// first.
-pub(super) const LISTS: [&str; 10] =
-    ["faults", "admin", "consumers", "producers", "topics", "servers", "clocks", "vary", "choices", "network"];
+/// The lists in a scenario that the shrinker can shorten. The lists are ordered by how many events
+/// their elements generate, highest first.
+pub(super) const LISTS: [&str; 10] = [
+    "faults",
+    "admin",
+    "consumers",
+    "producers",
+    "topics",
+    "servers",
+    "clocks",
+    "vary",
+    "choices",
+    "network",
+];
 
 /// The units to which times are rounded, in microseconds, largest first.
 const ROUNDING_UNITS: [u64; 4] = [1_000_000, 100_000, 10_000, 1_000];
 
-/// Returns candidate scenarios that each omit `size` consecutive elements of `list`, along with everything that refers to those
-/// elements.
+/// Returns candidate scenarios that each omit `size` consecutive elements of `list`, along with
+/// everything that refers to those elements.
 pub(super) fn without_chunks(draft: &Draft, list: &str, size: usize) -> Vec<Draft> {
     let count = draft.count(list);
     let starts = (0..count).step_by(size.max(1));
@@ -36,13 +46,15 @@ pub(super) fn without_chunks(draft: &Draft, list: &str, size: usize) -> Vec<Draf
     removed.collect()
 }
 
-/// Returns candidate scenarios that each disable `size` consecutive clients. Removing a client would renumber the later clients and
-/// change their random choices, but disabling a client does not.
+/// Returns candidate scenarios that each disable `size` consecutive clients. Removing a client
+/// would renumber the later clients and change their random choices, but disabling a client does
+/// not.
 pub(super) fn with_disabled_clients(draft: &Draft, list: &str, size: usize) -> Vec<Draft> {
     let starts = (0..draft.count(list)).step_by(size.max(1));
     let candidates = starts.map(|start| {
         let mut smaller = draft.clone();
-        let tables = smaller.list(list).iter_mut().skip(start).take(size).filter_map(Value::as_table_mut);
+        let tables =
+            smaller.list(list).iter_mut().skip(start).take(size).filter_map(Value::as_table_mut);
         tables.for_each(disable_client);
         smaller
     });
@@ -51,15 +63,24 @@ pub(super) fn with_disabled_clients(draft: &Draft, list: &str, size: usize) -> V
 
 /// Disables a client, and removes the keys that no longer matter.
 pub(super) fn disable_client(client: &mut Table) {
-    client.retain(|key, _| ["id", "number", "count", "topic", "topics", "pattern", "assign", "group"].contains(&key));
+    client.retain(|key, _| {
+        ["id", "number", "count", "topic", "topics", "pattern", "assign", "group"].contains(&key)
+    });
     client.insert("disabled".to_owned(), Value::Boolean(true));
 }
 
 /// Removes `bounded` from the faults for which it only decides the order of simultaneous events.
 pub(super) fn without_bounds(draft: &Draft) -> Draft {
     let mut plain = draft.clone();
-    let faults = plain.0.get_mut("faults").and_then(Value::as_array_mut).into_iter().flatten().filter_map(Value::as_table_mut);
-    let has_limits = |fault: &Table| fault_kind(fault).is_some_and(|kind| kind.bounds == Bounds::Limited);
+    let faults = plain
+        .0
+        .get_mut("faults")
+        .and_then(Value::as_array_mut)
+        .into_iter()
+        .flatten()
+        .filter_map(Value::as_table_mut);
+    let has_limits =
+        |fault: &Table| fault_kind(fault).is_some_and(|kind| kind.bounds == Bounds::Limited);
     faults.filter(|fault| !has_limits(fault)).for_each(|fault| _ = fault.remove("bounded"));
     plain
 }
@@ -74,8 +95,9 @@ fn name_of(table: &Value) -> Option<String> {
     table.get("name").or_else(|| table.get("id")).and_then(Value::as_str).map(str::to_owned)
 }
 
-/// Removes everything that depends on `name`, such as a topic's producers or any fault that has no other target. If a region lists
-/// the removed client, the region is kept and only the client's name is deleted.
+/// Removes everything that depends on `name`, such as a topic's producers or any fault that has no
+/// other target. If a region lists the removed client, the region is kept and only the client's
+/// name is deleted.
 fn remove_dependents(draft: &mut Draft, name: &str) {
     let regions = draft.0.get_mut("regions").and_then(Value::as_array_mut).into_iter().flatten();
     for members in regions.filter_map(|region| region.get_mut("machines")?.as_array_mut()) {
@@ -94,8 +116,11 @@ fn remove_dependents(draft: &mut Draft, name: &str) {
 fn mentions(value: &Value, name: &str) -> bool {
     let is_name_char = |ch: char| ch.is_alphanumeric() || ch == '_';
     match value {
-        Value::String(text) => text.split(|ch| !is_name_char(ch)).any(|word| word == name) || text == name,
-        // If the list contains other names, this name can be removed without removing the whole table.
+        Value::String(text) => {
+            text.split(|ch| !is_name_char(ch)).any(|word| word == name) || text == name
+        }
+        // If the list contains other names, this name can be removed without removing the whole
+        // table.
         Value::Array(items) => items.len() == 1 && items.iter().any(|item| mentions(item, name)),
         Value::Table(table) => table.values().any(|value| mentions(value, name)),
         _ => false,
@@ -104,12 +129,18 @@ fn mentions(value: &Value, name: &str) -> bool {
 
 /// Returns candidate scenarios that each omit one TOML value.
 pub(super) fn without_values(draft: &Draft) -> Vec<Draft> {
-    variations(&Value::Table(draft.0.clone()), true, &|_| Vec::new()).into_iter().filter_map(to_draft).collect()
+    variations(&Value::Table(draft.0.clone()), true, &|_| Vec::new())
+        .into_iter()
+        .filter_map(to_draft)
+        .collect()
 }
 
 /// Returns candidate scenarios in which one time is rounded or one number is reduced.
 pub(super) fn with_simpler_values(draft: &Draft) -> Vec<Draft> {
-    variations(&Value::Table(draft.0.clone()), false, &simpler_values).into_iter().filter_map(to_draft).collect()
+    variations(&Value::Table(draft.0.clone()), false, &simpler_values)
+        .into_iter()
+        .filter_map(to_draft)
+        .collect()
 }
 
 fn to_draft(value: Value) -> Option<Draft> {
@@ -117,17 +148,24 @@ fn to_draft(value: Value) -> Option<Draft> {
 }
 
 /// Returns copies of `value` that each contain one change at some nesting level.
-pub(super) fn variations(value: &Value, removes: bool, simplify: &dyn Fn(&Value) -> Vec<Value>) -> Vec<Value> {
+pub(super) fn variations(
+    value: &Value,
+    removes: bool,
+    simplify: &dyn Fn(&Value) -> Vec<Value>,
+) -> Vec<Value> {
     let mut candidates = Vec::new();
     match value {
         Value::Table(table) => {
             for (key, inner) in table {
-                // Keep the seed and the randomness mode. Removing these keys would only restore their default values and would not
-                // make the run easier to understand.
+                // Keep the seed and the randomness mode. Removing these keys would only restore
+                // their default values and would not make the run easier to understand.
                 let is_kept = ["seed", "name", "randomness", "luck"].contains(&key.as_str());
                 if removes && !is_kept {
-                    let rest: Table =
-                        table.iter().filter(|(other, _)| *other != key).map(|(key, value)| (key.clone(), value.clone())).collect();
+                    let rest: Table = table
+                        .iter()
+                        .filter(|(other, _)| *other != key)
+                        .map(|(key, value)| (key.clone(), value.clone()))
+                        .collect();
                     candidates.push(Value::Table(rest));
                 }
                 if is_kept {
@@ -145,7 +183,11 @@ pub(super) fn variations(value: &Value, removes: bool, simplify: &dyn Fn(&Value)
                 if removes && items.len() > 1 {
                     let mut rest = items.clone();
                     rest.remove(index);
-                    candidates.push(if rest.len() == 1 && !inner.is_table() { rest.remove(0) } else { Value::Array(rest) });
+                    candidates.push(if rest.len() == 1 && !inner.is_table() {
+                        rest.remove(0)
+                    } else {
+                        Value::Array(rest)
+                    });
                 }
                 for changed in variations(inner, removes, simplify) {
                     let mut items = items.clone();
@@ -171,7 +213,10 @@ pub(super) fn simpler_values(value: &Value) -> Vec<Value> {
         }
         Value::String(text) => {
             let Ok(Duration(time)) = read_time(text) else { return Vec::new() };
-            let rounded = ROUNDING_UNITS.into_iter().filter(|unit| time % unit != 0).map(|unit| (time + unit / 2) / unit * unit);
+            let rounded = ROUNDING_UNITS
+                .into_iter()
+                .filter(|unit| time % unit != 0)
+                .map(|unit| (time + unit / 2) / unit * unit);
             let mut times: Vec<u64> = rounded.filter(|rounded| *rounded > 0).collect();
             times.dedup();
             times.into_iter().map(|time| Value::String(format_time(Duration(time)))).collect()
@@ -180,8 +225,8 @@ pub(super) fn simpler_values(value: &Value) -> Vec<Value> {
     }
 }
 
-/// Returns candidate scenarios that end sooner, shortest first. Faults and admin commands that would start after the new end are
-/// removed.
+/// Returns candidate scenarios that end sooner, shortest first. Faults and admin commands that
+/// would start after the new end are removed.
 pub(super) fn with_shorter_duration(draft: &Draft) -> Vec<Draft> {
     let Some(duration) = time_of(&draft.0, "duration") else { return Vec::new() };
     let parts = [1, 2, 4, 6, 8, 9].map(|tenths| Duration(duration.0 * tenths / 10));
@@ -199,14 +244,19 @@ pub(super) fn truncate_at(draft: &Draft, end: Duration) -> Draft {
     shortened.0.insert("duration".to_owned(), end_text());
     for list in ["faults", "admin"] {
         let tables = shortened.list(list);
-        tables.retain(|table| table.as_table().and_then(|table| time_of(table, "at")).is_none_or(|at| at < end));
+        tables.retain(|table| {
+            table.as_table().and_then(|table| time_of(table, "at")).is_none_or(|at| at < end)
+        });
         for table in tables.iter_mut().filter_map(Value::as_table_mut) {
             let start_time = time_of(table, "at").unwrap_or_default();
             for key in Ending::KEYS {
                 if time_of(table, key).is_some_and(|after| start_time.plus(after) >= end) {
                     table.remove(key);
-                    // Except for a crash or a clock jump, a fault that never ends requires `heal = "never"`.
-                    if !fault_kind(table).is_some_and(|kind| matches!(kind.ending, Ending::Restart | Ending::Undo)) {
+                    // Except for a crash or a clock jump, a fault that never ends requires
+                    // `heal = "never"`.
+                    if !fault_kind(table)
+                        .is_some_and(|kind| matches!(kind.ending, Ending::Restart | Ending::Undo))
+                    {
                         table.insert("heal".to_owned(), Value::String("never".to_owned()));
                     }
                 }
@@ -229,7 +279,10 @@ pub(super) fn truncate_at(draft: &Draft, end: Duration) -> Draft {
         clamp(chaos);
     }
     let producers = shortened.0.get_mut("producers").and_then(Value::as_array_mut);
-    let loads = producers.into_iter().flatten().filter_map(|producer| producer.get_mut("load").and_then(Value::as_table_mut));
+    let loads = producers
+        .into_iter()
+        .flatten()
+        .filter_map(|producer| producer.get_mut("load").and_then(Value::as_table_mut));
     loads.for_each(&mut clamp);
     shortened
 }
@@ -254,12 +307,17 @@ fn end_client_at(client: &mut Table, end: Duration) {
 }
 
 /// The amounts by which faults are moved, in microseconds, smallest first.
-const SHIFTS: [i64; 12] = [1_000, -1_000, 5_000, -5_000, 20_000, -20_000, 50_000, -50_000, 100_000, -100_000, 200_000, -200_000];
+const SHIFTS: [i64; 12] = [
+    1_000, -1_000, 5_000, -5_000, 20_000, -20_000, 50_000, -50_000, 100_000, -100_000, 200_000,
+    -200_000,
+];
 
-/// Returns candidate scenarios in which one fault fires slightly earlier or later. Disabling randomness shifts the timing of the
-/// run, and moving a fault can compensate for the shift.
+/// Returns candidate scenarios in which one fault fires slightly earlier or later. Disabling
+/// randomness shifts the timing of the run, and moving a fault can compensate for the shift.
 pub(super) fn with_moved_fault(draft: &Draft) -> Vec<Draft> {
-    let moves = SHIFTS.into_iter().flat_map(|shift| (0..draft.count("faults")).map(move |fault| (fault, shift)));
+    let moves = SHIFTS
+        .into_iter()
+        .flat_map(|shift| (0..draft.count("faults")).map(move |fault| (fault, shift)));
     let moved = moves.filter_map(|(fault, shift)| {
         let mut moved = draft.clone();
         let table = moved.list("faults").get_mut(fault)?.as_table_mut()?;
@@ -270,8 +328,8 @@ pub(super) fn with_moved_fault(draft: &Draft) -> Vec<Draft> {
     moved.collect()
 }
 
-/// Returns candidate scenarios in which everything happens earlier, starting with the largest shift. Removing idle time reduces the
-/// number of heartbeat and fetch events.
+/// Returns candidate scenarios in which everything happens earlier, starting with the largest
+/// shift. Removing idle time reduces the number of heartbeat and fetch events.
 pub(super) fn with_earlier_times(draft: &Draft) -> Vec<Draft> {
     let Some(duration) = time_of(&draft.0, "duration") else { return Vec::new() };
     // Shift by multiples of 100 ms, so that round times stay round.
@@ -284,30 +342,41 @@ pub(super) fn with_earlier_times(draft: &Draft) -> Vec<Draft> {
     shifted.collect()
 }
 
-/// Returns candidate scenarios that each shorten one gap between scheduled actions, starting with the longest gap. Shorter gaps
-/// help because even an idle cluster generates heartbeat and fetch events.
+/// Returns candidate scenarios that each shorten one gap between scheduled actions, starting with
+/// the longest gap. Shorter gaps help because even an idle cluster generates heartbeat and fetch
+/// events.
 pub(super) fn with_shorter_gaps(draft: &Draft) -> Vec<Draft> {
-    let tables = ["faults", "admin"].into_iter().filter_map(|list| draft.0.get(list)?.as_array()).flatten();
-    let mut times: Vec<Duration> = tables.filter_map(|table| time_of(table.as_table()?, "at")).collect();
+    let tables =
+        ["faults", "admin"].into_iter().filter_map(|list| draft.0.get(list)?.as_array()).flatten();
+    let mut times: Vec<Duration> =
+        tables.filter_map(|table| time_of(table.as_table()?, "at")).collect();
     times.extend(time_of(&draft.0, "duration"));
     times.sort_unstable();
-    let mut pauses: Vec<(Duration, Duration)> =
-        times.windows(2).filter_map(|pair| Some((Duration(pair.get(1)?.0 - pair.first()?.0), *pair.first()?))).collect();
+    let mut pauses: Vec<(Duration, Duration)> = times
+        .windows(2)
+        .filter_map(|pair| Some((Duration(pair.get(1)?.0 - pair.first()?.0), *pair.first()?)))
+        .collect();
     pauses.sort_unstable_by(|a, other| other.cmp(a));
-    let shorter = pauses.into_iter().filter(|(pause, _)| pause.0 >= 400_000).flat_map(|(pause, from)| {
-        [4, 2].map(|part| {
-            let mut candidate = draft.clone();
-            shift_after(&mut candidate.0, from, Duration((pause.0 - pause.0 / part) / 100_000 * 100_000));
-            candidate
-        })
-    });
+    let shorter =
+        pauses.into_iter().filter(|(pause, _)| pause.0 >= 400_000).flat_map(|(pause, from)| {
+            [4, 2].map(|part| {
+                let mut candidate = draft.clone();
+                shift_after(
+                    &mut candidate.0,
+                    from,
+                    Duration((pause.0 - pause.0 / part) / 100_000 * 100_000),
+                );
+                candidate
+            })
+        });
     shorter.collect()
 }
 
 /// The scenario keys whose values are points in time. Under any other key, a time is a duration.
 const TIME_KEYS: [&str; 6] = ["at", "from", "until", "start", "stop", "duration"];
 
-/// Subtracts `shift` from every scheduled time after `from`. The adjusted times are never earlier than `from`.
+/// Subtracts `shift` from every scheduled time after `from`. The adjusted times are never earlier
+/// than `from`.
 fn shift_after(table: &mut Table, from: Duration, shift: Duration) {
     for (key, value) in table.iter_mut() {
         match value {
@@ -318,7 +387,10 @@ fn shift_after(table: &mut Table, from: Duration, shift: Duration) {
             }
             Value::Table(inner) => shift_after(inner, from, shift),
             Value::Array(items) => {
-                items.iter_mut().filter_map(Value::as_table_mut).for_each(|inner| shift_after(inner, from, shift));
+                items
+                    .iter_mut()
+                    .filter_map(Value::as_table_mut)
+                    .for_each(|inner| shift_after(inner, from, shift));
             }
             _ => {}
         }
@@ -328,10 +400,16 @@ fn shift_after(table: &mut Table, from: Duration, shift: Duration) {
 /// Returns candidate scenarios that each halve one duration or scheduled time.
 pub(super) fn with_half_times(draft: &Draft) -> Vec<Draft> {
     let half = |value: &Value| {
-        let time = value.as_str().and_then(|text| read_time(text).ok()).filter(|time| time.0 >= 20_000);
-        time.map(|time| Value::String(format_time(Duration(time.0 / 20_000 * 10_000)))).into_iter().collect()
+        let time =
+            value.as_str().and_then(|text| read_time(text).ok()).filter(|time| time.0 >= 20_000);
+        time.map(|time| Value::String(format_time(Duration(time.0 / 20_000 * 10_000))))
+            .into_iter()
+            .collect()
     };
-    variations(&Value::Table(draft.0.clone()), false, &half).into_iter().filter_map(to_draft).collect()
+    variations(&Value::Table(draft.0.clone()), false, &half)
+        .into_iter()
+        .filter_map(to_draft)
+        .collect()
 }
 
 /// Returns the candidate scenario itself, followed by `count` copies with different seeds.

@@ -16,10 +16,11 @@ pub(in crate::trial) struct ShrunkFaults {
     pub spent: u64,
 }
 
-/// Removes faults for as long as `test` reproduces the failure. `test` also returns the number of events that it simulated.
+/// Removes faults for as long as `test` reproduces the failure. `test` also returns the number of
+/// events that it simulated.
 ///
-/// Each guess lists the indexes of faults that are probably unrelated, and the first guess that holds is applied. Returns `None` if the
-/// faults differ from those in the scenario's text.
+/// Each guess lists the indexes of faults that are probably unrelated, and the first guess that
+/// holds is applied. Returns `None` if the faults differ from those in the scenario's text.
 pub(in crate::trial) fn shrink_faults(
     scenario: &Scenario,
     guesses: &[Vec<usize>],
@@ -27,7 +28,9 @@ pub(in crate::trial) fn shrink_faults(
     test: impl Fn(&[FaultSpec]) -> (bool, u64) + Sync,
 ) -> Option<ShrunkFaults> {
     let draft = Draft::for_seed(scenario, scenario.seed)?;
-    let texts = |scenario: &Scenario| scenario.faults.iter().map(|fault| fault.text.clone()).collect::<Vec<_>>();
+    let texts = |scenario: &Scenario| {
+        scenario.faults.iter().map(|fault| fault.text.clone()).collect::<Vec<_>>()
+    };
     draft.to_scenario().filter(|parsed| texts(parsed) == texts(scenario))?;
     let without = |indexes: &Vec<usize>| {
         let mut smaller = draft.clone();
@@ -40,7 +43,13 @@ pub(in crate::trial) fn shrink_faults(
         (is_reproduced.then(Measurement::default), cost)
     };
     let mut progress = |_: &_| ControlFlow::Continue(());
-    let mut search = Search::new((draft, Measurement::default()), &evaluate, Plan::from_seeds(0..0).jobs, budget, &mut progress);
+    let mut search = Search::new(
+        (draft, Measurement::default()),
+        &evaluate,
+        Plan::from_seeds(0..0).jobs,
+        budget,
+        &mut progress,
+    );
     search.accept_first(&guesses);
     // Removing one fault can make an earlier one unnecessary.
     loop {
@@ -50,5 +59,9 @@ pub(in crate::trial) fn shrink_faults(
             break;
         }
     }
-    Some(ShrunkFaults { faults: search.best.to_scenario()?.faults, is_minimal: !search.is_stopped, spent: search.spent })
+    Some(ShrunkFaults {
+        faults: search.best.to_scenario()?.faults,
+        is_minimal: !search.is_stopped,
+        spent: search.spent,
+    })
 }

@@ -1,9 +1,10 @@
 //! Shrinks a failing scenario to a small example that fails in the same way.
 //!
-//! The search removes faults, clients, topics and settings, rounds times, and disables any randomness that the failure does not
-//! need.
+//! The search removes faults, clients, topics and settings, rounds times, and disables any
+//! randomness that the failure does not need.
 //!
-//! Invariant: a candidate scenario is accepted only after it has been run and has failed in the same way as the original.
+//! Invariant: a candidate scenario is accepted only after it has been run and has failed in the
+//! same way as the original.
 //!
 //! | module | purpose |
 //! |---|---|
@@ -51,15 +52,18 @@ use crate::time::Duration;
 /// The behavior that the shrunk scenario must still reproduce.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Goal {
-    /// The named check is violated, with the same [`ViolationKind`](crate::check::ViolationKind) as in the original run.
+    /// The named check is violated, with the same [`ViolationKind`](crate::check::ViolationKind) as
+    /// in the original run.
     Violated(String),
     /// Records are stored or consumed more than once.
     Twice,
-    /// A client makes no progress for at least this long. If the faults cause the wait in the original run, the client must not
-    /// wait when the faults are removed from the shrunk scenario. Otherwise, the shrunk scenario has no faults.
+    /// A client makes no progress for at least this long. If the faults cause the wait in the
+    /// original run, the client must not wait when the faults are removed from the shrunk scenario.
+    /// Otherwise, the shrunk scenario has no faults.
     Waited(Duration),
-    /// An acknowledged record is lost, whether or not the loss violates a check. If the original run loses no such record, the goal
-    /// is its loss of a record that was sent with `acks=0`, or else a record that a consumer skipped.
+    /// An acknowledged record is lost, whether or not the loss violates a check. If the original
+    /// run loses no such record, the goal is its loss of a record that was sent with `acks=0`, or
+    /// else a record that a consumer skipped.
     Lost,
 }
 
@@ -105,28 +109,41 @@ pub struct Shrunk {
     /// The number of events in the original run.
     pub before: u64,
     pub size: Size,
-    /// Sentences that the user needs in order to interpret the result, such as a notice that no fault causes the failure.
+    /// Sentences that the user needs in order to interpret the result, such as a notice that no
+    /// fault causes the failure.
     pub notes: Vec<String>,
 }
 
 /// The reason why a scenario could not be shrunk.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ShrinkError {
-    /// The run does not show the behavior that [`Goal`] requires. `shows` lists the checks that the run does violate.
+    /// The run does not show the behavior that [`Goal`] requires. `shows` lists the checks that the
+    /// run does violate.
     NotShown { seed: u64, shows: Vec<&'static str> },
-    /// Parts of the scenario cannot be expressed as text, so no scenario file can reproduce the run.
+    /// Parts of the scenario cannot be expressed as text, so no scenario file can reproduce the
+    /// run.
     NotInText,
 }
 
 impl fmt::Display for ShrinkError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::NotShown { seed, shows: violated } if violated.is_empty() => write!(f, "seed {seed:#x} violates no check"),
+            Self::NotShown { seed, shows: violated } if violated.is_empty() => {
+                write!(f, "seed {seed:#x} violates no check")
+            }
             Self::NotShown { seed, shows: violated } => {
-                write!(f, "seed {seed:#x} does not reproduce the requested failure; it violates {}", violated.join(", "))
+                write!(
+                    f,
+                    "seed {seed:#x} does not reproduce the requested failure; it violates {}",
+                    violated.join(", ")
+                )
             }
             Self::NotInText => {
-                write!(f, "parts of this scenario cannot be written as TOML, so no scenario file can reproduce the run")
+                write!(
+                    f,
+                    "parts of this scenario cannot be written as TOML, so no scenario file can \
+                     reproduce the run"
+                )
             }
         }
     }
@@ -135,11 +152,13 @@ impl fmt::Display for ShrinkError {
 impl std::error::Error for ShrinkError {}
 
 impl Failure {
-    /// Searches for the smallest scenario that reproduces this failure. `scenario` must be the scenario that produced the failure.
+    /// Searches for the smallest scenario that reproduces this failure. `scenario` must be the
+    /// scenario that produced the failure.
     ///
     /// # Errors
     ///
-    /// Returns an error if the run does not reproduce the failure or if the scenario cannot be expressed as text.
+    /// Returns an error if the run does not reproduce the failure or if the scenario cannot be
+    /// expressed as text.
     pub fn shrink(&self, scenario: &Scenario) -> Result<Shrunk, ShrinkError> {
         self.shrink_with_jobs(scenario, Plan::from_seeds(0..0).jobs)
     }
@@ -148,23 +167,35 @@ impl Failure {
     ///
     /// # Errors
     ///
-    /// Returns an error if the run does not reproduce the failure or if the scenario cannot be expressed as text.
-    pub fn shrink_with_jobs(&self, scenario: &Scenario, jobs: usize) -> Result<Shrunk, ShrinkError> {
+    /// Returns an error if the run does not reproduce the failure or if the scenario cannot be
+    /// expressed as text.
+    pub fn shrink_with_jobs(
+        &self,
+        scenario: &Scenario,
+        jobs: usize,
+    ) -> Result<Shrunk, ShrinkError> {
         if self.check == COUNTS {
             return Err(ShrinkError::NotShown { seed: self.seed, shows: Vec::new() });
         }
-        shrink_with_jobs(scenario, self.seed, &Goal::Violated(self.check.to_owned()), jobs, &mut |_| ControlFlow::Continue(()))
+        shrink_with_jobs(
+            scenario,
+            self.seed,
+            &Goal::Violated(self.check.to_owned()),
+            jobs,
+            &mut |_| ControlFlow::Continue(()),
+        )
     }
 }
 
 /// Shrinks the run of `scenario` with `seed` while preserving `goal`, using all cores.
 ///
-/// `progress` is called whenever a smaller run is found. If `progress` returns `ControlFlow::Break`, the search stops and returns
-/// the best result so far.
+/// `progress` is called whenever a smaller run is found. If `progress` returns
+/// `ControlFlow::Break`, the search stops and returns the best result so far.
 ///
 /// # Errors
 ///
-/// Returns an error if the run does not reproduce the goal or if the scenario cannot be expressed as text.
+/// Returns an error if the run does not reproduce the goal or if the scenario cannot be expressed
+/// as text.
 pub fn shrink(
     scenario: &Scenario,
     seed: u64,
@@ -174,11 +205,13 @@ pub fn shrink(
     shrink_with_jobs(scenario, seed, goal, Plan::from_seeds(0..0).jobs, progress)
 }
 
-/// Like [`shrink`], but runs at most `jobs` candidate scenarios in parallel. The result does not depend on `jobs`.
+/// Like [`shrink`], but runs at most `jobs` candidate scenarios in parallel. The result does not
+/// depend on `jobs`.
 ///
 /// # Errors
 ///
-/// Returns an error if the run does not reproduce the goal or if the scenario cannot be expressed as text.
+/// Returns an error if the run does not reproduce the goal or if the scenario cannot be expressed
+/// as text.
 pub fn shrink_with_jobs(
     scenario: &Scenario,
     seed: u64,
@@ -189,12 +222,14 @@ pub fn shrink_with_jobs(
     shrink_until(scenario, seed, goal, jobs, &|| false, progress)
 }
 
-/// Like [`shrink_with_jobs`], but calls `is_canceled` after every candidate, whether or not the candidate is smaller. Once that
-/// function returns `true`, the search takes only a few more runs and returns its best result so far.
+/// Like [`shrink_with_jobs`], but calls `is_canceled` after every candidate, whether or not the
+/// candidate is smaller. Once that function returns `true`, the search takes only a few more runs
+/// and returns its best result so far.
 ///
 /// # Errors
 ///
-/// Returns an error if the run does not reproduce the goal or if the scenario cannot be expressed as text.
+/// Returns an error if the run does not reproduce the goal or if the scenario cannot be expressed
+/// as text.
 pub fn shrink_until(
     scenario: &Scenario,
     seed: u64,
@@ -205,7 +240,8 @@ pub fn shrink_until(
 ) -> Result<Shrunk, ShrinkError> {
     let Some((symptom, before)) = Symptom::find(scenario, seed, goal) else {
         let checks = Trial::new(scenario).keep_trace(false).run(seed).checks;
-        let violated = checks.iter().filter(|check| check.status == Status::Violated).map(|check| check.name);
+        let violated =
+            checks.iter().filter(|check| check.status == Status::Violated).map(|check| check.name);
         return Err(ShrinkError::NotShown { seed, shows: violated.collect() });
     };
     let mut draft = Draft::for_seed(scenario, seed).ok_or(ShrinkError::NotInText)?;
@@ -213,8 +249,9 @@ pub fn shrink_until(
     if let Some(wait) = symptom.wait_without_faults() {
         draft.0.retain(|key, _| key != "faults" && key != "chaos");
         notes.push(format!(
-            "No fault causes this wait: the client waits for {} in a run without faults. The shrunk scenario therefore has no \
-             faults. To shrink a wait that a fault causes, ask for a longer wait.",
+            "No fault causes this wait: the client waits for {} in a run without faults. The \
+             shrunk scenario therefore has no faults. To shrink a wait that a fault causes, ask \
+             for a longer wait.",
             Duration::from_millis(wait.as_millis())
         ));
     }
@@ -222,7 +259,10 @@ pub fn shrink_until(
         let (summary, cost) = symptom.test(candidate, limit);
         (summary.map(|summary| Measurement::from_run(candidate, &summary)), cost)
     };
-    let measurement = draft.to_scenario().and_then(|candidate| evaluate(&candidate, u64::MAX).0).ok_or(ShrinkError::NotInText)?;
+    let measurement = draft
+        .to_scenario()
+        .and_then(|candidate| evaluate(&candidate, u64::MAX).0)
+        .ok_or(ShrinkError::NotInText)?;
     let mut search = Search::new((draft, measurement), &evaluate, jobs, BUDGET, progress);
     search.is_canceled = is_canceled;
     search.run();
@@ -231,24 +271,32 @@ pub fn shrink_until(
     let scenario = describe(search.best, goal, &symptom);
     if was_canceled {
         notes.push(
-            "The search was stopped early, so this is the smallest scenario so far. To continue, shrink that scenario.".to_owned(),
+            "The search was stopped early, so this is the smallest scenario so far. To continue, \
+             shrink that scenario."
+                .to_owned(),
         );
         return Ok(Shrunk { scenario, before, size, notes });
     }
     if scenario.chaos.is_some() {
         notes.push(
-            "The shrunk scenario still has a [chaos] table, because the search did not reproduce the failure with scripted faults."
+            "The shrunk scenario still has a [chaos] table, because the search did not reproduce \
+             the failure with scripted faults."
                 .to_owned(),
         );
     }
-    for fault in search.measurement.unused_faults.iter().filter_map(|index| scenario.faults.get(*index)) {
-        notes.push(format!("This fault has no measurable effect, but the failure did not occur without it: {}", fault.text));
+    for fault in
+        search.measurement.unused_faults.iter().filter_map(|index| scenario.faults.get(*index))
+    {
+        notes.push(format!(
+            "This fault has no measurable effect, but the failure did not occur without it: {}",
+            fault.text
+        ));
     }
     Ok(Shrunk { scenario, before, size, notes })
 }
 
-/// Returns a scenario that has the same events as the run of `scenario` with `seed`, but in which every random fault is a scripted
-/// fault. Nothing is shrunk, and the expected result is kept.
+/// Returns a scenario that has the same events as the run of `scenario` with `seed`, but in which
+/// every random fault is a scripted fault. Nothing is shrunk, and the expected result is kept.
 ///
 /// # Errors
 ///
@@ -263,25 +311,32 @@ pub fn script_random_faults(scenario: &Scenario, seed: u64) -> Result<Scenario, 
     script().ok_or(ShrinkError::NotInText)
 }
 
-/// Extends the expected result with the other problems that the shrunk run has, such as skipped records, so that `run` passes for
-/// as long as it reproduces the failure.
+/// Extends the expected result with the other problems that the shrunk run has, such as skipped
+/// records, so that `run` passes for as long as it reproduces the failure.
 fn allow_remaining_problems(draft: &mut Draft) {
     let Some(scenario) = draft.to_scenario() else { return };
     let verdict = Trial::new(&scenario).keep_trace(false).run(scenario.seed).verdict;
     let allowed: std::collections::BTreeSet<_> =
         verdict.failures.iter().filter_map(super::verdict::FailureReason::allowance).collect();
     if !allowed.is_empty()
-        && let Value::Table(expected) = draft.0.entry("expect").or_insert_with(|| toml::Table::new().into())
+        && let Value::Table(expected) =
+            draft.0.entry("expect").or_insert_with(|| toml::Table::new().into())
     {
-        expected.insert("allow".to_owned(), allowed.into_iter().map(crate::scenario::Allowance::name).collect::<Vec<_>>().into());
+        expected.insert(
+            "allow".to_owned(),
+            allowed.into_iter().map(crate::scenario::Allowance::name).collect::<Vec<_>>().into(),
+        );
     }
 }
 
 /// Adds a name, a description and the expected result to the shrunk scenario.
 fn describe(mut draft: Draft, goal: &Goal, symptom: &Symptom) -> Scenario {
-    let scenario = draft.to_scenario().expect("the smallest failing scenario has already been parsed and run");
-    // The expectation names the goal's check, so that `run` reports the violation even if no guarantee covers it.
-    let run_result = RunConfig { forced_check: goal.check(), keeps_client_summary: true }.run_to_end(&scenario, scenario.seed);
+    let scenario =
+        draft.to_scenario().expect("the smallest failing scenario has already been parsed and run");
+    // The expectation names the goal's check, so that `run` reports the violation even if no
+    // guarantee covers it.
+    let run_result = RunConfig { forced_check: goal.check(), keeps_client_summary: true }
+        .run_to_end(&scenario, scenario.seed);
     let violation = goal.check().and_then(|check| run_result.violation(check));
     let name = match (goal, violation) {
         (Goal::Twice, _) => "duplicates",
@@ -290,7 +345,8 @@ fn describe(mut draft: Draft, goal: &Goal, symptom: &Symptom) -> Scenario {
         (_, None) => "a-lost-record",
     };
     draft.0.insert("name".to_owned(), Value::String(name.to_owned()));
-    let violated = run_result.checks.iter().filter(|check| check.status == Status::Violated && check.decides);
+    let violated =
+        run_result.checks.iter().filter(|check| check.status == Status::Violated && check.decides);
     let violated: Vec<Value> = violated.map(|check| Value::String(check.name.to_owned())).collect();
     if !violated.is_empty() {
         let expected = [("violated".to_owned(), Value::Array(violated))].into_iter().collect();
@@ -298,9 +354,12 @@ fn describe(mut draft: Draft, goal: &Goal, symptom: &Symptom) -> Scenario {
     }
     allow_remaining_problems(&mut draft);
     let undescribed = draft.to_scenario();
-    let description = violation.map(|violation| violation.detail.clone()).or_else(|| symptom.describe(&run_result));
+    let description = violation
+        .map(|violation| violation.detail.clone())
+        .or_else(|| symptom.describe(&run_result));
     draft.0.extend(description.map(|description| ("story".to_owned(), Value::String(description))));
-    // If the text exceeds the limits for a scenario description, return the scenario without a description.
+    // If the text exceeds the limits for a scenario description, return the scenario without a
+    // description.
     draft.to_scenario().or(undescribed).unwrap_or(scenario)
 }
 

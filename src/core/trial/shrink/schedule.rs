@@ -1,6 +1,7 @@
 //! Writes the faults and sends that were added to a running simulation into its scenario.
 //!
-//! Invariant: the new scenario produces the same events as the simulation, apart from the scenario's text in the first event.
+//! Invariant: the new scenario produces the same events as the simulation, apart from the
+//! scenario's text in the first event.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -54,11 +55,14 @@ impl Schedule {
         self.faults.iter().filter(|fault| !fault.is_restart()).count()
     }
 
-    /// Returns the scenario that replays the run, or `None` if the scenario format cannot express it.
+    /// Returns the scenario that replays the run, or `None` if the scenario format cannot express
+    /// it.
     pub fn add_to(&self, base: &Scenario) -> Option<Scenario> {
         let mut draft = Draft::for_seed(base, self.seed)?;
         let Draft(original) = Draft::parse(base)?;
-        draft.0.extend(original.get("services").map(|services| ("services".to_owned(), services.clone())));
+        draft.0.extend(
+            original.get("services").map(|services| ("services".to_owned(), services.clone())),
+        );
         draft.0.insert("expect".to_owned(), expectation(base, &original).into());
         if base.chaos.is_none() {
             draft.0.remove("chaos");
@@ -66,7 +70,9 @@ impl Schedule {
         let names: BTreeMap<ProcessId, String> = base.processes().into_iter().collect();
         let mut end = self.end.since(Instant::ZERO);
         for fault in &self.faults {
-            let generated = || scripted(&fault.spec, &|process| names.get(&process).cloned().unwrap_or_default());
+            let generated = || {
+                scripted(&fault.spec, &|process| names.get(&process).cloned().unwrap_or_default())
+            };
             let mut keys = fault.keys.as_deref().cloned().or_else(generated)?;
             if let Some((key, lasts)) = duration_key(&keys).zip(fault.lasts) {
                 keys.set(key, lasts);
@@ -77,17 +83,23 @@ impl Schedule {
             end = end.max(start.plus(fault.lasts.unwrap_or(Duration(1))));
             draft.list("faults").push(keys.to_table()?.into());
         }
-        let producers = draft.0.get_mut("producers").and_then(Value::as_array_mut).into_iter().flatten();
+        let producers =
+            draft.0.get_mut("producers").and_then(Value::as_array_mut).into_iter().flatten();
         for producer in producers.filter_map(Value::as_table_mut) {
             if let Some(load) = producer.get_mut("load").and_then(Value::as_table_mut) {
                 load.entry("until").or_insert(format_time(base.duration.min(end)).into());
             }
             let id = producer.get("id").and_then(Value::as_str).map(str::to_owned);
             for send in self.sends.iter().filter(|send| names.get(&send.producer) == id.as_ref()) {
-                let keys =
-                    Document::from_entry("at", send.at.since(Instant::ZERO)).with("key", &send.key).with("value", &send.value);
+                let keys = Document::from_entry("at", send.at.since(Instant::ZERO))
+                    .with("key", &send.key)
+                    .with("value", &send.value);
                 let keys = keys.with_some("partition", send.partition.map(|partition| partition.0));
-                producer.entry("send").or_insert(Value::Array(Vec::new())).as_array_mut()?.push(keys.to_table()?.into());
+                producer
+                    .entry("send")
+                    .or_insert(Value::Array(Vec::new()))
+                    .as_array_mut()?
+                    .push(keys.to_table()?.into());
             }
         }
         // Truncating also removes whatever the scenario schedules after the end of this run.
@@ -101,22 +113,46 @@ impl Schedule {
 /// Returns the `[expect]` table that applies to a scenario with its current settings.
 fn expectation(scenario: &Scenario, keys: &Table) -> Table {
     let mut rules = keys.get("rules").and_then(Value::as_array).into_iter().flatten();
-    let rule = scenario.rule().and_then(|rule| rules.find(|table| table.get("name").and_then(Value::as_str) == Some(&rule.name)));
-    let mut table = rule.or(keys.get("expect")).and_then(Value::as_table).cloned().unwrap_or_default();
+    let rule = scenario.rule().and_then(|rule| {
+        rules.find(|table| table.get("name").and_then(Value::as_str) == Some(&rule.name))
+    });
+    let mut table =
+        rule.or(keys.get("expect")).and_then(Value::as_table).cloned().unwrap_or_default();
     let is_expected = scenario.expectation().is_some();
-    table.retain(|key, _| if is_expected { !["name", "set"].contains(&key) } else { ["holds", "custom", "allow"].contains(&key) });
+    table.retain(|key, _| {
+        if is_expected {
+            !["name", "set"].contains(&key)
+        } else {
+            ["holds", "custom", "allow"].contains(&key)
+        }
+    });
     table
 }
 
-/// Notes the failure of a custom check in a scenario, so that a run without that check does not appear to pass.
-pub(in crate::trial) fn with_custom_check(scenario: &Scenario, failure: &Failure) -> Option<Scenario> {
+/// Notes the failure of a custom check in a scenario, so that a run without that check does not
+/// appear to pass.
+pub(in crate::trial) fn with_custom_check(
+    scenario: &Scenario,
+    failure: &Failure,
+) -> Option<Scenario> {
     let mut draft = Draft::parse(scenario)?;
     // `Draft::parse` replaces a seed that exceeds the range of TOML's integers.
     if i64::try_from(scenario.seed).is_err() {
         draft.0.insert("seed".to_owned(), format!("{:#x}", scenario.seed).into());
     }
-    draft.0.entry("expect").or_insert(Table::new().into()).as_table_mut()?.insert("custom".to_owned(), vec![failure.check].into());
+    draft
+        .0
+        .entry("expect")
+        .or_insert(Table::new().into())
+        .as_table_mut()?
+        .insert("custom".to_owned(), vec![failure.check].into());
     let without_story = draft.to_scenario_ordered(&scenario.topics);
-    draft.0.insert("story".to_owned(), format!("This run violates {}: {}", failure.check, failure.detail).into());
-    draft.to_scenario_ordered(&scenario.topics).or(without_story).map(|marked| scenario.copy_edits_to(marked))
+    draft.0.insert(
+        "story".to_owned(),
+        format!("This run violates {}: {}", failure.check, failure.detail).into(),
+    );
+    draft
+        .to_scenario_ordered(&scenario.topics)
+        .or(without_story)
+        .map(|marked| scenario.copy_edits_to(marked))
 }

@@ -1,4 +1,5 @@
-//! The search for a smaller scenario, which tries edits in a fixed order and keeps each edit that preserves the failure.
+//! The search for a smaller scenario, which tries edits in a fixed order and keeps each edit that
+//! preserves the failure.
 //!
 //! Invariant: the result does not depend on the number of threads.
 
@@ -18,12 +19,15 @@ use crate::trial::explore::{Plan, explore};
 
 /// The maximum number of passes over all edits. One successful edit can make another edit possible.
 const ROUNDS: usize = 5;
-/// The maximum number of pinned choices in the shrunk scenario. If reproducing the failure takes more pinned choices than this, the
-/// scenario keeps its seed and leaves randomness enabled. A long list of choices would not make the failure easier to understand.
+/// The maximum number of pinned choices in the shrunk scenario. If reproducing the failure takes
+/// more pinned choices than this, the scenario keeps its seed and leaves randomness enabled. A long
+/// list of choices would not make the failure easier to understand.
 const PINS_MAX: usize = 8;
-/// The number of alternative seeds to try for each edit. A fault that is needed with one seed may be unnecessary with another seed.
+/// The number of alternative seeds to try for each edit. A fault that is needed with one seed may
+/// be unnecessary with another seed.
 const OTHER_SEEDS: usize = 12;
-/// The total number of events that the search may simulate. Simulating this many events takes about 30 seconds on two fast cores.
+/// The total number of events that the search may simulate. Simulating this many events takes about
+/// 30 seconds on two fast cores.
 pub(super) const BUDGET: u64 = 40_000_000;
 
 /// The measurements of a run that reproduces the failure.
@@ -40,8 +44,10 @@ pub(super) struct Measurement {
 impl Measurement {
     pub(super) fn from_run(scenario: &Scenario, summary: &RunSummary) -> Self {
         let scripted = summary.faults.iter().filter(|fault| !fault.is_random).enumerate();
-        let unused_faults = scripted.filter(|(_, fault)| fault.effect.is_empty() || fault.effect.was_missed);
-        let unused_pins = scenario.pins.iter().enumerate().filter(|(_, pin)| summary.unmet_pins.contains(pin));
+        let unused_faults =
+            scripted.filter(|(_, fault)| fault.effect.is_empty() || fault.effect.was_missed);
+        let unused_pins =
+            scenario.pins.iter().enumerate().filter(|(_, pin)| summary.unmet_pins.contains(pin));
         Self {
             events: summary.events,
             random_faults: summary.faults.iter().filter(|fault| fault.is_random).count(),
@@ -55,8 +61,9 @@ impl Measurement {
     }
 }
 
-/// A function that runs a candidate scenario, and measures the run if it reproduces the failure within the given number of events.
-/// The function also returns the number of events that it simulated.
+/// A function that runs a candidate scenario, and measures the run if it reproduces the failure
+/// within the given number of events. The function also returns the number of events that it
+/// simulated.
 pub(super) type Evaluate<'a> = dyn Fn(&Scenario, u64) -> (Option<Measurement>, u64) + Sync + 'a;
 
 pub(super) struct Search<'a> {
@@ -76,7 +83,8 @@ pub(super) struct Search<'a> {
     /// The number of alternative seeds to try for each edit.
     other_seeds: usize,
     pub(super) is_stopped: bool,
-    /// Returns whether the caller needs the result now. The search calls this function after each candidate.
+    /// Returns whether the caller needs the result now. The search calls this function after each
+    /// candidate.
     pub(super) is_canceled: &'a dyn Fn() -> bool,
     progress: &'a mut dyn FnMut(&Size) -> ControlFlow<()>,
 }
@@ -115,14 +123,15 @@ impl<'a> Search<'a> {
             let previous = self.best.clone();
             self.remove();
             if self.measurement.events > initial_events / 4 {
-                // A failure that depends on random choices can usually be reproduced with fewer clients, but only with a different
-                // seed.
+                // A failure that depends on random choices can usually be reproduced with fewer
+                // clients, but only with a different seed.
                 self.other_seeds = OTHER_SEEDS / 4;
                 self.remove();
                 self.other_seeds = 0;
             }
             self.simplify();
-            // The scripted faults may reproduce the failure of a smaller run even if they did not reproduce the original failure.
+            // The scripted faults may reproduce the failure of a smaller run even if they did not
+            // reproduce the original failure.
             self.script_faults();
             if self.best == previous || self.is_stopped {
                 break;
@@ -137,10 +146,13 @@ impl<'a> Search<'a> {
         self.remove_unused_faults();
     }
 
-    /// Removes the scripted faults, pinned choices and `[chaos]` table if they do nothing, because `run` would report them. This
-    /// step takes only a few runs, so it is done even if the search was stopped or has used up its budget.
+    /// Removes the scripted faults, pinned choices and `[chaos]` table if they do nothing, because
+    /// `run` would report them. This step takes only a few runs, so it is done even if the search
+    /// was stopped or has used up its budget.
     fn remove_unused_faults(&mut self) {
-        let has_unused_chaos = |search: &Self| search.best.0.contains_key("chaos") && search.measurement.random_faults == 0;
+        let has_unused_chaos = |search: &Self| {
+            search.best.0.contains_key("chaos") && search.measurement.random_faults == 0
+        };
         while self.measurement.unused_count() > 0 || has_unused_chaos(self) {
             let mut smaller = self.best.clone();
             if has_unused_chaos(self) {
@@ -148,24 +160,31 @@ impl<'a> Search<'a> {
             }
             smaller.remove_entries("faults", &self.measurement.unused_faults);
             smaller.remove_entries("choices", &self.measurement.unused_pins);
-            // Removing a fault renumbers the later faults, which changes their random choices. Another seed may then be needed.
-            let mut candidates = edits::with_other_seeds(smaller, OTHER_SEEDS / 4).filter(|draft| *draft != self.best);
+            // Removing a fault renumbers the later faults, which changes their random choices.
+            // Another seed may then be needed.
+            let mut candidates = edits::with_other_seeds(smaller, OTHER_SEEDS / 4)
+                .filter(|draft| *draft != self.best);
             let found = candidates.find_map(|draft| {
                 self.runs += 1;
                 let measurement = (self.evaluate)(&draft.to_scenario()?, u64::MAX).0?;
                 Some((draft, measurement))
             });
-            let entries =
-                |draft: &Draft| draft.count("faults") + draft.count("choices") + usize::from(draft.0.contains_key("chaos"));
+            let entries = |draft: &Draft| {
+                draft.count("faults")
+                    + draft.count("choices")
+                    + usize::from(draft.0.contains_key("chaos"))
+            };
             match found.filter(|(draft, _)| entries(draft) < entries(&self.best)) {
                 Some((draft, measurement)) => self.accept(draft, measurement),
                 None => break,
             }
         }
-        // Prefer a larger scenario in which every fault matters to a smaller one that `run` would warn about. After a
-        // cancellation, the larger scenario may still be the original one.
-        if let Some(effective) =
-            self.effective.take().filter(|_| !self.measurement.unused_faults.is_empty() && !(self.is_canceled)())
+        // Prefer a larger scenario in which every fault matters to a smaller one that `run` would
+        // warn about. After a cancellation, the larger scenario may still be the original one.
+        if let Some(effective) = self
+            .effective
+            .take()
+            .filter(|_| !self.measurement.unused_faults.is_empty() && !(self.is_canceled)())
         {
             (self.best, self.measurement) = effective;
         }
@@ -175,7 +194,8 @@ impl<'a> Search<'a> {
         // Shorten the run first, because that makes every later candidate cheaper to test.
         self.accept_first(&edits::with_shorter_duration(&self.best));
         for list in edits::LISTS {
-            // Remove large chunks first, because most of a chaos scenario is irrelevant to the failure.
+            // Remove large chunks first, because most of a chaos scenario is irrelevant to the
+            // failure.
             self.sweep_halves(list, &edits::without_chunks);
             if ["producers", "consumers"].contains(&list) {
                 self.sweep_halves(list, &edits::with_disabled_clients);
@@ -185,8 +205,13 @@ impl<'a> Search<'a> {
         self.shorten();
     }
 
-    /// Applies an edit to the whole list, then to halves, quarters and so on down to single elements.
-    pub(super) fn sweep_halves(&mut self, list: &str, change: &dyn Fn(&Draft, &str, usize) -> Vec<Draft>) {
+    /// Applies an edit to the whole list, then to halves, quarters and so on down to single
+    /// elements.
+    pub(super) fn sweep_halves(
+        &mut self,
+        list: &str,
+        change: &dyn Fn(&Draft, &str, usize) -> Vec<Draft>,
+    ) {
         let mut size = self.best.count(list);
         while size > 0 {
             self.sweep(&|draft| change(draft, list, size));
@@ -209,20 +234,24 @@ impl<'a> Search<'a> {
         self.sweep(&edits::with_simpler_values);
     }
 
-    /// Tries every edit of one kind in order. After an edit is accepted, the candidate scenarios are regenerated and the search
-    /// resumes at the same index.
+    /// Tries every edit of one kind in order. After an edit is accepted, the candidate scenarios
+    /// are regenerated and the search resumes at the same index.
     pub(super) fn sweep(&mut self, changes: &dyn Fn(&Draft) -> Vec<Draft>) {
         let mut done = 0;
         while !self.is_stopped {
             let candidates = changes(&self.best).into_iter().skip(done);
-            let candidates: Vec<Draft> = candidates.flat_map(|draft| edits::with_other_seeds(draft, self.other_seeds)).collect();
+            let candidates: Vec<Draft> = candidates
+                .flat_map(|draft| edits::with_other_seeds(draft, self.other_seeds))
+                .collect();
             match self.first_reproducing(&candidates) {
                 Some((index, draft, measurement)) => {
-                    // An edit that changes nothing, such as disabling a disabled client, would alternate between two seeds forever.
+                    // An edit that changes nothing, such as disabling a disabled client, would
+                    // alternate between two seeds forever.
                     let edit = candidates.get(index - index % (self.other_seeds + 1));
                     done += usize::from(edit == Some(&self.best));
                     self.accept(draft, measurement);
-                    // Each edit appears once for each seed, so convert the candidate's index back to the edit's index.
+                    // Each edit appears once for each seed, so convert the candidate's index back
+                    // to the edit's index.
                     done += index / (self.other_seeds + 1);
                 }
                 None => break,
@@ -247,25 +276,38 @@ impl<'a> Search<'a> {
     pub(super) fn size(&self) -> Size {
         let clients = self.best.count("producers") + self.best.count("consumers");
         let Measurement { events, random_faults, .. } = self.measurement;
-        let (faults, pins) = (self.best.count("faults") + random_faults, self.best.count("choices"));
+        let (faults, pins) =
+            (self.best.count("faults") + random_faults, self.best.count("choices"));
         Size { events, faults, random_faults, pins, clients, runs: self.runs }
     }
 
-    /// Runs the candidate scenarios in parallel, and returns the first one that reproduces the failure within the event limit. The
-    /// result also includes that candidate's index and measurements.
+    /// Runs the candidate scenarios in parallel, and returns the first one that reproduces the
+    /// failure within the event limit. The result also includes that candidate's index and
+    /// measurements.
     fn first_reproducing(&mut self, candidates: &[Draft]) -> Option<(usize, Draft, Measurement)> {
         if (self.is_canceled)() {
             self.is_stopped = true;
             return None;
         }
-        // A simpler scenario is accepted even if its run has up to 5% more events than the best run so far.
+        // A simpler scenario is accepted even if its run has up to 5% more events than the best run
+        // so far.
         let margin = self.measurement.events / 20;
-        // An edit that only shortens the run must save at least 5%, so that the search does not proceed in tiny steps.
-        let limit = if self.may_grow { self.measurement.events.saturating_add(margin) } else { self.measurement.events - margin };
+        // An edit that only shortens the run must save at least 5%, so that the search does not
+        // proceed in tiny steps.
+        let limit = if self.may_grow {
+            self.measurement.events.saturating_add(margin)
+        } else {
+            self.measurement.events - margin
+        };
         let (evaluate, best, budget) = (self.evaluate, &self.best, self.budget);
         let run_candidate = |index: u64| {
-            let draft = usize::try_from(index).ok().and_then(|index| candidates.get(index)).filter(|draft| *draft != best);
-            draft.and_then(Draft::to_scenario).map_or((None, 0), |scenario| evaluate(&scenario, limit))
+            let draft = usize::try_from(index)
+                .ok()
+                .and_then(|index| candidates.get(index))
+                .filter(|draft| *draft != best);
+            draft
+                .and_then(Draft::to_scenario)
+                .map_or((None, 0), |scenario| evaluate(&scenario, limit))
         };
         let mut results: BTreeMap<u64, (Option<Measurement>, u64)> = BTreeMap::new();
         let mut spent = self.spent;
@@ -279,8 +321,9 @@ impl<'a> Search<'a> {
                 if is_over { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
             },
         );
-        // Ignore the candidates after the first one that reproduced the failure. The result must be deterministic, but the number
-        // of later candidates that have already started depends on the machine.
+        // Ignore the candidates after the first one that reproduced the failure. The result must be
+        // deterministic, but the number of later candidates that have already started depends on
+        // the machine.
         let mut found = None;
         for (index, (measurement, cost)) in results {
             self.runs += u64::from(cost > 0);
@@ -298,14 +341,16 @@ impl<'a> Search<'a> {
 
     /// Replaces the run's random faults with equivalent scripted faults.
     fn script_faults(&mut self) {
-        let Some(scenario) = self.best.to_scenario().filter(|scenario| scenario.chaos.is_some() && !self.is_stopped) else {
+        let Some(scenario) =
+            self.best.to_scenario().filter(|scenario| scenario.chaos.is_some() && !self.is_stopped)
+        else {
             return;
         };
         self.accept_first(with_scripted_faults(&self.best, &scenario).as_slice());
     }
 
-    /// Tries to disable randomness, which makes the run easier to understand. If the failure depends on a few random choices, those
-    /// choices are pinned.
+    /// Tries to disable randomness, which makes the run easier to understand. If the failure
+    /// depends on a few random choices, those choices are pinned.
     fn disable_randomness(&mut self) {
         let with_randomness = (self.best.clone(), self.measurement.clone());
         let mut without_randomness = self.best.clone();
@@ -318,8 +363,14 @@ impl<'a> Search<'a> {
             self.remove();
             return self.simplify();
         }
-        let Some(scenario) = self.best.to_scenario().filter(|_| !(self.is_canceled)()) else { return };
-        add_choices(&mut without_randomness, &scenario, RandomEvents::collect(&scenario).choices.iter());
+        let Some(scenario) = self.best.to_scenario().filter(|_| !(self.is_canceled)()) else {
+            return;
+        };
+        add_choices(
+            &mut without_randomness,
+            &scenario,
+            RandomEvents::collect(&scenario).choices.iter(),
+        );
         if !self.accept_first(&[without_randomness]) {
             return;
         }
@@ -334,7 +385,11 @@ impl<'a> Search<'a> {
 }
 
 fn add_choices<'a>(draft: &mut Draft, scenario: &Scenario, pins: impl Iterator<Item = &'a Pin>) {
-    let choices = pins.map(|pin| Value::Table([("pin".to_owned(), Value::String(scenario.pin_text(pin)))].into_iter().collect()));
+    let choices = pins.map(|pin| {
+        Value::Table(
+            [("pin".to_owned(), Value::String(scenario.pin_text(pin)))].into_iter().collect(),
+        )
+    });
     let choices: Vec<Value> = choices.collect();
     if !choices.is_empty() {
         draft.list("choices").extend(choices);

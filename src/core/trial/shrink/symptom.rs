@@ -1,7 +1,8 @@
 //! Decides whether a candidate scenario fails in the same way as the original run.
 //!
-//! A [`Goal`] says what the user asked for, such as any lost record. A [`Symptom`] is narrower: it describes how the original run
-//! meets that goal, so that the search does not end at a different failure that happens to be smaller.
+//! A [`Goal`] says what the user asked for, such as any lost record. A [`Symptom`] is narrower: it
+//! describes how the original run meets that goal, so that the search does not end at a different
+//! failure that happens to be smaller.
 
 use super::Goal;
 use crate::check::client_summary::Span;
@@ -10,8 +11,8 @@ use crate::scenario::Scenario;
 use crate::sim::host::{RunOptions, RunSummary, Session};
 use crate::time::{Duration, Instant};
 
-/// The maximum number of simulator inputs that a run may process for each event in its budget. The shrinker abandons a run that
-/// exceeds this limit, because such a run is mostly idle.
+/// The maximum number of simulator inputs that a run may process for each event in its budget. The
+/// shrinker abandons a run that exceeds this limit, because such a run is mostly idle.
 const TURNS_PER_EVENT: u64 = 50;
 /// The shortest wait that the client summary reports.
 const WAIT_MIN: Duration = Duration::from_secs(1);
@@ -28,7 +29,8 @@ pub(super) struct RunResult {
 /// The options of a run.
 #[derive(Clone, Copy)]
 pub(super) struct RunConfig<'a> {
-    /// The check to evaluate as if the scenario's expectation named it. The scenario's own expectation is ignored.
+    /// The check to evaluate as if the scenario's expectation named it. The scenario's own
+    /// expectation is ignored.
     pub(super) forced_check: Option<&'a str>,
     pub(super) keeps_client_summary: bool,
 }
@@ -39,7 +41,8 @@ impl RunConfig<'_> {
         self.run_with_limit(scenario, seed, u64::MAX).expect("no run can exceed u64::MAX events")
     }
 
-    /// Like [`RunConfig::run_to_end`], but returns `None` as soon as the run exceeds `limit` events.
+    /// Like [`RunConfig::run_to_end`], but returns `None` as soon as the run exceeds `limit`
+    /// events.
     fn run_with_limit(self, scenario: &Scenario, seed: u64, limit: u64) -> Option<RunResult> {
         let scenario = &*scenario.for_seed(seed);
         let mut guarantees = scenario.guarantees();
@@ -54,12 +57,20 @@ impl RunConfig<'_> {
         while is_running {
             is_running = session.turn(&mut |event, _| checks.observe(event));
             let world = session.world();
-            if u64::from(world.next_step().0) > limit || world.turns() > limit.saturating_mul(TURNS_PER_EVENT) {
+            if u64::from(world.next_step().0) > limit
+                || world.turns() > limit.saturating_mul(TURNS_PER_EVENT)
+            {
                 return None;
             }
         }
-        let (duplicates, client_summary) = (checks.duplicate_records(), checks.client_summary().unwrap_or_default());
-        Some(RunResult { checks: checks.finish(), summary: session.summary(), duplicates, client_summary })
+        let (duplicates, client_summary) =
+            (checks.duplicate_records(), checks.client_summary().unwrap_or_default());
+        Some(RunResult {
+            checks: checks.finish(),
+            summary: session.summary(),
+            duplicates,
+            client_summary,
+        })
     }
 }
 
@@ -71,22 +82,29 @@ impl RunResult {
     /// Returns the longest wait of each kind for each client.
     fn waits(&self) -> Vec<(WaitingClient, Span)> {
         let producers = self.client_summary.producers.iter().flat_map(|producer| {
-            let writes = std::cmp::max_by_key(producer.partition_without_writes, producer.without_writes, |span| span.length);
+            let writes = std::cmp::max_by_key(
+                producer.partition_without_writes,
+                producer.without_writes,
+                |span| span.length,
+            );
             [
                 (WaitingClient::Sends(producer.client.clone()), producer.without_sends),
                 (WaitingClient::Writes(producer.client.clone()), writes),
             ]
         });
-        let consumers = self
-            .client_summary
-            .readers
-            .iter()
-            .map(|consumer| (WaitingClient::Reads(consumer.name.clone()), consumer.without_reads));
+        let consumers =
+            self.client_summary.readers.iter().map(|consumer| {
+                (WaitingClient::Reads(consumer.name.clone()), consumer.without_reads)
+            });
         producers.chain(consumers).collect()
     }
 
     fn longest_wait(&self, waiter: &WaitingClient) -> Span {
-        self.waits().into_iter().find(|(other, _)| other == waiter).map(|(_, span)| span).unwrap_or_default()
+        self.waits()
+            .into_iter()
+            .find(|(other, _)| other == waiter)
+            .map(|(_, span)| span)
+            .unwrap_or_default()
     }
 
     fn has_wait(&self, length: Duration) -> bool {
@@ -108,8 +126,9 @@ pub(super) struct Symptom {
 struct Violation {
     check: String,
     kind: Option<ViolationKind>,
-    /// Whether the check is violated only if an expectation names it, because the settings do not guarantee the property or because
-    /// a known Kafka bug is the cause. Otherwise, the guarantee must still apply in the shrunk scenario.
+    /// Whether the check is violated only if an expectation names it, because the settings do not
+    /// guarantee the property or because a known Kafka bug is the cause. Otherwise, the guarantee
+    /// must still apply in the shrunk scenario.
     is_forced: bool,
     known_bug: Option<KnownKafkaBug>,
 }
@@ -139,7 +158,8 @@ struct ObservedWait {
     waiter: WaitingClient,
     /// The minimum length of the wait.
     length: Duration,
-    /// Whether the client makes progress again. A client that recovers must not be replaced with one that is stuck forever.
+    /// Whether the client makes progress again. A client that recovers must not be replaced with
+    /// one that is stuck forever.
     recovers: bool,
     /// The length of the client's longest wait in the original run without its faults.
     without_faults: Duration,
@@ -148,43 +168,71 @@ struct ObservedWait {
 }
 
 impl Symptom {
-    /// Runs the original scenario. Returns how the run meets `goal`, if it does, and the number of events in the run.
+    /// Runs the original scenario. Returns how the run meets `goal`, if it does, and the number of
+    /// events in the run.
     pub(super) fn find(scenario: &Scenario, seed: u64, goal: &Goal) -> Option<(Self, u64)> {
-        let run_result =
-            RunConfig { forced_check: None, keeps_client_summary: !matches!(goal, Goal::Violated(_)) }.run_to_end(scenario, seed);
+        let run_result = RunConfig {
+            forced_check: None,
+            keeps_client_summary: !matches!(goal, Goal::Violated(_)),
+        }
+        .run_to_end(scenario, seed);
         let violation = |run_result: &RunResult, is_forced: bool| {
             let result = run_result.violation(goal.check()?)?;
-            Some(Violation { check: result.name.to_owned(), kind: result.kind, is_forced, known_bug: result.known })
+            Some(Violation {
+                check: result.name.to_owned(),
+                kind: result.kind,
+                is_forced,
+                known_bug: result.known,
+            })
         };
-        let forced_violation =
-            || violation(&RunConfig { forced_check: goal.check(), keeps_client_summary: false }.run_to_end(scenario, seed), true);
-        let first = |impacts: [ClientImpact; 2]| impacts.into_iter().find(|impact| impact.occurs_in(&run_result));
+        let forced_violation = || {
+            violation(
+                &RunConfig { forced_check: goal.check(), keeps_client_summary: false }
+                    .run_to_end(scenario, seed),
+                true,
+            )
+        };
+        let first = |impacts: [ClientImpact; 2]| {
+            impacts.into_iter().find(|impact| impact.occurs_in(&run_result))
+        };
         let (violation, impact) = match goal {
             Goal::Violated(_) => (violation(&run_result, false).or_else(forced_violation), None),
-            Goal::Lost if ClientImpact::Lost.occurs_in(&run_result) => (violation(&run_result, false), Some(ClientImpact::Lost)),
+            Goal::Lost if ClientImpact::Lost.occurs_in(&run_result) => {
+                (violation(&run_result, false), Some(ClientImpact::Lost))
+            }
             Goal::Lost => match violation(&run_result, false).or_else(forced_violation) {
                 Some(violation) => (Some(violation), None),
                 None => (None, first([ClientImpact::LostUnacknowledged, ClientImpact::Skipped])),
             },
             Goal::Twice => (None, first([ClientImpact::Duplicated, ClientImpact::Reprocessed])),
-            Goal::Waited(length) => {
-                (None, ObservedWait::find(scenario, seed, &run_result, (*length).max(WAIT_MIN)).map(ClientImpact::Stalled))
-            }
+            Goal::Waited(length) => (
+                None,
+                ObservedWait::find(scenario, seed, &run_result, (*length).max(WAIT_MIN))
+                    .map(ClientImpact::Stalled),
+            ),
         };
-        (violation.is_some() || impact.is_some()).then_some((Self { violation, impact }, run_result.summary.events))
+        (violation.is_some() || impact.is_some())
+            .then_some((Self { violation, impact }, run_result.summary.events))
     }
 
-    /// Runs a candidate scenario. Returns the run's summary if the run shows the symptom within `limit` events. Also returns the
-    /// number of events that were simulated.
+    /// Runs a candidate scenario. Returns the run's summary if the run shows the symptom within
+    /// `limit` events. Also returns the number of events that were simulated.
     pub(super) fn test(&self, scenario: &Scenario, limit: u64) -> (Option<RunSummary>, u64) {
-        let forced_check =
-            self.violation.as_ref().filter(|violation| violation.is_forced).map(|violation| violation.check.as_str());
+        let forced_check = self
+            .violation
+            .as_ref()
+            .filter(|violation| violation.is_forced)
+            .map(|violation| violation.check.as_str());
         let run = RunConfig { forced_check, keeps_client_summary: self.impact.is_some() };
-        let Some(run_result) = run.run_with_limit(scenario, scenario.seed, limit) else { return (None, limit) };
+        let Some(run_result) = run.run_with_limit(scenario, scenario.seed, limit) else {
+            return (None, limit);
+        };
         let mut cost = run_result.summary.events;
-        let mut is_reproduced = self.violation.as_ref().is_none_or(|violation| violation.occurs_in(&run_result))
-            && self.impact.as_ref().is_none_or(|impact| impact.occurs_in(&run_result));
-        // An edit such as removing a producer can itself make a client wait, so a second run verifies that the faults are the cause.
+        let mut is_reproduced =
+            self.violation.as_ref().is_none_or(|violation| violation.occurs_in(&run_result))
+                && self.impact.as_ref().is_none_or(|impact| impact.occurs_in(&run_result));
+        // An edit such as removing a producer can itself make a client wait, so a second run
+        // verifies that the faults are the cause.
         if let Some(wait) = self.wait().filter(|wait| is_reproduced && wait.needs_faults()) {
             let control = run_without_faults(scenario, scenario.seed);
             cost += control.summary.events;
@@ -197,12 +245,14 @@ impl Symptom {
         if let Some(ClientImpact::Stalled(wait)) = &self.impact { Some(wait) } else { None }
     }
 
-    /// If the symptom is a wait that the faults do not cause, returns the length of the wait in a run without the faults.
+    /// If the symptom is a wait that the faults do not cause, returns the length of the wait in a
+    /// run without the faults.
     pub(super) fn wait_without_faults(&self) -> Option<Duration> {
         self.wait().filter(|wait| !wait.needs_faults()).map(|wait| wait.without_faults)
     }
 
-    /// Describes the effect on clients in `run_result`. Returns `None` if the symptom is only a violation.
+    /// Describes the effect on clients in `run_result`. Returns `None` if the symptom is only a
+    /// violation.
     pub(super) fn describe(&self, run_result: &RunResult) -> Option<String> {
         let text = match self.impact.as_ref()? {
             ClientImpact::Lost => "An acknowledged record is lost.",
@@ -211,7 +261,10 @@ impl Symptom {
             ClientImpact::Duplicated => "A record is stored more than once.",
             ClientImpact::Reprocessed => "A record is consumed more than once.",
             ClientImpact::Stalled(ObservedWait {
-                waiter: WaitingClient::Sends(name) | WaitingClient::Writes(name) | WaitingClient::Reads(name),
+                waiter:
+                    WaitingClient::Sends(name)
+                    | WaitingClient::Writes(name)
+                    | WaitingClient::Reads(name),
                 ..
             }) => {
                 let mut client_summary = run_result.client_summary.clone();
@@ -226,9 +279,9 @@ impl Symptom {
 
 impl Violation {
     fn occurs_in(&self, run_result: &RunResult) -> bool {
-        run_result
-            .violation(&self.check)
-            .is_some_and(|result| result.kind == self.kind && (!self.is_forced || result.known == self.known_bug))
+        run_result.violation(&self.check).is_some_and(|result| {
+            result.kind == self.kind && (!self.is_forced || result.known == self.known_bug)
+        })
     }
 }
 
@@ -237,8 +290,12 @@ impl ClientImpact {
         let ClientSummary { producers, readers: consumers, .. } = &run_result.client_summary;
         match self {
             Self::Lost => run_result.client_summary.lost_records() > 0,
-            Self::LostUnacknowledged => producers.iter().any(|producer| producer.never_stored + producer.stored_and_lost > 0),
-            Self::Skipped => consumers.iter().any(|consumer| !consumer.passed_over.is_empty() || consumer.never_processed > 0),
+            Self::LostUnacknowledged => producers
+                .iter()
+                .any(|producer| producer.never_stored + producer.stored_and_lost > 0),
+            Self::Skipped => consumers
+                .iter()
+                .any(|consumer| !consumer.passed_over.is_empty() || consumer.never_processed > 0),
             Self::Duplicated => run_result.duplicates > 0,
             Self::Reprocessed => run_result.client_summary.reread_records() > 0,
             Self::Stalled(wait) => {
@@ -250,34 +307,50 @@ impl ClientImpact {
 }
 
 impl ObservedWait {
-    /// Selects the longest wait that the faults cause. If the faults cause none, selects the longest wait that occurs without them.
-    fn find(scenario: &Scenario, seed: u64, run_result: &RunResult, length: Duration) -> Option<Self> {
+    /// Selects the longest wait that the faults cause. If the faults cause none, selects the
+    /// longest wait that occurs without them.
+    fn find(
+        scenario: &Scenario,
+        seed: u64,
+        run_result: &RunResult,
+        length: Duration,
+    ) -> Option<Self> {
         let mut waits = run_result.waits();
         waits.retain(|(_, span)| span.length >= length);
         waits.sort_by_key(|(_, span)| std::cmp::Reverse(span.length));
         let longest = waits.first()?;
         let control = run_without_faults(scenario, seed);
-        let (waiter, recovers) = match waits.iter().find(|(waiter, _)| control.longest_wait(waiter).length < length) {
-            Some((waiter, span)) => (waiter.clone(), run_result.has_ended(*span)),
-            None => (longest.0.clone(), control.has_ended(control.longest_wait(&longest.0))),
-        };
+        let (waiter, recovers) =
+            match waits.iter().find(|(waiter, _)| control.longest_wait(waiter).length < length) {
+                Some((waiter, span)) => (waiter.clone(), run_result.has_ended(*span)),
+                None => (longest.0.clone(), control.has_ended(control.longest_wait(&longest.0))),
+            };
         let without_faults = control.longest_wait(&waiter).length;
-        Some(Self { waiter, length, recovers, without_faults, any_waits_without_faults: control.has_wait(length) })
+        Some(Self {
+            waiter,
+            length,
+            recovers,
+            without_faults,
+            any_waits_without_faults: control.has_wait(length),
+        })
     }
 
     fn needs_faults(&self) -> bool {
         self.without_faults < self.length
     }
 
-    /// Returns whether the wait is gone in `control`, which is a run without faults. A wait that falls just short of `length` does
-    /// not count as gone, because the faults would then only prolong a wait with a different cause.
+    /// Returns whether the wait is gone in `control`, which is a run without faults. A wait that
+    /// falls just short of `length` does not count as gone, because the faults would then only
+    /// prolong a wait with a different cause.
     fn is_absent_from(&self, control: &RunResult) -> bool {
         let allowed = self.without_faults.max(Duration(self.length.0 / 2));
-        control.longest_wait(&self.waiter).length <= allowed && (self.any_waits_without_faults || !control.has_wait(self.length))
+        control.longest_wait(&self.waiter).length <= allowed
+            && (self.any_waits_without_faults || !control.has_wait(self.length))
     }
 }
 
 fn run_without_faults(scenario: &Scenario, seed: u64) -> RunResult {
-    let control = Scenario { faults: Vec::new(), chaos: None, ..scenario.for_seed(seed).into_owned() };
+    let control =
+        Scenario { faults: Vec::new(), chaos: None, ..scenario.for_seed(seed).into_owned() };
     RunConfig { forced_check: None, keeps_client_summary: true }.run_to_end(&control, seed)
 }

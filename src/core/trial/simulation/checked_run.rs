@@ -23,7 +23,8 @@ pub(in crate::trial) struct CheckedRun<'a> {
     checks: Checks,
     custom: CustomCheckSet<'a>,
     consumers: ConsumerProgress,
-    /// All events so far, if a custom check cannot be copied and must therefore see them again after a fork.
+    /// All events so far, if a custom check cannot be copied and must therefore see them again
+    /// after a fork.
     history: Option<Vec<Event>>,
     destroys_disks: bool,
 }
@@ -37,7 +38,11 @@ pub(in crate::trial) struct FinishedRun {
 impl FinishedRun {
     /// Returns the failures of this run, without those that only the test as a whole can decide.
     pub fn violations(&self) -> impl Iterator<Item = &FailureReason> {
-        self.outcome.verdict.failures.iter().filter(|failure| !failure.depends_on_seed && !failure.kind.is_error_in_test())
+        self.outcome
+            .verdict
+            .failures
+            .iter()
+            .filter(|failure| !failure.depends_on_seed && !failure.kind.is_error_in_test())
     }
 }
 
@@ -70,13 +75,22 @@ impl<'a> CheckedRun<'a> {
 
     pub fn fork(&self) -> Self {
         let custom = self.custom.fork().unwrap_or_else(|| {
-            let (mut custom, mut checks) =
-                (self.source.map(CheckSource::new_checks).unwrap_or_default(), self.driver.setup.scenario.checks());
+            let (mut custom, mut checks) = (
+                self.source.map(CheckSource::new_checks).unwrap_or_default(),
+                self.driver.setup.scenario.checks(),
+            );
             self.history.iter().flatten().for_each(|event| custom.observe(event, &mut checks));
             custom
         });
         let (consumers, history) = (self.consumers.clone(), self.history.clone());
-        Self { driver: self.driver.fork(), checks: self.checks.fork(), custom, consumers, history, ..*self }
+        Self {
+            driver: self.driver.fork(),
+            checks: self.checks.fork(),
+            custom,
+            consumers,
+            history,
+            ..*self
+        }
     }
 
     pub fn state(&self) -> RunState<'_> {
@@ -87,8 +101,13 @@ impl<'a> CheckedRun<'a> {
         self.advance_until(end, None);
     }
 
-    /// Advances the run to `end`, or until `condition` is true. Returns whether the condition became true.
-    pub fn advance_until(&mut self, end: Instant, condition: Option<&dyn Fn(RunState<'_>) -> bool>) -> bool {
+    /// Advances the run to `end`, or until `condition` is true. Returns whether the condition
+    /// became true.
+    pub fn advance_until(
+        &mut self,
+        end: Instant,
+        condition: Option<&dyn Fn(RunState<'_>) -> bool>,
+    ) -> bool {
         self.announce_disk_loss();
         let Self { driver, checks, custom, consumers, history, .. } = self;
         driver.advance(end, &mut |event| {
@@ -101,11 +120,18 @@ impl<'a> CheckedRun<'a> {
         })
     }
 
-    /// Informs the checks about an added fault that can destroy synced data, as the scenario of the replay does.
+    /// Informs the checks about an added fault that can destroy synced data, as the scenario of the
+    /// replay does.
     fn announce_disk_loss(&mut self) {
         let last = self.driver.schedule.faults.last().map(|fault| &fault.spec.action);
         if !self.destroys_disks
-            && matches!(last, Some(FaultAction::Crash { kind: CrashKind::DiskReplaced, .. } | FaultAction::Disk { .. }))
+            && matches!(
+                last,
+                Some(
+                    FaultAction::Crash { kind: CrashKind::DiskReplaced, .. }
+                        | FaultAction::Disk { .. }
+                )
+            )
         {
             let mut tolerances = self.driver.setup.scenario.tolerances();
             (tolerances.has_scripted_disk_loss, self.destroys_disks) = (true, true);
@@ -113,23 +139,33 @@ impl<'a> CheckedRun<'a> {
         }
     }
 
-    /// Advances the run until the cluster has recovered from its faults, although the workload may continue.
+    /// Advances the run until the cluster has recovered from its faults, although the workload may
+    /// continue.
     pub fn recover(&mut self) -> bool {
         let timeouts = self.driver.setup.timeouts;
-        self.wait(Instant::ZERO, &|run| run.driver.session.world().is_healed() && run.checks.has_recovered(timeouts.broker_session))
+        self.wait(Instant::ZERO, &|run| {
+            run.driver.session.world().is_healed()
+                && run.checks.has_recovered(timeouts.broker_session)
+        })
     }
 
-    /// Advances the run at least to `min_end`, and then until nothing is left to do. Returns `false` if that does not happen before
-    /// the deadlines of the liveness checks.
+    /// Advances the run at least to `min_end`, and then until nothing is left to do. Returns
+    /// `false` if that does not happen before the deadlines of the liveness checks.
     pub fn settle(&mut self, min_end: Instant) -> bool {
         let min_end = min_end.max(self.driver.setup.last_scheduled);
         self.wait(min_end, &|run| {
             let Driver { setup, session, busy_until, .. } = &run.driver;
             let latest_step = run.driver.latest_step();
-            let idle = run.driver.now().since(latest_step.unwrap_or_default().max(*busy_until).max(setup.last_scheduled));
-            // A client or a blocked message that has had no effect for `heal-time` is not going to have one.
+            let idle = run
+                .driver
+                .now()
+                .since(latest_step.unwrap_or_default().max(*busy_until).max(setup.last_scheduled));
+            // A client or a blocked message that has had no effect for `heal-time` is not going to
+            // have one.
             let is_finished = || {
-                latest_step.is_some() && session.world().is_healed() && run.consumers.have_caught_up(&setup.scenario, run.state())
+                latest_step.is_some()
+                    && session.world().is_healed()
+                    && run.consumers.have_caught_up(&setup.scenario, run.state())
             };
             idle >= setup.quiet_time
                 && (idle > setup.scenario.heal_time.plus(setup.timeouts.longest()) || is_finished())
@@ -139,7 +175,8 @@ impl<'a> CheckedRun<'a> {
 
     fn wait(&mut self, min_end: Instant, is_done: &dyn Fn(&Self) -> bool) -> bool {
         let setup = Arc::clone(&self.driver.setup);
-        let (start, interval) = (self.driver.now().max(min_end), setup.timeouts.brief().max(INTERVAL_MIN));
+        let (start, interval) =
+            (self.driver.now().max(min_end), setup.timeouts.brief().max(INTERVAL_MIN));
         while !self.driver.is_over() {
             let next = self.driver.now().max(start).max(self.driver.busy_until).plus(interval);
             // A round time is easier to read in the `duration` of a counterexample.
@@ -164,7 +201,8 @@ impl<'a> CheckedRun<'a> {
         let Self { driver, mut checks, mut custom, .. } = self;
         let schedule = Schedule { end: driver.now(), ..driver.schedule };
         let summary = driver.session.stop(&mut |event, _| custom.observe(event, &mut checks));
-        let (custom, client_summary) = (custom.finish(&checks), checks.client_summary().unwrap_or_default());
+        let (custom, client_summary) =
+            (custom.finish(&checks), checks.client_summary().unwrap_or_default());
         let outcome = Outcome::from_checks(
             &driver.setup.scenario,
             (schedule.seed, summary),

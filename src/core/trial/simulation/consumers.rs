@@ -33,18 +33,27 @@ impl ConsumerProgress {
         }
     }
 
-    /// Returns `false` if a consumer has work left, or if its progress is unknown, as for a share consumer.
+    /// Returns `false` if a consumer has work left, or if its progress is unknown, as for a share
+    /// consumer.
     pub fn have_caught_up(&self, scenario: &Scenario, state: RunState<'_>) -> bool {
         let is_at_end = |(partition, position): (&TopicPartition, &Option<Offset>)| {
             let end = state.committed_end(*partition);
-            position.is_some_and(|position| (position.0..end.0).all(|offset| !state.is_readable(*partition, Offset(offset))))
+            position.is_some_and(|position| {
+                (position.0..end.0).all(|offset| !state.is_readable(*partition, Offset(offset)))
+            })
         };
         self.0.values().all(|client| !client.is_calling_coordinator)
             && scenario.consumers.iter().map(|consumer| &consumer.setup).all(|setup| {
                 let Some(progress) = self.0.get(&setup.process) else { return true };
-                let is_ready =
-                    if setup.assign.is_empty() { progress.has_joined } else { progress.positions.len() >= setup.assign.len() };
-                is_ready && setup.share.is_none() && progress.unprocessed == 0 && progress.positions.iter().all(is_at_end)
+                let is_ready = if setup.assign.is_empty() {
+                    progress.has_joined
+                } else {
+                    progress.positions.len() >= setup.assign.len()
+                };
+                is_ready
+                    && setup.share.is_none()
+                    && progress.unprocessed == 0
+                    && progress.positions.iter().all(is_at_end)
             })
     }
 }
@@ -58,10 +67,13 @@ impl Progress {
                     self.positions.entry(*partition).or_default();
                 }
             }
-            ClientFact::PartitionsRevoked { partitions, .. } | ClientFact::PartitionsLost { partitions, .. } => {
+            ClientFact::PartitionsRevoked { partitions, .. }
+            | ClientFact::PartitionsLost { partitions, .. } => {
                 self.positions.retain(|partition, _| !partitions.contains(partition));
             }
-            ClientFact::PositionSet { partition, offset, .. } => _ = self.positions.insert(*partition, Some(*offset)),
+            ClientFact::PositionSet { partition, offset, .. } => {
+                _ = self.positions.insert(*partition, Some(*offset))
+            }
             ClientFact::PollReturned { poll } => {
                 self.positions.insert(poll.partition, Some(poll.position));
                 self.unprocessed += poll.records.len();
@@ -69,7 +81,9 @@ impl Progress {
             ClientFact::RecordProcessed { .. } | ClientFact::RecordGivenUp { .. } => {
                 self.unprocessed = self.unprocessed.saturating_sub(1);
             }
-            ClientFact::CommitInvoked { .. } | ClientFact::TransactionCalled { .. } => self.is_calling_coordinator = true,
+            ClientFact::CommitInvoked { .. } | ClientFact::TransactionCalled { .. } => {
+                self.is_calling_coordinator = true
+            }
             ClientFact::CommitAnswered { .. }
             | ClientFact::TransactionReturned { .. }
             | ClientFact::TransactionCallRefused { .. } => {

@@ -1,6 +1,8 @@
-//! Advances a run without checks, ends faults when the cluster reaches a state, and sends a record in each new leader epoch.
+//! Advances a run without checks, ends faults when the cluster reaches a state, and sends a record
+//! in each new leader epoch.
 //!
-//! Invariant: every decision takes effect at a future time and is stored in the [`Schedule`], so a scenario file can repeat it.
+//! Invariant: every decision takes effect at a future time and is stored in the [`Schedule`], so a
+//! scenario file can repeat it.
 
 use std::sync::Arc;
 
@@ -9,7 +11,10 @@ use super::steps::{ProtocolStep, StepTracker};
 use crate::broker::REGISTRATION_TIMED_OUT;
 use crate::context::NewRecord;
 use crate::event::WorldFact;
-use crate::event::{ClientFact, ControllerFact, Event, Fact, GroupFact, GroupState, NetworkFact, RaftFact, ReplicaFact, ShareFact};
+use crate::event::{
+    ClientFact, ControllerFact, Event, Fact, GroupFact, GroupState, NetworkFact, RaftFact,
+    ReplicaFact, ShareFact,
+};
 use crate::ids::{BrokerId, LeaderEpoch, ProcessId, TopicPartition};
 use crate::scenario::{Document, FaultAction, FaultSpec, Target, When};
 use crate::sim::host::{RunOptions, Session};
@@ -18,7 +23,8 @@ use crate::trial::shrink::{AddedFault, AddedSend, Schedule};
 
 /// The shortest time after which anything can be added to a run.
 pub(in crate::trial) const TICK: Duration = Duration(1);
-/// The maximum number of additional records in a run. The limit stops a cluster that elects leaders forever from growing its logs.
+/// The maximum number of additional records in a run. The limit stops a cluster that elects leaders
+/// forever from growing its logs.
 const PROBES_MAX: usize = 64;
 const RESTARTS_MAX: usize = 16;
 
@@ -40,7 +46,8 @@ pub(in crate::trial) enum Until {
 pub(in crate::trial) struct PlannedFault {
     pub at: Instant,
     pub action: FaultAction,
-    /// The duration, or `None` for an instantaneous fault. With `until`, this is the longest time to wait for that state.
+    /// The duration, or `None` for an instantaneous fault. With `until`, this is the longest time
+    /// to wait for that state.
     pub lasts: Option<Duration>,
     pub until: Option<Until>,
 }
@@ -61,7 +68,8 @@ pub(in crate::trial) struct Driver {
     pub schedule: Schedule,
     /// Whether a producer sends a record to each new leader.
     pub sends_probes: bool,
-    /// Whether a broker restarts after its registration has timed out. Otherwise, a temporary fault would become permanent.
+    /// Whether a broker restarts after its registration has timed out. Otherwise, a temporary fault
+    /// would become permanent.
     pub restarts_brokers: bool,
     /// The time until which the added faults and sends have a direct effect.
     pub busy_until: Instant,
@@ -86,8 +94,12 @@ impl Driver {
     }
 
     pub fn fork(&self) -> Self {
-        let (setup, schedule, steps, waiting) =
-            (Arc::clone(&self.setup), self.schedule.clone(), self.steps.clone(), self.waiting.clone());
+        let (setup, schedule, steps, waiting) = (
+            Arc::clone(&self.setup),
+            self.schedule.clone(),
+            self.steps.clone(),
+            self.waiting.clone(),
+        );
         Self { setup, session: self.session.fork(), schedule, steps, waiting, ..*self }
     }
 
@@ -95,7 +107,8 @@ impl Driver {
         self.session.world().now()
     }
 
-    /// Returns whether the run cannot continue, because an assertion has failed or the longest possible run has ended.
+    /// Returns whether the run cannot continue, because an assertion has failed or the longest
+    /// possible run has ended.
     pub fn is_over(&self) -> bool {
         self.session.world().is_over() || self.now().0 >= self.setup.scenario.duration.0
     }
@@ -122,10 +135,21 @@ impl Driver {
 
     pub fn inject(&mut self, PlannedFault { at, action, lasts, until }: PlannedFault) {
         if let Some((until, limit)) = until.zip(lasts) {
-            self.waiting.push(Waiting { index: self.schedule.faults.len(), until, deadline: at.plus(limit), is_reached: false });
+            self.waiting.push(Waiting {
+                index: self.schedule.faults.len(),
+                until,
+                deadline: at.plus(limit),
+                is_reached: false,
+            });
         }
         self.add_fault(
-            FaultSpec { when: When::At(at), action, lasts: lasts.filter(|_| until.is_none()), text: String::new(), line: 0 },
+            FaultSpec {
+                when: When::At(at),
+                action,
+                lasts: lasts.filter(|_| until.is_none()),
+                text: String::new(),
+                line: 0,
+            },
             None,
         );
     }
@@ -133,15 +157,26 @@ impl Driver {
     /// Adds a fault that starts in the future, and returns its index in the schedule.
     pub fn add_fault(&mut self, spec: FaultSpec, keys: Option<Document>) -> usize {
         self.session.world_mut().inject(spec.clone());
-        self.note_end(&spec.action, spec.when.time().unwrap_or_default().plus(spec.lasts.unwrap_or_default()));
-        self.schedule.faults.push(AddedFault { lasts: spec.lasts, spec: Arc::new(spec), keys: keys.map(Arc::new) });
+        self.note_end(
+            &spec.action,
+            spec.when.time().unwrap_or_default().plus(spec.lasts.unwrap_or_default()),
+        );
+        self.schedule.faults.push(AddedFault {
+            lasts: spec.lasts,
+            spec: Arc::new(spec),
+            keys: keys.map(Arc::new),
+        });
         self.schedule.faults.len() - 1
     }
 
-    /// Ends a fault after `delay`. Returns `false` if the fault has not started or already has an end.
+    /// Ends a fault after `delay`. Returns `false` if the fault has not started or already has an
+    /// end.
     pub fn end_fault(&mut self, index: usize, delay: Duration) -> bool {
         let end = self.now().plus(delay);
-        let Some(fault) = self.schedule.faults.get_mut(index).filter(|fault| fault.lasts.is_none()) else { return false };
+        let Some(fault) = self.schedule.faults.get_mut(index).filter(|fault| fault.lasts.is_none())
+        else {
+            return false;
+        };
         let Some(start) = fault.spec.when.time().filter(|start| *start < end) else { return false };
         fault.lasts = Some(end.since(start));
         let spec = Arc::clone(&fault.spec);
@@ -151,7 +186,8 @@ impl Driver {
     }
 
     fn note_end(&mut self, action: &FaultAction, end: Instant) {
-        let last_arrival = if let FaultAction::Delay { by, .. } = action { end.plus(*by) } else { end };
+        let last_arrival =
+            if let FaultAction::Delay { by, .. } = action { end.plus(*by) } else { end };
         self.busy_until = self.busy_until.max(last_arrival);
     }
 
@@ -166,29 +202,38 @@ impl Driver {
         self.schedule.sends.push(send);
     }
 
-    /// Advances the run to `end`. Stops early and returns `true` if `observe` returns `true` for an event.
+    /// Advances the run to `end`. Stops early and returns `true` if `observe` returns `true` for an
+    /// event.
     pub fn advance(&mut self, end: Instant, observe: &mut dyn FnMut(&Event) -> bool) -> bool {
         let first_fault = self.setup.scenario.faults.len();
         loop {
-            let target = self.waiting.iter().map(|waiting| waiting.deadline).fold(end, Instant::min);
+            let target =
+                self.waiting.iter().map(|waiting| waiting.deadline).fold(end, Instant::min);
             let (mut is_stopped, mut epochs, mut halted) = (false, Vec::new(), None);
             let Self { session, steps, waiting, sends_probes, .. } = self;
             let is_interrupted = session.run_until(target, &mut |event| {
                 is_stopped |= observe(event);
                 let mut must_react = false;
                 match &event.fact {
-                    Fact::Network(NetworkFact::MessageSent { .. } | NetworkFact::MessageDelivered { .. }) | Fact::Log(_) => {}
-                    Fact::Replica(ReplicaFact::BecameLeader { partition, epoch, .. }) if *sends_probes && epoch.0 > 0 => {
+                    Fact::Network(
+                        NetworkFact::MessageSent { .. } | NetworkFact::MessageDelivered { .. },
+                    )
+                    | Fact::Log(_) => {}
+                    Fact::Replica(ReplicaFact::BecameLeader { partition, epoch, .. })
+                        if *sends_probes && epoch.0 > 0 =>
+                    {
                         epochs.push((*partition, *epoch));
                         must_react = true;
                     }
-                    Fact::World(WorldFact::ProcessHalted { why, .. }) if why.as_str() == REGISTRATION_TIMED_OUT => {
+                    Fact::World(WorldFact::ProcessHalted { why, .. })
+                        if why.as_str() == REGISTRATION_TIMED_OUT =>
+                    {
                         (halted, must_react) = (Some(event.process), true);
                     }
                     fact => {
-                        for fault in
-                            waiting.iter_mut().filter(|fault| is_reached(fault.until, first_fault + fault.index, fact, steps))
-                        {
+                        for fault in waiting.iter_mut().filter(|fault| {
+                            is_reached(fault.until, first_fault + fault.index, fact, steps)
+                        }) {
                             (fault.is_reached, must_react) = (true, true);
                         }
                     }
@@ -211,26 +256,43 @@ impl Driver {
 
     /// Restarts a broker as its service manager would, unless the scenario is about to do so.
     fn restart(&mut self, broker: ProcessId) {
-        let (now, action) = (self.now(), FaultAction::Restart { targets: vec![Target::Process(broker)] });
+        let (now, action) =
+            (self.now(), FaultAction::Restart { targets: vec![Target::Process(broker)] });
         let is_soon = |at: Instant| now < at && at.since(now) <= self.setup.timeouts.broker_session;
-        let is_planned =
-            self.setup.scenario.faults.iter().any(|fault| fault.action == action && fault.when.time().is_some_and(is_soon));
+        let is_planned = self
+            .setup
+            .scenario
+            .faults
+            .iter()
+            .any(|fault| fault.action == action && fault.when.time().is_some_and(is_soon));
         // A broker that can never register would otherwise keep the run going forever.
         if !is_planned && self.schedule.faults.len() - self.schedule.fault_count() < RESTARTS_MAX {
-            self.inject(PlannedFault { at: now.plus(self.setup.timeouts.brief()), action, lasts: None, until: None });
+            self.inject(PlannedFault {
+                at: now.plus(self.setup.timeouts.brief()),
+                action,
+                lasts: None,
+                until: None,
+            });
         }
     }
 
-    /// After a fault has been detected, it continues until the cluster has made progress without its target.
+    /// After a fault has been detected, it continues until the cluster has made progress without
+    /// its target.
     fn update_waiting_faults(&mut self) {
         let (now, timeouts) = (self.now(), self.setup.timeouts);
         for fault in std::mem::take(&mut self.waiting) {
-            let next =
-                |until| Waiting { until, deadline: now.plus(timeouts.request).plus(timeouts.brief()), is_reached: false, ..fault };
+            let next = |until| Waiting {
+                until,
+                deadline: now.plus(timeouts.request).plus(timeouts.brief()),
+                is_reached: false,
+                ..fault
+            };
             match (fault.is_reached, fault.until) {
                 (false, _) if now < fault.deadline => self.waiting.push(fault),
                 (false, _) | (true, Until::MessageDelayed) => _ = self.end_fault(fault.index, TICK),
-                (true, Until::Fenced(_) | Until::IsrShrunk) => self.waiting.push(next(Until::Acknowledged)),
+                (true, Until::Fenced(_) | Until::IsrShrunk) => {
+                    self.waiting.push(next(Until::Acknowledged))
+                }
                 (true, Until::MemberRemoved) => self.waiting.push(next(Until::GroupStable)),
                 (true, Until::ControllerElected | Until::Acknowledged | Until::GroupStable) => {
                     _ = self.end_fault(fault.index, timeouts.brief());
@@ -239,39 +301,62 @@ impl Driver {
         }
     }
 
-    /// Sends a record to a partition that has a new leader, because logs can diverge only if several leaders write to them.
+    /// Sends a record to a partition that has a new leader, because logs can diverge only if
+    /// several leaders write to them.
     fn send_probe(&mut self, partition: TopicPartition, epoch: LeaderEpoch) {
-        let Some(topic) = self.steps.topics.get(&partition.topic).filter(|_| self.schedule.sends.len() < PROBES_MAX) else {
+        let Some(topic) = self
+            .steps
+            .topics
+            .get(&partition.topic)
+            .filter(|_| self.schedule.sends.len() < PROBES_MAX)
+        else {
             return;
         };
         let at = self.now().plus(TICK);
         let sender = self.setup.senders().find(|producer| {
-            let is_under_load = producer.load.is_some_and(|load| (load.from..load.until).contains(&at));
-            let writes_here =
-                producer.setup.topic == topic.name && producer.setup.partition.is_none_or(|only| only == partition.partition);
-            writes_here && partition.partition.0 < topic.partitions && !is_under_load && self.is_running(producer.setup.process)
+            let is_under_load =
+                producer.load.is_some_and(|load| (load.from..load.until).contains(&at));
+            let writes_here = producer.setup.topic == topic.name
+                && producer.setup.partition.is_none_or(|only| only == partition.partition);
+            writes_here
+                && partition.partition.0 < topic.partitions
+                && !is_under_load
+                && self.is_running(producer.setup.process)
         });
         if let Some(producer) = sender.map(|producer| producer.setup.process) {
-            let (key, value) = (format!("probe-{}", partition.partition.0), format!("epoch-{}", epoch.0));
+            let (key, value) =
+                (format!("probe-{}", partition.partition.0), format!("epoch-{}", epoch.0));
             self.send(AddedSend { producer, at, key, value, partition: Some(partition.partition) });
         }
     }
 }
 
-/// Returns whether an event shows the state that the fault with this index waits for. `steps` has not seen the event yet.
+/// Returns whether an event shows the state that the fault with this index waits for. `steps` has
+/// not seen the event yet.
 fn is_reached(until: Until, fault_index: usize, fact: &Fact, steps: &StepTracker) -> bool {
     match (until, fact) {
-        (Until::Fenced(target), Fact::Controller(ControllerFact::BrokerFenced { broker, .. })) => *broker == target,
-        (Until::IsrShrunk, Fact::Controller(ControllerFact::PartitionChanged { partition, now })) => {
-            steps.partitions.get(partition).is_some_and(|before| now.isr.len() < before.isr.len())
+        (Until::Fenced(target), Fact::Controller(ControllerFact::BrokerFenced { broker, .. })) => {
+            *broker == target
         }
-        (Until::MessageDelayed, Fact::Network(NetworkFact::MessageDelayed { fault: Some(fault), .. })) => {
-            usize::from(fault.0) == fault_index
-        }
+        (
+            Until::IsrShrunk,
+            Fact::Controller(ControllerFact::PartitionChanged { partition, now }),
+        ) => steps.partitions.get(partition).is_some_and(|before| now.isr.len() < before.isr.len()),
+        (
+            Until::MessageDelayed,
+            Fact::Network(NetworkFact::MessageDelayed { fault: Some(fault), .. }),
+        ) => usize::from(fault.0) == fault_index,
         (Until::ControllerElected, Fact::Raft(RaftFact::QuorumLeaderElected { .. }))
-        | (Until::MemberRemoved, Fact::Group(GroupFact::MemberLeft { .. }) | Fact::Share(ShareFact::ShareMemberLeft { .. }))
+        | (
+            Until::MemberRemoved,
+            Fact::Group(GroupFact::MemberLeft { .. })
+            | Fact::Share(ShareFact::ShareMemberLeft { .. }),
+        )
         | (Until::Acknowledged, Fact::Client(ClientFact::SendAcknowledged { .. }))
-        | (Until::GroupStable, Fact::Group(GroupFact::GroupStateChanged { state: GroupState::Stable, .. })) => true,
+        | (
+            Until::GroupStable,
+            Fact::Group(GroupFact::GroupStateChanged { state: GroupState::Stable, .. }),
+        ) => true,
         _ => false,
     }
 }

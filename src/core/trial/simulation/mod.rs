@@ -1,4 +1,5 @@
-//! A cluster that a test drives step by step. The searches in [`search`](super::search) use the same parts.
+//! A cluster that a test drives step by step. The searches in [`search`](super::search) use the
+//! same parts.
 
 pub(super) mod checked_run;
 mod consumers;
@@ -21,21 +22,26 @@ use crate::scenario::fault_kinds::missing_duration_key;
 use crate::scenario::{FaultAction, FaultBuilder, Scenario};
 use crate::time::{Duration, Instant};
 
-/// A run that a test drives step by step: inject a fault, advance the time, fork the run and assert on its state.
+/// A run that a test drives step by step: inject a fault, advance the time, fork the run and assert
+/// on its state.
 ///
-/// The scenario's workload ends at its duration, but the simulation continues for as long as the test advances it.
-/// [`Trial::start`](super::Trial::start) creates a simulation that also evaluates properties.
+/// The scenario's workload ends at its duration, but the simulation continues for as long as the
+/// test advances it. [`Trial::start`](super::Trial::start) creates a simulation that also evaluates
+/// properties.
 ///
 /// ```
 /// use std::time::Duration;
 /// use tribunal::target::leader;
 /// use tribunal::{Scenario, Simulation};
 ///
-/// let shop = Scenario::builder("shop").topic("orders", |topic| topic.replication_factor(3)).producer("till", "orders", |till| till);
+/// let shop = Scenario::builder("shop")
+///     .topic("orders", |topic| topic.replication_factor(3))
+///     .producer("till", "orders", |till| till);
 /// let mut cluster = Simulation::new(&shop.build()?, 1);
 /// cluster.advance(Duration::from_secs(1));
 /// cluster.send("till", "bob", "one book");
-/// cluster.advance_until(Duration::from_secs(1), |run| run.acknowledged("orders").count() == 1);
+/// cluster
+///     .advance_until(Duration::from_secs(1), |run| run.acknowledged("orders").count() == 1);
 ///
 /// let mut outage = cluster.fork();
 /// let crash = outage.inject(|fault| fault.crash(&leader("orders", 0)));
@@ -60,8 +66,13 @@ impl<'a> Simulation<'a> {
         Self::with_checks(scenario, seed, None)
     }
 
-    pub(super) fn with_checks(scenario: &Scenario, seed: u64, source: Option<&'a dyn CheckSource>) -> Self {
-        let mut run = CheckedRun::new(Arc::new(RunSetup::new(scenario, seed)), source).with_details();
+    pub(super) fn with_checks(
+        scenario: &Scenario,
+        seed: u64,
+        source: Option<&'a dyn CheckSource>,
+    ) -> Self {
+        let mut run =
+            CheckedRun::new(Arc::new(RunSetup::new(scenario, seed)), source).with_details();
         run.driver.restarts_brokers = false;
         Self(run)
     }
@@ -77,7 +88,8 @@ impl<'a> Simulation<'a> {
         self.0.state()
     }
 
-    /// Returns an independent copy, which behaves like this run until the test treats the two differently.
+    /// Returns an independent copy, which behaves like this run until the test treats the two
+    /// differently.
     pub fn fork(&self) -> Self {
         Self(self.0.fork())
     }
@@ -86,28 +98,40 @@ impl<'a> Simulation<'a> {
         self.0.advance(self.0.driver.now().plus(time.into()));
     }
 
-    /// Advances the run until `condition` is true. The process that made it true finishes handling its current input.
+    /// Advances the run until `condition` is true. The process that made it true finishes handling
+    /// its current input.
     ///
     /// # Panics
     ///
     /// Panics with a replay command if the condition is not true within `limit`.
     #[track_caller]
-    pub fn advance_until(&mut self, limit: impl Into<Duration>, condition: impl Fn(RunState<'_>) -> bool) {
+    pub fn advance_until(
+        &mut self,
+        limit: impl Into<Duration>,
+        condition: impl Fn(RunState<'_>) -> bool,
+    ) {
         let limit = limit.into();
-        if !condition(self.state()) && !self.0.advance_until(self.0.driver.now().plus(limit), Some(&condition)) {
+        if !condition(self.state())
+            && !self.0.advance_until(self.0.driver.now().plus(limit), Some(&condition))
+        {
             self.fail("advance-until", &format!("the condition was still false after {limit}"));
         }
     }
 
-    /// Advances the run until the workload has ended, the cluster has recovered and the consumers have caught up.
+    /// Advances the run until the workload has ended, the cluster has recovered and the consumers
+    /// have caught up.
     ///
     /// # Panics
     ///
-    /// Panics with a replay command if the cluster does not settle, for example because a fault has not been healed.
+    /// Panics with a replay command if the cluster does not settle, for example because a fault has
+    /// not been healed.
     #[track_caller]
     pub fn settle(&mut self) {
         if !self.0.settle(Instant::ZERO) {
-            self.fail("settle", "the cluster did not settle within the time that its timeouts allow");
+            self.fail(
+                "settle",
+                "the cluster did not settle within the time that its timeouts allow",
+            );
         }
     }
 
@@ -120,9 +144,13 @@ impl<'a> Simulation<'a> {
     pub fn inject(&mut self, define: impl FnOnce(FaultBuilder) -> FaultBuilder) -> InjectedFault {
         let driver = &mut self.0.driver;
         let parsed = FaultBuilder::document(define).and_then(|keys| {
-            assert!(!keys.has("at") && !keys.has("after"), "an injected fault starts now, so it cannot have `at` or `after`");
+            assert!(
+                !keys.has("at") && !keys.has("after"),
+                "an injected fault starts now, so it cannot have `at` or `after`"
+            );
             let keys = keys.with("at", driver.now().plus(TICK).since(Instant::ZERO));
-            let complete = keys.clone().with_some("heal", missing_duration_key(&keys).map(|_| "never"));
+            let complete =
+                keys.clone().with_some("heal", missing_duration_key(&keys).map(|_| "never"));
             Ok((driver.setup.scenario.read_fault(&complete)?, keys))
         });
         let (spec, keys) = match parsed {
@@ -130,7 +158,11 @@ impl<'a> Simulation<'a> {
             Err(error) => panic!("the fault is invalid: {error}"),
         };
         let has_target = !driver.session.world().targets().has_no_target(&spec.action);
-        assert!(has_target, "the fault `{}` matches no process now; advance the run until its target exists", spec.text);
+        assert!(
+            has_target,
+            "the fault `{}` matches no process now; advance the run until its target exists",
+            spec.text
+        );
         let index = driver.add_fault(spec, Some(keys));
         self.advance(TICK);
         InjectedFault(index)
@@ -140,12 +172,20 @@ impl<'a> Simulation<'a> {
     ///
     /// # Panics
     ///
-    /// Panics if the fault has its own duration, is instantaneous or has been healed. To end a shutdown, inject a restart.
+    /// Panics if the fault has its own duration, is instantaneous or has been healed. To end a
+    /// shutdown, inject a restart.
     #[track_caller]
     pub fn heal(&mut self, InjectedFault(index): InjectedFault) {
-        let fault =
-            self.0.driver.schedule.faults.get(index).filter(|fault| !matches!(fault.spec.action, FaultAction::ShutDown { .. }));
-        let can_end = fault.and_then(|fault| crate::scenario::fault_kinds::duration_key(fault.keys.as_deref()?)).is_some();
+        let fault = self
+            .0
+            .driver
+            .schedule
+            .faults
+            .get(index)
+            .filter(|fault| !matches!(fault.spec.action, FaultAction::ShutDown { .. }));
+        let can_end = fault
+            .and_then(|fault| crate::scenario::fault_kinds::duration_key(fault.keys.as_deref()?))
+            .is_some();
         assert!(
             can_end && self.0.driver.end_fault(index, TICK),
             "this fault cannot be healed, because it is a shutdown or already has an end"
@@ -157,12 +197,21 @@ impl<'a> Simulation<'a> {
     ///
     /// # Panics
     ///
-    /// Panics if the scenario has no such producer, or if the producer is transactional or was defined with `count`.
+    /// Panics if the scenario has no such producer, or if the producer is transactional or was
+    /// defined with `count`.
     #[track_caller]
     pub fn send(&mut self, producer: &str, key: &str, value: &str) {
         let driver = &mut self.0.driver;
-        let Some(process) = driver.setup.senders().find(|spec| spec.setup.name == producer).map(|spec| spec.setup.process) else {
-            panic!("the scenario has no producer `{producer}` that has its own table and does not use transactions");
+        let Some(process) = driver
+            .setup
+            .senders()
+            .find(|spec| spec.setup.name == producer)
+            .map(|spec| spec.setup.process)
+        else {
+            panic!(
+                "the scenario has no producer `{producer}` that has its own table and does not \
+                 use transactions"
+            );
         };
         driver.send(AddedSend {
             producer: process,
@@ -174,7 +223,8 @@ impl<'a> Simulation<'a> {
         self.advance(TICK);
     }
 
-    /// Evaluates the built-in checks and the properties as if the run ended now. The run can continue afterward.
+    /// Evaluates the built-in checks and the properties as if the run ended now. The run can
+    /// continue afterward.
     ///
     /// # Errors
     ///
@@ -187,7 +237,8 @@ impl<'a> Simulation<'a> {
         Err(report_failure(failure, self.describe(), (self.scenario(), false), self.0.source))
     }
 
-    /// Like [`Simulation::check`], but ends the run and also fails if a property or a required check was never exercised.
+    /// Like [`Simulation::check`], but ends the run and also fails if a property or a required
+    /// check was never exercised.
     ///
     /// # Errors
     ///
@@ -197,10 +248,15 @@ impl<'a> Simulation<'a> {
         self.check()?;
         let outcome = self.0.fork().finish().outcome;
         let Some(reason) = outcome.verdict.failures.first() else { return Ok(()) };
-        Err(TestFailure::new(Failure::new(outcome.seed, reason.check, &reason.detail), None, self.scenario()))
+        Err(TestFailure::new(
+            Failure::new(outcome.seed, reason.check, &reason.detail),
+            None,
+            self.scenario(),
+        ))
     }
 
-    /// Returns a scenario that repeats this run with all of its faults and sends. Save its `text` for `tribunal watch`.
+    /// Returns a scenario that repeats this run with all of its faults and sends. Save its `text`
+    /// for `tribunal watch`.
     ///
     /// # Panics
     ///
@@ -209,7 +265,9 @@ impl<'a> Simulation<'a> {
     pub fn scenario(&self) -> Scenario {
         let driver = &self.0.driver;
         let schedule = Schedule { end: driver.now().plus(TICK), ..driver.schedule.clone() };
-        schedule.add_to(&driver.setup.original).expect("the run should be within the limits of the scenario format")
+        schedule
+            .add_to(&driver.setup.original)
+            .expect("the run should be within the limits of the scenario format")
     }
 
     fn describe(&self) -> String {
@@ -220,7 +278,9 @@ impl<'a> Simulation<'a> {
     fn fail(&self, name: &'static str, detail: &str) -> ! {
         let scenario = self.scenario();
         let failure = Failure::new(scenario.seed, name, detail);
-        let run = |scenario: &Scenario| super::Trial::new(scenario).at_end(name, |_| Err(detail)).run(scenario.seed);
+        let run = |scenario: &Scenario| {
+            super::Trial::new(scenario).at_end(name, |_| Err(detail)).run(scenario.seed)
+        };
         panic!("{}", TestFailure::new(failure, Some(self.describe()), scenario).with_replay(&run));
     }
 }

@@ -5,14 +5,16 @@ use crate::scenario::{DURATION_MAX, FailureTimeouts, ProducerSpec, Scenario};
 use crate::time::{Duration, Instant};
 
 /// The checks that are evaluated only after the cluster has been quiet for `heal-time`.
-const LIVENESS_CHECKS: [&str; 4] = ["converges", "transactions-complete", "stable-offset-advances", "share-completes"];
+const LIVENESS_CHECKS: [&str; 4] =
+    ["converges", "transactions-complete", "stable-offset-advances", "share-completes"];
 /// The time by which the liveness checks can postpone their evaluation.
 const POSTPONEMENT: Duration = Duration::from_secs(4);
 
 /// The values that all forks of a run share.
 pub(in crate::trial) struct RunSetup {
     pub original: Scenario,
-    /// The scenario with the seed's settings and without an end. The workload still ends at the original duration.
+    /// The scenario with the seed's settings and without an end. The workload still ends at the
+    /// original duration.
     pub scenario: Scenario,
     pub seed: u64,
     pub timeouts: FailureTimeouts,
@@ -22,7 +24,8 @@ pub(in crate::trial) struct RunSetup {
     pub quiet_time: Duration,
     /// The time after the last fault by which the liveness checks have reached a result.
     pub recovery_limit: Duration,
-    /// The producers that can send additional records. Transactional producers and tables with `count` cannot.
+    /// The producers that can send additional records. Transactional producers and tables with
+    /// `count` cannot.
     senders: Vec<ProcessId>,
 }
 
@@ -35,30 +38,53 @@ impl RunSetup {
         scenario.duration = DURATION_MAX;
         // A disabled client starts at the end of the run.
         let producers = scenario.producers.iter_mut().map(|producer| &mut producer.start);
-        for start in
-            producers.chain(scenario.consumers.iter_mut().map(|consumer| &mut consumer.start)).filter(|start| **start >= end)
+        for start in producers
+            .chain(scenario.consumers.iter_mut().map(|consumer| &mut consumer.start))
+            .filter(|start| **start >= end)
         {
             *start = never;
         }
         let timeouts = scenario.failure_timeouts();
         let consumers = scenario.consumers.iter().map(|consumer| &consumer.setup).map(|setup| {
-            let commit = if setup.config.enable_auto_commit { setup.config.auto_commit_interval } else { Duration::ZERO };
+            let commit = if setup.config.enable_auto_commit {
+                setup.config.auto_commit_interval
+            } else {
+                Duration::ZERO
+            };
             commit.plus(setup.config.retry_backoff_max).plus(setup.application.per_poll)
         });
-        let needs_quiet_period = scenario.listed_checks().iter().any(|check| LIVENESS_CHECKS.contains(&check.as_str()));
+        let needs_quiet_period =
+            scenario.listed_checks().iter().any(|check| LIVENESS_CHECKS.contains(&check.as_str()));
         let quiet_period = needs_quiet_period.then_some(scenario.heal_time.plus(POSTPONEMENT));
         let quiet_time = consumers.chain(quiet_period).fold(timeouts.brief(), Duration::max);
-        let recovery_limit = scenario.heal_time.plus(scenario.heal_time.max(scenario.tolerances().longest())).plus(POSTPONEMENT);
-        let is_numbered = |name: &str| name.rsplit_once('-').is_some_and(|(_, number)| number.parse::<u32>().is_ok());
+        let recovery_limit = scenario
+            .heal_time
+            .plus(scenario.heal_time.max(scenario.tolerances().longest()))
+            .plus(POSTPONEMENT);
+        let is_numbered = |name: &str| {
+            name.rsplit_once('-').is_some_and(|(_, number)| number.parse::<u32>().is_ok())
+        };
         let has_table = |name: &String| {
-            !is_numbered(name) || original.document().is_some_and(|keys| keys.names("producers", "id").contains(name))
+            !is_numbered(name)
+                || original
+                    .document()
+                    .is_some_and(|keys| keys.names("producers", "id").contains(name))
         };
         let senders = scenario.producers.iter().map(|producer| &producer.setup);
         let senders = senders
             .filter(|setup| setup.config.transactional_id.is_none() && has_table(&setup.name))
             .map(|setup| setup.process)
             .collect();
-        Self { original: original.clone(), scenario, seed, timeouts, last_scheduled, quiet_time, recovery_limit, senders }
+        Self {
+            original: original.clone(),
+            scenario,
+            seed,
+            timeouts,
+            last_scheduled,
+            quiet_time,
+            recovery_limit,
+            senders,
+        }
     }
 
     /// Returns the end of the scenario's own duration.
@@ -67,7 +93,10 @@ impl RunSetup {
     }
 
     pub fn senders(&self) -> impl Iterator<Item = &ProducerSpec> {
-        self.scenario.producers.iter().filter(|producer| self.senders.contains(&producer.setup.process))
+        self.scenario
+            .producers
+            .iter()
+            .filter(|producer| self.senders.contains(&producer.setup.process))
     }
 }
 
@@ -76,14 +105,26 @@ fn last_scheduled(scenario: &Scenario) -> Instant {
     let end = Instant(scenario.duration.0);
     for producer in scenario.producers.iter().filter(|producer| producer.start < end) {
         times.extend(
-            producer.commands().iter().map(|(at, _)| *at).chain([producer.start]).chain(producer.load.map(|load| load.until)),
+            producer
+                .commands()
+                .iter()
+                .map(|(at, _)| *at)
+                .chain([producer.start])
+                .chain(producer.load.map(|load| load.until)),
         );
     }
     for consumer in scenario.consumers.iter().filter(|consumer| consumer.start < end) {
         times.extend(consumer.commands.iter().map(|(at, _)| *at).chain([consumer.start]));
     }
-    times.extend(scenario.cluster.servers.iter().map(|server| server.start).filter(|start| *start < end));
-    times.extend(scenario.faults.iter().filter_map(|fault| Some(fault.when.time()?.plus(fault.lasts.unwrap_or_default()))));
+    times.extend(
+        scenario.cluster.servers.iter().map(|server| server.start).filter(|start| *start < end),
+    );
+    times.extend(
+        scenario
+            .faults
+            .iter()
+            .filter_map(|fault| Some(fault.when.time()?.plus(fault.lasts.unwrap_or_default()))),
+    );
     times.extend(scenario.chaos.iter().map(|chaos| chaos.until));
     times.into_iter().max().unwrap_or_default()
 }

@@ -1,8 +1,9 @@
 //! Finds the admin commands of a scenario that did not take effect.
 //!
-//! A run whose command was rejected did not test what its scenario describes, so the rejection is a failure. However, a fault can
-//! make a valid command fail. For example, a retry after a lost response finds that its topic already exists. An error that a fault
-//! may have caused is therefore only a warning.
+//! A run whose command was rejected did not test what its scenario describes, so the rejection is a
+//! failure. However, a fault can make a valid command fail. For example, a retry after a lost
+//! response finds that its topic already exists. An error that a fault may have caused is therefore
+//! only a warning.
 
 use super::reason::FAULTS;
 use super::{FailureKind, FailureReason, Verdict, faults};
@@ -18,9 +19,11 @@ use crate::security::ANONYMOUS;
 use crate::sim::setup_commands;
 use crate::time::Instant;
 
-/// The name of a scenario that records an interactive session, in which the user has already seen the result of each command.
+/// The name of a scenario that records an interactive session, in which the user has already seen
+/// the result of each command.
 const SESSION: &str = "session";
-/// The counters that include rejected commands. A scenario that expects a value for one of them states how many are rejected.
+/// The counters that include rejected commands. A scenario that expects a value for one of them
+/// states how many are rejected.
 const REJECTION_COUNTS: [&str; 2] = ["refusals", "failed-calls"];
 
 /// A command that the scenario's admin client received.
@@ -39,21 +42,37 @@ impl Verdict {
         }
         let setup = setup_commands(scenario);
         let mut submissions = fault_submissions(&scenario.faults, activity);
-        submissions.extend(setup.iter().map(|(at, command)| Submission { at: *at, command, name: None }));
+        submissions.extend(setup.iter().map(|(at, command)| Submission {
+            at: *at,
+            command,
+            name: None,
+        }));
         for (at, command) in &scenario.admin_commands {
-            let name = Admin::api_for(command).map(|api| format!("the admin command at {at} ({})", api.text()));
+            let name = Admin::api_for(command)
+                .map(|api| format!("the admin command at {at} ({})", api.text()));
             submissions.push(Submission { at: *at, command, name });
         }
         for Submission { command, name, .. } in &submissions {
-            if let Some((name, reason)) = name.as_ref().zip(unknown_quota_entity(command, scenario)) {
-                self.failures.push(FailureReason::new(FAULTS, FailureKind::UnknownClient, format!("{name} {reason}")));
+            if let Some((name, reason)) = name.as_ref().zip(unknown_quota_entity(command, scenario))
+            {
+                self.failures.push(FailureReason::new(
+                    FAULTS,
+                    FailureKind::UnknownClient,
+                    format!("{name} {reason}"),
+                ));
             }
         }
         self.add_rejections(submissions, Some(scenario), &scenario.faults, activity);
     }
 
-    /// Evaluates the `admin` faults of a test with external applications, which can use any `client.id`.
-    pub(super) fn add_admin_faults(&mut self, scenario: Option<&Scenario>, faults: &[FaultSpec], activity: &Activity) {
+    /// Evaluates the `admin` faults of a test with external applications, which can use any
+    /// `client.id`.
+    pub(super) fn add_admin_faults(
+        &mut self,
+        scenario: Option<&Scenario>,
+        faults: &[FaultSpec],
+        activity: &Activity,
+    ) {
         self.add_rejections(fault_submissions(faults, activity), scenario, faults, activity);
     }
 
@@ -64,33 +83,51 @@ impl Verdict {
         faults: &[FaultSpec],
         activity: &Activity,
     ) {
-        let mut counts = scenario.iter().flat_map(|scenario| &scenario.expectation().unwrap_or(&scenario.expect).counts);
+        let mut counts = scenario
+            .iter()
+            .flat_map(|scenario| &scenario.expectation().unwrap_or(&scenario.expect).counts);
         if counts.any(|count| REJECTION_COUNTS.contains(&count.count.as_str())) {
             return;
         }
-        let is_service = |client| scenario.is_some_and(|it| it.services.iter().any(|service| service.setup.process == client));
-        // A scenario that expects a violation breaks the cluster on purpose, so commands may time out or never complete.
+        let is_service = |client| {
+            scenario
+                .is_some_and(|it| it.services.iter().any(|service| service.setup.process == client))
+        };
+        // A scenario that expects a violation breaks the cluster on purpose, so commands may time
+        // out or never complete.
         let expects_violation = scenario.is_some_and(|it| !it.expect.violated.is_empty());
         submissions.sort_by_key(|submission| submission.at);
-        let mut results: Vec<_> = activity.admin_results.iter().filter(|result| !is_service(result.client)).collect();
+        let mut results: Vec<_> =
+            activity.admin_results.iter().filter(|result| !is_service(result.client)).collect();
         for Submission { at, command, name } in submissions {
-            // The admin client completes its commands in order, but the results also include those of random commands.
+            // The admin client completes its commands in order, but the results also include those
+            // of random commands.
             let api = Admin::api_for(command);
-            let position =
-                results.iter().position(|result| Some(result.api) == api && (result.started_at..=result.at).contains(&at));
+            let position = results.iter().position(|result| {
+                Some(result.api) == api && (result.started_at..=result.at).contains(&at)
+            });
             let result = position.map(|position| results.remove(position));
             let Some(name) = name else { continue };
             let Some(result) = result else {
-                self.not_tested.extend((!expects_violation).then(|| format!("{name}, which did not complete")));
+                self.not_tested.extend(
+                    (!expects_violation).then(|| format!("{name}, which did not complete")),
+                );
                 continue;
             };
             // Kafka's tools also report success if the preferred replica is already the leader.
-            let Some(code) = result.error.filter(|code| *code != ErrorCode::ElectionNotNeeded) else { continue };
+            let Some(code) = result.error.filter(|code| *code != ErrorCode::ElectionNotNeeded)
+            else {
+                continue;
+            };
             if is_invalid_command(code) || !may_be_disturbed(at, result.at, faults, activity) {
                 let summary = format!("{name} was rejected with {code}");
-                self.failures.push(FailureReason::new(FAULTS, FailureKind::AdminRejected, summary).at(Some(result.step)));
+                self.failures.push(
+                    FailureReason::new(FAULTS, FailureKind::AdminRejected, summary)
+                        .at(Some(result.step)),
+                );
             } else if !expects_violation {
-                self.warnings.push(format!("{name} failed with {code}, possibly because of a fault"));
+                self.warnings
+                    .push(format!("{name} failed with {code}, possibly because of a fault"));
             }
         }
     }
@@ -100,9 +137,12 @@ impl Verdict {
 fn fault_submissions<'a>(faults: &'a [FaultSpec], activity: &Activity) -> Vec<Submission<'a>> {
     let mut submissions = Vec::new();
     for (index, fault) in faults::indexed(faults) {
-        if let (FaultAction::Order(command), Some((at, _))) = (&fault.action, activity.fault_periods.get(&index)) {
+        if let (FaultAction::Order(command), Some((at, _))) =
+            (&fault.action, activity.fault_periods.get(&index))
+        {
             // A bounded fault stands for a random command, which may be rejected.
-            let name = (!matches!(fault.when, When::Bounded(_))).then(|| format!("the fault `{}`", fault.text));
+            let name = (!matches!(fault.when, When::Bounded(_)))
+                .then(|| format!("the fault `{}`", fault.text));
             submissions.push(Submission { at: *at, command, name });
         }
     }
@@ -115,7 +155,12 @@ fn is_invalid_command(code: ErrorCode) -> bool {
 }
 
 /// Returns whether a fault may have affected a command that was pending between `from` and `until`.
-fn may_be_disturbed(from: Instant, until: Instant, faults: &[FaultSpec], activity: &Activity) -> bool {
+fn may_be_disturbed(
+    from: Instant,
+    until: Instant,
+    faults: &[FaultSpec],
+    activity: &Activity,
+) -> bool {
     let mut earlier = activity.fault_periods.iter().filter(|(_, (start, _))| *start <= until);
     earlier.any(|(index, (_, end))| match faults.get(usize::from(index.0)) {
         // The scenario's author cannot know in which state random faults leave the cluster.
@@ -125,20 +170,29 @@ fn may_be_disturbed(from: Instant, until: Instant, faults: &[FaultSpec], activit
     })
 }
 
-/// Returns a clause that describes a quota for an unknown client or user. Kafka accepts such a quota, but it has no effect.
+/// Returns a clause that describes a quota for an unknown client or user. Kafka accepts such a
+/// quota, but it has no effect.
 fn unknown_quota_entity(command: &Command, scenario: &Scenario) -> Option<String> {
     let Command::Ask(Request::IncrementalAlterConfigs(request)) = command else { return None };
     let ConfigResource::Quota(entity) = &request.changes.first()?.resource else { return None };
     let processes = scenario.processes();
-    let clients = processes.iter().filter(|(id, _)| matches!(id, ProcessId::Client(_))).map(|(_, name)| name.as_str());
+    let clients = processes
+        .iter()
+        .filter(|(id, _)| matches!(id, ProcessId::Client(_)))
+        .map(|(_, name)| name.as_str());
     let users = scenario.security.users.iter().map(|user| user.name.as_str()).chain([ANONYMOUS]);
-    let parts: [(_, _, Vec<&str>); 2] = [("client", &entity.client, clients.collect()), ("user", &entity.user, users.collect())];
+    let parts: [(_, _, Vec<&str>); 2] =
+        [("client", &entity.client, clients.collect()), ("user", &entity.user, users.collect())];
     for (noun, name, known) in parts {
         if let QuotaName::Named(name) = name
             && !known.contains(&name.as_str())
         {
-            let hint = nearest(name, known).map(|other| format!(" (did you mean `{other}`?)")).unwrap_or_default();
-            return Some(format!("names the {noun} `{name}`, which the scenario does not have{hint}"));
+            let hint = nearest(name, known)
+                .map(|other| format!(" (did you mean `{other}`?)"))
+                .unwrap_or_default();
+            return Some(format!(
+                "names the {noun} `{name}`, which the scenario does not have{hint}"
+            ));
         }
     }
     None

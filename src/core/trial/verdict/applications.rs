@@ -1,7 +1,8 @@
 //! The verdict on external applications and services.
 //!
-//! The settings of an application are unknown, so its records are held to what applications usually need. Every acknowledged record
-//! must be stored exactly once and in order, and must be consumed. Every transaction must complete.
+//! The settings of an application are unknown, so its records are held to what applications usually
+//! need. Every acknowledged record must be stored exactly once and in order, and must be consumed.
+//! Every transaction must complete.
 
 use super::reason::{RECORDS, TOPICS};
 use super::{Allowance, FailureKind, FailureReason, Requirements, Verdict, faults, test_gaps};
@@ -26,44 +27,77 @@ pub struct ApplicationEvidence<'a> {
     pub effects: &'a [FaultEffect],
     /// The ACL, password and token faults that affected no request and no authentication.
     pub untried: &'a [FaultIndex],
-    /// Whether the trace reached its size limit, after which the records of applications are no longer tracked.
+    /// Whether the trace reached its size limit, after which the records of applications are no
+    /// longer tracked.
     pub is_cut_short: bool,
-    /// The name of the address that applications should connect to, such as `KAFKA_BOOTSTRAP_SERVERS`.
+    /// The name of the address that applications should connect to, such as
+    /// `KAFKA_BOOTSTRAP_SERVERS`.
     pub address: &'a str,
 }
 
 impl<'a> ApplicationEvidence<'a> {
-    /// Creates the evidence for a complete session that has no scenario and no faults. Set the other fields to add them.
+    /// Creates the evidence for a complete session that has no scenario and no faults. Set the
+    /// other fields to add them.
     #[must_use]
     pub fn new(applications: &'a Applications, names: &'a Names, address: &'a str) -> Self {
-        Self { applications, names, scenario: None, faults: &[], effects: &[], untried: &[], is_cut_short: false, address }
+        Self {
+            applications,
+            names,
+            scenario: None,
+            faults: &[],
+            effects: &[],
+            untried: &[],
+            is_cut_short: false,
+            address,
+        }
     }
 }
 
 impl Verdict {
     /// Evaluates what external applications have done so far.
     #[must_use]
-    pub fn from_applications(evidence: &ApplicationEvidence<'_>, requirements: &Requirements) -> Self {
+    pub fn from_applications(
+        evidence: &ApplicationEvidence<'_>,
+        requirements: &Requirements,
+    ) -> Self {
         let ApplicationEvidence { applications, names, scenario, .. } = *evidence;
         let (findings, client_summary) = (applications.findings(names), applications.summary());
-        let mut verdict = Self { subject: scenario.map(|scenario| scenario.name.clone()).unwrap_or_default(), ..Self::default() };
+        let mut verdict = Self {
+            subject: scenario.map(|scenario| scenario.name.clone()).unwrap_or_default(),
+            ..Self::default()
+        };
         if findings.clients == 0 {
             // The application probably used other broker addresses.
-            let summary = format!("the application never connected to {}, so nothing was tested", evidence.address);
-            verdict.failures.push(FailureReason::new("command", FailureKind::NothingTested, summary));
-        } else if !client_summary.activity.active.iter().any(|process| applications.is_client(*process)) {
-            let summary = "the application neither produced nor consumed a record, so nothing was tested";
+            let summary = format!(
+                "the application never connected to {}, so nothing was tested",
+                evidence.address
+            );
+            verdict.failures.push(FailureReason::new(
+                "command",
+                FailureKind::NothingTested,
+                summary,
+            ));
+        } else if !client_summary
+            .activity
+            .active
+            .iter()
+            .any(|process| applications.is_client(*process))
+        {
+            let summary =
+                "the application neither produced nor consumed a record, so nothing was tested";
             verdict.failures.push(FailureReason::new(RECORDS, FailureKind::NothingTested, summary));
         }
         if evidence.is_cut_short {
-            let summary = "the run was too long to be checked completely, because its trace reached the size limit";
+            let summary = "the run was too long to be checked completely, because its trace \
+                           reached the size limit";
             verdict.failures.push(FailureReason::new(RECORDS, FailureKind::Incomplete, summary));
         }
         verdict.add_records(&client_summary);
         verdict.add_expired_tokens(&client_summary);
         verdict.add_leaderless(&client_summary);
         let scenario_allowances = scenario.into_iter().flat_map(|scenario| &scenario.expect.allow);
-        let allowed: Vec<Allowance> = scenario_allowances.chain(&requirements.allowed).copied().collect();
+        let allowed: Vec<Allowance> =
+            scenario_allowances.chain(&requirements.allowed).copied().collect();
         verdict.add_findings(&findings);
         verdict.add_admin_faults(scenario, evidence.faults, &client_summary.activity);
         verdict.add_unused_faults(evidence, &findings, &client_summary);
@@ -78,15 +112,28 @@ impl Verdict {
             requirements.is_specific(),
         );
         if findings.never_stored > 0 {
-            // Only a requirement for the same topic shows whether the application had to store the records.
-            let is_covered = applications.missing_from_logs().keys().all(|topic| requirements.covers(&names.topic(*topic)));
-            let gap = format!("the application sent {} that no broker stored", counted(findings.never_stored, "record"));
+            // Only a requirement for the same topic shows whether the application had to store the
+            // records.
+            let is_covered = applications
+                .missing_from_logs()
+                .keys()
+                .all(|topic| requirements.covers(&names.topic(*topic)));
+            let gap = format!(
+                "the application sent {} that no broker stored",
+                counted(findings.never_stored, "record")
+            );
             verdict.add_test_gaps(vec![(Allowance::Lost, gap)], &allowed, is_covered);
         }
         // The requirements describe the records, so they cannot show that a fault was useful.
-        verdict.add_test_gaps(test_gaps::for_late_faults(&client_summary.activity), &allowed, false);
         verdict.add_test_gaps(
-            scenario.map(|it| test_gaps::for_faults(it, &client_summary.activity)).unwrap_or_default(),
+            test_gaps::for_late_faults(&client_summary.activity),
+            &allowed,
+            false,
+        );
+        verdict.add_test_gaps(
+            scenario
+                .map(|it| test_gaps::for_faults(it, &client_summary.activity))
+                .unwrap_or_default(),
             &allowed,
             false,
         );
@@ -96,18 +143,23 @@ impl Verdict {
 
     /// Adds a failure for a fault that a session rejected because its target matched no process.
     pub fn add_missed_fault(&mut self, fault: &str, requirements: &Requirements) {
-        self.failures.push(faults::unused_fault_failure(fault, FailureKind::FaultMissed, "matched no process"));
+        self.failures.push(faults::unused_fault_failure(
+            fault,
+            FailureKind::FaultMissed,
+            "matched no process",
+        ));
         self.allow(&requirements.allowed);
     }
 
-    /// Adds a failure for a fault that a session never injected because its condition did not occur. The clause `reason` has the
-    /// fault as its subject.
+    /// Adds a failure for a fault that a session never injected because its condition did not
+    /// occur. The clause `reason` has the fault as its subject.
     pub fn add_unfired_fault(&mut self, fault: &str, reason: &str, requirements: &Requirements) {
         self.failures.push(faults::unused_fault_failure(fault, FailureKind::FaultNotFired, reason));
         self.allow(&requirements.allowed);
     }
 
-    /// Adds the rules for the records of services to the verdict on their run. In a test with services, every failure is binding.
+    /// Adds the rules for the records of services to the verdict on their run. In a test with
+    /// services, every failure is binding.
     #[doc(hidden)]
     pub fn add_service_records(
         &mut self,
@@ -116,10 +168,14 @@ impl Verdict {
         requirements: &Requirements,
     ) {
         let scenario_allowances = &scenario.expectation().unwrap_or(&scenario.expect).allow;
-        let allowed: Vec<Allowance> = scenario_allowances.iter().chain(&requirements.allowed).copied().collect();
-        // An error in the test explains the other failures, so it stays first. The records come next, and then the checks.
-        let is_setup_error = |failure: &FailureReason| failure.kind.is_error_in_test() && !failure.depends_on_seed;
-        let (setup_errors, others) = std::mem::take(&mut self.failures).into_iter().partition::<Vec<_>, _>(is_setup_error);
+        let allowed: Vec<Allowance> =
+            scenario_allowances.iter().chain(&requirements.allowed).copied().collect();
+        // An error in the test explains the other failures, so it stays first. The records come
+        // next, and then the checks.
+        let is_setup_error =
+            |failure: &FailureReason| failure.kind.is_error_in_test() && !failure.depends_on_seed;
+        let (setup_errors, others) =
+            std::mem::take(&mut self.failures).into_iter().partition::<Vec<_>, _>(is_setup_error);
         self.failures = setup_errors;
         self.add_findings(findings);
         self.add_requirements(requirements, (applications, names, findings), &allowed);
@@ -128,23 +184,44 @@ impl Verdict {
         self.failures.iter_mut().for_each(|failure| failure.is_binding = true);
         self.lacks_expectation = false;
         let client_summary = applications.summary();
-        self.add_test_gaps(test_gaps::for_topics(&client_summary.activity), &allowed, requirements.is_specific());
-        self.add_test_gaps(test_gaps::for_faults(scenario, &client_summary.activity), &allowed, false);
-        let empty = scenario.topics.iter().filter(|topic| !client_summary.topics_with_records.contains(&topic.name));
-        self.not_tested.extend(empty.map(|topic| format!("topic {}, which has no record", topic.name)));
+        self.add_test_gaps(
+            test_gaps::for_topics(&client_summary.activity),
+            &allowed,
+            requirements.is_specific(),
+        );
+        self.add_test_gaps(
+            test_gaps::for_faults(scenario, &client_summary.activity),
+            &allowed,
+            false,
+        );
+        let empty = scenario
+            .topics
+            .iter()
+            .filter(|topic| !client_summary.topics_with_records.contains(&topic.name));
+        self.not_tested
+            .extend(empty.map(|topic| format!("topic {}, which has no record", topic.name)));
         self.add_confirmations(findings, &client_summary);
     }
 
     fn add_findings(&mut self, findings: &Findings) {
         for (check, summary) in findings.problems() {
             let examples = findings.examples.get(check).map(Vec::as_slice).unwrap_or_default();
-            let records: Vec<&str> = examples.iter().map(|record| record.description.as_str()).collect();
-            let records = if records.is_empty() { String::new() } else { format!(", starting with {}", records.join(", ")) };
+            let records: Vec<&str> =
+                examples.iter().map(|record| record.description.as_str()).collect();
+            let records = if records.is_empty() {
+                String::new()
+            } else {
+                format!(", starting with {}", records.join(", "))
+            };
             let detail = format!("{summary} ({}){records}", findings.details(check).join("; "));
-            let failure = FailureReason::new(check, FailureKind::Violation(check.to_owned()), summary).with_detail(detail);
+            let failure =
+                FailureReason::new(check, FailureKind::Violation(check.to_owned()), summary)
+                    .with_detail(detail);
             self.failures.push(failure.at(examples.first().and_then(|record| record.step)));
         }
-        self.not_tested.extend(findings.unjudged.iter().map(|(group, reason)| format!("group {group}: {reason}")));
+        self.not_tested.extend(
+            findings.unjudged.iter().map(|(group, reason)| format!("group {group}: {reason}")),
+        );
     }
 
     fn add_requirements(
@@ -155,74 +232,137 @@ impl Verdict {
     ) {
         self.expected_records = Some(requirements.expected_records(allowed));
         self.requirements = requirements.evaluate(applications, names, findings, allowed);
-        self.failures.extend(self.requirements.iter().filter_map(|requirement| requirement.failure.clone()));
+        self.failures
+            .extend(self.requirements.iter().filter_map(|requirement| requirement.failure.clone()));
     }
 
-    /// Adds a failure for each fault that could not affect the application. Unlike a simulated client, an external application can
-    /// start after a fault has ended or exit before a fault fires.
-    fn add_unused_faults(&mut self, evidence: &ApplicationEvidence<'_>, findings: &Findings, client_summary: &ClientSummary) {
+    /// Adds a failure for each fault that could not affect the application. Unlike a simulated
+    /// client, an external application can start after a fault has ended or exit before a fault
+    /// fires.
+    fn add_unused_faults(
+        &mut self,
+        evidence: &ApplicationEvidence<'_>,
+        findings: &Findings,
+        client_summary: &ClientSummary,
+    ) {
         const NOT_FIRED: &str = "never fired while the application was connected";
-        const NOT_EXERCISED: &str = "had no effect, because no later request needed the affected permission and no client \
-            reauthenticated. Open connections stay authenticated unless connections.max.reauth.ms expires their sessions";
-        const NO_REFRESH: &str = "had no effect, because no refresh was due during the outage or no client used the token file";
-        let is_in_time = |fault: &FaultIndex| findings.struck.contains(fault) && !findings.too_early.contains(fault);
+        const NOT_EXERCISED: &str = "had no effect, because no later request needed the affected \
+                                     permission and no client reauthenticated. Open connections \
+                                     stay authenticated unless connections.max.reauth.ms expires \
+                                     their sessions";
+        const NO_REFRESH: &str = "had no effect, because no refresh was due during the outage or \
+                                  no client used the token file";
+        let is_in_time = |fault: &FaultIndex| {
+            findings.struck.contains(fault) && !findings.too_early.contains(fault)
+        };
         let between_clusters = evidence.scenario.map(Scenario::link_faults).unwrap_or_default();
         for (index, fault) in faults::indexed(evidence.faults) {
-            // A fault on the link between two clusters may affect only the other cluster's messages, so the test of both decides.
+            // A fault on the link between two clusters may affect only the other cluster's
+            // messages, so the test of both decides.
             if between_clusters.contains_key(&index) && is_in_time(&index) {
                 continue;
             }
-            let effect = evidence.effects.get(usize::from(index.0)).map(|fault| fault.effect).unwrap_or_default();
+            let effect = evidence
+                .effects
+                .get(usize::from(index.0))
+                .map(|fault| fault.effect)
+                .unwrap_or_default();
             let reason = match fault.action {
                 FaultAction::Answer(_) => None,
                 _ if !is_in_time(&index) && !effect.was_missed => Some(NOT_FIRED),
-                FaultAction::Security(SecurityFault::TokenOutage(_)) if evidence.untried.contains(&index) => Some(NO_REFRESH),
+                FaultAction::Security(SecurityFault::TokenOutage(_))
+                    if evidence.untried.contains(&index) =>
+                {
+                    Some(NO_REFRESH)
+                }
                 _ if evidence.untried.contains(&index) => Some(NOT_EXERCISED),
-                _ if fault.action.sides().is_some() && effect.is_empty() => Some("affected no message"),
+                _ if fault.action.sides().is_some() && effect.is_empty() => {
+                    Some("affected no message")
+                }
                 _ => None,
             };
-            let unused = reason.map(|reason| faults::unused_fault_failure(&fault.text, FailureKind::FaultNotFired, reason));
+            let unused = reason.map(|reason| {
+                faults::unused_fault_failure(&fault.text, FailureKind::FaultNotFired, reason)
+            });
             // A misspelled name or a missing target is more specific than the other reasons.
             let general = faults::failure(index, fault, &client_summary.activity);
-            self.failures.extend(general.clone().filter(|it| it.kind != FailureKind::FaultNotFired).or(unused).or(general));
+            self.failures.extend(
+                general
+                    .clone()
+                    .filter(|it| it.kind != FailureKind::FaultNotFired)
+                    .or(unused)
+                    .or(general),
+            );
         }
-        let has_random = findings.struck.iter().any(|fault| *fault >= FaultIndex::FIRST_RANDOM && is_in_time(fault));
+        let has_random = findings
+            .struck
+            .iter()
+            .any(|fault| *fault >= FaultIndex::FIRST_RANDOM && is_in_time(fault));
         if evidence.scenario.is_some_and(|scenario| scenario.chaos.is_some()) && !has_random {
-            self.failures.push(faults::unused_fault_failure("[chaos]", FailureKind::FaultNotFired, NOT_FIRED));
+            self.failures.push(faults::unused_fault_failure(
+                "[chaos]",
+                FailureKind::FaultNotFired,
+                NOT_FIRED,
+            ));
         }
     }
 
-    /// Applies the parts of a scenario that do not depend on its simulated clients, which are not started.
+    /// Applies the parts of a scenario that do not depend on its simulated clients, which are not
+    /// started.
     fn add_scenario(&mut self, scenario: &Scenario, counts: &Counts, names: &Names) {
-        for topic in scenario.topics.iter().filter(|topic| names.topics().all(|(_, name)| name != topic.name)) {
+        for topic in scenario
+            .topics
+            .iter()
+            .filter(|topic| names.topics().all(|(_, name)| name != topic.name))
+        {
             let summary = format!("topic `{}` was never created", topic.name);
-            self.failures.push(FailureReason::new(TOPICS, FailureKind::UnknownTopic, summary).with_subject(&topic.name));
+            self.failures.push(
+                FailureReason::new(TOPICS, FailureKind::UnknownTopic, summary)
+                    .with_subject(&topic.name),
+            );
         }
         if !scenario.admin_commands.is_empty() {
-            self.not_tested.push("the commands in [[admin]], because the scenario's admin client is not started".to_owned());
+            self.not_tested.push(
+                "the commands in [[admin]], because the scenario's admin client is not started"
+                    .to_owned(),
+            );
         }
         let expect = &scenario.expect;
         if scenario.producers.is_empty() && scenario.consumers.is_empty() {
             self.add_counts(scenario, counts);
         } else if !expect.counts.is_empty() {
-            self.not_tested.push("the counts in [expect], because they describe the scenario's simulated clients".to_owned());
+            self.not_tested.push(
+                "the counts in [expect], because they describe the scenario's simulated clients"
+                    .to_owned(),
+            );
         }
         if !expect.violated.is_empty() || !expect.holds.is_empty() {
-            self.not_tested.push("the checks in [expect], because they apply only to simulated clients".to_owned());
+            self.not_tested.push(
+                "the checks in [expect], because they apply only to simulated clients".to_owned(),
+            );
         }
     }
 
-    /// Lists what the run has shown. A property is listed only if records exercised it and no allowed problem contradicts it.
+    /// Lists what the run has shown. A property is listed only if records exercised it and no
+    /// allowed problem contradicts it.
     fn add_confirmations(&mut self, findings: &Findings, client_summary: &ClientSummary) {
-        let holds = |problem: Allowance| self.allowed.iter().all(|failure| failure.allowance() != Some(problem));
+        let holds = |problem: Allowance| {
+            self.allowed.iter().all(|failure| failure.allowance() != Some(problem))
+        };
         let has_written = findings.written > 0;
-        let has_read =
-            client_summary.readers.iter().any(|consumer| consumer.received > 0) && findings.groups > findings.unjudged.len();
+        let has_read = client_summary.readers.iter().any(|consumer| consumer.received > 0)
+            && findings.groups > findings.unjudged.len();
         let clauses = [
-            (has_written && holds(Allowance::Lost), format!("{} acknowledged and none lost", counted(findings.written, "record"))),
+            (
+                has_written && holds(Allowance::Lost),
+                format!("{} acknowledged and none lost", counted(findings.written, "record")),
+            ),
             (has_written && holds(Allowance::Duplicates), "no record was duplicated".to_owned()),
             (has_written && holds(Allowance::Reordered), "no record was reordered".to_owned()),
-            (has_read && holds(Allowance::Unread) && holds(Allowance::Skipped), "the consumer groups read every record".to_owned()),
+            (
+                has_read && holds(Allowance::Unread) && holds(Allowance::Skipped),
+                "the consumer groups read every record".to_owned(),
+            ),
             (
                 client_summary.share_groups.iter().any(|group| group.accepted > 0)
                     && holds(Allowance::Unread)
@@ -231,8 +371,11 @@ impl Verdict {
             ),
         ];
         let met = self.requirements.iter().map(|requirement| requirement.description.clone());
-        let mut confirmed: Vec<String> =
-            clauses.into_iter().filter_map(|(holds, clause)| holds.then_some(clause)).chain(met).collect();
+        let mut confirmed: Vec<String> = clauses
+            .into_iter()
+            .filter_map(|(holds, clause)| holds.then_some(clause))
+            .chain(met)
+            .collect();
         if let Some(lost) = super::lost_clause(self.lost_records) {
             confirmed.insert(0, format!("{lost}, which the test allows"));
         }
@@ -240,7 +383,10 @@ impl Verdict {
             confirmed.push("no check failed, but no record could be checked".to_owned());
         }
         if findings.stored > findings.written && !has_written {
-            self.not_tested.push("durability, because records that are sent with acks=0 are never acknowledged".to_owned());
+            self.not_tested.push(
+                "durability, because records that are sent with acks=0 are never acknowledged"
+                    .to_owned(),
+            );
         }
         self.confirmed = confirmed;
     }

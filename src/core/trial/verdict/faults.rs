@@ -15,25 +15,35 @@ pub(super) fn indexed(faults: &[FaultSpec]) -> impl Iterator<Item = (FaultIndex,
 }
 
 impl Verdict {
-    /// Notes if every scripted fault fired after the last record. Such a run tests durability, but not the clients' error handling.
+    /// Notes if every scripted fault fired after the last record. Such a run tests durability, but
+    /// not the clients' error handling.
     pub(super) fn add_late_faults(&mut self, faults: &[FaultSpec], client_summary: &ClientSummary) {
         let activity = &client_summary.activity;
         if !faults.is_empty()
             && !activity.active.is_empty()
             && indexed(faults).all(|(index, _)| activity.after_records.contains(&index))
         {
-            self.not_tested.push("writing and reading under faults, because every fault fired after the last record".to_owned());
+            self.not_tested.push(
+                "writing and reading under faults, because every fault fired after the last record"
+                    .to_owned(),
+            );
         }
     }
 }
 
-/// Returns a failure for a fault that tested nothing. The clause `reason` has the fault as its subject.
+/// Returns a failure for a fault that tested nothing. The clause `reason` has the fault as its
+/// subject.
 pub(super) fn unused_fault_failure(fault: &str, kind: FailureKind, reason: &str) -> FailureReason {
     FailureReason::new(FAULTS, kind, format!("the fault `{fault}` {reason}")).with_subject(fault)
 }
 
-/// Returns a failure if a fault never fired, matched no process or names a group that no client used.
-pub(super) fn failure(index: FaultIndex, fault: &FaultSpec, activity: &Activity) -> Option<FailureReason> {
+/// Returns a failure if a fault never fired, matched no process or names a group that no client
+/// used.
+pub(super) fn failure(
+    index: FaultIndex,
+    fault: &FaultSpec,
+    activity: &Activity,
+) -> Option<FailureReason> {
     let fail = |kind, reason: &str| Some(unused_fault_failure(&fault.text, kind, reason));
     if let Some(reason) = unknown_group(fault, activity) {
         return fail(FailureKind::UnknownGroup, &reason);
@@ -50,27 +60,39 @@ pub(super) fn failure(index: FaultIndex, fault: &FaultSpec, activity: &Activity)
     if !activity.fired.contains(&index) {
         return fail(FailureKind::FaultNotFired, "never fired");
     }
-    if matches!(fault.action, FaultAction::Answer(_)) && !activity.affected_messages.contains(&index) {
+    if matches!(fault.action, FaultAction::Answer(_))
+        && !activity.affected_messages.contains(&index)
+    {
         return fail(FailureKind::FaultNotFired, "matched no request");
     }
-    let is_absent =
-        |target: &Target| matches!(target, Target::Process(client @ ProcessId::Client(_)) if !activity.connected.contains(client));
+    let is_absent = |target: &Target| {
+        matches!(
+            target,
+            Target::Process(client @ ProcessId::Client(_)) if !activity.connected.contains(client)
+        )
+    };
     let (from, to) = fault.action.sides()?;
     let has_absent_side = [from, to].iter().any(|side| side.iter().all(is_absent));
-    fail(FailureKind::FaultMissed, "names a client that never connected").filter(|_| has_absent_side)
+    fail(FailureKind::FaultMissed, "names a client that never connected")
+        .filter(|_| has_absent_side)
 }
 
-/// Describes a consumer group that a fault names but that no client used. Such a group still has a coordinator, so the fault would
-/// hit an arbitrary broker.
+/// Describes a consumer group that a fault names but that no client used. Such a group still has a
+/// coordinator, so the fault would hit an arbitrary broker.
 fn unknown_group(fault: &FaultSpec, activity: &Activity) -> Option<String> {
     let (targets, others) = fault.action.sides().unwrap_or((fault.action.victims(), &[]));
     let target_groups = targets.iter().chain(others).filter_map(|target| match target {
         Target::Role(Role::Coordinator(group) | Role::Owner(group, ..)) => Some(group),
         _ => None,
     });
-    let response_group = if let FaultAction::Answer(response) = &fault.action { response.group.as_ref() } else { None };
-    let group = target_groups.chain(response_group).find(|group| !activity.groups.contains(*group))?;
-    let hint =
-        nearest(group, activity.groups.iter().map(String::as_str)).map(|suggestion| format!(" (did you mean `{suggestion}`?)"));
+    let response_group = if let FaultAction::Answer(response) = &fault.action {
+        response.group.as_ref()
+    } else {
+        None
+    };
+    let group =
+        target_groups.chain(response_group).find(|group| !activity.groups.contains(*group))?;
+    let hint = nearest(group, activity.groups.iter().map(String::as_str))
+        .map(|suggestion| format!(" (did you mean `{suggestion}`?)"));
     Some(format!("names the group `{group}`, which no client used{}", hint.unwrap_or_default()))
 }

@@ -1,10 +1,12 @@
 //! Decides whether a run passed.
 //!
-//! Every front end gets its result from a [`Verdict`]: `run`, `explore`, `merge`, `test`, `check`, `replay`, `learn`, services,
-//! `Served` and the `testing` module. The front ends only collect the evidence and print the verdict, so they cannot disagree.
+//! Every front end gets its result from a [`Verdict`]: `run`, `explore`, `merge`, `test`, `check`,
+//! `replay`, `learn`, services, `Served` and the `testing` module. The front ends only collect the
+//! evidence and print the verdict, so they cannot disagree.
 //!
-//! Invariant: a run passes only if it tested what its scenario describes. A fault that never fired is therefore a failure, like a
-//! violated check. The conclusion reports lost records first, even if the scenario expects the loss.
+//! Invariant: a run passes only if it tested what its scenario describes. A fault that never fired
+//! is therefore a failure, like a violated check. The conclusion reports lost records first, even
+//! if the scenario expects the loss.
 //!
 //! | module | rules |
 //! |---|---|
@@ -75,7 +77,8 @@ impl VerdictStatus {
     }
 }
 
-/// The result of a run, a test or a search: what failed, what deserves attention and what was not tested.
+/// The result of a run, a test or a search: what failed, what deserves attention and what was not
+/// tested.
 ///
 /// ```
 /// use tribunal::{Duration, FailureKind, Scenario};
@@ -101,13 +104,14 @@ pub struct Verdict {
     pub allowed: Vec<FailureReason>,
     /// Facts that do not fail the run but may be errors, such as a setting that has no effect.
     pub warnings: Vec<String>,
-    /// The differences from Kafka that affect the scenario because of its edition. [`Verdict::strict`] accepts these warnings.
+    /// The differences from Kafka that affect the scenario because of its edition.
+    /// [`Verdict::strict`] accepts these warnings.
     #[doc(hidden)]
     pub edition_warnings: Vec<String>,
     /// The parts of the test that the run did not exercise or that cannot be evaluated.
     pub not_tested: Vec<String>,
-    /// The signs that the run tested less than intended, such as a consumer that stopped early. If a run has doubts but no failure,
-    /// the result is `NO VERDICT`.
+    /// The signs that the run tested less than intended, such as a consumer that stopped early. If
+    /// a run has doubts but no failure, the result is `NO VERDICT`.
     pub doubts: Vec<String>,
     /// The kinds of problems that a test can allow to dismiss the doubts.
     doubt_kinds: Vec<Allowance>,
@@ -121,9 +125,11 @@ pub struct Verdict {
     pub skipped_records: u64,
     /// The number of duplicate records in the logs, whether or not a guarantee covers them.
     pub duplicate_records: u64,
-    /// Whether the run ended one second after its random faults, so that its recovery was not tested (`tail = "short"`).
+    /// Whether the run ended one second after its random faults, so that its recovery was not
+    /// tested (`tail = "short"`).
     pub skips_tail: bool,
-    /// Every distinct violation of a built-in check, including the excused and the expected violations.
+    /// Every distinct violation of a built-in check, including the excused and the expected
+    /// violations.
     pub violations: Vec<Violation>,
     /// The checks that the expectation names, for which no excuse applies.
     listed_checks: std::collections::BTreeSet<String>,
@@ -133,13 +139,15 @@ pub struct Verdict {
     pub names: Names,
     /// The clauses that the conclusion lists if the run passed.
     confirmed: Vec<String>,
-    /// The clauses that the conclusion adds if the run did not pass, because they name a likely cause.
+    /// The clauses that the conclusion adds if the run did not pass, because they name a likely
+    /// cause.
     causes: Vec<String>,
     /// The name of the scenario, as it appears in the conclusion.
     subject: String,
     /// A clause that explains why the failures that are not binding do not fail the run.
     non_fatal_reason: String,
-    /// Whether the scenario has no expectation for its settings, in which case not even a run without failures passes.
+    /// Whether the scenario has no expectation for its settings, in which case not even a run
+    /// without failures passes.
     lacks_expectation: bool,
 }
 
@@ -160,8 +168,9 @@ impl Verdict {
         self.status() == VerdictStatus::Passed
     }
 
-    /// Returns whether the run met its expectation, or `None` if no expectation applies to its result. This value is `met` in JSON
-    /// output. Unlike [`Verdict::is_passed`], it ignores the [doubts](Verdict::doubts).
+    /// Returns whether the run met its expectation, or `None` if no expectation applies to its
+    /// result. This value is `met` in JSON output. Unlike [`Verdict::is_passed`], it ignores the
+    /// [doubts](Verdict::doubts).
     #[must_use]
     pub fn met(&self) -> Option<bool> {
         let is_met = self.failures.is_empty() && !self.lacks_expectation;
@@ -174,28 +183,35 @@ impl Verdict {
         self.warnings.iter().chain(&self.edition_warnings)
     }
 
-    /// Adds a failure that only the front end can observe, such as an application that exited with an error. The failure is listed
-    /// first.
+    /// Adds a failure that only the front end can observe, such as an application that exited with
+    /// an error. The failure is listed first.
     pub fn fail_first(&mut self, failure: FailureReason) {
         self.failures.insert(0, failure);
     }
 
     /// Moves the failures of the allowed kinds to [`Verdict::allowed`].
     pub fn allow(&mut self, allowances: &[Allowance]) {
-        let is_allowed = |failure: &mut FailureReason| failure.allowance().is_some_and(|kind| allowances.contains(&kind));
+        let is_allowed = |failure: &mut FailureReason| {
+            failure.allowance().is_some_and(|kind| allowances.contains(&kind))
+        };
         self.allowed.extend(self.failures.extract_if(.., is_allowed));
     }
 }
 
 impl fmt::Display for Verdict {
-    /// Writes the conclusion, followed by one line for each failure, each warning and each part that was not tested.
+    /// Writes the conclusion, followed by one line for each failure, each warning and each part
+    /// that was not tested.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.conclusion())?;
-        // A problem is labeled with the name that allows it, because some checks keep a former name for programs.
-        let label = |failure: &FailureReason| Allowance::from_name(failure.check).map_or(failure.check, Allowance::name);
+        // A problem is labeled with the name that allows it, because some checks keep a former name
+        // for programs.
+        let label = |failure: &FailureReason| {
+            Allowance::from_name(failure.check).map_or(failure.check, Allowance::name)
+        };
         let failures = self.failures.iter().map(|failure| (label(failure), &failure.detail));
         let warnings = self.all_warnings().map(|text| ("warning", text));
-        let mut lines = failures.chain(warnings).chain(self.not_tested.iter().map(|text| ("not tested", text)));
+        let mut lines =
+            failures.chain(warnings).chain(self.not_tested.iter().map(|text| ("not tested", text)));
         lines.try_for_each(|(label, text)| write!(f, "\n  {label}: {}", escaped(text.as_bytes())))
     }
 }

@@ -20,26 +20,37 @@ impl Verdict {
             ));
         }
         for group in batch.kinds() {
-            let (failure, runs) = (group.shortest, counted(batch.runs_in_conclusion(&group), "run"));
-            let kind = group.kind.cloned().unwrap_or_else(|| FailureKind::Violation(failure.check.to_owned()));
+            let (failure, runs) =
+                (group.shortest, counted(batch.runs_in_conclusion(&group), "run"));
+            let kind = group
+                .kind
+                .cloned()
+                .unwrap_or_else(|| FailureKind::Violation(failure.check.to_owned()));
             let summary = match &kind {
                 FailureKind::Violation(_) => format!("{runs} violated the check {}", failure.check),
                 FailureKind::WrongCount(name) => format!("{runs} had a wrong count of {name}"),
-                FailureKind::SkippedRecords => format!("a consumer group skipped records in {runs}"),
-                FailureKind::NothingTested | FailureKind::MissingViolation | FailureKind::UnknownTopic => failure.detail.clone(),
+                FailureKind::SkippedRecords => {
+                    format!("a consumer group skipped records in {runs}")
+                }
+                FailureKind::NothingTested
+                | FailureKind::MissingViolation
+                | FailureKind::UnknownTopic => failure.detail.clone(),
                 _ => format!("in {runs}, {}", failure.detail),
             };
-            verdict.failures.push(FailureReason::new(failure.check, kind, summary).with_detail(failure.detail.clone()));
+            verdict.failures.push(
+                FailureReason::new(failure.check, kind, summary)
+                    .with_detail(failure.detail.clone()),
+            );
         }
         let in_every_run = batch.not_tested.iter().filter(|(_, runs)| **runs == batch.seeds);
         verdict.not_tested = in_every_run.map(|(text, _)| text.clone()).collect();
         // A doubt about some of the runs is normal, because seeds differ.
         verdict.doubts.extend(
-            batch
-                .doubts
-                .first()
-                .filter(|_| batch.run_counts().doubts == batch.seeds)
-                .map(|(seed, gap)| format!("every run tested less than intended (with seed {seed:#x}, {gap})")),
+            batch.doubts.first().filter(|_| batch.run_counts().doubts == batch.seeds).map(
+                |(seed, gap)| {
+                    format!("every run tested less than intended (with seed {seed:#x}, {gap})")
+                },
+            ),
         );
         let runs = counted(batch.seeds, "run");
         verdict.confirmed = vec![match batch.run_counts().losses {
@@ -48,14 +59,23 @@ impl Verdict {
         }];
         verdict.loss_label = (batch.run_counts().losses > 0).then_some(LOSS_ALLOWED);
         if !batch.known.is_empty() {
-            let bugs: Vec<String> =
-                batch.known.iter().map(|(bug, (_, runs))| format!("{} in {}", bug.scenario_name(), counted(runs, "run"))).collect();
+            let bugs: Vec<String> = batch
+                .known
+                .iter()
+                .map(|(bug, (_, runs))| {
+                    format!("{} in {}", bug.scenario_name(), counted(runs, "run"))
+                })
+                .collect();
             verdict.confirmed.push(format!("known Kafka bugs occurred ({})", bugs.join(", ")));
         }
         match batch.seeds.saturating_sub(batch.short_tails) {
             _ if batch.short_tails == 0 => {}
-            0 => verdict.doubts.push("no run tested recovery, because no seed was divisible by 5".to_owned()),
-            tails => verdict.confirmed.push(format!("and {tails} of the runs also tested recovery")),
+            0 => verdict
+                .doubts
+                .push("no run tested recovery, because no seed was divisible by 5".to_owned()),
+            tails => {
+                verdict.confirmed.push(format!("and {tails} of the runs also tested recovery"))
+            }
         }
         verdict
     }
@@ -65,15 +85,22 @@ impl Verdict {
     pub fn from_clusters<'a>(clusters: impl Iterator<Item = (&'a str, &'a Self)>) -> Self {
         let failure = |(name, verdict): (&str, &Self)| {
             let first = verdict.failures.first()?;
-            Some(FailureReason { summary: format!("the test failed in cluster {name}"), ..first.clone() })
+            Some(FailureReason {
+                summary: format!("the test failed in cluster {name}"),
+                ..first.clone()
+            })
         };
         let clusters: Vec<_> = clusters.collect();
-        let lost = super::lost_clause(clusters.iter().map(|(_, verdict)| verdict.lost_records).sum());
+        let lost =
+            super::lost_clause(clusters.iter().map(|(_, verdict)| verdict.lost_records).sum());
         let loss_label = lost.is_some().then_some(LOSS_ALLOWED);
-        let confirmed = vec![
-            lost.map_or_else(|| "the test passed in both clusters".to_owned(), |lost| format!("{lost}, which the test allows")),
-        ];
-        let gaps = clusters.iter().flat_map(|(name, verdict)| verdict.doubts.iter().map(move |gap| format!("in {name}, {gap}")));
+        let confirmed = vec![lost.map_or_else(
+            || "the test passed in both clusters".to_owned(),
+            |lost| format!("{lost}, which the test allows"),
+        )];
+        let gaps = clusters.iter().flat_map(|(name, verdict)| {
+            verdict.doubts.iter().map(move |gap| format!("in {name}, {gap}"))
+        });
         Self {
             doubts: gaps.collect(),
             failures: clusters.into_iter().filter_map(failure).collect(),
@@ -83,14 +110,22 @@ impl Verdict {
         }
     }
 
-    /// Evaluates a history. The history checker is independent of the built-in checks, so that it serves as a second opinion.
+    /// Evaluates a history. The history checker is independent of the built-in checks, so that it
+    /// serves as a second opinion.
     #[must_use]
     pub fn from_history(evaluation: &CheckerResult) -> Self {
-        let mut verdict = Self { confirmed: vec!["the history is valid".to_owned()], ..Self::default() };
+        let mut verdict =
+            Self { confirmed: vec!["the history is valid".to_owned()], ..Self::default() };
         for anomaly in &evaluation.anomalies {
             let kind = FailureKind::Violation(anomaly.name.to_owned());
-            let reason = FailureReason::new(anomaly.name, kind, "the history is invalid").with_detail(anomaly.sentence.to_owned());
-            if matches!(anomaly.standing, Severity::Bad) { &mut verdict.failures } else { &mut verdict.allowed }.push(reason);
+            let reason = FailureReason::new(anomaly.name, kind, "the history is invalid")
+                .with_detail(anomaly.sentence.to_owned());
+            if matches!(anomaly.standing, Severity::Bad) {
+                &mut verdict.failures
+            } else {
+                &mut verdict.allowed
+            }
+            .push(reason);
         }
         if let Validity::Untested(cause) = evaluation.validity {
             verdict.failures.push(FailureReason::new("history", FailureKind::NothingTested, cause));
@@ -99,32 +134,45 @@ impl Verdict {
         verdict
     }
 
-    /// Adds a failure because planned runs of a search are missing. `summary` says which runs are missing.
+    /// Adds a failure because planned runs of a search are missing. `summary` says which runs are
+    /// missing.
     pub fn add_missing_runs(&mut self, summary: String) {
         self.failures.push(FailureReason::new("seeds", FailureKind::Incomplete, summary));
     }
 
-    /// Adds a failure because the replay of a session differs from its recording at `step`. The later events belong to a different
-    /// run, so they say nothing about the `recorded` events of the session.
+    /// Adds a failure because the replay of a session differs from its recording at `step`. The
+    /// later events belong to a different run, so they say nothing about the `recorded` events of
+    /// the session.
     pub fn add_divergence(&mut self, step: Step, recorded: u64) {
         let (matched, recorded) = (step.0, counted(recorded, "event"));
-        let summary =
-            format!("the replay differs from the session at step {matched}, so only {matched} of its {recorded} can be checked");
-        self.fail_first(FailureReason::new("replay", FailureKind::ReplayDiverged, summary).at(Some(step)));
+        let summary = format!(
+            "the replay differs from the session at step {matched}, so only {matched} of its \
+             {recorded} can be checked"
+        );
+        self.fail_first(
+            FailureReason::new("replay", FailureKind::ReplayDiverged, summary).at(Some(step)),
+        );
     }
 
-    /// Turns the verdict on a session's events into the verdict on its replay. The purpose of a replay is to reproduce the events,
-    /// including any failure, so only a divergence is binding.
+    /// Turns the verdict on a session's events into the verdict on its replay. The purpose of a
+    /// replay is to reproduce the events, including any failure, so only a divergence is binding.
     #[must_use]
     pub fn for_replay(mut self, confirmed: String) -> Self {
         let is_divergence = |failure: &FailureReason| failure.kind == FailureKind::ReplayDiverged;
-        // After a divergence, the other failures do not describe the recorded session. A session without records is still replayed.
+        // After a divergence, the other failures do not describe the recorded session. A session
+        // without records is still replayed.
         let has_diverged = self.failures.iter().any(is_divergence);
-        self.failures
-            .retain(|failure| if has_diverged { is_divergence(failure) } else { failure.kind != FailureKind::NothingTested });
+        self.failures.retain(|failure| {
+            if has_diverged {
+                is_divergence(failure)
+            } else {
+                failure.kind != FailureKind::NothingTested
+            }
+        });
         self.failures.iter_mut().for_each(|failure| failure.is_binding = has_diverged);
         self.doubts.clear();
-        // `tribunal test` fails for any lost record, so the replay of such a session must not read as a pass.
+        // `tribunal test` fails for any lost record, so the replay of such a session must not read
+        // as a pass.
         self.lacks_expectation |= self.lost_records > 0;
         self.confirmed = vec![confirmed.clone()];
         self.non_fatal_reason = confirmed;

@@ -12,7 +12,8 @@ pub(super) const TOPICS: &str = "topics";
 pub(super) const RECORDS: &str = "records";
 pub(super) const SERVICE: &str = "service";
 
-/// The names that [`FailureReason::check`] can have in the verdict on a scenario, in addition to the names of the checks.
+/// The names that [`FailureReason::check`] can have in the verdict on a scenario, in addition to
+/// the names of the checks.
 pub const RULES: [&str; 7] = [COUNTS, FAULTS, SKIPPED, LEADERLESS, TOPICS, RECORDS, SERVICE];
 
 macro_rules! failure_kinds {
@@ -20,16 +21,17 @@ macro_rules! failure_kinds {
         /// Classifies a failure without the names and numbers that vary between runs.
         ///
         /// Two failures count as the same problem if they have the same check and the same kind.
-        /// [`Batch::kinds`](crate::Batch::kinds) groups failures by this rule, and shrinking preserves both values. The wording of
-        /// a failure affects neither grouping nor shrinking.
+        /// [`Batch::kinds`](crate::Batch::kinds) groups failures by this rule, and shrinking
+        /// preserves both values. The wording of a failure affects neither grouping nor shrinking.
         #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
         #[non_exhaustive]
         pub enum FailureKind {
-            /// A check was violated. This variant holds the [`ViolationKind`](crate::check::ViolationKind), or the check's name if
-            /// the check has only one kind of violation.
+            /// A check was violated. This variant holds the
+            /// [`ViolationKind`](crate::check::ViolationKind), or the check's name if the check has
+            /// only one kind of violation.
             Violation(String),
-            /// A counter or a topic's record count differs from its expected value. This variant holds the name of the counter or
-            /// the topic.
+            /// A counter or a topic's record count differs from its expected value. This variant
+            /// holds the name of the counter or the topic.
             WrongCount(String),
             $($(#[doc = $doc])+ $variant,)*
         }
@@ -72,7 +74,8 @@ failure_kinds! {
     ServicePanicked "service-panicked",
     /// A service returned an error.
     ServiceError "service-error",
-    /// The run did not exercise the property under test, or a client neither produced nor consumed a record.
+    /// The run did not exercise the property under test, or a client neither produced nor consumed
+    /// a record.
     NothingTested "nothing-tested",
     /// A violation that the scenario expects did not occur.
     MissingViolation "missing-violation",
@@ -84,7 +87,8 @@ failure_kinds! {
     UnknownGroup "unknown-group",
     /// The scenario declares a service for which the test provides no function.
     ServiceWithoutFunction "service-without-function",
-    /// The test provides a function for a service that the scenario does not declare, while faults target another service.
+    /// The test provides a function for a service that the scenario does not declare, while faults
+    /// target another service.
     UndeclaredService "undeclared-service",
     /// A consumer group moved past acknowledged records without receiving them.
     SkippedRecords "skipped-records",
@@ -109,15 +113,15 @@ failure_kinds! {
 }
 
 impl FailureKind {
-    /// Returns whether the failing run can be repeated for tracing or shrinking. A stuck service never releases its thread, so each
-    /// repetition would leak another thread.
+    /// Returns whether the failing run can be repeated for tracing or shrinking. A stuck service
+    /// never releases its thread, so each repetition would leak another thread.
     #[doc(hidden)]
     pub fn can_be_rerun(&self) -> bool {
         !matches!(self, Self::ServiceStuck | Self::NothingTested)
     }
 
-    /// Returns whether the failure is an error in the test rather than in the system under test. Shrinking such a failure would
-    /// only produce a scenario that tests even less.
+    /// Returns whether the failure is an error in the test rather than in the system under test.
+    /// Shrinking such a failure would only produce a scenario that tests even less.
     #[must_use]
     pub fn is_error_in_test(&self) -> bool {
         matches!(
@@ -146,13 +150,16 @@ pub struct FailureReason {
     pub summary: String,
     /// A full description, which names the records involved.
     pub detail: String,
-    /// The fault, group, service or topic that the failure concerns. The text is empty if the failure concerns the whole run.
+    /// The fault, group, service or topic that the failure concerns. The text is empty if the
+    /// failure concerns the whole run.
     pub subject: String,
     /// The step at which to start looking for the cause.
     pub step: Option<Step>,
-    /// Whether the failure contradicts a stated expectation. If no failure is binding, the result is `NO VERDICT`.
+    /// Whether the failure contradicts a stated expectation. If no failure is binding, the result
+    /// is `NO VERDICT`.
     pub is_binding: bool,
-    /// Whether another seed may exercise what this run did not. A batch reports such a failure only if it occurs in every run.
+    /// Whether another seed may exercise what this run did not. A batch reports such a failure only
+    /// if it occurs in every run.
     #[doc(hidden)]
     pub depends_on_seed: bool,
     pub(super) is_violated_check: bool,
@@ -207,14 +214,18 @@ impl FailureReason {
         Self { depends_on_seed: true, ..self }
     }
 
-    /// Returns the kind of problem that a test must allow to accept this failure, or `None` if the failure cannot be allowed.
+    /// Returns the kind of problem that a test must allow to accept this failure, or `None` if the
+    /// failure cannot be allowed.
     #[must_use]
     pub fn allowance(&self) -> Option<Allowance> {
         match (self.check, &self.kind) {
             _ if self.is_violated_check => None,
             (FAULTS, _) => Some(Allowance::Unused),
             (SERVICE | RECORDS, FailureKind::NothingTested) => Some(Allowance::Idle),
-            (check, FailureKind::Violation(_) | FailureKind::SkippedRecords | FailureKind::NoLeader) => Allowance::from_name(check),
+            (
+                check,
+                FailureKind::Violation(_) | FailureKind::SkippedRecords | FailureKind::NoLeader,
+            ) => Allowance::from_name(check),
             _ => None,
         }
     }

@@ -1,4 +1,5 @@
-//! The rules that read the client summary. These rules apply to simulated clients, services and external applications alike.
+//! The rules that read the client summary. These rules apply to simulated clients, services and
+//! external applications alike.
 
 use super::reason::{LEADERLESS, RECORDS, SKIPPED};
 use super::{FailureKind, FailureReason, Verdict};
@@ -11,16 +12,24 @@ use crate::scenario::{ProcessingGuarantee, Scenario};
 const LISTED_MAX: usize = 4;
 
 impl Verdict {
-    /// Adds the counts of lost, skipped and duplicated records, and a failure for each group that skipped records.
+    /// Adds the counts of lost, skipped and duplicated records, and a failure for each group that
+    /// skipped records.
     pub(super) fn add_records(&mut self, client_summary: &ClientSummary) {
-        (self.lost_records, self.duplicate_records) = (client_summary.lost_records(), client_summary.duplicates);
+        (self.lost_records, self.duplicate_records) =
+            (client_summary.lost_records(), client_summary.duplicates);
         for group in client_summary.readers.iter().filter(|consumer| consumer.is_group) {
-            // A group may start at the end of the log. However, a group that has missed every record has not been tested.
-            let (before_start, skipped): (Vec<_>, Vec<_>) =
-                group.skipped.iter().partition(|skipped| skipped.cause == SkipCause::BeforeStart && group.received > 0);
+            // A group may start at the end of the log. However, a group that has missed every
+            // record has not been tested.
+            let (before_start, skipped): (Vec<_>, Vec<_>) = group
+                .skipped
+                .iter()
+                .partition(|skipped| skipped.cause == SkipCause::BeforeStart && group.received > 0);
             if !before_start.is_empty() {
                 let records = counted(total(&before_start), "record");
-                self.not_tested.push(format!("the {records} that preceded the first position of group {}", group.name));
+                self.not_tested.push(format!(
+                    "the {records} that preceded the first position of group {}",
+                    group.name
+                ));
             }
             self.skipped_records += total(&skipped);
             self.failures.extend(skip_failure(group, &skipped));
@@ -31,42 +40,63 @@ impl Verdict {
         }
         if let Some((factor, brokers)) = client_summary.missing_share_state {
             let summary = format!(
-                "no share group can receive records, because share.coordinator.state.topic.replication.factor is {factor} and the \
-                 cluster has {}",
+                "no share group can receive records, because \
+                 share.coordinator.state.topic.replication.factor is {factor} and the cluster has \
+                 {}",
                 counted(brokers, "available broker")
             );
             self.failures.push(FailureReason::new(RECORDS, FailureKind::NothingTested, summary));
         }
     }
 
-    /// Adds a failure for each consumer with manually assigned partitions that skipped records although it commits offsets for a group.
+    /// Adds a failure for each consumer with manually assigned partitions that skipped records
+    /// although it commits offsets for a group.
     pub(super) fn add_manual_skips(&mut self, scenario: &Scenario, client_summary: &ClientSummary) {
         let committing = scenario.consumers.iter().filter(|it| {
-            !it.setup.assign.is_empty() && it.setup.config.group_id.is_some() && it.promise != ProcessingGuarantee::None
+            !it.setup.assign.is_empty()
+                && it.setup.config.group_id.is_some()
+                && it.promise != ProcessingGuarantee::None
         });
-        for consumer in
-            committing.filter_map(|spec| client_summary.readers.iter().find(|it| !it.is_group && it.name == spec.setup.name))
-        {
-            let skipped: Vec<_> = consumer.skipped.iter().filter(|skipped| skipped.cause != SkipCause::BeforeStart).collect();
+        for consumer in committing.filter_map(|spec| {
+            client_summary.readers.iter().find(|it| !it.is_group && it.name == spec.setup.name)
+        }) {
+            let skipped: Vec<_> = consumer
+                .skipped
+                .iter()
+                .filter(|skipped| skipped.cause != SkipCause::BeforeStart)
+                .collect();
             self.skipped_records += total(&skipped);
             self.failures.extend(skip_failure(consumer, &skipped));
         }
     }
 
-    /// Names the users whose tokens had expired. An application may recover from such a rejection, so it is not a failure itself.
+    /// Names the users whose tokens had expired. An application may recover from such a rejection,
+    /// so it is not a failure itself.
     pub(super) fn add_expired_tokens(&mut self, client_summary: &ClientSummary) {
-        self.causes.extend(client_summary.activity.expired_tokens.iter().take(LISTED_MAX).map(|(user, (_, rejections))| {
-            format!("the token of {user} expired, so the brokers rejected {}", counted(rejections, "connection"))
-        }));
+        self.causes.extend(client_summary.activity.expired_tokens.iter().take(LISTED_MAX).map(
+            |(user, (_, rejections))| {
+                format!(
+                    "the token of {user} expired, so the brokers rejected {}",
+                    counted(rejections, "connection")
+                )
+            },
+        ));
     }
 
     /// Adds a failure if a partition has no leader although its replicas are up.
     pub(super) fn add_leaderless(&mut self, client_summary: &ClientSummary) {
         let Some(first) = client_summary.health.leaderless.first() else { return };
         let others = client_summary.health.leaderless.len() - 1;
-        let others = if others > 0 { format!(", like {}", counted(others, "other partition")) } else { String::new() };
-        let summary = format!("{first} has no leader at the end although its replicas are up{others}");
-        self.failures.push(FailureReason::new(LEADERLESS, FailureKind::NoLeader, summary).with_subject(first));
+        let others = if others > 0 {
+            format!(", like {}", counted(others, "other partition"))
+        } else {
+            String::new()
+        };
+        let summary =
+            format!("{first} has no leader at the end although its replicas are up{others}");
+        self.failures.push(
+            FailureReason::new(LEADERLESS, FailureKind::NoLeader, summary).with_subject(first),
+        );
     }
 }
 
@@ -79,22 +109,41 @@ fn share_skip_failure(group: &ShareGroupSummary) -> Option<FailureReason> {
     let name = &group.name;
     let summary = match (group.exhausted, group.deleted, group.skipped) {
         (0, 0, 0) => return None,
-        (0, 0, skipped) => format!("share group {name} skipped {} when its start offset was reset", counted(skipped, "record")),
-        (0, deleted, _) => format!("share group {name} skipped {} that the log no longer had", counted(deleted, "record")),
-        (exhausted, ..) => format!("share group {name} archived {} at the delivery count limit", counted(exhausted, "record")),
+        (0, 0, skipped) => format!(
+            "share group {name} skipped {} when its start offset was reset",
+            counted(skipped, "record")
+        ),
+        (0, deleted, _) => format!(
+            "share group {name} skipped {} that the log no longer had",
+            counted(deleted, "record")
+        ),
+        (exhausted, ..) => format!(
+            "share group {name} archived {} at the delivery count limit",
+            counted(exhausted, "record")
+        ),
     };
-    Some(FailureReason::new(SKIPPED, FailureKind::SkippedRecords, summary.clone()).with_detail(summary).with_subject(name))
+    Some(
+        FailureReason::new(SKIPPED, FailureKind::SkippedRecords, summary.clone())
+            .with_detail(summary)
+            .with_subject(name),
+    )
 }
 
 fn skip_failure(group: &ConsumerSummary, skipped: &[&SkippedRecords]) -> Option<FailureReason> {
     let (name, first) = (&group.name, skipped.first()?);
-    let mut ranges: Vec<String> = skipped.iter().take(LISTED_MAX).map(|it| format!("{it}: {}", it.cause.text())).collect();
-    ranges.extend(
-        (skipped.len() > LISTED_MAX)
-            .then(|| format!("and {}", counted(total(skipped.get(LISTED_MAX..).unwrap_or(&[])), "more record"))),
-    );
+    let mut ranges: Vec<String> =
+        skipped.iter().take(LISTED_MAX).map(|it| format!("{it}: {}", it.cause.text())).collect();
+    ranges.extend((skipped.len() > LISTED_MAX).then(|| {
+        format!("and {}", counted(total(skipped.get(LISTED_MAX..).unwrap_or(&[])), "more record"))
+    }));
     let noun = if group.is_group { "group" } else { "consumer" };
-    let summary = format!("{noun} {name} skipped {}", counted(total(skipped), "acknowledged record"));
+    let summary =
+        format!("{noun} {name} skipped {}", counted(total(skipped), "acknowledged record"));
     let detail = format!("{noun} {name} never received {}", ranges.join("; "));
-    Some(FailureReason::new(SKIPPED, FailureKind::SkippedRecords, summary).with_detail(detail).with_subject(name).at(first.step))
+    Some(
+        FailureReason::new(SKIPPED, FailureKind::SkippedRecords, summary)
+            .with_detail(detail)
+            .with_subject(name)
+            .at(first.step),
+    )
 }

@@ -1,11 +1,16 @@
-//! The verdict on a run of a scenario, which compares the run with the scenario's description and its expected results.
+//! The verdict on a run of a scenario, which compares the run with the scenario's description and
+//! its expected results.
 
 use std::collections::BTreeSet;
 
 use super::conclusion::LOSS_ALLOWED;
 use super::reason::{RECORDS, SERVICE, TOPICS};
-use super::{Allowance, FailureKind, FailureReason, Verdict, check_names, faults, lost_clause, test_gaps};
-use crate::check::{CheckReport, CheckResult, ClientSummary, Counts, OpenQuestion, Status, Violation, check_info};
+use super::{
+    Allowance, FailureKind, FailureReason, Verdict, check_names, faults, lost_clause, test_gaps,
+};
+use crate::check::{
+    CheckReport, CheckResult, ClientSummary, Counts, OpenQuestion, Status, Violation, check_info,
+};
 use crate::ids::ProcessId;
 use crate::scenario::{Comparison, CountSpec, Expectation, Scenario, Tail};
 use crate::sim::host::RunSummary;
@@ -17,19 +22,23 @@ use crate::trial::{failures, is_violated};
 const SESSION: &str = "session";
 /// The check that reports partitions without a leader, once the cluster has had time to recover.
 const CONVERGES: &str = "converges";
-/// The checks that report skipped records. A scenario that expects one of these checks to be violated also expects the skip.
+/// The checks that report skipped records. A scenario that expects one of these checks to be
+/// violated also expects the skip.
 const SKIP_CHECKS: [&str; 3] = ["processed-at-least-once", "no-poll-skip", "healthy"];
 /// The checks that report lost records.
-const LOSS_CHECKS: [&str; 4] = ["acks-all-durable", "any-ack-durable", "committed-kept", "leader-completeness"];
+const LOSS_CHECKS: [&str; 4] =
+    ["acks-all-durable", "any-ack-durable", "committed-kept", "leader-completeness"];
 
-/// The counters of consumed records. A scenario that sets an upper limit for one of them states how many records are skipped.
+/// The counters of consumed records. A scenario that sets an upper limit for one of them states how
+/// many records are skipped.
 const CONSUMED_COUNTS: [&str; 2] = ["processed", "reads"];
 
 /// Whether the code of a scenario's services took part in a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ServiceCode<'a> {
-    /// The test provided functions for the services with these names. The test reports how the functions ended.
+    /// The test provided functions for the services with these names. The test reports how the
+    /// functions ended.
     Provided(&'a [&'a str]),
     /// The run is a saved trace, which shows only what the services did.
     Recorded,
@@ -53,9 +62,13 @@ pub struct RunEvidence<'a> {
 }
 
 impl Verdict {
-    /// Evaluates a saved trace of `scenario`. Also returns the results of the checks and the client summary.
+    /// Evaluates a saved trace of `scenario`. Also returns the results of the checks and the client
+    /// summary.
     #[must_use]
-    pub fn from_trace(scenario: &Scenario, trace: &Trace) -> (Self, Vec<CheckResult>, ClientSummary) {
+    pub fn from_trace(
+        scenario: &Scenario,
+        trace: &Trace,
+    ) -> (Self, Vec<CheckResult>, ClientSummary) {
         let scenario = &scenario.for_seed(trace.run().map_or(scenario.seed, |run| run.seed));
         let mut checks = scenario.checks();
         checks.enable_client_summary();
@@ -80,21 +93,28 @@ impl Verdict {
 
     /// Evaluates a run of a scenario.
     ///
-    /// If the scenario has no `[expect]` table, only a violated check is a binding failure. If the scenario has no expectation for
-    /// its settings, no failure is binding.
+    /// If the scenario has no `[expect]` table, only a violated check is a binding failure. If the
+    /// scenario has no expectation for its settings, no failure is binding.
     #[must_use]
     pub fn from_run(evidence: &RunEvidence<'_>) -> Self {
         let RunEvidence { scenario, checks, account: client_summary, .. } = *evidence;
-        let alternative = scenario.rule().map(|rule| format!(" (alternative `{}`)", rule.name)).unwrap_or_default();
+        let alternative = scenario
+            .rule()
+            .map(|rule| format!(" (alternative `{}`)", rule.name))
+            .unwrap_or_default();
         let expectation = scenario.expectation();
-        let mut verdict = Self { subject: format!("{}{alternative}", scenario.name), ..Self::default() };
-        (verdict.violations, verdict.names) = (evidence.violations.to_vec(), evidence.names.clone());
+        let mut verdict =
+            Self { subject: format!("{}{alternative}", scenario.name), ..Self::default() };
+        (verdict.violations, verdict.names) =
+            (evidence.violations.to_vec(), evidence.names.clone());
         verdict.listed_checks = scenario.listed_checks();
         verdict.add_services(evidence);
         verdict.failures.extend(failures(scenario, checks).map(FailureReason::from_check));
         verdict.add_expectation(evidence);
         verdict.failures.extend(
-            faults::indexed(&scenario.faults).filter_map(|(index, fault)| faults::failure(index, fault, &client_summary.activity)),
+            faults::indexed(&scenario.faults).filter_map(|(index, fault)| {
+                faults::failure(index, fault, &client_summary.activity)
+            }),
         );
         verdict.add_admin_commands(scenario, &client_summary.activity);
         verdict.add_records(client_summary);
@@ -108,34 +128,48 @@ impl Verdict {
         }
         verdict.add_workload(evidence);
         if scenario.name == SESSION && evidence.summary.is_none() {
-            let untested =
-                "duplicated, reordered and unread records of external applications, which only `tribunal test` evaluates";
+            let untested = "duplicated, reordered and unread records of external applications, \
+                            which only `tribunal test` evaluates";
             verdict.not_tested.push(untested.to_owned());
         }
         verdict.add_warnings(evidence);
-        // The problems that `[expect]` allows are part of the scenario's design, so they stay allowed with other settings.
+        // The problems that `[expect]` allows are part of the scenario's design, so they stay
+        // allowed with other settings.
         let stated = expectation.unwrap_or(&scenario.expect);
         let allowed = allowances(stated);
         verdict.allow(&allowed);
         // The rules for applications cover the records of services.
-        if scenario.services.is_empty() && !matches!(evidence.services, ServiceCode::Provided([_, ..])) {
-            // A check in `holds` is satisfied by a single record, so it does not say how much of the workload must succeed.
+        if scenario.services.is_empty()
+            && !matches!(evidence.services, ServiceCode::Provided([_, ..]))
+        {
+            // A check in `holds` is satisfied by a single record, so it does not say how much of
+            // the workload must succeed.
             let is_specific = !(stated.violated.is_empty() && stated.counts.is_empty());
             verdict.add_test_gaps(test_gaps::for_run(evidence), &allowed, is_specific);
         }
         verdict.add_open_questions(evidence.open_questions);
         verdict.add_late_faults(&scenario.faults, client_summary);
 
-        let is_stated = expectation.is_some_and(|expectation| expectation.is_stated || *expectation != Expectation::default());
+        let is_stated = expectation.is_some_and(|expectation| {
+            expectation.is_stated || *expectation != Expectation::default()
+        });
         for failure in &mut verdict.failures {
             failure.is_binding = is_stated || (expectation.is_some() && failure.is_violated_check);
         }
         verdict.lacks_expectation = expectation.is_none();
-        let missing = if expectation.is_some() { "no [expect] table" } else { "no expectation for these settings" };
+        let missing = if expectation.is_some() {
+            "no [expect] table"
+        } else {
+            "no expectation for these settings"
+        };
         verdict.non_fatal_reason = format!("{} has {missing}", verdict.subject);
         let loss = verdict.describe_loss(expectation);
         verdict.loss_label = loss.as_ref().map(|(label, _)| *label);
-        verdict.confirmed = vec![loss.map_or_else(|| verdict.describe_checks(expectation, checks), |(_, clause)| clause)];
+        verdict.confirmed =
+            vec![loss.map_or_else(
+                || verdict.describe_checks(expectation, checks),
+                |(_, clause)| clause,
+            )];
         verdict
     }
 
@@ -143,8 +177,12 @@ impl Verdict {
     fn add_open_questions(&mut self, questions: &[OpenQuestion]) {
         for OpenQuestion { detail, timeout, .. } in questions.iter().filter(|_| !self.skips_tail) {
             match timeout {
-                Some(timeout) => self.doubts.push(format!("the run is too short to decide, because {timeout} ({detail})")),
-                None => self.not_tested.push(format!("recovery, because a fault was active or recent at the end ({detail})")),
+                Some(timeout) => self
+                    .doubts
+                    .push(format!("the run is too short to decide, because {timeout} ({detail})")),
+                None => self.not_tested.push(format!(
+                    "recovery, because a fault was active or recent at the end ({detail})"
+                )),
             }
         }
     }
@@ -152,30 +190,50 @@ impl Verdict {
     /// Removes the failures that depend on the part of the run that a short tail omits.
     fn skip_tail(&mut self) {
         self.skips_tail = true;
-        let needs_tail =
-            |kind: &FailureKind| matches!(kind, FailureKind::NoLeader | FailureKind::WrongCount(_) | FailureKind::FaultNotFired);
+        let needs_tail = |kind: &FailureKind| {
+            matches!(
+                kind,
+                FailureKind::NoLeader | FailureKind::WrongCount(_) | FailureKind::FaultNotFired
+            )
+        };
         self.failures.retain(|failure| !needs_tail(&failure.kind));
-        let untested = "recovery and the state at the end, which tail = \"short\" tests only with seeds that are divisible by 5";
+        let untested = "recovery and the state at the end, which tail = \"short\" tests only with \
+                        seeds that are divisible by 5";
         self.not_tested.push(untested.to_owned());
     }
 
     fn add_expectation(&mut self, evidence: &RunEvidence<'_>) {
         let RunEvidence { scenario, checks, counts, .. } = *evidence;
-        let (required, subject) =
-            (Expectation { holds: scenario.expect.holds.clone(), ..Expectation::default() }, self.subject.clone());
+        let (required, subject) = (
+            Expectation { holds: scenario.expect.holds.clone(), ..Expectation::default() },
+            self.subject.clone(),
+        );
         let expectation = scenario.expectation().unwrap_or(&required);
-        for name in expectation.holds.iter().filter(|name| checks.iter().all(|check| check.name != *name)) {
-            self.doubts.push(format!("the check {name} was not evaluated, because only the Rust test that defines it can do that"));
+        for name in
+            expectation.holds.iter().filter(|name| checks.iter().all(|check| check.name != *name))
+        {
+            self.doubts.push(format!(
+                "the check {name} was not evaluated, because only the Rust test that defines it \
+                 can do that"
+            ));
         }
         for check in checks {
             let is_listed = |names: &[String]| names.iter().any(|name| name == check.name);
             let name = check.name;
             let failure = if is_listed(&expectation.violated) && !is_violated(check) {
-                let summary = format!("{subject} expects a violation of the check {name}, which did not occur");
+                let summary = format!(
+                    "{subject} expects a violation of the check {name}, which did not occur"
+                );
                 FailureReason::new(name, FailureKind::MissingViolation, summary)
-            } else if check.status == Status::NotExercised && (is_listed(&expectation.holds) || check_info(name).is_none()) {
-                FailureReason::new(name, FailureKind::NothingTested, format!("the run never exercised the check {name}"))
-                    .with_detail("no run exercised this check, so nothing was tested".to_owned())
+            } else if check.status == Status::NotExercised
+                && (is_listed(&expectation.holds) || check_info(name).is_none())
+            {
+                FailureReason::new(
+                    name,
+                    FailureKind::NothingTested,
+                    format!("the run never exercised the check {name}"),
+                )
+                .with_detail("no run exercised this check, so nothing was tested".to_owned())
             } else {
                 continue;
             };
@@ -188,35 +246,64 @@ impl Verdict {
     pub(super) fn add_counts(&mut self, scenario: &Scenario, counts: &Counts) {
         for (name, detail) in unmet_counts(scenario, counts) {
             let summary = format!("in {}, the count of {detail}", self.subject);
-            self.failures.push(FailureReason::new(COUNTS, FailureKind::WrongCount(name.to_owned()), summary).with_detail(detail));
+            self.failures.push(
+                FailureReason::new(COUNTS, FailureKind::WrongCount(name.to_owned()), summary)
+                    .with_detail(detail),
+            );
         }
     }
 
-    /// Adds a failure for each topic that was never created, and a failure if the scenario's clients achieved nothing.
+    /// Adds a failure for each topic that was never created, and a failure if the scenario's
+    /// clients achieved nothing.
     fn add_workload(&mut self, evidence: &RunEvidence<'_>) {
         let RunEvidence { scenario, counts, names, .. } = *evidence;
-        // A scenario that expects a violation or a count says what the run must show, even if no record gets through.
-        let is_specific = scenario.expectation().is_some_and(|it| !it.violated.is_empty() || !it.counts.is_empty());
+        // A scenario that expects a violation or a count says what the run must show, even if no
+        // record gets through.
+        let is_specific = scenario
+            .expectation()
+            .is_some_and(|it| !it.violated.is_empty() || !it.counts.is_empty());
         let created: BTreeSet<&str> = names.topics().map(|(_, name)| name).collect();
-        for topic in scenario.topics.iter().map(|topic| topic.name.as_str()).filter(|topic| !created.contains(topic)) {
-            let summary = format!("topic `{topic}` was never created, because the CreateTopics request was rejected or timed out");
+        for topic in scenario
+            .topics
+            .iter()
+            .map(|topic| topic.name.as_str())
+            .filter(|topic| !created.contains(topic))
+        {
+            let summary = format!(
+                "topic `{topic}` was never created, because the CreateTopics request was rejected \
+                 or timed out"
+            );
             if is_specific {
                 self.warnings.push(summary);
             } else {
-                self.failures
-                    .push(FailureReason::new(TOPICS, FailureKind::UnknownTopic, summary).with_subject(topic).depending_on_seed());
+                self.failures.push(
+                    FailureReason::new(TOPICS, FailureKind::UnknownTopic, summary)
+                        .with_subject(topic)
+                        .depending_on_seed(),
+                );
             }
         }
-        let sends = |producer: &crate::scenario::ProducerSpec| producer.load.is_some() || !producer.sends.is_empty();
+        let sends = |producer: &crate::scenario::ProducerSpec| {
+            producer.load.is_some() || !producer.sends.is_empty()
+        };
         if counts.acked > 0 || counts.reads > 0 {
             let idle = evidence.account.readers.iter().filter(|consumer| consumer.received == 0);
             let noun = |is_group: bool| if is_group { "group" } else { "consumer" };
-            self.not_tested.extend(idle.map(|it| format!("{} {}, which received no record", noun(it.is_group), it.name)));
+            self.not_tested.extend(
+                idle.map(|it| {
+                    format!("{} {}, which received no record", noun(it.is_group), it.name)
+                }),
+            );
         } else if scenario.producers.iter().any(sends) && !is_specific {
             let summary = "no record was acknowledged or read, so nothing was tested";
-            self.failures.push(FailureReason::new(RECORDS, FailureKind::NothingTested, summary).depending_on_seed());
+            self.failures.push(
+                FailureReason::new(RECORDS, FailureKind::NothingTested, summary)
+                    .depending_on_seed(),
+            );
         } else {
-            self.not_tested.push("the guarantees for records, because no record was acknowledged or read".to_owned());
+            self.not_tested.push(
+                "the guarantees for records, because no record was acknowledged or read".to_owned(),
+            );
         }
     }
 
@@ -227,11 +314,16 @@ impl Verdict {
                 scenario.producers.iter().any(|producer| producer.setup.process == process)
                     || scenario.consumers.iter().any(|consumer| consumer.setup.process == process)
             };
-            for halt in client_summary.activity.halts.iter().filter(|halt| !is_simulated(halt.process)) {
+            for halt in
+                client_summary.activity.halts.iter().filter(|halt| !is_simulated(halt.process))
+            {
                 let name = names.process(halt.process);
                 let summary = format!("`{name}` stopped at {}, because {}", halt.at, halt.why);
-                self.failures
-                    .push(FailureReason::new(SERVICE, FailureKind::ServiceError, summary).with_subject(&name).at(Some(halt.step)));
+                self.failures.push(
+                    FailureReason::new(SERVICE, FailureKind::ServiceError, summary)
+                        .with_subject(&name)
+                        .at(Some(halt.step)),
+                );
             }
         }
         for service in scenario.services.iter().map(|service| &service.setup) {
@@ -239,18 +331,25 @@ impl Verdict {
             let (kind, summary) = match services {
                 ServiceCode::Provided([]) => (
                     FailureKind::ServiceWithoutFunction,
-                    format!("service `{name}` does nothing in this run, because only a Rust test can provide a service's code"),
+                    format!(
+                        "service `{name}` does nothing in this run, because only a Rust test can \
+                         provide a service's code"
+                    ),
                 ),
                 ServiceCode::Provided(functions) if !functions.contains(&name) => (
                     FailureKind::ServiceWithoutFunction,
                     format!(
-                        "the scenario declares the service `{name}`, but the test has functions only for `{}`",
+                        "the scenario declares the service `{name}`, but the test has functions \
+                         only for `{}`",
                         functions.join("`, `")
                     ),
                 ),
-                _ if !client_summary.activity.active.contains(&service.process) => {
-                    (FailureKind::NothingTested, format!("`{name}` neither produced nor consumed a record, so nothing was tested"))
-                }
+                _ if !client_summary.activity.active.contains(&service.process) => (
+                    FailureKind::NothingTested,
+                    format!(
+                        "`{name}` neither produced nor consumed a record, so nothing was tested"
+                    ),
+                ),
                 _ => continue,
             };
             self.failures.push(FailureReason::new(SERVICE, kind, summary).with_subject(name));
@@ -259,37 +358,58 @@ impl Verdict {
 
     fn add_warnings(&mut self, evidence: &RunEvidence<'_>) {
         let RunEvidence { scenario, checks, summary, .. } = *evidence;
-        // A scripted fault that fires without any effect is probably an error in the scenario. A random fault needs no warning,
-        // because it can fire when no suitable target exists.
-        for fault in summary.iter().flat_map(|summary| &summary.faults).filter(|fault| !fault.is_random && fault.effect.is_empty())
+        // A scripted fault that fires without any effect is probably an error in the scenario. A
+        // random fault needs no warning, because it can fire when no suitable target exists.
+        for fault in summary
+            .iter()
+            .flat_map(|summary| &summary.faults)
+            .filter(|fault| !fault.is_random && fault.effect.is_empty())
         {
             if self.failures.iter().all(|failure| failure.subject != fault.text) {
                 self.warnings.push(format!("this fault had no effect: {}", fault.text));
             }
         }
         for pin in summary.iter().flat_map(|summary| &summary.unmet_pins) {
-            self.warnings.push(format!("the run never reached this pinned choice: {}", scenario.pin_text(pin)));
+            self.warnings.push(format!(
+                "the run never reached this pinned choice: {}",
+                scenario.pin_text(pin)
+            ));
         }
         for check in checks.iter().filter(|check| check.decides && check.status == Status::AtRisk) {
-            self.warnings.push(format!("{} is at risk at the end of the run: {}", check.name, check.detail));
+            self.warnings
+                .push(format!("{} is at risk at the end of the run: {}", check.name, check.detail));
         }
         let mut known_bugs = Vec::new();
-        for (reason, violations) in self.excused().into_iter().filter(|(reason, _)| reason.known_bug().is_some()) {
-            known_bugs.extend(violations.iter().map(|violation| format!("{reason} (detected by {})", violation.check)));
+        for (reason, violations) in
+            self.excused().into_iter().filter(|(reason, _)| reason.known_bug().is_some())
+        {
+            known_bugs.extend(
+                violations
+                    .iter()
+                    .map(|violation| format!("{reason} (detected by {})", violation.check)),
+            );
         }
         known_bugs.dedup();
         self.edition_warnings = scenario.edition_warnings();
         self.warnings.extend(known_bugs);
         self.warnings.extend(scenario.notes.iter().cloned());
-        self.warnings
-            .extend(scenario.no_effect.iter().map(|key| format!("this Kafka setting has no effect in the simulator: {key}")));
+        self.warnings.extend(
+            scenario
+                .no_effect
+                .iter()
+                .map(|key| format!("this Kafka setting has no effect in the simulator: {key}")),
+        );
     }
 
-    /// Returns the label and the clause that the conclusion uses if the run has no failure but has lost records.
+    /// Returns the label and the clause that the conclusion uses if the run has no failure but has
+    /// lost records.
     fn describe_loss(&self, expectation: Option<&Expectation>) -> Option<(&'static str, String)> {
-        let (name, lost, expectation) = (&self.subject, lost_clause(self.lost_records)?, expectation?);
-        let losses = || self.violations.iter().filter(|violation| LOSS_CHECKS.contains(&violation.check));
-        let lists_loss = |checks: &[String]| losses().any(|loss| checks.iter().any(|check| check == loss.check));
+        let (name, lost, expectation) =
+            (&self.subject, lost_clause(self.lost_records)?, expectation?);
+        let losses =
+            || self.violations.iter().filter(|violation| LOSS_CHECKS.contains(&violation.check));
+        let lists_loss =
+            |checks: &[String]| losses().any(|loss| checks.iter().any(|check| check == loss.check));
         Some(if lists_loss(&expectation.violated) {
             ("AS EXPECTED", format!("{lost}, as {name} expects"))
         } else if lists_loss(&expectation.may_violate) {
@@ -304,12 +424,19 @@ impl Verdict {
     /// Returns the clause that the conclusion uses if the run has neither a failure nor a loss.
     fn describe_checks(&self, expectation: Option<&Expectation>, checks: &[CheckResult]) -> String {
         let name = &self.subject;
-        let violated: Vec<&str> = checks.iter().filter(|check| is_violated(check)).map(|check| check.name).collect();
-        let skipped = self.allowed.iter().find(|failure| failure.kind == FailureKind::SkippedRecords);
+        let violated: Vec<&str> =
+            checks.iter().filter(|check| is_violated(check)).map(|check| check.name).collect();
+        let skipped =
+            self.allowed.iter().find(|failure| failure.kind == FailureKind::SkippedRecords);
         match (expectation, skipped) {
             (Some(expectation), _) if !violated.is_empty() => {
-                let is_expected = violated.iter().all(|name| expectation.violated.iter().any(|it| it == name));
-                format!("{name} {} the violation of {}", if is_expected { "expects" } else { "allows" }, check_names(&violated))
+                let is_expected =
+                    violated.iter().all(|name| expectation.violated.iter().any(|it| it == name));
+                format!(
+                    "{name} {} the violation of {}",
+                    if is_expected { "expects" } else { "allows" },
+                    check_names(&violated)
+                )
             }
             (_, Some(skipped)) => format!("{}, which {name} allows", skipped.summary),
             _ if !self.violations.is_empty() => format!("nothing failed in {name}"),
@@ -319,23 +446,36 @@ impl Verdict {
     }
 }
 
-/// Returns the problems that an expectation allows, either by name or because it expects their consequences.
+/// Returns the problems that an expectation allows, either by name or because it expects their
+/// consequences.
 fn allowances(expectation: &Expectation) -> Vec<Allowance> {
     let allowed_violations = expectation.allowed_violations();
     let limits_consumption = |count: &CountSpec| {
         CONSUMED_COUNTS.contains(&count.count.as_str())
             && matches!(count.comparison, Comparison::Less | Comparison::AtMost | Comparison::Equal)
     };
-    let expects_skip =
-        SKIP_CHECKS.iter().any(|check| allowed_violations.contains(*check)) || expectation.counts.iter().any(limits_consumption);
-    let implied =
-        [expects_skip.then_some(Allowance::Skipped), allowed_violations.contains(CONVERGES).then_some(Allowance::Leaderless)];
+    let expects_skip = SKIP_CHECKS.iter().any(|check| allowed_violations.contains(*check))
+        || expectation.counts.iter().any(limits_consumption);
+    let implied = [
+        expects_skip.then_some(Allowance::Skipped),
+        allowed_violations.contains(CONVERGES).then_some(Allowance::Leaderless),
+    ];
     expectation.allow.iter().copied().chain(implied.into_iter().flatten()).collect()
 }
 
-/// Returns the name and a description of each counter in `counts` that does not meet the expectation.
-pub(in crate::trial) fn unmet_counts<'a>(scenario: &'a Scenario, counts: &'a Counts) -> impl Iterator<Item = (&'a str, String)> {
-    let expected = scenario.expectation().map(|expectation| expectation.counts.as_slice()).unwrap_or_default();
+/// Returns the name and a description of each counter in `counts` that does not meet the
+/// expectation.
+pub(in crate::trial) fn unmet_counts<'a>(
+    scenario: &'a Scenario,
+    counts: &'a Counts,
+) -> impl Iterator<Item = (&'a str, String)> {
+    let expected =
+        scenario.expectation().map(|expectation| expectation.counts.as_slice()).unwrap_or_default();
     let unmet = expected.iter().filter(|count| !count.is_met(counts));
-    unmet.map(|count| (count.count.as_str(), format!("{} is {}, expected {}", count.count, count.actual(counts), count.expected())))
+    unmet.map(|count| {
+        (
+            count.count.as_str(),
+            format!("{} is {}, expected {}", count.count, count.actual(counts), count.expected()),
+        )
+    })
 }

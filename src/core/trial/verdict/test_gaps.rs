@@ -1,7 +1,8 @@
 //! Finds signs that a run tested less than its author intended.
 //!
-//! Unlike a failure, each of these signs can be deliberate. A doubt therefore never fails a run. If the test does not say what the
-//! run must show, a doubt turns `PASSED` into `NO VERDICT`. Otherwise, it is only listed as not tested.
+//! Unlike a failure, each of these signs can be deliberate. A doubt therefore never fails a run. If
+//! the test does not say what the run must show, a doubt turns `PASSED` into `NO VERDICT`.
+//! Otherwise, it is only listed as not tested.
 
 use super::{Allowance, FailureKind, FailureReason, RunEvidence, Verdict};
 use crate::check::ClientSummary;
@@ -15,8 +16,14 @@ use crate::scenario::{ChaosKind, Scenario};
 pub(super) type TestGap = (Allowance, String);
 
 impl Verdict {
-    /// Adds the doubts that are not allowed. `is_specific` is set if the test states what the run must show.
-    pub(super) fn add_test_gaps(&mut self, gaps: Vec<TestGap>, allowed: &[Allowance], is_specific: bool) {
+    /// Adds the doubts that are not allowed. `is_specific` is set if the test states what the run
+    /// must show.
+    pub(super) fn add_test_gaps(
+        &mut self,
+        gaps: Vec<TestGap>,
+        allowed: &[Allowance],
+        is_specific: bool,
+    ) {
         for (kind, gap) in gaps.into_iter().filter(|(kind, _)| !allowed.contains(kind)) {
             if is_specific {
                 self.not_tested.push(format!("a part of the workload, because {gap}"));
@@ -33,7 +40,8 @@ impl Verdict {
         self.doubt_kinds.push(kind);
     }
 
-    /// Returns the kinds of problems that a test could allow to accept its failures or, if it has none, its doubts.
+    /// Returns the kinds of problems that a test could allow to accept its failures or, if it has
+    /// none, its doubts.
     #[doc(hidden)]
     #[must_use]
     pub fn possible_allowances(&self) -> Vec<Allowance> {
@@ -60,59 +68,109 @@ pub(super) fn for_run(evidence: &RunEvidence<'_>) -> Vec<TestGap> {
         // Random faults are expected to leave work unfinished in some runs.
         let is_random = |fault: &&FaultIndex| **fault >= FaultIndex::FIRST_RANDOM;
         let activity = &client_summary.activity;
-        if counts.acked > 0 && activity.fired.iter().filter(is_random).all(|fault| activity.after_records.contains(fault)) {
-            gaps.push((Allowance::Unused, "no random fault fired before the last record".to_owned()));
+        if counts.acked > 0
+            && activity
+                .fired
+                .iter()
+                .filter(is_random)
+                .all(|fault| activity.after_records.contains(fault))
+        {
+            gaps.push((
+                Allowance::Unused,
+                "no random fault fired before the last record".to_owned(),
+            ));
         }
-        let hits_consumers =
-            |kind: &ChaosKind| matches!(kind, ChaosKind::ClientCrash | ChaosKind::ClientPause | ChaosKind::ClientClose);
+        let hits_consumers = |kind: &ChaosKind| {
+            matches!(kind, ChaosKind::ClientCrash | ChaosKind::ClientPause | ChaosKind::ClientClose)
+        };
         // In a swarm, each seed omits some clients on purpose.
-        if chaos.kinds.iter().any(hits_consumers) && scenario.consumers.is_empty() && !scenario.is_swarm {
-            gaps.push((Allowance::Unused, "[chaos] lists faults for consumers, but the scenario has no consumer".to_owned()));
+        if chaos.kinds.iter().any(hits_consumers)
+            && scenario.consumers.is_empty()
+            && !scenario.is_swarm
+        {
+            gaps.push((
+                Allowance::Unused,
+                "[chaos] lists faults for consumers, but the scenario has no consumer".to_owned(),
+            ));
         }
         return gaps;
     }
     if counts.acked > 0 && counts.acked < counts.sends.div_ceil(2) {
-        gaps.push((Allowance::Idle, format!("only {} of {} were acknowledged", counts.acked, counted(counts.sends, "send"))));
+        gaps.push((
+            Allowance::Idle,
+            format!("only {} of {} were acknowledged", counts.acked, counted(counts.sends, "send")),
+        ));
     }
-    for consumer_summary in
-        client_summary.readers.iter().filter(|consumer_summary| consumer_summary.unread + consumer_summary.unread_after_stop > 0)
+    for consumer_summary in client_summary
+        .readers
+        .iter()
+        .filter(|consumer_summary| consumer_summary.unread + consumer_summary.unread_after_stop > 0)
     {
         let noun = if consumer_summary.is_group { "group" } else { "consumer" };
-        let records = counted(consumer_summary.unread + consumer_summary.unread_after_stop, "record");
-        gaps.push((Allowance::Unread, format!("{noun} {} left {records} unread", consumer_summary.name)));
+        let records =
+            counted(consumer_summary.unread + consumer_summary.unread_after_stop, "record");
+        gaps.push((
+            Allowance::Unread,
+            format!("{noun} {} left {records} unread", consumer_summary.name),
+        ));
     }
     let shares = scenario.consumers.iter().filter_map(|consumer| consumer.setup.share.as_ref());
-    for name in shares.map(|share| share.group.as_str()).collect::<std::collections::BTreeSet<_>>() {
-        let group = client_summary.share_groups.iter().find(|group| group.name == name).cloned().unwrap_or_default();
+    for name in shares.map(|share| share.group.as_str()).collect::<std::collections::BTreeSet<_>>()
+    {
+        let group = client_summary
+            .share_groups
+            .iter()
+            .find(|group| group.name == name)
+            .cloned()
+            .unwrap_or_default();
         if let pending @ 1.. = group.unacknowledged + group.undelivered {
-            gaps.push((Allowance::Unread, format!("share group {name} left {} unacknowledged", counted(pending, "record"))));
-        } else if counts.acked > 0 && group.accepted + group.rejected + group.exhausted + group.deleted + group.skipped == 0 {
-            gaps.push((Allowance::Idle, format!("share group {name} received no record{}", unmet_replication(scenario))));
+            gaps.push((
+                Allowance::Unread,
+                format!("share group {name} left {} unacknowledged", counted(pending, "record")),
+            ));
+        } else if counts.acked > 0
+            && group.accepted + group.rejected + group.exhausted + group.deleted + group.skipped
+                == 0
+        {
+            gaps.push((
+                Allowance::Idle,
+                format!("share group {name} received no record{}", unmet_replication(scenario)),
+            ));
         }
     }
-    let inputs: Vec<&String> = scenario.producers.iter().map(|producer| &producer.setup.topic).collect();
-    let outputs = scenario.consumers.iter().filter_map(|consumer| Some(&consumer.setup.application.writes.as_ref()?.topic));
-    for topic in inputs
+    let inputs: Vec<&String> =
+        scenario.producers.iter().map(|producer| &producer.setup.topic).collect();
+    let outputs = scenario
+        .consumers
         .iter()
-        .copied()
-        .chain(outputs)
-        .filter(|topic| counts.acked > 0 && !client_summary.topics_with_records.contains(*topic))
+        .filter_map(|consumer| Some(&consumer.setup.application.writes.as_ref()?.topic));
+    for topic in
+        inputs.iter().copied().chain(outputs).filter(|topic| {
+            counts.acked > 0 && !client_summary.topics_with_records.contains(*topic)
+        })
     {
         gaps.push((Allowance::Idle, format!("no record was committed to {topic}")));
     }
     let is_read = |topic: &str| {
-        client_summary.readers.iter().flat_map(|consumer_summary| &consumer_summary.lag).any(|lag| lag.topic == topic)
+        client_summary
+            .readers
+            .iter()
+            .flat_map(|consumer_summary| &consumer_summary.lag)
+            .any(|lag| lag.topic == topic)
     };
     // The parser verifies the names of topics, but it cannot verify a pattern.
     if scenario.consumers.iter().any(|consumer| consumer.setup.pattern.is_some()) {
-        let unread = inputs.into_iter().filter(|topic| client_summary.topics_with_records.contains(*topic) && !is_read(topic));
+        let unread = inputs
+            .into_iter()
+            .filter(|topic| client_summary.topics_with_records.contains(*topic) && !is_read(topic));
         gaps.extend(unread.map(|topic| (Allowance::Unread, format!("no consumer read {topic}"))));
     }
     gaps.dedup();
     gaps
 }
 
-/// Returns a doubt if no fault could have affected a record. One such fault among others may prepare a later one.
+/// Returns a doubt if no fault could have affected a record. One such fault among others may
+/// prepare a later one.
 pub(super) fn for_faults(scenario: &Scenario, activity: &Activity) -> Vec<TestGap> {
     // In combined mode, a broker without replicas can still be a controller.
     let is_unused = |victim: &Option<ProcessId>| {
@@ -121,8 +179,12 @@ pub(super) fn for_faults(scenario: &Scenario, activity: &Activity) -> Vec<TestGa
     };
     let gap = match () {
         () if activity.fired.is_empty() || activity.active.is_empty() => None,
-        () if activity.fired.is_subset(&activity.before_records) => Some("every fault ended before the first record"),
-        () if activity.victims.values().all(is_unused) => Some("every fault hit a broker that hosts no replica"),
+        () if activity.fired.is_subset(&activity.before_records) => {
+            Some("every fault ended before the first record")
+        }
+        () if activity.victims.values().all(is_unused) => {
+            Some("every fault hit a broker that hosts no replica")
+        }
         () => None,
     };
     gap.map(|gap| (Allowance::Unused, gap.to_owned())).into_iter().collect()
@@ -130,28 +192,56 @@ pub(super) fn for_faults(scenario: &Scenario, activity: &Activity) -> Vec<TestGa
 
 /// Returns a doubt if the applications had finished before the first fault fired.
 pub(super) fn for_late_faults(activity: &Activity) -> Vec<TestGap> {
-    let is_late = !activity.fired.is_empty() && !activity.active.is_empty() && activity.fired.is_subset(&activity.after_records);
-    is_late.then(|| (Allowance::Unused, "every fault fired after the last record".to_owned())).into_iter().collect()
+    let is_late = !activity.fired.is_empty()
+        && !activity.active.is_empty()
+        && activity.fired.is_subset(&activity.after_records);
+    is_late
+        .then(|| (Allowance::Unused, "every fault fired after the last record".to_owned()))
+        .into_iter()
+        .collect()
 }
 
-/// Returns a doubt if a client kept asking for a topic that was never created, which usually means that its name is misspelled.
+/// Returns a doubt if a client kept asking for a topic that was never created, which usually means
+/// that its name is misspelled.
 pub(super) fn for_topics(activity: &Activity) -> Vec<TestGap> {
     let gap = "a client requested a topic that does not exist (UNKNOWN_TOPIC_OR_PARTITION)";
     activity.has_unknown_topic.then(|| (Allowance::Idle, gap.to_owned())).into_iter().collect()
 }
 
 /// Returns the doubts about the records of external applications.
-pub(super) fn for_applications(scenario: Option<&Scenario>, findings: &Findings, client_summary: &ClientSummary) -> Vec<TestGap> {
+pub(super) fn for_applications(
+    scenario: Option<&Scenario>,
+    findings: &Findings,
+    client_summary: &ClientSummary,
+) -> Vec<TestGap> {
     let (activity, mut gaps) = (&client_summary.activity, for_topics(&client_summary.activity));
-    for service in scenario.iter().flat_map(|scenario| &scenario.services).map(|service| &service.setup) {
+    for service in
+        scenario.iter().flat_map(|scenario| &scenario.services).map(|service| &service.setup)
+    {
         if !activity.active.is_empty() && !activity.active.contains(&service.process) {
-            gaps.push((Allowance::Idle, format!("no client with client.id={} produced or consumed a record", service.name)));
+            gaps.push((
+                Allowance::Idle,
+                format!("no client with client.id={} produced or consumed a record", service.name),
+            ));
         }
     }
-    for group in client_summary.readers.iter().filter(|consumer| consumer.is_group && consumer.received > 0) {
-        let missed = group.skipped.iter().filter(|skipped| skipped.cause == SkipCause::BeforeStart).map(|skipped| skipped.records);
+    for group in
+        client_summary.readers.iter().filter(|consumer| consumer.is_group && consumer.received > 0)
+    {
+        let missed = group
+            .skipped
+            .iter()
+            .filter(|skipped| skipped.cause == SkipCause::BeforeStart)
+            .map(|skipped| skipped.records);
         if let missed @ 1.. = missed.sum::<u64>() {
-            gaps.push((Allowance::Skipped, format!("group {} started after the first {}", group.name, counted(missed, "record"))));
+            gaps.push((
+                Allowance::Skipped,
+                format!(
+                    "group {} started after the first {}",
+                    group.name,
+                    counted(missed, "record")
+                ),
+            ));
         }
     }
     let declared = scenario.map(|scenario| scenario.topics.as_slice()).unwrap_or_default();
@@ -159,22 +249,33 @@ pub(super) fn for_applications(scenario: Option<&Scenario>, findings: &Findings,
         && !declared.is_empty()
         && declared.iter().all(|topic| !client_summary.topics_with_records.contains(&topic.name))
     {
-        gaps.push((Allowance::Idle, "the application wrote to none of the scenario's topics".to_owned()));
+        gaps.push((
+            Allowance::Idle,
+            "the application wrote to none of the scenario's topics".to_owned(),
+        ));
     }
-    if !client_summary.activity.groups.is_empty() && client_summary.activity.fetched_records == 0 && findings.written > 0 {
-        gaps.push((Allowance::Idle, "the application used a consumer group but fetched no record".to_owned()));
+    if !client_summary.activity.groups.is_empty()
+        && client_summary.activity.fetched_records == 0
+        && findings.written > 0
+    {
+        gaps.push((
+            Allowance::Idle,
+            "the application used a consumer group but fetched no record".to_owned(),
+        ));
     }
     gaps
 }
 
-/// Returns a clause that names the replication factors of a share group's internal topics if the cluster is too small for them.
+/// Returns a clause that names the replication factors of a share group's internal topics if the
+/// cluster is too small for them.
 fn unmet_replication(scenario: &Scenario) -> String {
     let config = &scenario.cluster.config;
     let factors = [
         ("offsets.topic.replication.factor", config.offsets_topic_replication),
         ("share.coordinator.state.topic.replication.factor", config.share_topic_replication),
     ];
-    let unmet = factors.into_iter().filter(|(_, factor)| *factor > u32::from(scenario.cluster.brokers));
+    let unmet =
+        factors.into_iter().filter(|(_, factor)| *factor > u32::from(scenario.cluster.brokers));
     let settings: Vec<String> = unmet.map(|(key, factor)| format!("{key}={factor}")).collect();
     if settings.is_empty() {
         String::new()

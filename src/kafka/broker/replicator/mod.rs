@@ -1,17 +1,20 @@
 //! The replica fetchers, which copy records from partition leaders to this broker's followers.
 //!
-//! The broker runs one fetcher per leader. Each fetcher has a dedicated connection and at most one request in flight. A Fetch
-//! request covers all of the fetcher's partitions and starts at each follower's log end offset. The fetcher sends the next request
-//! as soon as the response arrives. Partitions that received records move to the end of the queue, so that the response size limit
+//! The broker runs one fetcher per leader. Each fetcher has a dedicated connection and at most one
+//! request in flight. A Fetch request covers all of the fetcher's partitions and starts at each
+//! follower's log end offset. The fetcher sends the next request as soon as the response arrives.
+//! Partitions that received records move to the end of the queue, so that the response size limit
 //! cannot starve the other partitions.
 //!
-//! After an error, a partition backs off for `replica.fetch.backoff.ms`. If the follower's leader epoch was fenced, the partition
-//! instead waits until the metadata provides a newer epoch. If the fetch offset is outside the leader's log, the fetcher requests
-//! the leader's log end offset and then its log start offset to decide where to continue. With the older truncation protocols, a
+//! After an error, a partition backs off for `replica.fetch.backoff.ms`. If the follower's leader
+//! epoch was fenced, the partition instead waits until the metadata provides a newer epoch. If the
+//! fetch offset is outside the leader's log, the fetcher requests the leader's log end offset and
+//! then its log start offset to decide where to continue. With the older truncation protocols, a
 //! new follower requests the end offset of its last epoch before it starts fetching.
 //!
-//! Invariant: every request carries the latest leader epoch known to this broker. A response is applied only if the replica is
-//! still a follower in that epoch and its log still ends at the fetch offset (KAFKA-7786).
+//! Invariant: every request carries the latest leader epoch known to this broker. A response is
+//! applied only if the replica is still a follower in that epoch and its log still ends at the
+//! fetch offset (KAFKA-7786).
 //!
 //! Source: Kafka's `AbstractFetcherThread`, `ReplicaFetcherThread`, `AbstractFetcherManager`.
 //!
@@ -21,8 +24,9 @@
 //! * [`responses`] applies the responses to the replicas.
 //! * [`throttle`] limits the fetch rate of replicas that a reassignment adds (KIP-73).
 //!
-//! Tests: golden scripts in `tests/machines/golden/replica-cluster`, `tests/machines/cluster.rs`; a follower's response handling in
-//! `tests/machines/golden/replica`. The simulator's checks verify the invariants during runs of `scenarios/chaos/storm.toml`.
+//! Tests: golden scripts in `tests/machines/golden/replica-cluster`, `tests/machines/cluster.rs`; a
+//! follower's response handling in `tests/machines/golden/replica`. The simulator's checks verify
+//! the invariants during runs of `scenarios/chaos/storm.toml`.
 
 mod requests;
 mod responses;
@@ -31,7 +35,9 @@ mod throttle;
 use crate::replica::Partition;
 use tribunal_model::context::{ClockJump, Context, IdleSkip};
 use tribunal_model::event::Purpose;
-use tribunal_model::ids::{BrokerId, CorrelationId, LeaderEpoch, Offset, ProcessId, TopicPartition};
+use tribunal_model::ids::{
+    BrokerId, CorrelationId, LeaderEpoch, Offset, ProcessId, TopicPartition,
+};
 use tribunal_model::time::{CausalContext, Instant};
 
 /// A broker's replica fetchers, one per leader.
@@ -62,20 +68,22 @@ struct FollowedPartition {
     backoff_until: Option<Instant>,
     /// Whether the last request for the partition failed.
     was_rejected: bool,
-    /// The sequence number of the last response that contained records for this partition. The partition that has waited longest is
-    /// requested first.
+    /// The sequence number of the last response that contained records for this partition. The
+    /// partition that has waited longest is requested first.
     last_served: u64,
 }
 
-/// The kind of request that a follower needs next. The variants are listed from highest to lowest priority.
+/// The kind of request that a follower needs next. The variants are listed from highest to lowest
+/// priority.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum RequestKind {
-    /// Request the end offset of the follower's last epoch. The older truncation protocols send this request before the first
-    /// fetch.
+    /// Request the end offset of the follower's last epoch. The older truncation protocols send
+    /// this request before the first fetch.
     EndOfEpoch,
     /// Request the leader's log end offset, because the fetch offset was out of range.
     LeaderEnd,
-    /// Request the leader's log start offset, because the log end offset did not explain the out-of-range error.
+    /// Request the leader's log start offset, because the log end offset did not explain the
+    /// out-of-range error.
     LeaderStart,
     /// Fetch records.
     Fetch,
@@ -97,7 +105,8 @@ struct PartitionRequest {
     fetch_offset: Offset,
     /// The epoch whose end offset is requested, if any.
     queried_epoch: Option<LeaderEpoch>,
-    /// Whether the fetcher has no error or backoff to clear for this partition when the request succeeds.
+    /// Whether the fetcher has no error or backoff to clear for this partition when the request
+    /// succeeds.
     is_healthy: bool,
 }
 
@@ -106,20 +115,29 @@ struct PartitionRequest {
 enum NextAction {
     Request(RequestKind),
     BackOff,
-    /// The log has just been truncated to the divergence point, so resume fetching from that offset.
+    /// The log has just been truncated to the divergence point, so resume fetching from that
+    /// offset.
     Truncated,
-    /// Stop fetching until newer metadata arrives, for example because the follower's epoch was fenced.
+    /// Stop fetching until newer metadata arrives, for example because the follower's epoch was
+    /// fenced.
     Wait,
 }
 
 impl Replicator {
-    /// Starts fetching a partition from its leader, or stops fetching the partition if it has no leader.
-    pub(super) fn follow(&mut self, partition: TopicPartition, replica: &Partition, cx: &mut Context<'_>) {
+    /// Starts fetching a partition from its leader, or stops fetching the partition if it has no
+    /// leader.
+    pub(super) fn follow(
+        &mut self,
+        partition: TopicPartition,
+        replica: &Partition,
+        cx: &mut Context<'_>,
+    ) {
         let (Some(leader), Some(epoch)) = (replica.followed_leader(), replica.epoch()) else {
             self.remove_partition(partition, cx);
             return;
         };
-        // A change to the ISR or the replica list does not change the leader epoch, so the in-flight request stays valid.
+        // A change to the ISR or the replica list does not change the leader epoch, so the
+        // in-flight request stays valid.
         if self.is_followed(partition, leader, epoch) {
             return;
         }
@@ -129,13 +147,23 @@ impl Replicator {
             Err(index) => {
                 self.fetchers.insert(
                     index,
-                    Fetcher { leader, followed: Vec::new(), response_count: 0, in_flight: None, next_request_at: None },
+                    Fetcher {
+                        leader,
+                        followed: Vec::new(),
+                        response_count: 0,
+                        in_flight: None,
+                        next_request_at: None,
+                    },
                 );
                 index
             }
         };
         let Some(fetcher) = self.fetchers.get_mut(index) else { return };
-        let kind = if replica.epoch_to_query().is_some() { RequestKind::EndOfEpoch } else { RequestKind::Fetch };
+        let kind = if replica.epoch_to_query().is_some() {
+            RequestKind::EndOfEpoch
+        } else {
+            RequestKind::Fetch
+        };
         let entry = FollowedPartition {
             partition,
             epoch,
@@ -150,7 +178,8 @@ impl Replicator {
         }
     }
 
-    /// Stops fetching a partition. If a fetcher has no partitions left, it is removed and its connection is closed.
+    /// Stops fetching a partition. If a fetcher has no partitions left, it is removed and its
+    /// connection is closed.
     pub(super) fn remove_partition(&mut self, partition: TopicPartition, cx: &mut Context<'_>) {
         self.fetchers.retain_mut(|fetcher| {
             let Ok(index) = fetcher.index_of(partition) else { return true };
@@ -175,7 +204,8 @@ impl Replicator {
     fn is_followed(&self, partition: TopicPartition, leader: BrokerId, epoch: LeaderEpoch) -> bool {
         let fetcher = self.fetchers.iter().find(|fetcher| fetcher.leader == leader);
         fetcher.is_some_and(|fetcher| {
-            let followed = fetcher.index_of(partition).ok().and_then(|index| fetcher.followed.get(index));
+            let followed =
+                fetcher.index_of(partition).ok().and_then(|index| fetcher.followed.get(index));
             followed.is_some_and(|followed| followed.epoch == epoch)
         })
     }
@@ -186,12 +216,18 @@ impl Replicator {
 
     pub(crate) fn apply_jump(&mut self, jump: ClockJump) {
         let followed = self.fetchers.iter_mut().flat_map(|fetcher| &mut fetcher.followed);
-        followed.filter_map(|partition| partition.backoff_until.as_mut()).for_each(|at| jump.apply(at));
+        followed
+            .filter_map(|partition| partition.backoff_until.as_mut())
+            .for_each(|at| jump.apply(at));
     }
 
     pub(crate) fn skip_idle(&mut self, skip: &mut IdleSkip) {
         for fetcher in &mut self.fetchers {
-            skip.require(fetcher.followed.iter().all(|partition| partition.backoff_until.is_none_or(|at| at < skip.last.traffic)));
+            skip.require(
+                fetcher.followed.iter().all(|partition| {
+                    partition.backoff_until.is_none_or(|at| at < skip.last.traffic)
+                }),
+            );
             if let Some(request) = &mut fetcher.in_flight {
                 skip.postpone_session(&mut request.deadline, request.causal_context);
             }
@@ -206,20 +242,29 @@ impl Fetcher {
 
     /// Returns the partitions that are not backing off.
     fn ready(&self, now: Instant) -> impl Iterator<Item = &FollowedPartition> {
-        self.followed.iter().filter(move |followed| followed.backoff_until.is_none_or(|deadline| deadline <= now))
+        self.followed
+            .iter()
+            .filter(move |followed| followed.backoff_until.is_none_or(|deadline| deadline <= now))
     }
 
     /// Moves the partitions that received records to the end of the fetch order.
     fn move_to_end(&mut self, partitions: impl Iterator<Item = TopicPartition>) {
         self.response_count += 1;
         for partition in partitions {
-            if let Some(followed) = self.index_of(partition).ok().and_then(|index| self.followed.get_mut(index)) {
+            if let Some(followed) =
+                self.index_of(partition).ok().and_then(|index| self.followed.get_mut(index))
+            {
                 followed.last_served = self.response_count;
             }
         }
     }
 
-    fn set_next_action(&mut self, partition: TopicPartition, next_action: NextAction, backoff_until: Instant) {
+    fn set_next_action(
+        &mut self,
+        partition: TopicPartition,
+        next_action: NextAction,
+        backoff_until: Instant,
+    ) {
         let Ok(index) = self.index_of(partition) else { return };
         match next_action {
             NextAction::Wait => {
@@ -231,12 +276,14 @@ impl Fetcher {
                     followed.was_rejected &= kind != RequestKind::Fetch;
                 }
             }
-            // After a truncation, Kafka recreates the partition's fetch state with the previous delay, so the backoff starts again.
-            // If a fetch error is followed by a truncation, the follower therefore backs off twice
+            // After a truncation, Kafka recreates the partition's fetch state with the previous
+            // delay, so the backoff starts again. If a fetch error is followed by a truncation, the
+            // follower therefore backs off twice
             // (`updateFetchOffsetAndMaybeMarkTruncationComplete`).
             NextAction::Truncated => {
                 if let Some(followed) = self.followed.get_mut(index) {
-                    (followed.kind, followed.backoff_until) = (RequestKind::Fetch, followed.was_rejected.then_some(backoff_until));
+                    (followed.kind, followed.backoff_until) =
+                        (RequestKind::Fetch, followed.was_rejected.then_some(backoff_until));
                 }
             }
             NextAction::BackOff => {
@@ -248,14 +295,17 @@ impl Fetcher {
     }
 
     fn delay_partition(&mut self, partition: TopicPartition, deadline: Instant) {
-        if let Some(followed) = self.index_of(partition).ok().and_then(|index| self.followed.get_mut(index)) {
+        if let Some(followed) =
+            self.index_of(partition).ok().and_then(|index| self.followed.get_mut(index))
+        {
             followed.backoff_until = Some(deadline);
         }
     }
 
     /// Returns whether the partition is still being fetched in the leader epoch of the request.
     fn is_current(&self, requested: &PartitionRequest) -> bool {
-        let followed = self.index_of(requested.partition).ok().and_then(|index| self.followed.get(index));
+        let followed =
+            self.index_of(requested.partition).ok().and_then(|index| self.followed.get(index));
         followed.is_some_and(|followed| followed.epoch == requested.epoch)
     }
 }

@@ -1,10 +1,10 @@
 //! Builds and sends a fetcher's requests to its leader.
 //!
-//! A fetcher sends OffsetForLeaderEpoch and ListOffsets requests before Fetch requests, so that a follower truncates its log before
-//! it appends more records.
+//! A fetcher sends OffsetForLeaderEpoch and ListOffsets requests before Fetch requests, so that a
+//! follower truncates its log before it appends more records.
 //!
-//! Invariant: a fetcher has at most one request in flight. A request includes only the partitions that currently need a request of
-//! its type.
+//! Invariant: a fetcher has at most one request in flight. A request includes only the partitions
+//! that currently need a request of its type.
 
 use super::{FollowedPartition, InFlightFetcherRequest, PartitionRequest, RequestKind};
 use crate::broker::Broker;
@@ -14,8 +14,8 @@ use tribunal_model::context::Context;
 use tribunal_model::event::Purpose;
 use tribunal_model::ids::{CorrelationId, ProcessId};
 use tribunal_model::protocol::{
-    FetchPartition, FetchRequest, ListOffsetsPartition, ListOffsetsRequest, OffsetForLeaderEpochRequest, OffsetForLeaderPartition,
-    OffsetSpec, ReplicaState, Request,
+    FetchPartition, FetchRequest, ListOffsetsPartition, ListOffsetsRequest,
+    OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetSpec, ReplicaState, Request,
 };
 use tribunal_model::sorted::StableSort;
 
@@ -27,8 +27,13 @@ impl Broker {
         }
     }
 
-    pub(in crate::broker) fn handle_fetcher_disconnect(&mut self, fetch_offset: ProcessId, cx: &Context<'_>) {
-        let next_request_at = (cx.mono().plus(self.core.setup.config.replica_fetch_backoff), cx.causal_context());
+    pub(in crate::broker) fn handle_fetcher_disconnect(
+        &mut self,
+        fetch_offset: ProcessId,
+        cx: &Context<'_>,
+    ) {
+        let next_request_at =
+            (cx.mono().plus(self.core.setup.config.replica_fetch_backoff), cx.causal_context());
         if let Some(fetcher) = self.replicator.fetcher_for(fetch_offset) {
             fetcher.in_flight = None;
             fetcher.next_request_at = Some(next_request_at);
@@ -44,7 +49,9 @@ impl Broker {
                 let leader = ProcessId::Broker(fetcher.leader);
                 cx.close(leader, Purpose::Fetcher);
                 self.handle_fetcher_disconnect(leader, cx);
-            } else if let Some((_, causal_context)) = fetcher.next_request_at.take_if(|(at, _)| *at <= now) {
+            } else if let Some((_, causal_context)) =
+                fetcher.next_request_at.take_if(|(at, _)| *at <= now)
+            {
                 cx.resume(causal_context);
                 self.send_next_request(index, cx);
             }
@@ -53,13 +60,18 @@ impl Broker {
 
     /// Sends the next request to `leader` if a fetcher for that leader still exists.
     pub(super) fn request_next(&mut self, leader: ProcessId, cx: &mut Context<'_>) {
-        let index = self.replicator.fetchers.iter().position(|fetcher| ProcessId::Broker(fetcher.leader) == leader);
+        let index = self
+            .replicator
+            .fetchers
+            .iter()
+            .position(|fetcher| ProcessId::Broker(fetcher.leader) == leader);
         if let Some(index) = index {
             self.send_next_request(index, cx);
         }
     }
 
-    /// Sends a fetcher's next request, unless the fetcher is backing off or already has a request in flight.
+    /// Sends a fetcher's next request, unless the fetcher is backing off or already has a request
+    /// in flight.
     fn send_next_request(&mut self, index: usize, cx: &mut Context<'_>) {
         let now = cx.mono();
         let Some(fetcher) = self.replicator.fetchers.get_mut(index) else { return };
@@ -67,43 +79,64 @@ impl Broker {
         if fetcher.in_flight.is_some() || is_backing_off {
             return;
         }
-        for followed in fetcher.followed.iter_mut().filter(|followed| followed.kind == RequestKind::EndOfEpoch) {
+        for followed in
+            fetcher.followed.iter_mut().filter(|followed| followed.kind == RequestKind::EndOfEpoch)
+        {
             let replica = self.core.partitions.get(followed.partition);
             // An empty log cannot have diverged, so skip the epoch check.
             if replica.is_some_and(|replica| replica.epoch_to_query().is_none()) {
                 followed.kind = RequestKind::Fetch;
             }
         }
-        // Truncate before fetching, because records appended to a diverged log would have to be truncated too.
+        // Truncate before fetching, because records appended to a diverged log would have to be
+        // truncated too.
         let Some(kind) = fetcher.ready(now).map(|followed| followed.kind).min() else {
-            let earliest = fetcher.followed.iter().filter_map(|followed| followed.backoff_until).min();
+            let earliest =
+                fetcher.followed.iter().filter_map(|followed| followed.backoff_until).min();
             fetcher.next_request_at = earliest.map(|at| (at, cx.causal_context()));
             return;
         };
-        let mut ready: Vec<_> = fetcher.ready(now).filter(|followed| followed.kind == kind).collect();
-        // List the partitions that have waited longest first, because the response may fill up before it reaches the last
-        // partitions. `AbstractFetcherThread` likewise moves served partitions to the end.
+        let mut ready: Vec<_> =
+            fetcher.ready(now).filter(|followed| followed.kind == kind).collect();
+        // List the partitions that have waited longest first, because the response may fill up
+        // before it reaches the last partitions. `AbstractFetcherThread` likewise moves served
+        // partitions to the end.
         ready.stable_sort_by_key(|followed| followed.last_served);
-        let requested =
-            ready.into_iter().filter_map(|followed| partition_request(followed, &mut self.core.partitions)).collect::<Vec<_>>();
+        let requested = ready
+            .into_iter()
+            .filter_map(|followed| partition_request(followed, &mut self.core.partitions))
+            .collect::<Vec<_>>();
         let request = self.replication_request(kind, &requested);
         self.replicator.correlation += 1;
         let correlation = CorrelationId(self.replicator.correlation);
         let deadline = now.plus(self.core.setup.config.replica_socket_timeout);
         let Some(fetcher) = self.replicator.fetchers.get_mut(index) else { return };
         fetcher.next_request_at = None;
-        fetcher.in_flight =
-            Some(InFlightFetcherRequest { correlation, kind, requested, deadline, causal_context: cx.causal_context() });
+        fetcher.in_flight = Some(InFlightFetcherRequest {
+            correlation,
+            kind,
+            requested,
+            deadline,
+            causal_context: cx.causal_context(),
+        });
         cx.request(ProcessId::Broker(fetcher.leader), Purpose::Fetcher, correlation, request);
     }
 
-    fn replication_request(&mut self, kind: RequestKind, requested: &[PartitionRequest]) -> Request {
+    fn replication_request(
+        &mut self,
+        kind: RequestKind,
+        requested: &[PartitionRequest],
+    ) -> Request {
         match kind {
             RequestKind::Fetch => self.fetch_request(requested).into(),
             RequestKind::EndOfEpoch => {
                 let partitions = requested.iter().filter_map(|item| {
                     let (partition, current_leader_epoch) = (item.partition, Some(item.epoch));
-                    Some(OffsetForLeaderPartition { partition, current_leader_epoch, leader_epoch: item.queried_epoch? })
+                    Some(OffsetForLeaderPartition {
+                        partition,
+                        current_leader_epoch,
+                        leader_epoch: item.queried_epoch?,
+                    })
                 });
                 OffsetForLeaderEpochRequest { partitions: partitions.collect() }.into()
             }
@@ -117,9 +150,13 @@ impl Broker {
         partitions.extend(requested.iter().filter_map(|item| self.fetch_partition(item)));
         let config = &self.core.setup.config;
         FetchRequest {
-            // The broker epoch lets the leader detect fetches from a previous incarnation of this broker. Such stale fetches must
-            // not make the broker eligible for the ISR (KIP-903).
-            replica: Some(ReplicaState { broker: self.core.setup.me, epoch: self.lifecycle.epoch(), directory: None }),
+            // The broker epoch lets the leader detect fetches from a previous incarnation of this
+            // broker. Such stale fetches must not make the broker eligible for the ISR (KIP-903).
+            replica: Some(ReplicaState {
+                broker: self.core.setup.me,
+                epoch: self.lifecycle.epoch(),
+                directory: None,
+            }),
             rack: None,
             isolation: IsolationLevel::ReadUncommitted,
             max_wait: config.replica_fetch_wait_max,
@@ -133,30 +170,45 @@ impl Broker {
         let offsets = self.core.partitions.offsets(requested.partition)?;
         Some(FetchPartition {
             partition: requested.partition,
-            // A leader in a different epoch rejects the fetch instead of counting it as an acknowledgment (KIP-320).
+            // A leader in a different epoch rejects the fetch instead of counting it as an
+            // acknowledgment (KIP-320).
             current_leader_epoch: Some(requested.epoch),
             fetch_offset: offsets.end,
             last_fetched_epoch: offsets.last_epoch,
-            // The leader completes a DeleteRecords request once all replicas have reported the new log start offset (KIP-107).
+            // The leader completes a DeleteRecords request once all replicas have reported the new
+            // log start offset (KIP-107).
             log_start_offset: offsets.log_start,
             partition_max_bytes: self.core.setup.config.replica_fetch_max_bytes,
         })
     }
 }
 
-/// Builds the request for one partition. Returns `None` if the replica is gone or has nothing to request.
-fn partition_request(followed: &FollowedPartition, partitions: &mut Partitions) -> Option<PartitionRequest> {
+/// Builds the request for one partition. Returns `None` if the replica is gone or has nothing to
+/// request.
+fn partition_request(
+    followed: &FollowedPartition,
+    partitions: &mut Partitions,
+) -> Option<PartitionRequest> {
     let fetch_offset = partitions.offsets(followed.partition)?.end;
     let queried_epoch = match followed.kind {
         RequestKind::EndOfEpoch => Some(partitions.get(followed.partition)?.epoch_to_query()?),
         RequestKind::LeaderEnd | RequestKind::LeaderStart | RequestKind::Fetch => None,
     };
     let is_healthy = followed.backoff_until.is_none() && !followed.was_rejected;
-    Some(PartitionRequest { partition: followed.partition, epoch: followed.epoch, fetch_offset, queried_epoch, is_healthy })
+    Some(PartitionRequest {
+        partition: followed.partition,
+        epoch: followed.epoch,
+        fetch_offset,
+        queried_epoch,
+        is_healthy,
+    })
 }
 
 fn list_offsets(requested: &[PartitionRequest], spec: OffsetSpec) -> ListOffsetsRequest {
-    let item =
-        |item: &PartitionRequest| ListOffsetsPartition { partition: item.partition, current_leader_epoch: Some(item.epoch), spec };
+    let item = |item: &PartitionRequest| ListOffsetsPartition {
+        partition: item.partition,
+        current_leader_epoch: Some(item.epoch),
+        spec,
+    };
     ListOffsetsRequest { partitions: requested.iter().map(item).collect() }
 }

@@ -1,9 +1,10 @@
 //! Applies a leader's responses to the local follower replicas.
 //!
-//! Depending on the response, a follower appends records, truncates its log, backs off or waits for newer metadata.
+//! Depending on the response, a follower appends records, truncates its log, backs off or waits for
+//! newer metadata.
 //!
-//! Invariant: a response changes a log only if the replica is still a follower in the epoch of the request and the log still ends
-//! at the fetch offset.
+//! Invariant: a response changes a log only if the replica is still a follower in the epoch of the
+//! request and the log still ends at the fetch offset.
 
 use super::{NextAction, PartitionRequest, RequestKind};
 use crate::broker::Broker;
@@ -12,8 +13,8 @@ use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::ids::{CorrelationId, ProcessId, Step, TopicPartition};
 use tribunal_model::protocol::{
-    DivergingEpoch, EndOffset, FetchResponse, FetchedPartition, ListOffsetsResponse, ListedOffset, OffsetForLeaderEpochResponse,
-    Response,
+    DivergingEpoch, EndOffset, FetchResponse, FetchedPartition, ListOffsetsResponse, ListedOffset,
+    OffsetForLeaderEpochResponse, Response,
 };
 use tribunal_model::time::Instant;
 
@@ -40,12 +41,18 @@ impl Broker {
         cx: &mut Context<'_>,
     ) {
         let Some(fetcher) = self.replicator.fetcher_for(from) else { return };
-        // Accept only the response to the in-flight request. A late response to an abandoned request must not be applied, because
-        // the log may have changed since.
-        let Some(in_flight) = fetcher.in_flight.take_if(|request| request.correlation == correlation) else { return };
+        // Accept only the response to the in-flight request. A late response to an abandoned
+        // request must not be applied, because the log may have changed since.
+        let Some(in_flight) =
+            fetcher.in_flight.take_if(|request| request.correlation == correlation)
+        else {
+            return;
+        };
         let requested = &in_flight.requested;
         match (in_flight.kind, response) {
-            (RequestKind::Fetch, Response::Fetch(body)) => self.apply_batches(from, requested, &body, cx),
+            (RequestKind::Fetch, Response::Fetch(body)) => {
+                self.apply_batches(from, requested, &body, cx)
+            }
             (RequestKind::EndOfEpoch, Response::OffsetForLeaderEpoch(body)) => {
                 self.apply_epoch_ends(from, requested, &body, cx);
             }
@@ -55,24 +62,41 @@ impl Broker {
             (RequestKind::LeaderStart, Response::ListOffsets(body)) => {
                 self.apply_list_offsets(from, requested, &body, apply_leader_start, cx);
             }
-            (kind, other) => panic!("unexpected {:?} response to a request of kind {kind:?}", other.api()),
+            (kind, other) => {
+                panic!("unexpected {:?} response to a request of kind {kind:?}", other.api())
+            }
         }
         self.request_next(from, cx);
     }
 
-    fn apply_batches(&mut self, from: ProcessId, requested: &[PartitionRequest], response: &FetchResponse, cx: &mut Context<'_>) {
+    fn apply_batches(
+        &mut self,
+        from: ProcessId,
+        requested: &[PartitionRequest],
+        response: &FetchResponse,
+        cx: &mut Context<'_>,
+    ) {
         if response.error.is_some() {
             self.handle_fetcher_disconnect(from, cx);
             return;
         }
         for (item, partition_data) in requested.iter().zip(&response.partitions) {
-            assert!(item.partition == partition_data.partition, "a response must list partitions in request order");
+            assert!(
+                item.partition == partition_data.partition,
+                "a response must list partitions in request order"
+            );
             if item.is_healthy
-                && self.core.partitions.offsets(item.partition).is_some_and(|offsets| offsets.is_unchanged_by(partition_data))
+                && self
+                    .core
+                    .partitions
+                    .offsets(item.partition)
+                    .is_some_and(|offsets| offsets.is_unchanged_by(partition_data))
             {
                 continue;
             }
-            self.apply_if_current(from, item, cx, |replica, cx| apply_fetched(replica, partition_data, cx));
+            self.apply_if_current(from, item, cx, |replica, cx| {
+                apply_fetched(replica, partition_data, cx)
+            });
             let throttle_end = self.throttled_until(partition_data, cx);
             if let Some((fetcher, deadline)) = self.replicator.fetcher_for(from).zip(throttle_end) {
                 fetcher.delay_partition(partition_data.partition, deadline);
@@ -91,12 +115,24 @@ impl Broker {
         }
     }
 
-    /// Returns the time at which a throttled replica may fetch again, or `None` if the replica does not have to wait.
-    fn throttled_until(&mut self, partition_data: &FetchedPartition, cx: &Context<'_>) -> Option<Instant> {
-        let (broker_id, rate) = (self.core.setup.me, self.core.setup.config.follower_throttled_rate);
+    /// Returns the time at which a throttled replica may fetch again, or `None` if the replica does
+    /// not have to wait.
+    fn throttled_until(
+        &mut self,
+        partition_data: &FetchedPartition,
+        cx: &Context<'_>,
+    ) -> Option<Instant> {
+        let (broker_id, rate) =
+            (self.core.setup.me, self.core.setup.config.follower_throttled_rate);
         let TopicPartition { partition: index, .. } = partition_data.partition;
-        let is_throttled =
-            self.core.partitions.get(partition_data.partition)?.log().config().throttled_followers.contains(index, broker_id);
+        let is_throttled = self
+            .core
+            .partitions
+            .get(partition_data.partition)?
+            .log()
+            .config()
+            .throttled_followers
+            .contains(index, broker_id);
         // Never throttle an in-sync replica, because it would fall out of the ISR.
         let is_in_sync = || {
             self.core
@@ -119,8 +155,13 @@ impl Broker {
         cx: &mut Context<'_>,
     ) {
         for (item, partition_data) in requested.iter().zip(&response.partitions) {
-            assert!(item.partition == partition_data.partition, "a response must list partitions in request order");
-            self.apply_if_current(from, item, cx, |replica, cx| apply_epoch_end(replica, partition_data, cx));
+            assert!(
+                item.partition == partition_data.partition,
+                "a response must list partitions in request order"
+            );
+            self.apply_if_current(from, item, cx, |replica, cx| {
+                apply_epoch_end(replica, partition_data, cx)
+            });
         }
     }
 
@@ -133,12 +174,16 @@ impl Broker {
         cx: &mut Context<'_>,
     ) {
         for (item, partition_data) in requested.iter().zip(&response.partitions) {
-            assert!(item.partition == partition_data.partition, "a response must list partitions in request order");
+            assert!(
+                item.partition == partition_data.partition,
+                "a response must list partitions in request order"
+            );
             self.apply_if_current(from, item, cx, |replica, cx| apply(replica, partition_data, cx));
         }
     }
 
-    /// Applies the response for one partition if the response is still valid. Stops fetching the partition if the disk fails.
+    /// Applies the response for one partition if the response is still valid. Stops fetching the
+    /// partition if the disk fails.
     fn apply_if_current(
         &mut self,
         from: ProcessId,
@@ -146,7 +191,11 @@ impl Broker {
         cx: &mut Context<'_>,
         apply: impl FnOnce(&mut Partition, &mut Context<'_>) -> ApplyResult,
     ) {
-        let Some(fetcher) = self.replicator.fetcher_for(from).filter(|fetcher| fetcher.is_current(requested)) else { return };
+        let Some(fetcher) =
+            self.replicator.fetcher_for(from).filter(|fetcher| fetcher.is_current(requested))
+        else {
+            return;
+        };
         let Some(replica) = self.core.partitions.get_mut(requested.partition) else { return };
         // The log may have been truncated while the request was in flight (KAFKA-7786).
         if replica.log().end_offset() != requested.fetch_offset {
@@ -164,43 +213,66 @@ impl Broker {
 }
 
 /// Applies the Fetch response for one partition.
-fn apply_fetched(replica: &mut Partition, partition_data: &FetchedPartition, cx: &mut Context<'_>) -> ApplyResult {
+fn apply_fetched(
+    replica: &mut Partition,
+    partition_data: &FetchedPartition,
+    cx: &mut Context<'_>,
+) -> ApplyResult {
     if let Some(code) = partition_data.error {
         return ApplyResult::new(action_after_error(code));
     }
-    // Ignore the rest of the response, because the high watermark and the log start offset apply only to a log that matches the
-    // leader's log (`AbstractFetcherThread.processFetchRequest`).
+    // Ignore the rest of the response, because the high watermark and the log start offset apply
+    // only to a log that matches the leader's log (`AbstractFetcherThread.processFetchRequest`).
     if let Some(diverging) = partition_data.diverging_epoch {
         replica.truncate_to_divergence(diverging, cx);
         return ApplyResult::new(NextAction::Truncated);
     }
-    let leader_offsets =
-        LeaderOffsets { high_watermark: partition_data.high_watermark, log_start: partition_data.log_start_offset };
+    let leader_offsets = LeaderOffsets {
+        high_watermark: partition_data.high_watermark,
+        log_start: partition_data.log_start_offset,
+    };
     match replica.append_fetched(&partition_data.batches, leader_offsets, cx) {
-        Ok(high_watermark) => ApplyResult { next_action: NextAction::Request(RequestKind::Fetch), high_watermark },
+        Ok(high_watermark) => {
+            ApplyResult { next_action: NextAction::Request(RequestKind::Fetch), high_watermark }
+        }
         // The batches may have been corrupted in transit, so fetch them again.
         Err(_) => ApplyResult::new(NextAction::BackOff),
     }
 }
 
-/// Truncates the log based on an OffsetForLeaderEpoch response, which the older truncation protocols use.
-fn apply_epoch_end(replica: &mut Partition, partition_data: &EndOffset, cx: &mut Context<'_>) -> ApplyResult {
+/// Truncates the log based on an OffsetForLeaderEpoch response, which the older truncation
+/// protocols use.
+fn apply_epoch_end(
+    replica: &mut Partition,
+    partition_data: &EndOffset,
+    cx: &mut Context<'_>,
+) -> ApplyResult {
     if let Some(code) = partition_data.error {
         return ApplyResult::new(action_after_error(code));
     }
     let epoch_end = partition_data.leader_epoch.zip(partition_data.end_offset);
     let epoch_end = epoch_end.map(|(epoch, end_offset)| DivergingEpoch { epoch, end_offset });
     let is_aligned = replica.truncate_to_end_of_epoch(epoch_end, cx);
-    // After a truncation, the logs may still diverge in an older epoch, so check that epoch next (KIP-279).
-    ApplyResult::new(NextAction::Request(if is_aligned { RequestKind::Fetch } else { RequestKind::EndOfEpoch }))
+    // After a truncation, the logs may still diverge in an older epoch, so check that epoch next
+    // (KIP-279).
+    ApplyResult::new(NextAction::Request(if is_aligned {
+        RequestKind::Fetch
+    } else {
+        RequestKind::EndOfEpoch
+    }))
 }
 
-/// Applies the leader's log end offset after an out-of-range fetch. If the follower is ahead of the leader, it truncates its log.
-/// Otherwise, the follower requests the leader's log start offset.
-fn apply_leader_end(replica: &mut Partition, partition_data: &ListedOffset, cx: &mut Context<'_>) -> ApplyResult {
+/// Applies the leader's log end offset after an out-of-range fetch. If the follower is ahead of the
+/// leader, it truncates its log. Otherwise, the follower requests the leader's log start offset.
+fn apply_leader_end(
+    replica: &mut Partition,
+    partition_data: &ListedOffset,
+    cx: &mut Context<'_>,
+) -> ApplyResult {
     ApplyResult::new(match (partition_data.error, partition_data.offset) {
-        // A follower can be ahead of the leader after an unclean leader election. The two logs may also differ below the leader's
-        // log end offset, but Kafka accepts that risk (`AbstractFetcherThread.fetchOffsetAndTruncate`).
+        // A follower can be ahead of the leader after an unclean leader election. The two logs may
+        // also differ below the leader's log end offset, but Kafka accepts that risk
+        // (`AbstractFetcherThread.fetchOffsetAndTruncate`).
         (None, Some(leader_end)) if leader_end < replica.log().end_offset() => {
             replica.truncate_to_leader_end(leader_end, cx);
             NextAction::Request(RequestKind::Fetch)
@@ -211,13 +283,17 @@ fn apply_leader_end(replica: &mut Partition, partition_data: &ListedOffset, cx: 
     })
 }
 
-/// Applies the leader's log start offset. If the follower's log ends before that offset, the follower deletes its records and
-/// restarts its log there.
-fn apply_leader_start(replica: &mut Partition, partition_data: &ListedOffset, cx: &mut Context<'_>) -> ApplyResult {
+/// Applies the leader's log start offset. If the follower's log ends before that offset, the
+/// follower deletes its records and restarts its log there.
+fn apply_leader_start(
+    replica: &mut Partition,
+    partition_data: &ListedOffset,
+    cx: &mut Context<'_>,
+) -> ApplyResult {
     ApplyResult::new(match (partition_data.error, partition_data.offset) {
         (None, Some(leader_start)) => {
-            // The leader has deleted the records that this follower needs next. Keeping the old records would leave a gap in the
-            // log, so delete them all.
+            // The leader has deleted the records that this follower needs next. Keeping the old
+            // records would leave a gap in the log, so delete them all.
             if leader_start > replica.log().end_offset() {
                 replica.restart_at(leader_start, cx);
             }
@@ -228,8 +304,9 @@ fn apply_leader_start(replica: &mut Partition, partition_data: &ListedOffset, cx
     })
 }
 
-/// Decides how a follower reacts to an error. If its epoch was fenced, the follower waits for newer metadata. If its fetch offset
-/// was out of range, the follower requests the leader's offsets. Any other error causes a retry after a backoff.
+/// Decides how a follower reacts to an error. If its epoch was fenced, the follower waits for newer
+/// metadata. If its fetch offset was out of range, the follower requests the leader's offsets. Any
+/// other error causes a retry after a backoff.
 fn action_after_error(code: ErrorCode) -> NextAction {
     // The leader has a newer epoch, so wait until this broker's metadata catches up.
     if code == ErrorCode::FencedLeaderEpoch {

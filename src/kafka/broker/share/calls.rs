@@ -1,7 +1,8 @@
 //! Handles ShareFetch and ShareAcknowledge requests.
 //!
-//! A request can contain acknowledgments, a fetch, or both. The broker responds when every acknowledgment has been stored or has
-//! failed, and the fetch has acquired records or has timed out.
+//! A request can contain acknowledgments, a fetch, or both. The broker responds when every
+//! acknowledgment has been stored or has failed, and the fetch has acquired records or has timed
+//! out.
 //!
 //! Source: Kafka's `KafkaApis.handleShareFetchRequest` and `handleShareAcknowledgeRequest`.
 
@@ -19,8 +20,9 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ApiKey, MemberId, ShareFact};
 use tribunal_model::ids::TopicPartition;
 use tribunal_model::protocol::{
-    AcknowledgeType, AcknowledgmentBatch, PartitionAcknowledgments, Rejectable as _, SHARE_FINAL_EPOCH, ShareAcknowledgeRequest,
-    ShareAcknowledgeResponse, ShareFetchRequest, ShareFetchResponse, SharePartitionKey, SharePartitionResult,
+    AcknowledgeType, AcknowledgmentBatch, PartitionAcknowledgments, Rejectable as _,
+    SHARE_FINAL_EPOCH, ShareAcknowledgeRequest, ShareAcknowledgeResponse, ShareFetchRequest,
+    ShareFetchResponse, SharePartitionKey, SharePartitionResult,
 };
 use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::{Duration, Instant};
@@ -47,7 +49,16 @@ pub(super) struct ShareCall {
 impl ShareCall {
     fn new(api: ApiKey, reply_to: ReplyTo, session: SessionKey, epoch: i32) -> Self {
         let closes_session = epoch == SHARE_FINAL_EPOCH;
-        Self { reply_to, api, session, closes_session, error: None, writes: 0, fetch: None, results: SortedMap::new() }
+        Self {
+            reply_to,
+            api,
+            session,
+            closes_session,
+            error: None,
+            writes: 0,
+            fetch: None,
+            results: SortedMap::new(),
+        }
     }
 
     pub(super) fn deadline(&self) -> Option<Instant> {
@@ -59,11 +70,19 @@ impl ShareCall {
     }
 
     pub(super) fn result(&mut self, partition: TopicPartition) -> &mut SharePartitionResult {
-        self.results.entry(partition).or_insert_with(|| SharePartitionResult { partition, ..Default::default() })
+        self.results
+            .entry(partition)
+            .or_insert_with(|| SharePartitionResult { partition, ..Default::default() })
     }
 
-    /// Removes a partition from the fetch and records the error. The fetch ends early only if all of its partitions have failed.
-    pub(super) fn fail_fetch(&mut self, key: &SharePartitionKey, code: ErrorCode, core: &BrokerCore) {
+    /// Removes a partition from the fetch and records the error. The fetch ends early only if all
+    /// of its partitions have failed.
+    pub(super) fn fail_fetch(
+        &mut self,
+        key: &SharePartitionKey,
+        code: ErrorCode,
+        core: &BrokerCore,
+    ) {
         if self.session.0 != key.group || !self.waits_for(key.partition) {
             return;
         }
@@ -72,7 +91,8 @@ impl ShareCall {
             fetch.partitions.is_empty()
         });
         let result = self.result(key.partition);
-        (result.error, result.current_leader) = (Some(code), leader_hint(&core.image, key.partition, code));
+        (result.error, result.current_leader) =
+            (Some(code), leader_hint(&core.image, key.partition, code));
     }
 
     pub(super) fn finish_write(
@@ -100,7 +120,8 @@ impl ShareCall {
         cx.emit(ShareFact::AcknowledgmentRefused { group, partition, member, code, ranges });
         let result = self.result(partition);
         result.acknowledge_error = Some(code);
-        result.current_leader = result.current_leader.or_else(|| leader_hint(&core.image, partition, code));
+        result.current_leader =
+            result.current_leader.or_else(|| leader_hint(&core.image, partition, code));
     }
 }
 
@@ -108,34 +129,53 @@ fn is_valid_member(member: &MemberId) -> bool {
     (1..=MEMBER_ID_MAX).contains(&member.chars().count())
 }
 
-/// Returns whether the batches are well-formed and in offset order (`KafkaApis.validateAcknowledgementBatches`).
+/// Returns whether the batches are well-formed and in offset order
+/// (`KafkaApis.validateAcknowledgementBatches`).
 fn are_valid(batches: &[AcknowledgmentBatch], is_renewal: bool) -> bool {
     let is_valid = |batch: &AcknowledgmentBatch| {
-        let has_types = batch.types.len() == 1 || batch.last.since(batch.first).checked_add(1) == Some(batch.types.len() as u64);
-        batch.first <= batch.last && has_types && (is_renewal || !batch.types.contains(&AcknowledgeType::Renew))
+        let has_types = batch.types.len() == 1
+            || batch.last.since(batch.first).checked_add(1) == Some(batch.types.len() as u64);
+        batch.first <= batch.last
+            && has_types
+            && (is_renewal || !batch.types.contains(&AcknowledgeType::Renew))
     };
-    batches.iter().all(is_valid) && batches.iter().zip(batches.iter().skip(1)).all(|(previous, next)| previous.last <= next.first)
+    batches.iter().all(is_valid)
+        && batches
+            .iter()
+            .zip(batches.iter().skip(1))
+            .all(|(previous, next)| previous.last <= next.first)
 }
 
 impl Handler<Box<ShareFetchRequest>> for Broker {
     fn handle(&mut self, request: Box<ShareFetchRequest>, reply_to: ReplyTo, cx: &mut Context<'_>) {
         let limits = (request.max_wait, request.min_bytes, request.max_bytes, request.max_records);
-        if !is_valid_member(&request.member) || (request.is_renewal && limits != (Duration::ZERO, 0, 0, 0)) {
+        if !is_valid_member(&request.member)
+            || (request.is_renewal && limits != (Duration::ZERO, 0, 0, 0))
+        {
             return cx.reply(reply_to, request.refused(ErrorCode::InvalidRequest));
         }
         let session = (request.group.clone(), request.member.clone());
         let mut call = ShareCall::new(ApiKey::ShareFetch, reply_to, session, request.session_epoch);
         let max_sessions = self.core.setup.config.share_max_sessions;
-        let partitions = match self.shares.get_or_insert_default().sessions.begin_fetch(&request, reply_to, max_sessions, cx) {
+        let partitions = match self.shares.get_or_insert_default().sessions.begin_fetch(
+            &request,
+            reply_to,
+            max_sessions,
+            cx,
+        ) {
             Ok(partitions) => partitions,
             // Delay this error by the wait time, so that the member does not retry in a tight loop.
             Err(code @ ErrorCode::ShareSessionLimitReached) => {
-                (call.error, call.fetch) = (Some(code), Some(WaitingFetch::new(&request, Vec::new(), cx)));
-                return self.with_shares(cx, |shares, core, cx| shares.admit(call, (&[], false), &[], core, cx));
+                (call.error, call.fetch) =
+                    (Some(code), Some(WaitingFetch::new(&request, Vec::new(), cx)));
+                return self.with_shares(cx, |shares, core, cx| {
+                    shares.admit(call, (&[], false), &[], core, cx)
+                });
             }
             Err(code) => return cx.reply(reply_to, request.refused(code)),
         };
-        let requested = partitions.iter().copied().chain(request.partitions.iter().map(|item| item.partition));
+        let requested =
+            partitions.iter().copied().chain(request.partitions.iter().map(|item| item.partition));
         let denied = self.authorizer.unauthorized_partitions(
             requested,
             ApiKey::ShareFetch,
@@ -150,32 +190,50 @@ impl Handler<Box<ShareFetchRequest>> for Broker {
             let key = SharePartitionKey { group: request.group.clone(), partition };
             call.fail_fetch(&key, ErrorCode::TopicAuthorizationFailed, &self.core);
         }
-        self.with_shares(cx, |shares, core, cx| shares.admit(call, (&request.partitions, request.is_renewal), &denied, core, cx));
+        self.with_shares(cx, |shares, core, cx| {
+            shares.admit(call, (&request.partitions, request.is_renewal), &denied, core, cx)
+        });
     }
 }
 
 impl Handler<ShareAcknowledgeRequest> for Broker {
-    fn handle(&mut self, request: ShareAcknowledgeRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
+    fn handle(
+        &mut self,
+        request: ShareAcknowledgeRequest,
+        reply_to: ReplyTo,
+        cx: &mut Context<'_>,
+    ) {
         if !is_valid_member(&request.member) {
             return cx.reply(reply_to, request.refused(ErrorCode::InvalidRequest));
         }
         let session = (request.group.clone(), request.member.clone());
-        if let Err(code) = self.shares.get_or_insert_default().sessions.advance(&session, request.session_epoch) {
+        if let Err(code) =
+            self.shares.get_or_insert_default().sessions.advance(&session, request.session_epoch)
+        {
             return cx.reply(reply_to, request.refused(code));
         }
-        let mut call = ShareCall::new(ApiKey::ShareAcknowledge, reply_to, session, request.session_epoch);
+        let mut call =
+            ShareCall::new(ApiKey::ShareAcknowledge, reply_to, session, request.session_epoch);
         let requested = request.partitions.iter().map(|item| item.partition);
         for partition in requested.clone() {
             call.result(partition);
         }
-        let denied =
-            self.authorizer.unauthorized_partitions(requested, call.api, reply_to, (&self.core.image, &self.core.setup.config), cx);
-        self.with_shares(cx, |shares, core, cx| shares.admit(call, (&request.partitions, request.is_renewal), &denied, core, cx));
+        let denied = self.authorizer.unauthorized_partitions(
+            requested,
+            call.api,
+            reply_to,
+            (&self.core.image, &self.core.setup.config),
+            cx,
+        );
+        self.with_shares(cx, |shares, core, cx| {
+            shares.admit(call, (&request.partitions, request.is_renewal), &denied, core, cx)
+        });
     }
 }
 
 impl ShareManager {
-    /// Applies the acknowledgments of a request, and keeps the request until its response is complete.
+    /// Applies the acknowledgments of a request, and keeps the request until its response is
+    /// complete.
     fn admit(
         &mut self,
         mut call: ShareCall,
@@ -186,7 +244,9 @@ impl ShareManager {
     ) {
         self.next_call += 1;
         let (group, member) = call.session.clone();
-        for PartitionAcknowledgments { partition, batches } in acknowledgments.iter().filter(|item| !item.batches.is_empty()) {
+        for PartitionAcknowledgments { partition, batches } in
+            acknowledgments.iter().filter(|item| !item.batches.is_empty())
+        {
             let applied = if !are_valid(batches, is_renewal) {
                 Err(ErrorCode::InvalidRequest)
             } else if denied.contains(partition) {
@@ -215,7 +275,8 @@ impl ShareManager {
             if call.closes_session {
                 self.close_session(&call.session, core, cx);
             }
-            let (error, lock_duration) = (call.error, core.share_config(&call.session.0).lock_duration);
+            let (error, lock_duration) =
+                (call.error, core.share_config(&call.session.0).lock_duration);
             let partitions = call.results.into_values().collect();
             let response = if call.api == ApiKey::ShareFetch {
                 ShareFetchResponse { error, lock_duration, partitions }.into()

@@ -1,6 +1,8 @@
-//! Loads the share partitions that this broker leads, changes their windows, and writes the changes to the share coordinator.
+//! Loads the share partitions that this broker leads, changes their windows, and writes the changes
+//! to the share coordinator.
 //!
-//! Invariant: every change to a window is reported as an event, and is followed by an update of the partition's lock timer.
+//! Invariant: every change to a window is reported as an event, and is followed by an update of the
+//! partition's lock timer.
 //!
 //! Source: Kafka's `SharePartitionManager` and `SharePartition`.
 
@@ -16,8 +18,8 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{MemberId, SettleReason, ShareFact};
 use tribunal_model::ids::{LeaderEpoch, Offset};
 use tribunal_model::protocol::{
-    AcknowledgmentBatch, OffsetSpec, ReadShareGroupStateRequest, Response, SharePartitionKey, ShareState, StateBatch,
-    WriteShareGroupStateRequest,
+    AcknowledgmentBatch, OffsetSpec, ReadShareGroupStateRequest, Response, SharePartitionKey,
+    ShareState, StateBatch, WriteShareGroupStateRequest,
 };
 use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::{Instant, Timers};
@@ -53,20 +55,34 @@ impl SharePartitions {
     }
 
     /// Starts loading a share partition, unless it is already loading.
-    pub(super) fn load(&mut self, key: &SharePartitionKey, leader_epoch: LeaderEpoch, persister: &mut Persister) {
+    pub(super) fn load(
+        &mut self,
+        key: &SharePartitionKey,
+        leader_epoch: LeaderEpoch,
+        persister: &mut Persister,
+    ) {
         if !self.loading.contains_key(key) {
             let id = self.next_id();
             self.loading.insert(key.clone(), (id, leader_epoch));
-            persister
-                .start(vec![ReadShareGroupStateRequest { key: key.clone(), leader_epoch }.into()], JobOwner::Load(key.clone(), id));
+            persister.start(
+                vec![ReadShareGroupStateRequest { key: key.clone(), leader_epoch }.into()],
+                JobOwner::Load(key.clone(), id),
+            );
         }
     }
 
-    pub(super) fn unload(&mut self, is_selected: impl Fn(&SharePartitionKey) -> bool, cx: &mut Context<'_>) {
+    pub(super) fn unload(
+        &mut self,
+        is_selected: impl Fn(&SharePartitionKey) -> bool,
+        cx: &mut Context<'_>,
+    ) {
         self.loading.retain(|key, _| !is_selected(key));
         for key in self.loaded.keys().filter(|key| is_selected(key)).cloned().collect::<Vec<_>>() {
             self.loaded.remove(&key);
-            cx.emit(ShareFact::SharePartitionUnloaded { group: key.group.clone(), partition: key.partition });
+            cx.emit(ShareFact::SharePartitionUnloaded {
+                group: key.group.clone(),
+                partition: key.partition,
+            });
             self.locks.cancel(key);
         }
     }
@@ -82,12 +98,19 @@ impl SharePartitions {
 }
 
 impl SharePartition {
-    /// Advances the start offset past the records at the front of the window that are acknowledged or archived.
+    /// Advances the start offset past the records at the front of the window that are acknowledged
+    /// or archived.
     pub(super) fn advance_start(&mut self, key: &SharePartitionKey, cx: &mut Context<'_>) {
         self.move_start(key, self.window.first_non_terminal(), false, cx);
     }
 
-    pub(super) fn move_start(&mut self, key: &SharePartitionKey, offset: Offset, is_log_start: bool, cx: &mut Context<'_>) {
+    pub(super) fn move_start(
+        &mut self,
+        key: &SharePartitionKey,
+        offset: Offset,
+        is_log_start: bool,
+        cx: &mut Context<'_>,
+    ) {
         if offset > self.window.start {
             self.window.advance_to(offset);
             cx.emit(ShareFact::ShareStartOffsetAdvanced {
@@ -99,8 +122,8 @@ impl SharePartition {
         }
     }
 
-    /// Returns the request that stores changes. The request carries the start offset from before the changes, so the stored start
-    /// offset lags by one write.
+    /// Returns the request that stores changes. The request carries the start offset from before
+    /// the changes, so the stored start offset lags by one write.
     fn begin_write(
         &self,
         key: &SharePartitionKey,
@@ -120,7 +143,9 @@ impl SharePartition {
     }
 }
 
-fn by_member_and_reason(changes: impl IntoIterator<Item = StateChange>) -> SortedMap<(MemberId, SettleReason), Vec<StateBatch>> {
+fn by_member_and_reason(
+    changes: impl IntoIterator<Item = StateChange>,
+) -> SortedMap<(MemberId, SettleReason), Vec<StateBatch>> {
     let mut grouped: SortedMap<_, Vec<StateBatch>> = SortedMap::new();
     for StateChange { member, reason, batch } in changes {
         grouped.entry((member, reason)).or_default().push(batch);
@@ -129,10 +154,20 @@ fn by_member_and_reason(changes: impl IntoIterator<Item = StateChange>) -> Sorte
 }
 
 /// Emits one event for each combination of member and reason.
-pub(super) fn emit_settled(key: &SharePartitionKey, settled: Vec<StateChange>, cx: &mut Context<'_>) {
+pub(super) fn emit_settled(
+    key: &SharePartitionKey,
+    settled: Vec<StateChange>,
+    cx: &mut Context<'_>,
+) {
     for ((member, reason), batches) in by_member_and_reason(settled) {
         let (group, partition) = (key.group.clone(), key.partition);
-        cx.emit(ShareFact::RecordsSettled { group, partition, member, why: reason, batches: Arc::new(batches) });
+        cx.emit(ShareFact::RecordsSettled {
+            group,
+            partition,
+            member,
+            why: reason,
+            batches: Arc::new(batches),
+        });
     }
 }
 
@@ -145,7 +180,14 @@ fn emit_settling(
 ) {
     for ((member, reason), batches) in by_member_and_reason(changes) {
         let (group, partition) = (key.group.clone(), key.partition);
-        cx.emit(ShareFact::SettlingStarted { group, partition, member, why: reason, delivery_limit, batches: Arc::new(batches) });
+        cx.emit(ShareFact::SettlingStarted {
+            group,
+            partition,
+            member,
+            why: reason,
+            delivery_limit,
+            batches: Arc::new(batches),
+        });
     }
 }
 
@@ -158,28 +200,43 @@ impl ShareManager {
         core: &BrokerCore,
         cx: &mut Context<'_>,
     ) {
-        // The broker may have lost the leadership, and may even have started another load, since it sent the request.
-        let Some((_, leader_epoch)) = self.partitions.loading.get(key).copied().filter(|(current, _)| *current == id) else {
+        // The broker may have lost the leadership, and may even have started another load, since it
+        // sent the request.
+        let Some((_, leader_epoch)) =
+            self.partitions.loading.get(key).copied().filter(|(current, _)| *current == id)
+        else {
             return;
         };
         self.partitions.loading.remove(key);
-        let Some(Response::ReadShareGroupState(response)) = responses.pop() else { unreachable!("a load sends one read request") };
+        let Some(Response::ReadShareGroupState(response)) = responses.pop() else {
+            unreachable!("a load sends one read request")
+        };
         let loaded = response.result.map_err(client_error).and_then(|state| {
             let start = state.start.map_or_else(|| reset_offset(key, core, cx), Ok)?;
             Ok((start, *state))
         });
         let (start, ShareState { state_epoch, batches, .. }) = match loaded {
             Ok(loaded) => loaded,
-            Err(code) => return self.calls.values_mut().for_each(|call| call.fail_fetch(key, code, core)),
+            Err(code) => {
+                return self.calls.values_mut().for_each(|call| call.fail_fetch(key, code, core));
+            }
         };
-        let mut partition = SharePartition { window: Window::load(start, &batches), leader_epoch, state_epoch };
+        let mut partition =
+            SharePartition { window: Window::load(start, &batches), leader_epoch, state_epoch };
         let (group, batches) = (key.group.clone(), Arc::new(batches));
-        cx.emit(ShareFact::SharePartitionLoaded { group, partition: key.partition, epoch: leader_epoch, start, batches });
+        cx.emit(ShareFact::SharePartitionLoaded {
+            group,
+            partition: key.partition,
+            epoch: leader_epoch,
+            start,
+            batches,
+        });
         partition.advance_start(key, cx);
         self.partitions.loaded.insert(key.clone(), partition);
     }
 
-    /// Applies a member's acknowledgments. Returns whether the client request `call` must wait for a write.
+    /// Applies a member's acknowledgments. Returns whether the client request `call` must wait for
+    /// a write.
     pub(super) fn acknowledge(
         &mut self,
         key: &SharePartitionKey,
@@ -189,20 +246,36 @@ impl ShareManager {
         cx: &mut Context<'_>,
     ) -> Result<bool, ErrorCode> {
         let (write, config) = (self.partitions.next_id(), core.share_config(&key.group));
-        // Kafka returns this error even if the partition exists, for example on a new leader that has not served a fetch yet.
-        let partition = self.partitions.loaded.get_mut(key).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-        let lock = Lock { member: member.clone(), expires_at: cx.mono().plus(config.lock_duration) };
+        // Kafka returns this error even if the partition exists, for example on a new leader that
+        // has not served a fetch yet.
+        let partition =
+            self.partitions.loaded.get_mut(key).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+        let lock =
+            Lock { member: member.clone(), expires_at: cx.mono().plus(config.lock_duration) };
         let mut window = partition.window.clone();
         let renewed = window.acknowledge(&lock, batches, write, &config)?;
         partition.window = window;
         for (first, last) in renewed {
             let (group, member, lock) = (key.group.clone(), member.clone(), config.lock_duration);
-            cx.emit(ShareFact::LocksRenewed { group, partition: key.partition, member, first, last, lock });
+            cx.emit(ShareFact::LocksRenewed {
+                group,
+                partition: key.partition,
+                member,
+                first,
+                last,
+                lock,
+            });
         }
         Ok(self.write_pending(key, (write, Some(call)), member, core, cx))
     }
 
-    pub(super) fn release_all(&mut self, key: &SharePartitionKey, member: &MemberId, core: &BrokerCore, cx: &mut Context<'_>) {
+    pub(super) fn release_all(
+        &mut self,
+        key: &SharePartitionKey,
+        member: &MemberId,
+        core: &BrokerCore,
+        cx: &mut Context<'_>,
+    ) {
         let write = self.partitions.next_id();
         if let Some(partition) = self.partitions.loaded.get_mut(key) {
             partition.window.release_all(member, write, &core.share_config(&key.group));
@@ -210,7 +283,8 @@ impl ShareManager {
         }
     }
 
-    /// Stores the pending states of a write that `member` caused. Returns `false` if there are none.
+    /// Stores the pending states of a write that `member` caused. Returns `false` if there are
+    /// none.
     fn write_pending(
         &mut self,
         key: &SharePartitionKey,
@@ -225,9 +299,14 @@ impl ShareManager {
         if pending.is_empty() {
             return false;
         }
-        let changes = pending.iter().map(|&(reason, batch)| StateChange { member: member.clone(), reason, batch }).collect();
-        let request = partition.begin_write(key, changes, core.share_config(&key.group).delivery_limit, cx);
-        self.persister.start(vec![request.into()], JobOwner::Write { key: key.clone(), write, call });
+        let changes = pending
+            .iter()
+            .map(|&(reason, batch)| StateChange { member: member.clone(), reason, batch })
+            .collect();
+        let request =
+            partition.begin_write(key, changes, core.share_config(&key.group).delivery_limit, cx);
+        self.persister
+            .start(vec![request.into()], JobOwner::Write { key: key.clone(), write, call });
         true
     }
 
@@ -239,8 +318,12 @@ impl ShareManager {
             let config = core.share_config(&key.group);
             let expired = partition.window.expire(cx.mono(), &config);
             if !expired.is_empty() {
-                let request = partition.begin_write(&key, expired.clone(), config.delivery_limit, cx);
-                self.persister.start(vec![request.into()], JobOwner::Write { key: key.clone(), write, call: None });
+                let request =
+                    partition.begin_write(&key, expired.clone(), config.delivery_limit, cx);
+                self.persister.start(
+                    vec![request.into()],
+                    JobOwner::Write { key: key.clone(), write, call: None },
+                );
                 emit_settled(&key, expired, cx);
             }
             self.partitions.update_timer(&key, cx);
@@ -260,11 +343,21 @@ impl ShareManager {
             match error {
                 None => emit_settled(key, partition.window.commit(write), cx),
                 Some(code) => {
-                    let batches: Vec<StateBatch> = partition.window.pending(write).into_iter().map(|(_, batch)| batch).collect();
+                    let batches: Vec<StateBatch> = partition
+                        .window
+                        .pending(write)
+                        .into_iter()
+                        .map(|(_, batch)| batch)
+                        .collect();
                     partition.window.roll_back(write);
                     if !batches.is_empty() {
                         let (group, batches) = (key.group.clone(), Arc::new(batches));
-                        cx.emit(ShareFact::SettlingFailed { group, partition: key.partition, code, batches });
+                        cx.emit(ShareFact::SettlingFailed {
+                            group,
+                            partition: key.partition,
+                            code,
+                            batches,
+                        });
                     }
                 }
             }
@@ -281,9 +374,13 @@ impl ShareManager {
     }
 }
 
-/// Applies `share.auto.offset.reset`. The result is not stored until the first write, so a group that has not acknowledged a record
-/// applies the policy again after a failover.
-fn reset_offset(key: &SharePartitionKey, core: &BrokerCore, cx: &mut Context<'_>) -> Result<Offset, ErrorCode> {
+/// Applies `share.auto.offset.reset`. The result is not stored until the first write, so a group
+/// that has not acknowledged a record applies the policy again after a failover.
+fn reset_offset(
+    key: &SharePartitionKey,
+    core: &BrokerCore,
+    cx: &mut Context<'_>,
+) -> Result<Offset, ErrorCode> {
     let replica = core.partitions.get(key.partition).ok_or(ErrorCode::NotLeaderOrFollower)?;
     let spec = match core.share_config(&key.group).auto_offset_reset {
         AutoOffsetReset::Earliest => OffsetSpec::Earliest,
@@ -293,11 +390,14 @@ fn reset_offset(key: &SharePartitionKey, core: &BrokerCore, cx: &mut Context<'_>
     replica.list_offset(None, spec, cx)?.offset.ok_or(ErrorCode::OffsetNotAvailable)
 }
 
-/// Translates an error from the share coordinator into the error that a member receives (`SharePartition.fetchPersisterError`).
+/// Translates an error from the share coordinator into the error that a member receives
+/// (`SharePartition.fetchPersisterError`).
 fn client_error(code: ErrorCode) -> ErrorCode {
     match code {
         ErrorCode::CoordinatorNotAvailable => code,
-        ErrorCode::FencedLeaderEpoch | ErrorCode::FencedStateEpoch => ErrorCode::NotLeaderOrFollower,
+        ErrorCode::FencedLeaderEpoch | ErrorCode::FencedStateEpoch => {
+            ErrorCode::NotLeaderOrFollower
+        }
         _ => ErrorCode::UnknownServerError,
     }
 }

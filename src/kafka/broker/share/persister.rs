@@ -1,12 +1,14 @@
-//! Sends a broker's requests to share coordinators, and retries them while a coordinator is unavailable.
+//! Sends a broker's requests to share coordinators, and retries them while a coordinator is
+//! unavailable.
 //!
-//! A *job* is a list of requests whose owner continues when all of them have a response. A request that still fails after the last
-//! attempt gets an error response, so every job finishes.
+//! A *job* is a list of requests whose owner continues when all of them have a response. A request
+//! that still fails after the last attempt gets an error response, so every job finishes.
 //!
 //! Source: Kafka's `PersisterStateManager`.
 //!
-//! Kafka differs: Kafka locates the coordinator with a FindCoordinator request, whereas this broker uses its own metadata. Kafka's
-//! first backoff is always 2 s with jitter. Here it is two fifths of `share.coordinator.write.timeout.ms`, which is 2 s by default.
+//! Kafka differs: Kafka locates the coordinator with a FindCoordinator request, whereas this broker
+//! uses its own metadata. Kafka's first backoff is always 2 s with jitter. Here it is two fifths of
+//! `share.coordinator.write.timeout.ms`, which is 2 s by default.
 
 use super::super::coordination::coordinator_for_key;
 use super::super::core::BrokerCore;
@@ -64,7 +66,8 @@ pub(super) struct Persister {
     /// The unfinished jobs, keyed by the correlation ID of their first request.
     jobs: SortedMap<CorrelationId, Job>,
     attempts: SortedMap<CorrelationId, Attempt>,
-    /// The timeout of each request that is in flight, and the end of the backoff of each request that has failed.
+    /// The timeout of each request that is in flight, and the end of the backoff of each request
+    /// that has failed.
     timers: Timers<CorrelationId>,
     queued: Vec<CorrelationId>,
     finished: std::collections::VecDeque<FinishedJob>,
@@ -83,7 +86,10 @@ impl Persister {
         self.jobs.insert(job, Job { owner, size: requests.len(), responses: SortedMap::new() });
         for request in requests {
             self.correlation += 1;
-            self.attempts.insert(CorrelationId(self.correlation), Attempt { job, request, failures: 0, sent_to: None });
+            self.attempts.insert(
+                CorrelationId(self.correlation),
+                Attempt { job, request, failures: 0, sent_to: None },
+            );
             self.queued.push(CorrelationId(self.correlation));
         }
     }
@@ -92,16 +98,27 @@ impl Persister {
         self.finished.pop_front()
     }
 
-    /// Sends the queued requests. Returns whether `__share_group_state` is needed and does not exist.
+    /// Sends the queued requests. Returns whether `__share_group_state` is needed and does not
+    /// exist.
     pub(super) fn send_queued(&mut self, core: &BrokerCore, cx: &mut Context<'_>) -> bool {
-        let needs_topic = !self.queued.is_empty() && core.image.topic_by_name(SHARE_STATE_TOPIC).is_none();
+        let needs_topic =
+            !self.queued.is_empty() && core.image.topic_by_name(SHARE_STATE_TOPIC).is_none();
         for id in std::mem::take(&mut self.queued) {
             let Some(attempt) = self.attempts.get_mut(&id) else { continue };
             attempt.sent_to = destination(&attempt.request, core);
             match attempt.sent_to {
                 Some(to) => {
-                    self.timers.set(id, cx.mono().plus(core.setup.config.request_timeout), cx.causal_context());
-                    cx.request(ProcessId::Broker(to), Purpose::ShareState, id, attempt.request.clone());
+                    self.timers.set(
+                        id,
+                        cx.mono().plus(core.setup.config.request_timeout),
+                        cx.causal_context(),
+                    );
+                    cx.request(
+                        ProcessId::Broker(to),
+                        Purpose::ShareState,
+                        id,
+                        attempt.request.clone(),
+                    );
                 }
                 None => self.back_off(id, core, cx),
             }
@@ -109,21 +126,43 @@ impl Persister {
         needs_topic
     }
 
-    pub(super) fn handle_response(&mut self, id: CorrelationId, response: Response, core: &BrokerCore, cx: &mut Context<'_>) {
-        use ErrorCode::{CoordinatorLoadInProgress, CoordinatorNotAvailable, NotCoordinator, UnknownTopicOrPartition};
+    pub(super) fn handle_response(
+        &mut self,
+        id: CorrelationId,
+        response: Response,
+        core: &BrokerCore,
+        cx: &mut Context<'_>,
+    ) {
+        use ErrorCode::{
+            CoordinatorLoadInProgress, CoordinatorNotAvailable, NotCoordinator,
+            UnknownTopicOrPartition,
+        };
         if self.attempts.get(&id).is_none_or(|attempt| attempt.sent_to.is_none()) {
             return;
         }
         match response.facts().error {
-            Some(CoordinatorLoadInProgress | CoordinatorNotAvailable | NotCoordinator | UnknownTopicOrPartition) => {
+            Some(
+                CoordinatorLoadInProgress
+                | CoordinatorNotAvailable
+                | NotCoordinator
+                | UnknownTopicOrPartition,
+            ) => {
                 self.back_off(id, core, cx);
             }
             _ => self.finish(id, |_| response),
         }
     }
 
-    pub(super) fn handle_disconnect(&mut self, from: ProcessId, core: &BrokerCore, cx: &mut Context<'_>) {
-        let lost = self.attempts.iter().filter(|(_, attempt)| attempt.sent_to.map(ProcessId::Broker) == Some(from));
+    pub(super) fn handle_disconnect(
+        &mut self,
+        from: ProcessId,
+        core: &BrokerCore,
+        cx: &mut Context<'_>,
+    ) {
+        let lost = self
+            .attempts
+            .iter()
+            .filter(|(_, attempt)| attempt.sent_to.map(ProcessId::Broker) == Some(from));
         for id in lost.map(|(id, _)| *id).collect::<Vec<_>>() {
             self.back_off(id, core, cx);
         }
@@ -149,12 +188,17 @@ impl Persister {
         }
     }
 
-    /// Counts a failed attempt and schedules the next one. After the last attempt, the timer expires immediately.
+    /// Counts a failed attempt and schedules the next one. After the last attempt, the timer
+    /// expires immediately.
     fn back_off(&mut self, id: CorrelationId, core: &BrokerCore, cx: &Context<'_>) {
         let Some(attempt) = self.attempts.get_mut(&id) else { return };
         (attempt.failures, attempt.sent_to) = (attempt.failures + 1, None);
         let is_last = attempt.failures >= attempts_for(&attempt.request);
-        let backoff = if is_last { 0 } else { (core.setup.config.share_write_timeout.0 / 5) << attempt.failures };
+        let backoff = if is_last {
+            0
+        } else {
+            (core.setup.config.share_write_timeout.0 / 5) << attempt.failures
+        };
         self.timers.set(id, cx.mono().plus(Duration(backoff)), cx.causal_context());
     }
 
@@ -166,12 +210,14 @@ impl Persister {
         if job.responses.len() == job.size
             && let Some(Job { owner, responses, .. }) = self.jobs.remove(&attempt.job)
         {
-            self.finished.push_back(FinishedJob { owner, responses: responses.into_values().collect() });
+            self.finished
+                .push_back(FinishedJob { owner, responses: responses.into_values().collect() });
         }
     }
 }
 
-/// Returns the number of attempts for a request. The ListOffsets requests that compute a group's lag are not retried.
+/// Returns the number of attempts for a request. The ListOffsets requests that compute a group's
+/// lag are not retried.
 fn attempts_for(request: &Request) -> u32 {
     if matches!(request, Request::ListOffsets(_)) { 1 } else { ATTEMPTS_MAX }
 }

@@ -1,4 +1,5 @@
-//! The in-flight window of a share partition: the delivery state of each offset from the start offset to the last acquired record.
+//! The in-flight window of a share partition: the delivery state of each offset from the start
+//! offset to the last acquired record.
 //!
 //! ```text
 //!               fetch                accept
@@ -9,10 +10,12 @@
 //!   or the session closes
 //! ```
 //!
-//! An acknowledgment is *pending* until the share coordinator has stored it. A record with a pending acknowledgment stays acquired,
-//! so a failed write needs no more than to drop the pending state. An expired lock takes effect without waiting for the write.
+//! An acknowledgment is *pending* until the share coordinator has stored it. A record with a
+//! pending acknowledgment stays acquired, so a failed write needs no more than to drop the pending
+//! state. An expired lock takes effect without waiting for the write.
 //!
-//! Invariant: the spans are contiguous and begin at the start offset, and the start offset passes only terminal or deleted records.
+//! Invariant: the spans are contiguous and begin at the start offset, and the start offset passes
+//! only terminal or deleted records.
 //!
 //! Source: Kafka's `SharePartition` and `InFlightState`.
 
@@ -36,8 +39,8 @@ pub(super) struct Span {
     pub(super) end: Offset,
     pub(super) state: RecordState,
     pub(super) deliveries: u16,
-    /// The first offset and the end of the records that were first acquired together (Kafka's `InFlightBatch`). These records are
-    /// also redelivered together.
+    /// The first offset and the end of the records that were first acquired together (Kafka's
+    /// `InFlightBatch`). These records are also redelivered together.
     pub(super) batch: (Offset, Offset),
     pub(super) lock: Option<Lock>,
     pending: Option<PendingAck>,
@@ -89,23 +92,37 @@ impl Span {
     }
 
     fn released_state(&self, config: &ShareGroupConfig) -> RecordState {
-        if self.deliveries >= config.delivery_limit { RecordState::Archived } else { RecordState::Available }
+        if self.deliveries >= config.delivery_limit {
+            RecordState::Archived
+        } else {
+            RecordState::Available
+        }
     }
 
     pub(super) fn settle(&mut self, to: RecordState, reason: SettleReason) -> StateChange {
         (self.state, self.pending) = (to, None);
-        StateChange { member: self.lock.take().map(|lock| lock.member).unwrap_or_default(), reason, batch: self.as_batch(to) }
+        StateChange {
+            member: self.lock.take().map(|lock| lock.member).unwrap_or_default(),
+            reason,
+            batch: self.as_batch(to),
+        }
     }
 }
 
 impl Window {
-    /// Rebuilds a window from the stored state. An offset that no batch covers was either never delivered, or was still locked when
-    /// the previous leader stopped. In both cases, the delivery count starts again at zero.
+    /// Rebuilds a window from the stored state. An offset that no batch covers was either never
+    /// delivered, or was still locked when the previous leader stopped. In both cases, the delivery
+    /// count starts again at zero.
     pub(super) fn load(start: Offset, batches: &[StateBatch]) -> Self {
         let mut window = Self { start, spans: Vec::new() };
         for batch in batches.iter().filter(|batch| batch.last >= start) {
             window.extend_to(batch.first);
-            window.spans.push(Span::new(window.end(), batch.last.next(), batch.state, batch.delivery_count));
+            window.spans.push(Span::new(
+                window.end(),
+                batch.last.next(),
+                batch.state,
+                batch.delivery_count,
+            ));
         }
         window
     }
@@ -121,16 +138,25 @@ impl Window {
         }
     }
 
-    /// Returns the offset from which the next fetch reads, or `None` if the window is full and no record in it is available.
+    /// Returns the offset from which the next fetch reads, or `None` if the window is full and no
+    /// record in it is available.
     pub(super) fn next_fetch_offset(&self, config: &ShareGroupConfig) -> Option<Offset> {
-        let available = self.spans.iter().find(|span| span.state == RecordState::Available).map(|span| span.first);
-        available.or_else(|| Some(self.end()).filter(|end| end.since(self.start) < config.max_locks))
+        let available = self
+            .spans
+            .iter()
+            .find(|span| span.state == RecordState::Available)
+            .map(|span| span.first);
+        available
+            .or_else(|| Some(self.end()).filter(|end| end.since(self.start) < config.max_locks))
     }
 
-    /// Splits the span that contains `at`, and returns the index of the first span that begins at or after `at`.
+    /// Splits the span that contains `at`, and returns the index of the first span that begins at
+    /// or after `at`.
     pub(super) fn split(&mut self, at: Offset) -> usize {
         let index = self.spans.partition_point(|span| span.end <= at);
-        let Some(span) = self.spans.get_mut(index).filter(|span| span.first < at) else { return index };
+        let Some(span) = self.spans.get_mut(index).filter(|span| span.first < at) else {
+            return index;
+        };
         let rest = Span { first: at, ..span.clone() };
         span.end = at;
         self.spans.insert(index + 1, rest);
@@ -143,11 +169,12 @@ impl Window {
         self.spans.get_mut(indexes).unwrap_or_default()
     }
 
-    /// Marks a member's acknowledgments as pending and applies its renewals. `lock` is the lock that a renewal sets. Returns the
-    /// renewed ranges as pairs of first and last offset.
+    /// Marks a member's acknowledgments as pending and applies its renewals. `lock` is the lock
+    /// that a renewal sets. Returns the renewed ranges as pairs of first and last offset.
     ///
-    /// Returns INVALID_RECORD_STATE if the member does not hold one of the records, or INVALID_REQUEST if an offset is beyond the
-    /// window. After an error, the window is partly updated and the caller must discard it.
+    /// Returns INVALID_RECORD_STATE if the member does not hold one of the records, or
+    /// INVALID_REQUEST if an offset is beyond the window. After an error, the window is partly
+    /// updated and the caller must discard it.
     pub(super) fn acknowledge(
         &mut self,
         lock: &Lock,
@@ -162,7 +189,11 @@ impl Window {
                 continue;
             }
             if batch.last >= self.end() {
-                return Err(if self.spans.is_empty() { ErrorCode::InvalidRecordState } else { ErrorCode::InvalidRequest });
+                return Err(if self.spans.is_empty() {
+                    ErrorCode::InvalidRecordState
+                } else {
+                    ErrorCode::InvalidRequest
+                });
             }
             for (first, end, kind) in ranges_by_type(batch) {
                 for span in self.range(first, end) {
@@ -170,8 +201,12 @@ impl Window {
                         return Err(ErrorCode::InvalidRecordState);
                     }
                     let (to, reason) = match kind {
-                        AcknowledgeType::Accept => (RecordState::Acknowledged, SettleReason::Accepted),
-                        AcknowledgeType::Release => (span.released_state(config), SettleReason::Released),
+                        AcknowledgeType::Accept => {
+                            (RecordState::Acknowledged, SettleReason::Accepted)
+                        }
+                        AcknowledgeType::Release => {
+                            (span.released_state(config), SettleReason::Released)
+                        }
                         AcknowledgeType::Reject => (RecordState::Archived, SettleReason::Rejected),
                         AcknowledgeType::Gap => (RecordState::Archived, SettleReason::Gap),
                         AcknowledgeType::Renew if config.may_renew => {
@@ -191,21 +226,31 @@ impl Window {
     /// Marks the release of all records that a member holds as pending.
     pub(super) fn release_all(&mut self, member: &MemberId, write: u64, config: &ShareGroupConfig) {
         for span in self.spans.iter_mut().filter(|span| span.is_held_by(member)) {
-            span.pending = Some(PendingAck { write, to: span.released_state(config), reason: SettleReason::SessionClosed });
+            span.pending = Some(PendingAck {
+                write,
+                to: span.released_state(config),
+                reason: SettleReason::SessionClosed,
+            });
         }
     }
 
     /// Returns the states that a write must store, each with its reason.
     pub(super) fn pending(&self, write: u64) -> Vec<(SettleReason, StateBatch)> {
-        let pending_for_write =
-            |span: &Span| span.pending.filter(|pending| pending.write == write).map(|ack| (ack.reason, span.as_batch(ack.to)));
+        let pending_for_write = |span: &Span| {
+            span.pending
+                .filter(|pending| pending.write == write)
+                .map(|ack| (ack.reason, span.as_batch(ack.to)))
+        };
         self.spans.iter().filter_map(pending_for_write).collect()
     }
 
     /// Applies the pending states of a write that the share coordinator has stored.
     pub(super) fn commit(&mut self, write: u64) -> Vec<StateChange> {
-        let settle =
-            |span: &mut Span| span.pending.filter(|pending| pending.write == write).map(|ack| span.settle(ack.to, ack.reason));
+        let settle = |span: &mut Span| {
+            span.pending
+                .filter(|pending| pending.write == write)
+                .map(|ack| span.settle(ack.to, ack.reason))
+        };
         self.spans.iter_mut().filter_map(settle).collect()
     }
 
@@ -218,23 +263,33 @@ impl Window {
 
     /// Releases the records whose locks have expired.
     pub(super) fn expire(&mut self, now: Instant, config: &ShareGroupConfig) -> Vec<StateChange> {
-        let expired = self.spans.iter_mut().filter(|span| span.active_lock().is_some_and(|lock| lock.expires_at <= now));
-        expired.map(|span| span.settle(span.released_state(config), SettleReason::LockExpired)).collect()
+        let expired = self
+            .spans
+            .iter_mut()
+            .filter(|span| span.active_lock().is_some_and(|lock| lock.expires_at <= now));
+        expired
+            .map(|span| span.settle(span.released_state(config), SettleReason::LockExpired))
+            .collect()
     }
 
     pub(super) fn next_expiry(&self) -> Option<Instant> {
         self.spans.iter().filter_map(Span::active_lock).map(|lock| lock.expires_at).min()
     }
 
-    /// Returns the number of offsets in the window that are terminal, or that will be terminal when the pending writes succeed.
+    /// Returns the number of offsets in the window that are terminal, or that will be terminal when
+    /// the pending writes succeed.
     pub(super) fn delivery_complete(&self) -> u64 {
-        let is_complete = |span: &&Span| span.pending.map_or(span.state, |pending| pending.to).is_terminal();
+        let is_complete =
+            |span: &&Span| span.pending.map_or(span.state, |pending| pending.to).is_terminal();
         self.spans.iter().filter(is_complete).map(|span| span.end.since(span.first)).sum()
     }
 
     /// Returns the first offset that is not terminal, which is the highest valid start offset.
     pub(super) fn first_non_terminal(&self) -> Offset {
-        self.spans.iter().find(|span| !span.state.is_terminal()).map_or(self.end(), |span| span.first)
+        self.spans
+            .iter()
+            .find(|span| !span.state.is_terminal())
+            .map_or(self.end(), |span| span.first)
     }
 
     /// Moves the start offset forward and drops the state of all earlier offsets.

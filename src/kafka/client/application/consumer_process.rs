@@ -1,8 +1,9 @@
-//! The consumer process that a scenario declares. The process contains a Kafka consumer, the application that drives it, and an
-//! optional producer for the application's output.
+//! The consumer process that a scenario declares. The process contains a Kafka consumer, the
+//! application that drives it, and an optional producer for the application's output.
 //!
-//! The application is single-threaded, so after a poll it does nothing else until it has processed the returned records. Other
-//! calls, such as subscribe, seek, commit and close, are queued until processing finishes.
+//! The application is single-threaded, so after a poll it does nothing else until it has processed
+//! the returned records. Other calls, such as subscribe, seek, commit and close, are queued until
+//! processing finishes.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -17,7 +18,9 @@ use crate::client::connection::{ApplicationTimer, ClientTimer};
 use crate::client::consumer::KafkaConsumer;
 use crate::client::consumer::poll::PolledPartition;
 use crate::client::setup::ConsumerSetup;
-use tribunal_model::context::{Command, ConsumerCommand, Context, IdleSkip, Input, JumpDetector, Machine, Message};
+use tribunal_model::context::{
+    Command, ConsumerCommand, Context, IdleSkip, Input, JumpDetector, Machine, Message,
+};
 use tribunal_model::event::{Purpose, ReadRecord, TransactionCall};
 use tribunal_model::time::Instant;
 
@@ -47,7 +50,13 @@ impl Consumer {
         kafka.uses_auto_commit = setup.application.commit == CommitMode::Auto;
         kafka.keeps_values = setup.application.writes.is_some() || setup.fails_on.is_some();
         let application = Application::new(&setup.application, kafka.group.is_some());
-        Self { kafka, application, writer, commands: VecDeque::new(), jumps: JumpDetector::default() }
+        Self {
+            kafka,
+            application,
+            writer,
+            commands: VecDeque::new(),
+            jumps: JumpDetector::default(),
+        }
     }
 
     /// Subscribes to the configured topics when the process starts.
@@ -68,7 +77,9 @@ impl Consumer {
         while let Some((timer, causal_context)) = self.kafka.timers.pop_due(cx.mono()) {
             cx.resume(causal_context);
             match timer {
-                ClientTimer::Application(ApplicationTimer::Processed) => self.on_record_processed(cx),
+                ClientTimer::Application(ApplicationTimer::Processed) => {
+                    self.on_record_processed(cx)
+                }
                 ClientTimer::Application(ApplicationTimer::WorkerDone) => self.on_worker_done(cx),
                 ClientTimer::Application(ApplicationTimer::Replace) => self.replace_producer(cx),
                 timer => self.kafka.handle_timer(timer, cx),
@@ -84,7 +95,8 @@ impl Consumer {
         }
     }
 
-    /// Polls for input records and writes output records until the application is busy or has no work left.
+    /// Polls for input records and writes output records until the application is busy or has no
+    /// work left.
     fn poll_and_write(&mut self, cx: &mut Context<'_>) {
         self.poll_while_idle(cx);
         while self.write(cx) {
@@ -101,7 +113,8 @@ impl Consumer {
                 self.handle_command(command, cx);
                 continue;
             }
-            // Handle group membership first, because the poll must not return records from a partition that it revokes.
+            // Handle group membership first, because the poll must not return records from a
+            // partition that it revokes.
             self.kafka.poll_group(cx);
             if !self.poll_records(cx) {
                 break;
@@ -109,13 +122,19 @@ impl Consumer {
         }
     }
 
-    /// Passes the records from one poll to the application. Returns whether the poll returned any records.
+    /// Passes the records from one poll to the application. Returns whether the poll returned any
+    /// records.
     fn poll_records(&mut self, cx: &mut Context<'_>) -> bool {
-        let max = usize::try_from(self.kafka.setup.config.max_poll_records).unwrap_or(usize::MAX).max(1);
+        let max =
+            usize::try_from(self.kafka.setup.config.max_poll_records).unwrap_or(usize::MAX).max(1);
         let polled = self.kafka.poll_records(max, cx);
         let has_polled = !polled.is_empty();
         if has_polled {
-            let records = if self.application.tracks_records() { self.to_polled_records(&polled) } else { Vec::new() };
+            let records = if self.application.tracks_records() {
+                self.to_polled_records(&polled)
+            } else {
+                Vec::new()
+            };
             self.process(records, cx);
         }
         has_polled
@@ -123,10 +142,13 @@ impl Consumer {
 
     fn to_polled_records(&self, polled: &[PolledPartition]) -> Vec<PolledRecord> {
         let mut records = Vec::new();
-        for PolledPartition { local_id: number, topic, poll, bodies, poll_context: polled } in polled {
+        for PolledPartition { local_id: number, topic, poll, bodies, poll_context: polled } in
+            polled
+        {
             let output = |record: &ReadRecord, value: Option<&Bytes>| {
                 let writes = self.kafka.setup.application.writes.as_ref()?;
-                let location = format!("{topic}-{} record {}", poll.partition.partition, record.offset.0);
+                let location =
+                    format!("{topic}-{} record {}", poll.partition.partition, record.offset.0);
                 writes.output(&location, record.key.as_ref(), value).map(Box::new)
             };
             records.extend(poll.records.iter().enumerate().map(|(index, record)| PolledRecord {
@@ -136,7 +158,10 @@ impl Consumer {
                 leader_epoch: record.leader_epoch,
                 digest: record.digest,
                 output: output(record, bodies.get(index).and_then(|body| body.value.as_ref())),
-                fails: self.kafka.setup.fails(record.key.as_ref(), bodies.get(index).and_then(|body| body.value.as_ref())),
+                fails: self.kafka.setup.fails(
+                    record.key.as_ref(),
+                    bodies.get(index).and_then(|body| body.value.as_ref()),
+                ),
                 poll_context: *polled,
             }));
         }
@@ -146,15 +171,18 @@ impl Consumer {
     fn handle_command(&mut self, command: ConsumerCommand, cx: &mut Context<'_>) {
         match command {
             ConsumerCommand::Commit => self.commit_and_wait(AfterCommit::Poll, cx),
-            // Commit the final positions before closing. Otherwise the next owner would reprocess the records that were polled
-            // since the last auto-commit.
-            ConsumerCommand::Close if self.kafka.is_auto_commit_enabled() => self.commit_and_wait(AfterCommit::Close, cx),
+            // Commit the final positions before closing. Otherwise the next owner would reprocess
+            // the records that were polled since the last auto-commit.
+            ConsumerCommand::Close if self.kafka.is_auto_commit_enabled() => {
+                self.commit_and_wait(AfterCommit::Close, cx)
+            }
             ConsumerCommand::Close => self.close(cx),
             command => self.kafka.handle_command(command, cx),
         }
     }
 
-    /// Sends all requests that are due. Returns `true` if the application was unblocked and can poll again.
+    /// Sends all requests that are due. Returns `true` if the application was unblocked and can
+    /// poll again.
     fn send_due(&mut self, cx: &mut Context<'_>) -> bool {
         if cx.is_exiting() {
             return false;
@@ -179,7 +207,9 @@ impl Machine for Consumer {
         self.kafka.is_application_busy = self.application.is_busy();
         match input {
             Input::Started => self.begin(cx),
-            Input::Message(message) if is_for_writer(&message) => self.step_writer(Input::Message(message), cx),
+            Input::Message(message) if is_for_writer(&message) => {
+                self.step_writer(Input::Message(message), cx)
+            }
             Input::Message(message) => {
                 self.kafka.handle_message(message, cx);
                 self.resume_after_commit(cx);
@@ -191,7 +221,9 @@ impl Machine for Consumer {
             Input::Heartbeat(_) => unreachable!("a client has no disk"),
             Input::Command(Command::Consume(command)) => self.commands.push_back(command),
             Input::Command(Command::ShutDown) => self.commands.push_back(ConsumerCommand::Close),
-            Input::Command(command) => unreachable!("scenario validation never sends {command:?} to a consumer"),
+            Input::Command(command) => {
+                unreachable!("scenario validation never sends {command:?} to a consumer")
+            }
         }
         self.poll_and_write(cx);
         while self.send_due(cx) {
@@ -215,9 +247,9 @@ impl Machine for Consumer {
 /// Returns whether a message is addressed to the application's producer.
 fn is_for_writer(message: &Message) -> bool {
     match message {
-        Message::Response { purpose, .. } | Message::Disconnected { purpose, .. } | Message::Unconnected { purpose, .. } => {
-            *purpose == Purpose::Producer
-        }
+        Message::Response { purpose, .. }
+        | Message::Disconnected { purpose, .. }
+        | Message::Unconnected { purpose, .. } => *purpose == Purpose::Producer,
         Message::Request { .. } => false,
     }
 }

@@ -1,11 +1,13 @@
-//! Writes the application's output records with a producer that runs in the same process as the consumer.
+//! Writes the application's output records with a producer that runs in the same process as the
+//! consumer.
 //!
-//! An input record counts as processed when its output record is acknowledged, because until then no other process can see the
-//! output. An input record that produces no output counts as processed immediately. If the output record is never acknowledged, the
-//! application abandons the input record.
+//! An input record counts as processed when its output record is acknowledged, because until then
+//! no other process can see the output. An input record that produces no output counts as processed
+//! immediately. If the output record is never acknowledged, the application abandons the input
+//! record.
 //!
-//! Invariant: each output record completes exactly once, and its input record counts as processed only if the output was
-//! acknowledged.
+//! Invariant: each output record completes exactly once, and its input record counts as processed
+//! only if the output was acknowledged.
 
 use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;
@@ -77,24 +79,39 @@ impl Consumer {
         self.writer.as_ref().is_some_and(|writer| !writer.unfinished.is_empty())
     }
 
-    /// Sends the output record that the application produced from an input record. If there is no output, reports the input record
-    /// as processed.
+    /// Sends the output record that the application produced from an input record. If there is no
+    /// output, reports the input record as processed.
     pub(super) fn finish_or_write(&mut self, record: &mut PolledRecord, cx: &mut Context<'_>) {
         cx.resume(record.poll_context);
-        let source = SourceRecord { partition: record.partition, offset: record.offset, digest: record.digest };
+        let source = SourceRecord {
+            partition: record.partition,
+            offset: record.offset,
+            digest: record.digest,
+        };
         let is_transactional = self.application.is_transactional();
         match (record.output.take(), &mut self.writer) {
             (Some(output), Some(writer)) => {
                 let output: NewRecord = *output;
                 // A transaction that has failed accepts no more records.
-                if is_transactional && !writer.producer.sender.call(TransactionCall::Send, None, cx) {
+                if is_transactional && !writer.producer.sender.call(TransactionCall::Send, None, cx)
+                {
                     writer.producer.sender.take_completed_call();
                     return;
                 }
                 let send = writer.producer.send(output, cx);
                 if is_transactional {
-                    let group = self.kafka.group.as_ref().map(|group| group.identity.group.clone()).unwrap_or_default();
-                    cx.emit(ClientFact::ResultSent { group, source: source.partition, offset: source.offset, send });
+                    let group = self
+                        .kafka
+                        .group
+                        .as_ref()
+                        .map(|group| group.identity.group.clone())
+                        .unwrap_or_default();
+                    cx.emit(ClientFact::ResultSent {
+                        group,
+                        source: source.partition,
+                        offset: source.offset,
+                        send,
+                    });
                 }
                 writer.unfinished.insert(send, source);
             }
@@ -103,7 +120,8 @@ impl Consumer {
         }
     }
 
-    /// Lets the producer send its batches and handles completed sends. Returns whether a send or a transactional call completed.
+    /// Lets the producer send its batches and handles completed sends. Returns whether a send or a
+    /// transactional call completed.
     pub(super) fn write(&mut self, cx: &mut Context<'_>) -> bool {
         let Some(writer) = &mut self.writer else { return false };
         writer.producer.make_progress(cx);

@@ -1,5 +1,6 @@
-//! Record processing between two polls. The application processes the records one at a time and commits their offsets. Because the
-//! process can crash at any point, the timing of the commit determines whether delivery is at-most-once or at-least-once.
+//! Record processing between two polls. The application processes the records one at a time and
+//! commits their offsets. Because the process can crash at any point, the timing of the commit
+//! determines whether delivery is at-most-once or at-least-once.
 //!
 //! ```text
 //! poll ──► [commit before] ──► record ──► record ──► … ──► per-poll work ──► [commit after] ──► poll
@@ -9,12 +10,14 @@
 //! with a worker:  poll ──► [commit] ──► poll …    while the worker runs:  record ──► record ──► …
 //! ```
 //!
-//! After a failed commit, the application normally continues with the records that it has already polled. If the application
-//! commits before processing, it discards the polled records after a failed commit, because another group member may now own their
-//! partitions. If an output record cannot be written, the application also continues, but the input record does not count as
+//! After a failed commit, the application normally continues with the records that it has already
+//! polled. If the application commits before processing, it discards the polled records after a
+//! failed commit, because another group member may now own their partitions. If an output record
+//! cannot be written, the application also continues, but the input record does not count as
 //! processed.
 //!
-//! Invariant: records are processed in poll order, and each incarnation of the process handles a polled record once.
+//! Invariant: records are processed in poll order, and each incarnation of the process handles a
+//! polled record once.
 
 use std::collections::VecDeque;
 
@@ -46,7 +49,8 @@ pub(super) struct PolledRecord {
     pub(super) output: Option<Box<NewRecord>>,
     /// Whether every attempt to process the record fails.
     pub(super) fails: bool,
-    /// The poll that returned the record. The trace records this poll as the cause of the record's processing events.
+    /// The poll that returned the record. The trace records this poll as the cause of the record's
+    /// processing events.
     pub(super) poll_context: CausalContext,
 }
 
@@ -81,7 +85,8 @@ pub(super) enum AfterCommit {
 pub(super) struct Application {
     state: ApplicationState,
     records: VecDeque<PolledRecord>,
-    /// The input record whose offset will be committed once the corresponding output record is acknowledged.
+    /// The input record whose offset will be committed once the corresponding output record is
+    /// acknowledged.
     to_commit: Option<PolledRecord>,
     worker_queue: VecDeque<PolledRecord>,
     is_worker_busy: bool,
@@ -95,8 +100,9 @@ pub(super) struct Application {
 }
 
 impl Application {
-    /// Creates an application that is ready to poll. If the consumer belongs to a group or the application has non-default
-    /// settings, the application emits an event for each record that it processes.
+    /// Creates an application that is ready to poll. If the consumer belongs to a group or the
+    /// application has non-default settings, the application emits an event for each record that it
+    /// processes.
     pub(super) fn new(setup: &ApplicationSetup, has_group: bool) -> Self {
         Self {
             state: ApplicationState::Polling,
@@ -121,7 +127,8 @@ impl Application {
         self.state = ApplicationState::Transacting;
     }
 
-    /// Discards the polled records after a failed transaction. The consumer will fetch those records again.
+    /// Discards the polled records after a failed transaction. The consumer will fetch those
+    /// records again.
     pub(super) fn drop_records(&mut self) {
         self.records.clear();
         self.consumed = None;
@@ -173,7 +180,8 @@ impl Consumer {
     /// Starts processing the next record, or starts the per-poll work if no records remain.
     pub(super) fn process_next(&mut self, cx: &mut Context<'_>) {
         self.application.state = ApplicationState::Processing;
-        // The consumer is unaware of the worker thread, so it treats the records from this poll as processed and may commit them.
+        // The consumer is unaware of the worker thread, so it treats the records from this poll as
+        // processed and may commit them.
         if self.application.uses_worker {
             let records = std::mem::take(&mut self.application.records);
             self.application.worker_queue.extend(records);
@@ -184,7 +192,11 @@ impl Consumer {
         while !self.application.records.is_empty() {
             self.application.state = ApplicationState::Processing;
             if self.application.per_record > Duration::ZERO {
-                self.set_application_timer(ApplicationTimer::Processed, self.application.per_record, cx);
+                self.set_application_timer(
+                    ApplicationTimer::Processed,
+                    self.application.per_record,
+                    cx,
+                );
                 return;
             }
             if self.finish_record(cx) {
@@ -199,12 +211,18 @@ impl Consumer {
         }
     }
 
-    /// Finishes processing the current record. Returns whether the application must wait, either until the record's offset is
-    /// committed or until it retries a record that has failed.
+    /// Finishes processing the current record. Returns whether the application must wait, either
+    /// until the record's offset is committed or until it retries a record that has failed.
     fn finish_record(&mut self, cx: &mut Context<'_>) -> bool {
-        if let Some(&PolledRecord { partition, offset, fails: true, .. }) = self.application.records.front() {
+        if let Some(&PolledRecord { partition, offset, fails: true, .. }) =
+            self.application.records.front()
+        {
             cx.emit(ClientFact::RecordFailed { partition, offset });
-            self.set_application_timer(ApplicationTimer::Processed, RETRY_BACKOFF.plus(self.application.per_record), cx);
+            self.set_application_timer(
+                ApplicationTimer::Processed,
+                RETRY_BACKOFF.plus(self.application.per_record),
+                cx,
+            );
             return true;
         }
         let Some(mut record) = self.application.records.pop_front() else { return false };
@@ -221,7 +239,8 @@ impl Consumer {
         self.application.state != ApplicationState::Processing
     }
 
-    /// Resumes a waiting application once all of its output records have been acknowledged or have failed.
+    /// Resumes a waiting application once all of its output records have been acknowledged or have
+    /// failed.
     pub(super) fn continue_after_writing(&mut self, cx: &mut Context<'_>) {
         if self.application.state != ApplicationState::Writing || self.is_writing() {
             return;
@@ -256,12 +275,14 @@ impl Consumer {
     }
 
     // ANCHOR: commit-after
-    /// Called when all records from a poll have been processed or passed to the worker. If the application commits after
-    /// processing, it first waits for its output records to complete.
+    /// Called when all records from a poll have been processed or passed to the worker. If the
+    /// application commits after processing, it first waits for its output records to complete.
     fn commit_after_processing(&mut self, cx: &mut Context<'_>) {
         let should_wait = matches!(
             self.application.commit,
-            CommitMode::AfterProcessing | CommitMode::AfterProcessingAsync | CommitMode::Transaction
+            CommitMode::AfterProcessing
+                | CommitMode::AfterProcessingAsync
+                | CommitMode::Transaction
         );
         if should_wait && self.is_writing() {
             self.application.state = ApplicationState::Writing;
@@ -275,20 +296,25 @@ impl Consumer {
         match self.application.commit {
             CommitMode::AfterProcessing => self.commit_and_wait(AfterCommit::Poll, cx),
             CommitMode::Transaction => self.call_producer(TransactionCall::SendOffsets, cx),
-            CommitMode::EachRecord if self.application.uses_worker => self.commit_and_wait(AfterCommit::Poll, cx),
+            CommitMode::EachRecord if self.application.uses_worker => {
+                self.commit_and_wait(AfterCommit::Poll, cx)
+            }
             CommitMode::AfterProcessingAsync => {
                 self.kafka.commit_positions(CommitWaiter::Async, cx);
                 self.continue_with(AfterCommit::Poll, cx);
             }
-            CommitMode::EachRecord | CommitMode::Never | CommitMode::Auto | CommitMode::BeforeProcessing => {
+            CommitMode::EachRecord
+            | CommitMode::Never
+            | CommitMode::Auto
+            | CommitMode::BeforeProcessing => {
                 self.continue_with(AfterCommit::Poll, cx);
             }
         }
     }
     // ANCHOR_END: commit-after
 
-    /// Commits the current positions and waits for the response. If no partition has a position, the application continues
-    /// immediately.
+    /// Commits the current positions and waits for the response. If no partition has a position,
+    /// the application continues immediately.
     pub(super) fn commit_and_wait(&mut self, next: AfterCommit, cx: &mut Context<'_>) {
         self.application.state = ApplicationState::Committing(next);
         self.kafka.start_poll_interval(cx);
@@ -300,7 +326,11 @@ impl Consumer {
     /// Commits the offset that follows the given record and waits for the response.
     fn commit_record(&mut self, record: &PolledRecord, cx: &mut Context<'_>) {
         self.application.state = ApplicationState::Committing(AfterCommit::Process);
-        if self.kafka.commit_one(record.number, record.offset.next(), record.leader_epoch, cx).is_none() {
+        if self
+            .kafka
+            .commit_one(record.number, record.offset.next(), record.leader_epoch, cx)
+            .is_none()
+        {
             self.application.state = ApplicationState::Processing;
         }
     }
@@ -308,7 +338,8 @@ impl Consumer {
     /// Resumes the application after its synchronous commit has succeeded or failed.
     pub(super) fn on_commit_complete(&mut self, is_stored: bool, cx: &mut Context<'_>) {
         if let ApplicationState::Committing(next) = self.application.state {
-            // To preserve at-most-once delivery, discard the records, because a new owner of the partitions may consume them too.
+            // To preserve at-most-once delivery, discard the records, because a new owner of the
+            // partitions may consume them too.
             if !is_stored && self.application.commit == CommitMode::BeforeProcessing {
                 self.application.records.clear();
             }
@@ -335,7 +366,11 @@ impl Consumer {
         while !self.application.is_worker_busy && !self.application.worker_queue.is_empty() {
             self.application.is_worker_busy = true;
             if self.application.per_record > Duration::ZERO {
-                self.set_application_timer(ApplicationTimer::WorkerDone, self.application.per_record, cx);
+                self.set_application_timer(
+                    ApplicationTimer::WorkerDone,
+                    self.application.per_record,
+                    cx,
+                );
                 return;
             }
             self.finish_work(cx);
@@ -355,7 +390,16 @@ impl Consumer {
         self.start_work(cx);
     }
 
-    fn set_application_timer(&mut self, timer: ApplicationTimer, duration: Duration, cx: &mut Context<'_>) {
-        self.kafka.timers.set(ClientTimer::Application(timer), cx.mono().plus(duration), cx.causal_context());
+    fn set_application_timer(
+        &mut self,
+        timer: ApplicationTimer,
+        duration: Duration,
+        cx: &mut Context<'_>,
+    ) {
+        self.kafka.timers.set(
+            ClientTimer::Application(timer),
+            cx.mono().plus(duration),
+            cx.causal_context(),
+        );
     }
 }

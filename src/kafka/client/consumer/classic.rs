@@ -1,10 +1,13 @@
-//! Drives a consumer through the classic group protocol in response to polls, timers and coordinator responses.
+//! Drives a consumer through the classic group protocol in response to polls, timers and
+//! coordinator responses.
 //!
-//! When a poll finds that the member must rejoin, the member commits its offsets, revokes partitions and sends JoinGroup. Under the
-//! eager protocol the member revokes all of its partitions. Under the cooperative protocol the member revokes only the partitions
-//! of topics that it no longer subscribes to. Between polls, the member sends only heartbeats.
+//! When a poll finds that the member must rejoin, the member commits its offsets, revokes
+//! partitions and sends JoinGroup. Under the eager protocol the member revokes all of its
+//! partitions. Under the cooperative protocol the member revokes only the partitions of topics that
+//! it no longer subscribes to. Between polls, the member sends only heartbeats.
 //!
-//! Source: Kafka's `AbstractCoordinator` and `ConsumerCoordinator`; KIP-62, KIP-345, KIP-394, KIP-429.
+//! Source: Kafka's `AbstractCoordinator` and `ConsumerCoordinator`; KIP-62, KIP-345, KIP-394,
+//! KIP-429.
 
 use crate::client::consumer::commits::CommitId;
 use tribunal_model::sorted::SortedMap;
@@ -21,7 +24,9 @@ use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::ClientFact;
 use tribunal_model::ids::BrokerId;
-use tribunal_model::protocol::{JoinGroupResponse, MemberEpoch, MetadataResponse, NamedPartition, SyncGroupResponse};
+use tribunal_model::protocol::{
+    JoinGroupResponse, MemberEpoch, MetadataResponse, NamedPartition, SyncGroupResponse,
+};
 
 impl KafkaConsumer {
     pub(super) fn classic(&mut self) -> Option<&mut ClassicMembership> {
@@ -38,9 +43,12 @@ impl KafkaConsumer {
         }
         let Some(member) = self.classic() else { return };
         match member.state.clone() {
-            // The assignment belongs to a generation that has ended, so its partitions may already belong to other members.
+            // The assignment belongs to a generation that has ended, so its partitions may already
+            // belong to other members.
             JoinState::Synced(_, Some(_)) if member.needs_rejoin => member.request_rejoin(),
-            JoinState::Assigning(response, metadata_version) => self.assign_when_topics_known(*response, metadata_version, cx),
+            JoinState::Assigning(response, metadata_version) => {
+                self.assign_when_topics_known(*response, metadata_version, cx)
+            }
             JoinState::Synced(assignment, metadata_version) => {
                 self.apply_assignment_when_topics_known(assignment, metadata_version, cx);
             }
@@ -54,10 +62,15 @@ impl KafkaConsumer {
 
     fn join(&mut self, cx: &mut Context<'_>) {
         let is_backing_off = self.timers.due(&ClientTimer::Group(GroupTimer::Rejoin)).is_some();
-        let is_reachable = self.group.as_ref().is_some_and(|group| group.available_coordinator().is_some());
-        // A pattern subscription can only be resolved with metadata fetched after subscribing. A member that joined before it knew
-        // the matching topics would have to rejoin immediately.
-        if is_backing_off || !is_reachable || !self.has_subscription_metadata() || !self.prepare_to_join(cx) {
+        let is_reachable =
+            self.group.as_ref().is_some_and(|group| group.available_coordinator().is_some());
+        // A pattern subscription can only be resolved with metadata fetched after subscribing. A
+        // member that joined before it knew the matching topics would have to rejoin immediately.
+        if is_backing_off
+            || !is_reachable
+            || !self.has_subscription_metadata()
+            || !self.prepare_to_join(cx)
+        {
             return;
         }
         let (topics, owned) = (self.subscribed_topics().to_vec(), self.owned_names());
@@ -66,40 +79,45 @@ impl KafkaConsumer {
         let ProtocolMember::Classic(member) = &mut group.member else { return };
         let request = member.join(&group.identity, config, &topics, &owned);
         let timeout = join_timeout(config);
-        // A member's session does not expire while it waits for a JoinGroup response, so heartbeats stop until the response arrives
-        // (`ClassicGroupMember.hasSatisfiedHeartbeat`).
+        // A member's session does not expire while it waits for a JoinGroup response, so heartbeats
+        // stop until the response arrives (`ClassicGroupMember.hasSatisfiedHeartbeat`).
         self.timers.cancel(ClientTimer::Group(GroupTimer::Heartbeat));
         self.timers.cancel(ClientTimer::Group(GroupTimer::Session));
         let is_sent = self.send_to_coordinator(request.into(), GroupRequest::Join, timeout, cx);
         assert!(is_sent, "the coordinator was just checked to be reachable");
     }
 
-    /// Commits offsets if auto-commit is enabled, then revokes the partitions that the member may not keep. Returns whether the
-    /// member is ready to join.
+    /// Commits offsets if auto-commit is enabled, then revokes the partitions that the member may
+    /// not keep. Returns whether the member is ready to join.
     fn prepare_to_join(&mut self, cx: &mut Context<'_>) -> bool {
         let Some(member) = self.classic() else { return false };
         if member.is_prepared {
             return true;
         }
-        let (has_lost, is_eager, last_commit) = (member.generation < 0, !member.is_cooperative(), member.last_commit);
+        let (has_lost, is_eager, last_commit) =
+            (member.generation < 0, !member.is_cooperative(), member.last_commit);
         if has_lost {
-            // Other members may already own the partitions, so report them as lost rather than revoked and do not commit their
-            // offsets.
+            // Other members may already own the partitions, so report them as lost rather than
+            // revoked and do not commit their offsets.
             self.release_all(RemovalReason::Lost, cx);
         } else {
-            // An eager member revokes all of its partitions, so that the assignor can move any partition. A cooperative member
-            // keeps consuming the topics that it still subscribes to (KIP-429).
-            let is_unsubscribed = |name: &str| !self.subscribed_topics().iter().any(|subscribed| subscribed == name);
-            let to_revoke =
-                self.local_ids_where(|assigned| is_eager || self.metadata.name(assigned.topic).is_none_or(is_unsubscribed));
+            // An eager member revokes all of its partitions, so that the assignor can move any
+            // partition. A cooperative member keeps consuming the topics that it still subscribes
+            // to (KIP-429).
+            let is_unsubscribed =
+                |name: &str| !self.subscribed_topics().iter().any(|subscribed| subscribed == name);
+            let to_revoke = self.local_ids_where(|assigned| {
+                is_eager || self.metadata.name(assigned.topic).is_none_or(is_unsubscribed)
+            });
             if !self.may_revoke(&to_revoke) {
                 self.mark_pending_revocation(&to_revoke);
                 return false;
             }
             if last_commit.is_none() && self.is_auto_commit_enabled() && self.may_commit().is_ok() {
                 let commit = self.commit_positions(CommitWaiter::Member, cx);
-                // Stop returning records from these partitions, because the next owner would reprocess any records polled after the
-                // commit (`ConsumerCoordinator.maybeMarkPartitionsPendingRevocation`).
+                // Stop returning records from these partitions, because the next owner would
+                // reprocess any records polled after the commit
+                // (`ConsumerCoordinator.maybeMarkPartitionsPendingRevocation`).
                 self.mark_pending_revocation(&to_revoke);
                 self.set_last_commit(commit);
             }
@@ -124,8 +142,16 @@ impl KafkaConsumer {
     }
 
     /// Handles a JoinGroup response.
-    pub(super) fn handle_join_response(&mut self, from: BrokerId, response: &JoinGroupResponse, cx: &mut Context<'_>) {
-        let Some(member) = self.classic().filter(|member| member.state == JoinState::Joining) else { return };
+    pub(super) fn handle_join_response(
+        &mut self,
+        from: BrokerId,
+        response: &JoinGroupResponse,
+        cx: &mut Context<'_>,
+    ) {
+        let Some(member) = self.classic().filter(|member| member.state == JoinState::Joining)
+        else {
+            return;
+        };
         if let Some(code) = response.error {
             let action = member.handle_join_error(from, code, &response.member);
             self.apply_recovery_action(action, cx);
@@ -135,8 +161,8 @@ impl KafkaConsumer {
         let is_leader = response.leader == member.id;
         self.start_heartbeat_timers(cx);
         if is_leader {
-            // The group leader needs the partition count of every subscribed topic, including topics that only other members
-            // subscribe to.
+            // The group leader needs the partition count of every subscribed topic, including
+            // topics that only other members subscribe to.
             for (_, _, subscription) in &response.members {
                 for topic in &subscription.topics {
                     self.metadata.topic_index(topic);
@@ -149,10 +175,16 @@ impl KafkaConsumer {
         }
     }
 
-    /// Computes the assignment once the group leader has metadata for all subscribed topics, or once a metadata refresh has failed
-    /// to find the missing topics.
-    fn assign_when_topics_known(&mut self, response: JoinGroupResponse, metadata_version: u32, cx: &mut Context<'_>) {
-        let awaits_metadata = self.metadata.is_waiting() && self.metadata.version() == metadata_version;
+    /// Computes the assignment once the group leader has metadata for all subscribed topics, or
+    /// once a metadata refresh has failed to find the missing topics.
+    fn assign_when_topics_known(
+        &mut self,
+        response: JoinGroupResponse,
+        metadata_version: u32,
+        cx: &mut Context<'_>,
+    ) {
+        let awaits_metadata =
+            self.metadata.is_waiting() && self.metadata.version() == metadata_version;
         let mut subscribed: SortedMap<String, Option<u32>> = SortedMap::new();
         for topic in response.members.iter().flat_map(|(_, _, subscription)| &subscription.topics) {
             subscribed.entry(topic.clone()).or_default();
@@ -168,16 +200,21 @@ impl KafkaConsumer {
             member.state = JoinState::Assigning(Box::new(response), metadata_version);
             return;
         }
-        let assignment = member.compute_assignment(&response, subscribed, |strategy, members, topics| {
-            let without_racks = assign(strategy, members, topics);
-            // An experiment can replace the assignor. If its result differs from the built-in result, that result applies.
-            let with_racks = racks.assign(strategy, members, topics);
-            with_racks.filter(|_| without_racks == assignor::assign(strategy, members, topics)).unwrap_or(without_racks)
-        });
+        let assignment =
+            member.compute_assignment(&response, subscribed, |strategy, members, topics| {
+                let without_racks = assign(strategy, members, topics);
+                // An experiment can replace the assignor. If its result differs from the built-in
+                // result, that result applies.
+                let with_racks = racks.assign(strategy, members, topics);
+                with_racks
+                    .filter(|_| without_racks == assignor::assign(strategy, members, topics))
+                    .unwrap_or(without_racks)
+            });
         self.sync(assignment, cx);
     }
 
-    /// Stores the racks of the replicas. As in Kafka, only a group leader with a `client.rack` rebalances when they change.
+    /// Stores the racks of the replicas. As in Kafka, only a group leader with a `client.rack`
+    /// rebalances when they change.
     pub(super) fn update_replica_racks(&mut self, response: &MetadataResponse, cx: &Context<'_>) {
         let changed = self.replica_racks.update(response, cx.corrections().racks);
         if self.setup.config.client_rack.is_some()
@@ -208,11 +245,14 @@ impl KafkaConsumer {
         response: &SyncGroupResponse,
         cx: &mut Context<'_>,
     ) {
-        let is_expected = |member: &ClassicMembership| member.state == JoinState::Syncing && member.generation == generation;
+        let is_expected = |member: &ClassicMembership| {
+            member.state == JoinState::Syncing && member.generation == generation
+        };
         let Some(group) = &mut self.group else { return };
         let id = group.identity.group.clone();
         let ProtocolMember::Classic(member) = &mut group.member else { return };
-        // A heartbeat response may have ended the generation while the SyncGroup request was in flight.
+        // A heartbeat response may have ended the generation while the SyncGroup request was in
+        // flight.
         if !is_expected(member) {
             return;
         }
@@ -222,14 +262,19 @@ impl KafkaConsumer {
             return;
         }
         member.state = JoinState::Synced(response.assignment.clone(), None);
-        cx.emit(ClientFact::GroupJoined { group: id, member: member.id.clone(), epoch: generation });
+        cx.emit(ClientFact::GroupJoined {
+            group: id,
+            member: member.id.clone(),
+            epoch: generation,
+        });
         if let Some(group) = &mut self.group {
             group.joined = Some(group.member_epoch());
         }
     }
 
-    /// Applies the assignment once the consumer has metadata for all assigned topics, or once a metadata refresh has failed to find
-    /// the missing topics. If the subscription has changed in the meantime, the member rejoins instead.
+    /// Applies the assignment once the consumer has metadata for all assigned topics, or once a
+    /// metadata refresh has failed to find the missing topics. If the subscription has changed in
+    /// the meantime, the member rejoins instead.
     fn apply_assignment_when_topics_known(
         &mut self,
         assignment: Vec<NamedPartition>,
@@ -242,9 +287,12 @@ impl KafkaConsumer {
             self.classic().into_iter().for_each(ClassicMembership::request_rejoin);
             return;
         }
-        let is_unknown = assignment.iter().any(|named_partition| self.metadata.id_of(&named_partition.topic).is_none());
+        let is_unknown = assignment
+            .iter()
+            .any(|named_partition| self.metadata.id_of(&named_partition.topic).is_none());
         let version = self.metadata.version();
-        if is_unknown && metadata_version.is_none_or(|metadata_version| metadata_version == version) {
+        if is_unknown && metadata_version.is_none_or(|metadata_version| metadata_version == version)
+        {
             assignment.iter().for_each(|named_partition| {
                 self.metadata.topic_index(&named_partition.topic);
             });
@@ -257,13 +305,14 @@ impl KafkaConsumer {
         let owned = self.owned_names();
         let has_revoked = owned.iter().any(|named_partition| !assignment.contains(named_partition));
         let to_revoke = self.local_ids_where(|assigned| {
-            self.name_of(assigned).is_none_or(|named_partition| !assignment.contains(&named_partition))
+            self.name_of(assigned)
+                .is_none_or(|named_partition| !assignment.contains(&named_partition))
         });
         if !self.may_revoke(&to_revoke) {
             return;
         }
-        // Revoke the old partitions before adding the new partitions, because a rebalance listener that keeps per-partition state
-        // relies on this order.
+        // Revoke the old partitions before adding the new partitions, because a rebalance listener
+        // that keeps per-partition state relies on this order.
         self.release(&to_revoke, RemovalReason::Revoked, cx);
         self.add_assigned(&assignment, cx);
         self.schedule_auto_commit(cx);
@@ -283,7 +332,11 @@ impl KafkaConsumer {
             RecoveryAction::BackOff(failures) => self.back_off_membership(failures, cx),
             RecoveryAction::Lost(member, code) => {
                 if let Some(group) = &self.group {
-                    cx.emit(ClientFact::MembershipLost { group: group.identity.group.clone(), member, code });
+                    cx.emit(ClientFact::MembershipLost {
+                        group: group.identity.group.clone(),
+                        member,
+                        code,
+                    });
                 }
             }
             RecoveryAction::Fail(code) => self.fail_membership(code, cx),
@@ -293,21 +346,38 @@ impl KafkaConsumer {
     /// Backs off before the next JoinGroup or heartbeat.
     pub(super) fn back_off_membership(&mut self, failures: u32, cx: &mut Context<'_>) {
         let delay = self.backoff.delay_after(failures, RetryKind::Membership, cx);
-        self.timers.set(ClientTimer::Group(GroupTimer::Rejoin), cx.mono().plus(delay), cx.causal_context());
+        self.timers.set(
+            ClientTimer::Group(GroupTimer::Rejoin),
+            cx.mono().plus(delay),
+            cx.causal_context(),
+        );
     }
 
     /// Starts the heartbeat timer and the session timer.
     fn start_heartbeat_timers(&mut self, cx: &mut Context<'_>) {
         let (now, config) = (cx.timer_start(), &self.setup.config);
-        self.timers.set(ClientTimer::Group(GroupTimer::Heartbeat), now.plus(config.heartbeat_interval), cx.causal_context());
-        self.timers.set(ClientTimer::Group(GroupTimer::Session), now.plus(config.session_timeout), cx.causal_context());
+        self.timers.set(
+            ClientTimer::Group(GroupTimer::Heartbeat),
+            now.plus(config.heartbeat_interval),
+            cx.causal_context(),
+        );
+        self.timers.set(
+            ClientTimer::Group(GroupTimer::Session),
+            now.plus(config.session_timeout),
+            cx.causal_context(),
+        );
     }
 
-    /// Restarts the session timer, so that a new coordinator has the full session timeout to respond.
+    /// Restarts the session timer, so that a new coordinator has the full session timeout to
+    /// respond.
     pub(super) fn restart_session_timer(&mut self, cx: &mut Context<'_>) {
         let session = self.setup.config.session_timeout;
         if self.classic().is_some_and(|member| member.should_heartbeat()) {
-            self.timers.set(ClientTimer::Group(GroupTimer::Session), cx.timer_start().plus(session), cx.causal_context());
+            self.timers.set(
+                ClientTimer::Group(GroupTimer::Session),
+                cx.timer_start().plus(session),
+                cx.causal_context(),
+            );
         }
     }
 
@@ -317,15 +387,24 @@ impl KafkaConsumer {
         if self.timers.due(&timer).is_some() {
             return;
         }
-        let Some(group) = self.group.as_mut().filter(|group| group.available_coordinator().is_some()) else { return };
+        let Some(group) =
+            self.group.as_mut().filter(|group| group.available_coordinator().is_some())
+        else {
+            return;
+        };
         let ProtocolMember::Classic(member) = &group.member else { return };
         if !member.should_heartbeat() || member.is_heartbeat_in_flight {
             return;
         }
         let request = member.heartbeat(&group.identity);
         let sent_request = GroupRequest::Heartbeat(member.member_epoch());
-        // The heartbeat interval starts when the request is sent, not when the response arrives (`Heartbeat.sentHeartbeat`).
-        self.timers.set(timer, cx.timer_start().plus(self.setup.config.heartbeat_interval), cx.causal_context());
+        // The heartbeat interval starts when the request is sent, not when the response arrives
+        // (`Heartbeat.sentHeartbeat`).
+        self.timers.set(
+            timer,
+            cx.timer_start().plus(self.setup.config.heartbeat_interval),
+            cx.causal_context(),
+        );
         let timeout = self.setup.config.request_timeout;
         let is_sent = self.send_to_coordinator(request.into(), sent_request, timeout, cx);
         if let Some(member) = self.classic() {
@@ -347,7 +426,11 @@ impl KafkaConsumer {
         let is_current = *sent == member.member_epoch() && member.should_heartbeat();
         match error {
             None if is_current => {
-                self.timers.set(ClientTimer::Group(GroupTimer::Session), cx.timer_start().plus(session), cx.causal_context());
+                self.timers.set(
+                    ClientTimer::Group(GroupTimer::Session),
+                    cx.timer_start().plus(session),
+                    cx.causal_context(),
+                );
             }
             Some(ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable) => {
                 // Retry soon, so that the new coordinator learns quickly that the member is alive.
@@ -365,18 +448,32 @@ impl KafkaConsumer {
         self.timers.set(ClientTimer::Group(GroupTimer::Heartbeat), retry_at, cx.causal_context());
     }
 
-    /// Handles a membership error from the coordinator. The error is ignored if the member ID or generation has changed since the
-    /// request was sent.
-    pub(super) fn handle_fenced_member(&mut self, sent: &MemberEpoch, code: ErrorCode, cx: &mut Context<'_>) {
-        let Some(action) = self.classic().map(|member| member.handle_member_error(sent, code)) else { return };
+    /// Handles a membership error from the coordinator. The error is ignored if the member ID or
+    /// generation has changed since the request was sent.
+    pub(super) fn handle_fenced_member(
+        &mut self,
+        sent: &MemberEpoch,
+        code: ErrorCode,
+        cx: &mut Context<'_>,
+    ) {
+        let Some(action) = self.classic().map(|member| member.handle_member_error(sent, code))
+        else {
+            return;
+        };
         self.apply_recovery_action(action, cx);
     }
 
-    /// Handles a JoinGroup, SyncGroup or Heartbeat request that was lost when its connection closed.
-    pub(super) fn handle_lost_classic_request(&mut self, sent_request: &GroupRequest, cx: &mut Context<'_>) {
+    /// Handles a JoinGroup, SyncGroup or Heartbeat request that was lost when its connection
+    /// closed.
+    pub(super) fn handle_lost_classic_request(
+        &mut self,
+        sent_request: &GroupRequest,
+        cx: &mut Context<'_>,
+    ) {
         let Some(member) = self.classic() else { return };
         match sent_request {
-            // The coordinator may have processed the lost request. Rejoining with the same member ID supersedes the first attempt.
+            // The coordinator may have processed the lost request. Rejoining with the same member
+            // ID supersedes the first attempt.
             GroupRequest::Join if member.state == JoinState::Joining => member.request_rejoin(),
             GroupRequest::Sync(_) if member.state == JoinState::Syncing => member.request_rejoin(),
             GroupRequest::Heartbeat(..) => {
@@ -391,12 +488,18 @@ impl KafkaConsumer {
     pub(super) fn handle_session_timeout(&mut self, cx: &mut Context<'_>) {
         let session = self.setup.config.session_timeout;
         let Some(group) = self.group.as_ref() else { return };
-        let is_alive = matches!(&group.member, ProtocolMember::Classic(member) if member.should_heartbeat());
+        let is_alive =
+            matches!(&group.member, ProtocolMember::Classic(member) if member.should_heartbeat());
         if !is_alive {
             return;
         }
-        // Restart the session timer before closing the connection, so that the next coordinator also gets the full session timeout.
-        self.timers.set(ClientTimer::Group(GroupTimer::Session), cx.timer_start().plus(session), cx.causal_context());
+        // Restart the session timer before closing the connection, so that the next coordinator
+        // also gets the full session timeout.
+        self.timers.set(
+            ClientTimer::Group(GroupTimer::Session),
+            cx.timer_start().plus(session),
+            cx.causal_context(),
+        );
         if let Coordinator::Known(broker) = group.coordinator {
             self.disconnect_coordinator(broker, cx);
         }

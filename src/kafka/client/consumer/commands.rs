@@ -1,9 +1,10 @@
-//! Implements the consumer calls other than poll and commit, such as subscribe, assign, seek, pause and unsubscribe.
+//! Implements the consumer calls other than poll and commit, such as subscribe, assign, seek, pause
+//! and unsubscribe.
 //!
 //! Source: Kafka's `Consumer` interface.
 //!
-//! Kafka differs: in Kafka, a subscribed consumer must unsubscribe before it calls `assign`. In the simulator, `assign`
-//! unsubscribes automatically.
+//! Kafka differs: in Kafka, a subscribed consumer must unsubscribe before it calls `assign`. In the
+//! simulator, `assign` unsubscribes automatically.
 
 use std::sync::Arc;
 
@@ -16,9 +17,13 @@ use tribunal_model::ids::{Offset, TopicPartition};
 use tribunal_model::protocol::NamedPartition;
 
 impl KafkaConsumer {
-    /// Executes a call from the application. The commit and close commands are handled by the calling application, not by this
-    /// method.
-    pub(in crate::client) fn handle_command(&mut self, command: ConsumerCommand, cx: &mut Context<'_>) {
+    /// Executes a call from the application. The commit and close commands are handled by the
+    /// calling application, not by this method.
+    pub(in crate::client) fn handle_command(
+        &mut self,
+        command: ConsumerCommand,
+        cx: &mut Context<'_>,
+    ) {
         match command {
             ConsumerCommand::Subscribe(topics) => self.subscribe(topics, cx),
             ConsumerCommand::SubscribePattern(pattern) => self.subscribe_to_pattern(pattern, cx),
@@ -33,13 +38,16 @@ impl KafkaConsumer {
         }
     }
 
-    /// Replaces the assignment with the given partitions. Partitions that were already assigned keep their positions.
+    /// Replaces the assignment with the given partitions. Partitions that were already assigned
+    /// keep their positions.
     fn assign(&mut self, partitions: &[NamedPartition], cx: &mut Context<'_>) {
         if self.is_subscribed() {
             self.unsubscribe(cx);
         } else if self.is_auto_commit_enabled() {
-            // Commit now, because no rebalance will commit the positions of the removed partitions (`ClassicKafkaConsumer.assign`).
-            // Kafka differs: Kafka's consumer commits during `assign` only if `auto.commit.interval.ms` has elapsed.
+            // Commit now, because no rebalance will commit the positions of the removed partitions
+            // (`ClassicKafkaConsumer.assign`).
+            // Kafka differs: Kafka's consumer commits during `assign` only if
+            // `auto.commit.interval.ms` has elapsed.
             self.commit_positions(CommitWaiter::AutoCommit, cx);
         }
         let is_removed = |named_partition: Option<NamedPartition>| {
@@ -48,12 +56,19 @@ impl KafkaConsumer {
         let removed = self.local_ids_where(|assigned| is_removed(self.name_of(assigned)));
         self.remove(&removed);
         let owned = self.owned_names();
-        for named_partition in partitions.iter().filter(|named_partition| !owned.contains(named_partition)) {
+        for named_partition in
+            partitions.iter().filter(|named_partition| !owned.contains(named_partition))
+        {
             self.add(&named_partition.topic, named_partition.partition, StartFrom::Configured, cx);
         }
     }
 
-    pub(super) fn seek(&mut self, selection: Option<&NamedPartition>, to: SeekTo, cx: &mut Context<'_>) {
+    pub(super) fn seek(
+        &mut self,
+        selection: Option<&NamedPartition>,
+        to: SeekTo,
+        cx: &mut Context<'_>,
+    ) {
         let local_ids = match selection {
             Some(named_partition) => self.find(std::slice::from_ref(named_partition), cx),
             None => self.local_ids_where(|_| true),
@@ -62,16 +77,26 @@ impl KafkaConsumer {
         for local_id in local_ids {
             let Some(assigned) = self.assigned.get_mut(&local_id) else { continue };
             assigned.handle_seek(to, cx);
-            // Attach the current leader to the new position. The position has no leader epoch, so it is not validated.
-            assigned.update_leader(self.metadata.leader(assigned.topic, assigned.index), should_validate);
+            // Attach the current leader to the new position. The position has no leader epoch, so
+            // it is not validated.
+            assigned.update_leader(
+                self.metadata.leader(assigned.topic, assigned.index),
+                should_validate,
+            );
         }
     }
 
     fn pause(&mut self, selection: &[NamedPartition], is_paused: bool, cx: &mut Context<'_>) {
-        let local_ids = if selection.is_empty() { self.local_ids_where(|_| true) } else { self.find(selection, cx) };
+        let local_ids = if selection.is_empty() {
+            self.local_ids_where(|_| true)
+        } else {
+            self.find(selection, cx)
+        };
         let mut changed = Vec::new();
         for local_id in local_ids {
-            let Some(assigned) = self.assigned.get_mut(&local_id).filter(|assigned| assigned.is_paused != is_paused) else {
+            let Some(assigned) =
+                self.assigned.get_mut(&local_id).filter(|assigned| assigned.is_paused != is_paused)
+            else {
                 continue;
             };
             assigned.is_paused = is_paused;
@@ -81,18 +106,30 @@ impl KafkaConsumer {
             return;
         }
         let partitions = Arc::new(changed);
-        cx.emit(if is_paused { ClientFact::PartitionsPaused { partitions } } else { ClientFact::PartitionsResumed { partitions } });
+        cx.emit(if is_paused {
+            ClientFact::PartitionsPaused { partitions }
+        } else {
+            ClientFact::PartitionsResumed { partitions }
+        });
     }
 
-    /// Returns the local IDs of the given partitions. Reports an error for any partition that is not assigned to the consumer
-    /// (Kafka's `IllegalStateException`).
+    /// Returns the local IDs of the given partitions. Reports an error for any partition that is
+    /// not assigned to the consumer (Kafka's `IllegalStateException`).
     fn find(&self, selection: &[NamedPartition], cx: &mut Context<'_>) -> Vec<u32> {
         let mut found = Vec::new();
         for named_partition in selection {
-            let local_ids = self.local_ids_where(|assigned| self.name_of(assigned).as_ref() == Some(named_partition));
-            if let Some(topic) = self.metadata.id_of(&named_partition.topic).filter(|_| local_ids.is_empty()) {
+            let local_ids = self.local_ids_where(|assigned| {
+                self.name_of(assigned).as_ref() == Some(named_partition)
+            });
+            if let Some(topic) =
+                self.metadata.id_of(&named_partition.topic).filter(|_| local_ids.is_empty())
+            {
                 let partition = TopicPartition::new(topic, named_partition.partition);
-                cx.emit(ClientFact::ReadFailed { partition, offset: Offset::ZERO, code: ErrorCode::InvalidRequest });
+                cx.emit(ClientFact::ReadFailed {
+                    partition,
+                    offset: Offset::ZERO,
+                    code: ErrorCode::InvalidRequest,
+                });
             }
             found.extend(local_ids);
         }

@@ -1,19 +1,22 @@
 //! Offset commits. A consumer always commits the offset of the *next* record to read.
 //!
-//! A synchronous commit is retried until it succeeds, fails with a non-retriable error, or times out. A commit by the application
-//! times out after `default.api.timeout.ms`, and a pre-revocation commit times out after the rebalance timeout. An asynchronous
-//! commit is sent only once. If an auto-commit fails with a retriable error, the next auto-commit is scheduled early.
+//! A synchronous commit is retried until it succeeds, fails with a non-retriable error, or times
+//! out. A commit by the application times out after `default.api.timeout.ms`, and a pre-revocation
+//! commit times out after the rebalance timeout. An asynchronous commit is sent only once. If an
+//! auto-commit fails with a retriable error, the next auto-commit is scheduled early.
 //!
-//! Invariant: each CommitInvoked event is followed by exactly one CommitAnswered event, unless the process exits first. A commit
-//! counts as stored only if the coordinator acknowledges it. If a member loses a partition while its pre-revocation commit is
-//! pending, the member drops that partition from the commit. The new owner may already have committed a later offset.
+//! Invariant: each CommitInvoked event is followed by exactly one CommitAnswered event, unless the
+//! process exits first. A commit counts as stored only if the coordinator acknowledges it. If a
+//! member loses a partition while its pre-revocation commit is pending, the member drops that
+//! partition from the commit. The new owner may already have committed a later offset.
 //!
-//! Source: Kafka's `ConsumerCoordinator` (`commitOffsetsSync`, `OffsetCommitResponseHandler`) and `CommitRequestManager`; KIP-211,
-//! KIP-320, KIP-848.
+//! Source: Kafka's `ConsumerCoordinator` (`commitOffsetsSync`, `OffsetCommitResponseHandler`) and
+//! `CommitRequestManager`; KIP-211, KIP-320, KIP-848.
 //!
-//! Kafka differs: when Kafka's consumer retries a pre-revocation commit, it sends the latest positions of all partitions. For the
-//! partitions that the member still owns, the simulator resends the positions from the first attempt, because the application may
-//! still be processing newer records.
+//! Kafka differs: when Kafka's consumer retries a pre-revocation commit, it sends the latest
+//! positions of all partitions. For the partitions that the member still owns, the simulator
+//! resends the positions from the first attempt, because the application may still be processing
+//! newer records.
 
 use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;
@@ -29,25 +32,29 @@ use tribunal_model::context::{ClockJump, ConsumedOffsets, Context};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, CommitFacts, MemberId};
 use tribunal_model::ids::{BrokerId, LeaderEpoch, Offset, TopicPartition};
-use tribunal_model::protocol::{MemberEpoch, NamedPartition, OffsetCommitRequest, OffsetCommitResponse, OffsetToCommit};
+use tribunal_model::protocol::{
+    MemberEpoch, NamedPartition, OffsetCommitRequest, OffsetCommitResponse, OffsetToCommit,
+};
 use tribunal_model::time::{CausalContext, Duration, Instant};
 
-/// Identifies a pending offset commit. The ID is a separate type because the consumer uses plain integers for partitions (the keys
-/// of `KafkaConsumer::assigned`).
+/// Identifies a pending offset commit. The ID is a separate type because the consumer uses plain
+/// integers for partitions (the keys of `KafkaConsumer::assigned`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::client) struct CommitId(u32);
 
-/// The origin of a commit, which determines whether the application or a rebalance waits for the response.
+/// The origin of a commit, which determines whether the application or a rebalance waits for the
+/// response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::client) enum CommitWaiter {
     /// A `commitAsync` call, which does not block.
     Async,
-    /// An auto-commit (`enable.auto.commit`), which does not block. After a retriable error, the next auto-commit is scheduled
-    /// early.
+    /// An auto-commit (`enable.auto.commit`), which does not block. After a retriable error, the
+    /// next auto-commit is scheduled early.
     AutoCommit,
     /// A `commitSync` call, which blocks the application.
     Application,
-    /// The commit that precedes a revocation. The partitions are not revoked until this commit completes.
+    /// The commit that precedes a revocation. The partitions are not revoked until this commit
+    /// completes.
     Member,
 }
 
@@ -74,8 +81,8 @@ struct PositionToCommit {
     leader_epoch: Option<LeaderEpoch>,
 }
 
-/// The partitions of a commit, stored as three parallel lists: the local partition IDs, the offsets to report in events, and the
-/// entries of the OffsetCommit request.
+/// The partitions of a commit, stored as three parallel lists: the local partition IDs, the offsets
+/// to report in events, and the entries of the OffsetCommit request.
 #[derive(Default)]
 struct CommittedPartitions {
     local_ids: Vec<u32>,
@@ -94,7 +101,8 @@ pub(super) struct Commits {
 }
 
 impl Commits {
-    /// Returns whether a commit is waiting to be sent, in which case the consumer needs a coordinator.
+    /// Returns whether a commit is waiting to be sent, in which case the consumer needs a
+    /// coordinator.
     pub(super) fn is_waiting(&self) -> bool {
         self.pending.values().any(|commit| !commit.is_in_flight)
     }
@@ -116,7 +124,8 @@ impl Commits {
 impl PendingCommit {
     /// Removes the partitions that are no longer assigned to the consumer.
     fn retain_partitions(&mut self, is_assigned: impl Fn(u32) -> bool) {
-        let retain_mask: Vec<bool> = self.local_ids.iter().map(|local_id| is_assigned(*local_id)).collect();
+        let retain_mask: Vec<bool> =
+            self.local_ids.iter().map(|local_id| is_assigned(*local_id)).collect();
         if retain_mask.iter().all(|is_kept| *is_kept) {
             return;
         }
@@ -138,8 +147,8 @@ impl KafkaConsumer {
         if !self.is_auto_commit_enabled() || self.timers.due(&timer).is_some() {
             return;
         }
-        // The coordinator would reject a commit during a rebalance. Skipping the auto-commit is safe, because the member commits
-        // its offsets before it revokes partitions.
+        // The coordinator would reject a commit during a rebalance. Skipping the auto-commit is
+        // safe, because the member commits its offsets before it revokes partitions.
         if self.may_commit().is_ok() {
             self.commit_positions(CommitWaiter::AutoCommit, cx);
         }
@@ -161,14 +170,18 @@ impl KafkaConsumer {
         }
     }
 
-    /// Commits the position of every partition that has a valid position. Returns the commit's ID, or `None` if there is no commit
-    /// to wait for.
-    pub(in crate::client) fn commit_positions(&mut self, waiter: CommitWaiter, cx: &mut Context<'_>) -> Option<CommitId> {
+    /// Commits the position of every partition that has a valid position. Returns the commit's ID,
+    /// or `None` if there is no commit to wait for.
+    pub(in crate::client) fn commit_positions(
+        &mut self,
+        waiter: CommitWaiter,
+        cx: &mut Context<'_>,
+    ) -> Option<CommitId> {
         let mut partitions = Vec::new();
         for (local_id, assigned) in &self.assigned {
             if self.notifications.is_some() {
-                // A user program's consumer commits its stored offsets instead of its positions, and skips offsets that are already
-                // committed.
+                // A user program's consumer commits its stored offsets instead of its positions,
+                // and skips offsets that are already committed.
                 let stored = assigned.uncommitted();
                 let position = |stored: &StoredPosition| PositionToCommit {
                     local_id: *local_id,
@@ -178,8 +191,8 @@ impl KafkaConsumer {
                 partitions.extend(stored.map(position));
                 continue;
             }
-            // Skip a position that is being validated, because it may be beyond the end of the leader's log (Kafka's
-            // `allConsumed`).
+            // Skip a position that is being validated, because it may be beyond the end of the
+            // leader's log (Kafka's `allConsumed`).
             let FetchState::Fetching(position) = assigned.state else { continue };
             let (offset, leader_epoch) = (position.offset, position.offset_epoch);
             partitions.push(PositionToCommit { local_id: *local_id, offset, leader_epoch });
@@ -190,8 +203,14 @@ impl KafkaConsumer {
     /// Returns the offsets that a user program has stored but not yet committed.
     pub(in crate::client) fn stored_offsets(&self) -> Vec<OffsetToCommit> {
         let stored = |assigned: &AssignedPartition| {
-            let StoredPosition { offset, leader_epoch, metadata, .. } = assigned.uncommitted()?.clone();
-            Some(OffsetToCommit { partition: self.name_of(assigned)?, offset, leader_epoch, metadata })
+            let StoredPosition { offset, leader_epoch, metadata, .. } =
+                assigned.uncommitted()?.clone();
+            Some(OffsetToCommit {
+                partition: self.name_of(assigned)?,
+                offset,
+                leader_epoch,
+                metadata,
+            })
         };
         self.assigned.values().filter_map(stored).collect()
     }
@@ -200,10 +219,12 @@ impl KafkaConsumer {
         !self.commits.pending.is_empty()
     }
 
-    /// Stores offsets for the next commit, ignoring partitions that are not assigned to the consumer.
+    /// Stores offsets for the next commit, ignoring partitions that are not assigned to the
+    /// consumer.
     pub(in crate::client) fn store(&mut self, offsets: &[OffsetToCommit]) {
         for OffsetToCommit { partition, offset, leader_epoch, metadata } in offsets {
-            let local_ids = self.local_ids_where(|assigned| self.name_of(assigned).as_ref() == Some(partition));
+            let local_ids =
+                self.local_ids_where(|assigned| self.name_of(assigned).as_ref() == Some(partition));
             for local_id in local_ids {
                 let Some(assigned) = self.assigned.get_mut(&local_id) else { continue };
                 assigned.stored = Some(StoredPosition {
@@ -216,8 +237,8 @@ impl KafkaConsumer {
         }
     }
 
-    /// Commits the given offsets, even for partitions that are not assigned to the consumer. Returns an error if the commit cannot
-    /// be started.
+    /// Commits the given offsets, even for partitions that are not assigned to the consumer.
+    /// Returns an error if the commit cannot be started.
     pub(in crate::client) fn commit_offsets(
         &mut self,
         offsets: Vec<OffsetToCommit>,
@@ -227,11 +248,20 @@ impl KafkaConsumer {
         let mut to_commit = CommittedPartitions::default();
         for offset in offsets {
             let OffsetToCommit { partition: named_partition, .. } = &offset;
-            let local_id =
-                self.local_ids_where(|assigned| self.name_of(assigned).as_ref() == Some(named_partition)).first().copied();
-            let topic = self.metadata.id_of(&named_partition.topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+            let local_id = self
+                .local_ids_where(|assigned| {
+                    self.name_of(assigned).as_ref() == Some(named_partition)
+                })
+                .first()
+                .copied();
+            let topic = self
+                .metadata
+                .id_of(&named_partition.topic)
+                .ok_or(ErrorCode::UnknownTopicOrPartition)?;
             to_commit.local_ids.push(local_id.unwrap_or(NOT_ASSIGNED));
-            to_commit.offsets.push((TopicPartition::new(topic, named_partition.partition), offset.offset));
+            to_commit
+                .offsets
+                .push((TopicPartition::new(topic, named_partition.partition), offset.offset));
             to_commit.partitions.push(offset);
         }
         self.invoke_commit(to_commit, waiter, cx)
@@ -240,22 +270,38 @@ impl KafkaConsumer {
     /// Returns the current partition positions for a transactional offset commit.
     pub(super) fn positions_to_commit(&self) -> Vec<OffsetToCommit> {
         let position = |assigned: &AssignedPartition| {
-            // Include positions that are being validated, because the transaction already contains the output for their records.
-            let (FetchState::Fetching(position) | FetchState::Validating(position)) = assigned.state else { return None };
-            let partition = NamedPartition { topic: self.metadata.name(assigned.topic)?.to_owned(), partition: assigned.index };
+            // Include positions that are being validated, because the transaction already contains
+            // the output for their records.
+            let (FetchState::Fetching(position) | FetchState::Validating(position)) =
+                assigned.state
+            else {
+                return None;
+            };
+            let partition = NamedPartition {
+                topic: self.metadata.name(assigned.topic)?.to_owned(),
+                partition: assigned.index,
+            };
             let (offset, leader_epoch) = (position.offset, position.offset_epoch);
             Some(OffsetToCommit { partition, offset, leader_epoch, metadata: String::new() })
         };
         self.assigned.values().filter_map(position).collect()
     }
 
-    /// Returns the positions after a poll, together with the generation in which the poll returned its records. If the member loses
-    /// its partitions while processing the records, the transaction must not commit their offsets under a later generation.
+    /// Returns the positions after a poll, together with the generation in which the poll returned
+    /// its records. If the member loses its partitions while processing the records, the
+    /// transaction must not commit their offsets under a later generation.
     pub(in crate::client) fn consumed_offsets(&self) -> ConsumedOffsets {
         let Some(group) = &self.group else { return ConsumedOffsets::default() };
-        let MemberEpoch { member, epoch } = group.joined.clone().unwrap_or_else(|| group.member_epoch());
+        let MemberEpoch { member, epoch } =
+            group.joined.clone().unwrap_or_else(|| group.member_epoch());
         let (id, instance) = (group.identity.group.clone(), group.identity.instance.clone());
-        ConsumedOffsets { group: id, epoch, member, instance, partitions: self.positions_to_commit() }
+        ConsumedOffsets {
+            group: id,
+            epoch,
+            member,
+            instance,
+            partitions: self.positions_to_commit(),
+        }
     }
 
     /// Synchronously commits a single offset for one partition.
@@ -266,18 +312,32 @@ impl KafkaConsumer {
         epoch: LeaderEpoch,
         cx: &mut Context<'_>,
     ) -> Option<CommitId> {
-        self.commit(&[PositionToCommit { local_id, offset, leader_epoch: Some(epoch) }], CommitWaiter::Application, cx)
+        self.commit(
+            &[PositionToCommit { local_id, offset, leader_epoch: Some(epoch) }],
+            CommitWaiter::Application,
+            cx,
+        )
     }
 
-    fn commit(&mut self, positions: &[PositionToCommit], waiter: CommitWaiter, cx: &mut Context<'_>) -> Option<CommitId> {
+    fn commit(
+        &mut self,
+        positions: &[PositionToCommit],
+        waiter: CommitWaiter,
+        cx: &mut Context<'_>,
+    ) -> Option<CommitId> {
         let mut to_commit = CommittedPartitions::default();
         for PositionToCommit { local_id, offset, leader_epoch } in positions.iter().copied() {
             let Some(assigned) = self.assigned.get(&local_id) else { continue };
-            let (Some(partition), Some(topic)) = (assigned.partition, self.metadata.name(assigned.topic)) else { continue };
+            let (Some(partition), Some(topic)) =
+                (assigned.partition, self.metadata.name(assigned.topic))
+            else {
+                continue;
+            };
             to_commit.local_ids.push(local_id);
             to_commit.offsets.push((partition, offset));
             let partition = NamedPartition { topic: topic.to_owned(), partition: assigned.index };
-            let metadata = assigned.stored.as_ref().map(|stored| stored.metadata.clone()).unwrap_or_default();
+            let metadata =
+                assigned.stored.as_ref().map(|stored| stored.metadata.clone()).unwrap_or_default();
             to_commit.partitions.push(OffsetToCommit { partition, offset, leader_epoch, metadata });
         }
         if to_commit.partitions.is_empty() {
@@ -296,7 +356,8 @@ impl KafkaConsumer {
         let group = self.group.as_ref().ok_or(ErrorCode::InvalidGroupId)?;
         let CommittedPartitions { local_ids, offsets, partitions } = to_commit;
         let MemberEpoch { member, epoch } = group.member_epoch();
-        let details = Arc::new(CommitFacts { group: group.identity.group.clone(), member, epoch, offsets });
+        let details =
+            Arc::new(CommitFacts { group: group.identity.group.clone(), member, epoch, offsets });
         cx.emit(ClientFact::CommitInvoked { commit: details.clone() });
         if let Err(code) = self.may_commit() {
             cx.emit(ClientFact::CommitAnswered { commit: details, code: Some(code) });
@@ -324,29 +385,38 @@ impl KafkaConsumer {
     fn commit_timeout(&self, waiter: CommitWaiter) -> Duration {
         let config = &self.setup.config;
         match waiter {
-            CommitWaiter::Async | CommitWaiter::AutoCommit | CommitWaiter::Application => config.default_api_timeout,
+            CommitWaiter::Async | CommitWaiter::AutoCommit | CommitWaiter::Application => {
+                config.default_api_timeout
+            }
             CommitWaiter::Member => config.max_poll_interval,
         }
     }
 
-    /// Returns an error if the consumer cannot commit now. A commit fails immediately during a rebalance (Kafka's
-    /// `generationIfStable`) or after the consumer has lost its group membership.
+    /// Returns an error if the consumer cannot commit now. A commit fails immediately during a
+    /// rebalance (Kafka's `generationIfStable`) or after the consumer has lost its group
+    /// membership.
     pub(super) fn may_commit(&self) -> Result<(), ErrorCode> {
-        let Some(group) = self.group.as_ref().filter(|_| self.is_subscribed()) else { return Ok(()) };
+        let Some(group) = self.group.as_ref().filter(|_| self.is_subscribed()) else {
+            return Ok(());
+        };
         match &group.member {
             ProtocolMember::Classic(member) => match member.state {
                 JoinState::Stable => Ok(()),
-                // A service commits in its rebalance listener, which a cooperative member calls after the group has become stable.
+                // A service commits in its rebalance listener, which a cooperative member calls
+                // after the group has become stable.
                 JoinState::Synced(..) if self.notifications.is_some() => Ok(()),
-                JoinState::Joining | JoinState::Assigning(..) | JoinState::Syncing | JoinState::Synced(..) => {
-                    Err(ErrorCode::RebalanceInProgress)
-                }
+                JoinState::Joining
+                | JoinState::Assigning(..)
+                | JoinState::Syncing
+                | JoinState::Synced(..) => Err(ErrorCode::RebalanceInProgress),
                 JoinState::Unjoined | JoinState::Failed => Err(ErrorCode::UnknownMemberId),
             },
-            // The consumer protocol has no group-wide generation, so a member may commit while it reconciles its assignment
-            // (KIP-848).
+            // The consumer protocol has no group-wide generation, so a member may commit while it
+            // reconciles its assignment (KIP-848).
             ProtocolMember::Consumer(member) => match member.state {
-                MembershipState::Reconciling | MembershipState::Acknowledging | MembershipState::Stable => Ok(()),
+                MembershipState::Reconciling
+                | MembershipState::Acknowledging
+                | MembershipState::Stable => Ok(()),
                 MembershipState::Joining
                 | MembershipState::Unsubscribed
                 | MembershipState::Fenced
@@ -359,9 +429,12 @@ impl KafkaConsumer {
     /// Removes lost partitions from the pre-revocation commits that have not been sent yet.
     fn drop_lost_partitions(&mut self, cx: &mut Context<'_>) {
         let assigned = &self.assigned;
-        let is_waiting_member_commit = |commit: &PendingCommit| commit.waiter == CommitWaiter::Member && !commit.is_in_flight;
+        let is_waiting_member_commit =
+            |commit: &PendingCommit| commit.waiter == CommitWaiter::Member && !commit.is_in_flight;
         let mut empty = Vec::new();
-        for (id, commit) in self.commits.pending.iter_mut().filter(|(_, commit)| is_waiting_member_commit(commit)) {
+        for (id, commit) in
+            self.commits.pending.iter_mut().filter(|(_, commit)| is_waiting_member_commit(commit))
+        {
             commit.retain_partitions(|local_id| assigned.contains_key(&local_id));
             if commit.partitions.is_empty() {
                 empty.push(*id);
@@ -374,25 +447,45 @@ impl KafkaConsumer {
 
     /// Returns whether an unsent commit includes a partition that the consumer has since revoked.
     pub(super) fn has_commit_for_revoked_partition(&self) -> bool {
-        let mut unsent =
-            self.commits.pending.values().filter(|commit| !commit.is_in_flight && commit.waiter != CommitWaiter::Member);
-        unsent.any(|commit| commit.local_ids.iter().any(|local_id| !self.assigned.contains_key(local_id)))
+        let mut unsent = self
+            .commits
+            .pending
+            .values()
+            .filter(|commit| !commit.is_in_flight && commit.waiter != CommitWaiter::Member);
+        unsent.any(|commit| {
+            commit.local_ids.iter().any(|local_id| !self.assigned.contains_key(local_id))
+        })
     }
 
     /// Sends the commits that are due, using the current member ID and epoch.
     pub(super) fn send_commits(&mut self, cx: &mut Context<'_>) {
         self.drop_lost_partitions(cx);
-        let Some(group) = self.group.as_mut().filter(|group| group.available_coordinator().is_some()) else { return };
+        let Some(group) =
+            self.group.as_mut().filter(|group| group.available_coordinator().is_some())
+        else {
+            return;
+        };
         let MemberEpoch { member, epoch } = group.member_epoch();
         let (group_id, instance) = (group.identity.group.clone(), group.identity.instance.clone());
         let is_due = |commit: &PendingCommit| !commit.is_in_flight && !commit.is_backing_off;
-        let due: Vec<CommitId> = self.commits.pending.iter().filter(|(_, commit)| is_due(commit)).map(|(id, _)| *id).collect();
-        // If a classic member leaves the group after starting a commit, it no longer has a member ID. If the group is empty, the
-        // coordinator would mistake the sender for a standalone consumer and accept the stale offsets. The commit therefore fails
-        // locally, as in Kafka's `ConsumerCoordinator.sendOffsetCommitRequest`.
-        let has_left = matches!(&group.member, ProtocolMember::Classic(member) if member.state == JoinState::Unjoined);
+        let due: Vec<CommitId> = self
+            .commits
+            .pending
+            .iter()
+            .filter(|(_, commit)| is_due(commit))
+            .map(|(id, _)| *id)
+            .collect();
+        // If a classic member leaves the group after starting a commit, it no longer has a member
+        // ID. If the group is empty, the coordinator would mistake the sender for a standalone
+        // consumer and accept the stale offsets. The commit therefore fails locally, as in Kafka's
+        // `ConsumerCoordinator.sendOffsetCommitRequest`.
+        let has_left = matches!(
+            &group.member,
+            ProtocolMember::Classic(member) if member.state == JoinState::Unjoined
+        );
         if has_left && self.is_subscribed() {
-            due.into_iter().for_each(|id| self.complete_commit(id, Some(ErrorCode::UnknownMemberId), cx));
+            due.into_iter()
+                .for_each(|id| self.complete_commit(id, Some(ErrorCode::UnknownMemberId), cx));
             return;
         }
         for id in due {
@@ -421,21 +514,22 @@ impl KafkaConsumer {
         response: &OffsetCommitResponse,
         cx: &mut Context<'_>,
     ) {
-        // An error for any partition fails the whole commit. A retry resends all partitions, which is harmless because the offsets
-        // are unchanged.
+        // An error for any partition fails the whole commit. A retry resends all partitions, which
+        // is harmless because the offsets are unchanged.
         let Some(code) = response.partitions.iter().find_map(|(_, error)| *error) else {
             self.complete_commit(id, None, cx);
             return;
         };
-        let sent = self
-            .commits
-            .pending
-            .get(&id)
-            .map(|commit| MemberEpoch { member: commit.details.member.clone(), epoch: commit.details.epoch });
+        let sent = self.commits.pending.get(&id).map(|commit| MemberEpoch {
+            member: commit.details.member.clone(),
+            epoch: commit.details.epoch,
+        });
         match code {
-            // Kafka also rediscovers the coordinator after a timeout, because the broker may have lost the coordinator role and be
-            // unable to replicate the commit.
-            ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable | ErrorCode::RequestTimedOut => {
+            // Kafka also rediscovers the coordinator after a timeout, because the broker may have
+            // lost the coordinator role and be unable to replicate the commit.
+            ErrorCode::NotCoordinator
+            | ErrorCode::CoordinatorNotAvailable
+            | ErrorCode::RequestTimedOut => {
                 self.handle_not_coordinator(from, cx);
             }
             ErrorCode::RebalanceInProgress
@@ -452,18 +546,27 @@ impl KafkaConsumer {
         self.retry_or_fail_commit(id, code, cx);
     }
 
-    /// Handles a commit that failed or whose response was lost. Retries the commit if it is synchronous and the error is retriable.
-    pub(super) fn retry_or_fail_commit(&mut self, id: CommitId, code: ErrorCode, cx: &mut Context<'_>) {
+    /// Handles a commit that failed or whose response was lost. Retries the commit if it is
+    /// synchronous and the error is retriable.
+    pub(super) fn retry_or_fail_commit(
+        &mut self,
+        id: CommitId,
+        code: ErrorCode,
+        cx: &mut Context<'_>,
+    ) {
         let backoff = self.backoff;
         let uses_consumer_protocol = self.consumer_member().is_some();
         let Some(commit) = self.commits.pending.get_mut(&id) else { return };
-        // Under the consumer protocol, a member does not retry its pre-revocation commit if the topic was deleted. If the topic
-        // were recreated, a retry could commit the old position and make the group skip the new topic's first records.
-        let is_deleted =
-            code == ErrorCode::UnknownTopicOrPartition && commit.waiter == CommitWaiter::Member && uses_consumer_protocol;
-        // STALE_MEMBER_EPOCH means that the epoch was bumped while the commit was in flight. The retry uses the new epoch, unless
-        // the member was fenced (`CommitRequestManager`).
-        let is_retriable = (code.is_retriable() || code == ErrorCode::StaleMemberEpoch) && !is_deleted;
+        // Under the consumer protocol, a member does not retry its pre-revocation commit if the
+        // topic was deleted. If the topic were recreated, a retry could commit the old position and
+        // make the group skip the new topic's first records.
+        let is_deleted = code == ErrorCode::UnknownTopicOrPartition
+            && commit.waiter == CommitWaiter::Member
+            && uses_consumer_protocol;
+        // STALE_MEMBER_EPOCH means that the epoch was bumped while the commit was in flight. The
+        // retry uses the new epoch, unless the member was fenced (`CommitRequestManager`).
+        let is_retriable =
+            (code.is_retriable() || code == ErrorCode::StaleMemberEpoch) && !is_deleted;
         let is_awaited = matches!(commit.waiter, CommitWaiter::Application | CommitWaiter::Member);
         if !is_awaited || !is_retriable || cx.mono() >= commit.deadline {
             self.complete_commit(id, Some(code), cx);
@@ -472,35 +575,50 @@ impl KafkaConsumer {
         commit.is_in_flight = false;
         commit.is_backing_off = true;
         commit.failures = commit.failures.saturating_add(1);
-        // A classic member uses a fixed backoff to retry its pre-rebalance commit (`ConsumerCoordinator.onJoinPrepare`). With
-        // exponential backoff, a late retry could succeed against a recreated topic with the same name.
+        // A classic member uses a fixed backoff to retry its pre-rebalance commit
+        // (`ConsumerCoordinator.onJoinPrepare`). With exponential backoff, a late retry could
+        // succeed against a recreated topic with the same name.
         let uses_fixed_backoff = commit.waiter == CommitWaiter::Member && !uses_consumer_protocol;
         let delay = if uses_fixed_backoff {
             self.setup.config.retry_backoff
         } else {
             backoff.delay_after(commit.failures, RetryKind::Commit, cx)
         };
-        self.timers.set(ClientTimer::Group(GroupTimer::Commit), cx.mono().plus(delay), cx.causal_context());
+        self.timers.set(
+            ClientTimer::Group(GroupTimer::Commit),
+            cx.mono().plus(delay),
+            cx.causal_context(),
+        );
         self.update_commit_timer(cx);
     }
 
-    /// Fails the commits that have timed out, although the coordinator may still have stored their offsets.
+    /// Fails the commits that have timed out, although the coordinator may still have stored their
+    /// offsets.
     pub(super) fn time_out_commits(&mut self, code: ErrorCode, cx: &mut Context<'_>) {
         let now = cx.mono();
         // An in-flight commit completes only when its response arrives or its connection closes.
         let is_expired = |commit: &PendingCommit| !commit.is_in_flight && commit.deadline <= now;
-        let expired: Vec<CommitId> =
-            self.commits.pending.iter().filter(|(_, commit)| is_expired(commit)).map(|(id, _)| *id).collect();
+        let expired: Vec<CommitId> = self
+            .commits
+            .pending
+            .iter()
+            .filter(|(_, commit)| is_expired(commit))
+            .map(|(id, _)| *id)
+            .collect();
         for id in expired {
             self.complete_commit(id, Some(code), cx);
         }
         self.update_commit_timer(cx);
     }
 
-    /// Fails all pending commits, because the process is exiting and will not receive their responses.
+    /// Fails all pending commits, because the process is exiting and will not receive their
+    /// responses.
     pub(super) fn abandon_commits(&mut self, cx: &mut Context<'_>) {
         for commit in std::mem::take(&mut self.commits.pending).into_values() {
-            cx.emit(ClientFact::CommitAnswered { commit: commit.details, code: Some(ErrorCode::NetworkException) });
+            cx.emit(ClientFact::CommitAnswered {
+                commit: commit.details,
+                code: Some(ErrorCode::NetworkException),
+            });
         }
         self.update_commit_timer(cx);
     }
@@ -515,12 +633,14 @@ impl KafkaConsumer {
             CommitWaiter::AutoCommit if code.is_some_and(ErrorCode::is_retriable) => {
                 self.schedule_auto_commit_in(self.setup.config.retry_backoff, cx);
             }
-            // If a revocation is waiting for this commit, the consumer checks the commit's result during the next poll.
+            // If a revocation is waiting for this commit, the consumer checks the commit's result
+            // during the next poll.
             CommitWaiter::Async | CommitWaiter::AutoCommit | CommitWaiter::Member => {}
         }
     }
 
-    /// Marks a user program's stored offsets as committed, and notifies the program of the result if the commit was asynchronous.
+    /// Marks a user program's stored offsets as committed, and notifies the program of the result
+    /// if the commit was asynchronous.
     fn notify_commit(&mut self, commit: &PendingCommit, code: Option<ErrorCode>) {
         if self.notifications.is_none() {
             return;
@@ -530,14 +650,23 @@ impl KafkaConsumer {
             if code.is_none() {
                 assigned.service.committed = Some(committed.offset);
             }
-            if let Some(stored) = assigned.stored.as_mut().filter(|stored| stored.offset == committed.offset) {
+            if let Some(stored) =
+                assigned.stored.as_mut().filter(|stored| stored.offset == committed.offset)
+            {
                 stored.is_forced &= code.is_some();
             }
         }
         let is_hidden = commit.waiter == CommitWaiter::Async
-            && self.notifications.as_ref().is_some_and(|notifications| notifications.hides_async_commits);
+            && self
+                .notifications
+                .as_ref()
+                .is_some_and(|notifications| notifications.hides_async_commits);
         if commit.waiter != CommitWaiter::Application && !is_hidden {
-            let offsets = commit.partitions.iter().map(|committed| (committed.partition.clone(), committed.offset)).collect();
+            let offsets = commit
+                .partitions
+                .iter()
+                .map(|committed| (committed.partition.clone(), committed.offset))
+                .collect();
             self.notify(|| ConsumerNotification::Committed(offsets, code));
         }
     }

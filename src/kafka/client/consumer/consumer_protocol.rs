@@ -1,18 +1,21 @@
-//! Drives a consumer through the consumer group protocol (KIP-848). Heartbeats report the member's subscription and owned
-//! partitions, and their responses carry its target assignment. During a poll, the member reconciles its current assignment with
-//! that target.
+//! Drives a consumer through the consumer group protocol (KIP-848). Heartbeats report the member's
+//! subscription and owned partitions, and their responses carry its target assignment. During a
+//! poll, the member reconciles its current assignment with that target.
 //!
 //! Source: Kafka's `ConsumerMembershipManager` and `ConsumerHeartbeatRequestManager`; KIP-848.
 //!
-//! Kafka differs: in Kafka, a member with a pattern subscription requests metadata for the topic IDs in its assignment. The
-//! simulated member learns the topic names by requesting metadata for all topics.
+//! Kafka differs: in Kafka, a member with a pattern subscription requests metadata for the topic
+//! IDs in its assignment. The simulated member learns the topic names by requesting metadata for
+//! all topics.
 
 use super::KafkaConsumer;
 use super::commits::CommitWaiter;
 use super::rebalance::RemovalReason;
 use crate::client::connection::{ClientTimer, GroupTimer};
 use crate::client::consumer::commits::CommitId;
-use crate::client::membership::consumer_protocol::{ConsumerMember, HeartbeatFields, MembershipState};
+use crate::client::membership::consumer_protocol::{
+    ConsumerMember, HeartbeatFields, MembershipState,
+};
 use crate::client::membership::{GroupRequest, JoinedGroup, ProtocolMember, generate_member_id};
 use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
@@ -31,7 +34,8 @@ impl KafkaConsumer {
     /// Starts joining the group with the member ID that the consumer keeps for its lifetime.
     pub(super) fn begin_joining(&mut self, cx: &Context<'_>) {
         let name = match self.connections.purpose().service_client() {
-            // The consumers of services are named after their `client.id`, which need not be unique.
+            // The consumers of services are named after their `client.id`, which need not be
+            // unique.
             Some(client) => &format!("{}-{}-{client}", self.setup.name, self.setup.process),
             None => &self.setup.name,
         };
@@ -51,18 +55,22 @@ impl KafkaConsumer {
                 self.begin_joining(cx);
             }
             MembershipState::Failed => self.release_all(RemovalReason::Lost, cx),
-            // The last heartbeat did not report the newly assigned partitions as owned, so the coordinator may have reassigned
-            // them. Wait for the next heartbeat response before taking ownership of the new partitions.
+            // The last heartbeat did not report the newly assigned partitions as owned, so the
+            // coordinator may have reassigned them. Wait for the next heartbeat response before
+            // taking ownership of the new partitions.
             MembershipState::Reconciling if member.awaits_target => {}
             MembershipState::Reconciling => self.reconcile(cx),
-            MembershipState::Unsubscribed | MembershipState::Joining | MembershipState::Acknowledging | MembershipState::Stable => {
-            }
+            MembershipState::Unsubscribed
+            | MembershipState::Joining
+            | MembershipState::Acknowledging
+            | MembershipState::Stable => {}
         }
     }
 
-    /// Reconciles the current assignment with the target assignment. If partitions must be revoked, the member first commits their
-    /// offsets, provided that auto-commit is enabled. The member then revokes the old partitions and adds the new partitions.
-    /// Partitions whose topic names are still unknown are added later.
+    /// Reconciles the current assignment with the target assignment. If partitions must be revoked,
+    /// the member first commits their offsets, provided that auto-commit is enabled. The member
+    /// then revokes the old partitions and adds the new partitions. Partitions whose topic names
+    /// are still unknown are added later.
     fn reconcile(&mut self, cx: &mut Context<'_>) {
         let Some(member) = self.consumer_member() else { return };
         let (target, last_commit) = (member.target.clone(), member.last_commit);
@@ -72,19 +80,23 @@ impl KafkaConsumer {
         };
         let assignment: Vec<NamedPartition> = target.iter().filter_map(named_partition).collect();
         let is_pending_revocation = |partition| target.binary_search(&partition).is_err();
-        let to_revoke = self.local_ids_where(|assigned| assigned.partition.is_none_or(is_pending_revocation));
+        let to_revoke =
+            self.local_ids_where(|assigned| assigned.partition.is_none_or(is_pending_revocation));
         if assignment.len() < target.len() {
-            // Request metadata for the unknown topics, but reconcile the partitions of the known topics now
-            // (`findResolvableAssignmentAndTriggerMetadataUpdate`).
+            // Request metadata for the unknown topics, but reconcile the partitions of the known
+            // topics now (`findResolvableAssignmentAndTriggerMetadataUpdate`).
             self.metadata.request_update();
             let owned = self.owned_names();
-            // The member has nothing to reconcile or acknowledge until new metadata arrives (KAFKA-20145).
-            if to_revoke.is_empty() && assignment.iter().all(|named_partition| owned.contains(named_partition)) {
+            // The member has nothing to reconcile or acknowledge until new metadata arrives
+            // (KAFKA-20145).
+            if to_revoke.is_empty()
+                && assignment.iter().all(|named_partition| owned.contains(named_partition))
+            {
                 return;
             }
         }
-        // Mark the partitions as pending revocation before committing, because records polled after the commit would be consumed
-        // twice (KAFKA-16460).
+        // Mark the partitions as pending revocation before committing, because records polled after
+        // the commit would be consumed twice (KAFKA-16460).
         self.mark_pending_revocation(&to_revoke);
         if !self.may_revoke(&to_revoke) {
             return;
@@ -94,7 +106,8 @@ impl KafkaConsumer {
             self.set_member_commit(commit);
         }
         let commit = self.consumer_member().and_then(|member| member.last_commit);
-        // The next owner starts at the committed offset, so the member keeps the partitions until the commit completes.
+        // The next owner starts at the committed offset, so the member keeps the partitions until
+        // the commit completes.
         if commit.is_some_and(|commit| self.commits.is_pending(commit)) {
             return;
         }
@@ -113,27 +126,41 @@ impl KafkaConsumer {
         }
     }
 
-    /// Sends a heartbeat if the heartbeat interval has elapsed or the member needs to send one immediately.
+    /// Sends a heartbeat if the heartbeat interval has elapsed or the member needs to send one
+    /// immediately.
     pub(super) fn send_consumer_heartbeat(&mut self, cx: &mut Context<'_>) {
         let timer = ClientTimer::Group(GroupTimer::Heartbeat);
         let is_backing_off = self.timers.due(&ClientTimer::Group(GroupTimer::Rejoin)).is_some();
         let is_early = self.timers.due(&timer).is_some();
         let is_due = |member: &ConsumerMember| {
-            member.should_heartbeat() && !member.is_heartbeat_in_flight && (!is_early || member.should_heartbeat_now())
+            member.should_heartbeat()
+                && !member.is_heartbeat_in_flight
+                && (!is_early || member.should_heartbeat_now())
         };
-        let is_reachable = self.group.as_ref().is_some_and(|group| group.available_coordinator().is_some());
-        if is_backing_off || !is_reachable || !self.consumer_member().is_some_and(|member| is_due(member)) {
+        let is_reachable =
+            self.group.as_ref().is_some_and(|group| group.available_coordinator().is_some());
+        if is_backing_off
+            || !is_reachable
+            || !self.consumer_member().is_some_and(|member| is_due(member))
+        {
             return;
         }
-        let fields = HeartbeatFields { topics: self.named_topics(), pattern: self.pattern_text(), owned: self.owned() };
-        let Some(JoinedGroup { identity, member: ProtocolMember::Consumer(member), .. }) = self.group.as_deref_mut() else {
+        let fields = HeartbeatFields {
+            topics: self.named_topics(),
+            pattern: self.pattern_text(),
+            owned: self.owned(),
+        };
+        let Some(JoinedGroup { identity, member: ProtocolMember::Consumer(member), .. }) =
+            self.group.as_deref_mut()
+        else {
             return;
         };
         let request = member.heartbeat(identity, fields);
         let interval = member.interval;
         self.timers.set(timer, cx.timer_start().plus(interval), cx.causal_context());
         let timeout = self.setup.config.request_timeout;
-        let is_sent = self.send_to_coordinator(request.into(), GroupRequest::ConsumerHeartbeat, timeout, cx);
+        let is_sent =
+            self.send_to_coordinator(request.into(), GroupRequest::ConsumerHeartbeat, timeout, cx);
         assert!(is_sent, "the coordinator was just checked to be reachable");
     }
 
@@ -158,9 +185,10 @@ impl KafkaConsumer {
         }
         member.failures = 0;
         member.awaits_target = false;
-        // The coordinator sets the heartbeat interval, and a change to the interval restarts the timer
-        // (`AbstractHeartbeatRequestManager`).
-        let has_new_interval = std::mem::replace(&mut member.interval, response.heartbeat_interval) != response.heartbeat_interval;
+        // The coordinator sets the heartbeat interval, and a change to the interval restarts the
+        // timer (`AbstractHeartbeatRequestManager`).
+        let has_new_interval = std::mem::replace(&mut member.interval, response.heartbeat_interval)
+            != response.heartbeat_interval;
         if has_new_interval {
             self.timers.set(
                 ClientTimer::Group(GroupTimer::Heartbeat),
@@ -170,12 +198,15 @@ impl KafkaConsumer {
         }
         let is_new = member.epoch != response.epoch;
         member.epoch = response.epoch;
-        // The coordinator includes the assignment only if it has changed since the last response (KIP-848).
+        // The coordinator includes the assignment only if it has changed since the last response
+        // (KIP-848).
         match &response.assignment {
             Some(target) => {
                 member.set_target(target, &owned);
             }
-            None if member.state == MembershipState::Joining => member.state = MembershipState::Stable,
+            None if member.state == MembershipState::Joining => {
+                member.state = MembershipState::Stable
+            }
             None => {}
         }
         if is_new {
@@ -199,25 +230,31 @@ impl KafkaConsumer {
         self.timers.cancel(ClientTimer::Group(GroupTimer::Heartbeat));
         match code {
             ErrorCode::FencedMemberEpoch | ErrorCode::UnknownMemberId => {
-                let fact = ClientFact::MembershipLost { group: id, member: member.id.clone(), code };
+                let fact =
+                    ClientFact::MembershipLost { group: id, member: member.id.clone(), code };
                 member.state = MembershipState::Fenced;
                 member.epoch = 0;
                 member.last_commit = None;
                 cx.emit(fact);
-                // Kafka differs: in Kafka, a fenced member always rejoins immediately. The simulated member backs off if it is
-                // rejected repeatedly.
+                // Kafka differs: in Kafka, a fenced member always rejoins immediately. The
+                // simulated member backs off if it is rejected repeatedly.
                 if failures > 1 {
                     self.back_off_membership(failures, cx);
                 }
             }
             // Send the next heartbeat as soon as the new coordinator is known, without a backoff.
-            ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable => self.handle_not_coordinator(from, cx),
-            code if code.is_retriable() || code == ErrorCode::UnknownServerError => self.back_off_membership(failures, cx),
+            ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable => {
+                self.handle_not_coordinator(from, cx)
+            }
+            code if code.is_retriable() || code == ErrorCode::UnknownServerError => {
+                self.back_off_membership(failures, cx)
+            }
             code => self.fail_membership(code, cx),
         }
     }
 
-    /// Handles a heartbeat that was lost when its connection closed. The next heartbeat includes all fields.
+    /// Handles a heartbeat that was lost when its connection closed. The next heartbeat includes
+    /// all fields.
     pub(super) fn handle_lost_heartbeat(&mut self, _: &mut Context<'_>) {
         if let Some(member) = self.consumer_member() {
             member.is_heartbeat_in_flight = false;

@@ -1,10 +1,13 @@
-//! Coordinator discovery. A consumer sends FindCoordinator to any broker when it first needs its group coordinator. The consumer
-//! repeats the lookup when it loses the connection or when the broker responds that it is no longer the coordinator.
+//! Coordinator discovery. A consumer sends FindCoordinator to any broker when it first needs its
+//! group coordinator. The consumer repeats the lookup when it loses the connection or when the
+//! broker responds that it is no longer the coordinator.
 //!
-//! Invariant: a classic consumer never keeps a connection to a former coordinator. Otherwise the consumer could later reuse a
-//! connection that had failed silently, and a JoinGroup request on that connection would hang for `max.poll.interval.ms` plus 5 s.
+//! Invariant: a classic consumer never keeps a connection to a former coordinator. Otherwise the
+//! consumer could later reuse a connection that had failed silently, and a JoinGroup request on
+//! that connection would hang for `max.poll.interval.ms` plus 5 s.
 //!
-//! Source: Kafka's `AbstractCoordinator.lookupCoordinator`, `markCoordinatorUnknown` and `CoordinatorRequestManager`.
+//! Source: Kafka's `AbstractCoordinator.lookupCoordinator`, `markCoordinatorUnknown` and
+//! `CoordinatorRequestManager`.
 
 use super::KafkaConsumer;
 use super::dispatch::ConsumerRequest;
@@ -14,37 +17,61 @@ use crate::client::membership::{Coordinator, GroupRequest};
 use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::ids::{BrokerId, ProcessId};
-use tribunal_model::protocol::{CoordinatorType, FindCoordinatorRequest, FindCoordinatorResponse, Request};
+use tribunal_model::protocol::{
+    CoordinatorType, FindCoordinatorRequest, FindCoordinatorResponse, Request,
+};
 use tribunal_model::time::Duration;
 
 impl KafkaConsumer {
-    /// Sends FindCoordinator to any broker, unless the coordinator is already known or the lookup is in flight or backing off.
+    /// Sends FindCoordinator to any broker, unless the coordinator is already known or the lookup
+    /// is in flight or backing off.
     pub(super) fn find_coordinator(&mut self, cx: &mut Context<'_>) {
         let Some(group) = &mut self.group else { return };
-        if group.coordinator != Coordinator::Unknown || self.timers.due(&ClientTimer::Group(GroupTimer::FindCoordinator)).is_some()
+        if group.coordinator != Coordinator::Unknown
+            || self.timers.due(&ClientTimer::Group(GroupTimer::FindCoordinator)).is_some()
         {
             return;
         }
         group.coordinator = Coordinator::Discovering;
-        let request = FindCoordinatorRequest { of: CoordinatorType::Group, groups: vec![group.identity.group.clone()] };
-        // Any broker can handle FindCoordinator, because every broker knows the partition leaders of `__consumer_offsets`.
+        let request = FindCoordinatorRequest {
+            of: CoordinatorType::Group,
+            groups: vec![group.identity.group.clone()],
+        };
+        // Any broker can handle FindCoordinator, because every broker knows the partition leaders
+        // of `__consumer_offsets`.
         let broker = self.metadata.least_loaded_broker(&self.connections, cx);
-        self.connections.send(broker, request.into(), ConsumerRequest::FindCoordinator, &mut self.timers, cx);
+        self.connections.send(
+            broker,
+            request.into(),
+            ConsumerRequest::FindCoordinator,
+            &mut self.timers,
+            cx,
+        );
     }
 
     /// Handles a FindCoordinator response.
-    pub(super) fn handle_find_coordinator_response(&mut self, response: &FindCoordinatorResponse, cx: &mut Context<'_>) {
+    pub(super) fn handle_find_coordinator_response(
+        &mut self,
+        response: &FindCoordinatorResponse,
+        cx: &mut Context<'_>,
+    ) {
         let Some(group) = &mut self.group else { return };
-        let found = response.coordinators.iter().find(|(id, _)| *id == group.identity.group).map(|(_, found)| *found);
+        let found = response
+            .coordinators
+            .iter()
+            .find(|(id, _)| *id == group.identity.group)
+            .map(|(_, found)| *found);
         match found.unwrap_or(Err(ErrorCode::UnknownServerError)) {
             Ok(broker) => {
                 group.coordinator = Coordinator::Known(broker);
                 group.failures = 0;
-                // Restart the session timer, so that the time spent without a coordinator does not count toward the session
-                // timeout.
+                // Restart the session timer, so that the time spent without a coordinator does not
+                // count toward the session timeout.
                 self.restart_session_timer(cx);
             }
-            Err(code) if code.is_retriable() || code == ErrorCode::UnknownServerError => self.retry_find_coordinator(cx),
+            Err(code) if code.is_retriable() || code == ErrorCode::UnknownServerError => {
+                self.retry_find_coordinator(cx)
+            }
             Err(code) => {
                 group.coordinator = Coordinator::Unknown;
                 self.fail_membership(code, cx);
@@ -58,11 +85,16 @@ impl KafkaConsumer {
         group.coordinator = Coordinator::Unknown;
         group.failures = group.failures.saturating_add(1);
         let delay = self.backoff.delay_after(group.failures, RetryKind::FindCoordinator, cx);
-        self.timers.set(ClientTimer::Group(GroupTimer::FindCoordinator), cx.mono().plus(delay), cx.causal_context());
+        self.timers.set(
+            ClientTimer::Group(GroupTimer::FindCoordinator),
+            cx.mono().plus(delay),
+            cx.causal_context(),
+        );
     }
 
-    /// Forgets the coordinator after the broker responds that it does not coordinate the group. A classic consumer also closes the
-    /// connection, which fails its in-flight requests. Under the consumer protocol, the consumer keeps waiting for the responses.
+    /// Forgets the coordinator after the broker responds that it does not coordinate the group. A
+    /// classic consumer also closes the connection, which fails its in-flight requests. Under the
+    /// consumer protocol, the consumer keeps waiting for the responses.
     pub(super) fn handle_not_coordinator(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
         let is_classic = self.classic().is_some();
         if self.mark_coordinator_unknown(broker, cx) && is_classic {
@@ -70,13 +102,22 @@ impl KafkaConsumer {
         }
     }
 
-    /// Marks the coordinator as unknown if `broker` is the current coordinator. Returns whether the coordinator was cleared.
+    /// Marks the coordinator as unknown if `broker` is the current coordinator. Returns whether the
+    /// coordinator was cleared.
     fn mark_coordinator_unknown(&mut self, broker: BrokerId, cx: &mut Context<'_>) -> bool {
-        let Some(group) = self.group.as_mut().filter(|group| group.coordinator == Coordinator::Known(broker)) else { return false };
+        let Some(group) =
+            self.group.as_mut().filter(|group| group.coordinator == Coordinator::Known(broker))
+        else {
+            return false;
+        };
         group.coordinator = Coordinator::Unknown;
         // Back off before the lookup, because other brokers may still report the old coordinator.
         let delay = self.backoff.delay_after(1, RetryKind::FindCoordinator, cx);
-        self.timers.set(ClientTimer::Group(GroupTimer::FindCoordinator), cx.mono().plus(delay), cx.causal_context());
+        self.timers.set(
+            ClientTimer::Group(GroupTimer::FindCoordinator),
+            cx.mono().plus(delay),
+            cx.causal_context(),
+        );
         true
     }
 
@@ -94,7 +135,9 @@ impl KafkaConsumer {
                 GroupRequest::ConsumerHeartbeat => self.handle_lost_heartbeat(cx),
                 GroupRequest::Leave => self.on_leave_complete(cx),
                 GroupRequest::OffsetFetch(local_ids) => self.retry_offset_fetch(&local_ids, cx),
-                GroupRequest::Commit(local_id) => self.retry_or_fail_commit(local_id, ErrorCode::NetworkException, cx),
+                GroupRequest::Commit(local_id) => {
+                    self.retry_or_fail_commit(local_id, ErrorCode::NetworkException, cx)
+                }
             }
         }
     }
@@ -107,7 +150,8 @@ impl KafkaConsumer {
         self.handle_coordinator_disconnect(broker, cx);
     }
 
-    /// Sends a request to the group coordinator. Returns `false` if the coordinator is unknown or unavailable.
+    /// Sends a request to the group coordinator. Returns `false` if the coordinator is unknown or
+    /// unavailable.
     #[track_caller]
     pub(super) fn send_to_coordinator(
         &mut self,

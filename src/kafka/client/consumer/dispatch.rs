@@ -25,22 +25,37 @@ pub(super) enum ConsumerRequest {
 impl KafkaConsumer {
     pub(in crate::client) fn handle_message(&mut self, message: Message, cx: &mut Context<'_>) {
         match message {
-            Message::Response { from, purpose, correlation, response } if purpose.is_for_coordinator() => {
+            Message::Response { from, purpose, correlation, response }
+                if purpose.is_for_coordinator() =>
+            {
                 self.handle_coordinator_response(broker(from), correlation, &response, cx);
             }
             Message::Response { from, correlation, response, .. } => {
                 self.handle_response(broker(from), correlation, &response, cx);
             }
-            Message::Disconnected { from, purpose } | Message::Unconnected { from, purpose } if purpose.is_for_coordinator() => {
+            Message::Disconnected { from, purpose } | Message::Unconnected { from, purpose }
+                if purpose.is_for_coordinator() =>
+            {
                 self.handle_coordinator_disconnect(broker(from), cx);
             }
-            Message::Disconnected { from, .. } | Message::Unconnected { from, .. } => self.handle_disconnect(broker(from), cx),
+            Message::Disconnected { from, .. } | Message::Unconnected { from, .. } => {
+                self.handle_disconnect(broker(from), cx)
+            }
             Message::Request { from, .. } => unreachable!("{from} sent a request to a consumer"),
         }
     }
 
-    fn handle_response(&mut self, from: BrokerId, correlation: CorrelationId, response: &Response, cx: &mut Context<'_>) {
-        let Some(sent) = self.connections.complete_request(from, correlation, &mut self.timers, cx) else { return };
+    fn handle_response(
+        &mut self,
+        from: BrokerId,
+        correlation: CorrelationId,
+        response: &Response,
+        cx: &mut Context<'_>,
+    ) {
+        let Some(sent) = self.connections.complete_request(from, correlation, &mut self.timers, cx)
+        else {
+            return;
+        };
         match (sent, response) {
             (ConsumerRequest::Metadata, Response::Metadata(response)) => {
                 self.metadata.apply(from, response, cx);
@@ -64,7 +79,9 @@ impl KafkaConsumer {
             (ConsumerRequest::FindCoordinator, Response::FindCoordinator(response)) => {
                 self.handle_find_coordinator_response(response, cx);
             }
-            (sent, response) => unreachable!("{from} responded to {sent:?} with API {}", response.api() as u8),
+            (sent, response) => {
+                unreachable!("{from} responded to {sent:?} with API {}", response.api() as u8)
+            }
         }
     }
 
@@ -76,14 +93,22 @@ impl KafkaConsumer {
         cx: &mut Context<'_>,
     ) {
         let Some(group) = &mut self.group else { return };
-        let Some(sent) = group.connections.complete_request(from, correlation, &mut self.timers, cx) else { return };
+        let Some(sent) =
+            group.connections.complete_request(from, correlation, &mut self.timers, cx)
+        else {
+            return;
+        };
         match (sent, response) {
-            // As in Kafka, a rebalance only makes progress during a poll. If the application is busy, the response is deferred
-            // until the next poll.
-            (sent @ (GroupRequest::Join | GroupRequest::Sync(_)), response) if self.is_application_busy => {
+            // As in Kafka, a rebalance only makes progress during a poll. If the application is
+            // busy, the response is deferred until the next poll.
+            (sent @ (GroupRequest::Join | GroupRequest::Sync(_)), response)
+                if self.is_application_busy =>
+            {
                 self.deferred_response = Some((from, sent, Box::new(response.clone())));
             }
-            (GroupRequest::Join, Response::JoinGroup(response)) => self.handle_join_response(from, response, cx),
+            (GroupRequest::Join, Response::JoinGroup(response)) => {
+                self.handle_join_response(from, response, cx)
+            }
             (GroupRequest::Sync(generation), Response::SyncGroup(response)) => {
                 self.handle_sync_response(from, generation, response, cx);
             }
@@ -93,14 +118,19 @@ impl KafkaConsumer {
             (GroupRequest::ConsumerHeartbeat, Response::ConsumerGroupHeartbeat(response)) => {
                 self.apply_consumer_heartbeat(from, response, cx);
             }
-            (GroupRequest::Leave, Response::LeaveGroup(_) | Response::ConsumerGroupHeartbeat(_)) => self.on_leave_complete(cx),
+            (
+                GroupRequest::Leave,
+                Response::LeaveGroup(_) | Response::ConsumerGroupHeartbeat(_),
+            ) => self.on_leave_complete(cx),
             (GroupRequest::OffsetFetch(local_ids), Response::OffsetFetch(response)) => {
                 self.apply_fetched_offsets(from, &local_ids, response, cx);
             }
             (GroupRequest::Commit(local_id), Response::OffsetCommit(response)) => {
                 self.handle_commit_response(from, local_id, response, cx);
             }
-            (sent, response) => unreachable!("{from} responded to {sent:?} with API {}", response.api() as u8),
+            (sent, response) => {
+                unreachable!("{from} responded to {sent:?} with API {}", response.api() as u8)
+            }
         }
     }
 
@@ -108,11 +138,15 @@ impl KafkaConsumer {
     pub(in crate::client) fn handle_deferred_response(&mut self, cx: &mut Context<'_>) {
         let Some((from, sent, response)) = self.deferred_response.take() else { return };
         match (sent, *response) {
-            (GroupRequest::Join, Response::JoinGroup(response)) => self.handle_join_response(from, &response, cx),
+            (GroupRequest::Join, Response::JoinGroup(response)) => {
+                self.handle_join_response(from, &response, cx)
+            }
             (GroupRequest::Sync(generation), Response::SyncGroup(response)) => {
                 self.handle_sync_response(from, generation, &response, cx);
             }
-            (sent, response) => unreachable!("{sent:?} received a response for API {}", response.api() as u8),
+            (sent, response) => {
+                unreachable!("{sent:?} received a response for API {}", response.api() as u8)
+            }
         }
     }
 
@@ -125,9 +159,12 @@ impl KafkaConsumer {
                 ConsumerRequest::Fetch(requested) => {
                     self.fetching = self.fetching.without(broker);
                     for requested in requested {
-                        let Some(assigned) = self.assigned.get_mut(&requested.number) else { continue };
-                        // The preferred read replica may be permanently down, so clear the preference now instead of retrying that
-                        // replica until the preference expires (`AbstractFetch.handleFetchFailure`).
+                        let Some(assigned) = self.assigned.get_mut(&requested.number) else {
+                            continue;
+                        };
+                        // The preferred read replica may be permanently down, so clear the
+                        // preference now instead of retrying that replica until the preference
+                        // expires (`AbstractFetch.handleFetchFailure`).
                         assigned.preferred.take_if(|(replica, _)| *replica == broker);
                     }
                 }
@@ -156,7 +193,8 @@ impl KafkaConsumer {
                 }
             }
             ClientTimer::Group(timer) => self.handle_group_deadline(timer, cx),
-            // Pending commits and metadata requests are sent at the end of every `step` call. The consumer uses no other timers.
+            // Pending commits and metadata requests are sent at the end of every `step` call. The
+            // consumer uses no other timers.
             _ => {}
         }
     }
@@ -174,7 +212,10 @@ impl KafkaConsumer {
             GroupTimer::Commit => self.commits.end_backoff(),
             GroupTimer::CommitTimeout => self.time_out_commits(ErrorCode::RequestTimedOut, cx),
             // Requests that are due are sent at the end of every `step` call.
-            GroupTimer::FindCoordinator | GroupTimer::Rejoin | GroupTimer::Heartbeat | GroupTimer::OffsetFetch => {}
+            GroupTimer::FindCoordinator
+            | GroupTimer::Rejoin
+            | GroupTimer::Heartbeat
+            | GroupTimer::OffsetFetch => {}
         }
     }
 
@@ -187,9 +228,14 @@ impl KafkaConsumer {
             group.connections.apply_jump(jump);
         }
         for assigned in self.assigned.values_mut() {
-            assigned.retry_at.iter_mut().chain(assigned.preferred.iter_mut().map(|(_, at)| at)).for_each(|at| jump.apply(at));
+            assigned
+                .retry_at
+                .iter_mut()
+                .chain(assigned.preferred.iter_mut().map(|(_, at)| at))
+                .for_each(|at| jump.apply(at));
         }
-        // Under the consumer protocol, the background thread checks the poll timer before even an idle application can reset it.
+        // Under the consumer protocol, the background thread checks the poll timer before even an
+        // idle application can reset it.
         if jump.expires(self.setup.config.max_poll_interval)
             && self.consumer_member().is_some_and(|member| member.should_heartbeat())
         {
@@ -203,9 +249,12 @@ impl KafkaConsumer {
         self.metadata.skip_idle(&mut self.timers, skip);
         self.connections.skip_idle(|request| matches!(request, ConsumerRequest::Fetch(_)), skip);
         if let Some(group) = &mut self.group {
-            group
-                .connections
-                .skip_idle(|request| matches!(request, GroupRequest::Heartbeat(_) | GroupRequest::ConsumerHeartbeat), skip);
+            group.connections.skip_idle(
+                |request| {
+                    matches!(request, GroupRequest::Heartbeat(_) | GroupRequest::ConsumerHeartbeat)
+                },
+                skip,
+            );
         }
         self.timers.update_all(|timer, at, _| {
             if *timer == ClientTimer::Application(ApplicationTimer::AutoCommit) {

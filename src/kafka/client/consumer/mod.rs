@@ -1,23 +1,29 @@
-//! The Kafka consumer, which fetches records from its assigned partitions and returns them to the application through polls.
+//! The Kafka consumer, which fetches records from its assigned partitions and returns them to the
+//! application through polls.
 //!
-//! Partitions are assigned either manually by the application or by a consumer group. The consumer first determines each
-//! partition's starting position from a `seek` call, the group's committed offset or `auto.offset.reset`. The consumer then fetches
-//! records from that position into a buffer, and each poll drains the buffer and advances the position. The consumer keeps at most
-//! one Fetch request in flight per broker. The request covers each partition on that broker whose buffer is empty.
+//! Partitions are assigned either manually by the application or by a consumer group. The consumer
+//! first determines each partition's starting position from a `seek` call, the group's committed
+//! offset or `auto.offset.reset`. The consumer then fetches records from that position into a
+//! buffer, and each poll drains the buffer and advances the position. The consumer keeps at most
+//! one Fetch request in flight per broker. The request covers each partition on that broker whose
+//! buffer is empty.
 //!
-//! A leader can redirect the consumer to a follower in the consumer's rack (KIP-392). The consumer returns to the leader after
-//! `metadata.max.age.ms`, or earlier if the follower returns an error, disconnects or does not have the requested offset.
+//! A leader can redirect the consumer to a follower in the consumer's rack (KIP-392). The consumer
+//! returns to the leader after `metadata.max.age.ms`, or earlier if the follower returns an error,
+//! disconnects or does not have the requested offset.
 //!
-//! The application is separate from the consumer. [`super::application`] implements the applications that scenarios declare, and
-//! [`super::service`] exposes the consumer to user programs.
+//! The application is separate from the consumer. [`super::application`] implements the
+//! applications that scenarios declare, and [`super::service`] exposes the consumer to user
+//! programs.
 //!
-//! Invariant: polls return a partition's records in increasing offset order, without skipping any fetched record. This guarantee
-//! holds until the position is reset or the partition is unassigned.
+//! Invariant: polls return a partition's records in increasing offset order, without skipping any
+//! fetched record. This guarantee holds until the position is reset or the partition is unassigned.
 //!
-//! Source: Kafka's `KafkaConsumer`, `ClassicKafkaConsumer` and `AsyncKafkaConsumer`; KIP-74, KIP-207, KIP-320, KIP-848, KIP-951.
+//! Source: Kafka's `KafkaConsumer`, `ClassicKafkaConsumer` and `AsyncKafkaConsumer`; KIP-74,
+//! KIP-207, KIP-320, KIP-848, KIP-951.
 //!
-//! Kafka differs: Kafka's consumer fetches a partition again immediately after an error, whereas the simulated consumer waits for
-//! `retry.backoff.ms`.
+//! Kafka differs: Kafka's consumer fetches a partition again immediately after an error, whereas
+//! the simulated consumer waits for `retry.backoff.ms`.
 //!
 //! This module does not model fetch sessions (KIP-227) or interceptors.
 //!
@@ -34,8 +40,8 @@
 //! | Other consumer calls | `commands` |
 //! | The parts that only services use | `notifications`, `queues`, `service_assignment` |
 //!
-//! Tests: golden scripts in `tests/machines/golden/client` (`consumer_*`, `group_*`); property tests in
-//! `tests/machines/properties/consumer.rs`.
+//! Tests: golden scripts in `tests/machines/golden/client` (`consumer_*`, `group_*`); property
+//! tests in `tests/machines/properties/consumer.rs`.
 
 mod classic;
 mod commands;
@@ -85,8 +91,8 @@ pub(super) struct KafkaConsumer {
     metadata: Metadata,
     connections: Connections<ConsumerRequest>,
     pub(super) timers: Timers<ClientTimer>,
-    /// The assigned partitions, keyed by local ID. A partition gets a new ID each time it is assigned, so that late responses from
-    /// an earlier assignment are ignored.
+    /// The assigned partitions, keyed by local ID. A partition gets a new ID each time it is
+    /// assigned, so that late responses from an earlier assignment are ignored.
     assigned: SortedMap<u32, AssignedPartition>,
     next_local_id: u32,
     fetching: BrokerSet,
@@ -98,8 +104,8 @@ pub(super) struct KafkaConsumer {
     commits: Commits,
     /// A JoinGroup or SyncGroup response that arrived while the application was busy.
     deferred_response: Option<(BrokerId, GroupRequest, Box<Response>)>,
-    /// Whether the application is busy with work other than polling. The application is responsible for updating
-    /// `is_application_busy`.
+    /// Whether the application is busy with work other than polling. The application is responsible
+    /// for updating `is_application_busy`.
     pub(super) is_application_busy: bool,
     /// Whether the application relies on `enable.auto.commit` for its commits.
     pub(super) uses_auto_commit: bool,
@@ -109,7 +115,8 @@ pub(super) struct KafkaConsumer {
     pub(super) completed_commits: Vec<(CommitId, Option<ErrorCode>)>,
     /// Whether the process exits once the consumer has left the group.
     exits_after_leave: bool,
-    /// The notifications for the user program that owns this consumer, or `None` if the consumer is declared in a scenario.
+    /// The notifications for the user program that owns this consumer, or `None` if the consumer is
+    /// declared in a scenario.
     pub(super) notifications: Option<Box<Notifications>>,
 }
 
@@ -129,7 +136,10 @@ impl KafkaConsumer {
         let mut assigned = SortedMap::new();
         let mut next_local_id = 0;
         for (topic, index) in &setup.assign {
-            assigned.insert(next_local_id, AssignedPartition::new(metadata.topic_index(topic), *index, setup.from));
+            assigned.insert(
+                next_local_id,
+                AssignedPartition::new(metadata.topic_index(topic), *index, setup.from),
+            );
             next_local_id += 1;
         }
         Self {
@@ -160,8 +170,12 @@ impl KafkaConsumer {
 
     /// Gives the consumer separate connections, so that it can share a process with other clients.
     pub(super) fn into_client(self, client_index: u8) -> Self {
-        let group =
-            self.group.map(|group| Box::new(JoinedGroup { connections: group.connections.for_service(client_index), ..*group }));
+        let group = self.group.map(|group| {
+            Box::new(JoinedGroup {
+                connections: group.connections.for_service(client_index),
+                ..*group
+            })
+        });
         Self { connections: self.connections.for_service(client_index), group, ..self }
     }
 
@@ -170,15 +184,18 @@ impl KafkaConsumer {
         if self.group.is_none() {
             return;
         }
-        let is_needed = self.needs_membership() || self.commits.is_waiting() || self.needs_committed_offsets();
+        let is_needed =
+            self.needs_membership() || self.commits.is_waiting() || self.needs_committed_offsets();
         if is_needed {
             self.find_coordinator(cx);
         }
         match self.group.as_ref().map(|group| &group.member) {
             Some(ProtocolMember::Classic(_)) => self.send_classic_heartbeat(cx),
             Some(ProtocolMember::Consumer(_)) => {
-                // The heartbeat releases a revoked partition to its next owner, so a commit for that partition must arrive first.
-                // Kafka differs: `RequestManagers` sends every commit first, but the order matters only in this case.
+                // The heartbeat releases a revoked partition to its next owner, so a commit for
+                // that partition must arrive first.
+                // Kafka differs: `RequestManagers` sends every commit first, but the order matters
+                // only in this case.
                 if self.has_commit_for_revoked_partition() {
                     self.send_commits(cx);
                 }
@@ -193,6 +210,11 @@ impl KafkaConsumer {
     /// Sends the offset lookups, fetches and metadata requests that are due.
     pub(super) fn send_fetches_and_metadata(&mut self, cx: &mut Context<'_>) {
         self.send_fetches(cx);
-        self.metadata.refresh_if_due(ConsumerRequest::Metadata, &mut self.connections, &mut self.timers, cx);
+        self.metadata.refresh_if_due(
+            ConsumerRequest::Metadata,
+            &mut self.connections,
+            &mut self.timers,
+            cx,
+        );
     }
 }

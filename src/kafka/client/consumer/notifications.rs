@@ -1,7 +1,8 @@
-//! Notifies a service (a user program in the simulation) of its consumer's assignment changes and errors.
+//! Notifies a service (a user program in the simulation) of its consumer's assignment changes and
+//! errors.
 //!
-//! Before revoking partitions, the consumer calls the service's rebalance listener and waits for it to return. The
-//! service can therefore commit its offsets while it still owns the partitions.
+//! Before revoking partitions, the consumer calls the service's rebalance listener and waits for it
+//! to return. The service can therefore commit its offsets while it still owns the partitions.
 //!
 //! Source: librdkafka's `rd_kafka_conf_set_rebalance_cb`, whose callback runs during a poll.
 
@@ -40,7 +41,8 @@ pub(in crate::client) struct Notifications {
     missing: Vec<String>,
     /// Whether the service must start to consume each partition that the group assigns.
     pub(in crate::client) withholds_partitions: bool,
-    /// Whether only automatic commits are reported. The `rdkafka` crate discards the result of an asynchronous commit.
+    /// Whether only automatic commits are reported. The `rdkafka` crate discards the result of an
+    /// asynchronous commit.
     pub(in crate::client) hides_async_commits: bool,
     /// The value of `enable.partition.eof`.
     pub(in crate::client) reports_eof: bool,
@@ -67,25 +69,37 @@ impl KafkaConsumer {
         if let Some(notification) = self.notifications.as_mut()?.waiting.pop_front() {
             return Some(notification);
         }
-        let (local_id, code) =
-            self.assigned.iter_mut().find_map(|(local_id, assigned)| Some((*local_id, assigned.failure.take()?)))?;
+        let (local_id, code) = self
+            .assigned
+            .iter_mut()
+            .find_map(|(local_id, assigned)| Some((*local_id, assigned.failure.take()?)))?;
         let name = self.assigned.get(&local_id).and_then(|assigned| self.name_of(assigned));
-        Some(ConsumerNotification::Failed(code, name.map(|named_partition| named_partition.to_string())))
+        Some(ConsumerNotification::Failed(
+            code,
+            name.map(|named_partition| named_partition.to_string()),
+        ))
     }
 
-    pub(in crate::client) fn notify(&mut self, notification: impl FnOnce() -> ConsumerNotification) {
+    pub(in crate::client) fn notify(
+        &mut self,
+        notification: impl FnOnce() -> ConsumerNotification,
+    ) {
         if let Some(notifications) = &mut self.notifications {
             let notification = notification();
             let is_overdue = notification == ConsumerNotification::PollOverdue;
             notifications.is_overdue |= is_overdue;
-            notifications.has_unreported_loss |=
-                is_overdue || matches!(notification, ConsumerNotification::Partitions(PartitionChange::Lost, _));
+            notifications.has_unreported_loss |= is_overdue
+                || matches!(
+                    notification,
+                    ConsumerNotification::Partitions(PartitionChange::Lost, _)
+                );
             notifications.waiting.push_back(notification);
         }
     }
 
-    /// Returns whether the given partitions can be revoked now, and calls the user program's rebalance listener if necessary.
-    /// Applications declared in a scenario have no listener, so they never delay a revocation.
+    /// Returns whether the given partitions can be revoked now, and calls the user program's
+    /// rebalance listener if necessary. Applications declared in a scenario have no listener, so
+    /// they never delay a revocation.
     pub(super) fn may_revoke(&mut self, local_ids: &[u32]) -> bool {
         if local_ids.is_empty() {
             return true;
@@ -97,17 +111,22 @@ impl KafkaConsumer {
             ListenerState::Called => false,
             ListenerState::Idle => {
                 notifications.listener = ListenerState::Called;
-                notifications.waiting.push_back(ConsumerNotification::Partitions(PartitionChange::Revoking, names));
+                notifications
+                    .waiting
+                    .push_back(ConsumerNotification::Partitions(PartitionChange::Revoking, names));
                 false
             }
         }
     }
 
     pub(super) fn is_listener_running(&self) -> bool {
-        self.notifications.as_ref().is_some_and(|notifications| notifications.listener == ListenerState::Called)
+        self.notifications
+            .as_ref()
+            .is_some_and(|notifications| notifications.listener == ListenerState::Called)
     }
 
-    /// Resets the listener state after a revocation, so that the next revocation calls the listener again.
+    /// Resets the listener state after a revocation, so that the next revocation calls the listener
+    /// again.
     pub(super) fn reset_listener(&mut self) {
         if let Some(notifications) = &mut self.notifications {
             notifications.listener = ListenerState::Idle;
@@ -127,9 +146,10 @@ impl KafkaConsumer {
         for topic in self.metadata.missing_topics() {
             if !notifications.missing.iter().any(|reported| reported == topic) {
                 notifications.missing.push(topic.to_owned());
-                notifications
-                    .waiting
-                    .push_back(ConsumerNotification::Failed(ErrorCode::UnknownTopicOrPartition, Some(topic.to_owned())));
+                notifications.waiting.push_back(ConsumerNotification::Failed(
+                    ErrorCode::UnknownTopicOrPartition,
+                    Some(topic.to_owned()),
+                ));
             }
         }
     }

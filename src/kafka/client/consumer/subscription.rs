@@ -1,8 +1,9 @@
-//! Manages a consumer's subscription. A consumer either has manually assigned partitions, or subscribes to topics by name or
-//! pattern and receives partitions from its group. A subscribed consumer leaves the group when it unsubscribes or exceeds
-//! `max.poll.interval.ms`.
+//! Manages a consumer's subscription. A consumer either has manually assigned partitions, or
+//! subscribes to topics by name or pattern and receives partitions from its group. A subscribed
+//! consumer leaves the group when it unsubscribes or exceeds `max.poll.interval.ms`.
 //!
-//! Source: Kafka's `SubscriptionState`, `ConsumerCoordinator.onLeavePrepare` and `AbstractCoordinator.maybeLeaveGroup`.
+//! Source: Kafka's `SubscriptionState`, `ConsumerCoordinator.onLeavePrepare` and
+//! `AbstractCoordinator.maybeLeaveGroup`.
 
 use std::sync::Arc;
 
@@ -31,13 +32,15 @@ pub(super) enum SubscriptionState {
         pattern: Pattern,
         /// The topics that currently match the pattern, sorted by name.
         matching: Vec<String>,
-        /// The metadata version at the time of subscribing. The matching topics are not known until the next metadata update.
+        /// The metadata version at the time of subscribing. The matching topics are not known until
+        /// the next metadata update.
         metadata_version: u32,
     },
 }
 
 impl KafkaConsumer {
-    /// Returns whether the consumer has a subscription. A subscribed consumer is either in the group or trying to join it.
+    /// Returns whether the consumer has a subscription. A subscribed consumer is either in the
+    /// group or trying to join it.
     pub(in crate::client) fn is_subscribed(&self) -> bool {
         match self.subscription {
             SubscriptionState::Manual => false,
@@ -49,14 +52,17 @@ impl KafkaConsumer {
     pub(super) fn subscribed_topics(&self) -> &[String] {
         match &self.subscription {
             SubscriptionState::Manual => &[],
-            SubscriptionState::Topics(topics) | SubscriptionState::Pattern { matching: topics, .. } => topics,
+            SubscriptionState::Topics(topics)
+            | SubscriptionState::Pattern { matching: topics, .. } => topics,
         }
     }
 
     pub(super) fn is_subscribed_to(&self, topic: &str) -> bool {
         match &self.subscription {
             SubscriptionState::Manual => false,
-            SubscriptionState::Topics(topics) => topics.iter().any(|subscribed| subscribed == topic),
+            SubscriptionState::Topics(topics) => {
+                topics.iter().any(|subscribed| subscribed == topic)
+            }
             SubscriptionState::Pattern { pattern, .. } => pattern.matches(topic),
         }
     }
@@ -64,7 +70,9 @@ impl KafkaConsumer {
     pub(super) fn has_subscription_metadata(&self) -> bool {
         match self.subscription {
             SubscriptionState::Manual | SubscriptionState::Topics(_) => true,
-            SubscriptionState::Pattern { metadata_version, .. } => metadata_version != self.metadata.version(),
+            SubscriptionState::Pattern { metadata_version, .. } => {
+                metadata_version != self.metadata.version()
+            }
         }
     }
 
@@ -76,7 +84,8 @@ impl KafkaConsumer {
         }
     }
 
-    /// Returns the subscribed regular expression, or an empty string if the consumer has no pattern subscription.
+    /// Returns the subscribed regular expression, or an empty string if the consumer has no pattern
+    /// subscription.
     pub(super) fn pattern_text(&self) -> String {
         match &self.subscription {
             SubscriptionState::Pattern { text, .. } => text.clone(),
@@ -99,7 +108,12 @@ impl KafkaConsumer {
                 self.metadata.set_all_topics(true);
                 let (names, metadata_version) = (vec![text.clone()], self.metadata.version());
                 self.set_subscription(
-                    SubscriptionState::Pattern { text, pattern, matching: Vec::new(), metadata_version },
+                    SubscriptionState::Pattern {
+                        text,
+                        pattern,
+                        matching: Vec::new(),
+                        metadata_version,
+                    },
                     names,
                     cx,
                 );
@@ -107,7 +121,12 @@ impl KafkaConsumer {
         }
     }
 
-    fn set_subscription(&mut self, subscription: SubscriptionState, names: Vec<String>, cx: &mut Context<'_>) {
+    fn set_subscription(
+        &mut self,
+        subscription: SubscriptionState,
+        names: Vec<String>,
+        cx: &mut Context<'_>,
+    ) {
         let Some(group) = &self.group else {
             self.report_membership_error(ErrorCode::InvalidGroupId, cx);
             return;
@@ -121,10 +140,16 @@ impl KafkaConsumer {
         self.subscription = subscription;
         cx.emit(ClientFact::Subscribed { group: id, topics: Arc::new(names) });
         match self.group.as_mut().map(|group| &mut group.member) {
-            // If the previous join failed, try again, because the coordinator may accept the new subscription.
-            Some(ProtocolMember::Classic(member)) if member.state == JoinState::Failed => member.request_rejoin(),
+            // If the previous join failed, try again, because the coordinator may accept the new
+            // subscription.
+            Some(ProtocolMember::Classic(member)) if member.state == JoinState::Failed => {
+                member.request_rejoin()
+            }
             Some(ProtocolMember::Consumer(member))
-                if matches!(member.state, MembershipState::Unsubscribed | MembershipState::Failed) =>
+                if matches!(
+                    member.state,
+                    MembershipState::Unsubscribed | MembershipState::Failed
+                ) =>
             {
                 self.begin_joining(cx);
             }
@@ -142,34 +167,47 @@ impl KafkaConsumer {
         cx.emit(ClientFact::MembershipLost { group, member, code });
     }
 
-    /// Re-evaluates the subscription after a metadata refresh, because topics may have been created or deleted.
+    /// Re-evaluates the subscription after a metadata refresh, because topics may have been created
+    /// or deleted.
     pub(super) fn refresh_subscription(&mut self, _: &mut Context<'_>) {
         if let SubscriptionState::Pattern { pattern, matching, .. } = &mut self.subscription {
             // Patterns do not match internal topics (`exclude.internal.topics`).
             let is_match = |name: &str| !is_internal(name) && pattern.matches(name);
-            let mut names: Vec<String> =
-                self.metadata.existing_topics().filter(|(name, _)| is_match(name)).map(|(name, _)| name.to_owned()).collect();
+            let mut names: Vec<String> = self
+                .metadata
+                .existing_topics()
+                .filter(|(name, _)| is_match(name))
+                .map(|(name, _)| name.to_owned())
+                .collect();
             names.stable_sort();
             *matching = names;
         }
         self.rejoin_if_topics_changed();
     }
 
-    /// Makes a classic member rejoin if its subscribed topics have changed since it joined. The group leader also rejoins if the
-    /// topics used to compute the assignment have changed.
+    /// Makes a classic member rejoin if its subscribed topics have changed since it joined. The
+    /// group leader also rejoins if the topics used to compute the assignment have changed.
     pub(super) fn rejoin_if_topics_changed(&mut self) {
-        let Some(ProtocolMember::Classic(member)) = self.group.as_mut().map(|group| &mut group.member) else { return };
+        let Some(ProtocolMember::Classic(member)) =
+            self.group.as_mut().map(|group| &mut group.member)
+        else {
+            return;
+        };
         let subscribed: &[String] = match &self.subscription {
             SubscriptionState::Manual => return,
-            SubscriptionState::Topics(topics) | SubscriptionState::Pattern { matching: topics, .. } => topics,
+            SubscriptionState::Topics(topics)
+            | SubscriptionState::Pattern { matching: topics, .. } => topics,
         };
         let existing = || self.metadata.existing_topics();
         member.rejoin_if_topics_changed(subscribed, |topic| {
-            existing().find(|(name, _)| *name == topic).and_then(|(_, count)| u32::try_from(count).ok())
+            existing()
+                .find(|(name, _)| *name == topic)
+                .and_then(|(_, count)| u32::try_from(count).ok())
         });
     }
 
-    /// Reports a fatal error from the coordinator to the application. The consumer loses its partitions during the next poll.
+    /// Reports a fatal error from the coordinator to the application. The consumer loses its
+    /// partitions during the next poll.
     pub(super) fn fail_membership(&mut self, code: ErrorCode, cx: &mut Context<'_>) {
         self.report_membership_error(code, cx);
         self.notify(|| ConsumerNotification::Failed(code, None));
@@ -193,12 +231,18 @@ impl KafkaConsumer {
         can_join && self.is_subscribed()
     }
 
-    /// Starts the `max.poll.interval.ms` timer, which limits the time until the application's next poll.
+    /// Starts the `max.poll.interval.ms` timer, which limits the time until the application's next
+    /// poll.
     pub(in crate::client) fn start_poll_interval(&mut self, cx: &mut Context<'_>) {
         let timer = ClientTimer::Group(GroupTimer::PollInterval);
-        // Only a poll resets the poll interval, so a commit between polls must not restart the timer.
+        // Only a poll resets the poll interval, so a commit between polls must not restart the
+        // timer.
         if self.is_subscribed() && self.timers.due(&timer).is_none() {
-            self.timers.set(timer, cx.timer_start().plus(self.setup.config.max_poll_interval), cx.causal_context());
+            self.timers.set(
+                timer,
+                cx.timer_start().plus(self.setup.config.max_poll_interval),
+                cx.causal_context(),
+            );
         }
     }
 
@@ -208,14 +252,19 @@ impl KafkaConsumer {
     }
 
     // ANCHOR: poll-overdue
-    /// Leaves the group because the application has not polled for `max.poll.interval.ms`, so that the partitions can be
-    /// reassigned. The application learns during its next poll that the partitions are lost. A static member of a classic group
-    /// stops sending heartbeats instead of leaving.
+    /// Leaves the group because the application has not polled for `max.poll.interval.ms`, so that
+    /// the partitions can be reassigned. The application learns during its next poll that the
+    /// partitions are lost. A static member of a classic group stops sending heartbeats instead of
+    /// leaving.
     pub(super) fn handle_poll_timeout(&mut self, cx: &mut Context<'_>) {
         let Some(group) = self.group.as_ref().filter(|_| self.is_subscribed()) else { return };
-        // Under the consumer protocol, the background thread sleeps between heartbeats, so it detects the timeout only at the next
-        // heartbeat. Under the classic protocol, the heartbeat thread checks for a poll timeout every `retry.backoff.ms`.
-        let next_heartbeat = self.timers.due(&ClientTimer::Group(GroupTimer::Heartbeat)).filter(|at| *at > cx.mono());
+        // Under the consumer protocol, the background thread sleeps between heartbeats, so it
+        // detects the timeout only at the next heartbeat. Under the classic protocol, the heartbeat
+        // thread checks for a poll timeout every `retry.backoff.ms`.
+        let next_heartbeat = self
+            .timers
+            .due(&ClientTimer::Group(GroupTimer::Heartbeat))
+            .filter(|at| *at > cx.mono());
         if let (ProtocolMember::Consumer(_), Some(at)) = (&group.member, next_heartbeat) {
             self.timers.set(ClientTimer::Group(GroupTimer::PollInterval), at, cx.causal_context());
             return;
@@ -224,7 +273,8 @@ impl KafkaConsumer {
         self.notify(|| ConsumerNotification::PollOverdue);
         self.send_leave(cx);
         match self.group.as_mut().map(|group| &mut group.member) {
-            // Reset the member ID, because the coordinator reassigns the partitions and no longer recognizes the old ID.
+            // Reset the member ID, because the coordinator reassigns the partitions and no longer
+            // recognizes the old ID.
             Some(ProtocolMember::Classic(member)) => member.reset_membership(),
             Some(ProtocolMember::Consumer(member)) if member.should_heartbeat() => {
                 member.state = MembershipState::Stale;
@@ -236,8 +286,8 @@ impl KafkaConsumer {
     }
     // ANCHOR_END: poll-overdue
 
-    /// Sends a request to leave the group if the consumer is a member and its protocol requires such a request. Returns whether a
-    /// response is expected.
+    /// Sends a request to leave the group if the consumer is a member and its protocol requires
+    /// such a request. Returns whether a response is expected.
     fn send_leave(&mut self, cx: &mut Context<'_>) -> bool {
         let Some(group) = self.group.as_ref() else { return false };
         let leave_heartbeat: Option<Request> = match &group.member {
@@ -249,7 +299,9 @@ impl KafkaConsumer {
             ProtocolMember::Consumer(_) => None,
         };
         let timeout = self.setup.config.request_timeout;
-        leave_heartbeat.is_some_and(|leave_heartbeat| self.send_to_coordinator(leave_heartbeat, GroupRequest::Leave, timeout, cx))
+        leave_heartbeat.is_some_and(|leave_heartbeat| {
+            self.send_to_coordinator(leave_heartbeat, GroupRequest::Leave, timeout, cx)
+        })
     }
 
     /// Returns whether the consumer has joined its group and has not lost its membership since.
@@ -261,7 +313,8 @@ impl KafkaConsumer {
         }
     }
 
-    /// Revokes all partitions and leaves the group. Returns whether a response from the coordinator is expected.
+    /// Revokes all partitions and leaves the group. Returns whether a response from the coordinator
+    /// is expected.
     pub(in crate::client) fn unsubscribe(&mut self, cx: &mut Context<'_>) -> bool {
         if !self.is_subscribed() {
             let local_ids = self.local_ids_where(|_| true);
@@ -269,8 +322,8 @@ impl KafkaConsumer {
             return false;
         }
         let is_member = self.is_member();
-        // If the consumer is no longer a member, its partitions are lost, because other members may already own them
-        // (`ConsumerCoordinator.onLeavePrepare`).
+        // If the consumer is no longer a member, its partitions are lost, because other members may
+        // already own them (`ConsumerCoordinator.onLeavePrepare`).
         self.release_all(if is_member { RemovalReason::Revoked } else { RemovalReason::Lost }, cx);
         let is_leaving = self.send_leave(cx);
         let Some(group) = &mut self.group else { return false };
@@ -288,7 +341,12 @@ impl KafkaConsumer {
         }
         self.subscription = SubscriptionState::Manual;
         self.metadata.set_all_topics(false);
-        for timer in [GroupTimer::Heartbeat, GroupTimer::Session, GroupTimer::Rejoin, GroupTimer::PollInterval] {
+        for timer in [
+            GroupTimer::Heartbeat,
+            GroupTimer::Session,
+            GroupTimer::Rejoin,
+            GroupTimer::PollInterval,
+        ] {
             self.timers.cancel(ClientTimer::Group(timer));
         }
         is_leaving

@@ -1,8 +1,8 @@
 //! The member state machine for the consumer group protocol (KIP-848).
 //!
-//! A member reports its subscription and owned partitions in heartbeats, and the coordinator returns the member's target assignment
-//! in the responses. The member reconciles its partitions with that target during a poll and acknowledges the result in its next
-//! heartbeat.
+//! A member reports its subscription and owned partitions in heartbeats, and the coordinator
+//! returns the member's target assignment in the responses. The member reconciles its partitions
+//! with that target during a poll and acknowledges the result in its next heartbeat.
 //!
 //! ```text
 //! Unsubscribed ──────────► Joining ──assignment──► Reconciling ──next poll: revoke, assign──────► Acknowledging ──► Stable
@@ -13,18 +13,19 @@
 //! Failed: the coordinator returned a fatal error, such as FENCED_INSTANCE_ID or UNSUPPORTED_ASSIGNOR
 //! ```
 //!
-//! Invariant: a member reports exactly the partitions that it owns, so a heartbeat reflects an assignment or revocation only after
-//! the change has been applied. After reporting its owned partitions in a heartbeat, the member adds no partitions while that
-//! heartbeat is in flight.
+//! Invariant: a member reports exactly the partitions that it owns, so a heartbeat reflects an
+//! assignment or revocation only after the change has been applied. After reporting its owned
+//! partitions in a heartbeat, the member adds no partitions while that heartbeat is in flight.
 //!
 //! Source: Kafka's `ConsumerMembershipManager` and `ConsumerHeartbeatRequestManager`; KIP-848.
 //!
-//! Kafka differs: in Kafka, a member can add partitions from an earlier response while a heartbeat is in flight. Because the
-//! heartbeat does not list those partitions, the coordinator may treat them as revoked and assign them to another member. Both
-//! members then own the partitions until the first member is fenced on its next heartbeat.
+//! Kafka differs: in Kafka, a member can add partitions from an earlier response while a heartbeat
+//! is in flight. Because the heartbeat does not list those partitions, the coordinator may treat
+//! them as revoked and assign them to another member. Both members then own the partitions until
+//! the first member is fenced on its next heartbeat.
 //!
-//! Kafka differs: Kafka's `MemberState` also has PREPARE_LEAVING and LEAVING states. The simulated member revokes its partitions,
-//! reports the revocation and leaves the group in a single step.
+//! Kafka differs: Kafka's `MemberState` also has PREPARE_LEAVING and LEAVING states. The simulated
+//! member revokes its partitions, reports the revocation and leaves the group in a single step.
 
 use crate::client::consumer::commits::CommitId;
 use tribunal_model::config::ConsumerConfig;
@@ -50,21 +51,23 @@ pub(in crate::client) enum MembershipState {
     Joining,
     /// The member's target assignment differs from the partitions that it owns.
     Reconciling,
-    /// The member has applied the target assignment for all known topics but has not yet acknowledged it to the coordinator.
+    /// The member has applied the target assignment for all known topics but has not yet
+    /// acknowledged it to the coordinator.
     Acknowledging,
     /// The member owns exactly its target assignment.
     Stable,
-    /// The coordinator has removed the member. During the next poll, the member loses its partitions and rejoins.
+    /// The coordinator has removed the member. During the next poll, the member loses its
+    /// partitions and rejoins.
     Fenced,
-    /// The member left the group because the application stopped polling. During the next poll, the member loses its partitions and
-    /// rejoins.
+    /// The member left the group because the application stopped polling. During the next poll, the
+    /// member loses its partitions and rejoins.
     Stale,
     /// The coordinator returned a fatal error, which was reported to the application.
     Failed,
 }
 
-/// The values that were sent in earlier heartbeats. The member omits a field from the next heartbeat if its value has not changed
-/// (Kafka's `HeartbeatState.SentFields`).
+/// The values that were sent in earlier heartbeats. The member omits a field from the next
+/// heartbeat if its value has not changed (Kafka's `HeartbeatState.SentFields`).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct SentFields {
     topics: Option<Vec<String>>,
@@ -81,8 +84,9 @@ pub(in crate::client) struct ConsumerMember {
     pub(in crate::client) epoch: i32,
     pub(in crate::client) target: Vec<TopicPartition>,
     pub(in crate::client) is_heartbeat_in_flight: bool,
-    /// Whether the member sent a heartbeat while it owned only part of its target assignment. Such a member must wait for the next
-    /// heartbeat response to learn which of the remaining partitions are still assigned to it.
+    /// Whether the member sent a heartbeat while it owned only part of its target assignment. Such
+    /// a member must wait for the next heartbeat response to learn which of the remaining
+    /// partitions are still assigned to it.
     pub(in crate::client) awaits_target: bool,
     /// The commit that must complete before partitions are revoked.
     pub(in crate::client) last_commit: Option<CommitId>,
@@ -101,7 +105,8 @@ pub(in crate::client) struct ConsumerMember {
 pub(in crate::client) struct HeartbeatFields {
     /// The topics that the member subscribes to by name.
     pub(in crate::client) topics: Vec<String>,
-    /// The subscribed regular expression, or an empty string if the member has no pattern subscription.
+    /// The subscribed regular expression, or an empty string if the member has no pattern
+    /// subscription.
     pub(in crate::client) pattern: String,
     /// The partitions that the member owns, in sorted order.
     pub(in crate::client) owned: Vec<TopicPartition>,
@@ -122,17 +127,22 @@ impl ConsumerMember {
     /// Returns whether the member sends heartbeats in its current state.
     pub(in crate::client) fn should_heartbeat(&self) -> bool {
         match self.state {
-            MembershipState::Joining | MembershipState::Reconciling | MembershipState::Acknowledging | MembershipState::Stable => {
-                true
-            }
-            MembershipState::Unsubscribed | MembershipState::Fenced | MembershipState::Stale | MembershipState::Failed => false,
+            MembershipState::Joining
+            | MembershipState::Reconciling
+            | MembershipState::Acknowledging
+            | MembershipState::Stable => true,
+            MembershipState::Unsubscribed
+            | MembershipState::Fenced
+            | MembershipState::Stale
+            | MembershipState::Failed => false,
         }
     }
 
-    /// Returns whether the next heartbeat should be sent without waiting for the heartbeat interval.
+    /// Returns whether the next heartbeat should be sent without waiting for the heartbeat
+    /// interval.
     pub(in crate::client) fn should_heartbeat_now(&self) -> bool {
-        // Other members are waiting for this member's heartbeat, because the coordinator reassigns a partition only after its
-        // revocation has been acknowledged.
+        // Other members are waiting for this member's heartbeat, because the coordinator reassigns
+        // a partition only after its revocation has been acknowledged.
         matches!(self.state, MembershipState::Joining | MembershipState::Acknowledging)
     }
 
@@ -145,13 +155,15 @@ impl ConsumerMember {
         self.reset_sent_fields();
     }
 
-    /// Makes the next heartbeat include all fields, because the previous heartbeat may not have arrived.
+    /// Makes the next heartbeat include all fields, because the previous heartbeat may not have
+    /// arrived.
     pub(in crate::client) fn reset_sent_fields(&mut self) {
         self.sent_fields = SentFields::default();
         self.sends_all_fields = true;
     }
 
-    /// Builds the next heartbeat, which contains only the fields that have changed since the previous heartbeat.
+    /// Builds the next heartbeat, which contains only the fields that have changed since the
+    /// previous heartbeat.
     pub(in crate::client) fn heartbeat(
         &mut self,
         identity: &GroupIdentity,
@@ -170,7 +182,9 @@ impl ConsumerMember {
             rebalance_timeout: sends_all_fields.then_some(self.rebalance_timeout),
             // The coordinator treats an omitted field as unchanged (KIP-848).
             topics: Some(topics).filter(|topics| self.sent_fields.topics.as_ref() != Some(topics)),
-            pattern: Some(pattern).filter(|pattern| self.sent_fields.pattern.as_deref().unwrap_or_default() != pattern),
+            pattern: Some(pattern).filter(|pattern| {
+                self.sent_fields.pattern.as_deref().unwrap_or_default() != pattern
+            }),
             assignor: self.assignor.clone().filter(|_| sends_all_fields),
             owned: Some(owned).filter(|owned| self.sent_fields.owned.as_ref() != Some(owned)),
         };
@@ -182,25 +196,34 @@ impl ConsumerMember {
         }
         if let Some(owned) = &request.owned {
             self.sent_fields.owned = Some(owned.clone());
-            // The coordinator may reassign any partition that this heartbeat does not list as owned, so the member must wait for a
-            // new response before it takes ownership of more partitions.
+            // The coordinator may reassign any partition that this heartbeat does not list as
+            // owned, so the member must wait for a new response before it takes ownership of more
+            // partitions.
             self.awaits_target = !owns_target;
         }
         self.is_heartbeat_in_flight = true;
         if self.state == MembershipState::Acknowledging {
-            // Since the last reconciliation, the member may have been assigned more partitions or learned the names of more
-            // assigned topics (`onHeartbeatRequestGenerated`).
-            self.state = if owns_target { MembershipState::Stable } else { MembershipState::Reconciling };
+            // Since the last reconciliation, the member may have been assigned more partitions or
+            // learned the names of more assigned topics (`onHeartbeatRequestGenerated`).
+            self.state =
+                if owns_target { MembershipState::Stable } else { MembershipState::Reconciling };
         }
         request
     }
 
     /// Builds the heartbeat that leaves the group. A static member leaves only temporarily.
-    pub(in crate::client) fn leave_heartbeat(&self, identity: &GroupIdentity) -> ConsumerGroupHeartbeatRequest {
+    pub(in crate::client) fn leave_heartbeat(
+        &self,
+        identity: &GroupIdentity,
+    ) -> ConsumerGroupHeartbeatRequest {
         ConsumerGroupHeartbeatRequest {
             group: identity.group.clone(),
             member: self.id.clone(),
-            epoch: if identity.instance.is_some() { LEAVE_GROUP_STATIC_MEMBER_EPOCH } else { LEAVE_GROUP_MEMBER_EPOCH },
+            epoch: if identity.instance.is_some() {
+                LEAVE_GROUP_STATIC_MEMBER_EPOCH
+            } else {
+                LEAVE_GROUP_MEMBER_EPOCH
+            },
             instance: identity.instance.clone(),
             rack: None,
             client: identity.client.clone(),
@@ -212,13 +235,21 @@ impl ConsumerMember {
         }
     }
 
-    /// Stores a new target assignment. Returns whether the target differs from the partitions that the member owns.
-    pub(in crate::client) fn set_target(&mut self, target: &[TopicPartition], owned: &[TopicPartition]) -> bool {
+    /// Stores a new target assignment. Returns whether the target differs from the partitions that
+    /// the member owns.
+    pub(in crate::client) fn set_target(
+        &mut self,
+        target: &[TopicPartition],
+        owned: &[TopicPartition],
+    ) -> bool {
         self.target = target.to_vec();
         self.target.stable_sort();
         let is_changed = self.target != owned;
         self.state = match self.state {
-            MembershipState::Joining | MembershipState::Reconciling | MembershipState::Acknowledging | MembershipState::Stable
+            MembershipState::Joining
+            | MembershipState::Reconciling
+            | MembershipState::Acknowledging
+            | MembershipState::Stable
                 if is_changed =>
             {
                 MembershipState::Reconciling

@@ -1,17 +1,19 @@
 //! The client side of consumer group membership.
 //!
-//! The members of a consumer group divide the partitions of their subscribed topics among themselves. Each member sends heartbeats
-//! to the group coordinator, which starts a rebalance when members join, leave or time out. In the [`classic`] protocol, all
-//! members rejoin and one of them, the group leader, computes the assignment. In the [`consumer_protocol`] (KIP-848), the
-//! coordinator computes the assignment and each member converges on its target assignment independently.
+//! The members of a consumer group divide the partitions of their subscribed topics among
+//! themselves. Each member sends heartbeats to the group coordinator, which starts a rebalance when
+//! members join, leave or time out. In the [`classic`] protocol, all members rejoin and one of
+//! them, the group leader, computes the assignment. In the [`consumer_protocol`] (KIP-848), the
+//! coordinator computes the assignment and each member converges on its target assignment
+//! independently.
 //!
-//! This module holds the member's state and builds its requests. The modules `consumer::classic` and `consumer::consumer_protocol`
-//! update the rest of the consumer when the membership changes.
+//! This module holds the member's state and builds its requests. The modules `consumer::classic`
+//! and `consumer::consumer_protocol` update the rest of the consumer when the membership changes.
 //!
 //! Invariant: a consumer has at most one membership request in flight.
 //!
-//! Tests: golden scripts in `tests/machines/golden/client` (`group_*`). The simulator also checks the invariants when
-//! `scenarios/chaos/groups.toml` runs.
+//! Tests: golden scripts in `tests/machines/golden/client` (`group_*`). The simulator also checks
+//! the invariants when `scenarios/chaos/groups.toml` runs.
 
 pub(super) mod classic;
 pub(super) mod consumer_protocol;
@@ -86,8 +88,9 @@ pub(super) struct JoinedGroup {
     pub(super) connections: Connections<GroupRequest>,
     /// The member state, which is used only while the consumer is subscribed.
     pub(super) member: ProtocolMember,
-    /// The member ID and epoch from the last successful join (Kafka's `groupMetadata`). After the consumer loses its membership,
-    /// transactional offset commits still use this stale ID and epoch, so that the coordinator rejects them.
+    /// The member ID and epoch from the last successful join (Kafka's `groupMetadata`). After the
+    /// consumer loses its membership, transactional offset commits still use this stale ID and
+    /// epoch, so that the coordinator rejects them.
     pub(super) joined: Option<MemberEpoch>,
     /// The number of consecutive OffsetFetch failures.
     pub(super) fetch_failures: u32,
@@ -95,7 +98,11 @@ pub(super) struct JoinedGroup {
 
 impl JoinedGroup {
     /// Creates the group state for a consumer. Returns `None` if `group.id` is not set.
-    pub(super) fn from_config(config: &ConsumerConfig, name: &str, backoff: Backoff) -> Option<Self> {
+    pub(super) fn from_config(
+        config: &ConsumerConfig,
+        name: &str,
+        backoff: Backoff,
+    ) -> Option<Self> {
         let identity = GroupIdentity {
             group: config.group_id.clone()?,
             instance: config.group_instance_id.clone(),
@@ -119,31 +126,37 @@ impl JoinedGroup {
     /// Returns the coordinator if it is known and available.
     pub(super) fn available_coordinator(&self) -> Option<BrokerId> {
         match self.coordinator {
-            Coordinator::Known(broker) => Some(broker).filter(|broker| self.connections.is_available(*broker)),
+            Coordinator::Known(broker) => {
+                Some(broker).filter(|broker| self.connections.is_available(*broker))
+            }
             Coordinator::Unknown | Coordinator::Discovering => None,
         }
     }
 
-    /// Returns the member ID and the generation or member epoch to use in commits. Returns an empty ID and -1 if the consumer is
-    /// not a member.
+    /// Returns the member ID and the generation or member epoch to use in commits. Returns an empty
+    /// ID and -1 if the consumer is not a member.
     pub(super) fn member_epoch(&self) -> MemberEpoch {
         match &self.member {
             ProtocolMember::Classic(member) => member.member_epoch(),
-            ProtocolMember::Consumer(member) if member.epoch > 0 => MemberEpoch { member: member.id.clone(), epoch: member.epoch },
+            ProtocolMember::Consumer(member) if member.epoch > 0 => {
+                MemberEpoch { member: member.id.clone(), epoch: member.epoch }
+            }
             ProtocolMember::Consumer(_) => MemberEpoch { member: MemberId::default(), epoch: -1 },
         }
     }
 }
 
-/// Generates a member ID for the consumer protocol from the consumer's name, its incarnation and a counter.
+/// Generates a member ID for the consumer protocol from the consumer's name, its incarnation and a
+/// counter.
 ///
 /// Kafka differs: Kafka's consumer uses a random UUID as the member ID.
 pub(super) fn generate_member_id(name: &str, incarnation: Incarnation) -> MemberId {
     Arc::new(format!("{name}-{}.1", incarnation.0))
 }
 
-/// Returns the JoinGroup request timeout. The request timeout is the rebalance timeout, which gives the other members time to join,
-/// plus 5 seconds for network delay (Kafka's `JOIN_GROUP_TIMEOUT_LAPSE`).
+/// Returns the JoinGroup request timeout. The request timeout is the rebalance timeout, which gives
+/// the other members time to join, plus 5 seconds for network delay (Kafka's
+/// `JOIN_GROUP_TIMEOUT_LAPSE`).
 pub(super) fn join_timeout(config: &ConsumerConfig) -> Duration {
     config.request_timeout.max(config.max_poll_interval.plus(Duration::from_secs(5)))
 }

@@ -1,8 +1,9 @@
-//! Handles the outcome of each Produce attempt. Depending on the response, the sender acknowledges, retries, splits or fails the
-//! batch.
+//! Handles the outcome of each Produce attempt. Depending on the response, the sender acknowledges,
+//! retries, splits or fails the batch.
 //!
-//! Invariant: the sender emits SendFailed only if the broker rejected every attempt before appending the batch. If a response was
-//! lost or an error does not rule out an append, the sender reports the outcome as unknown rather than failed.
+//! Invariant: the sender emits SendFailed only if the broker rejected every attempt before
+//! appending the batch. If a response was lost or an error does not rule out an append, the sender
+//! reports the outcome as unknown rather than failed.
 //!
 //! Source: Kafka's `Sender.completeBatch`, `canRetry` and `failBatch`; KIP-91, KAFKA-8350, KIP-951.
 
@@ -28,10 +29,9 @@ impl Sender {
         for (index, sent) in batches.iter().enumerate() {
             let SentBatch { queue, key, .. } = *sent;
             self.accumulator.unmute(queue);
-            let partition_response = response
-                .partitions
-                .get(index)
-                .filter(|partition_response| partition_response.partition.partition == queue.partition());
+            let partition_response = response.partitions.get(index).filter(|partition_response| {
+                partition_response.partition.partition == queue.partition()
+            });
             match partition_response.map(|partition_response| partition_response.result) {
                 Some(Ok(base)) => {
                     self.acknowledge_sequences(*sent);
@@ -39,7 +39,8 @@ impl Sender {
                         key,
                         Some(base),
                         Some(from),
-                        partition_response.and_then(|partition_response| partition_response.log_append_time),
+                        partition_response
+                            .and_then(|partition_response| partition_response.log_append_time),
                         cx,
                     );
                 }
@@ -63,16 +64,18 @@ impl Sender {
         if is_stale_metadata(code) {
             self.metadata.request_update();
         }
-        // If the response identifies the new leader, the retry does not need to wait for a metadata refresh (KIP-951).
-        if let Some((partition, leader)) = partition_response
-            .and_then(|partition_response| partition_response.current_leader.map(|leader| (partition_response.partition, leader)))
-        {
+        // If the response identifies the new leader, the retry does not need to wait for a metadata
+        // refresh (KIP-951).
+        if let Some((partition, leader)) = partition_response.and_then(|partition_response| {
+            partition_response.current_leader.map(|leader| (partition_response.partition, leader))
+        }) {
             self.metadata.advance_leader(partition, leader);
         }
         let acks = self.setup.config.acks;
         let Some(batch) = self.accumulator.batch(key) else { return };
         batch.record_error(code, acks);
-        // Splitting can help only if the oversized batch contains more than one record. librdkafka never splits a batch.
+        // Splitting can help only if the oversized batch contains more than one record. librdkafka
+        // never splits a batch.
         if code == ErrorCode::MessageTooLarge && batch.sends.len() > 1 && !self.is_librdkafka {
             self.split(key, cx);
         } else {
@@ -80,8 +83,9 @@ impl Sender {
         }
     }
 
-    /// Splits a batch that is too large for the topic and re-enqueues the smaller batches immediately, without using up a retry.
-    /// Without idempotence, splitting can reorder records, because some batches are stored while others are split again.
+    /// Splits a batch that is too large for the topic and re-enqueues the smaller batches
+    /// immediately, without using up a retry. Without idempotence, splitting can reorder records,
+    /// because some batches are stored while others are split again.
     fn split(&mut self, key: BatchKey, cx: &mut Context<'_>) {
         let Some(batch) = self.accumulator.remove_to_split(key) else { return };
         let (reserved, queue) = (batch.reserved, batch.queue);
@@ -99,19 +103,28 @@ impl Sender {
     pub(super) fn retry_or_fail(&mut self, key: BatchKey, code: ErrorCode, cx: &mut Context<'_>) {
         let config = &self.setup.config;
         let is_before_deadline = cx.mono() < self.accumulator.expiry(key, config.delivery_timeout);
-        let batch = self.accumulator.batch(key).expect("the caller has checked that the batch exists");
+        let batch =
+            self.accumulator.batch(key).expect("the caller has checked that the batch exists");
         // The first attempt does not count as a retry.
         let has_retries = batch.attempts <= config.retries;
         let queue = batch.queue;
         let should_retry = match &mut self.sequences {
-            Some(sequences) if is_before_deadline && has_retries => sequences.should_retry(queue, batch, code),
+            Some(sequences) if is_before_deadline && has_retries => {
+                sequences.should_retry(queue, batch, code)
+            }
             _ => is_before_deadline && has_retries && code.is_retriable(),
         };
         if !should_retry {
-            self.fail_batch(key, code, if has_retries { BatchFailure::Rejected } else { BatchFailure::Exhausted }, cx);
+            self.fail_batch(
+                key,
+                code,
+                if has_retries { BatchFailure::Rejected } else { BatchFailure::Exhausted },
+                cx,
+            );
             return;
         }
-        let delay = self.backoff.delay_after(batch.attempts, RetryKind::Partition(queue.number()), cx);
+        let delay =
+            self.backoff.delay_after(batch.attempts, RetryKind::Partition(queue.number()), cx);
         batch.retry_at = Some(cx.mono().plus(delay));
         // Record this response, rather than the original send, as the cause of the retry.
         batch.causal_context = cx.causal_context();
@@ -140,10 +153,15 @@ impl Sender {
         self.update_delivery_timer();
     }
 
-    /// Fails all batches that are in flight, or all batches that are not (librdkafka's `rd_kafka_purge`).
+    /// Fails all batches that are in flight, or all batches that are not (librdkafka's
+    /// `rd_kafka_purge`).
     pub(in crate::client) fn purge(&mut self, in_flight: bool, cx: &mut Context<'_>) {
         for key in self.accumulator.unfinished() {
-            let Some(batch) = self.accumulator.batch(key).filter(|batch| batch.is_in_flight == in_flight) else { continue };
+            let Some(batch) =
+                self.accumulator.batch(key).filter(|batch| batch.is_in_flight == in_flight)
+            else {
+                continue;
+            };
             let queue = batch.queue;
             if in_flight {
                 batch.mark_response_lost(ErrorCode::OperationNotAttempted);
@@ -167,13 +185,32 @@ impl Sender {
         for (index, sent) in (0..).zip(&batch.sends) {
             let offset = base.map(|base| base.plus(index));
             let (partition, send, digest) = (batch.partition, sent.send, sent.digest);
-            cx.emit(ClientFact::SendAcknowledged { partition, send, acks, offset, by: acked_by, digest });
-            self.record_completion(Completion { send, partition: Some(partition.partition), result: Ok(offset), log_append_time });
+            cx.emit(ClientFact::SendAcknowledged {
+                partition,
+                send,
+                acks,
+                offset,
+                by: acked_by,
+                digest,
+            });
+            self.record_completion(Completion {
+                send,
+                partition: Some(partition.partition),
+                result: Ok(offset),
+                log_append_time,
+            });
         }
     }
 
-    /// Fails all sends in a batch. Every send that fails after entering the accumulator completes through this method.
-    pub(super) fn fail_batch(&mut self, key: BatchKey, code: ErrorCode, reason: BatchFailure, cx: &mut Context<'_>) {
+    /// Fails all sends in a batch. Every send that fails after entering the accumulator completes
+    /// through this method.
+    pub(super) fn fail_batch(
+        &mut self,
+        key: BatchKey,
+        code: ErrorCode,
+        reason: BatchFailure,
+        cx: &mut Context<'_>,
+    ) {
         let Some(batch) = self.finish(key) else { return };
         let partition = batch.partition;
         if let Some(sequences) = &mut self.sequences {

@@ -1,8 +1,10 @@
-//! Sends a producer's transactional requests one at a time and handles their responses. The transaction manager decides which
-//! request is due. The sender looks up the responsible coordinator, retries the request after retriable errors, and returns the
-//! result to the application.
+//! Sends a producer's transactional requests one at a time and handles their responses. The
+//! transaction manager decides which request is due. The sender looks up the responsible
+//! coordinator, retries the request after retriable errors, and returns the result to the
+//! application.
 //!
-//! Source: Kafka's `Sender.maybeSendAndPollTransactionalRequest` and the response handlers in `TransactionManager`.
+//! Source: Kafka's `Sender.maybeSendAndPollTransactionalRequest` and the response handlers in
+//! `TransactionManager`.
 
 use super::super::batch::BatchKey;
 use super::super::connection::ClientTimer;
@@ -16,8 +18,9 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, ProducerState, TransactionCall};
 use tribunal_model::ids::{BrokerId, ProcessId, TopicPartition};
 use tribunal_model::protocol::{
-    AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, CoordinatorType, EndTxnRequest, FindCoordinatorRequest,
-    FindCoordinatorResponse, InitProducerIdRequest, Request, Response, TransactionalProducer, TxnOffsetCommitRequest,
+    AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, CoordinatorType, EndTxnRequest,
+    FindCoordinatorRequest, FindCoordinatorResponse, InitProducerIdRequest, Request, Response,
+    TransactionalProducer, TxnOffsetCommitRequest,
 };
 
 /// A sender's transaction manager and the state of its single in-flight transactional request.
@@ -27,7 +30,8 @@ pub(super) struct SenderTransactions {
     is_in_flight: bool,
     /// The call that the application is blocked on.
     awaited: Option<TransactionCall>,
-    /// The completed call and its error, if any. The result is kept until the application retrieves it.
+    /// The completed call and its error, if any. The result is kept until the application retrieves
+    /// it.
     completed_call: Option<(TransactionCall, Option<ErrorCode>)>,
 }
 
@@ -54,7 +58,9 @@ impl Sender {
     }
 
     /// Takes the result of the most recently completed transactional call, if there is one.
-    pub(in crate::client) fn take_completed_call(&mut self) -> Option<(TransactionCall, Option<ErrorCode>)> {
+    pub(in crate::client) fn take_completed_call(
+        &mut self,
+    ) -> Option<(TransactionCall, Option<ErrorCode>)> {
         self.transactions.as_mut()?.completed_call.take()
     }
 
@@ -68,7 +74,8 @@ impl Sender {
         let Some(transactions) = &mut self.transactions else { return false };
         let id = transactions.manager.id.clone();
         let call_result = transactions.manager.call(call, offsets);
-        // Do not emit a transaction event for a `send` call, because sends are reported by a different event.
+        // Do not emit a transaction event for a `send` call, because sends are reported by a
+        // different event.
         if call != TransactionCall::Send && !matches!(call_result, CallResult::Illegal(_)) {
             cx.emit(ClientFact::TransactionCalled { id: id.clone(), call });
         }
@@ -77,7 +84,11 @@ impl Sender {
             CallResult::Done => transactions.completed_call = Some((call, None)),
             CallResult::Waiting => {
                 transactions.awaited = Some(call);
-                self.timers.set(ClientTimer::Call, cx.mono().plus(self.setup.config.max_block), cx.causal_context());
+                self.timers.set(
+                    ClientTimer::Call,
+                    cx.mono().plus(self.setup.config.max_block),
+                    cx.causal_context(),
+                );
                 if call == TransactionCall::Abort {
                     self.drop_unsent(cx);
                 }
@@ -96,18 +107,30 @@ impl Sender {
         true
     }
 
-    /// Fails the blocked call after `max.block.ms`. The underlying operation continues in the background.
+    /// Fails the blocked call after `max.block.ms`. The underlying operation continues in the
+    /// background.
     pub(super) fn time_out_call(&mut self, cx: &mut Context<'_>) {
         let awaited = self.transactions.as_ref().and_then(|transactions| transactions.awaited);
         self.complete_call(awaited, Some(ErrorCode::RequestTimedOut), cx);
     }
 
-    fn complete_call(&mut self, call: Option<TransactionCall>, code: Option<ErrorCode>, cx: &mut Context<'_>) {
+    fn complete_call(
+        &mut self,
+        call: Option<TransactionCall>,
+        code: Option<ErrorCode>,
+        cx: &mut Context<'_>,
+    ) {
         let Some(transactions) = &mut self.transactions else { return };
-        let Some(call) = transactions.awaited.take_if(|awaited| Some(*awaited) == call) else { return };
+        let Some(call) = transactions.awaited.take_if(|awaited| Some(*awaited) == call) else {
+            return;
+        };
         transactions.completed_call = Some((call, code));
         self.timers.cancel(ClientTimer::Call);
-        cx.emit(ClientFact::TransactionReturned { id: transactions.manager.id.clone(), call, code });
+        cx.emit(ClientFact::TransactionReturned {
+            id: transactions.manager.id.clone(),
+            call,
+            code,
+        });
     }
 
     /// Notes that the open transaction contains a record for the given partition.
@@ -127,21 +150,30 @@ impl Sender {
     }
 
     /// Notes that a send has failed, which prevents the current transaction from committing.
-    pub(in crate::client) fn fail_transaction(&mut self, code: ErrorCode, had_sequence: bool, cx: &mut Context<'_>) {
+    pub(in crate::client) fn fail_transaction(
+        &mut self,
+        code: ErrorCode,
+        had_sequence: bool,
+        cx: &mut Context<'_>,
+    ) {
         let Some(transactions) = &mut self.transactions else { return };
         let failed = transactions.manager.on_send_failed(code, had_sequence);
         self.complete_call(failed, Some(code), cx);
     }
 
-    /// Fails the batches that can no longer succeed, so that the application does not have to wait for a timeout. A fatal error
-    /// fails all batches, and an abortable error fails the unsent batches (`Sender.maybeAbortBatches`,
-    /// `RecordAccumulator.abortUndrainedBatches`).
+    /// Fails the batches that can no longer succeed, so that the application does not have to wait
+    /// for a timeout. A fatal error fails all batches, and an abortable error fails the unsent
+    /// batches (`Sender.maybeAbortBatches`, `RecordAccumulator.abortUndrainedBatches`).
     fn fail_unsendable_batches(&mut self, cx: &mut Context<'_>) {
-        let Some((code, is_fatal)) = self.transactions.as_ref().and_then(|transactions| transactions.manager.current_error())
+        let Some((code, is_fatal)) = self
+            .transactions
+            .as_ref()
+            .and_then(|transactions| transactions.manager.current_error())
         else {
             return;
         };
-        let unsendable = if is_fatal { self.accumulator.unfinished() } else { self.accumulator.unsent() };
+        let unsendable =
+            if is_fatal { self.accumulator.unfinished() } else { self.accumulator.unsent() };
         if unsendable.is_empty() {
             return;
         }
@@ -151,8 +183,8 @@ impl Sender {
         self.update_all_readiness(cx);
     }
 
-    /// Sends the next transactional request unless one is already in flight. The sender must call this method at the end of every
-    /// `step` call.
+    /// Sends the next transactional request unless one is already in flight. The sender must call
+    /// this method at the end of every `step` call.
     pub(super) fn send_transaction_request(&mut self, cx: &mut Context<'_>) {
         self.fail_unsendable_batches(cx);
         let has_unfinished = self.accumulator.oldest().is_some();
@@ -167,8 +199,11 @@ impl Sender {
         }
         let Some(txn_request) = transactions.manager.next_request(has_unfinished) else { return };
         transactions.is_in_flight = true;
-        let coordinator_id =
-            if txn_request.is_for_group() { transactions.manager.group_coordinator } else { transactions.manager.coordinator };
+        let coordinator_id = if txn_request.is_for_group() {
+            transactions.manager.group_coordinator
+        } else {
+            transactions.manager.coordinator
+        };
         match coordinator_id.filter(|broker| self.connections.is_available(*broker)) {
             Some(coordinator) => {
                 if txn_request == TransactionRequest::AddPartitions {
@@ -184,20 +219,35 @@ impl Sender {
 
     fn find_coordinator(&mut self, txn_request: TransactionRequest, cx: &mut Context<'_>) {
         let Some(transactions) = &self.transactions else { return };
-        let group = transactions.manager.offsets().filter(|_| txn_request.is_for_group()).map(|offsets| offsets.group.clone());
+        let group = transactions
+            .manager
+            .offsets()
+            .filter(|_| txn_request.is_for_group())
+            .map(|offsets| offsets.group.clone());
         let (key_type, key) = match group {
             Some(group) => (CoordinatorType::Group, group),
             None => (CoordinatorType::Transaction, transactions.manager.id.clone()),
         };
         let request = FindCoordinatorRequest { of: key_type, groups: vec![key] };
         let broker = self.metadata.least_loaded_broker(&self.connections, cx);
-        self.connections.send(broker, request.into(), ProducerRequest::FindCoordinator(txn_request), &mut self.timers, cx);
+        self.connections.send(
+            broker,
+            request.into(),
+            ProducerRequest::FindCoordinator(txn_request),
+            &mut self.timers,
+            cx,
+        );
     }
 
     fn transaction_request(&self, txn_request: TransactionRequest) -> Request {
-        let manager = &self.transactions.as_ref().expect("only a transactional producer sends transactional requests").manager;
+        let manager = &self
+            .transactions
+            .as_ref()
+            .expect("only a transactional producer sends transactional requests")
+            .manager;
         let current = self.sequences.as_ref().and_then(Sequences::identity);
-        let transaction = TransactionalProducer { id: manager.id.clone(), producer: current.unwrap_or_default() };
+        let transaction =
+            TransactionalProducer { id: manager.id.clone(), producer: current.unwrap_or_default() };
         match txn_request {
             TransactionRequest::Init { is_new } => InitProducerIdRequest {
                 transactional_id: Some(manager.id.clone()),
@@ -206,17 +256,23 @@ impl Sender {
             }
             .into(),
             TransactionRequest::AddPartitions => {
-                let topic = |queue: &QueueId| self.metadata.topic(queue.topic()).unwrap_or_default();
-                let partitions =
-                    manager.new_partitions().iter().map(|queue| TopicPartition::new(topic(queue), queue.partition())).collect();
+                let topic =
+                    |queue: &QueueId| self.metadata.topic(queue.topic()).unwrap_or_default();
+                let partitions = manager
+                    .new_partitions()
+                    .iter()
+                    .map(|queue| TopicPartition::new(topic(queue), queue.partition()))
+                    .collect();
                 AddPartitionsToTxnRequest { transaction, partitions, is_verification: false }.into()
             }
             TransactionRequest::AddOffsets => {
-                let group = manager.offsets().map(|offsets| offsets.group.clone()).unwrap_or_default();
+                let group =
+                    manager.offsets().map(|offsets| offsets.group.clone()).unwrap_or_default();
                 AddOffsetsToTxnRequest { transaction, group }.into()
             }
             TransactionRequest::CommitOffsets => {
-                let ConsumedOffsets { group, epoch, member, instance, partitions } = manager.offsets().cloned().unwrap_or_default();
+                let ConsumedOffsets { group, epoch, member, instance, partitions } =
+                    manager.offsets().cloned().unwrap_or_default();
                 let client_adds_partitions = self.uses_old_versions();
                 TxnOffsetCommitRequest {
                     transaction,
@@ -230,7 +286,8 @@ impl Sender {
                 .into()
             }
             TransactionRequest::End { is_commit } => {
-                EndTxnRequest { transaction, is_commit, keeps_epoch: self.uses_old_versions() }.into()
+                EndTxnRequest { transaction, is_commit, keeps_epoch: self.uses_old_versions() }
+                    .into()
             }
         }
     }
@@ -244,7 +301,9 @@ impl Sender {
         let Some(transactions) = &mut self.transactions else { return };
         transactions.is_in_flight = false;
         match response.coordinators.first().map(|(_, found)| *found) {
-            Some(Ok(broker)) if txn_request.is_for_group() => transactions.manager.group_coordinator = Some(broker),
+            Some(Ok(broker)) if txn_request.is_for_group() => {
+                transactions.manager.group_coordinator = Some(broker)
+            }
             Some(Ok(broker)) => transactions.manager.coordinator = Some(broker),
             Some(Err(code)) if !code.is_retriable() => self.fail_request(code, cx),
             Some(Err(_)) | None => self.retry_transaction(cx),
@@ -262,29 +321,45 @@ impl Sender {
         let Some(transactions) = &mut self.transactions else { return };
         transactions.is_in_flight = false;
         let error = response.facts().error;
-        // The request may have become obsolete while it was in flight, because of an error or because the application aborted the
-        // transaction.
+        // The request may have become obsolete while it was in flight, because of an error or
+        // because the application aborted the transaction.
         let is_needed = transactions.manager.next_request(false) == Some(txn_request);
         match error {
-            // The coordinator has opened the transaction, so the producer must still send EndTxn. Otherwise the open transaction
-            // would merge into the next transaction.
-            None if !is_needed && matches!(txn_request, TransactionRequest::AddPartitions | TransactionRequest::AddOffsets) => {
+            // The coordinator has opened the transaction, so the producer must still send EndTxn.
+            // Otherwise the open transaction would merge into the next transaction.
+            None if !is_needed
+                && matches!(
+                    txn_request,
+                    TransactionRequest::AddPartitions | TransactionRequest::AddOffsets
+                ) =>
+            {
                 transactions.manager.on_started();
             }
             _ if !is_needed => {}
             None => self.apply_transaction_success(txn_request, response, cx),
-            Some(ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable | ErrorCode::RequestTimedOut) => {
+            Some(
+                ErrorCode::NotCoordinator
+                | ErrorCode::CoordinatorNotAvailable
+                | ErrorCode::RequestTimedOut,
+            ) => {
                 self.clear_transaction_coordinator(from);
                 self.retry_transaction(cx);
             }
             Some(code) if code.is_retriable() => self.retry_transaction(cx),
             // Older coordinators return INVALID_PRODUCER_EPOCH to a fenced producer.
-            Some(ErrorCode::InvalidProducerEpoch) => self.fail_request(ErrorCode::ProducerFenced, cx),
+            Some(ErrorCode::InvalidProducerEpoch) => {
+                self.fail_request(ErrorCode::ProducerFenced, cx)
+            }
             Some(code) => self.fail_request(code, cx),
         }
     }
 
-    fn apply_transaction_success(&mut self, txn_request: TransactionRequest, response: &Response, cx: &mut Context<'_>) {
+    fn apply_transaction_success(
+        &mut self,
+        txn_request: TransactionRequest,
+        response: &Response,
+        cx: &mut Context<'_>,
+    ) {
         let Some(transactions) = &mut self.transactions else { return };
         let manager = &mut transactions.manager;
         let mut is_done = true;
@@ -296,7 +371,10 @@ impl Sender {
             }
             (TransactionRequest::End { .. }, Response::EndTxn(response)) => {
                 let current = self.sequences.as_ref().and_then(Sequences::identity);
-                let next = response.result.ok().and_then(|identity| manager.next_identity(current, identity));
+                let next = response
+                    .result
+                    .ok()
+                    .and_then(|identity| manager.next_identity(current, identity));
                 if let (Some(identity), Some(sequences)) = (next, &mut self.sequences) {
                     sequences.begin_epoch(identity, cx);
                 }
@@ -311,7 +389,9 @@ impl Sender {
                 is_done = false;
             }
             (TransactionRequest::CommitOffsets, _) => manager.on_offsets_sent(),
-            (txn_request, response) => unreachable!("{txn_request:?} received a response for API {}", response.api() as u8),
+            (txn_request, response) => {
+                unreachable!("{txn_request:?} received a response for API {}", response.api() as u8)
+            }
         }
         if is_done {
             let call = manager.complete();
@@ -339,13 +419,16 @@ impl Sender {
     fn clear_transaction_coordinator(&mut self, broker: BrokerId) {
         if let Some(transactions) = &mut self.transactions {
             transactions.manager.coordinator.take_if(|coordinator_id| *coordinator_id == broker);
-            transactions.manager.group_coordinator.take_if(|coordinator_id| *coordinator_id == broker);
+            transactions
+                .manager
+                .group_coordinator
+                .take_if(|coordinator_id| *coordinator_id == broker);
         }
     }
 
     fn retry_transaction(&mut self, cx: &mut Context<'_>) {
-        // Transactional requests use a fixed backoff, whereas Produce and Metadata requests back off exponentially
-        // (`TransactionManager.retryBackoffMs`).
+        // Transactional requests use a fixed backoff, whereas Produce and Metadata requests back
+        // off exponentially (`TransactionManager.retryBackoffMs`).
         let delay = self.setup.config.retry_backoff;
         self.timers.set(ClientTimer::Transaction, cx.mono().plus(delay), cx.causal_context());
     }
@@ -356,7 +439,8 @@ impl Sender {
         for key in unfinished {
             self.fail_batch(key, ErrorCode::ProducerFenced, BatchFailure::Exhausted, cx);
         }
-        // Close the connections, so that late responses to the old producer do not reach the new producer.
+        // Close the connections, so that late responses to the old producer do not reach the new
+        // producer.
         let purpose = self.connections.purpose();
         for broker in self.connections.in_use() {
             cx.close(ProcessId::Broker(broker), purpose);

@@ -1,8 +1,9 @@
-//! A consumer that belongs to a service (a user program in the simulation). Each poll by the service returns at most one record,
-//! and commits use the offsets that the service has stored.
+//! A consumer that belongs to a service (a user program in the simulation). Each poll by the
+//! service returns at most one record, and commits use the offsets that the service has stored.
 //!
-//! As in librdkafka, background threads send heartbeats and commits and join the group, whereas callbacks run only during a poll. A
-//! rebalance therefore waits for a poll only if the member must revoke partitions.
+//! As in librdkafka, background threads send heartbeats and commits and join the group, whereas
+//! callbacks run only during a poll. A rebalance therefore waits for a poll only if the member must
+//! revoke partitions.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -16,8 +17,8 @@ use crate::client::consumer::{ConsumerNotification, KafkaConsumer, Notifications
 use crate::client::setup::ConsumerSetup;
 use tribunal_model::config::{GroupProtocol, TimestampType};
 use tribunal_model::context::{
-    ClientCall, ClientNotice, ClientReply, ConsumerCommand, ConsumerQueue, Context, Input, LibrdkafkaSettings, PartitionStatistics,
-    SeekTo, ServiceRecord,
+    ClientCall, ClientNotice, ClientReply, ConsumerCommand, ConsumerQueue, Context, Input,
+    LibrdkafkaSettings, PartitionStatistics, SeekTo, ServiceRecord,
 };
 use tribunal_model::error::ErrorCode;
 use tribunal_model::ids::Offset;
@@ -67,7 +68,8 @@ pub(super) struct ServiceConsumer {
     settings: Option<LibrdkafkaSettings>,
     /// The poll calls that are waiting for a reply, with at most one for each queue.
     polls: Vec<(ConsumerQueue, u32)>,
-    /// The queues for which the service wants notices, and whether each queue was empty after the last step.
+    /// The queues for which the service wants notices, and whether each queue was empty after the
+    /// last step.
     watched: Vec<(ConsumerQueue, bool)>,
     queued_commits: VecDeque<QueuedCommit>,
     /// The synchronous commits that the service is waiting for.
@@ -118,30 +120,43 @@ impl ServiceConsumer {
                 self.kafka.unsubscribe(cx);
             }
             ClientCall::Leave => {
-                let new_leave = PendingLeave { stage: LeaveStage::Revoking, calls: Vec::new(), next_topics: None };
+                let new_leave = PendingLeave {
+                    stage: LeaveStage::Revoking,
+                    calls: Vec::new(),
+                    next_topics: None,
+                };
                 let pending_leave = self.pending_leave.get_or_insert(new_leave);
                 pending_leave.next_topics = None;
                 return pending_leave.calls.push(call_id);
             }
             ClientCall::Assign(partitions) => {
-                let names = partitions.iter().map(|(named_partition, _)| named_partition.clone()).collect();
+                let names =
+                    partitions.iter().map(|(named_partition, _)| named_partition.clone()).collect();
                 self.kafka.handle_command(ConsumerCommand::Assign(names), cx);
                 for (named_partition, to) in partitions {
                     to.into_iter().for_each(|to| self.seek(named_partition.clone(), to, cx));
                 }
             }
             ClientCall::StartConsuming(partitions) => {
-                partitions.iter().for_each(|(named_partition, start)| self.kafka.start_consuming(named_partition, *start, cx));
+                partitions.iter().for_each(|(named_partition, start)| {
+                    self.kafka.start_consuming(named_partition, *start, cx)
+                });
             }
             ClientCall::StopConsuming(partitions) => self.kafka.stop_consuming(&partitions, cx),
             ClientCall::Seek(partition, to) => self.seek(partition, to, cx),
             ClientCall::SeekStart(partition, start) => self.kafka.seek_start(&partition, start, cx),
-            ClientCall::Pause(partitions) => self.kafka.handle_command(ConsumerCommand::Pause(partitions), cx),
-            ClientCall::Resume(partitions) => self.kafka.handle_command(ConsumerCommand::Resume(partitions), cx),
+            ClientCall::Pause(partitions) => {
+                self.kafka.handle_command(ConsumerCommand::Pause(partitions), cx)
+            }
+            ClientCall::Resume(partitions) => {
+                self.kafka.handle_command(ConsumerCommand::Resume(partitions), cx)
+            }
             ClientCall::Poll => return self.begin_poll(None, call_id),
             ClientCall::PollQueue(queue) => return self.begin_poll(queue, call_id),
             ClientCall::CancelPoll(queue) => self.polls.retain(|(polled, _)| *polled != queue),
-            ClientCall::SplitQueue(partition) => self.notifications().split_partitions.push(partition),
+            ClientCall::SplitQueue(partition) => {
+                self.notifications().split_partitions.push(partition)
+            }
             ClientCall::WatchQueue(queue) => {
                 self.watched.retain(|(watched, _)| *watched != queue);
                 let is_empty = self.kafka.is_queue_empty(&queue);
@@ -170,12 +185,24 @@ impl ServiceConsumer {
             return;
         }
         if topics.iter().any(|topic| topic.starts_with('^')) {
-            // librdkafka needs a pattern to match only the start of a name. Under the consumer protocol, the coordinator evaluates the
-            // pattern, which must then match the whole name.
-            let rest = if self.kafka.setup.config.group_protocol == GroupProtocol::Classic { ".*" } else { "" };
+            // librdkafka needs a pattern to match only the start of a name. Under the consumer
+            // protocol, the coordinator evaluates the pattern, which must then match the whole
+            // name.
+            let rest = if self.kafka.setup.config.group_protocol == GroupProtocol::Classic {
+                ".*"
+            } else {
+                ""
+            };
             // Convert each literal topic name to a pattern that matches only that name.
-            let part = |topic: &String| if topic.starts_with('^') { format!("({topic}){rest}") } else { topic.replace('.', "\\.") };
-            self.kafka.subscribe_to_pattern(topics.iter().map(part).collect::<Vec<_>>().join("|"), cx);
+            let part = |topic: &String| {
+                if topic.starts_with('^') {
+                    format!("({topic}){rest}")
+                } else {
+                    topic.replace('.', "\\.")
+                }
+            };
+            self.kafka
+                .subscribe_to_pattern(topics.iter().map(part).collect::<Vec<_>>().join("|"), cx);
         } else {
             topics.dedup();
             self.kafka.subscribe(topics, cx);
@@ -195,16 +222,22 @@ impl ServiceConsumer {
     }
 
     fn queue_commit(&mut self, call_id: Option<u32>, offsets: Option<Vec<OffsetToCommit>>) {
-        self.queued_commits.push_back(QueuedCommit { call_id, offsets: offsets.unwrap_or_else(|| self.kafka.stored_offsets()) });
+        self.queued_commits.push_back(QueuedCommit {
+            call_id,
+            offsets: offsets.unwrap_or_else(|| self.kafka.stored_offsets()),
+        });
     }
 
     /// Starts the queued commits in order, as long as their topics are known.
     fn start_commits(&mut self, cx: &mut Context<'_>) {
-        while let Some(QueuedCommit { call_id, offsets }) =
-            self.queued_commits.pop_front_if(|commit| self.kafka.has_topic_metadata(&commit.offsets))
+        while let Some(QueuedCommit { call_id, offsets }) = self
+            .queued_commits
+            .pop_front_if(|commit| self.kafka.has_topic_metadata(&commit.offsets))
         {
-            let named_offsets: Vec<_> = offsets.iter().map(|offset| (offset.partition.clone(), offset.offset)).collect();
-            let waiter = if call_id.is_some() { CommitWaiter::Application } else { CommitWaiter::Async };
+            let named_offsets: Vec<_> =
+                offsets.iter().map(|offset| (offset.partition.clone(), offset.offset)).collect();
+            let waiter =
+                if call_id.is_some() { CommitWaiter::Application } else { CommitWaiter::Async };
             // librdkafka returns `_NO_OFFSET` if there is nothing to commit.
             let started = if offsets.is_empty() {
                 Err(ErrorCode::OffsetNotAvailable)
@@ -212,11 +245,20 @@ impl ServiceConsumer {
                 self.kafka.commit_offsets(offsets, waiter, cx)
             };
             match (started, call_id) {
-                (Ok(commit), Some(call_id)) => self.commits.push(AwaitedCommit { commit, call_id, offsets: named_offsets }),
+                (Ok(commit), Some(call_id)) => {
+                    self.commits.push(AwaitedCommit { commit, call_id, offsets: named_offsets })
+                }
                 (Ok(_), None) => {}
-                (Err(code), Some(call_id)) => reply(self.client, call_id, ClientReply::Committed(named_offsets, Some(code)), cx),
+                (Err(code), Some(call_id)) => reply(
+                    self.client,
+                    call_id,
+                    ClientReply::Committed(named_offsets, Some(code)),
+                    cx,
+                ),
                 (Err(_), None) if self.notifications().hides_async_commits => {}
-                (Err(code), None) => self.kafka.notify(|| ConsumerNotification::Committed(named_offsets, Some(code))),
+                (Err(code), None) => {
+                    self.kafka.notify(|| ConsumerNotification::Committed(named_offsets, Some(code)))
+                }
             }
         }
     }
@@ -229,17 +271,19 @@ impl ServiceConsumer {
         }
     }
 
-    /// Advances the group protocol, the pending polls and the commits, and sends any requests that are due. Returns whether the
-    /// consumer has closed.
+    /// Advances the group protocol, the pending polls and the commits, and sends any requests that
+    /// are due. Returns whether the consumer has closed.
     pub(super) fn make_progress(&mut self, cx: &mut Context<'_>) -> bool {
         self.start_commits(cx);
         self.continue_leave(cx);
-        // A member that has exceeded `max.poll.interval.ms` rejoins only when the service polls again.
+        // A member that has exceeded `max.poll.interval.ms` rejoins only when the service polls
+        // again.
         let is_overdue = self.notifications().is_overdue;
         if !is_overdue && self.pending_leave.is_none() && self.closing.is_none() {
             self.kafka.poll_group(cx);
         }
-        if std::mem::take(&mut self.notifications().has_unreported_loss) && self.settings.is_some() {
+        if std::mem::take(&mut self.notifications().has_unreported_loss) && self.settings.is_some()
+        {
             notify(self.client, ClientNotice::AssignmentLost, cx);
         }
         for (queue, call_id) in std::mem::take(&mut self.polls) {
@@ -263,7 +307,10 @@ impl ServiceConsumer {
         self.kafka.auto_commit(cx);
         self.kafka.send_group_requests(cx);
         for (commit, code) in std::mem::take(&mut self.kafka.completed_commits) {
-            let Some(index) = self.commits.iter().position(|awaited| awaited.commit == commit) else { continue };
+            let Some(index) = self.commits.iter().position(|awaited| awaited.commit == commit)
+            else {
+                continue;
+            };
             let AwaitedCommit { call_id, offsets, .. } = self.commits.remove(index);
             reply(self.client, call_id, ClientReply::Committed(offsets, code), cx);
         }
@@ -277,17 +324,23 @@ impl ServiceConsumer {
             && let Some(notification) = self.kafka.next_notification()
         {
             return Some(match notification {
-                ConsumerNotification::Partitions(change, partitions) => ClientReply::Partitions(change, partitions),
+                ConsumerNotification::Partitions(change, partitions) => {
+                    ClientReply::Partitions(change, partitions)
+                }
                 ConsumerNotification::Failed(code, resource) => ClientReply::Failed(code, resource),
-                ConsumerNotification::Committed(offsets, code) => ClientReply::Committed(offsets, code),
+                ConsumerNotification::Committed(offsets, code) => {
+                    ClientReply::Committed(offsets, code)
+                }
                 ConsumerNotification::PollOverdue => ClientReply::PollOverdue,
             });
         }
         if let Some((partition, offset)) = self.kafka.poll_eof(queue) {
             return Some(ClientReply::EndOfPartition(partition, offset));
         }
-        // A consumer that is leaving returns no more records, because it may already have committed for the last time.
-        let (record, timestamp_type) = self.pending_leave.is_none().then(|| record(self.kafka.poll_queue(queue, cx)?))??;
+        // A consumer that is leaving returns no more records, because it may already have committed
+        // for the last time.
+        let (record, timestamp_type) =
+            self.pending_leave.is_none().then(|| record(self.kafka.poll_queue(queue, cx)?))??;
         let is_wrapped = timestamp_type == TimestampType::LogAppendTime && self.settings.is_some();
         Some(if is_wrapped { ClientReply::LogAppendTime(Box::new(record)) } else { record })
     }
@@ -305,15 +358,25 @@ impl ServiceConsumer {
             self.kafka.unsubscribe(cx);
             pending_leave.stage = LeaveStage::Leaving;
         }
-        let has_left = |pending_leave: &mut PendingLeave| pending_leave.stage == LeaveStage::Leaving && !self.kafka.is_leaving();
-        let Some(PendingLeave { calls, next_topics, .. }) = self.pending_leave.take_if(has_left) else { return };
-        calls.into_iter().for_each(|call_id| reply(self.client, call_id, ClientReply::Done(None), cx));
+        let has_left = |pending_leave: &mut PendingLeave| {
+            pending_leave.stage == LeaveStage::Leaving && !self.kafka.is_leaving()
+        };
+        let Some(PendingLeave { calls, next_topics, .. }) = self.pending_leave.take_if(has_left)
+        else {
+            return;
+        };
+        calls
+            .into_iter()
+            .for_each(|call_id| reply(self.client, call_id, ClientReply::Done(None), cx));
         next_topics.into_iter().for_each(|topics| self.subscribe(topics, cx));
     }
 
-    /// Leaves the group if the consumer is closing and its last commit has completed. Returns whether the consumer has closed.
+    /// Leaves the group if the consumer is closing and its last commit has completed. Returns
+    /// whether the consumer has closed.
     fn leave_if_closing(&mut self, cx: &mut Context<'_>) -> bool {
-        let Some(call_id) = self.closing.filter(|_| !self.kafka.has_pending_commits()) else { return false };
+        let Some(call_id) = self.closing.filter(|_| !self.kafka.has_pending_commits()) else {
+            return false;
+        };
         self.kafka.unsubscribe(cx);
         reply(self.client, call_id, ClientReply::Done(None), cx);
         true
@@ -338,7 +401,9 @@ impl ServiceConsumer {
 }
 
 /// Converts the single record returned by a poll into a reply.
-fn record(PolledPartition { topic, poll, bodies, .. }: PolledPartition) -> Option<(ClientReply, TimestampType)> {
+fn record(
+    PolledPartition { topic, poll, bodies, .. }: PolledPartition,
+) -> Option<(ClientReply, TimestampType)> {
     let (record, body) = (poll.records.first()?, bodies.into_iter().next()?);
     let record = ServiceRecord {
         partition: NamedPartition { topic, partition: poll.partition.partition },

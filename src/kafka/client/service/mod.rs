@@ -1,11 +1,13 @@
-//! The Kafka clients of a service. A service is a user program that runs inside the simulation and can open any number of
-//! producers, consumers and admin clients.
+//! The Kafka clients of a service. A service is a user program that runs inside the simulation and
+//! can open any number of producers, consumers and admin clients.
 //!
-//! The user program runs outside the state machine that hosts its clients. The program's calls are inputs to the state machine, and
-//! the replies are its outputs. If the process crashes, the clients, the program and any replies from the current step are lost.
-//! Each client has separate connections, so that no request waits behind another client's long poll.
+//! The user program runs outside the state machine that hosts its clients. The program's calls are
+//! inputs to the state machine, and the replies are its outputs. If the process crashes, the
+//! clients, the program and any replies from the current step are lost. Each client has separate
+//! connections, so that no request waits behind another client's long poll.
 //!
-//! Invariant: each call to a client receives at most one reply, and only in the process incarnation that made the call.
+//! Invariant: each call to a client receives at most one reply, and only in the process incarnation
+//! that made the call.
 //!
 //! Tests: complete services, with and without faults, in `rdkafka/tests/services`.
 
@@ -22,7 +24,8 @@ use consumer::ServiceConsumer;
 use producer::ServiceProducer;
 use tribunal_model::config::{ConsumerConfig, ProducerConfig, TransactionRules, Variants};
 use tribunal_model::context::{
-    ClientCall, ClientNotice, ClientReply, Command, Context, Input, LibrdkafkaSettings, Machine, Message, ServiceCall, ServiceReply,
+    ClientCall, ClientNotice, ClientReply, Command, Context, Input, LibrdkafkaSettings, Machine,
+    Message, ServiceCall, ServiceReply,
 };
 use tribunal_model::event::Purpose;
 use tribunal_model::ids::{BrokerId, ProcessId};
@@ -39,8 +42,8 @@ pub struct ServiceSetup {
     pub variants: Variants,
 }
 
-/// The number of send IDs reserved for each of a service's producers. The ID ranges must not overlap, because events identify each
-/// send only by its process and its `SendId`.
+/// The number of send IDs reserved for each of a service's producers. The ID ranges must not
+/// overlap, because events identify each send only by its process and its `SendId`.
 pub const SENDS_PER_CLIENT: u32 = 1_000_000;
 
 #[derive(Clone, Debug)]
@@ -98,13 +101,23 @@ impl Service {
     fn producer(&self, number: u8, name: String, config: ProducerConfig) -> ServiceClient {
         let ServiceSetup { process, bootstrap, variants, .. } = &*self.setup;
         let (process, bootstrap, mut variants) = (*process, bootstrap.clone(), *variants);
-        // librdkafka does not implement transaction version 2 (KIP-890). It adds partitions to a transaction itself and keeps its
-        // epoch, so a delayed write can end up in its next transaction.
+        // librdkafka does not implement transaction version 2 (KIP-890). It adds partitions to a
+        // transaction itself and keeps its epoch, so a delayed write can end up in its next
+        // transaction.
         if variants.transactions == TransactionRules::Version2 {
             variants.transactions = TransactionRules::Verification;
         }
         let (topic, partition, transactions) = (String::new(), None, None);
-        let setup = ProducerSetup { process, name, bootstrap, config, topic, partition, transactions, variants };
+        let setup = ProducerSetup {
+            process,
+            name,
+            bootstrap,
+            config,
+            topic,
+            partition,
+            transactions,
+            variants,
+        };
         ServiceClient::Producer(Box::new(ServiceProducer::new(Arc::new(setup), number)))
     }
 
@@ -140,7 +153,11 @@ impl Service {
         ServiceClient::Admin(Box::new(Admin::for_service(Arc::new(setup), number)), Vec::new())
     }
 
-    fn handle_call(&mut self, ServiceCall { client: number, number: call_number, call }: ServiceCall, cx: &mut Context<'_>) {
+    fn handle_call(
+        &mut self,
+        ServiceCall { client: number, number: call_number, call }: ServiceCall,
+        cx: &mut Context<'_>,
+    ) {
         let opened = match call {
             ClientCall::OpenProducer(name, config) => self.producer(number, name, *config),
             ClientCall::OpenConsumer(name, config) => self.consumer(number, name, *config),
@@ -153,8 +170,12 @@ impl Service {
             call => {
                 let client = self.clients.get_mut(usize::from(number)).and_then(Option::as_mut);
                 match client.map(|client| &mut **client) {
-                    Some(ServiceClient::Producer(producer)) => producer.handle_call(call_number, call, cx),
-                    Some(ServiceClient::Consumer(consumer)) => consumer.handle_call(call_number, call, cx),
+                    Some(ServiceClient::Producer(producer)) => {
+                        producer.handle_call(call_number, call, cx)
+                    }
+                    Some(ServiceClient::Consumer(consumer)) => {
+                        consumer.handle_call(call_number, call, cx)
+                    }
                     Some(ServiceClient::Admin(admin, calls)) => {
                         if let ClientCall::Administer(command) = call {
                             calls.push(call_number);
@@ -175,27 +196,39 @@ impl Service {
             Some(ServiceClient::Consumer(consumer)) => consumer.configure(settings),
             Some(ServiceClient::Admin(..)) | None => {}
         }
-        let timer = |interval| StatisticsTimer { client: number, interval, due: cx.mono().plus(interval) };
+        let timer =
+            |interval| StatisticsTimer { client: number, interval, due: cx.mono().plus(interval) };
         self.statistics.extend(settings.statistics_interval.map(timer));
     }
 
     fn report_statistics(&mut self, cx: &mut Context<'_>) {
         let clients = &self.clients;
         self.statistics.retain_mut(|timer| {
-            let Some(client) = clients.get(usize::from(timer.client)).and_then(Option::as_deref) else { return false };
+            let Some(client) = clients.get(usize::from(timer.client)).and_then(Option::as_deref)
+            else {
+                return false;
+            };
             if timer.due <= cx.mono() {
                 timer.due = cx.mono().plus(timer.interval);
-                let partitions = if let ServiceClient::Consumer(consumer) = client { consumer.statistics() } else { Vec::new() };
+                let partitions = if let ServiceClient::Consumer(consumer) = client {
+                    consumer.statistics()
+                } else {
+                    Vec::new()
+                };
                 notify(timer.client, ClientNotice::Statistics(partitions), cx);
             }
             true
         });
     }
 
-    /// Forwards an input to the client specified by `target_client`, or to all clients if `target_client` is `None`.
+    /// Forwards an input to the client specified by `target_client`, or to all clients if
+    /// `target_client` is `None`.
     fn forward_input(&mut self, input: &Input, target_client: Option<u8>, cx: &mut Context<'_>) {
         for (number, client) in (0..).zip(&mut self.clients) {
-            let Some(client) = client.as_mut().filter(|_| target_client.is_none_or(|target_client| target_client == number)) else {
+            let Some(client) = client
+                .as_mut()
+                .filter(|_| target_client.is_none_or(|target_client| target_client == number))
+            else {
                 continue;
             };
             match &mut **client {
@@ -215,7 +248,8 @@ impl Service {
                 ServiceClient::Consumer(consumer) => consumer.make_progress(cx),
                 ServiceClient::Admin(admin, calls) => {
                     for (code, responses) in admin.take_results() {
-                        // An admin client runs commands sequentially, so the result belongs to the oldest call.
+                        // An admin client runs commands sequentially, so the result belongs to the
+                        // oldest call.
                         reply(number, calls.remove(0), ClientReply::Answered(code, responses), cx);
                     }
                     false
@@ -247,7 +281,9 @@ impl Machine for Service {
                 // No user program is running in this process.
                 None => return cx.exit(),
             },
-            Input::Command(command) => unreachable!("scenario validation never sends {command:?} to a service"),
+            Input::Command(command) => {
+                unreachable!("scenario validation never sends {command:?} to a service")
+            }
         }
         self.make_progress(cx);
     }
@@ -265,9 +301,9 @@ impl Machine for Service {
 
 fn purpose(message: &Message) -> Option<Purpose> {
     match message {
-        Message::Response { purpose, .. } | Message::Disconnected { purpose, .. } | Message::Unconnected { purpose, .. } => {
-            Some(*purpose)
-        }
+        Message::Response { purpose, .. }
+        | Message::Disconnected { purpose, .. }
+        | Message::Unconnected { purpose, .. } => Some(*purpose),
         Message::Request { .. } => None,
     }
 }

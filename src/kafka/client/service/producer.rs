@@ -1,5 +1,5 @@
-//! A producer that belongs to a service (a user program in the simulation). The service receives a reply when each send completes
-//! and when each transactional call returns.
+//! A producer that belongs to a service (a user program in the simulation). The service receives a
+//! reply when each send completes and when each transactional call returns.
 
 use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;
@@ -10,7 +10,8 @@ use crate::client::producer::Producer;
 use crate::client::sender::Completion;
 use crate::client::setup::ProducerSetup;
 use tribunal_model::context::{
-    ClientCall, ClientNotice, ClientReply, Context, Input, LibrdkafkaSettings, Machine, NewRecord, SentReply,
+    ClientCall, ClientNotice, ClientReply, Context, Input, LibrdkafkaSettings, Machine, NewRecord,
+    SentReply,
 };
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ProducerState, TransactionCall};
@@ -61,8 +62,12 @@ impl ServiceProducer {
     pub(super) fn handle_call(&mut self, call_id: u32, call: ClientCall, cx: &mut Context<'_>) {
         match call {
             ClientCall::Send { topic, record } => self.send(call_id, &topic, record, false, cx),
-            ClientCall::SendUnpartitioned { topic, record } => self.send(call_id, &topic, record, true, cx),
-            ClientCall::SetPartition(topic, partition) => self.topic(&topic).set_partition(partition),
+            ClientCall::SendUnpartitioned { topic, record } => {
+                self.send(call_id, &topic, record, true, cx)
+            }
+            ClientCall::SetPartition(topic, partition) => {
+                self.topic(&topic).set_partition(partition)
+            }
             ClientCall::Purge { queued, in_flight } => {
                 self.purge(queued, in_flight, cx);
                 reply(self.client, call_id, ClientReply::Done(None), cx);
@@ -77,7 +82,9 @@ impl ServiceProducer {
                 self.producer.sender.call(call, offsets.map(|offsets| *offsets), cx);
             }
             ClientCall::Close => self.is_closed = true,
-            _ => reply(self.client, call_id, ClientReply::Done(Some(ErrorCode::InvalidRequest)), cx),
+            _ => {
+                reply(self.client, call_id, ClientReply::Done(Some(ErrorCode::InvalidRequest)), cx)
+            }
         }
     }
 
@@ -89,11 +96,26 @@ impl ServiceProducer {
         self.topics.get_mut(index).expect("only this method adds topics to the metadata")
     }
 
-    fn send(&mut self, call_id: u32, topic: &str, record: NewRecord, needs_partition: bool, cx: &mut Context<'_>) {
+    fn send(
+        &mut self,
+        call_id: u32,
+        topic: &str,
+        record: NewRecord,
+        needs_partition: bool,
+        cx: &mut Context<'_>,
+    ) {
         let timestamp = record.timestamp.unwrap_or(cx.wall());
-        // A transactional producer immediately rejects a record if no transaction is open or the transaction has failed.
-        if self.producer.is_transactional() && !self.producer.sender.call(TransactionCall::Send, None, cx) {
-            let code = self.producer.sender.take_completed_call().and_then(|(_, code)| code).unwrap_or(ErrorCode::InvalidTxnState);
+        // A transactional producer immediately rejects a record if no transaction is open or the
+        // transaction has failed.
+        if self.producer.is_transactional()
+            && !self.producer.sender.call(TransactionCall::Send, None, cx)
+        {
+            let code = self
+                .producer
+                .sender
+                .take_completed_call()
+                .and_then(|(_, code)| code)
+                .unwrap_or(ErrorCode::InvalidTxnState);
             let sent = SentReply { partition: None, result: Err(code), timestamp };
             return reply(self.client, call_id, ClientReply::Sent(sent), cx);
         }
@@ -102,17 +124,26 @@ impl ServiceProducer {
         let send = SendId(u32::from(self.client) * SENDS_PER_CLIENT + self.sends);
         self.unfinished.insert(send, (call_id, timestamp));
         // librdkafka checks the timeouts of the records that have no partition yet once per second.
-        let deadline = Instant(cx.mono().plus(self.producer.setup.config.max_block).0.next_multiple_of(Duration::from_secs(1).0));
+        let deadline = Instant(
+            cx.mono()
+                .plus(self.producer.setup.config.max_block)
+                .0
+                .next_multiple_of(Duration::from_secs(1).0),
+        );
         let record = NewRecord { timestamp: Some(timestamp), ..record };
         self.topic(topic).hold(HeldRecord { send, record, deadline, needs_partition });
     }
 
     fn purge(&mut self, queued: bool, in_flight: bool, cx: &mut Context<'_>) {
         if queued {
-            self.topics.iter_mut().for_each(|topic| topic.fail_all(&mut self.producer, ErrorCode::OperationNotAttempted, cx));
+            self.topics.iter_mut().for_each(|topic| {
+                topic.fail_all(&mut self.producer, ErrorCode::OperationNotAttempted, cx)
+            });
             self.producer.fail_waiting(ErrorCode::OperationNotAttempted, cx);
         }
-        for was_in_flight in [queued.then_some(false), in_flight.then_some(true)].into_iter().flatten() {
+        for was_in_flight in
+            [queued.then_some(false), in_flight.then_some(true)].into_iter().flatten()
+        {
             self.producer.sender.purge(was_in_flight, cx);
             for Completion { send, .. } in self.producer.take_completions() {
                 let Some((call_id, _)) = self.unfinished.remove(&send) else { continue };
@@ -121,11 +152,14 @@ impl ServiceProducer {
         }
     }
 
-    /// Sends pending records and replies to completed calls. Returns whether the producer has closed.
+    /// Sends pending records and replies to completed calls. Returns whether the producer has
+    /// closed.
     pub(super) fn make_progress(&mut self, cx: &mut Context<'_>) -> bool {
         let settings = self.settings.unwrap_or_default();
         for topic in &mut self.topics {
-            if let Some(notification) = topic.apply_metadata(&self.producer.sender, settings.topic_propagation, cx.mono()) {
+            if let Some(notification) =
+                topic.apply_metadata(&self.producer.sender, settings.topic_propagation, cx.mono())
+            {
                 notify(self.client, notification, cx);
             }
             topic.release(&mut self.producer, cx);
@@ -134,17 +168,30 @@ impl ServiceProducer {
         if self.has_brokers() {
             self.producer.make_progress(cx);
         }
-        // The state comes first, so that the service knows whether the errors that follow are fatal.
+        // The state comes first, so that the service knows whether the errors that follow are
+        // fatal.
         if let Some(state) = self.producer.sender.transaction_state()
             && self.reported_state.replace(state) != Some(state)
         {
-            notify(self.client, ClientNotice::Transaction(state, self.producer.sender.transaction_error()), cx);
+            notify(
+                self.client,
+                ClientNotice::Transaction(state, self.producer.sender.transaction_error()),
+                cx,
+            );
         }
-        for Completion { send, partition, result, log_append_time } in self.producer.take_completions() {
+        for Completion { send, partition, result, log_append_time } in
+            self.producer.take_completions()
+        {
             let Some((call_id, timestamp)) = self.unfinished.remove(&send) else { continue };
             let sent = |timestamp| ClientReply::Sent(SentReply { partition, result, timestamp });
             let appended = log_append_time.filter(|_| self.settings.is_some());
-            reply(self.client, call_id, appended.map_or(sent(timestamp), |at| ClientReply::LogAppendTime(Box::new(sent(at)))), cx);
+            reply(
+                self.client,
+                call_id,
+                appended
+                    .map_or(sent(timestamp), |at| ClientReply::LogAppendTime(Box::new(sent(at)))),
+                cx,
+            );
         }
         if let Some((_, code)) = self.producer.sender.take_completed_call()
             && let Some(call_id) = self.transaction.take()

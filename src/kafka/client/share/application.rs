@@ -1,8 +1,9 @@
 //! The application of a share consumer, which processes the records of one poll at a time.
 //!
-//! The acknowledgments for a poll are sent after its last record, as when a Java application calls `poll` again. With implicit
-//! acknowledgment, that call accepts every record, so an application that cannot process one record can only abandon the whole
-//! poll. With explicit acknowledgment, the application can release or reject that record and accept the others.
+//! The acknowledgments for a poll are sent after its last record, as when a Java application calls
+//! `poll` again. With implicit acknowledgment, that call accepts every record, so an application
+//! that cannot process one record can only abandon the whole poll. With explicit acknowledgment,
+//! the application can release or reject that record and accept the others.
 
 use std::collections::VecDeque;
 
@@ -34,7 +35,8 @@ enum Content {
     Record,
     /// A record that the application cannot process.
     Unprocessable,
-    /// An offset that the application does not see, and that the consumer acknowledges with the given type.
+    /// An offset that the application does not see, and that the consumer acknowledges with the
+    /// given type.
     Hidden(AcknowledgeType),
 }
 
@@ -62,10 +64,17 @@ impl ShareApplication {
     }
 
     pub(super) fn buffer(&mut self, broker: BrokerId, deliveries: Vec<Delivery>, cx: &Context<'_>) {
-        let mut poll = Poll { broker, causal_context: cx.causal_context(), records: VecDeque::new(), pending_acks: Vec::new() };
+        let mut poll = Poll {
+            broker,
+            causal_context: cx.causal_context(),
+            records: VecDeque::new(),
+            pending_acks: Vec::new(),
+        };
         for delivery in deliveries {
             match delivery.content {
-                Content::Hidden(kind) => poll.pending_acks.push((delivery.partition, delivery.offset, kind)),
+                Content::Hidden(kind) => {
+                    poll.pending_acks.push((delivery.partition, delivery.offset, kind))
+                }
                 Content::Record | Content::Unprocessable => poll.records.push_back(delivery),
             }
         }
@@ -77,17 +86,28 @@ impl ShareApplication {
 
 /// Lists the acquired offsets of one partition.
 pub(super) fn deliveries(result: &SharePartitionResult, setup: &ConsumerSetup) -> Vec<Delivery> {
-    let batches: Result<Vec<RecordBatch>, _> = result.batches.iter().cloned().map(RecordBatch::decode).collect();
-    // An offset without a record is a gap. If a batch is corrupt, the records are released so that they are redelivered.
-    let missing = Content::Hidden(if batches.is_ok() { AcknowledgeType::Gap } else { AcknowledgeType::Release });
-    let records = batches.iter().flatten().filter(|batch| !batch.header.attributes.is_control()).flat_map(|batch| &batch.records);
+    let batches: Result<Vec<RecordBatch>, _> =
+        result.batches.iter().cloned().map(RecordBatch::decode).collect();
+    // An offset without a record is a gap. If a batch is corrupt, the records are released so that
+    // they are redelivered.
+    let missing = Content::Hidden(if batches.is_ok() {
+        AcknowledgeType::Gap
+    } else {
+        AcknowledgeType::Release
+    });
+    let records = batches
+        .iter()
+        .flatten()
+        .filter(|batch| !batch.header.attributes.is_control())
+        .flat_map(|batch| &batch.records);
     let content = |record: &tribunal_model::record::Record| {
         let fails = setup.fails(record.key.as_ref(), record.value.as_ref());
         (record.offset, if fails { Content::Unprocessable } else { Content::Record })
     };
     let contents: SortedMap<Offset, Content> = records.map(content).collect();
-    let offsets =
-        result.acquired.iter().flat_map(|range| (range.first.0..=range.last.0).map(|at| (Offset(at), range.delivery_count)));
+    let offsets = result.acquired.iter().flat_map(|range| {
+        (range.first.0..=range.last.0).map(|at| (Offset(at), range.delivery_count))
+    });
     let delivery = |(offset, count)| Delivery {
         partition: result.partition,
         offset,
@@ -120,7 +140,8 @@ impl ShareConsumer {
     fn start_work(&mut self, cx: &mut Context<'_>) {
         while let Some(poll) = &self.application.current {
             let application = &self.setup.application;
-            let time = if poll.records.is_empty() { application.per_poll } else { application.per_record };
+            let time =
+                if poll.records.is_empty() { application.per_poll } else { application.per_record };
             if time > Duration::ZERO {
                 return self.timers.set(WORK_TIMER, cx.mono().plus(time), cx.causal_context());
             }
@@ -135,7 +156,9 @@ impl ShareConsumer {
 
     fn complete_work(&mut self, cx: &mut Context<'_>) {
         let Some(poll) = &mut self.application.current else { return };
-        let Some(Delivery { partition, offset, count: delivery_count, content }) = poll.records.pop_front() else {
+        let Some(Delivery { partition, offset, count: delivery_count, content }) =
+            poll.records.pop_front()
+        else {
             let (broker, pending_acks) = (poll.broker, std::mem::take(&mut poll.pending_acks));
             self.application.current = None;
             self.restart_poll_timer(cx);
@@ -149,8 +172,12 @@ impl ShareConsumer {
         }
         cx.emit(ShareFact::ShareRecordFailed { group, partition, offset, delivery_count, action });
         match action {
-            FailureAction::Release => poll.pending_acks.push((partition, offset, AcknowledgeType::Release)),
-            FailureAction::Reject => poll.pending_acks.push((partition, offset, AcknowledgeType::Reject)),
+            FailureAction::Release => {
+                poll.pending_acks.push((partition, offset, AcknowledgeType::Release))
+            }
+            FailureAction::Reject => {
+                poll.pending_acks.push((partition, offset, AcknowledgeType::Reject))
+            }
             FailureAction::Restart => {
                 self.application = ShareApplication::default();
                 self.restart_poll_timer(cx);
@@ -169,11 +196,16 @@ impl ShareConsumer {
         }
     }
 
-    /// Sends the acknowledgments for the records that are processed so far, and renews the locks on the rest of the poll.
+    /// Sends the acknowledgments for the records that are processed so far, and renews the locks on
+    /// the rest of the poll.
     pub(super) fn renew_locks(&mut self, cx: &mut Context<'_>) {
         let Some(poll) = &mut self.application.current else { return };
-        let renewals = poll.records.iter().map(|record| (record.partition, record.offset, AcknowledgeType::Renew));
-        let (broker, acknowledgments) = (poll.broker, poll.pending_acks.drain(..).chain(renewals).collect());
+        let renewals = poll
+            .records
+            .iter()
+            .map(|record| (record.partition, record.offset, AcknowledgeType::Renew));
+        let (broker, acknowledgments) =
+            (poll.broker, poll.pending_acks.drain(..).chain(renewals).collect());
         self.acknowledge(broker, acknowledgments, cx);
         // A Java application renews its locks by polling.
         self.restart_poll_timer(cx);

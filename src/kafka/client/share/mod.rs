@@ -1,16 +1,20 @@
 //! The share consumer (KIP-932), together with the application that a scenario declares for it.
 //!
-//! A share consumer has no positions and commits no offsets. It sends heartbeats to the group coordinator to receive an assignment,
-//! and fetches from the leaders of the assigned partitions. The leaders choose and lock the records. The application processes the
-//! records of one poll and then polls again, which sends the acknowledgments.
+//! A share consumer has no positions and commits no offsets. It sends heartbeats to the group
+//! coordinator to receive an assignment, and fetches from the leaders of the assigned partitions.
+//! The leaders choose and lock the records. The application processes the records of one poll and
+//! then polls again, which sends the acknowledgments.
 //!
-//! Heartbeats continue while the application is busy, so a slow application stays in the group. Its locks expire instead, unless
-//! the application renews them. From edition 3, the consumer leaves the group if the application does not poll for
-//! `max.poll.interval.ms`, and rejoins at the next poll.
+//! Heartbeats continue while the application is busy, so a slow application stays in the group. Its
+//! locks expire instead, unless the application renews them. From edition 3, the consumer leaves
+//! the group if the application does not poll for `max.poll.interval.ms`, and rejoins at the next
+//! poll.
 //!
-//! Source: Kafka's `ShareConsumerImpl`, `ShareConsumeRequestManager` and `ShareHeartbeatRequestManager`.
+//! Source: Kafka's `ShareConsumerImpl`, `ShareConsumeRequestManager` and
+//! `ShareHeartbeatRequestManager`.
 //!
-//! Kafka differs: a poll returns the records of one ShareFetch response, and a failed acknowledgment is never retried.
+//! Kafka differs: a poll returns the records of one ShareFetch response, and a failed
+//! acknowledgment is never retried.
 //!
 //! Tests: `tests/runs/share_groups.rs`.
 
@@ -29,7 +33,9 @@ use application::ShareApplication;
 use membership::Membership;
 use sessions::Session;
 use tribunal_model::config::AcquireMode;
-use tribunal_model::context::{Command, ConsumerCommand, Context, IdleSkip, Input, JumpDetector, Machine, Message};
+use tribunal_model::context::{
+    Command, ConsumerCommand, Context, IdleSkip, Input, JumpDetector, Machine, Message,
+};
 use tribunal_model::event::{FailureAction, GroupId, Purpose, ShareFact};
 use tribunal_model::ids::{BrokerId, ProcessId};
 use tribunal_model::protocol::Response;
@@ -44,7 +50,8 @@ pub struct ShareSetup {
     /// The group configuration that the scenario's admin client sets before it creates the topics.
     pub group_config: Vec<(String, String)>,
     pub on_failure: FailureAction,
-    /// The interval at which the application renews the locks of the records that it has not processed yet.
+    /// The interval at which the application renews the locks of the records that it has not
+    /// processed yet.
     pub renew_every: Option<Duration>,
 }
 
@@ -52,7 +59,12 @@ impl ShareSetup {
     /// Creates the settings for an application that processes every record.
     #[must_use]
     pub fn new(group: GroupId) -> Self {
-        Self { group, group_config: Vec::new(), on_failure: FailureAction::Restart, renew_every: None }
+        Self {
+            group,
+            group_config: Vec::new(),
+            on_failure: FailureAction::Restart,
+            renew_every: None,
+        }
     }
 }
 
@@ -101,7 +113,10 @@ impl ShareConsumer {
             metadata,
             connections: Connections::new(config.request_timeout, backoff),
             timers: Timers::default(),
-            membership: Membership::new(Connections::for_coordinators(config.request_timeout, backoff)),
+            membership: Membership::new(Connections::for_coordinators(
+                config.request_timeout,
+                backoff,
+            )),
             sessions: SortedMap::new(),
             application: ShareApplication::default(),
             is_closing: false,
@@ -112,31 +127,50 @@ impl ShareConsumer {
 
     fn handle_message(&mut self, message: Message, cx: &mut Context<'_>) {
         match message {
-            Message::Response { from, purpose, correlation, response } if purpose.is_for_coordinator() => {
-                let sent = self.membership.connections.complete_request(broker(from), correlation, &mut self.timers, cx);
+            Message::Response { from, purpose, correlation, response }
+                if purpose.is_for_coordinator() =>
+            {
+                let sent = self.membership.connections.complete_request(
+                    broker(from),
+                    correlation,
+                    &mut self.timers,
+                    cx,
+                );
                 if let (Some(()), Response::ShareGroupHeartbeat(response)) = (sent, response) {
                     self.handle_heartbeat_response(response, cx);
                 }
             }
             Message::Response { from, correlation, response, .. } => {
                 let from = broker(from);
-                if self.connections.complete_request(from, correlation, &mut self.timers, cx).is_none() {
+                if self
+                    .connections
+                    .complete_request(from, correlation, &mut self.timers, cx)
+                    .is_none()
+                {
                     return;
                 }
                 match response {
                     Response::Metadata(response) => self.metadata.apply(from, &response, cx),
-                    Response::FindCoordinator(response) => self.handle_find_coordinator_response(&response, cx),
-                    Response::ShareFetch(response) => self.handle_session_response(from, response.error, response.partitions, cx),
+                    Response::FindCoordinator(response) => {
+                        self.handle_find_coordinator_response(&response, cx)
+                    }
+                    Response::ShareFetch(response) => {
+                        self.handle_session_response(from, response.error, response.partitions, cx)
+                    }
                     Response::ShareAcknowledge(response) => {
                         self.handle_session_response(from, response.error, response.partitions, cx);
                     }
-                    other => unreachable!("a share consumer does not send API {}", other.api() as u8),
+                    other => {
+                        unreachable!("a share consumer does not send API {}", other.api() as u8)
+                    }
                 }
             }
             Message::Disconnected { from, purpose } | Message::Unconnected { from, purpose } => {
                 self.handle_disconnect(broker(from), purpose, cx);
             }
-            Message::Request { from, .. } => unreachable!("{from} sent a request to a share consumer"),
+            Message::Request { from, .. } => {
+                unreachable!("{from} sent a request to a share consumer")
+            }
         }
     }
 
@@ -166,12 +200,19 @@ impl ShareConsumer {
             match timer {
                 ClientTimer::Request(broker) => self.disconnect(broker, Purpose::Client, cx),
                 ClientTimer::Reconnect(broker) => self.connections.reconnect(broker),
-                ClientTimer::Group(GroupTimer::Request(broker)) => self.disconnect(broker, Purpose::Coordinator, cx),
-                ClientTimer::Group(GroupTimer::Reconnect(broker)) => self.membership.connections.reconnect(broker),
-                ClientTimer::Group(GroupTimer::PollInterval) => self.membership.is_poll_overdue = true,
+                ClientTimer::Group(GroupTimer::Request(broker)) => {
+                    self.disconnect(broker, Purpose::Coordinator, cx)
+                }
+                ClientTimer::Group(GroupTimer::Reconnect(broker)) => {
+                    self.membership.connections.reconnect(broker)
+                }
+                ClientTimer::Group(GroupTimer::PollInterval) => {
+                    self.membership.is_poll_overdue = true
+                }
                 ClientTimer::Application(ApplicationTimer::Processed) => self.finish_work(cx),
                 ClientTimer::Application(ApplicationTimer::Renew) => self.renew_locks(cx),
-                // The other timers end a backoff or an interval, so the request that they delayed is sent at the end of the step.
+                // The other timers end a backoff or an interval, so the request that they delayed
+                // is sent at the end of the step.
                 _ => {}
             }
         }
@@ -202,20 +243,30 @@ impl Machine for ShareConsumer {
                 cx.emit(ShareFact::ShareSubscribed {
                     group: self.share.group.clone(),
                     topics: Arc::new(self.setup.subscribe.clone()),
-                    record_limit: (config.share_acquire_mode == AcquireMode::RecordLimit).then_some(config.max_poll_records),
+                    record_limit: (config.share_acquire_mode == AcquireMode::RecordLimit)
+                        .then_some(config.max_poll_records),
                 });
             }
             Input::Message(message) => self.handle_message(message, cx),
             Input::Deadline => self.handle_deadlines(cx),
             Input::Heartbeat(_) => unreachable!("a client has no disk"),
-            Input::Command(Command::Consume(ConsumerCommand::Close) | Command::ShutDown) => self.is_closing = true,
-            Input::Command(command) => unreachable!("scenario validation never sends {command:?} to a share consumer"),
+            Input::Command(Command::Consume(ConsumerCommand::Close) | Command::ShutDown) => {
+                self.is_closing = true
+            }
+            Input::Command(command) => {
+                unreachable!("scenario validation never sends {command:?} to a share consumer")
+            }
         }
         self.poll_while_idle(cx);
         self.send_session_requests(cx);
         self.send_membership_requests(cx);
         if !cx.is_exiting() {
-            self.metadata.refresh_if_due(ShareRequest::Metadata, &mut self.connections, &mut self.timers, cx);
+            self.metadata.refresh_if_due(
+                ShareRequest::Metadata,
+                &mut self.connections,
+                &mut self.timers,
+                cx,
+            );
         }
     }
 

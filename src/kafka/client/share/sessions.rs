@@ -1,7 +1,9 @@
-//! A share consumer's sessions with the partition leaders, in which it fetches and acknowledges records.
+//! A share consumer's sessions with the partition leaders, in which it fetches and acknowledges
+//! records.
 //!
-//! An acknowledgment must go to the broker that delivered the record, because only that broker holds the lock. If the session with
-//! that broker has ended, the acknowledgment fails and the record is delivered again.
+//! An acknowledgment must go to the broker that delivered the record, because only that broker
+//! holds the lock. If the session with that broker has ended, the acknowledgment fails and the
+//! record is delivered again.
 //!
 //! Invariant: each session has at most one request in flight.
 
@@ -17,8 +19,8 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::event::ShareFact;
 use tribunal_model::ids::{BrokerId, Offset, TopicPartition};
 use tribunal_model::protocol::{
-    AcknowledgeType, AcknowledgmentBatch, PartitionAcknowledgments, Request, SHARE_FINAL_EPOCH, SHARE_INITIAL_EPOCH,
-    ShareAcknowledgeRequest, ShareFetchRequest, SharePartitionResult,
+    AcknowledgeType, AcknowledgmentBatch, PartitionAcknowledgments, Request, SHARE_FINAL_EPOCH,
+    SHARE_INITIAL_EPOCH, ShareAcknowledgeRequest, ShareFetchRequest, SharePartitionResult,
 };
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
@@ -37,19 +39,29 @@ pub(super) struct Session {
 }
 
 impl Session {
-    /// Removes the unsent acknowledgments, and converts them into batches of consecutive offsets with the same type.
+    /// Removes the unsent acknowledgments, and converts them into batches of consecutive offsets
+    /// with the same type.
     fn take_acknowledgments(&mut self) -> Acknowledgments {
         let batches = |offsets: SortedMap<Offset, AcknowledgeType>| {
             let mut batches: Vec<AcknowledgmentBatch> = Vec::new();
             for (offset, kind) in offsets {
-                match batches.last_mut().filter(|batch| batch.last.next() == offset && batch.types == [kind]) {
+                match batches
+                    .last_mut()
+                    .filter(|batch| batch.last.next() == offset && batch.types == [kind])
+                {
                     Some(batch) => batch.last = offset,
-                    None => batches.push(AcknowledgmentBatch { first: offset, last: offset, types: vec![kind] }),
+                    None => batches.push(AcknowledgmentBatch {
+                        first: offset,
+                        last: offset,
+                        types: vec![kind],
+                    }),
                 }
             }
             batches
         };
-        let taken = std::mem::take(&mut self.unsent).into_iter().map(|(partition, offsets)| (partition, batches(offsets)));
+        let taken = std::mem::take(&mut self.unsent)
+            .into_iter()
+            .map(|(partition, offsets)| (partition, batches(offsets)));
         self.in_flight.insert(taken.collect()).clone()
     }
 }
@@ -67,7 +79,9 @@ impl ShareConsumer {
         acknowledged: Vec<(TopicPartition, Offset, AcknowledgeType)>,
         cx: &mut Context<'_>,
     ) {
-        let Some(session) = self.sessions.get_mut(&broker).filter(|session| session.epoch > SHARE_INITIAL_EPOCH) else {
+        let Some(session) =
+            self.sessions.get_mut(&broker).filter(|session| session.epoch > SHARE_INITIAL_EPOCH)
+        else {
             let partitions = acknowledged.into_iter().map(|(partition, ..)| partition).collect();
             return self.report_unacknowledged(&partitions, ErrorCode::ShareSessionNotFound, cx);
         };
@@ -76,19 +90,38 @@ impl ShareConsumer {
         }
     }
 
-    fn report_unacknowledged(&self, partitions: &SortedSet<TopicPartition>, code: ErrorCode, cx: &mut Context<'_>) {
+    fn report_unacknowledged(
+        &self,
+        partitions: &SortedSet<TopicPartition>,
+        code: ErrorCode,
+        cx: &mut Context<'_>,
+    ) {
         for partition in partitions.iter().copied() {
-            cx.emit(ShareFact::ShareAcknowledgmentFailed { group: self.share.group.clone(), partition, code });
+            cx.emit(ShareFact::ShareAcknowledgmentFailed {
+                group: self.share.group.clone(),
+                partition,
+                code,
+            });
         }
     }
 
-    /// Reports the accepted and rejected records of each partition for which `results` has no error.
-    fn report_acknowledged(&self, sent: Acknowledgments, results: &[SharePartitionResult], cx: &mut Context<'_>) {
+    /// Reports the accepted and rejected records of each partition for which `results` has no
+    /// error.
+    fn report_acknowledged(
+        &self,
+        sent: Acknowledgments,
+        results: &[SharePartitionResult],
+        cx: &mut Context<'_>,
+    ) {
         for (partition, batches) in sent {
-            let is_final =
-                |batch: &&AcknowledgmentBatch| matches!(batch.types[..], [AcknowledgeType::Accept | AcknowledgeType::Reject]);
-            let ranges: Vec<_> = batches.iter().filter(is_final).map(|batch| (batch.first, batch.last)).collect();
-            let has_failed = results.iter().any(|result| result.partition == partition && result.acknowledge_error.is_some());
+            let is_final = |batch: &&AcknowledgmentBatch| {
+                matches!(batch.types[..], [AcknowledgeType::Accept | AcknowledgeType::Reject])
+            };
+            let ranges: Vec<_> =
+                batches.iter().filter(is_final).map(|batch| (batch.first, batch.last)).collect();
+            let has_failed = results
+                .iter()
+                .any(|result| result.partition == partition && result.acknowledge_error.is_some());
             if !has_failed && !ranges.is_empty() {
                 cx.emit(ShareFact::ShareAcknowledgmentSucceeded {
                     group: self.share.group.clone(),
@@ -103,14 +136,19 @@ impl ShareConsumer {
     pub(super) fn end_session(&mut self, broker: BrokerId, code: ErrorCode, cx: &mut Context<'_>) {
         let Some(session) = self.sessions.remove(&broker) else { return };
         let in_flight = session.in_flight.unwrap_or_default();
-        self.report_unacknowledged(&session.unsent.into_keys().chain(in_flight.into_keys()).collect(), code, cx);
+        self.report_unacknowledged(
+            &session.unsent.into_keys().chain(in_flight.into_keys()).collect(),
+            code,
+            cx,
+        );
     }
 
     /// Returns the assigned partitions by leader, and requests new metadata if a leader is unknown.
     fn partitions_by_leader(&mut self) -> SortedMap<BrokerId, SortedSet<TopicPartition>> {
         let mut by_leader: SortedMap<BrokerId, SortedSet<TopicPartition>> = SortedMap::new();
         for partition in self.membership.assignment.iter().copied() {
-            let topic = (0..self.metadata.topic_count()).find(|index| self.metadata.topic(*index) == Some(partition.topic));
+            let topic = (0..self.metadata.topic_count())
+                .find(|index| self.metadata.topic(*index) == Some(partition.topic));
             match topic.and_then(|topic| self.metadata.leader(topic, partition.partition)) {
                 Some(leader) => drop(by_leader.entry(leader.leader).or_default().insert(partition)),
                 None if self.metadata.is_waiting() => {}
@@ -123,17 +161,24 @@ impl ShareConsumer {
     pub(super) fn send_session_requests(&mut self, cx: &mut Context<'_>) {
         let is_polling = !self.application.is_busy() && !self.is_closing;
         let mut by_leader = if is_polling { self.partitions_by_leader() } else { SortedMap::new() };
-        let brokers: SortedSet<BrokerId> = self.sessions.keys().chain(by_leader.keys()).copied().collect();
+        let brokers: SortedSet<BrokerId> =
+            self.sessions.keys().chain(by_leader.keys()).copied().collect();
         for broker in brokers.iter().copied() {
             let session = self.sessions.get(&broker);
-            if !self.connections.is_available(broker) || session.is_some_and(|session| session.in_flight.is_some()) {
+            if !self.connections.is_available(broker)
+                || session.is_some_and(|session| session.in_flight.is_some())
+            {
                 continue;
             }
             let has_acknowledgments = session.is_some_and(|session| !session.unsent.is_empty());
-            let to_fetch = by_leader.remove(&broker).filter(|_| self.timers.due(&backoff_timer(broker)).is_none());
+            let to_fetch = by_leader
+                .remove(&broker)
+                .filter(|_| self.timers.due(&backoff_timer(broker)).is_none());
             let request = match to_fetch {
                 Some(to_fetch) => self.fetch_request(broker, to_fetch),
-                None if has_acknowledgments || self.is_closing_sessions() => self.acknowledge_request(broker),
+                None if has_acknowledgments || self.is_closing_sessions() => {
+                    self.acknowledge_request(broker)
+                }
                 None => continue,
             };
             self.connections.send(broker, request, ShareRequest::Session, &mut self.timers, cx);
@@ -143,8 +188,10 @@ impl ShareConsumer {
     fn fetch_request(&mut self, broker: BrokerId, to_fetch: SortedSet<TopicPartition>) -> Request {
         let (session, config) = (self.sessions.entry(broker).or_default(), &self.setup.config);
         let mut partitions = session.take_acknowledgments();
-        // A partition with acknowledgments is added to the session, so it must be removed again unless it is still wanted.
-        let in_session: SortedSet<TopicPartition> = session.partitions.iter().chain(partitions.keys()).copied().collect();
+        // A partition with acknowledgments is added to the session, so it must be removed again
+        // unless it is still wanted.
+        let in_session: SortedSet<TopicPartition> =
+            session.partitions.iter().chain(partitions.keys()).copied().collect();
         for partition in to_fetch.difference(&in_session) {
             partitions.insert(*partition, Vec::new());
         }
@@ -177,11 +224,21 @@ impl ShareConsumer {
             session.epoch = SHARE_FINAL_EPOCH;
         }
         let partitions = session.take_acknowledgments();
-        let is_renewal = partitions.values().flatten().any(|batch| batch.types == [AcknowledgeType::Renew]);
-        let partitions =
-            partitions.into_iter().map(|(partition, batches)| PartitionAcknowledgments { partition, batches }).collect();
+        let is_renewal =
+            partitions.values().flatten().any(|batch| batch.types == [AcknowledgeType::Renew]);
+        let partitions = partitions
+            .into_iter()
+            .map(|(partition, batches)| PartitionAcknowledgments { partition, batches })
+            .collect();
         let (group, member) = (self.share.group.clone(), self.membership.member.clone());
-        ShareAcknowledgeRequest { group, member, session_epoch: session.epoch, is_renewal, partitions }.into()
+        ShareAcknowledgeRequest {
+            group,
+            member,
+            session_epoch: session.epoch,
+            is_renewal,
+            partitions,
+        }
+        .into()
     }
 
     /// Handles a ShareFetch or ShareAcknowledge response.
@@ -212,7 +269,10 @@ impl ShareConsumer {
             }
             if result.error.is_some() {
                 has_error = true;
-                if !result.current_leader.is_some_and(|leader| self.metadata.advance_leader(result.partition, leader)) {
+                if !result
+                    .current_leader
+                    .is_some_and(|leader| self.metadata.advance_leader(result.partition, leader))
+                {
                     self.metadata.request_update();
                 }
             }

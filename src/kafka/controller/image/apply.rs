@@ -1,21 +1,24 @@
 //! Applies metadata records to an image.
 //!
-//! Controllers and brokers apply every committed record in log order, and each record produces one [`Change`]. See Kafka's
-//! `MetadataDelta`.
+//! Controllers and brokers apply every committed record in log order, and each record produces one
+//! [`Change`]. See Kafka's `MetadataDelta`.
 //!
-//! Invariant: the new image depends only on the old image and the record. If the controller could not have written a record, an
-//! assertion fails, because the record indicates a bug.
+//! Invariant: the new image depends only on the old image and the record. If the controller could
+//! not have written a record, an assertion fails, because the record indicates a bug.
 
 use std::sync::Arc;
 
 use super::partition::assert_invariants;
 use super::{BrokerImage, MetadataImage, TopicImage, index_of};
 use crate::controller::records::{
-    BrokerRegistered, ConfigRecord, FeatureLevelRecord, MetadataRecord, NewPartition, NewTopicRecord, OfflineReplicasRecord,
-    PartitionChange, ProducerIdsRecord, RegistrationChange, TopicRemoved,
+    BrokerRegistered, ConfigRecord, FeatureLevelRecord, MetadataRecord, NewPartition,
+    NewTopicRecord, OfflineReplicasRecord, PartitionChange, ProducerIdsRecord, RegistrationChange,
+    TopicRemoved,
 };
 use tribunal_model::event::PartitionFacts;
-use tribunal_model::ids::{BrokerEpoch, BrokerId, Offset, PartitionIndex, ProducerId, TopicId, TopicPartition};
+use tribunal_model::ids::{
+    BrokerEpoch, BrokerId, Offset, PartitionIndex, ProducerId, TopicId, TopicPartition,
+};
 use tribunal_model::protocol::{ConfigResource, CredentialChange};
 use tribunal_model::security::Acl;
 
@@ -50,14 +53,16 @@ pub enum Change {
     ConfigChanged(ConfigResource),
     /// The level of the named feature changed.
     FeatureChanged(String),
-    /// All producer IDs below `next` have been allocated. The `broker` field identifies the broker that received the latest block
-    /// of IDs. `broker` is 0 if the recipient of the block is no longer known.
+    /// All producer IDs below `next` have been allocated. The `broker` field identifies the broker
+    /// that received the latest block of IDs. `broker` is 0 if the recipient of the block is no
+    /// longer known.
     ProducerIdsAllocated {
         broker: BrokerId,
         /// The first producer ID of the next block.
         next: ProducerId,
     },
-    /// An ACL was created or deleted. `end` is the offset after the metadata record that made the change.
+    /// An ACL was created or deleted. `end` is the offset after the metadata record that made the
+    /// change.
     AclChanged {
         acl: Arc<Acl>,
         is_created: bool,
@@ -73,13 +78,17 @@ pub enum Change {
 }
 
 impl MetadataImage {
-    /// Applies the metadata record at `offset`. This method is the only way to modify an image. Offsets must increase, but may skip
-    /// the quorum's control records.
+    /// Applies the metadata record at `offset`. This method is the only way to modify an image.
+    /// Offsets must increase, but may skip the quorum's control records.
     pub fn apply(&mut self, offset: Offset, record: &MetadataRecord) -> Change {
         assert!(offset >= self.end, "records must be applied once and in offset order");
         self.end = offset.next();
         if let MetadataRecord::RegisterBroker(record) = record {
-            assert_eq!(record.epoch, BrokerEpoch(offset.0), "the broker epoch must equal the registration offset (KIP-903)");
+            assert_eq!(
+                record.epoch,
+                BrokerEpoch(offset.0),
+                "the broker epoch must equal the registration offset (KIP-903)"
+            );
             assert!(record.fenced, "a newly registered broker must be fenced");
         }
         self.apply_record(record)
@@ -89,7 +98,9 @@ impl MetadataImage {
     pub(super) fn apply_record(&mut self, record: &MetadataRecord) -> Change {
         match record {
             MetadataRecord::RegisterBroker(record) => self.apply_registration(record),
-            MetadataRecord::BrokerRegistrationChange(record) => self.apply_registration_change(*record),
+            MetadataRecord::BrokerRegistrationChange(record) => {
+                self.apply_registration_change(*record)
+            }
             MetadataRecord::OfflineReplicas(record) => self.apply_offline_replicas(record),
             MetadataRecord::Topic(record) => self.apply_topic(record),
             MetadataRecord::RemoveTopic(record) => self.apply_removal(*record),
@@ -107,15 +118,24 @@ impl MetadataImage {
             }
             MetadataRecord::Acl(acl, is_created) => {
                 let acls = Arc::make_mut(&mut self.acls);
-                let is_changed = if *is_created { acls.insert(Acl::clone(acl)) } else { acls.remove(acl.as_ref()) };
+                let is_changed = if *is_created {
+                    acls.insert(Acl::clone(acl))
+                } else {
+                    acls.remove(acl.as_ref())
+                };
                 if is_changed {
-                    Change::AclChanged { acl: Arc::clone(acl), is_created: *is_created, end: self.end }
+                    Change::AclChanged {
+                        acl: Arc::clone(acl),
+                        is_created: *is_created,
+                        end: self.end,
+                    }
                 } else {
                     Change::Nothing
                 }
             }
             MetadataRecord::Credential(change) => {
-                let (credentials, key) = (Arc::make_mut(&mut self.credentials), (change.user.clone(), change.mechanism));
+                let (credentials, key) =
+                    (Arc::make_mut(&mut self.credentials), (change.user.clone(), change.mechanism));
                 let before = match change.credential {
                     Some(credential) => credentials.insert(key, credential),
                     None => credentials.remove(&key),
@@ -123,8 +143,8 @@ impl MetadataImage {
                 Change::CredentialChanged { change: change.clone(), is_replaced: before.is_some() }
             }
             MetadataRecord::NoOp => Change::Nothing,
-            // This record appears only in snapshots. Earlier topic records in the snapshot may already have advanced the next topic
-            // ID.
+            // This record appears only in snapshots. Earlier topic records in the snapshot may
+            // already have advanced the next topic ID.
             MetadataRecord::TopicIdsGiven(next) => {
                 self.next_topic_id = self.next_topic_id.max(*next);
                 Change::Nothing
@@ -133,11 +153,26 @@ impl MetadataImage {
     }
 
     fn apply_registration(&mut self, record: &BrokerRegistered) -> Change {
-        let BrokerRegistered { broker, incarnation, epoch, ref rack, unclean, fenced, in_controlled_shutdown } = *record;
+        let BrokerRegistered {
+            broker,
+            incarnation,
+            epoch,
+            ref rack,
+            unclean,
+            fenced,
+            in_controlled_shutdown,
+        } = *record;
         // Clear the offline replicas, because the new incarnation reports its own failed disks.
         let (rack, offline) = (rack.clone(), Arc::default());
-        self.set_broker(broker, BrokerImage { incarnation, epoch, rack, fenced, in_controlled_shutdown, offline });
-        if unclean { Change::BrokerRegisteredUnclean(broker) } else { Change::BrokerRegistered(broker) }
+        self.set_broker(
+            broker,
+            BrokerImage { incarnation, epoch, rack, fenced, in_controlled_shutdown, offline },
+        );
+        if unclean {
+            Change::BrokerRegisteredUnclean(broker)
+        } else {
+            Change::BrokerRegistered(broker)
+        }
     }
 
     fn apply_registration_change(&mut self, record: RegistrationChange) -> Change {
@@ -148,7 +183,8 @@ impl MetadataImage {
         match (was_fenced, fenced) {
             (false, true) => Change::BrokerFenced(broker),
             (true, false) => Change::BrokerUnfenced(broker),
-            // The fenced flag is unchanged, so the record must have changed the controlled shutdown flag.
+            // The fenced flag is unchanged, so the record must have changed the controlled shutdown
+            // flag.
             (true, true) | (false, false) => Change::BrokerShuttingDown(broker),
         }
     }
@@ -161,15 +197,22 @@ impl MetadataImage {
     }
 
     fn registered_broker(&self, broker: BrokerId, epoch: BrokerEpoch) -> BrokerImage {
-        let before = self.broker(broker).expect("a broker must be registered before its registration changes");
-        assert_eq!(before.epoch, epoch, "a registration change must match the current broker epoch");
+        let before = self
+            .broker(broker)
+            .expect("a broker must be registered before its registration changes");
+        assert_eq!(
+            before.epoch, epoch,
+            "a registration change must match the current broker epoch"
+        );
         before.clone()
     }
 
     fn set_broker(&mut self, broker: BrokerId, image: BrokerImage) {
         let is_active = !image.fenced && !image.in_controlled_shutdown;
-        self.alive = if image.fenced { self.alive.without(broker) } else { self.alive.with(broker) };
-        self.active = if is_active { self.active.with(broker) } else { self.active.without(broker) };
+        self.alive =
+            if image.fenced { self.alive.without(broker) } else { self.alive.with(broker) };
+        self.active =
+            if is_active { self.active.with(broker) } else { self.active.without(broker) };
         self.brokers.insert(broker, image);
     }
 
@@ -197,8 +240,14 @@ impl MetadataImage {
 
     fn apply_partition(&mut self, record: &NewPartition) -> Change {
         let TopicPartition { topic, partition } = record.partition;
-        let image = Arc::make_mut(self.topics.get_mut(&topic).expect("a topic must be created before its partitions"));
-        assert_eq!(partition, PartitionIndex(image.partitions), "partitions must be created once and in index order");
+        let image = Arc::make_mut(
+            self.topics.get_mut(&topic).expect("a topic must be created before its partitions"),
+        );
+        assert_eq!(
+            partition,
+            PartitionIndex(image.partitions),
+            "partitions must be created once and in index order"
+        );
         image.partitions += 1;
         assert_invariants(&record.facts);
         Arc::make_mut(self.partitions.entry(topic).or_default()).push(Arc::clone(&record.facts));
@@ -209,9 +258,11 @@ impl MetadataImage {
     fn apply_partition_change(&mut self, record: &PartitionChange) -> Change {
         let partition = record.partition;
         let topic_partitions = self.partitions.get_mut(&partition.topic).map(Arc::make_mut);
-        let partition_state = topic_partitions.and_then(|partitions| partitions.get_mut(index_of(partition.partition)));
+        let partition_state = topic_partitions
+            .and_then(|partitions| partitions.get_mut(index_of(partition.partition)));
         let partition_state = partition_state.expect("a partition must exist before it is changed");
-        let (before, current) = (Arc::clone(partition_state), Arc::new(record.applied_to(partition_state)));
+        let (before, current) =
+            (Arc::clone(partition_state), Arc::new(record.applied_to(partition_state)));
         assert_invariants(&current);
         *partition_state = Arc::clone(&current);
         Arc::make_mut(&mut self.index).update(partition, Some(&before), Some(&current));

@@ -1,10 +1,10 @@
 //! Secondary indexes over the partitions in an image.
 //!
-//! The indexes let the controller handle a broker state change by visiting only the affected partitions instead of scanning the
-//! whole cluster.
+//! The indexes let the controller handle a broker state change by visiting only the affected
+//! partitions instead of scanning the whole cluster.
 //!
-//! Invariant: the indexes depend only on the partitions, so rebuilding them gives the same result. The property tests verify this
-//! invariant by comparing images.
+//! Invariant: the indexes depend only on the partitions, so rebuilding them gives the same result.
+//! The property tests verify this invariant by comparing images.
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
@@ -24,11 +24,18 @@ pub(super) struct Index {
 }
 
 impl Index {
-    /// Updates the indexes after a partition change. `before` is `None` for a new partition, and `current` is `None` for a deleted
-    /// partition.
-    pub(super) fn update(&mut self, partition: TopicPartition, before: Option<&PartitionFacts>, current: Option<&PartitionFacts>) {
+    /// Updates the indexes after a partition change. `before` is `None` for a new partition, and
+    /// `current` is `None` for a deleted partition.
+    pub(super) fn update(
+        &mut self,
+        partition: TopicPartition,
+        before: Option<&PartitionFacts>,
+        current: Option<&PartitionFacts>,
+    ) {
         let members = |partition_state: Option<&PartitionFacts>| {
-            partition_state.map_or_else(Default::default, |partition_state| partition_state.isr.union(partition_state.elr))
+            partition_state.map_or_else(Default::default, |partition_state| {
+                partition_state.isr.union(partition_state.elr)
+            })
         };
         let (old, new) = (members(before), members(current));
         if old != new {
@@ -45,13 +52,23 @@ impl Index {
             before.and_then(|partition_state| partition_state.leader),
             current.and_then(|partition_state| partition_state.leader),
         );
-        set_membership(&mut self.leaderless, partition, current.is_some_and(|partition_state| partition_state.leader.is_none()));
+        set_membership(
+            &mut self.leaderless,
+            partition,
+            current.is_some_and(|partition_state| partition_state.leader.is_none()),
+        );
         set_membership(
             &mut self.imbalanced,
             partition,
-            current.is_some_and(|partition_state| partition_state.leader != preferred(partition_state)),
+            current.is_some_and(|partition_state| {
+                partition_state.leader != preferred(partition_state)
+            }),
         );
-        set_membership(&mut self.with_elr, partition, current.is_some_and(|partition_state| !partition_state.elr.is_empty()));
+        set_membership(
+            &mut self.with_elr,
+            partition,
+            current.is_some_and(|partition_state| !partition_state.elr.is_empty()),
+        );
     }
 
     pub(super) fn members(&self, broker: BrokerId) -> impl Iterator<Item = TopicPartition> {
@@ -79,7 +96,11 @@ fn preferred(partition_state: &PartitionFacts) -> Option<BrokerId> {
     partition_state.replicas.first().copied()
 }
 
-fn update_counts(counts: &mut SortedMap<BrokerId, usize>, before: Option<BrokerId>, current: Option<BrokerId>) {
+fn update_counts(
+    counts: &mut SortedMap<BrokerId, usize>,
+    before: Option<BrokerId>,
+    current: Option<BrokerId>,
+) {
     if before == current {
         return;
     }
@@ -87,7 +108,8 @@ fn update_counts(counts: &mut SortedMap<BrokerId, usize>, before: Option<BrokerI
         *counts.entry(broker).or_insert(0) += 1;
     }
     if let Some(broker) = before {
-        let count = counts.get_mut(&broker).expect("every partition leader has a count in the index");
+        let count =
+            counts.get_mut(&broker).expect("every partition leader has a count in the index");
         *count -= 1;
         if *count == 0 {
             counts.remove(&broker);

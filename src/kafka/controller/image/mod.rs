@@ -1,18 +1,22 @@
-//! The metadata image, an in-memory view of the cluster's brokers, topics, partitions, configurations and features.
+//! The metadata image, an in-memory view of the cluster's brokers, topics, partitions,
+//! configurations and features.
 //!
-//! In KRaft, the controller does not push metadata to brokers (KIP-631). Instead, every controller and broker builds its own image
-//! by applying the records of the metadata log in order. Servers apply the log at different speeds, so some images lag behind
-//! others, as in Kafka. A server that is too far behind loads a snapshot and compares the new image with its old image to find out
+//! In KRaft, the controller does not push metadata to brokers (KIP-631). Instead, every controller
+//! and broker builds its own image by applying the records of the metadata log in order. Servers
+//! apply the log at different speeds, so some images lag behind others, as in Kafka. A server that
+//! is too far behind loads a snapshot and compares the new image with its old image to find out
 //! what changed.
 //!
-//! Invariant: an image depends only on the records below its `end` offset. [`MetadataImage::apply`] takes only an offset and a
-//! record, so replaying the log or loading a snapshot produces the same image. A partition's leader is always in its ISR, epochs
-//! never decrease, and topic IDs are never reused.
+//! Invariant: an image depends only on the records below its `end` offset. [`MetadataImage::apply`]
+//! takes only an offset and a record, so replaying the log or loading a snapshot produces the same
+//! image. A partition's leader is always in its ISR, epochs never decrease, and topic IDs are never
+//! reused.
 //!
-//! A clone of an image costs one pointer copy per topic, broker and configuration. Cloned images share the state of each partition
-//! until that partition changes.
+//! A clone of an image costs one pointer copy per topic, broker and configuration. Cloned images
+//! share the state of each partition until that partition changes.
 //!
-//! The simulator does not model client configurations, delegation tokens or controller registrations.
+//! The simulator does not model client configurations, delegation tokens or controller
+//! registrations.
 //!
 //! * `apply` applies records to an image.
 //! * `partition` applies and validates changes to a single partition.
@@ -20,8 +24,9 @@
 //! * `snapshot` converts an image to and from snapshot records.
 //! * `index` finds the partitions that a broker's state change affects.
 //!
-//! Tests: golden scripts in `tests/machines/golden/controller`, `tests/machines/golden/controller_quorum` (snapshots); property
-//! tests in `tests/machines/properties/controller.rs`, `tests/machines/properties/metadata_log.rs`.
+//! Tests: golden scripts in `tests/machines/golden/controller`,
+//! `tests/machines/golden/controller_quorum` (snapshots); property tests in
+//! `tests/machines/properties/controller.rs`, `tests/machines/properties/metadata_log.rs`.
 
 mod apply;
 mod configs;
@@ -34,7 +39,8 @@ use tribunal_model::sorted::{SortedMap, SortedSet};
 
 use tribunal_model::event::PartitionFacts;
 use tribunal_model::ids::{
-    BrokerEpoch, BrokerId, BrokerSet, Incarnation, Offset, PartitionIndex, ProducerId, TopicId, TopicPartition,
+    BrokerEpoch, BrokerId, BrokerSet, Incarnation, Offset, PartitionIndex, ProducerId, TopicId,
+    TopicPartition,
 };
 use tribunal_model::protocol::ConfigResource;
 use tribunal_model::security::{Acls, Credential, ScramMechanism};
@@ -54,7 +60,8 @@ pub struct MetadataImage {
     /// The partitions of each topic, in partition index order.
     partitions: SortedMap<TopicId, Arc<Vec<Arc<PartitionFacts>>>>,
     index: Arc<Index>,
-    /// The dynamic configuration of brokers, groups and the cluster. Topic overrides are stored in each topic's image.
+    /// The dynamic configuration of brokers, groups and the cluster. Topic overrides are stored in
+    /// each topic's image.
     configs: SortedMap<ConfigResource, SortedMap<String, String>>,
     features: SortedMap<String, u16>,
     acls: Arc<Acls>,
@@ -75,7 +82,8 @@ pub struct BrokerImage {
     /// Whether the broker is fenced, which means that the controller does not consider it alive.
     pub fenced: bool,
     pub in_controlled_shutdown: bool,
-    /// The broker's replicas in failed log directories. An offline replica cannot be a leader or an ISR member.
+    /// The broker's replicas in failed log directories. An offline replica cannot be a leader or an
+    /// ISR member.
     pub offline: Arc<SortedSet<TopicPartition>>,
 }
 
@@ -126,8 +134,8 @@ impl MetadataImage {
         self.alive.contains(broker)
     }
 
-    /// Returns the brokers that can become leaders or join an ISR. An active broker is neither fenced nor in controlled shutdown
-    /// (KIP-841).
+    /// Returns the brokers that can become leaders or join an ISR. An active broker is neither
+    /// fenced nor in controlled shutdown (KIP-841).
     #[must_use]
     pub fn active(&self) -> BrokerSet {
         self.active
@@ -169,7 +177,9 @@ impl MetadataImage {
 
     /// Returns all SCRAM credentials, sorted by user name.
     pub fn credentials(&self) -> impl Iterator<Item = (&str, ScramMechanism, Credential)> {
-        self.credentials.iter().map(|((user, mechanism), credential)| (user.as_str(), *mechanism, *credential))
+        self.credentials
+            .iter()
+            .map(|((user, mechanism), credential)| (user.as_str(), *mechanism, *credential))
     }
 
     /// Returns the first producer ID of the next block to allocate.
@@ -187,7 +197,9 @@ impl MetadataImage {
     /// Returns all partitions, sorted by topic ID and partition index.
     pub fn partitions(&self) -> impl Iterator<Item = (TopicPartition, &Arc<PartitionFacts>)> {
         let topic_partitions = |topic: TopicId| {
-            self.partitions_of(topic).map(move |(index, partition_state)| (TopicPartition::new(topic, index), partition_state))
+            self.partitions_of(topic).map(move |(index, partition_state)| {
+                (TopicPartition::new(topic, index), partition_state)
+            })
         };
         self.partitions.keys().copied().flat_map(topic_partitions)
     }
@@ -199,7 +211,10 @@ impl MetadataImage {
     }
 
     /// Returns the partitions of a topic in index order.
-    pub fn partitions_of(&self, topic: TopicId) -> impl Iterator<Item = (PartitionIndex, &Arc<PartitionFacts>)> {
+    pub fn partitions_of(
+        &self,
+        topic: TopicId,
+    ) -> impl Iterator<Item = (PartitionIndex, &Arc<PartitionFacts>)> {
         let all = self.partitions.get(&topic).map_or(&[][..], |partitions| partitions.as_slice());
         (0..).map(PartitionIndex).zip(all)
     }

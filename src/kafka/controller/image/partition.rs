@@ -1,19 +1,20 @@
 //! Applies a change to a partition's state and checks the result.
 //!
-//! Invariant: the leader is in the ISR. The ISR and the ELR are disjoint subsets of the assigned replicas. Epochs never decrease.
+//! Invariant: the leader is in the ISR. The ISR and the ELR are disjoint subsets of the assigned
+//! replicas. Epochs never decrease.
 
 use crate::controller::records::{NewLeader, PartitionChange};
 use tribunal_model::event::PartitionFacts;
 
 impl PartitionChange {
-    /// Returns the partition state after this change. The partition epoch is always incremented, and the leader epoch is
-    /// incremented if the change sets or removes the leader.
+    /// Returns the partition state after this change. The partition epoch is always incremented,
+    /// and the leader epoch is incremented if the change sets or removes the leader.
     #[must_use]
     pub fn applied_to(&self, partition_state: &PartitionFacts) -> PartitionFacts {
         let (leader, epoch) = match self.leader {
             NewLeader::Same => (partition_state.leader, partition_state.epoch),
-            // Removing the leader also increments the epoch, which fences the old leader if it is still running
-            // (`PartitionRegistration.merge`).
+            // Removing the leader also increments the epoch, which fences the old leader if it is
+            // still running (`PartitionRegistration.merge`).
             NewLeader::NoLeader => (None, partition_state.epoch.next()),
             NewLeader::Broker(leader) => (Some(leader), partition_state.epoch.next()),
         };
@@ -36,8 +37,20 @@ pub(super) fn assert_invariants(partition_state: &PartitionFacts) {
     let replicas = partition_state.replica_set();
     assert!(replicas.is_superset(partition_state.isr), "the ISR must be a subset of the replicas");
     assert!(replicas.is_superset(partition_state.elr), "the ELR must be a subset of the replicas");
-    assert!(partition_state.isr.iter().all(|broker| !partition_state.elr.contains(broker)), "the ISR and the ELR must not overlap");
-    assert!(partition_state.leader.is_none_or(|leader| partition_state.isr.contains(leader)), "the leader must be in the ISR");
-    assert!(replicas.is_superset(partition_state.adding), "the replicas being added must be in the assignment");
-    assert!(replicas.is_superset(partition_state.removing), "the replicas being removed must be in the assignment");
+    assert!(
+        partition_state.isr.iter().all(|broker| !partition_state.elr.contains(broker)),
+        "the ISR and the ELR must not overlap"
+    );
+    assert!(
+        partition_state.leader.is_none_or(|leader| partition_state.isr.contains(leader)),
+        "the leader must be in the ISR"
+    );
+    assert!(
+        replicas.is_superset(partition_state.adding),
+        "the replicas being added must be in the assignment"
+    );
+    assert!(
+        replicas.is_superset(partition_state.removing),
+        "the replicas being removed must be in the assignment"
+    );
 }

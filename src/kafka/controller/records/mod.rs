@@ -1,16 +1,18 @@
 //! The records of the metadata log and their binary encoding.
 //!
-//! The controller expresses each decision as one or more metadata records, and each record describes a single change (KIP-631). An
-//! encoded metadata record is stored as the value of an ordinary Kafka record in `__cluster_metadata-0`. Brokers and controllers
-//! decode the records and apply them in order to build their metadata images. The quorum's control records, such as LeaderChange,
-//! never reach this module (see [`crate::raft`]).
+//! The controller expresses each decision as one or more metadata records, and each record
+//! describes a single change (KIP-631). An encoded metadata record is stored as the value of an
+//! ordinary Kafka record in `__cluster_metadata-0`. Brokers and controllers decode the records and
+//! apply them in order to build their metadata images. The quorum's control records, such as
+//! LeaderChange, never reach this module (see [`crate::raft`]).
 //!
-//! Invariant: [`MetadataRecord::decode`] is the exact inverse of [`MetadataRecord::encode`]. Decoding bytes that are not a valid
-//! record returns a [`StorageError`] and never panics.
+//! Invariant: [`MetadataRecord::decode`] is the exact inverse of [`MetadataRecord::encode`].
+//! Decoding bytes that are not a valid record returns a [`StorageError`] and never panics.
 //!
-//! Kafka differs: Kafka encodes metadata records as generated messages with flexible versions, whereas the simulator uses a compact
-//! format with a version and a type tag. The simulator also stores a new topic's configuration in the topic record, and lists
-//! individual offline replicas instead of failed log directories.
+//! Kafka differs: Kafka encodes metadata records as generated messages with flexible versions,
+//! whereas the simulator uses a compact format with a version and a type tag. The simulator also
+//! stores a new topic's configuration in the topic record, and lists individual offline replicas
+//! instead of failed log directories.
 //!
 //! Tests: encoding and decoding in `tests/machines/units/controller_records.rs`.
 
@@ -21,7 +23,9 @@ use bytes::Bytes;
 use tribunal_model::error::StorageError;
 use tribunal_model::event::PartitionFacts;
 use tribunal_model::event::canonical::{Field, record_fields, tagged_union, unknown};
-use tribunal_model::ids::{BrokerEpoch, BrokerId, BrokerSet, Incarnation, ProducerId, TopicId, TopicPartition};
+use tribunal_model::ids::{
+    BrokerEpoch, BrokerId, BrokerSet, Incarnation, ProducerId, TopicId, TopicPartition,
+};
 use tribunal_model::protocol::{ConfigResource, CredentialChange};
 use tribunal_model::security::Acl;
 
@@ -31,7 +35,8 @@ const VERSION: u8 = 1;
 /// A single change to the cluster's metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MetadataRecord {
-    /// A broker registered and is initially fenced. In a snapshot, this record holds the broker's current state.
+    /// A broker registered and is initially fenced. In a snapshot, this record holds the broker's
+    /// current state.
     RegisterBroker(BrokerRegistered),
     /// A registered broker was fenced, was unfenced or entered controlled shutdown.
     BrokerRegistrationChange(RegistrationChange),
@@ -51,15 +56,15 @@ pub enum MetadataRecord {
     ProducerIds(ProducerIdsRecord),
     /// A broker reported that some of its replicas are in a failed log directory.
     OfflineReplicas(OfflineReplicasRecord),
-    /// All topic IDs below this ID have been used. This record appears only in snapshots. In the metadata log, the topic records
-    /// show which IDs have been used.
+    /// All topic IDs below this ID have been used. This record appears only in snapshots. In the
+    /// metadata log, the topic records show which IDs have been used.
     TopicIdsGiven(TopicId),
     /// An ACL was created (`true`) or deleted (`false`).
     Acl(Arc<Acl>, bool),
     /// A password was set or deleted.
     Credential(CredentialChange),
-    /// A record with no effect. The controller writes no-op records periodically to detect when the quorum can no longer commit
-    /// (KIP-835).
+    /// A record with no effect. The controller writes no-op records periodically to detect when the
+    /// quorum can no longer commit (KIP-835).
     NoOp,
 }
 
@@ -73,7 +78,8 @@ pub struct BrokerRegistered {
     pub epoch: BrokerEpoch,
     /// The broker's `broker.rack` setting.
     pub rack: Option<Arc<String>>,
-    /// Whether the broker's previous shutdown was unclean (KIP-966). This flag is not stored in the metadata image.
+    /// Whether the broker's previous shutdown was unclean (KIP-966). This flag is not stored in the
+    /// metadata image.
     pub unclean: bool,
     /// Whether the broker is fenced. A newly registered broker is always fenced.
     pub fenced: bool,
@@ -107,8 +113,9 @@ pub struct NewPartition {
     pub facts: Arc<PartitionFacts>,
 }
 
-/// A change to a partition. Applying the change increments the partition epoch, and also increments the leader epoch if the change
-/// sets or removes the leader. Fields that are `None` are left unchanged.
+/// A change to a partition. Applying the change increments the partition epoch, and also increments
+/// the leader epoch if the change sets or removes the leader. Fields that are `None` are left
+/// unchanged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionChange {
     pub partition: TopicPartition,
@@ -135,7 +142,8 @@ pub enum NewLeader {
     Same,
     /// The partition has no leader.
     NoLeader,
-    /// The given broker becomes the leader. A new leader epoch starts even if that broker was already the leader.
+    /// The given broker becomes the leader. A new leader epoch starts even if that broker was
+    /// already the leader.
     Broker(BrokerId),
 }
 
@@ -152,8 +160,8 @@ pub struct ConfigRecord {
     pub resource: ConfigResource,
     /// The Kafka configuration key.
     pub key: String,
-    /// The new value. `None` removes the value, so that the setting falls back to the configuration source with the next-highest
-    /// precedence.
+    /// The new value. `None` removes the value, so that the setting falls back to the configuration
+    /// source with the next-highest precedence.
     pub value: Option<String>,
 }
 
@@ -161,8 +169,8 @@ pub struct ConfigRecord {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FeatureLevelRecord {
     pub name: String,
-    /// The feature level, which is an index into the values of the corresponding behavior variant. Level 0 selects the oldest
-    /// behavior.
+    /// The feature level, which is an index into the values of the corresponding behavior variant.
+    /// Level 0 selects the oldest behavior.
     pub level: u16,
 }
 
@@ -187,15 +195,33 @@ pub struct OfflineReplicasRecord {
     pub broker: BrokerId,
     /// The broker epoch. The broker's next registration clears its offline replicas.
     pub epoch: BrokerEpoch,
-    /// A sorted list of all the broker's offline replicas, including replicas that were reported earlier.
+    /// A sorted list of all the broker's offline replicas, including replicas that were reported
+    /// earlier.
     pub partitions: Vec<TopicPartition>,
 }
 
-record_fields!(BrokerRegistered { broker, incarnation, epoch, rack, unclean, fenced, in_controlled_shutdown });
+record_fields!(BrokerRegistered {
+    broker,
+    incarnation,
+    epoch,
+    rack,
+    unclean,
+    fenced,
+    in_controlled_shutdown
+});
 record_fields!(RegistrationChange { broker, epoch, fenced, in_controlled_shutdown });
 record_fields!(NewTopicRecord { name, id, config });
 record_fields!(NewPartition { partition, facts });
-record_fields!(PartitionChange { partition, leader, isr, elr, last_known_elr, replicas, adding, removing });
+record_fields!(PartitionChange {
+    partition,
+    leader,
+    isr,
+    elr,
+    last_known_elr,
+    replicas,
+    adding,
+    removing
+});
 record_fields!(TopicRemoved { topic });
 record_fields!(ConfigRecord { resource, key, value });
 record_fields!(FeatureLevelRecord { name, level });
@@ -207,7 +233,16 @@ impl PartitionChange {
     #[must_use]
     pub fn empty(partition: TopicPartition) -> Self {
         let (leader, isr, elr, last_known_elr) = (NewLeader::Same, None, None, None);
-        Self { partition, leader, isr, elr, last_known_elr, replicas: None, adding: None, removing: None }
+        Self {
+            partition,
+            leader,
+            isr,
+            elr,
+            last_known_elr,
+            replicas: None,
+            adding: None,
+            removing: None,
+        }
     }
 }
 
@@ -237,8 +272,9 @@ impl MetadataRecord {
         Bytes::from(out)
     }
 
-    /// Decodes a metadata record. Returns [`StorageError::Truncated`] if the input ends early. Returns [`StorageError::Corrupt`] if
-    /// the input has an unknown version or tag, an out-of-range broker ID or trailing bytes.
+    /// Decodes a metadata record. Returns [`StorageError::Truncated`] if the input ends early.
+    /// Returns [`StorageError::Corrupt`] if the input has an unknown version or tag, an
+    /// out-of-range broker ID or trailing bytes.
     pub fn decode(bytes: &Bytes) -> Result<Self, StorageError> {
         let mut input: &[u8] = bytes;
         let version = u8::take(&mut input)?;
@@ -270,23 +306,32 @@ impl MetadataRecord {
         }
         let invalid_broker = record.brokers().find(|broker| broker.0 > BrokerId::MAX);
         match invalid_broker {
-            Some(broker) => {
-                Err(StorageError::Corrupt { what: "metadata record", why: format!("{broker} is not a valid broker ID") })
-            }
+            Some(broker) => Err(StorageError::Corrupt {
+                what: "metadata record",
+                why: format!("{broker} is not a valid broker ID"),
+            }),
             None => Ok(record),
         }
     }
 
-    /// Returns the broker IDs that need a range check. Broker sets such as the ISR are skipped, because they can hold only valid
-    /// IDs.
+    /// Returns the broker IDs that need a range check. Broker sets such as the ISR are skipped,
+    /// because they can hold only valid IDs.
     fn brokers(&self) -> impl Iterator<Item = BrokerId> {
         let (single_broker, replicas): (Option<BrokerId>, &[BrokerId]) = match self {
             Self::RegisterBroker(record) => (Some(record.broker), &[]),
             Self::BrokerRegistrationChange(record) => (Some(record.broker), &[]),
-            Self::Topic(_) | Self::RemoveTopic(_) | Self::FeatureLevel(_) | Self::TopicIdsGiven(_) | Self::NoOp => (None, &[]),
+            Self::Topic(_)
+            | Self::RemoveTopic(_)
+            | Self::FeatureLevel(_)
+            | Self::TopicIdsGiven(_)
+            | Self::NoOp => (None, &[]),
             Self::Partition(record) => (record.facts.leader, &record.facts.replicas),
-            Self::PartitionChange(record) => (record.leader.broker(), record.replicas.as_deref().unwrap_or_default()),
-            Self::Config(ConfigRecord { resource: ConfigResource::Broker(broker), .. }) => (Some(*broker), &[]),
+            Self::PartitionChange(record) => {
+                (record.leader.broker(), record.replicas.as_deref().unwrap_or_default())
+            }
+            Self::Config(ConfigRecord { resource: ConfigResource::Broker(broker), .. }) => {
+                (Some(*broker), &[])
+            }
             Self::Config(_) | Self::Acl(..) | Self::Credential(_) => (None, &[]),
             Self::ProducerIds(record) => (Some(record.broker), &[]),
             Self::OfflineReplicas(record) => (Some(record.broker), &[]),

@@ -1,31 +1,37 @@
-//! Computes how many partitions of each topic each member receives when the members have different subscriptions.
+//! Computes how many partitions of each topic each member receives when the members have different
+//! subscriptions.
 //!
-//! The computation is a minimum-cost flow problem in which each unit of flow assigns one partition of a topic to a member. The
-//! primary cost is the sum of the squared member loads. This sum is lowest when the loads are as even as the subscriptions allow.
-//! The secondary cost is 1 for each partition that leaves its previous owner. The algorithm repeatedly finds a negative-cost cycle
+//! The computation is a minimum-cost flow problem in which each unit of flow assigns one partition
+//! of a topic to a member. The primary cost is the sum of the squared member loads. This sum is
+//! lowest when the loads are as even as the subscriptions allow. The secondary cost is 1 for each
+//! partition that leaves its previous owner. The algorithm repeatedly finds a negative-cost cycle
 //! in the flow graph and moves partitions along it, until no such cycle remains.
 //!
-//! Invariant: once no such cycle remains, the assignment is optimally balanced, and no equally balanced assignment moves fewer
-//! partitions. If the search stops early at [`WORK_MAX`], the result is still valid and cannot be improved by moving a single
-//! partition.
+//! Invariant: once no such cycle remains, the assignment is optimally balanced, and no equally
+//! balanced assignment moves fewer partitions. If the search stops early at [`WORK_MAX`], the
+//! result is still valid and cannot be improved by moving a single partition.
 //!
-//! Source: the cycle-canceling algorithm in Ahuja, Magnanti and Orlin, *Network Flows* (1993), sections 9.6 and 14.4 (convex
-//! costs).
+//! Source: the cycle-canceling algorithm in Ahuja, Magnanti and Orlin, *Network Flows* (1993),
+//! sections 9.6 and 14.4 (convex costs).
 
 use tribunal_model::sorted::{SortedMap, StableSort};
 
 use super::AssignmentSpec;
 use tribunal_model::ids::{TopicId, TopicPartition};
 
-/// The maximum number of graph edges to examine for one assignment. No group of up to 100 members reaches this limit.
+/// The maximum number of graph edges to examine for one assignment. No group of up to 100 members
+/// reaches this limit.
 const WORK_MAX: usize = 10_000_000;
-/// The factor by which the cost of an uneven assignment is multiplied. The factor exceeds the combined cost of all partition moves,
-/// so balance always takes priority.
+/// The factor by which the cost of an uneven assignment is multiplied. The factor exceeds the
+/// combined cost of all partition moves, so balance always takes priority.
 const IMBALANCE_WEIGHT: i64 = 1 << 24;
 
-/// Returns each member's partition count per topic, in the member order of `spec`. `owned` lists the partitions that each member
-/// currently owns and still subscribes to.
-pub(super) fn counts(spec: &AssignmentSpec, owned: &[Vec<TopicPartition>]) -> Vec<SortedMap<TopicId, u32>> {
+/// Returns each member's partition count per topic, in the member order of `spec`. `owned` lists
+/// the partitions that each member currently owns and still subscribes to.
+pub(super) fn counts(
+    spec: &AssignmentSpec,
+    owned: &[Vec<TopicPartition>],
+) -> Vec<SortedMap<TopicId, u32>> {
     let mut flow = FlowNetwork::from_spec(spec, owned);
     flow.assign_unowned();
     flow.balance_by_single_moves();
@@ -46,7 +52,8 @@ struct MemberTopic {
 
 struct FlowNetwork {
     pairs: Vec<MemberTopic>,
-    /// For each topic, the topic ID, the indices of its entries in `pairs`, and the number of unassigned partitions.
+    /// For each topic, the topic ID, the indices of its entries in `pairs`, and the number of
+    /// unassigned partitions.
     topics: Vec<(TopicId, Vec<usize>, u32)>,
     loads: Vec<u32>,
 }
@@ -59,8 +66,11 @@ impl FlowNetwork {
                 *owned_counts.entry((member, partition.topic)).or_default() += 1;
             }
         }
-        let mut flow = Self { pairs: Vec::new(), topics: Vec::new(), loads: vec![0; spec.members.len()] };
-        for (index, (topic, (partitions, members))) in spec.subscribed_topics().into_iter().enumerate() {
+        let mut flow =
+            Self { pairs: Vec::new(), topics: Vec::new(), loads: vec![0; spec.members.len()] };
+        for (index, (topic, (partitions, members))) in
+            spec.subscribed_topics().into_iter().enumerate()
+        {
             let first = flow.pairs.len();
             let mut unowned = partitions;
             for member in members {
@@ -108,12 +118,13 @@ impl FlowNetwork {
     fn assign_unowned(&mut self) {
         let mut topics = std::mem::take(&mut self.topics);
         let mut order: Vec<&mut (TopicId, Vec<usize>, u32)> = topics.iter_mut().collect();
-        // Assign the topics with the fewest subscribers first. If such a topic came last, its few subscribers might already hold
-        // many partitions that other members could have taken.
+        // Assign the topics with the fewest subscribers first. If such a topic came last, its few
+        // subscribers might already hold many partitions that other members could have taken.
         order.stable_sort_by_key(|(_, pairs, _)| pairs.len());
         for (_, pairs, unowned) in order {
             for _ in 0..std::mem::take(unowned) {
-                let least_loaded = pairs.iter().copied().min_by_key(|index| self.load(self.pair(*index).member));
+                let least_loaded =
+                    pairs.iter().copied().min_by_key(|index| self.load(self.pair(*index).member));
                 self.assign_one(least_loaded.expect("a subscribed topic has a subscriber"));
             }
         }
@@ -139,7 +150,8 @@ impl FlowNetwork {
 
     fn single_move(&self, pairs: &[usize]) -> Option<(usize, usize)> {
         let load = |index: &usize| self.load(self.pair(*index).member);
-        let from = pairs.iter().copied().filter(|index| self.pair(*index).count > 0).max_by_key(load)?;
+        let from =
+            pairs.iter().copied().filter(|index| self.pair(*index).count > 0).max_by_key(load)?;
         let to = pairs.iter().copied().min_by_key(load)?;
         // If the loads differ by only one, moving a partition would merely swap the two loads.
         (load(&from) >= load(&to) + 2).then_some((from, to))
@@ -163,7 +175,9 @@ impl FlowNetwork {
     fn counts(&self) -> Vec<SortedMap<TopicId, u32>> {
         let mut counts = vec![SortedMap::new(); self.loads.len()];
         for pair in self.pairs.iter().filter(|pair| pair.count > 0) {
-            if let (Some(counts), Some((topic, _, _))) = (counts.get_mut(pair.member), self.topics.get(pair.topic)) {
+            if let (Some(counts), Some((topic, _, _))) =
+                (counts.get_mut(pair.member), self.topics.get(pair.topic))
+            {
                 counts.insert(*topic, pair.count);
             }
         }
@@ -171,8 +185,9 @@ impl FlowNetwork {
     }
 }
 
-/// An edge of the residual graph, along which one partition can move. `Release` and `Receive` hold the index of a member-topic pair,
-/// while `IncreaseLoad` and `DecreaseLoad` hold the index of a member.
+/// An edge of the residual graph, along which one partition can move. `Release` and `Receive` hold
+/// the index of a member-topic pair, while `IncreaseLoad` and `DecreaseLoad` hold the index of a
+/// member.
 #[derive(Clone, Copy)]
 enum ResidualEdge {
     /// An edge from a member to a topic: the member releases a partition.
@@ -185,11 +200,12 @@ enum ResidualEdge {
     DecreaseLoad(usize),
 }
 
-/// A Bellman-Ford search that starts from all nodes simultaneously. Any cycle in the resulting parent pointers has negative cost.
+/// A Bellman-Ford search that starts from all nodes simultaneously. Any cycle in the resulting
+/// parent pointers has negative cost.
 struct NegativeCycleSearch<'a> {
     flow: &'a FlowNetwork,
-    /// For each node, the cost of the cheapest known path and the last edge of that path. The member nodes come first, followed by
-    /// the topic nodes and the sink.
+    /// For each node, the cost of the cheapest known path and the last edge of that path. The
+    /// member nodes come first, followed by the topic nodes and the sink.
     nodes: Vec<(i64, Option<ResidualEdge>)>,
 }
 
@@ -202,18 +218,27 @@ impl<'a> NegativeCycleSearch<'a> {
         loop {
             let mut has_relaxed = false;
             for (index, pair) in self.flow.pairs.iter().enumerate() {
-                // Releasing a previously owned partition counts as a move and costs 1. Returning a partition to its previous owner
-                // undoes a move and costs -1.
+                // Releasing a previously owned partition counts as a move and costs 1. Returning a
+                // partition to its previous owner undoes a move and costs -1.
                 if pair.count > 0 {
-                    has_relaxed |= self.relax(ResidualEdge::Release(index), i64::from(pair.count <= pair.owned));
+                    has_relaxed |= self
+                        .relax(ResidualEdge::Release(index), i64::from(pair.count <= pair.owned));
                 }
-                has_relaxed |= self.relax(ResidualEdge::Receive(index), -i64::from(pair.count < pair.owned));
+                has_relaxed |=
+                    self.relax(ResidualEdge::Receive(index), -i64::from(pair.count < pair.owned));
             }
             for (member, load) in self.flow.loads.iter().enumerate() {
-                // The sum of squared loads grows by (load + 1)² - load² or shrinks by load² - (load - 1)².
-                has_relaxed |= self.relax(ResidualEdge::IncreaseLoad(member), IMBALANCE_WEIGHT * (2 * i64::from(*load) + 1));
+                // The sum of squared loads grows by (load + 1)² - load² or shrinks by load² -
+                // (load - 1)².
+                has_relaxed |= self.relax(
+                    ResidualEdge::IncreaseLoad(member),
+                    IMBALANCE_WEIGHT * (2 * i64::from(*load) + 1),
+                );
                 if *load > 0 {
-                    has_relaxed |= self.relax(ResidualEdge::DecreaseLoad(member), -IMBALANCE_WEIGHT * (2 * i64::from(*load) - 1));
+                    has_relaxed |= self.relax(
+                        ResidualEdge::DecreaseLoad(member),
+                        -IMBALANCE_WEIGHT * (2 * i64::from(*load) - 1),
+                    );
                 }
             }
             *work += 2 * (self.flow.pairs.len() + self.flow.loads.len());
@@ -255,7 +280,8 @@ impl<'a> NegativeCycleSearch<'a> {
         }
     }
 
-    /// Searches for a cycle by following the parent pointers from every node, visiting each node once.
+    /// Searches for a cycle by following the parent pointers from every node, visiting each node
+    /// once.
     fn cycle_of_parents(&self) -> Option<Vec<ResidualEdge>> {
         let mut seen_from = vec![usize::MAX; self.nodes.len()];
         for start in 0..self.nodes.len() {

@@ -1,18 +1,21 @@
 //! The server-side assignors of the consumer group protocol (KIP-848).
 //!
-//! When the group epoch increases, the coordinator runs an assignor to compute the group's new target assignment. The assignor
-//! receives each member's subscription and previous assignment, along with the partition count of each topic. Members can request
-//! an assignor with `group.remote.assignor`, and the coordinator uses the assignor with the most votes.
+//! When the group epoch increases, the coordinator runs an assignor to compute the group's new
+//! target assignment. The assignor receives each member's subscription and previous assignment,
+//! along with the partition count of each topic. Members can request an assignor with
+//! `group.remote.assignor`, and the coordinator uses the assignor with the most votes.
 //!
-//! Invariant: every partition of a subscribed topic is assigned to exactly one of the topic's subscribers. Assignors are pure
-//! functions, so the same members, topics and previous assignment always produce the same result.
+//! Invariant: every partition of a subscribed topic is assigned to exactly one of the topic's
+//! subscribers. Assignors are pure functions, so the same members, topics and previous assignment
+//! always produce the same result.
 //!
 //! Source: Kafka's `UniformAssignor` and `RangeAssignor`; KIP-848.
 //!
-//! This module does not model rack-aware assignment or custom assignors (class names in `group.consumer.assignors`).
+//! This module does not model rack-aware assignment or custom assignors (class names in
+//! `group.consumer.assignors`).
 //!
-//! Tests: the golden script `tests/machines/golden/consumer_group/range_and_uniform.script`; property tests in
-//! `tests/machines/properties/assignor.rs`.
+//! Tests: the golden script `tests/machines/golden/consumer_group/range_and_uniform.script`;
+//! property tests in `tests/machines/properties/assignor.rs`.
 
 mod balance;
 mod range;
@@ -29,12 +32,14 @@ use tribunal_model::ids::{TopicId, TopicPartition};
 pub enum Assignor {
     /// Balances the partitions of all topics together while moving as few partitions as possible.
     Uniform,
-    /// Balances each topic separately, so that a member receives the same partition numbers from every topic (co-partitioning).
+    /// Balances each topic separately, so that a member receives the same partition numbers from
+    /// every topic (co-partitioning).
     Range,
 }
 
 impl Assignor {
-    /// Returns the assignor with the given name, as used in `group.consumer.assignors` and `group.remote.assignor`.
+    /// Returns the assignor with the given name, as used in `group.consumer.assignors` and
+    /// `group.remote.assignor`.
     #[must_use]
     pub fn from_name(name: &str) -> Option<Self> {
         match name {
@@ -52,17 +57,23 @@ impl Assignor {
         }
     }
 
-    /// Returns the assignor that the most members prefer. If there is a tie or no member has a preference, the candidate listed
-    /// earliest in `configured` wins.
+    /// Returns the assignor that the most members prefer. If there is a tie or no member has a
+    /// preference, the candidate listed earliest in `configured` wins.
     #[must_use]
-    pub fn most_preferred<'a>(configured: &Names, preferred: impl Iterator<Item = Option<&'a str>>) -> Self {
+    pub fn most_preferred<'a>(
+        configured: &Names,
+        preferred: impl Iterator<Item = Option<&'a str>>,
+    ) -> Self {
         let mut votes: SortedMap<&str, usize> = SortedMap::new();
         for name in preferred.flatten() {
             *votes.entry(name).or_default() += 1;
         }
-        // `max_by_key` returns the last of several equal elements, so iterate in reverse to prefer the first configured assignor.
+        // `max_by_key` returns the last of several equal elements, so iterate in reverse to prefer
+        // the first configured assignor.
         let supported = configured.0.iter().rev().filter_map(|name| Self::from_name(name));
-        supported.max_by_key(|assignor| votes.get(assignor.name()).copied()).unwrap_or(Self::Uniform)
+        supported
+            .max_by_key(|assignor| votes.get(assignor.name()).copied())
+            .unwrap_or(Self::Uniform)
     }
 
     /// Computes a sorted list of partitions for each member, in the order of `spec.members`.
@@ -102,7 +113,8 @@ impl AssignmentSpec {
         })
     }
 
-    /// Maps each existing subscribed topic to its partition count and its subscribers, given as indices into `members`.
+    /// Maps each existing subscribed topic to its partition count and its subscribers, given as
+    /// indices into `members`.
     fn subscribed_topics(&self) -> SortedMap<TopicId, (u32, Vec<usize>)> {
         let mut subscribed: SortedMap<TopicId, (u32, Vec<usize>)> = SortedMap::new();
         for (index, member) in self.members.iter().enumerate() {

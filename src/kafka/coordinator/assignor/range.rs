@@ -1,13 +1,14 @@
-//! The server-side `range` assignor, which divides each topic separately into ranges of partitions. Members keep their existing
-//! partitions where possible.
+//! The server-side `range` assignor, which divides each topic separately into ranges of partitions.
+//! Members keep their existing partitions where possible.
 //!
-//! Invariant: for each topic, the partition counts of any two subscribers differ by at most one. If all members of a new group
-//! subscribe to the same topics and those topics have equal partition counts, each member receives the same partition numbers from
-//! every topic (co-partitioning).
+//! Invariant: for each topic, the partition counts of any two subscribers differ by at most one. If
+//! all members of a new group subscribe to the same topics and those topics have equal partition
+//! counts, each member receives the same partition numbers from every topic (co-partitioning).
 //!
 //! Source: Kafka's server-side `RangeAssignor`; KIP-848.
 //!
-//! Kafka differs: Kafka's assignor iterates over the members in hash table order, whereas the simulator sorts them by member ID.
+//! Kafka differs: Kafka's assignor iterates over the members in hash table order, whereas the
+//! simulator sorts them by member ID.
 
 use tribunal_model::sorted::{SortedSet, StableSort};
 
@@ -33,19 +34,38 @@ struct SubscribedTopic<'a> {
     members: &'a [usize],
 }
 
-/// Assigns the partitions of one topic. Each subscriber keeps its existing partitions up to its quota, and the remaining partitions
-/// go in order to the subscribers below their quota.
-fn assign_topic(spec: &AssignmentSpec, topic: TopicId, subscribed: SubscribedTopic<'_>, assignment: &mut [Vec<TopicPartition>]) {
-    let subscriber_count = u32::try_from(subscribed.members.len()).expect("the group size fits in a u32 (group.consumer.max.size)");
-    let quota = subscribed.count.checked_div(subscriber_count).expect("a subscribed topic has a subscriber");
+/// Assigns the partitions of one topic. Each subscriber keeps its existing partitions up to its
+/// quota, and the remaining partitions go in order to the subscribers below their quota.
+fn assign_topic(
+    spec: &AssignmentSpec,
+    topic: TopicId,
+    subscribed: SubscribedTopic<'_>,
+    assignment: &mut [Vec<TopicPartition>],
+) {
+    let subscriber_count = u32::try_from(subscribed.members.len())
+        .expect("the group size fits in a u32 (group.consumer.max.size)");
+    let quota = subscribed
+        .count
+        .checked_div(subscriber_count)
+        .expect("a subscribed topic has a subscriber");
     let mut extras = subscribed.count % subscriber_count;
-    let mut unassigned: SortedSet<PartitionIndex> = (0..subscribed.count).map(PartitionIndex).collect();
+    let mut unassigned: SortedSet<PartitionIndex> =
+        (0..subscribed.count).map(PartitionIndex).collect();
     let mut unfilled = Vec::new();
     for index in subscribed.members.iter().copied() {
-        let (Some(member), Some(member_partitions)) = (spec.members.get(index), assignment.get_mut(index)) else { continue };
+        let (Some(member), Some(member_partitions)) =
+            (spec.members.get(index), assignment.get_mut(index))
+        else {
+            continue;
+        };
         let mut kept = 0;
-        for owned in member.owned.iter().filter(|owned| owned.topic == topic && unassigned.contains(&owned.partition)) {
-            // To avoid moving partitions, assign the leftover partitions to members that already own more than the quota.
+        for owned in member
+            .owned
+            .iter()
+            .filter(|owned| owned.topic == topic && unassigned.contains(&owned.partition))
+        {
+            // To avoid moving partitions, assign the leftover partitions to members that already
+            // own more than the quota.
             if kept < quota || (kept == quota && extras > 0) {
                 kept += 1;
                 member_partitions.push(*owned);

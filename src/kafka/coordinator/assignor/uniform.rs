@@ -1,14 +1,16 @@
-//! The `uniform` assignor, which is Kafka's default server-side assignor. The assignor balances the partitions of all topics
-//! together while moving as few partitions as possible.
+//! The `uniform` assignor, which is Kafka's default server-side assignor. The assignor balances the
+//! partitions of all topics together while moving as few partitions as possible.
 //!
-//! Invariant: if all members subscribe to the same topics, their partition counts differ by at most one, and no equally balanced
-//! assignment moves fewer partitions. With different subscriptions, no single move or chain of moves can improve the balance,
-//! unless the group is large enough to reach the search limit in `balance`.
+//! Invariant: if all members subscribe to the same topics, their partition counts differ by at most
+//! one, and no equally balanced assignment moves fewer partitions. With different subscriptions, no
+//! single move or chain of moves can improve the balance, unless the group is large enough to reach
+//! the search limit in `balance`.
 //!
 //! Source: Kafka's `UniformAssignor`; KIP-848.
 //!
-//! Kafka differs: for members with different subscriptions, Kafka's assignor moves one partition at a time until the balance stops
-//! improving. The simulator also considers chains of moves, so its result is never less balanced than Kafka's.
+//! Kafka differs: for members with different subscriptions, Kafka's assignor moves one partition at
+//! a time until the balance stops improving. The simulator also considers chains of moves, so its
+//! result is never less balanced than Kafka's.
 
 use tribunal_model::sorted::{SortedMap, SortedSet, StableSort};
 
@@ -45,7 +47,9 @@ impl UnassignedPartitions {
     }
 
     fn take(&mut self, partition: TopicPartition) -> bool {
-        self.0.get_mut(&partition.topic).is_some_and(|unassigned| unassigned.remove(&partition.partition))
+        self.0
+            .get_mut(&partition.topic)
+            .is_some_and(|unassigned| unassigned.remove(&partition.partition))
     }
 
     fn put_back(&mut self, partition: TopicPartition) {
@@ -57,37 +61,50 @@ impl UnassignedPartitions {
     }
 }
 
-/// Returns each member's current partitions in the topics that it still subscribes to, and removes those partitions from `unassigned`. If
-/// two members claim a partition, the first member keeps it.
-fn retained(spec: &AssignmentSpec, unassigned: &mut UnassignedPartitions) -> Vec<Vec<TopicPartition>> {
+/// Returns each member's current partitions in the topics that it still subscribes to, and removes
+/// those partitions from `unassigned`. If two members claim a partition, the first member keeps it.
+fn retained(
+    spec: &AssignmentSpec,
+    unassigned: &mut UnassignedPartitions,
+) -> Vec<Vec<TopicPartition>> {
     let mut owned = Vec::with_capacity(spec.members.len());
     for member in &spec.members {
-        let subscribed = member.owned.iter().copied().filter(|owned| member.topics.binary_search(&owned.topic).is_ok());
+        let subscribed = member
+            .owned
+            .iter()
+            .copied()
+            .filter(|owned| member.topics.binary_search(&owned.topic).is_ok());
         owned.push(subscribed.filter(|owned| unassigned.take(*owned)).collect());
     }
     owned
 }
 
-/// Balances members with identical subscriptions by moving partitions from members above the quota to members below the quota.
-fn assign_equally(mut owned: Vec<Vec<TopicPartition>>, mut unassigned: UnassignedPartitions) -> Vec<Vec<TopicPartition>> {
+/// Balances members with identical subscriptions by moving partitions from members above the quota
+/// to members below the quota.
+fn assign_equally(
+    mut owned: Vec<Vec<TopicPartition>>,
+    mut unassigned: UnassignedPartitions,
+) -> Vec<Vec<TopicPartition>> {
     let total = unassigned.len() + owned.iter().map(Vec::len).sum::<usize>();
     let Some(quota) = total.checked_div(owned.len()) else { return owned };
     let mut extras = total % owned.len();
     let mut has_extra = vec![false; owned.len()];
     for (member_partitions, has_extra) in owned.iter_mut().zip(&mut has_extra) {
-        // To avoid moving partitions, assign the leftover partitions to members that already own more than the quota.
+        // To avoid moving partitions, assign the leftover partitions to members that already own
+        // more than the quota.
         if member_partitions.len() > quota && extras > 0 {
             extras -= 1;
             *has_extra = true;
         }
-        for revoked in member_partitions.drain((quota + usize::from(*has_extra)).min(member_partitions.len())..) {
+        for revoked in member_partitions
+            .drain((quota + usize::from(*has_extra)).min(member_partitions.len())..)
+        {
             unassigned.put_back(revoked);
         }
     }
-    let mut rest = unassigned
-        .0
-        .into_iter()
-        .flat_map(|(topic, unassigned)| unassigned.into_iter().map(move |index| TopicPartition::new(topic, index)));
+    let mut rest = unassigned.0.into_iter().flat_map(|(topic, unassigned)| {
+        unassigned.into_iter().map(move |index| TopicPartition::new(topic, index))
+    });
     for (member_partitions, has_extra) in owned.iter_mut().zip(has_extra) {
         let gets_extra = !has_extra && extras > 0;
         extras -= usize::from(gets_extra);
@@ -98,8 +115,9 @@ fn assign_equally(mut owned: Vec<Vec<TopicPartition>>, mut unassigned: Unassigne
     owned
 }
 
-/// Assigns specific partitions, given the number that each member should receive from each topic. A member keeps as many of its
-/// existing partitions as that number allows, and receives unassigned partitions if it needs more.
+/// Assigns specific partitions, given the number that each member should receive from each topic. A
+/// member keeps as many of its existing partitions as that number allows, and receives unassigned
+/// partitions if it needs more.
 fn assign_by_counts(
     owned: Vec<Vec<TopicPartition>>,
     counts: &[SortedMap<TopicId, u32>],
@@ -109,12 +127,14 @@ fn assign_by_counts(
     for (member_partitions, counts) in owned.into_iter().zip(counts) {
         let mut missing = counts.clone();
         let (kept, revoked): (Vec<_>, Vec<_>) =
-            member_partitions.into_iter().partition(|partition| match missing.get_mut(&partition.topic) {
-                Some(left @ 1..) => {
-                    *left -= 1;
-                    true
+            member_partitions.into_iter().partition(|partition| {
+                match missing.get_mut(&partition.topic) {
+                    Some(left @ 1..) => {
+                        *left -= 1;
+                        true
+                    }
+                    Some(0) | None => false,
                 }
-                Some(0) | None => false,
             });
         revoked.into_iter().for_each(|partition| unassigned.put_back(partition));
         assignment.push((kept, missing));
@@ -123,7 +143,9 @@ fn assign_by_counts(
         for (topic, missing) in missing {
             let unassigned = unassigned.0.entry(topic).or_default();
             for _ in 0..missing {
-                let next = unassigned.pop_first().expect("the counts for a topic add up to its partition count");
+                let next = unassigned
+                    .pop_first()
+                    .expect("the counts for a topic add up to its partition count");
                 member_partitions.push(TopicPartition::new(topic, next));
             }
         }

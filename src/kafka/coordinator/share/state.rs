@@ -1,6 +1,7 @@
 //! The records of `__share_group_state`, and the state that replaying them builds.
 //!
-//! Kafka differs: a key starts with Kafka's record type number, but keys and values otherwise use our own compact encoding.
+//! Kafka differs: a key starts with Kafka's record type number, but keys and values otherwise use
+//! our own compact encoding.
 //!
 //! Source: Kafka's `ShareCoordinatorShard` and `PersisterStateBatchCombiner`.
 
@@ -17,8 +18,9 @@ use tribunal_model::sorted::{SortedMap, StableSort};
 const SNAPSHOT: u16 = 0;
 const UPDATE: u16 = 1;
 
-/// Returns the text whose hash selects the partition of `__share_group_state` for a share partition. Clients can compute the same
-/// text, because it contains the topic ID as the socket server reports it.
+/// Returns the text whose hash selects the partition of `__share_group_state` for a share
+/// partition. Clients can compute the same text, because it contains the topic ID as the socket
+/// server reports it.
 #[must_use]
 pub fn coordinator_key(key: &SharePartitionKey) -> String {
     tribunal_model::event::share_coordinator_key(&key.group, key.partition)
@@ -88,10 +90,12 @@ impl ShareShard {
             StateRecord::Update(update) => {
                 let state = self.states.entry(key.clone()).or_default();
                 state.leader_epoch = state.leader_epoch.max(update.leader_epoch);
-                // As in Kafka, a retried write can move the start offset backward (see `scenarios/found/stale-share-write.toml`).
+                // As in Kafka, a retried write can move the start offset backward (see
+                // `scenarios/found/stale-share-write.toml`).
                 state.start = update.start.or(state.start);
                 state.delivery_complete = update.delivery_complete;
-                state.batches = combine(&state.batches, &update.batches, state.start.unwrap_or_default());
+                state.batches =
+                    combine(&state.batches, &update.batches, state.start.unwrap_or_default());
             }
         }
     }
@@ -99,22 +103,32 @@ impl ShareShard {
 
 /// Merges two sorted lists of batches and drops the offsets below `start`.
 ///
-/// Writes can be retried and can therefore arrive out of order. Where two batches overlap, the higher delivery count wins, and then
-/// the later state.
+/// Writes can be retried and can therefore arrive out of order. Where two batches overlap, the
+/// higher delivery count wins, and then the later state.
 fn combine(old: &[StateBatch], new: &[StateBatch], start: Offset) -> Vec<StateBatch> {
-    let mut bounds: Vec<Offset> =
-        old.iter().chain(new).flat_map(|batch| [batch.first.max(start), batch.last.next().max(start)]).collect();
+    let mut bounds: Vec<Offset> = old
+        .iter()
+        .chain(new)
+        .flat_map(|batch| [batch.first.max(start), batch.last.next().max(start)])
+        .collect();
     bounds.stable_sort();
     bounds.dedup();
     let mut combined: Vec<StateBatch> = Vec::new();
     for (first, end) in bounds.iter().copied().zip(bounds.iter().skip(1)) {
-        let covering = [old, new].into_iter().filter_map(|list| list.get(list.partition_point(|batch| batch.last < first)));
-        let winner = covering.filter(|batch| batch.first <= first).map(|batch| (batch.delivery_count, batch.state)).max();
-        let (Some((delivery_count, state)), Some(last)) = (winner, end.previous()) else { continue };
-        match combined
-            .last_mut()
-            .filter(|tail| tail.last.next() == first && (tail.delivery_count, tail.state) == (delivery_count, state))
-        {
+        let covering = [old, new]
+            .into_iter()
+            .filter_map(|list| list.get(list.partition_point(|batch| batch.last < first)));
+        let winner = covering
+            .filter(|batch| batch.first <= first)
+            .map(|batch| (batch.delivery_count, batch.state))
+            .max();
+        let (Some((delivery_count, state)), Some(last)) = (winner, end.previous()) else {
+            continue;
+        };
+        match combined.last_mut().filter(|tail| {
+            tail.last.next() == first
+                && (tail.delivery_count, tail.state) == (delivery_count, state)
+        }) {
             Some(previous) => previous.last = last,
             None => combined.push(StateBatch { first, last, state, delivery_count }),
         }

@@ -1,10 +1,12 @@
-//! Writes the markers that complete a transaction. Once the commit or abort decision is durable, the coordinator asks the leader of
-//! each partition in the transaction to append a marker. When all markers are written, the coordinator records the transaction as
-//! complete, and the producer's next transaction can begin.
+//! Writes the markers that complete a transaction. Once the commit or abort decision is durable,
+//! the coordinator asks the leader of each partition in the transaction to append a marker. When
+//! all markers are written, the coordinator records the transaction as complete, and the producer's
+//! next transaction can begin.
 //!
 //! Invariant: a transaction is complete only when every partition that still exists has its marker.
 //!
-//! Source: Kafka's `TransactionMarkerChannelManager` and `TransactionMarkerRequestCompletionHandler`.
+//! Source: Kafka's `TransactionMarkerChannelManager` and
+//! `TransactionMarkerRequestCompletionHandler`.
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
@@ -19,8 +21,8 @@ use tribunal_model::time::Duration;
 
 /// The backoff before failed markers are resent.
 ///
-/// Kafka differs: Kafka's coordinator resends rejected markers immediately. This can cause hundreds of retries if the coordinator
-/// has older metadata than the leader.
+/// Kafka differs: Kafka's coordinator resends rejected markers immediately. This can cause hundreds
+/// of retries if the coordinator has older metadata than the leader.
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 
 /// The markers that a transaction is still waiting for.
@@ -41,17 +43,33 @@ impl PendingMarkers {
 }
 
 impl TransactionCoordinator {
-    /// Starts sending the markers for a transaction whose commit or abort decision has been committed.
-    pub(super) fn begin_markers(&mut self, shard: TopicPartition, id: &TransactionalId, ctx: &mut CoordinatorContext<'_, '_>) {
-        let Some(epoch) = self.runtime.shards.get(&shard.partition).map(|shard| shard.epoch) else { return };
-        let Some(txn) = self.entry(shard, id).and_then(|entry| entry.current.as_ref()) else { return };
+    /// Starts sending the markers for a transaction whose commit or abort decision has been
+    /// committed.
+    pub(super) fn begin_markers(
+        &mut self,
+        shard: TopicPartition,
+        id: &TransactionalId,
+        ctx: &mut CoordinatorContext<'_, '_>,
+    ) {
+        let Some(epoch) = self.runtime.shards.get(&shard.partition).map(|shard| shard.epoch) else {
+            return;
+        };
+        let Some(txn) = self.entry(shard, id).and_then(|entry| entry.current.as_ref()) else {
+            return;
+        };
         let missing: SortedSet<TopicPartition> = txn.facts.partitions.iter().copied().collect();
-        self.pending_markers.insert(id.clone(), PendingMarkers { epoch, shard, unsent: missing.clone(), missing });
+        self.pending_markers
+            .insert(id.clone(), PendingMarkers { epoch, shard, unsent: missing.clone(), missing });
         self.send_markers(id, ctx);
     }
 
-    /// Sends the markers that are not already in flight, or completes the transaction if no markers are missing.
-    pub(super) fn send_markers(&mut self, id: &TransactionalId, ctx: &mut CoordinatorContext<'_, '_>) {
+    /// Sends the markers that are not already in flight, or completes the transaction if no markers
+    /// are missing.
+    pub(super) fn send_markers(
+        &mut self,
+        id: &TransactionalId,
+        ctx: &mut CoordinatorContext<'_, '_>,
+    ) {
         let Some(pending_markers) = self.pending_markers.get_mut(id) else { return };
         let mut by_leader: SortedMap<BrokerId, Vec<TopicPartition>> = SortedMap::new();
         for partition in std::mem::take(&mut pending_markers.unsent) {
@@ -68,12 +86,17 @@ impl TransactionCoordinator {
                 },
             }
         }
-        let (epoch, shard, has_unsent) = (pending_markers.epoch, pending_markers.shard, !pending_markers.unsent.is_empty());
+        let (epoch, shard, has_unsent) =
+            (pending_markers.epoch, pending_markers.shard, !pending_markers.unsent.is_empty());
         if pending_markers.missing.is_empty() {
             self.complete(shard, id, ctx);
             return;
         }
-        let entry = self.runtime.shards.get(&shard.partition).and_then(|shard| shard.transactions.get(id)?.current.as_ref());
+        let entry = self
+            .runtime
+            .shards
+            .get(&shard.partition)
+            .and_then(|shard| shard.transactions.get(id)?.current.as_ref());
         let Some(txn) = entry.filter(|txn| txn.facts.state.is_prepared()) else { return };
         for (leader, partitions) in by_leader {
             let marker = TransactionMarker {
@@ -91,10 +114,15 @@ impl TransactionCoordinator {
     }
 
     fn retry_markers(&mut self, id: &TransactionalId, ctx: &CoordinatorContext<'_, '_>) {
-        self.runtime.timers.set(TransactionTimer::Markers(id.clone()), ctx.mono().plus(RETRY_BACKOFF), ctx.causal_context());
+        self.runtime.timers.set(
+            TransactionTimer::Markers(id.clone()),
+            ctx.mono().plus(RETRY_BACKOFF),
+            ctx.causal_context(),
+        );
     }
 
-    /// Handles a WriteTxnMarkers response. If the connection was lost, `results` contains the connection error for every partition.
+    /// Handles a WriteTxnMarkers response. If the connection was lost, `results` contains the
+    /// connection error for every partition.
     pub fn handle_marker_response(
         &mut self,
         sent: &MarkerToSend,
@@ -103,9 +131,9 @@ impl TransactionCoordinator {
     ) {
         let Some(pending_markers) = self.pending_markers.get_mut(&sent.id) else { return };
         if pending_markers.epoch != sent.epoch {
-            // This response belongs to an earlier coordinator epoch and does not apply to the current markers. Before the fix for
-            // KAFKA-16352, Kafka also stopped waiting for the current markers, which left the transaction stuck in its prepared
-            // state.
+            // This response belongs to an earlier coordinator epoch and does not apply to the
+            // current markers. Before the fix for KAFKA-16352, Kafka also stopped waiting for the
+            // current markers, which left the transaction stuck in its prepared state.
             if !ctx.variants.marker_terms.is_on() {
                 self.pending_markers.remove(&sent.id);
             }
@@ -117,8 +145,11 @@ impl TransactionCoordinator {
                 None => {
                     pending_markers.missing.remove(partition);
                 }
-                // The partition has already seen a newer producer epoch or a marker from a newer coordinator.
-                Some(ErrorCode::InvalidProducerEpoch | ErrorCode::TransactionCoordinatorFenced) => is_rejected = true,
+                // The partition has already seen a newer producer epoch or a marker from a newer
+                // coordinator.
+                Some(ErrorCode::InvalidProducerEpoch | ErrorCode::TransactionCoordinatorFenced) => {
+                    is_rejected = true
+                }
                 Some(_) => {
                     pending_markers.unsent.insert(*partition);
                 }
@@ -134,10 +165,21 @@ impl TransactionCoordinator {
         }
     }
 
-    /// Marks the transaction as complete after all of its markers have been written. Schedules a retry if the write fails.
-    fn complete(&mut self, shard: TopicPartition, id: &TransactionalId, ctx: &mut CoordinatorContext<'_, '_>) {
-        let Some(entry) = self.entry(shard, id).filter(|entry| !entry.has_pending_transition) else { return };
-        let Some(txn) = entry.current.as_ref().filter(|txn| txn.facts.state.is_prepared()) else { return };
+    /// Marks the transaction as complete after all of its markers have been written. Schedules a
+    /// retry if the write fails.
+    fn complete(
+        &mut self,
+        shard: TopicPartition,
+        id: &TransactionalId,
+        ctx: &mut CoordinatorContext<'_, '_>,
+    ) {
+        let Some(entry) = self.entry(shard, id).filter(|entry| !entry.has_pending_transition)
+        else {
+            return;
+        };
+        let Some(txn) = entry.current.as_ref().filter(|txn| txn.facts.state.is_prepared()) else {
+            return;
+        };
         let completed = txn.completed(ctx.wall());
         if self.write(shard, id, Some(completed), None, ctx).is_ok() {
             self.pending_markers.remove(id);

@@ -1,12 +1,14 @@
-//! The transaction coordinator, which tracks the state of each transactional ID and commits or aborts its transactions.
+//! The transaction coordinator, which tracks the state of each transactional ID and commits or
+//! aborts its transactions.
 //!
-//! Each transactional ID hashes to one partition of `__transaction_state`, and the leader of that partition is its coordinator.
-//! InitProducerId gives a producer its ID and epoch and fences earlier instances of the producer. While a transaction is ongoing,
-//! the coordinator tracks the partitions that the producer writes to.
+//! Each transactional ID hashes to one partition of `__transaction_state`, and the leader of that
+//! partition is its coordinator. InitProducerId gives a producer its ID and epoch and fences
+//! earlier instances of the producer. While a transaction is ongoing, the coordinator tracks the
+//! partitions that the producer writes to.
 //!
-//! A transaction ends with a two-phase commit. The coordinator first writes a PrepareCommit or PrepareAbort record to its log. Once
-//! that record is replicated, the coordinator sends a marker to every partition in the transaction and then writes a CompleteCommit
-//! or CompleteAbort record.
+//! A transaction ends with a two-phase commit. The coordinator first writes a PrepareCommit or
+//! PrepareAbort record to its log. Once that record is replicated, the coordinator sends a marker
+//! to every partition in the transaction and then writes a CompleteCommit or CompleteAbort record.
 //!
 //! ```text
 //! Empty ──► Ongoing ──► PrepareCommit ──► CompleteCommit ──► Ongoing …
@@ -15,11 +17,12 @@
 //!           are added    is committed      has its marker
 //! ```
 //!
-//! Invariant: the outcome of a transaction is final once its prepare record is committed in `__transaction_state`. If the
-//! coordinator fails after that point, the next coordinator completes the transaction with the same outcome.
+//! Invariant: the outcome of a transaction is final once its prepare record is committed in
+//! `__transaction_state`. If the coordinator fails after that point, the next coordinator completes
+//! the transaction with the same outcome.
 //!
-//! Source: Kafka's `TransactionCoordinator`, `TransactionStateManager` and `TransactionMarkerChannelManager`; KIP-98, KIP-360,
-//! KIP-890.
+//! Source: Kafka's `TransactionCoordinator`, `TransactionStateManager` and
+//! `TransactionMarkerChannelManager`; KIP-98, KIP-360, KIP-890.
 //!
 //! This module does not model participation in an external two-phase commit (KIP-939).
 //!
@@ -32,8 +35,9 @@
 //! | Transaction timeouts and transactional ID expiry | `timers` |
 //! | Stored records | [`records`] |
 //!
-//! Tests: state transitions in `tests/machines/units/coordinator_transaction_state.rs`; behavior recorded from Apache Kafka in
-//! `tests/runs/transaction_parity.rs`. The simulator also checks the invariants when `scenarios/chaos/transactions.toml` runs.
+//! Tests: state transitions in `tests/machines/units/coordinator_transaction_state.rs`; behavior
+//! recorded from Apache Kafka in `tests/runs/transaction_parity.rs`. The simulator also checks the
+//! invariants when `scenarios/chaos/transactions.toml` runs.
 
 mod markers;
 pub mod records;

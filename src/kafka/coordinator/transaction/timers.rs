@@ -1,7 +1,8 @@
-//! Handles the transaction coordinator's timers. The coordinator periodically aborts transactions that have exceeded their timeout
-//! and expires transactional IDs that are no longer used.
+//! Handles the transaction coordinator's timers. The coordinator periodically aborts transactions
+//! that have exceeded their timeout and expires transactional IDs that are no longer used.
 //!
-//! Source: Kafka's `TransactionCoordinator.abortTimedOutTransactions` and `TransactionStateManager.removeExpiredTransactionalIds`.
+//! Source: Kafka's `TransactionCoordinator.abortTimedOutTransactions` and
+//! `TransactionStateManager.removeExpiredTransactionalIds`.
 
 use super::TransactionCoordinator;
 use super::state::Transaction;
@@ -31,8 +32,8 @@ impl TransactionCoordinator {
         }
     }
 
-    /// Schedules the periodic timeout and expiry checks, unless they are already scheduled or this broker coordinates no
-    /// partitions.
+    /// Schedules the periodic timeout and expiry checks, unless they are already scheduled or this
+    /// broker coordinates no partitions.
     pub(super) fn schedule_checks(&mut self, ctx: &CoordinatorContext<'_, '_>) {
         let checks = [
             (TransactionTimer::Timeout, ctx.config.transaction_abort_interval),
@@ -45,8 +46,9 @@ impl TransactionCoordinator {
         }
     }
 
-    /// Returns the transactional IDs whose state matches the predicate `predicate`, along with their `__transaction_state` partitions.
-    /// IDs with a pending write are left for the next check.
+    /// Returns the transactional IDs whose state matches the predicate `predicate`, along with
+    /// their `__transaction_state` partitions. IDs with a pending write are left for the next
+    /// check.
     fn matching(
         &self,
         ctx: &CoordinatorContext<'_, '_>,
@@ -56,7 +58,10 @@ impl TransactionCoordinator {
         let mut found = Vec::new();
         for (index, shard) in self.runtime.active_shards() {
             for (id, entry) in &shard.transactions {
-                let TransactionEntry { current: Some(now), has_pending_transition: false } = entry else { continue };
+                let TransactionEntry { current: Some(now), has_pending_transition: false } = entry
+                else {
+                    continue;
+                };
                 if predicate(now) {
                     found.push((TopicPartition::new(topic, index), id.clone(), now.clone()));
                 }
@@ -68,13 +73,21 @@ impl TransactionCoordinator {
     fn abort_timed_out(&mut self, ctx: &mut CoordinatorContext<'_, '_>) {
         let now = ctx.wall();
         let is_overdue = |txn: &Transaction| {
-            let started = txn.facts.started.filter(|_| txn.facts.state == TransactionState::Ongoing);
+            let started =
+                txn.facts.started.filter(|_| txn.facts.state == TransactionState::Ongoing);
             started.is_some_and(|started| started.plus(txn.facts.timeout) < now)
         };
         for (shard, id, txn) in self.matching(ctx, is_overdue) {
-            // If no producer ID is available or the abort cannot be written, the next check retries the abort.
-            let Ok(fenced) = txn.fence(ctx.variants.transactions, || ctx.producer_ids.take(), now) else { continue };
-            ctx.emit(TransactionFact::TransactionTimedOut { id: id.clone(), producer: txn.producer() });
+            // If no producer ID is available or the abort cannot be written, the next check retries
+            // the abort.
+            let Ok(fenced) = txn.fence(ctx.variants.transactions, || ctx.producer_ids.take(), now)
+            else {
+                continue;
+            };
+            ctx.emit(TransactionFact::TransactionTimedOut {
+                id: id.clone(),
+                producer: txn.producer(),
+            });
             let _ = self.write(shard, &id, Some(fenced), None, ctx);
         }
         self.schedule_checks(ctx);
@@ -83,7 +96,8 @@ impl TransactionCoordinator {
     fn expire_transactional_ids(&mut self, ctx: &mut CoordinatorContext<'_, '_>) {
         let (now, expiration) = (ctx.wall(), ctx.config.transactional_id_expiration);
         let is_unused = |txn: &Transaction| {
-            let is_idle = txn.facts.state != TransactionState::Ongoing && !txn.facts.state.is_prepared();
+            let is_idle =
+                txn.facts.state != TransactionState::Ongoing && !txn.facts.state.is_prepared();
             is_idle && txn.updated.plus(expiration) <= now
         };
         for (shard, id, _) in self.matching(ctx, is_unused) {
@@ -96,7 +110,9 @@ impl TransactionCoordinator {
         self.runtime.timers.update_all(|timer, at, _| match timer {
             TransactionTimer::Timeout => skip.periodic(at, config.transaction_abort_interval),
             TransactionTimer::Expiry => skip.periodic(at, config.transaction_expiry_interval),
-            TransactionTimer::Load(_) | TransactionTimer::Commit(_) | TransactionTimer::Markers(_) => skip.require(false),
+            TransactionTimer::Load(_)
+            | TransactionTimer::Commit(_)
+            | TransactionTimer::Markers(_) => skip.require(false),
         });
     }
 }

@@ -1,11 +1,14 @@
-//! The transaction coordinator's write path. The coordinator appends each state change to `__transaction_state`. Only after the
-//! record is committed does the coordinator apply the change and respond. The [`Runtime`](crate::coordinator::runtime::Runtime)
-//! loads the partitions and tracks the pending writes.
+//! The transaction coordinator's write path. The coordinator appends each state change to
+//! `__transaction_state`. Only after the record is committed does the coordinator apply the change
+//! and respond. The [`Runtime`](crate::coordinator::runtime::Runtime) loads the partitions and
+//! tracks the pending writes.
 //!
-//! If a change is not committed within `request.timeout.ms`, the coordinator discards it, although the record may remain in the log
-//! (KAFKA-9666). The next coordinator may therefore load a state that this coordinator never applied.
+//! If a change is not committed within `request.timeout.ms`, the coordinator discards it, although
+//! the record may remain in the log (KAFKA-9666). The next coordinator may therefore load a state
+//! that this coordinator never applied.
 //!
-//! Invariant: a producer never observes an uncommitted change. Each transactional ID has at most one change in progress.
+//! Invariant: a producer never observes an uncommitted change. Each transactional ID has at most
+//! one change in progress.
 //!
 //! Source: Kafka's `TransactionStateManager`.
 
@@ -16,7 +19,9 @@ use super::TransactionCoordinator;
 use super::records;
 use super::state::Transaction;
 use crate::coordinator::context::CoordinatorContext;
-use crate::coordinator::runtime::{self, DelayedWrite, LoadStatus, PendingReply, RuntimeTimer, ShardState};
+use crate::coordinator::runtime::{
+    self, DelayedWrite, LoadStatus, PendingReply, RuntimeTimer, ShardState,
+};
 use tribunal_model::error::{ErrorCode, StorageError};
 use tribunal_model::event::{TransactionFact, TransactionalId, offsets_partition};
 use tribunal_model::ids::{LeaderEpoch, PartitionIndex, TopicPartition};
@@ -31,7 +36,8 @@ pub(super) struct TransactionShard {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct TransactionEntry {
-    /// The committed state of the transactional ID, or `None` while its first record is being written.
+    /// The committed state of the transactional ID, or `None` while its first record is being
+    /// written.
     pub(super) current: Option<Transaction>,
     /// Whether a state change is being written.
     pub(super) has_pending_transition: bool,
@@ -43,7 +49,8 @@ pub(super) enum TransactionTimer {
     Load(PartitionIndex),
     /// Fires when the write with this ID has not been committed in time.
     Commit(u64),
-    /// Fires when the coordinator should retry sending markers or recording the transaction's completion.
+    /// Fires when the coordinator should retry sending markers or recording the transaction's
+    /// completion.
     Markers(TransactionalId),
     /// Fires when the coordinator should check for timed-out transactions.
     Timeout,
@@ -78,7 +85,8 @@ impl ShardState for TransactionShard {
             let key = record.key.as_ref().ok_or(StorageError::Truncated("transaction record"))?;
             let (id, current) = records::decode(key, record.value.as_ref())?;
             if current.is_some() {
-                self.transactions.insert(id, TransactionEntry { current, has_pending_transition: false });
+                self.transactions
+                    .insert(id, TransactionEntry { current, has_pending_transition: false });
             } else {
                 self.transactions.remove(&id);
             }
@@ -99,8 +107,14 @@ impl TransactionCoordinator {
         offsets_partition(id, partitions)
     }
 
-    /// Starts loading the transactions in a partition of `__transaction_state` after this broker has become its leader.
-    pub fn become_leader(&mut self, partition: TopicPartition, epoch: LeaderEpoch, ctx: &mut CoordinatorContext<'_, '_>) {
+    /// Starts loading the transactions in a partition of `__transaction_state` after this broker
+    /// has become its leader.
+    pub fn become_leader(
+        &mut self,
+        partition: TopicPartition,
+        epoch: LeaderEpoch,
+        ctx: &mut CoordinatorContext<'_, '_>,
+    ) {
         if self.runtime.coordinates(partition, epoch) {
             return;
         }
@@ -111,8 +125,8 @@ impl TransactionCoordinator {
         self.schedule_checks(ctx);
     }
 
-    /// Unloads the transactions in a partition of `__transaction_state` after its leader or leader epoch has changed. The next
-    /// coordinator completes any prepared transactions.
+    /// Unloads the transactions in a partition of `__transaction_state` after its leader or leader
+    /// epoch has changed. The next coordinator completes any prepared transactions.
     pub fn resign(&mut self, partition: TopicPartition, ctx: &mut CoordinatorContext<'_, '_>) {
         let Some((shard, abandoned)) = self.runtime.unload(partition) else { return };
         for write in abandoned {
@@ -125,24 +139,35 @@ impl TransactionCoordinator {
         ctx.emit(TransactionFact::TransactionsUnloaded { partition });
     }
 
-    /// Returns the partition of `__transaction_state` that stores a transactional ID, provided that this broker serves it.
+    /// Returns the partition of `__transaction_state` that stores a transactional ID, provided that
+    /// this broker serves it.
     ///
-    /// Fails with INVALID_REQUEST if the ID is empty. Fails with COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR or
-    /// COORDINATOR_LOAD_IN_PROGRESS if this broker cannot serve the partition.
-    pub(super) fn shard_of(&self, id: &TransactionalId, ctx: &CoordinatorContext<'_, '_>) -> Result<TopicPartition, ErrorCode> {
+    /// Fails with INVALID_REQUEST if the ID is empty. Fails with COORDINATOR_NOT_AVAILABLE,
+    /// NOT_COORDINATOR or COORDINATOR_LOAD_IN_PROGRESS if this broker cannot serve the partition.
+    pub(super) fn shard_of(
+        &self,
+        id: &TransactionalId,
+        ctx: &CoordinatorContext<'_, '_>,
+    ) -> Result<TopicPartition, ErrorCode> {
         if id.is_empty() {
             return Err(ErrorCode::InvalidRequest);
         }
-        let (topic, partitions) = ctx.transactions_topic.ok_or(ErrorCode::CoordinatorNotAvailable)?;
+        let (topic, partitions) =
+            ctx.transactions_topic.ok_or(ErrorCode::CoordinatorNotAvailable)?;
         let partition = Self::partition_for(id, partitions);
         self.runtime.ensure_active(partition).map(|()| TopicPartition::new(topic, partition))
     }
 
-    pub(super) fn entry(&self, shard: TopicPartition, id: &TransactionalId) -> Option<&TransactionEntry> {
+    pub(super) fn entry(
+        &self,
+        shard: TopicPartition,
+        id: &TransactionalId,
+    ) -> Option<&TransactionEntry> {
         self.runtime.shards.get(&shard.partition)?.transactions.get(id)
     }
 
-    /// Writes a transaction's next state, or a tombstone if `next` is `None`. The reply is sent once the record is committed.
+    /// Writes a transaction's next state, or a tombstone if `next` is `None`. The reply is sent
+    /// once the record is committed.
     ///
     /// Errors from [`CoordinatorContext::append`] are propagated.
     pub(super) fn write(
@@ -154,7 +179,11 @@ impl TransactionCoordinator {
         ctx: &mut CoordinatorContext<'_, '_>,
     ) -> Result<(), ErrorCode> {
         let end = runtime::append(shard, [records::encode(id, next.as_ref())], ctx)?;
-        let shard_state = self.runtime.shards.get_mut(&shard.partition).expect("only the partition's coordinator writes to it");
+        let shard_state = self
+            .runtime
+            .shards
+            .get_mut(&shard.partition)
+            .expect("only the partition's coordinator writes to it");
         shard_state.transactions.entry(id.clone()).or_default().has_pending_transition = true;
         self.runtime.delay_until_committed(
             shard,
@@ -167,10 +196,18 @@ impl TransactionCoordinator {
         Ok(())
     }
 
-    /// Applies the state changes that have been committed. The broker must call this method whenever the high watermark of a
-    /// `__transaction_state` partition advances.
-    pub fn complete_committed_writes(&mut self, shard: TopicPartition, ctx: &mut CoordinatorContext<'_, '_>) {
-        let Some(high_watermark) = ctx.partitions.get(shard).map(crate::replica::Partition::high_watermark) else { return };
+    /// Applies the state changes that have been committed. The broker must call this method
+    /// whenever the high watermark of a `__transaction_state` partition advances.
+    pub fn complete_committed_writes(
+        &mut self,
+        shard: TopicPartition,
+        ctx: &mut CoordinatorContext<'_, '_>,
+    ) {
+        let Some(high_watermark) =
+            ctx.partitions.get(shard).map(crate::replica::Partition::high_watermark)
+        else {
+            return;
+        };
         for write_id in self.runtime.committed_writes(shard, high_watermark) {
             if let Some(write) = self.runtime.take_committed(write_id, ctx) {
                 self.apply(write, ctx);
@@ -181,8 +218,14 @@ impl TransactionCoordinator {
         }
     }
 
-    fn apply(&mut self, write: DelayedWrite<TransactionChange>, ctx: &mut CoordinatorContext<'_, '_>) {
-        let DelayedWrite { partition: shard, on_commit: TransactionChange { id, next, reply }, .. } = write;
+    fn apply(
+        &mut self,
+        write: DelayedWrite<TransactionChange>,
+        ctx: &mut CoordinatorContext<'_, '_>,
+    ) {
+        let DelayedWrite {
+            partition: shard, on_commit: TransactionChange { id, next, reply }, ..
+        } = write;
         let Some(shard_state) = self.runtime.shards.get_mut(&shard.partition) else { return };
         let Some(next) = next else {
             shard_state.transactions.remove(&id);
@@ -190,7 +233,10 @@ impl TransactionCoordinator {
             return;
         };
         let facts = next.facts.clone();
-        shard_state.transactions.insert(id.clone(), TransactionEntry { current: Some(next), has_pending_transition: false });
+        shard_state.transactions.insert(
+            id.clone(),
+            TransactionEntry { current: Some(next), has_pending_transition: false },
+        );
         let is_prepared = facts.state.is_prepared();
         ctx.emit(TransactionFact::TransactionChanged { id: id.clone(), now: Arc::new(facts) });
         // The outcome is now durable, so the producer does not need to wait for the markers.
@@ -202,10 +248,15 @@ impl TransactionCoordinator {
         }
     }
 
-    /// Discards a change that was not committed in time, so that the coordinator can serve the next request for the transactional
-    /// ID. Otherwise the ID would be blocked for as long as the partition has too few replicas.
+    /// Discards a change that was not committed in time, so that the coordinator can serve the next
+    /// request for the transactional ID. Otherwise the ID would be blocked for as long as the
+    /// partition has too few replicas.
     pub(super) fn time_out_write(&mut self, write_id: u64, ctx: &mut CoordinatorContext<'_, '_>) {
-        let Some(DelayedWrite { partition, causal_context, on_commit, .. }) = self.runtime.writes.remove(&write_id) else { return };
+        let Some(DelayedWrite { partition, causal_context, on_commit, .. }) =
+            self.runtime.writes.remove(&write_id)
+        else {
+            return;
+        };
         let TransactionChange { id, next, reply } = on_commit;
         if let Some(shard) = self.runtime.shards.get_mut(&partition.partition) {
             match shard.transactions.get_mut(&id) {
@@ -213,14 +264,16 @@ impl TransactionCoordinator {
                 _ => drop(shard.transactions.remove(&id)),
             }
         }
-        // If the timed-out write would have marked a transaction as complete, try to complete the transaction again.
+        // If the timed-out write would have marked a transaction as complete, try to complete the
+        // transaction again.
         if reply.is_none() && next.is_some() {
             self.begin_markers(partition, &id, ctx);
         }
         reject(reply, causal_context, ErrorCode::CoordinatorNotAvailable, ctx);
     }
 
-    /// Loads the next chunk of a partition's log, and starts serving its transactions once the whole log is replayed and committed.
+    /// Loads the next chunk of a partition's log, and starts serving its transactions once the
+    /// whole log is replayed and committed.
     pub(super) fn load(&mut self, shard_id: TopicPartition, ctx: &mut CoordinatorContext<'_, '_>) {
         match self.runtime.load(shard_id, ctx) {
             LoadStatus::InProgress => return,
@@ -229,23 +282,42 @@ impl TransactionCoordinator {
         }
         let Some(shard) = self.runtime.shards.get(&shard_id.partition) else { return };
         let transactions = u32::try_from(shard.transactions.len()).unwrap_or(u32::MAX);
-        let is_prepared =
-            |entry: &TransactionEntry| entry.current.as_ref().is_some_and(|current| current.facts.state.is_prepared());
-        let prepared = shard.transactions.iter().filter(|(_, entry)| is_prepared(entry)).map(|(id, _)| id.clone());
+        let is_prepared = |entry: &TransactionEntry| {
+            entry.current.as_ref().is_some_and(|current| current.facts.state.is_prepared())
+        };
+        let prepared = shard
+            .transactions
+            .iter()
+            .filter(|(_, entry)| is_prepared(entry))
+            .map(|(id, _)| id.clone());
         let prepared: Vec<_> = prepared.collect();
-        ctx.emit(TransactionFact::TransactionsLoaded { partition: shard_id, epoch: shard.epoch, transactions });
-        for (id, current) in shard.transactions.iter().filter_map(|(id, entry)| Some((id, entry.current.as_ref()?))) {
-            ctx.emit(TransactionFact::TransactionLoaded { id: id.clone(), now: Arc::new(current.facts.clone()) });
+        ctx.emit(TransactionFact::TransactionsLoaded {
+            partition: shard_id,
+            epoch: shard.epoch,
+            transactions,
+        });
+        for (id, current) in
+            shard.transactions.iter().filter_map(|(id, entry)| Some((id, entry.current.as_ref()?)))
+        {
+            ctx.emit(TransactionFact::TransactionLoaded {
+                id: id.clone(),
+                now: Arc::new(current.facts.clone()),
+            });
         }
-        // Complete the transactions that a previous coordinator prepared, even though some partitions may already have their
-        // markers.
+        // Complete the transactions that a previous coordinator prepared, even though some
+        // partitions may already have their markers.
         for id in prepared {
             self.begin_markers(shard_id, &id, ctx);
         }
     }
 }
 
-fn reject(reply: Option<PendingReply>, causal_context: CausalContext, code: ErrorCode, ctx: &mut CoordinatorContext<'_, '_>) {
+fn reject(
+    reply: Option<PendingReply>,
+    causal_context: CausalContext,
+    code: ErrorCode,
+    ctx: &mut CoordinatorContext<'_, '_>,
+) {
     if let Some(reply) = reply {
         ctx.resume(causal_context);
         ctx.reply(reply.reply_to, reply.request.refused(code));

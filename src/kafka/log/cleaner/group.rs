@@ -1,10 +1,11 @@
-//! Divides a log into groups of adjacent segments (called "runs" in the code). The cleaner merges each group into a single new
-//! segment.
+//! Divides a log into groups of adjacent segments (called "runs" in the code). The cleaner merges
+//! each group into a single new segment.
 //!
-//! The cleaner adds segments to a group for as long as their combined size before cleaning fits into a single segment.
+//! The cleaner adds segments to a group for as long as their combined size before cleaning fits
+//! into a single segment.
 //!
-//! Invariant: every segment belongs to exactly one group, and the groups are in log order. No segment group spans more offsets than
-//! an index entry can represent (KAFKA-5413).
+//! Invariant: every segment belongs to exactly one group, and the groups are in log order. No
+//! segment group spans more offsets than an index entry can represent (KAFKA-5413).
 //!
 //! Source: `Cleaner.groupSegmentsBySize`.
 
@@ -46,7 +47,8 @@ fn fits(accumulated: &SegmentSize, next: &SegmentSize, config: &TopicConfig) -> 
     accumulated.bytes + next.bytes <= config.segment_bytes
         && accumulated.index_bytes.0 + next.index_bytes.0 <= config.segment_index_bytes
         && accumulated.index_bytes.1 + next.index_bytes.1 <= config.segment_index_bytes
-        // An empty segment adds no index entries, so its distance from the base offset of the segment group does not matter.
+        // An empty segment adds no index entries, so its distance from the base offset of the
+        // segment group does not matter.
         && (next.bytes == 0 || offset_span <= u64::from(i32::MAX.cast_unsigned()))
 }
 
@@ -64,12 +66,16 @@ mod tests {
             index_bytes: (8, 12),
         };
         let segments: Vec<SegmentSize> = sizes.iter().map(segment_sizes).collect();
-        group(&segments, &config).into_iter().map(|run| run.into_iter().map(|base| base.0).collect()).collect()
+        group(&segments, &config)
+            .into_iter()
+            .map(|run| run.into_iter().map(|base| base.0).collect())
+            .collect()
     }
 
     #[test]
     fn groups_adjacent_segments_up_to_segment_size() {
-        let small = [(0, 10, 40), (10, 20, 60), (20, 30, 1), (30, 40, 200), (40, 50, 5), (50, 60, 95)];
+        let small =
+            [(0, 10, 40), (10, 20, 60), (20, 30, 1), (30, 40, 200), (40, 50, 5), (50, 60, 95)];
         assert_eq!(groups(&small), [vec![0, 10], vec![20], vec![30], vec![40, 50]]);
     }
 
@@ -78,12 +84,20 @@ mod tests {
         let max_span = u64::from(i32::MAX.cast_unsigned());
         assert_eq!(groups(&[(0, 10, 4), (10, max_span + 1, 4)]), [vec![0, 10]]);
         assert_eq!(groups(&[(0, 10, 4), (10, max_span + 2, 4)]), [vec![0], vec![10]]);
-        assert_eq!(groups(&[(0, 10, 4), (10, max_span + 2, 0)]), [vec![0, 10]], "an empty segment has no entries");
+        assert_eq!(
+            groups(&[(0, 10, 4), (10, max_span + 2, 0)]),
+            [vec![0, 10]],
+            "an empty segment has no entries"
+        );
     }
 
     #[test]
     fn groups_adjacent_segments_up_to_index_size() {
-        let config = TopicConfig { segment_bytes: 100, segment_index_bytes: 24, ..TopicConfig::of(Profile::Fast) };
+        let config = TopicConfig {
+            segment_bytes: 100,
+            segment_index_bytes: 24,
+            ..TopicConfig::of(Profile::Fast)
+        };
         let groups = |index_bytes: [(u64, u64); 3]| {
             let numbered = index_bytes.into_iter().zip(0_u64..);
             let segment_sizes = numbered.map(|(index_bytes, number)| SegmentSize {
@@ -92,9 +106,16 @@ mod tests {
                 bytes: 1,
                 index_bytes,
             });
-            group(&segment_sizes.collect::<Vec<_>>(), &config).into_iter().map(|run| run.len()).collect::<Vec<_>>()
+            group(&segment_sizes.collect::<Vec<_>>(), &config)
+                .into_iter()
+                .map(|run| run.len())
+                .collect::<Vec<_>>()
         };
-        assert_eq!(groups([(8, 12), (16, 12), (8, 0)]), [2, 1], "three entries of eight bytes fit the offset index");
+        assert_eq!(
+            groups([(8, 12), (16, 12), (8, 0)]),
+            [2, 1],
+            "three entries of eight bytes fit the offset index"
+        );
         assert_eq!(groups([(8, 12), (8, 12), (0, 12)]), [2, 1], "two of twelve the time index");
     }
 }

@@ -1,12 +1,14 @@
-//! The cleaner's offset map, which stores the latest offset of each key, up to a maximum number of keys.
+//! The cleaner's offset map, which stores the latest offset of each key, up to a maximum number of
+//! keys.
 //!
-//! Invariant: for every key that appears between the first dirty offset and `latest`, the map holds the key's latest offset in that
-//! range.
+//! Invariant: for every key that appears between the first dirty offset and `latest`, the map holds
+//! the key's latest offset in that range.
 //!
 //! Source: `OffsetMap`, `SkimpyOffsetMap`.
 //!
-//! Kafka differs: Kafka stores a 16-byte hash of each key in a fixed-size table and treats keys with equal hashes as equal. This
-//! map stores the keys themselves but holds no more keys than Kafka's table would.
+//! Kafka differs: Kafka stores a 16-byte hash of each key in a fixed-size table and treats keys
+//! with equal hashes as equal. This map stores the keys themselves but holds no more keys than
+//! Kafka's table would.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -33,12 +35,16 @@ impl OffsetMap {
         self.max_keys.saturating_sub(self.offsets.len() as u64)
     }
 
-    /// Stores `offset` as the latest offset of `key`. Returns `false` if the map is full, even if it already contains the key.
+    /// Stores `offset` as the latest offset of `key`. Returns `false` if the map is full, even if
+    /// it already contains the key.
     pub(super) fn put(&mut self, key: Bytes, offset: Offset) -> bool {
         if self.remaining() == 0 {
             return false;
         }
-        assert!(self.latest.is_none_or(|latest| latest < offset), "records must be added in offset order");
+        assert!(
+            self.latest.is_none_or(|latest| latest < offset),
+            "records must be added in offset order"
+        );
         self.offsets.insert(key, offset);
         self.latest = Some(offset);
         true
@@ -72,7 +78,10 @@ mod tests {
         assert!(map.put(key("a"), Offset(4)));
         assert!(map.put(key("b"), Offset(6)));
         assert!(!map.put(key("a"), Offset(7)), "it is full: not even a key that it knows is taken");
-        assert_eq!((map.get(b"a"), map.get(b"b"), map.get(b"c")), (Some(Offset(4)), Some(Offset(6)), None));
+        assert_eq!(
+            (map.get(b"a"), map.get(b"b"), map.get(b"c")),
+            (Some(Offset(4)), Some(Offset(6)), None)
+        );
         assert_eq!(map.latest(), Some(Offset(6)));
         map.advance(Offset(9));
         map.advance(Offset(8));

@@ -1,8 +1,9 @@
 //! Log compaction, which retains the latest record for each key and removes the older records.
 //!
-//! A compacted log has a clean part, which has already been compacted, followed by a dirty part. When enough of the log is dirty,
-//! the cleaner reads the dirty part and builds a map from each key to its latest offset. The cleaner then copies the segments,
-//! omits every record that a later record has superseded, and swaps the copies into the log. Compaction never changes a record's
+//! A compacted log has a clean part, which has already been compacted, followed by a dirty part.
+//! When enough of the log is dirty, the cleaner reads the dirty part and builds a map from each key
+//! to its latest offset. The cleaner then copies the segments, omits every record that a later
+//! record has superseded, and swaps the copies into the log. Compaction never changes a record's
 //! offset, so it leaves gaps between offsets.
 //!
 //! ```text
@@ -10,22 +11,24 @@
 //!   one record per key          │ read into the map      │ cleaned later               │ never cleaned
 //! ```
 //!
-//! A record with a null value is a tombstone, which deletes its key. The cleaner retains a tombstone for `delete.retention.ms`
-//! after first cleaning it, so that consumers have time to see the deletion. The end of that period is called the delete horizon.
+//! A record with a null value is a tombstone, which deletes its key. The cleaner retains a
+//! tombstone for `delete.retention.ms` after first cleaning it, so that consumers have time to see
+//! the deletion. The end of that period is called the delete horizon.
 //!
-//! Each broker cleans its replicas independently, one step at a time (`broker/cleaner`). If a crash interrupts a swap, log recovery
-//! completes the swap.
+//! Each broker cleans its replicas independently, one step at a time (`broker/cleaner`). If a crash
+//! interrupts a swap, log recovery completes the swap.
 //!
-//! Invariant: a consumer that reads from any offset to the end of the log sees the same latest value for each key as it would have
-//! seen before compaction. There are no gaps between segments, because the cleaner retains at least the header of each segment's
-//! last batch.
+//! Invariant: a consumer that reads from any offset to the end of the log sees the same latest
+//! value for each key as it would have seen before compaction. There are no gaps between segments,
+//! because the cleaner retains at least the header of each segment's last batch.
 //!
-//! Source: Kafka's `LogCleaner`, `Cleaner`, `LogCleanerManager`; KIP-58 (minimum lag), KIP-354 (maximum lag), KIP-534 (delete
-//! horizon).
+//! Source: Kafka's `LogCleaner`, `Cleaner`, `LogCleanerManager`; KIP-58 (minimum lag), KIP-354
+//! (maximum lag), KIP-534 (delete horizon).
 //!
-//! Kafka differs: Kafka also cleans one group of segments at a time, but on a thread that runs concurrently with other work. Kafka
-//! retains an empty batch header only at the end of a whole cleaning pass, not at the end of each segment. Kafka therefore cannot
-//! distinguish a cleaned segment from a segment that has lost its last batches.
+//! Kafka differs: Kafka also cleans one group of segments at a time, but on a thread that runs
+//! concurrently with other work. Kafka retains an empty batch header only at the end of a whole
+//! cleaning pass, not at the end of each segment. Kafka therefore cannot distinguish a cleaned
+//! segment from a segment that has lost its last batches.
 //!
 //! Not modeled: multiple cleaner threads, throttling and producer expiration.
 //!
@@ -38,8 +41,9 @@
 //! | `run` | choosing the records and batches to retain |
 //! | `swap` | recovering from a crash during a segment swap |
 //!
-//! Tests: golden scripts in `tests/machines/golden/cleaner`, `tests/machines/log_cleanup.rs`; property tests in
-//! `tests/machines/properties/cleaner.rs`; comparisons with Apache Kafka in `tests/machines/cleaning_vectors.rs`.
+//! Tests: golden scripts in `tests/machines/golden/cleaner`, `tests/machines/log_cleanup.rs`;
+//! property tests in `tests/machines/properties/cleaner.rs`; comparisons with Apache Kafka in
+//! `tests/machines/cleaning_vectors.rs`.
 
 mod candidate;
 mod group;
@@ -59,8 +63,8 @@ pub(super) use swap::finish_swaps;
 /// The configuration of a broker's log cleaner.
 #[derive(Clone, Copy, Debug)]
 pub struct CleanerRules {
-    /// The number of keys that the offset map can hold: `log.cleaner.dedupe.buffer.size` times `log.cleaner.io.buffer.load.factor`,
-    /// divided by 24 bytes per key.
+    /// The number of keys that the offset map can hold: `log.cleaner.dedupe.buffer.size` times
+    /// `log.cleaner.io.buffer.load.factor`, divided by 24 bytes per key.
     pub map_keys: u64,
     /// The size of the cleaner's write buffer in bytes (`log.cleaner.io.buffer.size`).
     pub buffer_bytes: u64,
@@ -72,7 +76,7 @@ pub struct CleanerRules {
     pub keeps_epochs: Switch,
     /// The `tombstone-clock` variant.
     pub tombstone_clock: TombstoneClock,
-    /// The function that decides which records to remove. The default is [`why_dropped`], but an experiment can supply a different
-    /// function.
+    /// The function that decides which records to remove. The default is [`why_dropped`], but an
+    /// experiment can supply a different function.
     pub why_dropped: WhyDropped,
 }

@@ -1,11 +1,13 @@
 //! Compares the producer state that a log has maintained with a rebuild from the log's batches.
 //!
-//! A replica that fails to update its state goes unnoticed until it accepts a duplicate or exposes an aborted record. No event
-//! contains the state, so a new leader verifies it with an assertion (see the `assertions-hold` check). The open and the completed
-//! transactions determine the first unstable offset and the list of aborted transactions.
+//! A replica that fails to update its state goes unnoticed until it accepts a duplicate or exposes
+//! an aborted record. No event contains the state, so a new leader verifies it with an assertion
+//! (see the `assertions-hold` check). The open and the completed transactions determine the first
+//! unstable offset and the list of aborted transactions.
 //!
-//! The two states may differ in three ways. Retention and compaction remove batches that the maintained state still describes, and
-//! expiry removes producers whose batches are still in the log.
+//! The two states may differ in three ways. Retention and compaction remove batches that the
+//! maintained state still describes, and expiry removes producers whose batches are still in the
+//! log.
 
 use super::{BatchMetadata, CompletedTransaction, ProducerEntry, ProducerStates};
 use tribunal_model::ids::{Offset, ProducerId};
@@ -25,9 +27,11 @@ impl LogExtent {
         offset < self.base || (self.is_sparse && offset < self.end)
     }
 
-    /// Returns whether a transaction that began at `first` can have `first_in_log` as its first remaining offset.
+    /// Returns whether a transaction that began at `first` can have `first_in_log` as its first
+    /// remaining offset.
     fn allows_start(self, first: Offset, first_in_log: Option<Offset>) -> bool {
-        first_in_log == Some(first) || (self.may_have_removed(first) && first_in_log.is_none_or(|later| later > first))
+        first_in_log == Some(first)
+            || (self.may_have_removed(first) && first_in_log.is_none_or(|later| later > first))
     }
 }
 
@@ -42,8 +46,13 @@ pub(in crate::log) enum Mismatch {
 }
 
 impl ProducerStates {
-    /// Returns the first difference from `rebuilt` that retention, compaction and expiry do not explain.
-    pub(in crate::log) fn find_mismatch(&self, rebuilt: &Self, log: LogExtent) -> Option<(ProducerId, Mismatch)> {
+    /// Returns the first difference from `rebuilt` that retention, compaction and expiry do not
+    /// explain.
+    pub(in crate::log) fn find_mismatch(
+        &self,
+        rebuilt: &Self,
+        log: LogExtent,
+    ) -> Option<(ProducerId, Mismatch)> {
         for (id, expected) in &rebuilt.states {
             if let Some(mismatch) = self.compare_producer(*id, expected, log) {
                 return Some((*id, mismatch));
@@ -51,7 +60,10 @@ impl ProducerStates {
         }
         for (id, state) in &self.states {
             let first_in_log = rebuilt.state(*id).and_then(|expected| expected.open_since);
-            if !state.open_since.map_or(first_in_log.is_none(), |first| log.allows_start(first, first_in_log)) {
+            if !state
+                .open_since
+                .map_or(first_in_log.is_none(), |first| log.allows_start(first, first_in_log))
+            {
                 return Some((*id, Mismatch::OpenTransaction));
             }
         }
@@ -59,14 +71,21 @@ impl ProducerStates {
             let first_in_log = rebuilt.with_same_marker(transaction).map(|expected| expected.first);
             transaction.marker >= log.end || !log.allows_start(transaction.first, first_in_log)
         };
-        let missing = rebuilt.completed.iter().find(|expected| self.with_same_marker(expected).is_none());
+        let missing =
+            rebuilt.completed.iter().find(|expected| self.with_same_marker(expected).is_none());
         let transaction = missing.or_else(|| self.completed.iter().find(is_wrong))?;
         Some((transaction.id, Mismatch::CompletedTransaction))
     }
 
-    fn compare_producer(&self, id: ProducerId, expected: &ProducerEntry, log: LogExtent) -> Option<Mismatch> {
+    fn compare_producer(
+        &self,
+        id: ProducerId,
+        expected: &ProducerEntry,
+        log: LogExtent,
+    ) -> Option<Mismatch> {
         let Some(state) = self.state(id) else {
-            return (!self.has_expired || expected.open_since.is_some()).then_some(Mismatch::MissingProducer);
+            return (!self.has_expired || expected.open_since.is_some())
+                .then_some(Mismatch::MissingProducer);
         };
         if state.epoch != expected.epoch {
             return Some(Mismatch::Epoch);
@@ -74,17 +93,24 @@ impl ProducerStates {
         let position = |batch: &BatchMetadata| (batch.base, batch.last, batch.first);
         let mut pairs = state.batches.iter().rev().zip(expected.batches.iter().rev());
         let is_consistent = pairs.all(|(batch, in_log)| {
-            position(batch) == position(in_log) || (batch.base > in_log.base && log.may_have_removed(batch.base))
+            position(batch) == position(in_log)
+                || (batch.base > in_log.base && log.may_have_removed(batch.base))
         });
         // A producer that writes again after it has expired starts without its earlier batches.
         let is_complete = state.batches.len() >= expected.batches.len() || self.has_expired;
         (!is_consistent || !is_complete).then_some(Mismatch::Sequences)
     }
 
-    /// Returns the completed transaction that has the same marker offset, producer and outcome as `other`.
+    /// Returns the completed transaction that has the same marker offset, producer and outcome as
+    /// `other`.
     fn with_same_marker(&self, other: &CompletedTransaction) -> Option<&CompletedTransaction> {
-        let index = self.completed.binary_search_by_key(&other.marker, |completed| completed.marker).ok()?;
-        self.completed.get(index).filter(|completed| (completed.id, completed.is_aborted) == (other.id, other.is_aborted))
+        let index = self
+            .completed
+            .binary_search_by_key(&other.marker, |completed| completed.marker)
+            .ok()?;
+        self.completed.get(index).filter(|completed| {
+            (completed.id, completed.is_aborted) == (other.id, other.is_aborted)
+        })
     }
 }
 
@@ -98,13 +124,15 @@ mod tests {
     const ID: ProducerId = ProducerId(7);
     const WHOLE: LogExtent = LogExtent { base: Offset(0), end: Offset(4), is_sparse: false };
 
-    /// Builds the state from some offsets of a log. The log has a transaction at 0 and 1, its abort marker at 2, and an open
-    /// transaction at 3.
+    /// Builds the state from some offsets of a log. The log has a transaction at 0 and 1, its abort
+    /// marker at 2, and an open transaction at 3.
     fn state(offsets: &[u32]) -> ProducerStates {
         let mut state = ProducerStates::default();
         for &offset in offsets {
-            let marker = (offset == 2).then_some(EndMarker { is_commit: false, coordinator_epoch: 0 });
-            let (base, first) = (Offset(offset.into()), marker.is_none().then_some(Sequence(offset.min(2))));
+            let marker =
+                (offset == 2).then_some(EndMarker { is_commit: false, coordinator_epoch: 0 });
+            let (base, first) =
+                (Offset(offset.into()), marker.is_none().then_some(Sequence(offset.min(2))));
             let (epoch, timestamp) = (ProducerEpoch(0), Timestamp(0));
             state.update(BatchMetadata {
                 id: ID,
@@ -140,15 +168,24 @@ mod tests {
         check(|state| _ = entry(state).batches.pop_front(), Mismatch::Sequences);
         check(|state| entry(state).open_since = None, Mismatch::OpenTransaction);
         check(|state| state.completed.clear(), Mismatch::CompletedTransaction);
-        check(|state| state.completed.iter_mut().for_each(|it| it.is_aborted = false), Mismatch::CompletedTransaction);
-        check(|state| state.completed.iter_mut().for_each(|it| it.first = Offset(1)), Mismatch::CompletedTransaction);
+        check(
+            |state| state.completed.iter_mut().for_each(|it| it.is_aborted = false),
+            Mismatch::CompletedTransaction,
+        );
+        check(
+            |state| state.completed.iter_mut().for_each(|it| it.first = Offset(1)),
+            Mismatch::CompletedTransaction,
+        );
     }
 
     #[test]
     fn detects_state_that_survived_truncation() {
         for remaining in [&[0, 1, 2][..], &[0, 1], &[0], &[]] {
             let log = LogExtent { end: Offset(remaining.len() as u64), ..WHOLE };
-            assert!(state(&[0, 1, 2, 3]).find_mismatch(&state(remaining), log).is_some(), "{remaining:?}");
+            assert!(
+                state(&[0, 1, 2, 3]).find_mismatch(&state(remaining), log).is_some(),
+                "{remaining:?}"
+            );
         }
     }
 
@@ -157,7 +194,10 @@ mod tests {
         let whole = state(&[0, 1, 2, 3]);
         for base in 0..=4 {
             let rebuilt = state(&(base..4).collect::<Vec<_>>());
-            assert_eq!(whole.find_mismatch(&rebuilt, LogExtent { base: Offset(base.into()), ..WHOLE }), None);
+            assert_eq!(
+                whole.find_mismatch(&rebuilt, LogExtent { base: Offset(base.into()), ..WHOLE }),
+                None
+            );
             assert_eq!(whole.find_mismatch(&rebuilt, LogExtent { is_sparse: true, ..WHOLE }), None);
         }
         let mut expired = state(&[0, 1, 2]);

@@ -17,39 +17,63 @@ impl Segment {
         disk.delete(self.file())
     }
 
-    /// Renames the segment's files to mark them as deleted. The log file is renamed first, so that a crash cannot leave a log file
-    /// without its indexes. Returns an error if [`Disk::rename`] fails.
+    /// Renames the segment's files to mark them as deleted. The log file is renamed first, so that
+    /// a crash cannot leave a log file without its indexes. Returns an error if [`Disk::rename`]
+    /// fails.
     pub(in crate::log) fn mark_deleted(&self, disk: &mut dyn Disk) -> Result<(), StorageError> {
         for part in SegmentFile::ALL.into_iter().rev() {
-            rename_if_exists(self.dir, part.file_name(self.base), FileName::Removed(part, self.base), disk)?;
+            rename_if_exists(
+                self.dir,
+                part.file_name(self.base),
+                FileName::Removed(part, self.base),
+                disk,
+            )?;
         }
         Ok(())
     }
 
-    /// Renames the files of a cleaned segment to `*.swap`, so that recovery would complete the swap after a crash. Returns an error
-    /// if [`Disk::rename`] fails.
+    /// Renames the files of a cleaned segment to `*.swap`, so that recovery would complete the swap
+    /// after a crash. Returns an error if [`Disk::rename`] fails.
     pub(in crate::log) fn begin_swap(&self, disk: &mut dyn Disk) -> Result<(), StorageError> {
         assert_eq!(self.file_names, FileNames::Cleaned, "only a cleaned segment can be swapped in");
         for part in SegmentFile::ALL {
-            rename_if_exists(self.dir, FileName::Cleaned(part, self.base), FileName::Swap(part, self.base), disk)?;
+            rename_if_exists(
+                self.dir,
+                FileName::Cleaned(part, self.base),
+                FileName::Swap(part, self.base),
+                disk,
+            )?;
         }
         Ok(())
     }
 
-    /// Renames the segment's `*.swap` files to their final names. Returns an error if [`Disk::rename`] fails.
-    pub(in crate::log) fn complete_swap(&mut self, disk: &mut dyn Disk) -> Result<(), StorageError> {
+    /// Renames the segment's `*.swap` files to their final names. Returns an error if
+    /// [`Disk::rename`] fails.
+    pub(in crate::log) fn complete_swap(
+        &mut self,
+        disk: &mut dyn Disk,
+    ) -> Result<(), StorageError> {
         complete_swap(self.dir, self.base, disk)?;
         self.file_names = FileNames::Live;
         Ok(())
     }
 
-    /// Sets the modification time of the log file. Returns an error if [`Disk::set_modified`] fails.
-    pub(in crate::log) fn set_modified(&self, to: Timestamp, disk: &mut dyn Disk) -> Result<(), StorageError> {
+    /// Sets the modification time of the log file. Returns an error if [`Disk::set_modified`]
+    /// fails.
+    pub(in crate::log) fn set_modified(
+        &self,
+        to: Timestamp,
+        disk: &mut dyn Disk,
+    ) -> Result<(), StorageError> {
         disk.set_modified(self.file(), to)
     }
 
-    /// Returns whether either index file is inconsistent with the segment's batches. Returns an error if [`Disk::read`] fails.
-    pub(in crate::log) fn has_stale_index(&self, disk: &mut dyn Disk) -> Result<bool, StorageError> {
+    /// Returns whether either index file is inconsistent with the segment's batches. Returns an
+    /// error if [`Disk::read`] fails.
+    pub(in crate::log) fn has_stale_index(
+        &self,
+        disk: &mut dyn Disk,
+    ) -> Result<bool, StorageError> {
         Ok(is_stale(self.offset_index_file(), &self.offset_index.bytes(self.base), disk)?
             || is_stale(self.time_index_file(), &self.time_index.bytes(self.base), disk)?)
     }
@@ -82,16 +106,25 @@ impl Segment {
     }
 }
 
-/// Renames a segment's `*.swap` files to their final names. The log file is renamed last. Returns an error if [`Disk::rename`]
-/// fails.
-pub(in crate::log) fn complete_swap(dir: DirectoryPath, base: Offset, disk: &mut dyn Disk) -> Result<(), StorageError> {
+/// Renames a segment's `*.swap` files to their final names. The log file is renamed last. Returns
+/// an error if [`Disk::rename`] fails.
+pub(in crate::log) fn complete_swap(
+    dir: DirectoryPath,
+    base: Offset,
+    disk: &mut dyn Disk,
+) -> Result<(), StorageError> {
     for part in SegmentFile::ALL {
         rename_if_exists(dir, FileName::Swap(part, base), part.file_name(base), disk)?;
     }
     Ok(())
 }
 
-fn rename_if_exists(dir: DirectoryPath, from: FileName, to: FileName, disk: &mut dyn Disk) -> Result<(), StorageError> {
+fn rename_if_exists(
+    dir: DirectoryPath,
+    from: FileName,
+    to: FileName,
+    disk: &mut dyn Disk,
+) -> Result<(), StorageError> {
     let from = dir.file(from);
     if disk.len(from).is_some() { disk.rename(from, dir.file(to)) } else { Ok(()) }
 }

@@ -3,8 +3,8 @@
 use crate::narration::fault::event_text;
 use crate::view::{AckedRecord, PartitionView, View};
 use tribunal_model::event::{
-    Acks, BatchFacts, ClientFact, ControllerFact, CrashKind, Event, Fact, FaultFact, KeyEncoding, LogFact, Names, NetworkFact,
-    ReplicaFact, TruncationReason, WorldFact, plural,
+    Acks, BatchFacts, ClientFact, ControllerFact, CrashKind, Event, Fact, FaultFact, KeyEncoding,
+    LogFact, Names, NetworkFact, ReplicaFact, TruncationReason, WorldFact, plural,
 };
 use tribunal_model::ids::{BrokerId, Offset, ProcessId, TopicPartition};
 
@@ -16,12 +16,22 @@ pub(super) struct ExplanationContext<'a> {
     pub(super) after: &'a View,
 }
 
-pub(super) fn describe(event: &Event, names: &Names, events: &[Event], before: &View, after: &View) -> String {
+pub(super) fn describe(
+    event: &Event,
+    names: &Names,
+    events: &[Event],
+    before: &View,
+    after: &View,
+) -> String {
     let ctx = ExplanationContext { event, names, before, after };
     let plain = || {
         let summary = event_text(event, names, events).words;
         match event.process {
-            _ if matches!(event.fact, Fact::Fault(FaultFact::FaultStruck { .. } | FaultFact::FaultDrawn { .. })) => {
+            _ if matches!(
+                event.fact,
+                Fact::Fault(FaultFact::FaultStruck { .. } | FaultFact::FaultDrawn { .. })
+            ) =>
+            {
                 format!("Fault: {summary}.")
             }
             ProcessId::World => capitalize(&format!("{summary}.")),
@@ -30,15 +40,28 @@ pub(super) fn describe(event: &Event, names: &Names, events: &[Event], before: &
         }
     };
     match &event.fact {
-        Fact::Log(fact) => ctx.log(fact).or_else(|| ctx.log_failure(fact)).or_else(|| ctx.cleanup(fact)).unwrap_or_else(plain),
-        Fact::Replica(fact) => ctx.replica(fact).or_else(|| ctx.replica_failure(fact)).unwrap_or_else(plain),
-        Fact::Controller(fact) => ctx.controller(fact).or_else(|| ctx.cluster(fact)).unwrap_or_else(plain),
+        Fact::Log(fact) => ctx
+            .log(fact)
+            .or_else(|| ctx.log_failure(fact))
+            .or_else(|| ctx.cleanup(fact))
+            .unwrap_or_else(plain),
+        Fact::Replica(fact) => {
+            ctx.replica(fact).or_else(|| ctx.replica_failure(fact)).unwrap_or_else(plain)
+        }
+        Fact::Controller(fact) => {
+            ctx.controller(fact).or_else(|| ctx.cluster(fact)).unwrap_or_else(plain)
+        }
         Fact::Raft(fact) => ctx.raft(fact).unwrap_or_else(plain),
         Fact::Client(fact) => ctx.client(fact).or_else(|| ctx.member(fact)).unwrap_or_else(plain),
         Fact::World(fact) => ctx.world(fact).or_else(|| ctx.disks(fact)).unwrap_or_else(plain),
-        Fact::Network(NetworkFact::MessageDropped { .. }) => format!("{} Neither side is notified.", plain()),
+        Fact::Network(NetworkFact::MessageDropped { .. }) => {
+            format!("{} Neither side is notified.", plain())
+        }
         Fact::Network(NetworkFact::MessageHeld { .. }) => {
-            format!("{} TCP retransmits the message until it arrives or the connection is abandoned.", plain())
+            format!(
+                "{} TCP retransmits the message until it arrives or the connection is abandoned.",
+                plain()
+            )
         }
         Fact::Group(fact) => ctx.group(fact).unwrap_or_else(plain),
         Fact::Network(_) | Fact::Fault(_) | Fact::Transaction(_) | Fact::Share(_) => plain(),
@@ -68,19 +91,24 @@ impl ExplanationContext<'_> {
                 if self.after.partition(*partition)?.replicas.len() < 2 {
                     return Some(description);
                 }
-                Some(format!("{description} No follower has fetched the new data yet, so the high watermark stays at {hw}."))
+                Some(format!(
+                    "{description} No follower has fetched the new data yet, so the high \
+                     watermark stays at {hw}."
+                ))
             }
             LogFact::RecordsReplicated { partition, from, batch } => Some(format!(
-                "{process} appends {} of {}, fetched from {from}. {from} will learn of this progress from {process}'s next \
-                 fetch, at offset {}.",
+                "{process} appends {} of {}, fetched from {from}. {from} will learn of this \
+                 progress from {process}'s next fetch, at offset {}.",
                 records(batch, self.names.keys(*partition)),
                 self.partition(*partition),
                 batch.last.next()
             )),
-            LogFact::LogTruncated { partition, from, to, why: reason } => Some(self.truncated(*partition, *from, *to, *reason)),
+            LogFact::LogTruncated { partition, from, to, why: reason } => {
+                Some(self.truncated(*partition, *from, *to, *reason))
+            }
             LogFact::LogRecovered { recovery } => Some(format!(
-                "{process} loads {} from disk. The log starts at offset {} and has log end offset {}. The high watermark is \
-                 restored to {} from the last checkpoint.",
+                "{process} loads {} from disk. The log starts at offset {} and has log end offset \
+                 {}. The high watermark is restored to {} from the last checkpoint.",
                 self.partition(recovery.partition),
                 recovery.start,
                 recovery.end,
@@ -90,11 +118,21 @@ impl ExplanationContext<'_> {
         }
     }
 
-    fn truncated(&self, id: TopicPartition, from: Offset, to: Offset, truncation_reason: TruncationReason) -> String {
+    fn truncated(
+        &self,
+        id: TopicPartition,
+        from: Offset,
+        to: Offset,
+        truncation_reason: TruncationReason,
+    ) -> String {
         let process = self.process();
         let reason = match truncation_reason {
-            TruncationReason::DivergingEpoch => "because its log diverges from the leader's log at that offset",
-            TruncationReason::HighWatermark => "which is its own high watermark (the behavior before KIP-101)",
+            TruncationReason::DivergingEpoch => {
+                "because its log diverges from the leader's log at that offset"
+            }
+            TruncationReason::HighWatermark => {
+                "which is its own high watermark (the behavior before KIP-101)"
+            }
             TruncationReason::BehindLogStart => "because the leader's log starts later",
         };
         let keys = self.names.keys(id);
@@ -102,31 +140,58 @@ impl ExplanationContext<'_> {
             .before
             .partition(id)
             .and_then(|partition| partition.replica(self.broker()?))
-            .map(|replica| replica.records(to, from).take(4).map(|record| offset_label(record.offset, keys, record.key)).collect())
+            .map(|replica| {
+                replica
+                    .records(to, from)
+                    .take(4)
+                    .map(|record| offset_label(record.offset, keys, record.key))
+                    .collect()
+            })
             .unwrap_or_default();
-        let removed = if removed.is_empty() { String::new() } else { format!(" This removes {}.", offsets(&removed)) };
-        let mut text =
-            format!("{process} truncates its log of {} from offset {from} to offset {to}, {reason}.{removed}", self.partition(id));
+        let removed = if removed.is_empty() {
+            String::new()
+        } else {
+            format!(" This removes {}.", offsets(&removed))
+        };
+        let mut text = format!(
+            "{process} truncates its log of {} from offset {from} to offset {to}, \
+             {reason}.{removed}",
+            self.partition(id)
+        );
         if let Some((offset, acked)) = self.lost_records(id, to, from).next() {
             let producer = self.names.process(acked.producer);
             text.push_str(&format!(
-                " The record at offset {} was acknowledged to {producer}, and this was the last replica that had it.",
+                " The record at offset {} was acknowledged to {producer}, and this was the last \
+                 replica that had it.",
                 offset_label(offset, self.names.keys(id), acked.key.as_ref())
             ));
         }
         text
     }
 
-    /// Returns the acknowledged records in `to..from` that this event removed from their last remaining replica.
-    fn lost_records(&self, id: TopicPartition, to: Offset, from: Offset) -> impl Iterator<Item = (Offset, AckedRecord)> {
+    /// Returns the acknowledged records in `to..from` that this event removed from their last
+    /// remaining replica.
+    fn lost_records(
+        &self,
+        id: TopicPartition,
+        to: Offset,
+        from: Offset,
+    ) -> impl Iterator<Item = (Offset, AckedRecord)> {
         let (before, after) = (self.before.partition(id), self.after.partition(id));
         let acked_records = before.into_iter().flat_map(move |before| {
-            let overwritten = before.overwritten.iter().map(|(offset, acked)| (*offset, acked.clone()));
-            before.acked.range(to, from).map(|(offset, acked)| (offset, acked.clone())).chain(overwritten)
+            let overwritten =
+                before.overwritten.iter().map(|(offset, acked)| (*offset, acked.clone()));
+            before
+                .acked
+                .range(to, from)
+                .map(|(offset, acked)| (offset, acked.clone()))
+                .chain(overwritten)
         });
         acked_records.filter(move |(offset, acked)| {
             let has_record = |view: Option<&PartitionView>| {
-                view.is_some_and(|view| view.replicas_with_record(*offset, acked.digest).next().is_some())
+                view.is_some_and(|view| {
+                    view.replicas_with_record(*offset, acked.digest).next().is_some()
+                })
             };
             has_record(before) && !has_record(after)
         })
@@ -137,34 +202,42 @@ impl ExplanationContext<'_> {
         match fact {
             ReplicaFact::FollowerProgressed { partition, follower, end } => {
                 let text = format!(
-                    "{follower} fetches {} at offset {end}. A fetch also acts as an acknowledgment, because it shows that the \
-                     follower has all records below offset {end}.",
+                    "{follower} fetches {} at offset {end}. A fetch also acts as an \
+                     acknowledgment, because it shows that the follower has all records below \
+                     offset {end}.",
                     self.partition(*partition)
                 );
                 let hw = self.high_watermark(*partition)?;
                 let view = self.after.partition(*partition)?;
-                let behind = view.replicas.iter().find(|replica| hw < *end && view.is_in_sync(replica.broker) && replica.end <= hw);
+                let behind = view.replicas.iter().find(|replica| {
+                    hw < *end && view.is_in_sync(replica.broker) && replica.end <= hw
+                });
                 let watermark_note = behind.map_or_else(String::new, |behind| {
-                    format!(" {process}'s high watermark is still {hw}, because {} has not fetched that far yet.", behind.broker)
+                    format!(
+                        " {process}'s high watermark is still {hw}, because {} has not fetched \
+                         that far yet.",
+                        behind.broker
+                    )
                 });
                 Some(text + &watermark_note)
             }
             ReplicaFact::HighWatermarkAdvanced { partition, old, new, .. } => Some(format!(
-                "Every ISR member has all records of {} below offset {new}, so {process} advances the high watermark from \
-                 {old} to {new}. These records are now committed{}. The followers learn the new high \
-                 watermark from their next fetch.",
+                "Every ISR member has all records of {} below offset {new}, so {process} advances \
+                 the high watermark from {old} to {new}. These records are now committed{}. The \
+                 followers learn the new high watermark from their next fetch.",
                 self.partition(*partition),
                 self.visibility(*partition, *new)?
             )),
             ReplicaFact::HighWatermarkLearned { partition, old, new } => Some(format!(
-                "{process} learns from a fetch response that the high watermark of {} has advanced from {old} to {new}. A \
-                 follower's high watermark lags one fetch behind the leader's.",
+                "{process} learns from a fetch response that the high watermark of {} has \
+                 advanced from {old} to {new}. A follower's high watermark lags one fetch behind \
+                 the leader's.",
                 self.partition(*partition)
             )),
             ReplicaFact::BecameLeader { partition, epoch, end, .. } => {
                 let mut text = format!(
-                    "{process} becomes leader of {} in epoch {epoch}. The followers will replicate its log, whose log end offset \
-                     is {end}.",
+                    "{process} becomes leader of {} in epoch {epoch}. The followers will \
+                     replicate its log, whose log end offset is {end}.",
                     self.partition(*partition),
                     epoch = epoch.0
                 );
@@ -172,26 +245,31 @@ impl ExplanationContext<'_> {
                 if let Some((offset, acked)) = missing.first() {
                     let producer = self.names.process(acked.producer);
                     text.push_str(&format!(
-                        " The record at offset {} was acknowledged to {producer} but is not in this log, so the record is lost.",
+                        " The record at offset {} was acknowledged to {producer} but is not in \
+                         this log, so the record is lost.",
                         offset_label(*offset, self.names.keys(*partition), acked.key.as_ref())
                     ));
                 }
                 Some(text)
             }
-            ReplicaFact::BecameFollower { partition, epoch, leader: Some(leader), .. } => Some(format!(
-                "{process} follows {leader} for {} in epoch {epoch}. The follower fetches from its own log end offset, and \
-                 {leader}'s response shows whether the two logs have diverged.",
-                self.partition(*partition),
-                epoch = epoch.0
-            )),
+            ReplicaFact::BecameFollower { partition, epoch, leader: Some(leader), .. } => {
+                Some(format!(
+                    "{process} follows {leader} for {} in epoch {epoch}. The follower fetches \
+                     from its own log end offset, and {leader}'s response shows whether the two \
+                     logs have diverged.",
+                    self.partition(*partition),
+                    epoch = epoch.0
+                ))
+            }
             ReplicaFact::IsrProposed { partition, isr, .. } => Some(format!(
-                "{process} asks the controller to change the ISR of {} to {isr}. Until the controller responds, a record is committed \
-                 only when all members of both the old and the new ISR have it.",
+                "{process} asks the controller to change the ISR of {} to {isr}. Until the \
+                 controller responds, a record is committed only when all members of both the old \
+                 and the new ISR have it.",
                 self.partition(*partition)
             )),
             ReplicaFact::IsrAdopted { partition, isr, .. } => Some(format!(
-                "The ISR of {} is now {isr}. A record is committed once every ISR member has it, and the controller prefers \
-                 ISR members in an election.",
+                "The ISR of {} is now {isr}. A record is committed once every ISR member has it, \
+                 and the controller prefers ISR members in an election.",
                 self.partition(*partition)
             )),
             _ => None,
@@ -201,34 +279,50 @@ impl ExplanationContext<'_> {
     /// Describes whether consumers can read up to the high watermark.
     fn visibility(&self, id: TopicPartition, high_watermark: Offset) -> Option<String> {
         let partition = self.after.partition(id)?;
-        Some(match partition.transactions_of(partition.replica(self.broker()?)?).last_stable_offset(high_watermark) {
-            stable if stable < high_watermark => format!(", but the open transaction at offset {stable} blocks read_committed"),
-            _ => " and visible to consumers".to_owned(),
-        })
+        Some(
+            match partition
+                .transactions_of(partition.replica(self.broker()?)?)
+                .last_stable_offset(high_watermark)
+            {
+                stable if stable < high_watermark => {
+                    format!(", but the open transaction at offset {stable} blocks read_committed")
+                }
+                _ => " and visible to consumers".to_owned(),
+            },
+        )
     }
 
     fn controller(&self, fact: &ControllerFact) -> Option<String> {
         match fact {
-            ControllerFact::LeaderElected { partition, from, leader: Some(leader), epoch, clean } => {
-                let previous_leader = from.map_or_else(String::new, |from| format!(" The previous leader was {from}."));
+            ControllerFact::LeaderElected {
+                partition,
+                from,
+                leader: Some(leader),
+                epoch,
+                clean,
+            } => {
+                let previous_leader = from
+                    .map_or_else(String::new, |from| format!(" The previous leader was {from}."));
                 let rule = if *clean {
                     "because it is the first live replica that is in sync or otherwise eligible"
                 } else {
                     "even though it was not in the ISR and may be missing committed records"
                 };
                 Some(format!(
-                    "The controller elects {leader} as leader of {} in epoch {epoch}, {rule}.{previous_leader}",
+                    "The controller elects {leader} as leader of {} in epoch {epoch}, \
+                     {rule}.{previous_leader}",
                     self.partition(*partition),
                     epoch = epoch.0
                 ))
             }
             ControllerFact::BrokerFenced { broker, .. } => {
-                let led = self
-                    .partitions_led_by(*broker)
-                    .map_or_else(String::new, |led| format!(" The broker led {led}, so a new leader must be elected."));
+                let led = self.partitions_led_by(*broker).map_or_else(String::new, |led| {
+                    format!(" The broker led {led}, so a new leader must be elected.")
+                });
                 Some(format!(
-                    "The controller fences {broker}, as it does whenever a broker's session expires. A fenced broker is removed \
-                     from every ISR and cannot lead any partition.{led}"
+                    "The controller fences {broker}, as it does whenever a broker's session \
+                     expires. A fenced broker is removed from every ISR and cannot lead any \
+                     partition.{led}"
                 ))
             }
             _ => None,
@@ -240,39 +334,62 @@ impl ExplanationContext<'_> {
         match fact {
             ClientFact::SendInvoked { partition, acks, record, .. } => {
                 let guarantee = match acks {
-                    Acks::None => "With acks=0, the producer does not wait for a response and assumes that the record is written",
-                    Acks::Leader => "With acks=1, the record is acknowledged as soon as the leader has it",
-                    Acks::All => "With acks=all, the record is acknowledged once every ISR member has it",
+                    Acks::None => {
+                        "With acks=0, the producer does not wait for a response and assumes that \
+                         the record is written"
+                    }
+                    Acks::Leader => {
+                        "With acks=1, the record is acknowledged as soon as the leader has it"
+                    }
+                    Acks::All => {
+                        "With acks=all, the record is acknowledged once every ISR member has it"
+                    }
                 };
-                let key = record
-                    .key
-                    .as_ref()
-                    .map_or_else(String::new, |key| format!(" with key \"{}\"", self.names.keys(*partition).format_key(key, 24)));
-                Some(format!("{process} sends a record{key} to {}. {guarantee}.", self.partition(*partition)))
+                let key = record.key.as_ref().map_or_else(String::new, |key| {
+                    format!(" with key \"{}\"", self.names.keys(*partition).format_key(key, 24))
+                });
+                Some(format!(
+                    "{process} sends a record{key} to {}. {guarantee}.",
+                    self.partition(*partition)
+                ))
             }
-            ClientFact::SendAcknowledged { partition, offset: Some(offset), acks, digest, .. } => {
+            ClientFact::SendAcknowledged {
+                partition, offset: Some(offset), acks, digest, ..
+            } => {
                 let view = self.after.partition(*partition)?;
-                let replicas_with_record: Vec<BrokerId> =
-                    view.replicas_with_record(*offset, *digest).map(|replica| replica.broker).collect();
-                let key =
-                    view.replicas.iter().find_map(|replica| replica.record(*offset).filter(|stored| stored.digest == *digest));
-                let offset_label =
-                    key.map_or_else(|| offset.to_string(), |stored| offset_label(*offset, self.names.keys(*partition), stored.key));
+                let replicas_with_record: Vec<BrokerId> = view
+                    .replicas_with_record(*offset, *digest)
+                    .map(|replica| replica.broker)
+                    .collect();
+                let key = view.replicas.iter().find_map(|replica| {
+                    replica.record(*offset).filter(|stored| stored.digest == *digest)
+                });
+                let offset_label = key.map_or_else(
+                    || offset.to_string(),
+                    |stored| offset_label(*offset, self.names.keys(*partition), stored.key),
+                );
                 let text = format!(
-                    "{process} receives the acknowledgment for offset {offset_label} of {}. The record is {}",
+                    "{process} receives the acknowledgment for offset {offset_label} of {}. The \
+                     record is {}",
                     self.partition(*partition),
                     broker_list(&replicas_with_record)
                 );
-                if let Some(leader) =
-                    view.leader_id().filter(|leader| !replicas_with_record.is_empty() && !replicas_with_record.contains(leader))
-                {
+                if let Some(leader) = view.leader_id().filter(|leader| {
+                    !replicas_with_record.is_empty() && !replicas_with_record.contains(leader)
+                }) {
                     return Some(format!(
-                        "{text}. {leader} has since become leader and does not have the record, so any replica that has the record \
-                         will truncate it after fetching from {leader}."
+                        "{text}. {leader} has since become leader and does not have the record, \
+                         so any replica that has the record will truncate it after fetching from \
+                         {leader}."
                     ));
                 }
                 let durability_note = match (acks, replicas_with_record.len()) {
-                    (Acks::All, _) if view.isr().iter().all(|broker| replicas_with_record.contains(&broker)) => {
+                    (Acks::All, _)
+                        if view
+                            .isr()
+                            .iter()
+                            .all(|broker| replicas_with_record.contains(&broker)) =>
+                    {
                         ". Every ISR member has the record, so no clean election can lose it."
                     }
                     (Acks::Leader, 1) => ". If that replica fails now, the record will be lost.",
@@ -281,8 +398,8 @@ impl ExplanationContext<'_> {
                 Some(text + durability_note)
             }
             ClientFact::SendUnknown { partition, code, .. } => Some(format!(
-                "{process} stops retrying a record for {} ({}). The producer cannot know whether the record was written, and \
-                 the record may still appear in the log.",
+                "{process} stops retrying a record for {} ({}). The producer cannot know whether \
+                 the record was written, and the record may still appear in the log.",
                 self.partition(*partition),
                 code.name()
             )),
@@ -307,15 +424,21 @@ impl ExplanationContext<'_> {
                 continue;
             }
             let overwritten = partition.overwritten.iter().map(|(offset, acked)| (*offset, acked));
-            // Records below the log start offset were deleted by retention or DeleteRecords (KIP-107) and do not count as lost.
+            // Records below the log start offset were deleted by retention or DeleteRecords
+            // (KIP-107) and do not count as lost.
             let start = partition.leader().map_or_else(|| partition.start(), |leader| leader.start);
             let keys = self.names.keys(partition.partition);
             let all = overwritten.chain(partition.acked.range(start, Offset(u64::MAX)));
             let removed = all.filter(|(offset, acked)| {
-                !partition.is_cleaned_up(*offset) && partition.replicas_with_record(*offset, acked.digest).next().is_none()
+                !partition.is_cleaned_up(*offset)
+                    && partition.replicas_with_record(*offset, acked.digest).next().is_none()
             });
             lost.extend(removed.map(|(offset, acked)| {
-                format!("offset {} of {}", offset_label(offset, keys, acked.key.as_ref()), self.partition(partition.partition))
+                format!(
+                    "offset {} of {}",
+                    offset_label(offset, keys, acked.key.as_ref()),
+                    self.partition(partition.partition)
+                )
             }));
         }
         let deleted_text = match deleted {
@@ -324,12 +447,19 @@ impl ExplanationContext<'_> {
             _ => format!(" {deleted} acknowledged records were deleted with their topics."),
         };
         let lost_text = match lost.as_slice() {
-            [] => format!("Every {}acknowledged record is still in at least one log.", if deleted > 0 { "other " } else { "" }),
+            [] => format!(
+                "Every {}acknowledged record is still in at least one log.",
+                if deleted > 0 { "other " } else { "" }
+            ),
             [only] => format!("One acknowledged record is no longer in any log: {only}."),
             several => {
-                let first = several.iter().take(4).map(String::as_str).collect::<Vec<_>>().join(", ");
+                let first =
+                    several.iter().take(4).map(String::as_str).collect::<Vec<_>>().join(", ");
                 let ellipsis = if several.len() > 4 { ", …" } else { "" };
-                format!("{} acknowledged records are no longer in any log: {first}{ellipsis}.", several.len())
+                format!(
+                    "{} acknowledged records are no longer in any log: {first}{ellipsis}.",
+                    several.len()
+                )
             }
         };
         format!("The run ends.{deleted_text} {lost_text}")
@@ -343,26 +473,38 @@ impl ExplanationContext<'_> {
         };
         let mut text = format!("{} {description}.", self.process());
         let Some(broker) = self.broker() else { return text + &self.consumer_progress() };
-        let led: Vec<&PartitionView> = self.before.partitions().filter(|partition| partition.leader_id() == Some(broker)).collect();
+        let led: Vec<&PartitionView> = self
+            .before
+            .partitions()
+            .filter(|partition| partition.leader_id() == Some(broker))
+            .collect();
         if !led.is_empty() {
-            let names: Vec<String> = led.iter().take(4).map(|partition| self.partition(partition.partition)).collect();
+            let names: Vec<String> =
+                led.iter().take(4).map(|partition| self.partition(partition.partition)).collect();
             text.push_str(&format!(
-                " The broker led {}. Producers cannot write to a partition until it has a new leader.",
+                " The broker led {}. Producers cannot write to a partition until it has a new \
+                 leader.",
                 names.join(", ")
             ));
         }
         for partition in self.before.partitions() {
             let unreplicated = partition.acked.iter().find(|(offset, acked)| {
-                let mut replicas_with_record = partition.replicas_with_record(*offset, acked.digest);
-                let is_only_replica = replicas_with_record.next().is_some_and(|replica| replica.broker == broker)
-                    && replicas_with_record.next().is_none();
+                let mut replicas_with_record =
+                    partition.replicas_with_record(*offset, acked.digest);
+                let is_only_replica =
+                    replicas_with_record.next().is_some_and(|replica| replica.broker == broker)
+                        && replicas_with_record.next().is_none();
                 is_only_replica && !partition.is_cleaned_up(*offset)
             });
             if let Some((offset, acked)) = unreplicated {
-                let key = partition.replica(broker).and_then(|replica| replica.record(offset)).and_then(|record| record.key);
+                let key = partition
+                    .replica(broker)
+                    .and_then(|replica| replica.record(offset))
+                    .and_then(|record| record.key);
                 let producer = self.names.process(acked.producer);
                 text.push_str(&format!(
-                    " The record at offset {} was acknowledged to {producer} but is on no other replica.",
+                    " The record at offset {} was acknowledged to {producer} but is on no other \
+                     replica.",
                     offset_label(offset, self.names.keys(partition.partition), key)
                 ));
             }
@@ -370,30 +512,44 @@ impl ExplanationContext<'_> {
         text
     }
 
-    /// Describes how far a crashed consumer had processed each partition and where its group will resume.
+    /// Describes how far a crashed consumer had processed each partition and where its group will
+    /// resume.
     fn consumer_progress(&self) -> String {
         let mut text = String::new();
         for partition in self.before.partitions() {
-            let Some(consumer) = partition.readers.iter().find(|consumer| consumer.consumer == self.event.process) else {
+            let Some(consumer) =
+                partition.readers.iter().find(|consumer| consumer.consumer == self.event.process)
+            else {
                 continue;
             };
-            let (Some(group), Some(processed)) = (&consumer.group, consumer.processed) else { continue };
+            let (Some(group), Some(processed)) = (&consumer.group, consumer.processed) else {
+                continue;
+            };
             let name = self.partition(partition.partition);
             let committed = partition.committed_by(group.as_str());
             let next = match committed {
-                None => format!("Group {group} has no committed offset, so auto.offset.reset decides where it resumes"),
+                None => format!(
+                    "Group {group} has no committed offset, so auto.offset.reset decides where it \
+                     resumes"
+                ),
                 Some(offset) if offset < processed => {
-                    format!("Group {group} has committed only offset {offset}, so it will reprocess the records from there")
+                    format!(
+                        "Group {group} has committed only offset {offset}, so it will reprocess \
+                         the records from there"
+                    )
                 }
                 Some(offset) if offset > processed => {
                     format!(
-                        "Group {group} has already committed offset {offset}, so the records from offset {processed} up to the \
-                         committed offset will never be processed"
+                        "Group {group} has already committed offset {offset}, so the records from \
+                         offset {processed} up to the committed offset will never be processed"
                     )
                 }
-                Some(offset) => format!("Group {group} has committed offset {offset} and will resume there"),
+                Some(offset) => {
+                    format!("Group {group} has committed offset {offset} and will resume there")
+                }
             };
-            text += &format!(" The consumer had processed {name} below offset {processed}. {next}.");
+            text +=
+                &format!(" The consumer had processed {name} below offset {processed}. {next}.");
         }
         text
     }
@@ -429,8 +585,12 @@ impl ExplanationContext<'_> {
 }
 
 fn records(batch: &BatchFacts, keys: KeyEncoding) -> String {
-    let names: Vec<String> =
-        batch.records.iter().take(4).map(|record| offset_label(record.offset, keys, record.key.as_ref())).collect();
+    let names: Vec<String> = batch
+        .records
+        .iter()
+        .take(4)
+        .map(|record| offset_label(record.offset, keys, record.key.as_ref()))
+        .collect();
     let omitted = batch.records.len().saturating_sub(4);
     let omitted = if omitted > 0 { format!(" and {omitted} more") } else { String::new() };
     format!("{}{omitted}", offsets(&names))
@@ -443,10 +603,14 @@ fn offsets(names: &[String]) -> String {
 }
 
 fn offset_label(offset: Offset, keys: KeyEncoding, key: Option<&bytes::Bytes>) -> String {
-    key.map_or_else(|| offset.to_string(), |key| format!("{offset} ({})", keys.format_key(key, key_width(keys))))
+    key.map_or_else(
+        || offset.to_string(),
+        |key| format!("{offset} ({})", keys.format_key(key, key_width(keys))),
+    )
 }
 
-/// Returns the maximum displayed length of a record key. The limit is higher for internal topics, whose decoded keys are longer.
+/// Returns the maximum displayed length of a record key. The limit is higher for internal topics,
+/// whose decoded keys are longer.
 fn key_width(keys: KeyEncoding) -> usize {
     match keys {
         KeyEncoding::Users => 12,

@@ -1,8 +1,9 @@
 //! Describes faults in sentences.
 //!
-//! A trace identifies a fault only by a short notation, such as `1.284s crash leader(orders-0), restart after 1200ms`. The notation is
-//! part of the trace hash, so it is a stable storage format. This module decodes that format, and therefore also works for saved
-//! traces and for random faults, which no scenario lists.
+//! A trace identifies a fault only by a short notation, such as
+//! `1.284s crash leader(orders-0), restart after 1200ms`. The notation is part of the trace hash,
+//! so it is a stable storage format. This module decodes that format, and therefore also works for
+//! saved traces and for random faults, which no scenario lists.
 //!
 //! Tests: `tests/runs/fault_sentences.rs`.
 
@@ -12,13 +13,16 @@ use tribunal_model::event::{Event, EventText, Fact, FaultFact, Names, NetworkFac
 use tribunal_model::protocol::APIS_BY_WORD;
 use tribunal_model::time::Duration;
 
-use self::templates::{DISK_FAULTS, FLAPS, OTHERS, PLURAL_ROLES, SINGULAR_ROLES, STOPS, SYNONYMS, TRIGGERS, Table};
+use self::templates::{
+    DISK_FAULTS, FLAPS, OTHERS, PLURAL_ROLES, SINGULAR_ROLES, STOPS, SYNONYMS, TRIGGERS, Table,
+};
 use super::join_names;
 
 /// The maximum number of targets that a sentence lists.
 const TARGETS_MAX: usize = 6;
 const TIME_UNITS: [&str; 7] = ["us", "ms", "s", "min", "m", "h", "d"];
-const ENDINGS: [&str; 5] = [", heal after ", ", restart after ", ", resume after ", ", back after ", ", for "];
+const ENDINGS: [&str; 5] =
+    [", heal after ", ", restart after ", ", resume after ", ", back after ", ", for "];
 
 /// The parts of a sentence about one fault.
 #[derive(Clone, Debug)]
@@ -34,7 +38,8 @@ pub struct FaultSentence {
 }
 
 impl FaultSentence {
-    /// Decodes the notation of a fault. `target` is the process that the fault selected, if that process is known.
+    /// Decodes the notation of a fault. `target` is the process that the fault selected, if that
+    /// process is known.
     #[must_use]
     pub fn new(notation: &str, target: Option<&str>) -> Self {
         let (start, rest) = split_start(notation);
@@ -43,7 +48,9 @@ impl FaultSentence {
         let rest = ending.map_or(rest, |(action, _)| action);
         let pause = rest.strip_suffix(" between two").and_then(|rest| rest.rsplit_once(", pause "));
         let rest = pause.map_or(rest, |(action, _)| action);
-        let synonym = rest.split_once(' ').and_then(|(kind, arguments)| Some(format!("{} {arguments}", lookup(SYNONYMS, kind)?)));
+        let synonym = rest
+            .split_once(' ')
+            .and_then(|(kind, arguments)| Some(format!("{} {arguments}", lookup(SYNONYMS, kind)?)));
         let rest = synonym.as_deref().unwrap_or(rest);
 
         let (stop, flap) = (translate(STOPS, rest, target), translate(FLAPS, rest, None));
@@ -51,7 +58,14 @@ impl FaultSentence {
         let known = stop.or(flap).or_else(|| translate(OTHERS, rest, target));
         let (mut action, is_plural) = known.unwrap_or_else(|| (other_action(rest), false));
         action.extend(pause.map(|(_, time)| format!(", {} apart", duration(time))));
-        Self { start, action, is_plural, stops_process, is_flapping, duration: ending.map(|(_, time)| duration(time)) }
+        Self {
+            start,
+            action,
+            is_plural,
+            stops_process,
+            is_flapping,
+            duration: ending.map(|(_, time)| duration(time)),
+        }
     }
 
     /// Replaces the planned duration with the time that the fault actually lasted.
@@ -81,9 +95,13 @@ impl FaultSentence {
 #[must_use]
 pub fn event_text(event: &Event, names: &Names, events: &[Event]) -> EventText {
     let (fault, target) = match event.fact {
-        Fact::Fault(FaultFact::FaultStruck { fault, target } | FaultFact::FaultHealed { fault, target }) => (fault, target),
         Fact::Fault(
-            FaultFact::FaultSpared { fault, .. } | FaultFact::FaultMissed { fault } | FaultFact::FaultDrawn { fault, .. },
+            FaultFact::FaultStruck { fault, target } | FaultFact::FaultHealed { fault, target },
+        ) => (fault, target),
+        Fact::Fault(
+            FaultFact::FaultSpared { fault, .. }
+            | FaultFact::FaultMissed { fault }
+            | FaultFact::FaultDrawn { fault, .. },
         )
         | Fact::Network(
             NetworkFact::MessageDropped { fault: Some(fault), .. }
@@ -92,11 +110,20 @@ pub fn event_text(event: &Event, names: &Names, events: &[Event]) -> EventText {
         ) => (fault, None),
         _ => return event.text(names, events),
     };
-    let sentence = FaultSentence::new(&names.fault(fault), target.map(|target| names.process(target)).as_deref());
+    let sentence = FaultSentence::new(
+        &names.fault(fault),
+        target.map(|target| names.process(target)).as_deref(),
+    );
     let words = match event.fact {
-        Fact::Fault(FaultFact::FaultStruck { .. } | FaultFact::FaultDrawn { .. }) => sentence.clause(),
-        Fact::Fault(FaultFact::FaultHealed { .. }) => format!("the fault ends ({})", sentence.action),
-        Fact::Fault(FaultFact::FaultMissed { .. }) => "a fault is skipped, because it has no eligible target".to_owned(),
+        Fact::Fault(FaultFact::FaultStruck { .. } | FaultFact::FaultDrawn { .. }) => {
+            sentence.clause()
+        }
+        Fact::Fault(FaultFact::FaultHealed { .. }) => {
+            format!("the fault ends ({})", sentence.action)
+        }
+        Fact::Fault(FaultFact::FaultMissed { .. }) => {
+            "a fault is skipped, because it has no eligible target".to_owned()
+        }
         _ => {
             let mut names = names.clone();
             names.set_fault(fault, sentence.action);
@@ -108,18 +135,29 @@ pub fn event_text(event: &Event, names: &Names, events: &[Event]) -> EventText {
 
 /// Separates the time or the trigger from the rest of the notation.
 fn split_start(notation: &str) -> (Option<String>, &str) {
-    let is_time =
-        |word: &&str| word.starts_with(|first: char| first.is_ascii_digit() || first == '.') || TIME_UNITS.contains(&word.trim());
-    let (time, rest) = notation.split_at(notation.split_inclusive(' ').take_while(is_time).map(str::len).sum());
+    let is_time = |word: &&str| {
+        word.starts_with(|first: char| first.is_ascii_digit() || first == '.')
+            || TIME_UNITS.contains(&word.trim())
+    };
+    let (time, rest) =
+        notation.split_at(notation.split_inclusive(' ').take_while(is_time).map(str::len).sum());
     let time = Some(time.trim()).filter(|time| !time.is_empty());
-    if let Some((trigger, action)) = rest.strip_prefix("after ").and_then(|rest| rest.split_once(": ")) {
-        let trigger = translate(TRIGGERS, trigger, None).map_or_else(|| trigger.to_owned(), |(text, _)| text);
-        let after = time.map_or_else(|| "After".to_owned(), |time| format!("{} after", duration(time)));
+    if let Some((trigger, action)) =
+        rest.strip_prefix("after ").and_then(|rest| rest.split_once(": "))
+    {
+        let trigger =
+            translate(TRIGGERS, trigger, None).map_or_else(|| trigger.to_owned(), |(text, _)| text);
+        let after =
+            time.map_or_else(|| "After".to_owned(), |time| format!("{} after", duration(time)));
         return (Some(format!("{after} {trigger}")), action);
     }
     // A random fault can begin with the reason for which it was generated.
-    let reason = rest.split_once(", ").filter(|_| rest.starts_with("after ") || rest.starts_with("before "));
-    (time.map(|time| format!("At {}", to_milliseconds(time))), reason.map_or(rest, |(_, action)| action))
+    let reason =
+        rest.split_once(", ").filter(|_| rest.starts_with("after ") || rest.starts_with("before "));
+    (
+        time.map(|time| format!("At {}", to_milliseconds(time))),
+        reason.map_or(rest, |(_, action)| action),
+    )
 }
 
 /// Describes a response fault or an admin command that has no template.
@@ -127,14 +165,17 @@ fn other_action(notation: &str) -> String {
     match notation.strip_prefix("answer ").and_then(response_fault) {
         Some(action) => action,
         // A trace has no notation for a fault that was added during the run.
-        None if notation.is_empty() || notation.starts_with("fault ") => "a fault is injected".to_owned(),
+        None if notation.is_empty() || notation.starts_with("fault ") => {
+            "a fault is injected".to_owned()
+        }
         None => format!("the operator runs `{notation}`"),
     }
 }
 
 /// Describes a response fault such as `Produce=drop,from=2,client=p1`.
 fn response_fault(notation: &str) -> Option<String> {
-    let pairs: Vec<(&str, &str)> = notation.split(',').filter_map(|part| part.trim().split_once('=')).collect();
+    let pairs: Vec<(&str, &str)> =
+        notation.split(',').filter_map(|part| part.trim().split_once('=')).collect();
     let (api, effect) = *pairs.first()?;
     let option = |name: &str| pairs.iter().rfind(|(key, _)| *key == name).map(|(_, value)| *value);
     let mut requests = match option("times") {
@@ -145,7 +186,11 @@ fn response_fault(notation: &str) -> Option<String> {
     for (name, preposition) in [("client", "from"), ("group", "in group"), ("topic", "for")] {
         requests.extend(option(name).map(|value| format!(" {preposition} {value}")));
     }
-    requests.extend(option("from").filter(|first| *first != "1").map(|first| format!(" (starting with the {})", ordinal(first))));
+    requests.extend(
+        option("from")
+            .filter(|first| *first != "1")
+            .map(|first| format!(" (starting with the {})", ordinal(first))),
+    );
     Some(match effect {
         "drop" => format!("the response to {requests} is dropped"),
         _ if effect.starts_with(|first: char| first.is_ascii_digit()) => {
@@ -159,11 +204,17 @@ fn lookup(table: Table, word: &str) -> Option<&'static str> {
     table.iter().find(|(key, _)| *key == word).map(|(_, value)| *value)
 }
 
-/// Fills in the first template whose pattern matches. Also returns whether `{t}`, which `target` replaces, is plural.
+/// Fills in the first template whose pattern matches. Also returns whether `{t}`, which `target`
+/// replaces, is plural.
 fn translate(table: Table, notation: &str, target: Option<&str>) -> Option<(String, bool)> {
-    let (values, template) = table.iter().find_map(|(pattern, template)| Some((captures(pattern, notation)?, *template)))?;
+    let (values, template) = table
+        .iter()
+        .find_map(|(pattern, template)| Some((captures(pattern, notation)?, *template)))?;
     let value = |name: &str| values.iter().find(|(key, _)| *key == name).map(|(_, value)| *value);
-    let (subject, is_plural) = target.map(|name| (name.to_owned(), false)).or_else(|| value("t").map(targets)).unwrap_or_default();
+    let (subject, is_plural) = target
+        .map(|name| (name.to_owned(), false))
+        .or_else(|| value("t").map(targets))
+        .unwrap_or_default();
     let mut text = String::new();
     // Literal text and placeholders alternate.
     for (index, part) in template.split(['{', '}', '[', ']']).enumerate() {
@@ -183,7 +234,8 @@ fn translate(table: Table, notation: &str, target: Option<&str>) -> Option<(Stri
     Some((text, is_plural))
 }
 
-/// Returns the text of each placeholder, or `None` if the pattern does not match the whole notation.
+/// Returns the text of each placeholder, or `None` if the pattern does not match the whole
+/// notation.
 fn captures<'a>(pattern: &'static str, notation: &'a str) -> Option<Vec<(&'static str, &'a str)>> {
     let mut parts = pattern.split(['{', '}']);
     let (mut rest, mut values) = (notation.strip_prefix(parts.next()?)?, Vec::new());
@@ -192,8 +244,10 @@ fn captures<'a>(pattern: &'static str, notation: &'a str) -> Option<Vec<(&'stati
             "m" | "r" => {
                 // A client can have the name of an API.
                 let word = rest.strip_prefix(' ')?.split_once(' ');
-                word.filter(|(word, after)| message_type(word).is_some() && !after.starts_with("->"))
-                    .map_or(0, |(word, _)| word.len() + 1)
+                word.filter(|(word, after)| {
+                    message_type(word).is_some() && !after.starts_with("->")
+                })
+                .map_or(0, |(word, _)| word.len() + 1)
             }
             _ if literal.is_empty() => rest.len(),
             _ => rest.find(literal)?,
@@ -210,13 +264,18 @@ fn captures<'a>(pattern: &'static str, notation: &'a str) -> Option<Vec<(&'stati
 
 /// Describes a list of targets, and returns whether it takes a plural verb.
 fn targets(notation: &str) -> (String, bool) {
-    // Scripted faults separate targets with `+`. Random faults use spaces, and they never name a role.
+    // Scripted faults separate targets with `+`. Random faults use spaces, and they never name a
+    // role.
     let separator = if notation.contains(['+', '(']) { '+' } else { ' ' };
     let (mut names, mut is_plural) = (Vec::new(), notation.contains(separator));
     for target in notation.split(separator) {
         let plural = translate(PLURAL_ROLES, target, None);
         is_plural |= plural.is_some();
-        names.push(plural.or_else(|| translate(SINGULAR_ROLES, target, None)).map_or_else(|| target.to_owned(), |(text, _)| text));
+        names.push(
+            plural
+                .or_else(|| translate(SINGULAR_ROLES, target, None))
+                .map_or_else(|| target.to_owned(), |(text, _)| text),
+        );
     }
     (abbreviated(names), is_plural)
 }
@@ -231,19 +290,23 @@ pub(super) fn abbreviated(mut names: Vec<String>) -> String {
 }
 
 fn message_type(word: &str) -> Option<String> {
-    let (word, noun) = word.strip_suffix("-response").map_or((word, "requests"), |api| (api, "responses"));
+    let (word, noun) =
+        word.strip_suffix("-response").map_or((word, "requests"), |api| (api, "responses"));
     APIS_BY_WORD.iter().find(|(name, _)| *name == word).map(|(_, api)| format!("{api:?} {noun}"))
 }
 
 /// Removes the microseconds from a time such as `1.284031s`.
 fn to_milliseconds(time: &str) -> String {
     match time.strip_suffix('s').and_then(|number| number.split_once('.')) {
-        Some((whole, fraction)) if fraction.parse::<u32>().is_ok() => format!("{whole}.{fraction:.3}s"),
+        Some((whole, fraction)) if fraction.parse::<u32>().is_ok() => {
+            format!("{whole}.{fraction:.3}s")
+        }
         _ => time.to_owned(),
     }
 }
 
-/// Formats a duration with a space before its unit, so that `1200ms` becomes `1.2 s` and `0.4s` becomes `400 ms`.
+/// Formats a duration with a space before its unit, so that `1200ms` becomes `1.2 s` and `0.4s`
+/// becomes `400 ms`.
 fn duration(time: &str) -> String {
     let time = time.trim_start_matches('+');
     let (number, unit) = time.split_at(time.trim_end_matches(char::is_alphabetic).len());

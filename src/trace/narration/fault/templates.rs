@@ -4,13 +4,15 @@
 //!
 //! * `{t}` and `{u}` are lists of targets, and `[is|are]` agrees with `{t}`.
 //! * `{d}` and `{e}` are durations.
-//! * `{m}` is an optional message type. `{r}` is like `{m}`, for a fault that affects only requests.
+//! * `{m}` is an optional message type. `{r}` is like `{m}`, for a fault that affects only
+//!   requests.
 //! * `{k}` is a kind of disk fault, and `{n}` is displayed as an ordinal number.
 //! * `{x}`, `{y}` and `{z}` are copied.
 
 pub(super) type Table = &'static [(&'static str, &'static str)];
 
-/// The kinds of random fault that differ from another kind only in how their targets or durations are chosen.
+/// The kinds of random fault that differ from another kind only in how their targets or durations
+/// are chosen.
 pub(super) const SYNONYMS: Table = &[
     ("client-crash", "crash"),
     ("producer-crash", "crash"),
@@ -38,14 +40,26 @@ pub(super) const STOPS: Table = &[
 ];
 
 pub(super) const FLAPS: Table = &[
-    ("cut {t} | {u}, on and off every {d}", "the links that connect {t} to {u} alternate between down and up every {d}"),
-    ("cut {t} -> {u}, on and off every {d}", "the links from {t} to {u} alternate between down and up every {d}"),
-    ("flap every {d} {t} | {u}", "the links that connect {t} to {u} alternate between down and up every {d}"),
+    (
+        "cut {t} | {u}, on and off every {d}",
+        "the links that connect {t} to {u} alternate between down and up every {d}",
+    ),
+    (
+        "cut {t} -> {u}, on and off every {d}",
+        "the links from {t} to {u} alternate between down and up every {d}",
+    ),
+    (
+        "flap every {d} {t} | {u}",
+        "the links that connect {t} to {u} alternate between down and up every {d}",
+    ),
 ];
 
 pub(super) const OTHERS: Table = &[
     ("pause {t}", "{t} [is|are] paused"),
-    ("restart all servers in turn with Kafka {x}", "all servers restart one at a time with Kafka {x}"),
+    (
+        "restart all servers in turn with Kafka {x}",
+        "all servers restart one at a time with Kafka {x}",
+    ),
     ("restart all servers in turn", "all servers restart one at a time"),
     ("restart {t} in turn with Kafka {x}", "{t} [restarts|restart one at a time] with Kafka {x}"),
     ("restart {t}", "{t} [restarts|restart]"),
@@ -85,7 +99,10 @@ pub(super) const OTHERS: Table = &[
     ("disk of {t}: {k}", "[the|each] disk of {t} {k}"),
     ("{k} {t}", "the disk of {t} {k}"),
     ("lose {x} of {t}", "{x} is deleted from the disk of {t}"),
-    ("change the password of {x}", "the password of {x} changes, and its clients keep the old password"),
+    (
+        "change the password of {x}",
+        "the password of {x} changes, and its clients keep the old password",
+    ),
     ("stop issuing tokens to {x}", "the identity provider issues no tokens to {x}"),
     ("renew the certificate of {t}", "{t} [receives a new certificate|receive new certificates]"),
     ("revoke the right of {x} to {y}", "the user {x} loses the permission to {y}"),
@@ -110,8 +127,14 @@ pub(super) const OTHERS: Table = &[
     ("create-partitions {x} {y}", "the operator asks to expand {x} to {y} partitions"),
     ("set topic {x} {y}", "the operator asks to set {y} on the topic {x}"),
     ("delete-records {x} to end", "the operator asks to delete all records of {x}"),
-    ("delete-records {x} to {y}", "the operator asks to delete the records of {x} before offset {y}"),
-    ("reset-offsets {x} {y} to-{z}", "the operator asks to reset the offsets of group {x} for {y} to {z}"),
+    (
+        "delete-records {x} to {y}",
+        "the operator asks to delete the records of {x} before offset {y}",
+    ),
+    (
+        "reset-offsets {x} {y} to-{z}",
+        "the operator asks to reset the offsets of group {x} for {y} to {z}",
+    ),
 ];
 
 pub(super) const DISK_FAULTS: Table = &[

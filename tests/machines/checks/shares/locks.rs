@@ -5,7 +5,9 @@ use super::*;
 #[test]
 fn record_is_locked_by_one_member_at_a_time_and_each_delivery_is_counted() {
     assert_eq!(
-        violated_after(|cluster| [("a", 1), ("b", 2)].into_iter().for_each(|(member, count)| acquire(cluster, member, 0, count))),
+        violated_after(|cluster| [("a", 1), ("b", 2)]
+            .into_iter()
+            .for_each(|(member, count)| acquire(cluster, member, 0, count))),
         ["share-one-holder"]
     );
     assert_eq!(violated_after(|cluster| acquire(cluster, "a", 0, 2)), ["share-one-holder"]);
@@ -30,8 +32,13 @@ fn next_record_state_depends_on_acknowledgment_type_and_delivery_limit() {
     ];
     for (reason, limit, expected) in cases {
         for state in [Acknowledged, Archived, Available] {
-            let is_violated = breaks_a_lock_rule(|cluster| start_settling(cluster, "a", reason, state, limit));
-            assert_eq!(is_violated, state != expected, "{reason:?} with limit {limit} as {state:?}");
+            let is_violated =
+                breaks_a_lock_rule(|cluster| start_settling(cluster, "a", reason, state, limit));
+            assert_eq!(
+                is_violated,
+                state != expected,
+                "{reason:?} with limit {limit} as {state:?}"
+            );
         }
     }
 }
@@ -40,7 +47,9 @@ fn next_record_state_depends_on_acknowledgment_type_and_delivery_limit() {
 fn only_holder_can_renew_or_end_lock() {
     for member in ["a", "b"] {
         assert_eq!(breaks_a_lock_rule(|cluster| renew(cluster, member)), member != "a");
-        let close = |cluster: &mut Cluster| start_settling(cluster, member, SettleReason::SessionClosed, RecordState::Available, 5);
+        let close = |cluster: &mut Cluster| {
+            start_settling(cluster, member, SettleReason::SessionClosed, RecordState::Available, 5)
+        };
         assert_eq!(breaks_a_lock_rule(close), member != "a");
     }
 }
@@ -101,7 +110,10 @@ fn lock_expires_on_time_unless_leader_is_slow() {
     assert!(is_late(|_| {}, expire));
     assert!(is_late(|_| {}, |cluster| renew(cluster, "a")));
     assert!(is_late(|_| {}, |cluster| acquire(cluster, "a", 1, 1)));
-    assert!(!is_late(|cluster| _ = cluster.push(b(1), WorldFact::ClockSet { offset_us: 0, drift_ppm: -150_000 }), expire));
+    assert!(!is_late(
+        |cluster| _ = cluster.push(b(1), WorldFact::ClockSet { offset_us: 0, drift_ppm: -150_000 }),
+        expire
+    ));
     let resume = |cluster: &mut Cluster| {
         cluster.push(b(1), WorldFact::ProcessResumed {});
         expire(cluster);
@@ -111,16 +123,25 @@ fn lock_expires_on_time_unless_leader_is_slow() {
 
 #[test]
 fn closed_session_releases_its_records_immediately() {
-    for (closed, reason, is_violated) in
-        [("a", SettleReason::SessionClosed, false), ("a", SettleReason::LockExpired, true), ("b", SettleReason::LockExpired, false)]
-    {
+    for (closed, reason, is_violated) in [
+        ("a", SettleReason::SessionClosed, false),
+        ("a", SettleReason::LockExpired, true),
+        ("b", SettleReason::LockExpired, false),
+    ] {
         let events = |cluster: &mut Cluster| {
             let member = Arc::new(closed.to_owned());
-            cluster.push(b(1), ShareFact::ShareSessionClosed { group: group(), partition: ORDERS, member });
+            cluster.push(
+                b(1),
+                ShareFact::ShareSessionClosed { group: group(), partition: ORDERS, member },
+            );
             cluster.wait(Duration::from_secs(1));
             start_settling(cluster, "a", reason, RecordState::Available, 5);
         };
-        assert_eq!(breaks_a_lock_rule(events), is_violated, "{reason:?} after the session of {closed} closed");
+        assert_eq!(
+            breaks_a_lock_rule(events),
+            is_violated,
+            "{reason:?} after the session of {closed} closed"
+        );
     }
 }
 
@@ -128,8 +149,18 @@ fn closed_session_releases_its_records_immediately() {
 fn leader_must_not_return_invalid_record_state_to_member_that_holds_lock() {
     let is_violated = |last: u64, code: ErrorCode| {
         breaks_a_lock_rule(|cluster| {
-            let (member, ranges) = (Arc::new("a".to_owned()), Arc::new(vec![(Offset(0), Offset(last))]));
-            cluster.push(b(1), ShareFact::AcknowledgmentRefused { group: group(), partition: ORDERS, member, code, ranges });
+            let (member, ranges) =
+                (Arc::new("a".to_owned()), Arc::new(vec![(Offset(0), Offset(last))]));
+            cluster.push(
+                b(1),
+                ShareFact::AcknowledgmentRefused {
+                    group: group(),
+                    partition: ORDERS,
+                    member,
+                    code,
+                    ranges,
+                },
+            );
         })
     };
     assert!(is_violated(0, ErrorCode::InvalidRecordState));
@@ -152,7 +183,16 @@ fn reelected_leader_must_reload_share_state_before_delivering_records() {
             cluster.elect(1);
             if let Some(epoch) = reloaded_in {
                 let (epoch, start, batches) = (LeaderEpoch(epoch), Offset(0), Arc::default());
-                cluster.push(b(1), ShareFact::SharePartitionLoaded { group: group(), partition: ORDERS, epoch, start, batches });
+                cluster.push(
+                    b(1),
+                    ShareFact::SharePartitionLoaded {
+                        group: group(),
+                        partition: ORDERS,
+                        epoch,
+                        start,
+                        batches,
+                    },
+                );
             }
             acquire(cluster, "a", 1, 1);
         };

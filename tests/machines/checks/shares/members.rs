@@ -6,7 +6,16 @@ use super::*;
 
 fn fail(cluster: &mut Cluster, offset: u64, action: FailureAction) {
     let offset = Offset(offset);
-    cluster.push(CONSUMER, ShareFact::ShareRecordFailed { group: group(), partition: ORDERS, offset, delivery_count: 1, action });
+    cluster.push(
+        CONSUMER,
+        ShareFact::ShareRecordFailed {
+            group: group(),
+            partition: ORDERS,
+            offset,
+            delivery_count: 1,
+            action,
+        },
+    );
 }
 
 #[test]
@@ -25,8 +34,11 @@ fn application_handles_each_acquired_delivery_at_most_once() {
 
 #[test]
 fn poll_does_not_exceed_strict_record_limit() {
-    let violated =
-        |records| violated_after(|cluster| _ = cluster.push(CONSUMER, ShareFact::ShareRecordsPolled { group: group(), records }));
+    let violated = |records| {
+        violated_after(|cluster| {
+            _ = cluster.push(CONSUMER, ShareFact::ShareRecordsPolled { group: group(), records })
+        })
+    };
     assert_eq!(violated(2), NO_VIOLATIONS);
     assert_eq!(violated(3), ["share-one-holder"]);
 }
@@ -73,7 +85,10 @@ fn consumer_passes_all_records_of_response_to_its_application() {
             process(cluster, 2, 1);
         })
     };
-    assert_eq!(violated(|cluster| (0..2).for_each(|offset| process(cluster, offset, 1))), NO_VIOLATIONS);
+    assert_eq!(
+        violated(|cluster| (0..2).for_each(|offset| process(cluster, offset, 1))),
+        NO_VIOLATIONS
+    );
     assert_eq!(violated(|_| {}), NO_VIOLATIONS, "the response may have been lost");
     assert_eq!(violated(|cluster| fail(cluster, 0, FailureAction::Restart)), NO_VIOLATIONS);
     assert_eq!(violated(|cluster| process(cluster, 0, 1)), ["share-completes"]);
@@ -86,8 +101,13 @@ fn every_acknowledgment_must_be_reported_as_succeeded_or_failed() {
         let ranges = Arc::new(vec![(Offset(offset), Offset(offset))]);
         ShareFact::ShareAcknowledgmentSucceeded { group: group(), partition: ORDERS, ranges }
     };
-    let failed = ShareFact::ShareAcknowledgmentFailed { group: group(), partition: ORDERS, code: ErrorCode::NetworkException };
-    for (result, is_violated) in [(Some(succeeded(0)), false), (Some(failed), false), (None, true)] {
+    let failed = ShareFact::ShareAcknowledgmentFailed {
+        group: group(),
+        partition: ORDERS,
+        code: ErrorCode::NetworkException,
+    };
+    for (result, is_violated) in [(Some(succeeded(0)), false), (Some(failed), false), (None, true)]
+    {
         let violated = violated_after(|cluster| {
             accept(cluster, 0);
             if let Some(result) = result {

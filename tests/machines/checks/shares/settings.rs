@@ -6,7 +6,11 @@ use super::super::testing::k;
 use super::*;
 
 pub(in super::super) fn configure(cluster: &mut Cluster, key: &str, value: &str) {
-    let change = ConfigFacts { resource: "group workers".to_owned(), key: key.to_owned(), value: Some(value.to_owned()) };
+    let change = ConfigFacts {
+        resource: "group workers".to_owned(),
+        key: key.to_owned(),
+        value: Some(value.to_owned()),
+    };
     cluster.push(k(1), ControllerFact::ConfigChanged { change: Arc::new(change) });
 }
 
@@ -57,9 +61,16 @@ fn initial_start_offset_must_follow_share_auto_offset_reset() {
             if let Some(policy) = policy {
                 configure(&mut cluster, "share.auto.offset.reset", policy);
             }
-            cluster.push(b(2), ShareFact::ShareStateInitialized { group: group(), partition: ORDERS, start: None });
+            cluster.push(
+                b(2),
+                ShareFact::ShareStateInitialized { group: group(), partition: ORDERS, start: None },
+            );
             load(&mut cluster, start, Arc::default());
-            assert_eq!(cluster.violated().contains(&"share-start-offset"), start != expected, "{policy:?} from {start}");
+            assert_eq!(
+                cluster.violated().contains(&"share-start-offset"),
+                start != expected,
+                "{policy:?} from {start}"
+            );
         }
     }
 }

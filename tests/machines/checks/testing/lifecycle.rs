@@ -7,7 +7,8 @@ use tribunal::event::{ControllerFact, CrashKind, LogFact, RaftFact, RecoveryFact
 use tribunal::ids::{BrokerId, Incarnation, Offset};
 
 impl Cluster {
-    /// Crashes a broker and removes it from the ISR. If the broker was the leader, another broker is elected.
+    /// Crashes a broker and removes it from the ISR. If the broker was the leader, another broker
+    /// is elected.
     pub fn crash(&mut self, broker: u16) {
         let incarnation = Incarnation(self.incarnation(broker));
         self.push(b(broker), WorldFact::ProcessCrashed { incarnation, kind: CrashKind::Process });
@@ -47,8 +48,11 @@ impl Cluster {
     /// Makes a broker recover its log up to `end`.
     pub fn recover(&mut self, broker: u16, end: u64) {
         self.log_mut(broker).truncate(usize::try_from(end).expect("small"));
-        let present = (0..).zip(self.log(broker)).filter(|(offset, _)| !self.is_gap(broker, *offset));
-        let batches: Vec<_> = present.map(|(offset, (epoch, digest))| Self::batch(offset, *epoch, &[*digest])).collect();
+        let present =
+            (0..).zip(self.log(broker)).filter(|(offset, _)| !self.is_gap(broker, *offset));
+        let batches: Vec<_> = present
+            .map(|(offset, (epoch, digest))| Self::batch(offset, *epoch, &[*digest]))
+            .collect();
         let recovery = RecoveryFacts {
             end: Offset(end),
             high_watermark: Offset(end.min(self.high_watermark)),

@@ -1,8 +1,9 @@
 //! Checks a command's output paths before the command starts its work.
 //!
-//! A command declares the files that it reads and then the files that it writes. An output is rejected if it cannot be written, or
-//! if it is the same file as an input, another output or a redirected standard stream. Paths are compared by the file that they
-//! refer to, so symbolic links, hard links and different spellings of a path do not hide a conflict.
+//! A command declares the files that it reads and then the files that it writes. An output is
+//! rejected if it cannot be written, or if it is the same file as an input, another output or a
+//! redirected standard stream. Paths are compared by the file that they refer to, so symbolic
+//! links, hard links and different spellings of a path do not hide a conflict.
 //!
 //! Invariant: a check never changes an existing file and leaves no file behind.
 
@@ -26,7 +27,8 @@ pub enum OutputKind {
     Recording,
     /// Text that is appended to a file or is written to a device or pipe.
     Appended,
-    /// A file whose writer creates the directory and reports its own errors, so only conflicts are checked.
+    /// A file whose writer creates the directory and reports its own errors, so only conflicts are
+    /// checked.
     Managed,
 }
 
@@ -56,20 +58,28 @@ pub struct CommandPaths {
 }
 
 impl CommandPaths {
-    /// Declares the inputs of a command that prints a report. Names that are not files, such as built-in scenarios, are ignored.
+    /// Declares the inputs of a command that prints a report. Names that are not files, such as
+    /// built-in scenarios, are ignored.
     #[must_use]
     pub fn reading(inputs: impl IntoIterator<Item = impl AsRef<Path>>) -> Self {
         let paths = Self::silently_reading(inputs);
         #[cfg(unix)]
-        let paths = paths.with_stream(io::stdout(), "standard output").with_stream(io::stderr(), "standard error");
+        let paths = paths
+            .with_stream(io::stdout(), "standard output")
+            .with_stream(io::stderr(), "standard error");
         paths
     }
 
     /// Like [`Self::reading`], for a command that prints nothing if it has an output file.
     #[must_use]
     pub fn silently_reading(inputs: impl IntoIterator<Item = impl AsRef<Path>>) -> Self {
-        let files = inputs.into_iter().filter(|path| path.as_ref().is_file()).filter_map(|path| FileId::from_path(path.as_ref()));
-        let paths = Self { owners: files.map(|file| (file, "an input of this command".to_owned())).collect() };
+        let files = inputs
+            .into_iter()
+            .filter(|path| path.as_ref().is_file())
+            .filter_map(|path| FileId::from_path(path.as_ref()));
+        let paths = Self {
+            owners: files.map(|file| (file, "an input of this command".to_owned())).collect(),
+        };
         #[cfg(unix)]
         let paths = paths.with_stream(io::stdin(), "standard input");
         paths
@@ -78,9 +88,12 @@ impl CommandPaths {
     /// Protects the file to which the shell has redirected a standard stream.
     #[cfg(unix)]
     fn with_stream(mut self, stream: impl std::os::fd::AsFd, name: &str) -> Self {
-        let metadata = stream.as_fd().try_clone_to_owned().and_then(|stream| File::from(stream).metadata());
+        let metadata =
+            stream.as_fd().try_clone_to_owned().and_then(|stream| File::from(stream).metadata());
         if let Some(file) = metadata.ok().filter(fs::Metadata::is_file) {
-            self.owners.entry(FileId::from_metadata(&file)).or_insert_with(|| format!("the {name} of this command"));
+            self.owners
+                .entry(FileId::from_metadata(&file))
+                .or_insert_with(|| format!("the {name} of this command"));
         }
         self
     }
@@ -95,30 +108,46 @@ impl CommandPaths {
         for path in outputs {
             let path = path.as_ref();
             self.check_unused(option, path)?;
-            check_writable(path, kind).map_err(|reason| PathError::Unwritable { path: path.to_owned(), why: reason })?;
-            self.owners.extend(FileId::from_path(path).map(|file| (file, format!("also written by {option}"))));
+            check_writable(path, kind)
+                .map_err(|reason| PathError::Unwritable { path: path.to_owned(), why: reason })?;
+            self.owners.extend(
+                FileId::from_path(path).map(|file| (file, format!("also written by {option}"))),
+            );
         }
         Ok(self)
     }
 
-    /// Checks that files can be written to a directory, which the command creates if necessary. The command must pass each file
-    /// to [`Self::check_unused`] once the file's name is known.
+    /// Checks that files can be written to a directory, which the command creates if necessary. The
+    /// command must pass each file to [`Self::check_unused`] once the file's name is known.
     pub fn writing_into(self, directory: Option<&Path>) -> Result<Self, PathError> {
         let Some(directory) = directory else { return Ok(self) };
-        let existing = directory.ancestors().find(|path| path.symlink_metadata().is_ok()).unwrap_or(Path::new("."));
-        check_directory(existing).map_err(|reason| PathError::Unwritable { path: directory.to_owned(), why: reason })?;
+        let existing = directory
+            .ancestors()
+            .find(|path| path.symlink_metadata().is_ok())
+            .unwrap_or(Path::new("."));
+        check_directory(existing)
+            .map_err(|reason| PathError::Unwritable { path: directory.to_owned(), why: reason })?;
         Ok(self)
     }
 
     /// Returns an error if `path` refers to one of the declared files or to a session file.
     pub fn check_unused(&self, option: &'static str, path: &Path) -> Result<(), PathError> {
         match FileId::from_path(path).and_then(|file| self.owners.get(&file)) {
-            Some(owner) => Err(PathError::Conflict { option, path: path.to_owned(), owner: owner.clone() }),
-            // Unlike other outputs, a session cannot be produced again from a seed.
-            None if is_session_file(path) && option == "--session" && keep_copy(path, "earlier session").is_ok() => Ok(()),
-            None if is_session_file(path) => {
-                Err(PathError::Conflict { option, path: path.to_owned(), owner: "a recorded session".to_owned() })
+            Some(owner) => {
+                Err(PathError::Conflict { option, path: path.to_owned(), owner: owner.clone() })
             }
+            // Unlike other outputs, a session cannot be produced again from a seed.
+            None if is_session_file(path)
+                && option == "--session"
+                && keep_copy(path, "earlier session").is_ok() =>
+            {
+                Ok(())
+            }
+            None if is_session_file(path) => Err(PathError::Conflict {
+                option,
+                path: path.to_owned(),
+                owner: "a recorded session".to_owned(),
+            }),
             None => Ok(()),
         }
     }
@@ -142,7 +171,8 @@ impl FileId {
     }
 }
 
-/// Like [`fs::canonicalize`], but also accepts a path that does not exist yet and a symbolic link to such a path.
+/// Like [`fs::canonicalize`], but also accepts a path that does not exist yet and a symbolic link
+/// to such a path.
 fn resolve_path(path: &Path) -> PathBuf {
     let mut path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
     for _ in 0..LINKS_MAX {
@@ -150,8 +180,13 @@ fn resolve_path(path: &Path) -> PathBuf {
         path.pop();
         path.push(target);
     }
-    let existing = path.ancestors().find_map(|start| Some((fs::canonicalize(start).ok()?, path.strip_prefix(start).ok()?)));
-    existing.map_or_else(|| path.clone(), |(start, rest)| start.components().chain(rest.components()).collect())
+    let existing = path
+        .ancestors()
+        .find_map(|start| Some((fs::canonicalize(start).ok()?, path.strip_prefix(start).ok()?)));
+    existing.map_or_else(
+        || path.clone(),
+        |(start, rest)| start.components().chain(rest.components()).collect(),
+    )
 }
 
 fn check_writable(path: &Path, kind: OutputKind) -> io::Result<()> {
@@ -159,12 +194,18 @@ fn check_writable(path: &Path, kind: OutputKind) -> io::Result<()> {
         return Ok(());
     }
     match fs::metadata(path) {
-        Ok(metadata) if metadata.is_dir() => return Err(io::Error::other("this path is a directory")),
-        Ok(metadata) if !metadata.is_file() && kind == OutputKind::Recording => return Err(io::Error::other("not a regular file")),
+        Ok(metadata) if metadata.is_dir() => {
+            return Err(io::Error::other("this path is a directory"));
+        }
+        Ok(metadata) if !metadata.is_file() && kind == OutputKind::Recording => {
+            return Err(io::Error::other("not a regular file"));
+        }
         // Opening a named pipe would block until another process reads from it.
         Ok(metadata) if !metadata.is_file() => return Ok(()),
         // Renaming a new file over the old one would succeed even though the old file is protected.
-        Ok(metadata) if metadata.permissions().readonly() => return Err(io::Error::other("the file is read-only")),
+        Ok(metadata) if metadata.permissions().readonly() => {
+            return Err(io::Error::other("the file is read-only"));
+        }
         Ok(_) if kind == OutputKind::Appended => return Ok(()),
         Ok(_) => drop(File::options().append(true).open(path)?),
         Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
@@ -179,15 +220,21 @@ fn check_writable(path: &Path, kind: OutputKind) -> io::Result<()> {
 /// Checks that a file can be created in a directory.
 fn check_directory(directory: &Path) -> io::Result<()> {
     if !directory.exists() {
-        return Err(io::Error::other(format!("the directory {} does not exist", directory.display())));
+        return Err(io::Error::other(format!(
+            "the directory {} does not exist",
+            directory.display()
+        )));
     }
     let probe = super::temp_path(&directory.join("probe"));
     File::create(&probe).map(drop).and_then(|()| fs::remove_file(&probe))
 }
 
-/// Copies a file to the first unused name of the form `NAME.1`, unless such a file already has the same contents.
-/// The note about the copy calls the file by its `description`.
-#[cfg_attr(target_family = "wasm", allow(unused_variables, reason = "a web page has no standard error for the note"))]
+/// Copies a file to the first unused name of the form `NAME.1`, unless such a file already has the
+/// same contents. The note about the copy calls the file by its `description`.
+#[cfg_attr(
+    target_family = "wasm",
+    allow(unused_variables, reason = "a web page has no standard error for the note")
+)]
 pub fn keep_copy(path: &Path, description: &str) -> io::Result<()> {
     let length = fs::metadata(path)?.len();
     for number in 1..u32::MAX {
@@ -202,7 +249,13 @@ pub fn keep_copy(path: &Path, description: &str) -> io::Result<()> {
                 ));
                 return Ok(());
             }
-            Ok(existing) if existing.is_file() && existing.len() == length && fs::read(&copy)? == fs::read(path)? => return Ok(()),
+            Ok(existing)
+                if existing.is_file()
+                    && existing.len() == length
+                    && fs::read(&copy)? == fs::read(path)? =>
+            {
+                return Ok(());
+            }
             Ok(_) => {}
         }
     }

@@ -1,5 +1,5 @@
-//! Prints one museum exhibit (a reproduced Kafka failure) in detail: its description, the result of each run, its fix and its
-//! sources.
+//! Prints one museum exhibit (a reproduced Kafka failure) in detail: its description, the result of
+//! each run, its fix and its sources.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +17,12 @@ use crate::source::kind_name;
 
 pub fn print(exhibit: &Exhibit) -> Result<(), Problem> {
     let scenario = &exhibit.scenario;
-    output::line(&format!("{} · {} · seed {:#x}", exhibit.name, kind_name(scenario.kind), scenario.seed))?;
+    output::line(&format!(
+        "{} · {} · seed {:#x}",
+        exhibit.name,
+        kind_name(scenario.kind),
+        scenario.seed
+    ))?;
     output::line("")?;
     for line in wrapped(&scenario.story, WIDTH) {
         output::line(&line)?;
@@ -31,7 +36,10 @@ pub fn print(exhibit: &Exhibit) -> Result<(), Problem> {
     print_seed_results(exhibit)?;
     for run in &exhibit.shown {
         for difference in run.differences() {
-            let variant = run.rule.as_ref().map_or("original".to_owned(), |alternative| format!("with {alternative}"));
+            let variant = run
+                .rule
+                .as_ref()
+                .map_or("original".to_owned(), |alternative| format!("with {alternative}"));
             output::line(&format!("  ✗ {variant}: {difference}"))?;
         }
     }
@@ -57,7 +65,8 @@ pub fn print(exhibit: &Exhibit) -> Result<(), Problem> {
 
 /// Prints the results across many seeds, if `--seeds` was given.
 fn print_seed_results(exhibit: &Exhibit) -> Result<(), Problem> {
-    let rows: Vec<_> = exhibit.shown.iter().filter_map(|run| Some((title(run), run.seed_summary()?))).collect();
+    let rows: Vec<_> =
+        exhibit.shown.iter().filter_map(|run| Some((title(run), run.seed_summary()?))).collect();
     if rows.is_empty() {
         return Ok(());
     }
@@ -70,22 +79,25 @@ fn title(run: &ExhibitRun) -> String {
     run.rule.clone().unwrap_or_else(|| "original".to_owned())
 }
 
-/// Returns a table with one column for each run. The table has one row for each violated check and for each counter that has an
-/// expected value.
+/// Returns a table with one column for each run. The table has one row for each violated check and
+/// for each counter that has an expected value.
 fn side_by_side(exhibit: &Exhibit) -> String {
-    let violated: BTreeSet<&str> = exhibit.shown.iter().flat_map(|run| run.violated()).map(|check| check.name).collect();
+    let violated: BTreeSet<&str> =
+        exhibit.shown.iter().flat_map(|run| run.violated()).map(|check| check.name).collect();
     let rows = exhibit.shown.first().map(|run| run.outcome.checks.as_slice()).unwrap_or_default();
     let mut columns: Vec<Vec<String>> = vec![vec![String::new()]];
     columns.extend(exhibit.shown.iter().map(|run| vec![title(run)]));
     for row in rows.iter().filter(|row| violated.contains(row.name)) {
-        let cells = std::iter::once(row.name.to_owned()).chain(exhibit.shown.iter().map(|run| cell(run, row.name)));
+        let cells = std::iter::once(row.name.to_owned())
+            .chain(exhibit.shown.iter().map(|run| cell(run, row.name)));
         for (column, cell) in columns.iter_mut().zip(cells) {
             column.push(cell);
         }
     }
     let expected = exhibit.scenario.expect.counts.iter().map(|spec| spec.count.as_str());
     for name in expected {
-        let count_for = |run: &ExhibitRun| run.outcome.counts.by_name(name).unwrap_or(0).to_string();
+        let count_for =
+            |run: &ExhibitRun| run.outcome.counts.by_name(name).unwrap_or(0).to_string();
         let cells = std::iter::once(name.to_owned()).chain(exhibit.shown.iter().map(count_for));
         for (column, cell) in columns.iter_mut().zip(cells) {
             column.push(cell);
@@ -93,7 +105,9 @@ fn side_by_side(exhibit: &Exhibit) -> String {
     }
     if violated.is_empty() && exhibit.scenario.expect.counts.is_empty() {
         let results = exhibit.shown.iter().map(ExhibitRun::result);
-        for (column, cell) in columns.iter_mut().zip(std::iter::once("all checks".to_owned()).chain(results)) {
+        for (column, cell) in
+            columns.iter_mut().zip(std::iter::once("all checks".to_owned()).chain(results))
+        {
             column.push(cell);
         }
     }
@@ -101,7 +115,9 @@ fn side_by_side(exhibit: &Exhibit) -> String {
 }
 
 fn cell(run: &ExhibitRun, name: &str) -> String {
-    let Some(check) = run.outcome.checks.iter().find(|check| check.name == name) else { return String::new() };
+    let Some(check) = run.outcome.checks.iter().find(|check| check.name == name) else {
+        return String::new();
+    };
     if check.status == Status::Violated {
         format!("✗ violated{}", run.violation_location(check))
     } else {
@@ -111,14 +127,17 @@ fn cell(run: &ExhibitRun, name: &str) -> String {
 
 /// Formats the columns as an aligned table.
 fn table(columns: &[Vec<String>]) -> String {
-    let widths: Vec<usize> =
-        columns.iter().map(|column| column.iter().map(|cell| cell.chars().count()).max().unwrap_or(0)).collect();
+    let widths: Vec<usize> = columns
+        .iter()
+        .map(|column| column.iter().map(|cell| cell.chars().count()).max().unwrap_or(0))
+        .collect();
     let rows = columns.first().map_or(0, Vec::len);
     let mut text = String::new();
     for row in 0..rows {
         let mut line = String::new();
         for (column, width) in columns.iter().zip(&widths) {
-            line += &format!("  {:<width$}", column.get(row).map(String::as_str).unwrap_or_default());
+            line +=
+                &format!("  {:<width$}", column.get(row).map(String::as_str).unwrap_or_default());
         }
         text += line.trim_end();
         text.push('\n');
@@ -130,7 +149,9 @@ fn table(columns: &[Vec<String>]) -> String {
 fn print_loss(exhibit: &Exhibit) -> Result<(), Problem> {
     let Some(run) = exhibit.shown.first() else { return Ok(()) };
     let expected = &exhibit.scenario.expect.violated;
-    let Some(check) = run.violated().into_iter().find(|check| expected.iter().any(|name| name == check.name)) else {
+    let Some(check) =
+        run.violated().into_iter().find(|check| expected.iter().any(|name| name == check.name))
+    else {
         return Ok(());
     };
     output::line("\nThe original failure")?;
@@ -150,10 +171,22 @@ fn print_loss(exhibit: &Exhibit) -> Result<(), Problem> {
 
 fn commands(exhibit: &Exhibit) -> Vec<String> {
     let name = exhibit.name;
-    let mut commands = vec![format!("tribunal watch {name}"), format!("tribunal run {name} --rules")];
-    let changed =
-        |scenario: &Scenario| scenario.settings.iter().map(|(key, value)| format!(" --set {key}={value}")).collect::<String>();
-    commands.extend(exhibit.shown.iter().skip(1).map(|run| format!("tribunal watch {name}{}", changed(&run.scenario))));
+    let mut commands =
+        vec![format!("tribunal watch {name}"), format!("tribunal run {name} --rules")];
+    let changed = |scenario: &Scenario| {
+        scenario
+            .settings
+            .iter()
+            .map(|(key, value)| format!(" --set {key}={value}"))
+            .collect::<String>()
+    };
+    commands.extend(
+        exhibit
+            .shown
+            .iter()
+            .skip(1)
+            .map(|run| format!("tribunal watch {name}{}", changed(&run.scenario))),
+    );
     commands.push(format!("tribunal museum {name} --seeds 0..100"));
     commands
 }

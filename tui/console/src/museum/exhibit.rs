@@ -1,4 +1,5 @@
-//! Runs one museum exhibit (a reproduced Kafka failure) and compares each run with the expectations in the scenario file.
+//! Runs one museum exhibit (a reproduced Kafka failure) and compares each run with the expectations
+//! in the scenario file.
 
 use std::ops::{ControlFlow, Range};
 
@@ -38,8 +39,8 @@ pub struct ExhibitRun {
 
 /// The results of one scenario across many seeds.
 pub struct SeedResults {
-    /// The number of seeds with which a fault did not fire or a required check was not exercised. Such a seed neither passes nor
-    /// contradicts the exhibit.
+    /// The number of seeds with which a fault did not fire or a required check was not exercised.
+    /// Such a seed neither passes nor contradicts the exhibit.
     untested: u64,
     pub seeds: u64,
     /// The number of seeds that met the expectations.
@@ -49,12 +50,21 @@ pub struct SeedResults {
 }
 
 impl Exhibit {
-    /// Runs the original scenario and each of its alternatives. If `seeds` is given, each run is also repeated with those seeds.
-    pub fn run(name: &'static str, text: &'static str, seeds: Option<&Range<u64>>) -> Result<Self, Problem> {
+    /// Runs the original scenario and each of its alternatives. If `seeds` is given, each run is
+    /// also repeated with those seeds.
+    pub fn run(
+        name: &'static str,
+        text: &'static str,
+        seeds: Option<&Range<u64>>,
+    ) -> Result<Self, Problem> {
         let scenario = Scenario::read(text, &format!("{name}.toml"))?;
         let mut runs = vec![ExhibitRun::run(None, scenario.clone(), seeds)?];
         for alternative in &scenario.rules {
-            runs.push(ExhibitRun::run(Some(alternative.name.clone()), scenario.with_settings(&alternative.set)?, seeds)?);
+            runs.push(ExhibitRun::run(
+                Some(alternative.name.clone()),
+                scenario.with_settings(&alternative.set)?,
+                seeds,
+            )?);
         }
         Ok(Self { name, scenario, shown: runs })
     }
@@ -72,7 +82,11 @@ impl Exhibit {
 }
 
 impl ExhibitRun {
-    fn run(alternative: Option<String>, scenario: Scenario, seeds: Option<&Range<u64>>) -> Result<Self, Problem> {
+    fn run(
+        alternative: Option<String>,
+        scenario: Scenario,
+        seeds: Option<&Range<u64>>,
+    ) -> Result<Self, Problem> {
         let outcome = Trial::new(&scenario).run(scenario.seed);
         let seed_results = seeds.map(|seeds| SeedResults::run(&scenario, seeds)).transpose()?;
         Ok(Self { rule: alternative, scenario, outcome, many: seed_results })
@@ -86,17 +100,22 @@ impl ExhibitRun {
     /// Returns the result in one line, starting with the violation that the scenario expects.
     pub fn result(&self) -> String {
         let violated = self.violated();
-        let expected = self.expectation().map(|expectation| expectation.violated.as_slice()).unwrap_or_default();
+        let expected = self
+            .expectation()
+            .map(|expectation| expectation.violated.as_slice())
+            .unwrap_or_default();
         let counts = self.format_counts();
-        let mut text = match violated.iter().find(|check| expected.iter().any(|name| name == check.name)) {
-            Some(check) => {
-                let others = violated.len() - 1;
-                let more = if others == 0 { String::new() } else { format!(" and {others} more") };
-                format!("violated: {}{}{more}", check.name, self.violation_location(check))
-            }
-            None if !counts.is_empty() => counts,
-            None => self.alternative_result(&violated),
-        };
+        let mut text =
+            match violated.iter().find(|check| expected.iter().any(|name| name == check.name)) {
+                Some(check) => {
+                    let others = violated.len() - 1;
+                    let more =
+                        if others == 0 { String::new() } else { format!(" and {others} more") };
+                    format!("violated: {}{}{more}", check.name, self.violation_location(check))
+                }
+                None if !counts.is_empty() => counts,
+                None => self.alternative_result(&violated),
+            };
         if let Some(seed_results) = self.seed_summary() {
             text += &format!(" · {seed_results}");
         }
@@ -112,25 +131,33 @@ impl ExhibitRun {
             } else {
                 String::new()
             };
-            format!("{description} with {} of {}{untested}", seed_results.met, counted(seed_results.seeds, "seed"))
+            format!(
+                "{description} with {} of {}{untested}",
+                seed_results.met,
+                counted(seed_results.seeds, "seed")
+            )
         })
     }
 
     /// Formats the counters that have an expected value in the scenario.
     pub fn format_counts(&self) -> String {
-        let expected = self.expectation().map(|expectation| expectation.counts.as_slice()).unwrap_or_default();
-        let count = |spec: &CountSpec| format!("{} {}", spec.count, self.outcome.counts.by_name(&spec.count).unwrap_or(0));
+        let expected =
+            self.expectation().map(|expectation| expectation.counts.as_slice()).unwrap_or_default();
+        let count = |spec: &CountSpec| {
+            format!("{} {}", spec.count, self.outcome.counts.by_name(&spec.count).unwrap_or(0))
+        };
         expected.iter().map(count).collect::<Vec<_>>().join(", ")
     }
 
-    /// Describes the result of running with an alternative's settings. These settings may prevent only some violations, so other
-    /// checks can still fail.
+    /// Describes the result of running with an alternative's settings. These settings may prevent
+    /// only some violations, so other checks can still fail.
     fn alternative_result(&self, violated: &[&CheckResult]) -> String {
         if violated.is_empty() {
             return "passed".to_owned();
         }
         let names: Vec<_> = violated.iter().map(|check| check.name).collect();
-        let passing_checks = self.expectation().map(|expectation| expectation.holds.join(", ")).unwrap_or_default();
+        let passing_checks =
+            self.expectation().map(|expectation| expectation.holds.join(", ")).unwrap_or_default();
         if passing_checks.is_empty() {
             format!("violated: {}", names.join(", "))
         } else {
@@ -141,17 +168,29 @@ impl ExhibitRun {
     /// Describes where a check was first violated, for example ` at step 1432 (4.213s)`.
     pub fn violation_location(&self, check: &CheckResult) -> String {
         let Some(step) = check.step else { return String::new() };
-        let at = self.outcome.trace.as_ref().and_then(|trace| trace.event(step)).map(|event| event.at);
+        let at =
+            self.outcome.trace.as_ref().and_then(|trace| trace.event(step)).map(|event| event.at);
         at.map_or_else(String::new, |at| format!(" at step {} ({at})", step.0))
     }
 
-    /// Returns the ways in which the run differs from the scenario's expectations. With `--seeds`, an alternative must pass with
-    /// every seed. The original failure does not have to occur with every seed, because random latencies may prevent it.
+    /// Returns the ways in which the run differs from the scenario's expectations. With `--seeds`,
+    /// an alternative must pass with every seed. The original failure does not have to occur with
+    /// every seed, because random latencies may prevent it.
     pub fn differences(&self) -> Vec<String> {
         let mut mismatches = differences(&self.outcome);
-        let missed = self.outcome.summary.faults.iter().filter(|fault| !fault.is_random && fault.effect.was_missed);
-        mismatches.extend(missed.map(|fault| format!("the target of this fault matched no process: {}", fault.text)));
-        if let Some(SeedResults { first_unmet: Some((seed, description)), .. }) = self.many.as_ref().filter(|_| self.rule.is_some())
+        let missed = self
+            .outcome
+            .summary
+            .faults
+            .iter()
+            .filter(|fault| !fault.is_random && fault.effect.was_missed);
+        mismatches.extend(
+            missed.map(|fault| {
+                format!("the target of this fault matched no process: {}", fault.text)
+            }),
+        );
+        if let Some(SeedResults { first_unmet: Some((seed, description)), .. }) =
+            self.many.as_ref().filter(|_| self.rule.is_some())
         {
             mismatches.push(format!("{description}; first failing run: {}", self.command(*seed)));
         }
@@ -160,14 +199,22 @@ impl ExhibitRun {
 
     /// Returns the command that reproduces the run with `seed`.
     fn command(&self, seed: u64) -> String {
-        let mut text = format!("tribunal run {} --seed {seed:#x} --randomness seeded", self.scenario.name);
+        let mut text =
+            format!("tribunal run {} --seed {seed:#x} --randomness seeded", self.scenario.name);
         for (key, value) in &self.scenario.settings {
             text += &format!(" --set {key}={value}");
         }
         let Ok(scenario) = self.scenario.with_randomness(Randomness::Seeded) else { return text };
         let (outcome, digest) = Trial::new(&scenario).keep_trace(false).run_with_digest(seed);
-        let failed = outcome.verdict.failures.iter().find(|failure| !failure.depends_on_seed).map(|failure| failure.check);
-        Fingerprint::new(scenario_digest(&scenario), seed, digest).with_check(failed).append_to(&text)
+        let failed = outcome
+            .verdict
+            .failures
+            .iter()
+            .find(|failure| !failure.depends_on_seed)
+            .map(|failure| failure.check);
+        Fingerprint::new(scenario_digest(&scenario), seed, digest)
+            .with_check(failed)
+            .append_to(&text)
     }
 
     fn expectation(&self) -> Option<&Expectation> {
@@ -178,15 +225,28 @@ impl ExhibitRun {
         let violated: Vec<_> = self
             .violated()
             .iter()
-            .map(|check| json!({ "check": check.name, "step": check.step.map(|step| step.0), "detail": check.detail }))
+            .map(|check| {
+                json!({
+                    "check": check.name,
+                    "step": check.step.map(|step| step.0),
+                    "detail": check.detail
+                })
+            })
             .collect();
         let seed_results = self.many.as_ref().map(|seed_results| {
             let first = seed_results.first_unmet.as_ref().map(|(seed, _)| seed);
-            json!({ "seeds": seed_results.seeds, "met": seed_results.met, "untested": seed_results.untested, "first_unmet": first })
+            json!({
+                "seeds": seed_results.seeds,
+                "met": seed_results.met,
+                "untested": seed_results.untested,
+                "first_unmet": first
+            })
         });
         json!({
             "rule": self.rule,
-            "settings": self.scenario.settings.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>(),
+            "settings": self.scenario.settings.iter()
+                .map(|(key, value)| format!("{key}={value}"))
+                .collect::<Vec<_>>(),
             "seed": self.outcome.seed,
             "hash": format!("{:016x}", self.outcome.hash),
             "met": self.outcome.met,
@@ -205,10 +265,10 @@ impl SeedResults {
             let outcome = Trial::new(&scenario).keep_trace(false).run(seed);
             // A trigger can depend on a random choice, such as which controller is elected first.
             let failures = &outcome.verdict.failures;
-            let is_untested = failures
-                .iter()
-                .any(|failure| failure.allowance() == Some(Allowance::Unused) || failure.kind == FailureKind::NothingTested)
-                && !failures.iter().any(FailureReason::is_violated_check);
+            let is_untested = failures.iter().any(|failure| {
+                failure.allowance() == Some(Allowance::Unused)
+                    || failure.kind == FailureKind::NothingTested
+            }) && !failures.iter().any(FailureReason::is_violated_check);
             (is_untested, (outcome.met != Some(true)).then(|| differences(&outcome).join("; ")))
         };
         let mut seed_results = Self { seeds: 0, met: 0, untested: 0, first_unmet: None };
@@ -217,7 +277,9 @@ impl SeedResults {
             match mismatch {
                 _ if is_untested => seed_results.untested += 1,
                 None => seed_results.met += 1,
-                Some(description) if seed_results.first_unmet.as_ref().is_none_or(|(first, _)| seed < *first) => {
+                Some(description)
+                    if seed_results.first_unmet.as_ref().is_none_or(|(first, _)| seed < *first) =>
+                {
                     seed_results.first_unmet = Some((seed, description));
                 }
                 Some(_) => {}

@@ -1,4 +1,5 @@
-//! Prints the incidents of a run. The symptom of each incident appears before its experiments start.
+//! Prints the incidents of a run. The symptom of each incident appears before its experiments
+//! start.
 
 use tribunal_core::check::loss::without_setting;
 use tribunal_core::event::counted;
@@ -30,13 +31,16 @@ impl DiagnosisReport<'_> {
         let incidents = &self.diagnosis.incidents;
         if incidents.is_empty() {
             return output::line(
-                "No incident of a known kind was found. Use `tribunal run` for the checks, or --step to explain one event.",
+                "No incident of a known kind was found. Use `tribunal run` for the checks, or \
+                 --step to explain one event.",
             );
         }
         let (mut experiments, limit) = (None, if lists_all { usize::MAX } else { EXPLAINED_MAX });
         let mut seen = std::collections::BTreeSet::new();
-        let is_new =
-            |incident: &&Incident| seen.insert((incident.kind, incident.subject.clone(), incident.cause().to_owned())) || lists_all;
+        let is_new = |incident: &&Incident| {
+            seen.insert((incident.kind, incident.subject.clone(), incident.cause().to_owned()))
+                || lists_all
+        };
         let listed: Vec<&Incident> = incidents.iter().filter(is_new).take(limit).collect();
         for (index, &incident) in listed.iter().enumerate() {
             if index > 0 {
@@ -47,14 +51,22 @@ impl DiagnosisReport<'_> {
         self.print_rest(listed.len(), if lists_all { "" } else { " (--all prints more)" })
     }
 
-    /// Prints the worst incident with its experiments, and the causes of the next few. Returns whether a fix was found to work.
+    /// Prints the worst incident with its experiments, and the causes of the next few. Returns
+    /// whether a fix was found to work.
     pub fn print_summary(&self, shows_steps: bool) -> Result<bool, Problem> {
-        let Some((worst, others)) = self.diagnosis.incidents.split_first() else { return Ok(false) };
+        let Some((worst, others)) = self.diagnosis.incidents.split_first() else {
+            return Ok(false);
+        };
         output::line("")?;
-        let has_fix = self.print_tested(worst.clone(), &mut None, shows_steps)?.fix.is_some_and(|fix| fix.seeds > 0);
+        let has_fix = self
+            .print_tested(worst.clone(), &mut None, shows_steps)?
+            .fix
+            .is_some_and(|fix| fix.seeds > 0);
         let mut causes = vec![worst.cause()];
         for incident in others.iter().filter(|incident| incident.mechanism.is_some()) {
-            if causes.len() <= SUMMARIZED_MAX && !causes.iter().any(|cause| cause.contains(incident.cause())) {
+            if causes.len() <= SUMMARIZED_MAX
+                && !causes.iter().any(|cause| cause.contains(incident.cause()))
+            {
                 causes.push(incident.cause());
                 output::line("")?;
                 Printer::stdout().row(Color::Warning, "", &incident.symptom)?;
@@ -67,7 +79,8 @@ impl DiagnosisReport<'_> {
     fn print_rest(&self, printed: usize, hint: &str) -> Result<(), Problem> {
         match self.diagnosis.incidents.len().saturating_sub(printed) + self.diagnosis.omitted {
             0 => Ok(()),
-            rest => Printer::stdout().text(Color::Faint, &format!("… {}{hint}", counted(rest, "more incident"))),
+            rest => Printer::stdout()
+                .text(Color::Faint, &format!("… {}{hint}", counted(rest, "more incident"))),
         }
     }
 
@@ -86,7 +99,9 @@ impl DiagnosisReport<'_> {
         if is_final {
             print_cause(&incident)?;
         }
-        experiments.get_or_insert_with(|| Experiments::new(self.scenario, self.diagnosis, self.budget)).test(&mut incident);
+        experiments
+            .get_or_insert_with(|| Experiments::new(self.scenario, self.diagnosis, self.budget))
+            .test(&mut incident);
         if !is_final {
             print_cause(&incident)?;
         }
@@ -100,7 +115,9 @@ impl DiagnosisReport<'_> {
             if let Some((command, fix)) = self.command.zip(fix) {
                 Printer::command(
                     INDENT,
-                    &fix.settings.iter().fold(command.to_owned(), |command, setting| with_setting(&command, setting)),
+                    &fix.settings.iter().fold(command.to_owned(), |command, setting| {
+                        with_setting(&command, setting)
+                    }),
                 )?;
             }
         }
@@ -110,11 +127,15 @@ impl DiagnosisReport<'_> {
 
 fn with_setting(command: &str, setting: &str) -> String {
     let key = setting.split_once('=').map_or(setting, |(key, _)| key);
-    let is_plain = setting.chars().all(|character| character.is_ascii_alphanumeric() || "=.,-_".contains(character));
+    let is_plain = setting
+        .chars()
+        .all(|character| character.is_ascii_alphanumeric() || "=.,-_".contains(character));
     let quoted = shlex::try_quote(setting).ok().filter(|_| !is_plain).unwrap_or(setting.into());
     format!("{} --set {quoted}", without_setting(command, key))
 }
 
 fn print_rows(rows: impl IntoIterator<Item = (&'static str, String)>) -> Result<(), Problem> {
-    rows.into_iter().try_for_each(|(label, text)| Printer::stdout().row(Color::Plain, &format!("  {label:<9}"), &text))
+    rows.into_iter().try_for_each(|(label, text)| {
+        Printer::stdout().row(Color::Plain, &format!("  {label:<9}"), &text)
+    })
 }

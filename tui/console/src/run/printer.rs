@@ -1,4 +1,5 @@
-//! Prints lines with color and word wrap on a terminal, or as plain text if the output is a pipe or a file.
+//! Prints lines with color and word wrap on a terminal, or as plain text if the output is a pipe or
+//! a file.
 
 use std::io::{IsTerminal as _, Write as _};
 
@@ -60,7 +61,14 @@ impl Printer {
     /// Prints `text` after `prefix`. Wrapped lines are aligned with the start of `text`.
     pub fn row(&self, color: Color, prefix: &str, text: &str) -> Result<(), Problem> {
         let prefix = output::escape_line(prefix);
-        write(color, &wrap(&format!("{prefix}{}", output::escape_line(text)), self.width, prefix.chars().count()))
+        write(
+            color,
+            &wrap(
+                &format!("{prefix}{}", output::escape_line(text)),
+                self.width,
+                prefix.chars().count(),
+            ),
+        )
     }
 
     /// Prints a command without wrapping it, so that the user can copy it as one line.
@@ -78,7 +86,8 @@ fn write(color: Color, rows: &[String]) -> Result<(), Problem> {
     }))
 }
 
-/// Breaks a line between words. A word that is longer than the width is left for the terminal to break.
+/// Breaks a line between words. A word that is longer than the width is left for the terminal to
+/// break.
 fn wrap(line: &str, width: Option<usize>, indent: usize) -> Vec<String> {
     let Some(width) = width else { return vec![line.trim_end().to_owned()] };
     let mut rows = vec![String::new()];
@@ -103,7 +112,10 @@ mod tests {
         let line = "  Cause  With acks=1, the leader responds before any follower has the record.";
         assert_eq!(
             wrap(line, Some(50), 9),
-            ["  Cause  With acks=1, the leader responds before", "         any follower has the record."]
+            [
+                "  Cause  With acks=1, the leader responds before",
+                "         any follower has the record."
+            ]
         );
         assert_eq!(wrap(line, None, 9), [line]);
     }

@@ -1,4 +1,5 @@
-//! Measures the effect of inter-region latency: how long writes take, and which regions consumers fetch from.
+//! Measures the effect of inter-region latency: how long writes take, and which regions consumers
+//! fetch from.
 
 use std::collections::BTreeMap;
 
@@ -33,10 +34,16 @@ struct Reads<'s> {
 }
 
 impl<'s> RegionLatencies<'s> {
-    /// Measures the write and read latencies in `trace`. Returns `None` if there is no trace or the scenario has no regions.
+    /// Measures the write and read latencies in `trace`. Returns `None` if there is no trace or the
+    /// scenario has no regions.
     pub fn from_trace(geography: &'s Geography, trace: Option<&Trace>) -> Option<Self> {
         let trace = trace.filter(|_| !geography.regions.is_empty())?;
-        let mut latencies = Self { geography, names: trace.names(), writes: BTreeMap::new(), reads: BTreeMap::new() };
+        let mut latencies = Self {
+            geography,
+            names: trace.names(),
+            writes: BTreeMap::new(),
+            reads: BTreeMap::new(),
+        };
         latencies.measure(&trace.events);
         Some(latencies)
     }
@@ -50,28 +57,43 @@ impl<'s> RegionLatencies<'s> {
                     open.insert((event.process, *send), event.at);
                     sent.insert(record.digest, event.at);
                 }
-                // With acks=0, the broker sends no response, so network latency does not delay the producer.
-                Fact::Client(ClientFact::SendAcknowledged { send, acks, by: Some(leader), .. }) => {
+                // With acks=0, the broker sends no response, so network latency does not delay the
+                // producer.
+                Fact::Client(ClientFact::SendAcknowledged {
+                    send, acks, by: Some(leader), ..
+                }) => {
                     let Some(started) = open.remove(&(event.process, *send)) else { continue };
                     let key = (event.process, self.region_of(ProcessId::Broker(*leader)));
-                    self.writes.entry(key).or_insert(Writes { acks: *acks, times: Vec::new() }).times.push(event.at.since(started));
+                    self.writes
+                        .entry(key)
+                        .or_insert(Writes { acks: *acks, times: Vec::new() })
+                        .times
+                        .push(event.at.since(started));
                 }
-                Fact::Network(NetworkFact::MessageSent { to: to @ ProcessId::Client(_), message })
-                    if message.api == ApiKey::Fetch && message.batches > 0 =>
-                {
+                Fact::Network(NetworkFact::MessageSent {
+                    to: to @ ProcessId::Client(_),
+                    message,
+                }) if message.api == ApiKey::Fetch && message.batches > 0 => {
                     let region = self.region_of(event.process);
-                    *self.reads.entry(*to).or_default().batches.entry(region).or_default() += u64::from(message.batches);
+                    *self.reads.entry(*to).or_default().batches.entry(region).or_default() +=
+                        u64::from(message.batches);
                 }
                 Fact::Client(ClientFact::PollReturned { poll }) => {
-                    let ages = poll.records.iter().filter_map(|record| Some(event.at.since(*sent.get(&record.digest)?)));
+                    let ages = poll
+                        .records
+                        .iter()
+                        .filter_map(|record| Some(event.at.since(*sent.get(&record.digest)?)));
                     self.reads.entry(event.process).or_default().ages.extend(ages);
                 }
                 _ => {}
             }
         }
         self.reads.retain(|_, reads| !reads.ages.is_empty());
-        let all =
-            self.writes.values_mut().map(|writes| &mut writes.times).chain(self.reads.values_mut().map(|reads| &mut reads.ages));
+        let all = self
+            .writes
+            .values_mut()
+            .map(|writes| &mut writes.times)
+            .chain(self.reads.values_mut().map(|reads| &mut reads.ages));
         all.for_each(|times| times.sort());
     }
 
@@ -85,21 +107,36 @@ impl<'s> RegionLatencies<'s> {
 
     /// Returns a table with one line for each region.
     pub fn regions_text(&self) -> String {
-        let width = self.geography.regions.iter().map(|region| region.name.len()).max().unwrap_or(0);
+        let width =
+            self.geography.regions.iter().map(|region| region.name.len()).max().unwrap_or(0);
         let rows = self.geography.regions.iter().map(|region| {
-            let distances = region.distances.iter().map(|(other, distance)| format!(" · {} to {other}", millis(*distance)));
-            format!("\n  {:<width$}  {}{}", region.name, self.servers(region).join(" "), distances.collect::<String>())
+            let distances = region
+                .distances
+                .iter()
+                .map(|(other, distance)| format!(" · {} to {other}", millis(*distance)));
+            format!(
+                "\n  {:<width$}  {}{}",
+                region.name,
+                self.servers(region).join(" "),
+                distances.collect::<String>()
+            )
         });
         format!("Regions and round-trip times{}", rows.collect::<String>())
     }
 
-    /// Returns one line for each combination of producer and leader region, and one line for each consumer. Returns an empty string
-    /// if nothing was written or read.
+    /// Returns one line for each combination of producer and leader region, and one line for each
+    /// consumer. Returns an empty string if nothing was written or read.
     pub fn latencies_text(&self) -> String {
-        let client = |process: &ProcessId| format!("{} in {}", self.names.process(*process), self.region_of(*process));
+        let client = |process: &ProcessId| {
+            format!("{} in {}", self.names.process(*process), self.region_of(*process))
+        };
         let writes = self.writes.iter().map(|((producer, leader), Writes { acks, times })| {
-            let (time, acks, number) = (millis(median(times)), acks.text(), counted(times.len(), "record"));
-            format!("\n  {} writes in {time} with {acks} to a leader in {leader} ({number})", client(producer))
+            let (time, acks, number) =
+                (millis(median(times)), acks.text(), counted(times.len(), "record"));
+            format!(
+                "\n  {} writes in {time} with {acks} to a leader in {leader} ({number})",
+                client(producer)
+            )
         });
         let reads = self.reads.iter().map(|(consumer, Reads { batches, ages })| {
             let total: u64 = batches.values().sum();
@@ -108,17 +145,27 @@ impl<'s> RegionLatencies<'s> {
                 _ => format!("{region} ({}%)", (part * 100 + total / 2) / total),
             };
             let from = batches.iter().map(share).collect::<Vec<_>>().join(" and ");
-            format!("\n  {} reads from {from} with an end-to-end latency of {}", client(consumer), millis(median(ages)))
+            format!(
+                "\n  {} reads from {from} with an end-to-end latency of {}",
+                client(consumer),
+                millis(median(ages))
+            )
         });
         let rows: String = writes.chain(reads).collect();
         if rows.is_empty() { rows } else { format!("Median latencies{rows}") }
     }
 
-    /// Returns the regions and the measured latencies as JSON. Other programs depend on the JSON keys.
+    /// Returns the regions and the measured latencies as JSON. Other programs depend on the JSON
+    /// keys.
     pub fn json(&self) -> Value {
         let regions = self.geography.regions.iter().map(|region| {
-            let distances: BTreeMap<&String, u64> = region.distances.iter().map(|(other, distance)| (other, distance.0)).collect();
-            json!({ "name": region.name, "machines": self.servers(region), "distances_us": distances })
+            let distances: BTreeMap<&String, u64> =
+                region.distances.iter().map(|(other, distance)| (other, distance.0)).collect();
+            json!({
+                "name": region.name,
+                "machines": self.servers(region),
+                "distances_us": distances
+            })
         });
         let writes = self.writes.iter().map(|((producer, leader), Writes { times, .. })| {
             json!({
@@ -139,7 +186,11 @@ impl<'s> RegionLatencies<'s> {
                 "median_age_us": median(ages).0,
             })
         });
-        json!({ "regions": regions.collect::<Value>(), "writes": writes.collect::<Value>(), "reads": reads.collect::<Value>() })
+        json!({
+            "regions": regions.collect::<Value>(),
+            "writes": writes.collect::<Value>(),
+            "reads": reads.collect::<Value>()
+        })
     }
 }
 
@@ -149,7 +200,11 @@ fn median(sorted: &[Duration]) -> Duration {
 
 /// Formats a duration in milliseconds, such as `71 ms` or `0.4 ms`.
 fn millis(Duration(us): Duration) -> String {
-    if us < 9_950 { format!("{}.{} ms", (us + 50) / 1_000, (us + 50) / 100 % 10) } else { format!("{} ms", (us + 500) / 1_000) }
+    if us < 9_950 {
+        format!("{}.{} ms", (us + 50) / 1_000, (us + 50) / 100 % 10)
+    } else {
+        format!("{} ms", (us + 500) / 1_000)
+    }
 }
 
 // These former names remain available for existing programs.

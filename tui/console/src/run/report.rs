@@ -37,7 +37,8 @@ pub struct RunReport<'a> {
 impl RunReport<'_> {
     /// Prints the problems that the rest of the report or the exit status would not make obvious.
     pub fn print_problems(&self) -> Result<(), Problem> {
-        verdict::leading_problems(&self.outcome.verdict).try_for_each(|problem| self.printer.row(Color::Bad, "Problem: ", &problem))
+        verdict::leading_problems(&self.outcome.verdict)
+            .try_for_each(|problem| self.printer.row(Color::Bad, "Problem: ", &problem))
     }
 
     /// Prints the default report without any experiment.
@@ -51,21 +52,46 @@ impl RunReport<'_> {
     }
 
     /// Prints the default report, which is the same on a terminal and in a pipe.
-    pub fn print_short_with_budget(&self, trace: &Trace, lists_checks: bool, budget: u64) -> Result<(), Problem> {
+    pub fn print_short_with_budget(
+        &self,
+        trace: &Trace,
+        lists_checks: bool,
+        budget: u64,
+    ) -> Result<(), Problem> {
         self.print_heading(embedded(&self.scenario.name).is_none())?;
         let diagnosis = Diagnosis::from_outcome(self.scenario, self.outcome);
-        let loss = diagnosis.incidents.first().filter(|worst| worst.kind == IncidentKind::Lost && !worst.timeline.is_empty());
+        let loss = diagnosis
+            .incidents
+            .first()
+            .filter(|worst| worst.kind == IncidentKind::Lost && !worst.timeline.is_empty());
         match loss {
             Some(loss) => self.print_timeline(&loss.timeline)?,
-            None => self.print_timeline(&timeline::for_run(&trace.events, &trace.names(), &self.violation_steps()))?,
+            None => self.print_timeline(&timeline::for_run(
+                &trace.events,
+                &trace.names(),
+                &self.violation_steps(),
+            ))?,
         }
-        let has_fix = DiagnosisReport { scenario: self.scenario, diagnosis: &diagnosis, budget, command: Some(&self.command) }
-            .print_summary(loss.is_none())?;
+        let has_fix = DiagnosisReport {
+            scenario: self.scenario,
+            diagnosis: &diagnosis,
+            budget,
+            command: Some(&self.command),
+        }
+        .print_summary(loss.is_none())?;
 
         if let Some(check) = self.violated().next().filter(|_| loss.is_none()) {
             self.print_violation(check, has_fix)?;
         }
-        self.print_clients(trace, diagnosis.incidents.iter().filter(|incident| incident.kind == IncidentKind::Lost).count() == 1)?;
+        self.print_clients(
+            trace,
+            diagnosis
+                .incidents
+                .iter()
+                .filter(|incident| incident.kind == IncidentKind::Lost)
+                .count()
+                == 1,
+        )?;
         if lists_checks {
             self.print_table()?;
         }
@@ -73,16 +99,27 @@ impl RunReport<'_> {
         self.print_result(false)
     }
 
-    /// Prints the events with their steps and causes, the table of checks and the details of each violation.
-    pub fn print_long_with_budget(&self, trace: &Trace, events: Events, budget: u64) -> Result<(), Problem> {
+    /// Prints the events with their steps and causes, the table of checks and the details of each
+    /// violation.
+    pub fn print_long_with_budget(
+        &self,
+        trace: &Trace,
+        events: Events,
+        budget: u64,
+    ) -> Result<(), Problem> {
         self.print_heading(true)?;
         output::line("")?;
         self.print_events(trace, events)?;
         self.print_table()?;
         self.print_violations()?;
         let diagnosis = Diagnosis::from_outcome(self.scenario, self.outcome);
-        DiagnosisReport { scenario: self.scenario, diagnosis: &diagnosis, budget, command: Some(&self.command) }
-            .print_summary(false)?;
+        DiagnosisReport {
+            scenario: self.scenario,
+            diagnosis: &diagnosis,
+            budget,
+            command: Some(&self.command),
+        }
+        .print_summary(false)?;
         self.print_clients(trace, false)?;
         output::line("")?;
         self.print_result(true)
@@ -92,8 +129,12 @@ impl RunReport<'_> {
     pub fn print_result(&self, shows_hash: bool) -> Result<(), Problem> {
         let Self { scenario, outcome, printer, .. } = self;
         if shows_hash {
-            let (events, hash, seed) = (counted(outcome.summary.events, "event"), outcome.hash, outcome.seed);
-            printer.text(Color::Faint, &format!("{events}, hash {hash:016x}, seed {seed:#x}, version {PROGRAM}"))?;
+            let (events, hash, seed) =
+                (counted(outcome.summary.events, "event"), outcome.hash, outcome.seed);
+            printer.text(
+                Color::Faint,
+                &format!("{events}, hash {hash:016x}, seed {seed:#x}, version {PROGRAM}"),
+            )?;
         }
         self.print_excuses()?;
         for warning in outcome.verdict.all_warnings() {
@@ -105,12 +146,19 @@ impl RunReport<'_> {
         let counts = &outcome.counts;
         let pending = counts.sends.saturating_sub(counts.acked + counts.unknown + counts.failed);
         if pending > 0 {
-            printer.text(Color::Plain, &format!("{} had not received a response when the run ended.", counted(pending, "send")))?;
+            printer.text(
+                Color::Plain,
+                &format!(
+                    "{} had not received a response when the run ended.",
+                    counted(pending, "send")
+                ),
+            )?;
         }
         printer.text(Color::Plain, &measurements(scenario, outcome))?;
         printer.text(Color::Plain, &self.check_counts())?;
-        let has_problem =
-            !outcome.verdict.violations.is_empty() || outcome.verdict.lost_records > 0 || !outcome.verdict.failures.is_empty();
+        let has_problem = !outcome.verdict.violations.is_empty()
+            || outcome.verdict.lost_records > 0
+            || !outcome.verdict.failures.is_empty();
         let color = match outcome.met {
             Some(false) => Color::Bad,
             _ if has_problem => Color::Warning,
@@ -123,11 +171,24 @@ impl RunReport<'_> {
     fn print_excuses(&self) -> Result<(), Problem> {
         for (reason, violations) in self.outcome.verdict.excused() {
             let Some(first) = violations.first() else { continue };
-            let steps: Vec<String> = first.excuse.iter().flat_map(|excuse| &excuse.evidence).map(ToString::to_string).collect();
+            let steps: Vec<String> = first
+                .excuse
+                .iter()
+                .flat_map(|excuse| &excuse.evidence)
+                .map(ToString::to_string)
+                .collect();
             // The warning that follows describes a known bug.
-            let reason = if reason.known_bug().is_some() { reason.name().to_owned() } else { reason.to_string() };
+            let reason = if reason.known_bug().is_some() {
+                reason.name().to_owned()
+            } else {
+                reason.to_string()
+            };
             self.printer.row(Color::Warning, "Excused: ", &output::escape_line(&first.detail))?;
-            self.printer.row(Color::Plain, "  Cause  ", &format!("{reason} (see {})", steps.join(", ")))?;
+            self.printer.row(
+                Color::Plain,
+                "  Cause  ",
+                &format!("{reason} (see {})", steps.join(", ")),
+            )?;
         }
         Ok(())
     }
@@ -140,15 +201,20 @@ impl RunReport<'_> {
         self.violated().filter_map(|check| check.step).collect()
     }
 
-    /// Prints the scenario's name, description and setup. If `explains_defaults` is set, a note for the scenario's author points
-    /// out any default that differs from Kafka's.
+    /// Prints the scenario's name, description and setup. If `explains_defaults` is set, a note for
+    /// the scenario's author points out any default that differs from Kafka's.
     fn print_heading(&self, explains_defaults: bool) -> Result<(), Problem> {
         let scenario = self.scenario;
-        let alternative = scenario.rule().map(|rule| format!(" (alternative `{}`)", rule.name)).unwrap_or_default();
+        let alternative = scenario
+            .rule()
+            .map(|rule| format!(" (alternative `{}`)", rule.name))
+            .unwrap_or_default();
         let colon = if scenario.story.is_empty() { "" } else { ":" };
-        let heading = format!("{}{alternative}{colon} {}", scenario.name, scenario.story).replace('\n', " ");
+        let heading =
+            format!("{}{alternative}{colon} {}", scenario.name, scenario.story).replace('\n', " ");
         self.printer.text(Color::Plain, &heading)?;
-        self.printer.text(Color::Faint, &describe_setup(scenario, self.outcome.seed, explains_defaults))
+        self.printer
+            .text(Color::Faint, &describe_setup(scenario, self.outcome.seed, explains_defaults))
     }
 
     fn print_timeline(&self, lines: &[TimelineLine]) -> Result<(), Problem> {
@@ -171,15 +237,16 @@ impl RunReport<'_> {
         output::line("")?;
         self.printer.row(Color::Bad, "Violation: ", &check.detail)?;
         self.printer.row(Color::Plain, "  Check  ", &format!("{}{step}", check.name))?;
-        // The fix that the scenario suggests applies only if the command line overrides no settings.
+        // The fix that the scenario suggests applies only if the command line overrides no
+        // settings.
         if !has_fix && !self.scenario.fixed_by.is_empty() && self.scenario.settings.is_empty() {
             self.printer.row(Color::Plain, "  Fix    ", &self.scenario.fixed_by)?;
         }
         Ok(())
     }
 
-    /// Prints the client summary. If `is_loss_explained` is set, the summary omits the data loss that the report has already
-    /// described.
+    /// Prints the client summary. If `is_loss_explained` is set, the summary omits the data loss
+    /// that the report has already described.
     fn print_clients(&self, trace: &Trace, is_loss_explained: bool) -> Result<(), Problem> {
         if let Some(mut summary) = self.outcome.account.clone() {
             let causes: usize = summary.producers.iter().map(|producer| producer.lost.len()).sum();
@@ -193,11 +260,18 @@ impl RunReport<'_> {
         if self.outcome.verdict.duplicate_records > 0 {
             self.printer.text(
                 Color::Warning,
-                &format!("\nDuplicates: the logs contain {}", counted(self.outcome.verdict.duplicate_records, "duplicate record")),
+                &format!(
+                    "\nDuplicates: the logs contain {}",
+                    counted(self.outcome.verdict.duplicate_records, "duplicate record")
+                ),
             )?;
         }
-        if let Some(latencies) = RegionLatencies::from_trace(&self.scenario.geography, Some(trace)) {
-            self.printer.text(Color::Plain, &format!("\n{}\n{}", latencies.regions_text(), latencies.latencies_text()))?;
+        if let Some(latencies) = RegionLatencies::from_trace(&self.scenario.geography, Some(trace))
+        {
+            self.printer.text(
+                Color::Plain,
+                &format!("\n{}\n{}", latencies.regions_text(), latencies.latencies_text()),
+            )?;
         }
         Ok(())
     }
@@ -212,13 +286,16 @@ impl RunReport<'_> {
                 .map(|check| check.name)
                 .collect()
         };
-        let (passed, skipped) =
-            (names_with_status(&[Status::Ok]).len(), names_with_status(&[Status::NotExercised, Status::NotPromised]).len());
+        let (passed, skipped) = (
+            names_with_status(&[Status::Ok]).len(),
+            names_with_status(&[Status::NotExercised, Status::NotPromised]).len(),
+        );
         let mut text = format!("Checks: {passed} passed, {skipped} not applicable");
         if let at_risk @ 1.. = names_with_status(&[Status::AtRisk]).len() {
             text += &format!(", {at_risk} at risk");
         }
-        if let excused @ 1.. = self.outcome.checks.iter().filter(|check| check.is_excused()).count() {
+        if let excused @ 1.. = self.outcome.checks.iter().filter(|check| check.is_excused()).count()
+        {
             text += &format!(", {excused} excused");
         }
         let violated = names_with_status(&[Status::Violated]);
@@ -232,15 +309,23 @@ impl RunReport<'_> {
         let names = trace.names();
         let print = |event| output::line(&line(event, &names, &trace.events));
         if events != Events::Summarized {
-            return trace.events.iter().filter(|event| events == Events::All || event.is_key_event()).try_for_each(print);
+            return trace
+                .events
+                .iter()
+                .filter(|event| events == Events::All || event.is_key_event())
+                .try_for_each(print);
         }
         let mut hint = " (--all shows them)";
         for part in fold::fold(&trace.events, &names, &self.violation_steps(), fold::LINES) {
             match part {
                 Part::Shown(step) => trace.event(step).map_or(Ok(()), print)?,
                 Part::Folded(CollapsedEvents { first, last, text, .. }) => {
-                    let time = trace.event(first).map(|event| event.at.to_string()).unwrap_or_default();
-                    output::line(&format!("{time:>8}  {:<4} … {text}, {first} to {last}{hint}", ""))?;
+                    let time =
+                        trace.event(first).map(|event| event.at.to_string()).unwrap_or_default();
+                    output::line(&format!(
+                        "{time:>8}  {:<4} … {text}, {first} to {last}{hint}",
+                        ""
+                    ))?;
                     hint = "";
                 }
             }
@@ -260,23 +345,40 @@ impl RunReport<'_> {
                 Status::NotExercised | Status::NotPromised => "·",
             };
             let guarantee = check_info(check.name).map_or("", |info| info.sentence);
-            output::line(&format!("  {symbol} {:<14} {:<24} {guarantee}", check.label(), check.name))?;
+            output::line(&format!(
+                "  {symbol} {:<14} {:<24} {guarantee}",
+                check.label(),
+                check.name
+            ))?;
         }
-        let print_count_mismatch =
-            |count_mismatch| output::line(&format!("  ✗ {:<14} {:<24} {count_mismatch}", Status::Violated.label(), "counts"));
+        let print_count_mismatch = |count_mismatch| {
+            output::line(&format!(
+                "  ✗ {:<14} {:<24} {count_mismatch}",
+                Status::Violated.label(),
+                "counts"
+            ))
+        };
         self.outcome.miscounts.iter().try_for_each(print_count_mismatch)
     }
 
-    /// Explains each violated check. If a lost record violates two checks, explain the loss only once.
+    /// Explains each violated check. If a lost record violates two checks, explain the loss only
+    /// once.
     fn print_violations(&self) -> Result<(), Problem> {
         let mut explained: Vec<&CheckResult> = Vec::new();
         for check in self.violated() {
             output::line("")?;
-            let is_same =
-                |earlier: &&&CheckResult| earlier.place.is_some() && (earlier.place, earlier.step) == (check.place, check.step);
+            let is_same = |earlier: &&&CheckResult| {
+                earlier.place.is_some()
+                    && (earlier.place, earlier.step) == (check.place, check.step)
+            };
             match explained.iter().find(is_same) {
-                Some(earlier) => output::line(&format!("{} was violated by the same record as {}", check.name, earlier.name))?,
-                None => output::line(&self.outcome.evidence(check, &self.command).lines().join("\n"))?,
+                Some(earlier) => output::line(&format!(
+                    "{} was violated by the same record as {}",
+                    check.name, earlier.name
+                ))?,
+                None => {
+                    output::line(&self.outcome.evidence(check, &self.command).lines().join("\n"))?
+                }
             }
             explained.push(check);
         }
@@ -284,7 +386,8 @@ impl RunReport<'_> {
     }
 }
 
-/// Describes the cluster and the seed, followed by the settings that were chosen randomly for this seed.
+/// Describes the cluster and the seed, followed by the settings that were chosen randomly for this
+/// seed.
 fn describe_setup(scenario: &Scenario, seed: u64, explains_defaults: bool) -> String {
     let cluster = &scenario.cluster;
     let mut parts = vec![counted(cluster.initial_brokers(), "broker")];
@@ -300,34 +403,56 @@ fn describe_setup(scenario: &Scenario, seed: u64, explains_defaults: bool) -> St
     parts.extend([format!("{} simulated", scenario.duration), format!("seed {seed:#x}")]);
     let mut lines = vec![parts.join(", ")];
 
-    let settings: Vec<_> = scenario.sampled_settings(seed).into_iter().map(|(key, value)| format!("{key}={value}")).collect();
+    let settings: Vec<_> = scenario
+        .sampled_settings(seed)
+        .into_iter()
+        .map(|(key, value)| format!("{key}={value}"))
+        .collect();
     let Omissions { kinds, clients } = scenario.omissions(seed);
-    let omitted: Vec<_> = kinds.into_iter().map(|kind| kind.word().to_owned()).chain(clients).collect();
+    let omitted: Vec<_> =
+        kinds.into_iter().map(|kind| kind.word().to_owned()).chain(clients).collect();
     for (label, items) in [("Random settings", settings), ("Omitted with this seed", omitted)] {
         lines.extend((!items.is_empty()).then(|| format!("{label}: {}", items.join(", "))));
     }
-    let is_not_idempotent =
-        |producer: &ProducerSpec| !producer.setup.config.enable_idempotence && producer.setup.config.acks == Acks::All;
-    if explains_defaults && scenario.edition == 1 && scenario.producers.iter().any(is_not_idempotent) {
-        lines.push("Unlike in Kafka, producers are not idempotent by default, because the file has no `edition = 3`.".to_owned());
+    let is_not_idempotent = |producer: &ProducerSpec| {
+        !producer.setup.config.enable_idempotence && producer.setup.config.acks == Acks::All
+    };
+    if explains_defaults
+        && scenario.edition == 1
+        && scenario.producers.iter().any(is_not_idempotent)
+    {
+        lines.push(
+            "Unlike in Kafka, producers are not idempotent by default, because the file has no \
+             `edition = 3`."
+                .to_owned(),
+        );
     }
     lines.join("\n")
 }
 
-/// Returns the results of a `measure` scenario: its counters, and how long the partitions of each consumer group had no owner.
+/// Returns the results of a `measure` scenario: its counters, and how long the partitions of each
+/// consumer group had no owner.
 fn measurements(scenario: &Scenario, outcome: &Outcome) -> String {
     if scenario.kind != ScenarioKind::Measure {
         return String::new();
     }
-    let expected = scenario.expectation().map(|expectation| expectation.counts.as_slice()).unwrap_or_default();
-    let counts: Vec<_> = expected.iter().map(|spec| format!("{} {}", spec.count, spec.actual(&outcome.counts))).collect();
+    let expected =
+        scenario.expectation().map(|expectation| expectation.counts.as_slice()).unwrap_or_default();
+    let counts: Vec<_> = expected
+        .iter()
+        .map(|spec| format!("{} {}", spec.count, spec.actual(&outcome.counts)))
+        .collect();
     let counts = (!counts.is_empty()).then(|| format!("Measured: {}", counts.join(", ")));
     let idle = outcome.idle_times.iter().map(|idle| {
-        let (group, protocol, gaps) = (output::escape_line(&idle.group), idle.rebalancing.as_str(), counted(idle.gaps, "period"));
+        let (group, protocol, gaps) = (
+            output::escape_line(&idle.group),
+            idle.rebalancing.as_str(),
+            counted(idle.gaps, "period"),
+        );
         let (total, longest) = (idle.total.0 / 1_000, idle.longest.0 / 1_000);
         format!(
-            "Partitions of group {group} ({protocol}) had no owner for a total of {total} ms over {gaps}; the longest period \
-             lasted {longest} ms"
+            "Partitions of group {group} ({protocol}) had no owner for a total of {total} ms over \
+             {gaps}; the longest period lasted {longest} ms"
         )
     });
     counts.into_iter().chain(idle).collect::<Vec<_>>().join("\n")

@@ -13,15 +13,17 @@ pub struct CombinedRuns {
     pub batch: Batch,
     /// The number of runs that were ignored because an earlier line has the same seed.
     pub repeated: u64,
-    /// The number of runs that are missing from the totals, such as the number of events. A line stores only the sum over its runs,
-    /// so that sum cannot be used if some of the line's runs have already been counted.
+    /// The number of runs that are missing from the totals, such as the number of events. A line
+    /// stores only the sum over its runs, so that sum cannot be used if some of the line's runs
+    /// have already been counted.
     pub without_totals: u64,
     pub identities: RunIdentities,
     failed: BTreeSet<u64>,
 }
 
 impl CombinedRuns {
-    /// Adds the runs of one line. Returns an error if a total would overflow, which no real search can cause.
+    /// Adds the runs of one line. Returns an error if a total would overflow, which no real search
+    /// can cause.
     pub fn add(&mut self, mut line: Batch) -> Result<(), String> {
         let repeated: BTreeSet<u64> = line.done.intersection(&self.batch.done).copied().collect();
         if !repeated.is_empty() {
@@ -38,14 +40,24 @@ impl CombinedRuns {
         Ok(())
     }
 
-    /// Stores the identities of a line's runs. Call this method before [`CombinedRuns::add`]. `revision` is the revision of the file.
-    pub(super) fn identify(&mut self, line: &Batch, digests: &[(u64, u32, u64)], revision: Option<u32>) {
-        let stored: RunIdentities =
-            digests.iter().map(|&(seed, revision, digest)| (seed, (Some(revision), RunIdentity::Digest(digest)))).collect();
+    /// Stores the identities of a line's runs. Call this method before [`CombinedRuns::add`].
+    /// `revision` is the revision of the file.
+    pub(super) fn identify(
+        &mut self,
+        line: &Batch,
+        digests: &[(u64, u32, u64)],
+        revision: Option<u32>,
+    ) {
+        let stored: RunIdentities = digests
+            .iter()
+            .map(|&(seed, revision, digest)| (seed, (Some(revision), RunIdentity::Digest(digest))))
+            .collect();
         for seed in reported_seeds(line) {
             let length = line.lengths.get(&seed).copied();
             // If two builds disagree about a seed, the report describes the first run that failed.
-            if !self.identities.contains_key(&seed) || (length.is_some() && !self.failed.contains(&seed)) {
+            if !self.identities.contains_key(&seed)
+                || (length.is_some() && !self.failed.contains(&seed))
+            {
                 let fallback = (revision, length.map_or(RunIdentity::Unknown, RunIdentity::Events));
                 self.identities.insert(seed, stored.get(&seed).copied().unwrap_or(fallback));
             }
@@ -68,7 +80,8 @@ impl CombinedRuns {
         line.marks.retain(|_, (first, _)| is_new(first));
         line.known.retain(|_, (first, _)| is_new(first));
         line.marks.values_mut().chain(line.known.values_mut()).for_each(|(_, runs)| *runs = 1);
-        // The line does not say which of the remaining runs had a tail, so as few of them as possible are counted.
+        // The line does not say which of the remaining runs had a tail, so as few of them as
+        // possible are counted.
         line.short_tails = line.short_tails.min(line.seeds);
         (line.events, line.turns, line.counts, line.spared) = Default::default();
         line
@@ -79,11 +92,23 @@ impl CombinedRuns {
 pub(super) fn can_add(a: &Batch, b: &Batch) -> bool {
     let totals = |batch: &Batch| {
         let counts = batch.counts.iter().map(|(_, count)| count);
-        [batch.events, batch.turns, batch.spared.disks, batch.spared.runs].into_iter().chain(counts).collect::<Vec<_>>()
+        [batch.events, batch.turns, batch.spared.disks, batch.spared.runs]
+            .into_iter()
+            .chain(counts)
+            .collect::<Vec<_>>()
     };
-    let coverage_points = b.marks.iter().filter_map(|(coverage_point, (_, runs))| Some((a.marks.get(coverage_point)?.1, *runs)));
-    let known_bugs = b.known.iter().filter_map(|(fault, (_, runs))| Some((a.known.get(fault)?.1, *runs)));
+    let coverage_points = b
+        .marks
+        .iter()
+        .filter_map(|(coverage_point, (_, runs))| Some((a.marks.get(coverage_point)?.1, *runs)));
+    let known_bugs =
+        b.known.iter().filter_map(|(fault, (_, runs))| Some((a.known.get(fault)?.1, *runs)));
     let duplicates = b.repeats.iter().map(|duplicates| (duplicates.stored, duplicates.read));
-    let mut pairs = totals(a).into_iter().zip(totals(b)).chain(coverage_points).chain(known_bugs).chain(duplicates);
+    let mut pairs = totals(a)
+        .into_iter()
+        .zip(totals(b))
+        .chain(coverage_points)
+        .chain(known_bugs)
+        .chain(duplicates);
     pairs.all(|(left, right)| left.checked_add(right).is_some())
 }

@@ -1,4 +1,5 @@
-//! Builds the commands that replay the runs of a search, and verifies them for results that another build has stored.
+//! Builds the commands that replay the runs of a search, and verifies them for results that another
+//! build has stored.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -19,7 +20,8 @@ use crate::source::{Changes, RandomnessArg, find, setting};
 /// The simulator revision and the identity of each run that a report can name, by seed.
 pub type RunIdentities = BTreeMap<u64, (Option<u32>, RunIdentity)>;
 
-/// Returns the seeds for which the report of a batch can print a command. A seed may occur more than once.
+/// Returns the seeds for which the report of a batch can print a command. A seed may occur more
+/// than once.
 pub(super) fn reported_seeds(batch: &Batch) -> impl Iterator<Item = u64> {
     let failed = batch.failures.iter().map(|failure| failure.seed);
     failed
@@ -35,26 +37,44 @@ pub struct ReplayCommands {
     rerun: RerunCommand,
     scenario: Option<ScenarioDigest>,
     runs: RunIdentities,
-    /// The failed runs. A failure of a whole search, such as a check that no run exercised, names a seed that did not fail.
+    /// The failed runs. A failure of a whole search, such as a check that no run exercised, names a
+    /// seed that did not fail.
     failed: BTreeSet<u64>,
 }
 
 impl ReplayCommands {
     /// Returns the commands for the `runs` in `batch`.
-    pub fn new(rerun: RerunCommand, scenario: &Scenario, runs: RunIdentities, batch: &Batch) -> Self {
-        Self { rerun, scenario: Some(scenario_digest(scenario)), runs, failed: batch.lengths.keys().copied().collect() }
+    pub fn new(
+        rerun: RerunCommand,
+        scenario: &Scenario,
+        runs: RunIdentities,
+        batch: &Batch,
+    ) -> Self {
+        Self {
+            rerun,
+            scenario: Some(scenario_digest(scenario)),
+            runs,
+            failed: batch.lengths.keys().copied().collect(),
+        }
     }
 
     pub fn without_fingerprints(rerun: &RerunCommand) -> Self {
-        Self { rerun: rerun.clone(), scenario: None, runs: RunIdentities::new(), failed: BTreeSet::new() }
+        Self {
+            rerun: rerun.clone(),
+            scenario: None,
+            runs: RunIdentities::new(),
+            failed: BTreeSet::new(),
+        }
     }
 
-    /// Adds the only run in `last`, unless the report of `totals` cannot name it. A condensed batch keeps few runs, so the memory of a
-    /// search does not grow with its seeds.
+    /// Adds the only run in `last`, unless the report of `totals` cannot name it. A condensed batch
+    /// keeps few runs, so the memory of a search does not grow with its seeds.
     pub(super) fn add(&mut self, last: &Batch, digest: RunDigest, totals: Option<&Batch>) {
         let Some(&seed) = last.done.first() else { return };
         self.failed.extend(last.lengths.keys());
-        let is_named = |batch: &Batch| batch.done.first() == Some(&seed) || reported_seeds(batch).any(|other| other == seed);
+        let is_named = |batch: &Batch| {
+            batch.done.first() == Some(&seed) || reported_seeds(batch).any(|other| other == seed)
+        };
         if last.failed > 0 || totals.is_none_or(is_named) {
             self.runs.insert(seed, (Some(REVISION), RunIdentity::Digest(digest.value())));
         }
@@ -62,12 +82,17 @@ impl ReplayCommands {
 
     fn fingerprint(&self, seed: u64, check: Option<&str>) -> Option<Fingerprint> {
         let (revision, run) = *self.runs.get(&seed)?;
-        Some(Fingerprint::stored(self.scenario?, seed, revision, run).with_check(check.filter(|_| self.failed.contains(&seed))))
+        Some(
+            Fingerprint::stored(self.scenario?, seed, revision, run)
+                .with_check(check.filter(|_| self.failed.contains(&seed))),
+        )
     }
 
     fn with_fingerprint(&self, seed: u64, check: Option<&str>) -> String {
         let command = self.rerun.command(seed);
-        self.fingerprint(seed, check).map(|fingerprint| fingerprint.append_to(&command)).unwrap_or(command)
+        self.fingerprint(seed, check)
+            .map(|fingerprint| fingerprint.append_to(&command))
+            .unwrap_or(command)
     }
 
     pub fn command(&self, seed: u64) -> String {
@@ -78,22 +103,30 @@ impl ReplayCommands {
         self.with_fingerprint(failure.seed, Some(failure.check))
     }
 
-    /// Replays the example of each kind of failure that another simulator revision found, and returns the differences.
+    /// Replays the example of each kind of failure that another simulator revision found, and
+    /// returns the differences.
     pub fn changed_runs(&self, scenario: &Scenario, batch: &Batch) -> Vec<ReplayNotice> {
         let (mut replays, mut notices) = (BTreeMap::new(), Vec::new());
-        let examples: BTreeSet<_> = batch.kinds().iter().map(|kind| (kind.shortest.seed, kind.shortest.check)).collect();
+        let examples: BTreeSet<_> =
+            batch.kinds().iter().map(|kind| (kind.shortest.seed, kind.shortest.check)).collect();
         for (seed, check) in examples {
-            let Some(original) = self.fingerprint(seed, Some(check)).filter(|it| it.revision != Some(REVISION)) else { continue };
-            let (outcome, digest) =
-                replays.entry(seed).or_insert_with(|| Trial::new(scenario).keep_trace(false).run_with_digest(seed));
+            let Some(original) =
+                self.fingerprint(seed, Some(check)).filter(|it| it.revision != Some(REVISION))
+            else {
+                continue;
+            };
+            let (outcome, digest) = replays
+                .entry(seed)
+                .or_insert_with(|| Trial::new(scenario).keep_trace(false).run_with_digest(seed));
             let search = search_command(&self.rerun, scenario, &original);
             notices.extend(ReplayNotice::new(&original, scenario, (outcome, *digest), search));
         }
         notices
     }
 
-    /// Returns the commands for merged results, and the runs that have changed. If the scenario has changed or is missing, the
-    /// commands use a copy of the stored scenario. Adds a sentence to `notes` if that copy cannot be used.
+    /// Returns the commands for merged results, and the runs that have changed. If the scenario has
+    /// changed or is missing, the commands use a copy of the stored scenario. Adds a sentence to
+    /// `notes` if that copy cannot be used.
     pub fn from_results(
         header: &ResultsHeader,
         runs: RunIdentities,
@@ -106,23 +139,37 @@ impl ReplayCommands {
         }
         let changes = stored_changes(&header.arguments);
         let Some(mut scenario) = stored_scenario(header) else {
-            notes.push("the stored scenario is not valid in this release, so the commands may produce different runs".to_owned());
+            notes.push(
+                "the stored scenario is not valid in this release, so the commands may produce \
+                 different runs"
+                    .to_owned(),
+            );
             let scenario = Some(ScenarioDigest::new(&run_text(&header.text), &changes.settings));
-            return (Self { rerun, scenario, runs, failed: batch.lengths.keys().copied().collect() }, Vec::new());
+            return (
+                Self { rerun, scenario, runs, failed: batch.lengths.keys().copied().collect() },
+                Vec::new(),
+            );
         };
         // The path comes from a file, and reading from a pipe or a terminal would block.
         let path = Path::new(&header.scenario);
-        let current = (path.is_file() || !path.exists()).then(|| changes.apply(find(&header.scenario)?)).and_then(Result::ok);
+        let current = (path.is_file() || !path.exists())
+            .then(|| changes.apply(find(&header.scenario)?))
+            .and_then(Result::ok);
         match current.filter(|current| current.behaves_like(&scenario)) {
             Some(current) => scenario = current,
             None => match save_stored(&scenario) {
                 Ok(saved) => {
                     let (name, file) = (&rerun.scenario, &saved.scenario);
-                    notes.push(format!("{name} has changed or is missing, so the commands use the stored scenario in {file}"));
+                    notes.push(format!(
+                        "{name} has changed or is missing, so the commands use the stored \
+                         scenario in {file}"
+                    ));
                     rerun = saved;
                 }
-                Err(error) => notes
-                    .push(format!("{} has changed or is missing, and its stored version was not saved: {error}", rerun.scenario)),
+                Err(error) => notes.push(format!(
+                    "{} has changed or is missing, and its stored version was not saved: {error}",
+                    rerun.scenario
+                )),
             },
         }
         let commands = Self::new(rerun, &scenario, runs, batch);
@@ -131,13 +178,20 @@ impl ReplayCommands {
     }
 }
 
-/// Saves the scenario of a results file in the current directory, and returns the command that runs the copy.
+/// Saves the scenario of a results file in the current directory, and returns the command that runs
+/// the copy.
 pub(super) fn save_stored(scenario: &Scenario) -> std::io::Result<RerunCommand> {
     // The name comes from a file, so it must not be able to select a directory.
-    let name = format!("{}-saved", scenario.name.replace(|ch: char| !ch.is_alphanumeric() && ch != '-', "_"));
+    let name = format!(
+        "{}-saved",
+        scenario.name.replace(|ch: char| !ch.is_alphanumeric() && ch != '-', "_")
+    );
     let file = create_or_reuse(&name, &scenario.text)?;
     // The stored text already contains the other changes from the command line.
-    Ok(RerunCommand { scenario: file, arguments: Changes::default().as_arguments(&scenario.settings) })
+    Ok(RerunCommand {
+        scenario: file,
+        arguments: Changes::default().as_arguments(&scenario.settings),
+    })
 }
 
 /// Parses the arguments in the header of a results file, which [`Changes::as_arguments`] wrote.
@@ -149,7 +203,9 @@ fn stored_changes(arguments: &str) -> Changes {
             "--set" => changes.settings.extend(setting(&value)),
             "--fault" => changes.faults.push(value),
             "--choose" => changes.choices.push(value),
-            "--randomness" | "--luck" => changes.luck = <RandomnessArg as clap::ValueEnum>::from_str(&value, false).ok(),
+            "--randomness" | "--luck" => {
+                changes.luck = <RandomnessArg as clap::ValueEnum>::from_str(&value, false).ok()
+            }
             _ => {}
         }
     }
@@ -158,5 +214,8 @@ fn stored_changes(arguments: &str) -> Changes {
 
 /// Returns the scenario that a results file stores, unless it is invalid in this release.
 pub fn stored_scenario(header: &ResultsHeader) -> Option<Scenario> {
-    Scenario::read(&header.text, &header.explore).ok()?.with_settings(&stored_changes(&header.arguments).settings).ok()
+    Scenario::read(&header.text, &header.explore)
+        .ok()?
+        .with_settings(&stored_changes(&header.arguments).settings)
+        .ok()
 }

@@ -1,4 +1,5 @@
-//! Explains one failure after a search has ended. The explanation costs one more run, and it includes no experiments.
+//! Explains one failure after a search has ended. The explanation costs one more run, and it
+//! includes no experiments.
 
 use serde_json::{Value, json};
 use tribunal_core::scenario::Scenario;
@@ -14,25 +15,43 @@ use crate::{incidents, output};
 pub struct SeedIncident {
     seed: u64,
     incident: Incident,
-    /// Whether the incident is a symptom of the failure, rather than only the most severe incident of the run.
+    /// Whether the incident is a symptom of the failure, rather than only the most severe incident
+    /// of the run.
     matches_failure: bool,
 }
 
 impl SeedIncident {
-    /// Diagnoses the first failing run that the report names. Returns `None` if no run failed, or if that run has no incident.
+    /// Diagnoses the first failing run that the report names. Returns `None` if no run failed, or
+    /// if that run has no incident.
     pub fn from_batch(scenario: &Scenario, batch: &Batch) -> Option<Self> {
         let kinds = batch.kinds();
         // A failure of the search as a whole, such as a fault that never fired, belongs to no run.
-        let failures: Vec<_> = kinds.iter().map(|kind| kind.shortest).filter(|it| batch.lengths.contains_key(&it.seed)).collect();
+        let failures: Vec<_> = kinds
+            .iter()
+            .map(|kind| kind.shortest)
+            .filter(|it| batch.lengths.contains_key(&it.seed))
+            .collect();
         let seed = failures.first()?.seed;
-        Self::from_seed(scenario, seed, failures.iter().filter(|it| it.seed == seed).map(|it| it.check))
+        Self::from_seed(
+            scenario,
+            seed,
+            failures.iter().filter(|it| it.seed == seed).map(|it| it.check),
+        )
     }
 
     /// Diagnoses a run that has failed `checks`. Returns `None` if the run has no incident.
-    pub(super) fn from_seed<'a>(scenario: &Scenario, seed: u64, checks: impl IntoIterator<Item = &'a str>) -> Option<Self> {
+    pub(super) fn from_seed<'a>(
+        scenario: &Scenario,
+        seed: u64,
+        checks: impl IntoIterator<Item = &'a str>,
+    ) -> Option<Self> {
         let diagnosis = Diagnosis::from_seed(scenario, seed);
         let matching = checks.into_iter().find_map(|check| incidents::for_check(&diagnosis, check));
-        Some(Self { seed, incident: matching.or(diagnosis.incidents.first())?.clone(), matches_failure: matching.is_some() })
+        Some(Self {
+            seed,
+            incident: matching.or(diagnosis.incidents.first())?.clone(),
+            matches_failure: matching.is_some(),
+        })
     }
 
     /// Returns the cause of the failure, if the incident is one of its symptoms.
@@ -53,10 +72,18 @@ impl SeedIncident {
         let (Self { seed, incident, .. }, printer) = (self, Printer::stdout());
         output::line(&match self.matches_failure {
             true => format!("\nDiagnosis of seed {seed:#x}:"),
-            false => format!("\nThe worst incident of seed {seed:#x}, which may be unrelated to its failure:"),
+            false => format!(
+                "\nThe worst incident of seed {seed:#x}, which may be unrelated to its failure:"
+            ),
         })?;
         printer.row(Color::Bad, "  ", &incident.symptom)?;
-        let rows = [vec![("Cause", incident.cause().to_owned())], incident.step_rows(), incident.fix_rows()].concat();
-        rows.iter().try_for_each(|(label, text)| printer.row(Color::Plain, &format!("  {label:<9}"), text))
+        let rows = [
+            vec![("Cause", incident.cause().to_owned())],
+            incident.step_rows(),
+            incident.fix_rows(),
+        ]
+        .concat();
+        rows.iter()
+            .try_for_each(|(label, text)| printer.row(Color::Plain, &format!("  {label:<9}"), text))
     }
 }

@@ -1,5 +1,5 @@
-//! The results file of `explore --results`. A search appends to the file as it runs and can resume from it after an interruption.
-//! `tribunal merge` reads these files.
+//! The results file of `explore --results`. A search appends to the file as it runs and can resume
+//! from it after an interruption. `tribunal merge` reads these files.
 
 use std::collections::BTreeMap;
 use std::fs::{File, TryLockError};
@@ -20,10 +20,11 @@ use crate::output;
 use crate::problem::Problem;
 use crate::stopwatch::Stopwatch;
 
-/// The interval between writes to the results file. Each line of the file covers about one second of runs.
+/// The interval between writes to the results file. Each line of the file covers about one second
+/// of runs.
 const INTERVAL_US: u64 = 1_000_000;
-/// The maximum length of a line in bytes. The limit is high enough for one second of results, even if every run reports a failure
-/// message of a few hundred characters.
+/// The maximum length of a line in bytes. The limit is high enough for one second of results, even
+/// if every run reports a failure message of a few hundred characters.
 pub(super) const LINE_MAX: u64 = 64 << 20;
 
 /// The first line of a results file.
@@ -48,8 +49,9 @@ pub struct ResultsFile {
 }
 
 impl ResultsFile {
-    /// Creates the file, or opens it for appending if it contains results of the same search. Resuming matters because a machine
-    /// can be preempted at any time. The file stays locked until the process exits, so that a second search cannot write to it.
+    /// Creates the file, or opens it for appending if it contains results of the same search.
+    /// Resuming matters because a machine can be preempted at any time. The file stays locked until
+    /// the process exits, so that a second search cannot write to it.
     pub fn open(path: &Path, header: &ResultsHeader) -> Result<Self, Problem> {
         let name = path.display();
         let io_error = |error: io::Error| Problem::new(format!("cannot write {name}: {error}"));
@@ -59,21 +61,30 @@ impl ResultsFile {
             let info = read_from(&file, path, &mut previous)?;
             if !info.head.is_same_search(header) || info.head.shard != header.shard {
                 let help = "choose a different file, or delete the existing file";
-                return Err(Problem::with_help(format!("{name} contains the results of a different search"), help));
+                return Err(Problem::with_help(
+                    format!("{name} contains the results of a different search"),
+                    help,
+                ));
             }
             // The totals need room for the runs that this search adds.
             if !can_add(&previous.batch, &previous.batch) {
                 return Err(Problem::new(format!("{name} is damaged: its counts are too large")));
             }
             if info.is_utf16 {
-                let text = file.rewind().and_then(|()| io::read_to_string(decode(file)?)).map_err(io_error)?;
-                return replace(path, &text).map_err(io_error).and_then(|()| Self::open(path, header));
+                let text = file
+                    .rewind()
+                    .and_then(|()| io::read_to_string(decode(file)?))
+                    .map_err(io_error)?;
+                return replace(path, &text)
+                    .map_err(io_error)
+                    .and_then(|()| Self::open(path, header));
             }
             check_revision(path, info.revision)?;
             end_last_line(&mut file, info.incomplete_bytes).map_err(io_error)?;
         } else {
             let first = FirstLine { header: header.clone(), revision: Some(REVISION) };
-            let line = serde_json::to_string(&first).map_err(|error| Problem::new(error.to_string()))?;
+            let line =
+                serde_json::to_string(&first).map_err(|error| Problem::new(error.to_string()))?;
             file.write_all(format!("{line}\n").as_bytes()).map_err(io_error)?;
         }
         Ok(Self {
@@ -96,14 +107,22 @@ impl ResultsFile {
     }
 
     /// Like [`ResultsFile::add`], but also stores the digest of the only run in `last`.
-    pub(super) fn add_run(&mut self, last: &Batch, digest: Option<RunDigest>) -> Result<(), Problem> {
+    pub(super) fn add_run(
+        &mut self,
+        last: &Batch,
+        digest: Option<RunDigest>,
+    ) -> Result<(), Problem> {
         self.pending_digests.extend(last.done.first().copied().zip(digest.map(RunDigest::value)));
         self.add(last)
     }
 
     pub fn add(&mut self, last: &Batch) -> Result<(), Problem> {
         self.pending.add(last);
-        if self.since_last_write.elapsed().0 < INTERVAL_US && last.failures.is_empty() { Ok(()) } else { self.finish() }
+        if self.since_last_write.elapsed().0 < INTERVAL_US && last.failures.is_empty() {
+            Ok(())
+        } else {
+            self.finish()
+        }
     }
 
     /// Writes the pending results.
@@ -114,8 +133,10 @@ impl ResultsFile {
             return Ok(());
         }
         let line = format_line_with(&pending, &std::mem::take(&mut self.pending_digests));
-        let written = self.file.write_all(format!("{line}\n").as_bytes()).and_then(|()| self.file.flush());
-        written.map_err(|error| Problem::new(format!("cannot write {}: {error}", self.path.display())))
+        let written =
+            self.file.write_all(format!("{line}\n").as_bytes()).and_then(|()| self.file.flush());
+        written
+            .map_err(|error| Problem::new(format!("cannot write {}: {error}", self.path.display())))
     }
 }
 
@@ -125,27 +146,44 @@ pub(super) fn open_locked(path: &Path) -> Result<(File, bool), Problem> {
     let io_error = |error: io::Error| Problem::new(format!("cannot write {name}: {error}"));
     // A pipe or a device has no earlier results, and reading from it could block forever.
     let is_regular = path.is_file() || !path.exists();
-    let file = File::options().read(is_regular).write(true).create(true).truncate(false).open(path).map_err(io_error)?;
+    let file = File::options()
+        .read(is_regular)
+        .write(true)
+        .create(true)
+        .truncate(false)
+        .open(path)
+        .map_err(io_error)?;
     // Some network file systems do not support locks, and a search must still work there.
     if is_regular && matches!(file.try_lock(), Err(TryLockError::WouldBlock)) {
-        let help = "wait for that search to finish, or give each search a separate file and combine them with `tribunal merge`";
+        let help = "wait for that search to finish, or give each search a separate file and \
+                    combine them with `tribunal merge`";
         return Err(Problem::with_help(format!("another search is writing to {name}"), help));
     }
     let has_results = is_regular && file.metadata().map_err(io_error)?.len() > 0;
     Ok((file, has_results))
 }
 
-/// Returns an error if another simulator revision began the search, because its seeds now stand for different runs.
+/// Returns an error if another simulator revision began the search, because its seeds now stand for
+/// different runs.
 fn check_revision(path: &Path, revision: Option<u32>) -> Result<(), Problem> {
     let name = path.display();
     match revision {
         Some(REVISION) => {}
         Some(other) => {
-            let message = format!("{name} contains results of simulator revision {other}, but this is revision {REVISION}");
-            return Err(Problem::with_help(message, "choose a different file, or resume with the program that began the search"));
+            let message = format!(
+                "{name} contains results of simulator revision {other}, but this is revision \
+                 {REVISION}"
+            );
+            return Err(Problem::with_help(
+                message,
+                "choose a different file, or resume with the program that began the search",
+            ));
         }
         None => {
-            output::note(&format!("note: {name} has an unknown simulator revision, so its seeds may now produce different runs"));
+            output::note(&format!(
+                "note: {name} has an unknown simulator revision, so its seeds may now produce \
+                 different runs"
+            ));
         }
     }
     Ok(())
@@ -166,7 +204,8 @@ pub struct ResultsInfo {
     /// The simulator revision that began the search, or `None` if the file predates revisions.
     pub revision: Option<u32>,
     pub has_runs: bool,
-    /// The length of the last line if the search was stopped while writing that line, and zero otherwise.
+    /// The length of the last line if the search was stopped while writing that line, and zero
+    /// otherwise.
     pub incomplete_bytes: u64,
     is_utf16: bool,
 }
@@ -175,14 +214,23 @@ impl ResultsInfo {
     /// Describes a file of another format by the runs that it planned.
     pub(super) fn for_plan(seeds: [u64; 2], shard: [u64; 2], has_runs: bool) -> Self {
         let [explore, version, scenario, arguments, text] = Default::default();
-        let head = ResultsHeader { explore, version, scenario, arguments, text, seeds: Some(seeds), shard };
+        let head = ResultsHeader {
+            explore,
+            version,
+            scenario,
+            arguments,
+            text,
+            seeds: Some(seeds),
+            shard,
+        };
         Self { head, revision: None, has_runs, incomplete_bytes: 0, is_utf16: false }
     }
 }
 
 /// Reads a results file and adds its runs to `runs`.
 pub fn read(path: &Path, runs: &mut CombinedRuns) -> Result<ResultsInfo, Problem> {
-    let file = File::open(path).map_err(|error| Problem::new(format!("cannot read {}: {error}", path.display())))?;
+    let file = File::open(path)
+        .map_err(|error| Problem::new(format!("cannot read {}: {error}", path.display())))?;
     read_from(&file, path, runs)
 }
 
@@ -199,19 +247,28 @@ fn read_from(file: &File, path: &Path, runs: &mut CombinedRuns) -> Result<Result
     let mut info: Option<ResultsInfo> = None;
     for number in 1_u64.. {
         line.clear();
-        let length = input.by_ref().take(LINE_MAX).read_until(b'\n', &mut line).map_err(io_error)? as u64;
-        let corrupt = |reason: String| Problem::new(format!("line {number} of {name} is damaged: {reason}"));
+        let length =
+            input.by_ref().take(LINE_MAX).read_until(b'\n', &mut line).map_err(io_error)? as u64;
+        let corrupt =
+            |reason: String| Problem::new(format!("line {number} of {name} is damaged: {reason}"));
         let text = String::from_utf8_lossy(&line);
         match (&mut info, text.trim()) {
             _ if length == 0 => break,
             (_, "") => {}
             (None, text) => {
-                let FirstLine { header, revision } = serde_json::from_str(text).map_err(|_| wrong_format())?;
+                let FirstLine { header, revision } =
+                    serde_json::from_str(text).map_err(|_| wrong_format())?;
                 let [index, shard_count] = header.shard;
                 if index >= shard_count {
                     return Err(corrupt(format!("there is no shard {index}/{shard_count}")));
                 }
-                info = Some(ResultsInfo { head: header, revision, has_runs: false, incomplete_bytes: 0, is_utf16 });
+                info = Some(ResultsInfo {
+                    head: header,
+                    revision,
+                    has_runs: false,
+                    incomplete_bytes: 0,
+                    is_utf16,
+                });
             }
             (Some(info), text) => match read_line_with_digests(text) {
                 Ok((batch, digests)) => {
@@ -219,7 +276,9 @@ fn read_from(file: &File, path: &Path, runs: &mut CombinedRuns) -> Result<Result
                     info.has_runs |= batch.seeds > 0;
                     runs.add(batch).map_err(corrupt)?;
                 }
-                Err(_) if !line.ends_with(b"\n") && length < LINE_MAX => info.incomplete_bytes = length,
+                Err(_) if !line.ends_with(b"\n") && length < LINE_MAX => {
+                    info.incomplete_bytes = length
+                }
                 Err(reason) => return Err(corrupt(reason)),
             },
         }

@@ -17,9 +17,14 @@ use crate::progress::ProgressBar;
 use crate::stopwatch::Stopwatch;
 
 impl SeedSearch<'_> {
-    /// Prints the lowest seed that fails `check`, even if the scenario expects or allows that failure.
+    /// Prints the lowest seed that fails `check`, even if the scenario expects or allows that
+    /// failure.
     pub fn find(&self, check: &str) -> Result<ExitVerdict, Problem> {
-        let (trial, bar, started) = (Trial::new(&self.scenario).keep_trace(false), ProgressBar::new(true), Stopwatch::start());
+        let (trial, bar, started) = (
+            Trial::new(&self.scenario).keep_trace(false),
+            ProgressBar::new(true),
+            Stopwatch::start(),
+        );
         let run = |seed| {
             let (outcome, digest) = trial.run_with_digest(seed);
             outcome.failure_detail(check).map(|detail| (detail.to_owned(), digest))
@@ -29,19 +34,33 @@ impl SeedSearch<'_> {
             runs += 1;
             bar.show(runs, self.plan.count(), "seeds");
             found.extend(failure.map(|failure| (seed, failure)));
-            let is_timed_out = self.time.is_some_and(|limit| u128::from(started.elapsed().0) >= limit.as_micros());
-            if found.is_empty() && !is_timed_out { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+            let is_timed_out =
+                self.time.is_some_and(|limit| u128::from(started.elapsed().0) >= limit.as_micros());
+            if found.is_empty() && !is_timed_out {
+                ControlFlow::Continue(())
+            } else {
+                ControlFlow::Break(())
+            }
         });
         bar.clear();
         let name = &self.scenario.name;
         let Some((seed, (detail, digest))) = found.pop_first() else {
             let seeds = counted(runs, "seed");
-            return output::print(&format!("{name} did not fail {check} with {seeds}. To search longer, use --seeds or --time."));
+            return output::print(&format!(
+                "{name} did not fail {check} with {seeds}. To search longer, use --seeds or \
+                 --time."
+            ));
         };
-        let fingerprint = Fingerprint::new(scenario_digest(&self.scenario), seed, digest).with_check(Some(check));
+        let fingerprint =
+            Fingerprint::new(scenario_digest(&self.scenario), seed, digest).with_check(Some(check));
         let command = fingerprint.append_to(&self.repeat.command(seed));
-        output::line(&format!("✗ {name} fails {check} with seed {seed:#x}:\n  {}\n  {command}", escape_line(&detail)))?;
-        SeedIncident::from_seed(&self.scenario, seed, [check]).iter().try_for_each(SeedIncident::print)?;
+        output::line(&format!(
+            "✗ {name} fails {check} with seed {seed:#x}:\n  {}\n  {command}",
+            escape_line(&detail)
+        ))?;
+        SeedIncident::from_seed(&self.scenario, seed, [check])
+            .iter()
+            .try_for_each(SeedIncident::print)?;
         Ok(ExitVerdict::NotMet)
     }
 }

@@ -1,10 +1,12 @@
 //! Searches with many seeds.
 //!
-//! `run` executes a search, and `report` formats the results as text. `results` formats them as JSON, including the lines of the
-//! files that `tribunal merge` combines. `file` writes and resumes those files, and `combined` adds up their lines.
-//! `exhaustive` does the same for a search of every schedule of faults.
-//! `application` does the same for the runs of an application under `tribunal test`.
-//! `commands` builds the commands that replay runs, `diagnosis` explains a failing run, and `find` searches for one particular failure.
+//! `run` executes a search, and `report` formats the results as text. `results` formats them as
+//! JSON, including the lines of the files that `tribunal merge` combines. `file` writes and resumes
+//! those files, and `combined` adds up their lines. `exhaustive` does the same for a search of
+//! every schedule of faults.
+//! `application` does the same for the runs of an application under `tribunal test`. `commands`
+//! builds the commands that replay runs, `diagnosis` explains a failing run, and `find` searches
+//! for one particular failure.
 
 pub mod application;
 pub mod combined;

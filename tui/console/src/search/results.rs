@@ -1,9 +1,9 @@
-//! Serializes the results of many runs, either as one JSON object (`--json`) or as a JSON Lines file that can be merged
-//! (`--results`).
+//! Serializes the results of many runs, either as one JSON object (`--json`) or as a JSON Lines
+//! file that can be merged (`--results`).
 //!
-//! The first line of a results file describes the search. Each later line holds the results of the runs since the previous line.
-//! Killing a search therefore loses only about one second of work. Files from any number of machines can be merged by adding up the
-//! results in their lines.
+//! The first line of a results file describes the search. Each later line holds the results of the
+//! runs since the previous line. Killing a search therefore loses only about one second of work.
+//! Files from any number of machines can be merged by adding up the results in their lines.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,9 @@ use tribunal_core::coverage::{CoveragePoint, MARKS};
 use tribunal_core::scenario::Scenario;
 use tribunal_core::time::Duration;
 use tribunal_core::trace::REVISION;
-use tribunal_core::trial::batch::{Batch, Duplicates, Failure, FailureKind, Loss, ProtectedDisks, Wait};
+use tribunal_core::trial::batch::{
+    Batch, Duplicates, Failure, FailureKind, Loss, ProtectedDisks, Wait,
+};
 use tribunal_core::trial::verdict::Verdict;
 
 use super::commands::{ReplayCommands, reported_seeds};
@@ -31,8 +33,8 @@ pub struct ResultsHeader {
     pub explore: String,
     /// The Tribunal version. Different versions may produce different runs for the same seed.
     pub version: String,
-    /// The scenario name or path that the user passed. `arguments` holds the command-line arguments that follow the seed, and
-    /// `text` holds the scenario's full text.
+    /// The scenario name or path that the user passed. `arguments` holds the command-line arguments
+    /// that follow the seed, and `text` holds the scenario's full text.
     pub scenario: String,
     pub arguments: String,
     pub text: String,
@@ -44,16 +46,22 @@ pub struct ResultsHeader {
 
 impl ResultsHeader {
     pub fn rerun(&self) -> RerunCommand {
-        RerunCommand { scenario: escape_line(&self.scenario).into_owned(), arguments: escape_line(&self.arguments).into_owned() }
+        RerunCommand {
+            scenario: escape_line(&self.scenario).into_owned(),
+            arguments: escape_line(&self.arguments).into_owned(),
+        }
     }
 
-    /// Returns whether two files belong to the same search. The scenario paths and descriptions in the two files may differ.
+    /// Returns whether two files belong to the same search. The scenario paths and descriptions in
+    /// the two files may differ.
     pub fn is_same_search(&self, other: &Self) -> bool {
         // Results files from earlier releases contain `--luck`, the former name of `--randomness`.
         let arguments = |header: &Self| header.arguments.replace(" --luck ", " --randomness ");
         let read = |header: &Self| Scenario::read(&header.text, &header.explore).ok();
-        let is_same_scenario = || read(self).zip(read(other)).is_some_and(|(this, other)| this.behaves_like(&other));
-        (&self.explore, &self.version, arguments(self)) == (&other.explore, &other.version, arguments(other))
+        let is_same_scenario =
+            || read(self).zip(read(other)).is_some_and(|(this, other)| this.behaves_like(&other));
+        (&self.explore, &self.version, arguments(self))
+            == (&other.explore, &other.version, arguments(other))
             && (self.text == other.text || is_same_scenario())
     }
 }
@@ -63,11 +71,22 @@ pub fn failure_json(failure: &Failure, rerun: &RerunCommand) -> Value {
 }
 
 pub fn failure_json_with(failure: &Failure, rerun: &ReplayCommands) -> Value {
-    json!({ "seed": failure.seed, "check": failure.check, "detail": failure.detail, "command": rerun.for_failure(failure) })
+    json!({
+        "seed": failure.seed,
+        "check": failure.check,
+        "detail": failure.detail,
+        "command": rerun.for_failure(failure)
+    })
 }
 
-/// Converts the results of a batch of runs to a JSON object and adds the entries in `extra`. The batch's failures are not included.
-pub fn batch_json<const N: usize>(batch: &Batch, verdict: &Verdict, rerun: &RerunCommand, extra: [(&str, Value); N]) -> Value {
+/// Converts the results of a batch of runs to a JSON object and adds the entries in `extra`. The
+/// batch's failures are not included.
+pub fn batch_json<const N: usize>(
+    batch: &Batch,
+    verdict: &Verdict,
+    rerun: &RerunCommand,
+    extra: [(&str, Value); N],
+) -> Value {
     batch_json_with(batch, verdict, &ReplayCommands::without_fingerprints(rerun), extra)
 }
 
@@ -78,18 +97,34 @@ pub fn batch_json_with<const N: usize>(
     rerun: &ReplayCommands,
     extra: [(&str, Value); N],
 ) -> Value {
-    let losses = batch.losses.iter().map(
-        |loss| json!({ "seed": loss.seed, "records": loss.records, "detail": loss.detail, "command": rerun.command(loss.seed) }),
-    );
-    let duplicates = batch.repeats.iter().map(|it| json!({ "seed": it.seed, "stored_again": it.stored, "read_again": it.read }));
-    let waits = batch.waits.iter().map(|wait| json!({ "seed": wait.seed, "us": wait.length.0, "detail": wait.detail }));
-    let known_bugs =
-        batch.known.iter().map(|(fault, (first, runs))| json!({ "story": fault.scenario_name(), "seed": first, "runs": runs }));
+    let losses = batch.losses.iter().map(|loss| {
+        json!({
+            "seed": loss.seed,
+            "records": loss.records,
+            "detail": loss.detail,
+            "command": rerun.command(loss.seed)
+        })
+    });
+    let duplicates = batch
+        .repeats
+        .iter()
+        .map(|it| json!({ "seed": it.seed, "stored_again": it.stored, "read_again": it.read }));
+    let waits = batch
+        .waits
+        .iter()
+        .map(|wait| json!({ "seed": wait.seed, "us": wait.length.0, "detail": wait.detail }));
+    let known_bugs = batch.known.iter().map(|(fault, (first, runs))| {
+        json!({
+            "story": fault.scenario_name(), "seed": first, "runs": runs
+        })
+    });
     let coverage = |key: fn(&CoveragePoint) -> &'static str| -> Map<_, _> {
         batch
             .marks
             .iter()
-            .map(|(coverage_point, (first, runs))| (key(coverage_point).to_owned(), json!({ "seed": first, "runs": runs })))
+            .map(|(coverage_point, (first, runs))| {
+                (key(coverage_point).to_owned(), json!({ "seed": first, "runs": runs }))
+            })
             .collect()
     };
     let mut object = json!({
@@ -104,7 +139,8 @@ pub fn batch_json_with<const N: usize>(
         "spared_disks": batch.spared.disks,
         "known_faults": known_bugs.collect::<Vec<_>>(),
         "coverage": coverage(|coverage_point| coverage_point.label),
-        // The `marks` JSON key repeats the coverage counts under the former names of the coverage points.
+        // The `marks` JSON key repeats the coverage counts under the former names of the coverage
+        // points.
         "marks": coverage(|coverage_point| coverage_point.name),
         "events": batch.events,
         "turns": batch.turns,
@@ -121,21 +157,38 @@ pub fn format_line(batch: &Batch) -> String {
     format_line_with(batch, &BTreeMap::new())
 }
 
-/// Like [`format_line`], but also stores the digests of the runs that a report can name. `digests` is indexed by seed.
+/// Like [`format_line`], but also stores the digests of the runs that a report can name. `digests`
+/// is indexed by seed.
 pub(super) fn format_line_with(batch: &Batch, digests: &BTreeMap<u64, u64>) -> String {
-    let reported: BTreeMap<_, _> = reported_seeds(batch).filter_map(|seed| digests.get_key_value(&seed)).collect();
-    let nonzero_counts: Map<_, _> =
-        batch.counts.iter().filter(|(_, count)| *count > 0).map(|(name, count)| (name.to_owned(), json!(count))).collect();
-    let failures = batch.failures.iter().map(|it| json!([it.seed, it.check, it.detail, batch.lengths.get(&it.seed)]));
+    let reported: BTreeMap<_, _> =
+        reported_seeds(batch).filter_map(|seed| digests.get_key_value(&seed)).collect();
+    let nonzero_counts: Map<_, _> = batch
+        .counts
+        .iter()
+        .filter(|(_, count)| *count > 0)
+        .map(|(name, count)| (name.to_owned(), json!(count)))
+        .collect();
+    let failures = batch
+        .failures
+        .iter()
+        .map(|it| json!([it.seed, it.check, it.detail, batch.lengths.get(&it.seed)]));
     let failure_kinds = batch.failures_with_kinds().map(|(_, kind)| kind.map(StoredKind::new));
     let losses = batch.losses.iter().map(|it| json!([it.seed, it.records, it.detail]));
     let waits = batch.waits.iter().map(|it| json!([it.seed, it.length.0, it.detail]));
     let duplicates = batch.repeats.iter().map(|it| json!([it.seed, it.stored, it.read]));
-    let known_bugs = batch.known.iter().map(|(fault, (first, runs))| json!([fault.scenario_name(), first, runs]));
-    let coverage_points = batch.marks.iter().map(|(coverage_point, (first, runs))| json!([coverage_point.name, first, runs]));
+    let known_bugs = batch
+        .known
+        .iter()
+        .map(|(fault, (first, runs))| json!([fault.scenario_name(), first, runs]));
+    let coverage_points = batch
+        .marks
+        .iter()
+        .map(|(coverage_point, (first, runs))| json!([coverage_point.name, first, runs]));
     let mut line = json!({
         "seeds": batch.done,
-        "digests": reported.into_iter().map(|(seed, digest)| json!([seed, REVISION, digest])).collect::<Vec<_>>(),
+        "digests": reported.into_iter()
+            .map(|(seed, digest)| json!([seed, REVISION, digest]))
+            .collect::<Vec<_>>(),
         "failures": failures.collect::<Vec<_>>(),
         "failure_kinds": failure_kinds.collect::<Vec<_>>(),
         "losses": losses.collect::<Vec<_>>(),
@@ -185,7 +238,8 @@ impl StoredKind {
     }
 }
 
-/// The seed, the simulator revision and the digest of a run. A file without a revision can be resumed by any revision.
+/// The seed, the simulator revision and the digest of a run. A file without a revision can be
+/// resumed by any revision.
 type StoredDigest = (u64, u32, u64);
 
 /// A parsed line of a results file. Empty lists are omitted from the file.
@@ -196,7 +250,8 @@ struct ResultsLine {
     digests: Vec<StoredDigest>,
     #[serde(default)]
     failures: Vec<(u64, String, String, Option<u64>)>,
-    /// The kind of each entry in `failures`. Files written by earlier releases do not have this field.
+    /// The kind of each entry in `failures`. Files written by earlier releases do not have this
+    /// field.
     #[serde(default)]
     failure_kinds: Vec<Option<StoredKind>>,
     #[serde(default)]
@@ -232,7 +287,9 @@ pub(super) fn read_line_with_digests(text: &str) -> Result<(Batch, Vec<StoredDig
     batch.seeds = batch.done.len() as u64;
     let mut kinds = line.failure_kinds.into_iter();
     for (seed, check, detail, events) in line.failures {
-        let check = failure_names().find(|name| *name == check).ok_or_else(|| format!("unknown check `{check}`"))?;
+        let check = failure_names()
+            .find(|name| *name == check)
+            .ok_or_else(|| format!("unknown check `{check}`"))?;
         let failure = Failure { seed, check, detail: escape_line(&detail).into_owned() };
         match kinds.next().flatten().and_then(StoredKind::into_kind) {
             Some(kind) => batch.add_failure(failure, kind),
@@ -240,35 +297,66 @@ pub(super) fn read_line_with_digests(text: &str) -> Result<(Batch, Vec<StoredDig
         }
         batch.lengths.extend(events.map(|events| (seed, events)));
     }
-    batch.failed = batch.failures.iter().map(|failure| failure.seed).collect::<std::collections::BTreeSet<_>>().len() as u64;
-    batch.losses = line.losses.into_iter().map(|(seed, records, detail)| Loss { seed, records, detail }).collect();
-    batch.waits = line.waits.into_iter().map(|(seed, us, detail)| Wait { seed, length: Duration(us), detail }).collect();
-    batch.repeats = line.repeats.into_iter().map(|(seed, stored, read)| Duplicates { seed, stored, read }).collect();
+    batch.failed = batch
+        .failures
+        .iter()
+        .map(|failure| failure.seed)
+        .collect::<std::collections::BTreeSet<_>>()
+        .len() as u64;
+    batch.losses = line
+        .losses
+        .into_iter()
+        .map(|(seed, records, detail)| Loss { seed, records, detail })
+        .collect();
+    batch.waits = line
+        .waits
+        .into_iter()
+        .map(|(seed, us, detail)| Wait { seed, length: Duration(us), detail })
+        .collect();
+    batch.repeats = line
+        .repeats
+        .into_iter()
+        .map(|(seed, stored, read)| Duplicates { seed, stored, read })
+        .collect();
     batch.refusing = line.refusing;
-    let details = batch.losses.iter_mut().map(|loss| &mut loss.detail).chain(batch.waits.iter_mut().map(|wait| &mut wait.detail));
+    let details = batch
+        .losses
+        .iter_mut()
+        .map(|loss| &mut loss.detail)
+        .chain(batch.waits.iter_mut().map(|wait| &mut wait.detail));
     details.for_each(|detail| *detail = escape_line(detail).into_owned());
     for (scenario_name, first, runs) in line.known {
         let fault = KnownKafkaBug::ALL.iter().find(|fault| fault.scenario_name() == scenario_name);
-        batch.known.insert(*fault.ok_or_else(|| format!("unknown Kafka bug `{scenario_name}`"))?, (first, runs));
+        batch.known.insert(
+            *fault.ok_or_else(|| format!("unknown Kafka bug `{scenario_name}`"))?,
+            (first, runs),
+        );
     }
     let (disks, runs, first) = line.spared;
     batch.spared = ProtectedDisks { disks, runs, first };
     for (name, first, runs) in line.marks {
         let coverage_point = MARKS.iter().find(|coverage_point| coverage_point.name == name);
-        batch.marks.insert(coverage_point.ok_or_else(|| format!("unknown coverage point `{name}`"))?, (first, runs));
+        batch.marks.insert(
+            coverage_point.ok_or_else(|| format!("unknown coverage point `{name}`"))?,
+            (first, runs),
+        );
     }
     (batch.events, batch.turns) = (line.events, line.turns);
     batch.short_tails = line.short_tails.min(batch.seeds);
     batch.counts = Counts::default();
     for (name, count) in line.counts {
-        *batch.counts.by_name_mut(&name).ok_or_else(|| format!("unknown counter `{name}`"))? = count;
+        *batch.counts.by_name_mut(&name).ok_or_else(|| format!("unknown counter `{name}`"))? =
+            count;
     }
     Ok((batch, line.digests))
 }
 
 // These former names remain available for existing programs.
 #[doc(hidden)]
-pub use self::{ResultsHeader as Head, batch_json as of_batch, failure_json as of_failure, format_line as line_of};
+pub use self::{
+    ResultsHeader as Head, batch_json as of_batch, failure_json as of_failure,
+    format_line as line_of,
+};
 
 #[cfg(test)]
 mod tests {
@@ -280,12 +368,21 @@ mod tests {
     fn failure_kinds_round_trip_through_results_file_line() {
         let mut batch = Batch { seeds: 2, done: [1, 2].into(), ..Batch::default() };
         let failure = |seed, check| Failure { seed, check, detail: "the same text".to_owned() };
-        batch.add_failure(failure(1, "converges"), FailureKind::Violation("incomplete-isr".to_owned()));
+        batch.add_failure(
+            failure(1, "converges"),
+            FailureKind::Violation("incomplete-isr".to_owned()),
+        );
         batch.add_failure(failure(1, COUNTS), FailureKind::WrongCount("acked".to_owned()));
         batch.add_failure(failure(1, COUNTS), FailureKind::WrongCount("reads".to_owned()));
-        batch.add_failure(failure(2, "converges"), FailureKind::Violation("no-partition-leader".to_owned()));
+        batch.add_failure(
+            failure(2, "converges"),
+            FailureKind::Violation("no-partition-leader".to_owned()),
+        );
         let parsed = read_line(&format_line(&batch)).expect("the line is valid");
-        assert_eq!((&parsed.failures, &parsed.failure_kinds), (&batch.failures, &batch.failure_kinds));
+        assert_eq!(
+            (&parsed.failures, &parsed.failure_kinds),
+            (&batch.failures, &batch.failure_kinds)
+        );
         assert_eq!(parsed.kinds().len(), 4);
     }
 

@@ -50,12 +50,17 @@ impl SeedSearch<'_> {
         }
     }
 
-    /// Returns the search that the results file describes, if that search began with an earlier version of this built-in scenario.
-    /// The earlier version is saved to a file, because the commands that repeat its runs can no longer use the scenario's name.
+    /// Returns the search that the results file describes, if that search began with an earlier
+    /// version of this built-in scenario. The earlier version is saved to a file, because the
+    /// commands that repeat its runs can no longer use the scenario's name.
     fn stored_version(&self) -> Result<Option<(Self, ResultsHeader)>, Problem> {
         let is_built_in = !Path::new(&self.repeat.scenario).exists();
-        let Some(path) = self.results.filter(|path| is_built_in && path.is_file()) else { return Ok(None) };
-        let Ok(ResultsInfo { head: header, .. }) = read(path, &mut CombinedRuns::default()) else { return Ok(None) };
+        let Some(path) = self.results.filter(|path| is_built_in && path.is_file()) else {
+            return Ok(None);
+        };
+        let Ok(ResultsInfo { head: header, .. }) = read(path, &mut CombinedRuns::default()) else {
+            return Ok(None);
+        };
         let current = self.header();
         let is_same_command = header.scenario == current.scenario && header.shard == current.shard;
         if !is_same_command
@@ -65,11 +70,14 @@ impl SeedSearch<'_> {
             return Ok(None);
         }
         let settings = &self.scenario.settings;
-        let scenario = Scenario::read(&header.text, &path.display().to_string())?.with_settings(settings)?;
-        let rerun = save_stored(&scenario).map_err(|error| Problem::new(format!("cannot save the stored scenario: {error}")))?;
+        let scenario =
+            Scenario::read(&header.text, &path.display().to_string())?.with_settings(settings)?;
+        let rerun = save_stored(&scenario)
+            .map_err(|error| Problem::new(format!("cannot save the stored scenario: {error}")))?;
         let file = &rerun.scenario;
         output::note(&format!(
-            "note: {} has changed since this search began, so the search continues with the earlier version in {file}",
+            "note: {} has changed since this search began, so the search continues with the \
+             earlier version in {file}",
             self.scenario.name
         ));
         Ok(Some((Self { scenario, repeat: rerun, plan: self.plan.clone(), ..*self }, header)))
@@ -79,12 +87,13 @@ impl SeedSearch<'_> {
         let Self { scenario, plan, repeat: rerun, .. } = self;
         let mut file = self.results.map(|path| ResultsFile::open(path, header)).transpose()?;
         let previous = file.as_mut().map(ResultsFile::take_previous).unwrap_or_default();
-        let identities = file.as_mut().map(ResultsFile::take_previous_identities).unwrap_or_default();
+        let identities =
+            file.as_mut().map(ResultsFile::take_previous_identities).unwrap_or_default();
         let mut commands = ReplayCommands::new(rerun.clone(), scenario, identities, &previous);
         let bar = ProgressBar::new(!self.json);
         let started = Stopwatch::start();
-        // After the first Ctrl-C, the runs in progress finish and the results so far are printed. A second Ctrl-C exits
-        // immediately.
+        // After the first Ctrl-C, the runs in progress finish and the results so far are printed. A
+        // second Ctrl-C exits immediately.
         let is_interrupted = Arc::new(AtomicBool::new(false));
         flag_on_interrupt(&is_interrupted)?;
         let mut stream = JsonStream::new(self.json);
@@ -93,19 +102,26 @@ impl SeedSearch<'_> {
             written = written.and_then(|()| stream.add(&failure_json_with(failure, &commands)));
         }
         let mut saved = Ok(());
-        // The text report names only the worst run of each kind, but the JSON output lists every run.
+        // The text report names only the worst run of each kind, but the JSON output lists every
+        // run.
         let trial = tribunal_core::Trial::new(scenario).condensed(!self.json);
         let mut batch = trial.run_plan_with_digests(plan, &previous.done, |batch, last, digest| {
             if let Some(digest) = digest {
                 commands.add(last, digest, (!self.json).then_some(batch));
             }
-            bar.show(previous.seeds + batch.seeds, plan.count(), &format!("seeds, {} failed", previous.failed + batch.failed));
+            bar.show(
+                previous.seeds + batch.seeds,
+                plan.count(),
+                &format!("seeds, {} failed", previous.failed + batch.failed),
+            );
             for failure in &last.failures {
-                written = std::mem::replace(&mut written, Ok(())).and_then(|()| stream.add(&failure_json_with(failure, &commands)));
+                written = std::mem::replace(&mut written, Ok(()))
+                    .and_then(|()| stream.add(&failure_json_with(failure, &commands)));
             }
             saved = std::mem::replace(&mut saved, Ok(()))
                 .and_then(|()| file.as_mut().map_or(Ok(()), |file| file.add_run(last, digest)));
-            let is_timed_out = self.time.is_some_and(|limit| u128::from(started.elapsed().0) >= limit.as_micros());
+            let is_timed_out =
+                self.time.is_some_and(|limit| u128::from(started.elapsed().0) >= limit.as_micros());
             let should_stop = is_timed_out
                 || (self.until_failure && batch.failed > 0)
                 || is_interrupted.load(Ordering::SeqCst)
@@ -124,28 +140,44 @@ impl SeedSearch<'_> {
         batch.sort();
         let mut verdict = Verdict::from_batch(&batch);
         if scenario.luck == Randomness::None && scenario.vary.is_empty() && batch.seeds > 1 {
-            verdict
-                .doubts
-                .push("every seed produced the same run, because randomness is none (use --randomness seeded)".to_owned());
+            verdict.doubts.push(
+                "every seed produced the same run, because randomness is none (use --randomness \
+                 seeded)"
+                    .to_owned(),
+            );
         }
         let is_wanted = !is_interrupted.load(Ordering::SeqCst) && !output::is_closed();
         let diagnose = || is_wanted.then(|| SeedIncident::from_batch(scenario, &batch)).flatten();
         if self.json {
             let diagnosis = diagnose().iter().map(SeedIncident::json).collect();
-            let extra = [("events_per_second", json!(rates.0)), ("turns_per_second", json!(rates.1)), ("diagnosis", diagnosis)];
+            let extra = [
+                ("events_per_second", json!(rates.0)),
+                ("turns_per_second", json!(rates.1)),
+                ("diagnosis", diagnosis),
+            ];
             stream.end(&batch_json_with(&batch, &verdict, &commands, extra))?;
         } else {
-            let report =
-                SearchReport { name: &scenario.name, repeat: rerun, batch: &batch, rates: Some(rates), has_marks: self.marks };
+            let report = SearchReport {
+                name: &scenario.name,
+                repeat: rerun,
+                batch: &batch,
+                rates: Some(rates),
+                has_marks: self.marks,
+            };
             commands.changed_runs(scenario, &batch).iter().try_for_each(ReplayNotice::print)?;
             report.print_with(&commands)?;
             diagnose().iter().try_for_each(SeedIncident::print)?;
             if is_interrupted.load(Ordering::SeqCst) {
-                output::line(&format!("\ninterrupted after {} of {}", batch.seeds, counted(plan.count(), "seed")))?;
+                output::line(&format!(
+                    "\ninterrupted after {} of {}",
+                    batch.seeds,
+                    counted(plan.count(), "seed")
+                ))?;
             }
             print_verdict(&verdict)?;
         }
-        // Report a failure to save the results only after printing them, so that a full disk does not suppress the output.
+        // Report a failure to save the results only after printing them, so that a full disk does
+        // not suppress the output.
         saved?;
         if stopped_early {
             return output::early_exit_verdict(!batch.failures.is_empty());
@@ -171,7 +203,8 @@ impl SeedSearch<'_> {
 
     fn header(&self) -> ResultsHeader {
         let Self { scenario, plan, repeat: rerun, .. } = self;
-        // A search with a time limit has no planned range, so `merge` can report only whole shards as missing.
+        // A search with a time limit has no planned range, so `merge` can report only whole shards
+        // as missing.
         let has_end = self.time.is_none();
         ResultsHeader {
             explore: scenario.name.clone(),
@@ -185,28 +218,44 @@ impl SeedSearch<'_> {
     }
 }
 
-/// Returns the path for the next shrunk scenario of a check, such as `converges.toml` or `converges-2.toml`. `number` counts the
-/// names that have been tried. The names of the command's own files are skipped.
+/// Returns the path for the next shrunk scenario of a check, such as `converges.toml` or
+/// `converges-2.toml`. `number` counts the names that have been tried. The names of the command's
+/// own files are skipped.
 fn next_file(paths: &CommandPaths, directory: &Path, check: &str, number: &mut u32) -> PathBuf {
     loop {
         *number += 1;
-        let file = directory.join(if *number > 1 { format!("{check}-{number}.toml") } else { format!("{check}.toml") });
+        let file = directory.join(if *number > 1 {
+            format!("{check}-{number}.toml")
+        } else {
+            format!("{check}.toml")
+        });
         if paths.check_unused("--shrink", &file).is_ok() {
             return file;
         }
     }
 }
 
-/// Shrinks a failing run, writes the result to `file` and returns a message with the command that displays the result. Returns
-/// `None` if the failure is an unexpected counter value, which a smaller run cannot reproduce.
-fn write_shrunk(scenario: &Scenario, failure: &Failure, file: &Path, jobs: usize) -> Result<Option<String>, Problem> {
+/// Shrinks a failing run, writes the result to `file` and returns a message with the command that
+/// displays the result. Returns `None` if the failure is an unexpected counter value, which a
+/// smaller run cannot reproduce.
+fn write_shrunk(
+    scenario: &Scenario,
+    failure: &Failure,
+    file: &Path,
+    jobs: usize,
+) -> Result<Option<String>, Problem> {
     let Ok(shrunk) = failure.shrink_with_jobs(scenario, jobs) else { return Ok(None) };
     let directory = file.parent().unwrap_or(Path::new("."));
-    let written = std::fs::create_dir_all(directory).and_then(|()| replace(file, &shrunk.scenario.text));
+    let written =
+        std::fs::create_dir_all(directory).and_then(|()| replace(file, &shrunk.scenario.text));
     written.map_err(|error| Problem::new(format!("cannot write {}: {error}", file.display())))?;
     let size = counted(shrunk.size.events, "event");
-    let (_, watch) = watch_command(&file.display().to_string(), &shrunk.scenario, Some(failure.check));
-    Ok(Some(format!("\n  Shrank the violation of {} to {size} (from {}):\n  {watch}", failure.check, shrunk.before)))
+    let (_, watch) =
+        watch_command(&file.display().to_string(), &shrunk.scenario, Some(failure.check));
+    Ok(Some(format!(
+        "\n  Shrank the violation of {} to {size} (from {}):\n  {watch}",
+        failure.check, shrunk.before
+    )))
 }
 
 /// Sets `flag` on the first Ctrl-C. A second Ctrl-C exits the program.
@@ -224,8 +273,8 @@ pub fn flag_on_interrupt(_: &Arc<AtomicBool>) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Prints one JSON object incrementally, writing each failure as soon as it is found. A long search can therefore be monitored, and
-/// no failure is lost if the search is stopped.
+/// Prints one JSON object incrementally, writing each failure as soon as it is found. A long search
+/// can therefore be monitored, and no failure is lost if the search is stopped.
 struct JsonStream {
     is_enabled: bool,
     has_failures: bool,
@@ -237,7 +286,12 @@ impl JsonStream {
     }
 
     fn begin(&self, scenario: &Scenario) -> Result<(), Problem> {
-        let header = json!({ "scenario": scenario.name, "version": env!("CARGO_PKG_VERSION"), "revision": REVISION }).to_string();
+        let header = json!({
+            "scenario": scenario.name,
+            "version": env!("CARGO_PKG_VERSION"),
+            "revision": REVISION
+        })
+        .to_string();
         self.write(&format!("{},\"failures\":[", header.trim_end_matches('}')))
     }
 

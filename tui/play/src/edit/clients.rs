@@ -23,7 +23,8 @@ const LOAD_KEYS: i64 = 8;
 /// The time that a consumer is given to leave its group before its replacement starts.
 const CLOSING_TIME: Duration = Duration::from_millis(200);
 /// The keys that a new client does not take over from the client that it is modeled on.
-const PER_CLIENT_KEYS: [&str; 9] = ["number", "start", "start-every", "count", "stop", "do", "send", "load", "instance"];
+const PER_CLIENT_KEYS: [&str; 9] =
+    ["number", "start", "start-every", "count", "stop", "do", "send", "load", "instance"];
 
 /// Writes a setting into a client's table.
 fn configure(table: &mut Document, setting: Setting, value: &str) {
@@ -31,7 +32,10 @@ fn configure(table: &mut Document, setting: Setting, value: &str) {
     table.edit_table(if is_processing { "processing" } else { "config" }, |keys| match setting {
         Setting::ProcessingTime => keys.set("per-record", value),
         Setting::Assignor => {
-            keys.retain(|key| !["group.protocol", "partition.assignment.strategy", "group.remote.assignor"].contains(&key));
+            keys.retain(|key| {
+                !["group.protocol", "partition.assignment.strategy", "group.remote.assignor"]
+                    .contains(&key)
+            });
             if value == KIP_848 {
                 // With the consumer protocol, the broker determines both of these times.
                 keys.retain(|key| !["session.timeout.ms", "heartbeat.interval.ms"].contains(&key));
@@ -52,7 +56,8 @@ impl Editor<'_> {
 
     /// Returns the keys of an instance that another client can share.
     pub(super) fn shared_keys(&self, instance: &Instance) -> Document {
-        let mut table = self.plan.values.find_table(instance.list, "id", &instance.table).unwrap_or_default();
+        let mut table =
+            self.plan.values.find_table(instance.list, "id", &instance.table).unwrap_or_default();
         table.retain(|key| !PER_CLIENT_KEYS.contains(&key));
         table
     }
@@ -63,7 +68,10 @@ impl Editor<'_> {
     }
 
     fn next_name(&self, prefix: char) -> String {
-        (1..).map(|number: u32| format!("{prefix}{number}")).find(|name| !self.is_taken(name)).unwrap_or_default()
+        (1..)
+            .map(|number: u32| format!("{prefix}{number}"))
+            .find(|name| !self.is_taken(name))
+            .unwrap_or_default()
     }
 
     /// Adds an instance with the displayed name `name`, and returns its name in the scenario.
@@ -75,13 +83,20 @@ impl Editor<'_> {
         start: Instant,
     ) -> String {
         let versions = (2..).map(|version: u32| format!("{name}-v{version}"));
-        let id = std::iter::once(name.to_owned()).chain(versions).find(|id| !self.is_taken(id)).unwrap_or_default();
-        // An explicit number leaves the IDs of the existing clients unchanged. The admin client has a number too.
-        let number = u16::try_from(self.plan.instances.len() + self.plan.scenario.services.len() + 2).unwrap_or(u16::MAX);
+        let id = std::iter::once(name.to_owned())
+            .chain(versions)
+            .find(|id| !self.is_taken(id))
+            .unwrap_or_default();
+        // An explicit number leaves the IDs of the existing clients unchanged. The admin client has
+        // a number too.
+        let number =
+            u16::try_from(self.plan.instances.len() + self.plan.scenario.services.len() + 2)
+                .unwrap_or(u16::MAX);
         table.set("id", &id);
         table.set("number", i64::from(number));
         table.set("start", time_value(start));
-        let (name, process, is_share_consumer) = (name.to_owned(), ProcessId::Client(number), table.has("share-group"));
+        let (name, process, is_share_consumer) =
+            (name.to_owned(), ProcessId::Client(number), table.has("share-group"));
         self.plan.values.append(list, [table]);
         self.plan.instances.push(Instance {
             name,
@@ -99,11 +114,21 @@ impl Editor<'_> {
 
     pub(super) fn send(&mut self, producer: &str, key: &str, has_value: bool) -> Outcome {
         if key.is_empty() || key.chars().count() > KEY_MAX || one_line(key) != key {
-            return Err(format!("A key in the playground has 1 to {KEY_MAX} printable characters."));
+            return Err(format!(
+                "A key in the playground has 1 to {KEY_MAX} printable characters."
+            ));
         }
-        let needs_transaction = matches!(self.cluster.transaction_phase(producer), Phase::Ready | Phase::Expired);
-        let id = if needs_transaction { self.open_transaction(producer)? } else { self.find(producer)?.id };
-        let value = format!("record {}", self.plan.scenario.producers.iter().map(|it| it.sends.len()).sum::<usize>() + 1);
+        let needs_transaction =
+            matches!(self.cluster.transaction_phase(producer), Phase::Ready | Phase::Expired);
+        let id = if needs_transaction {
+            self.open_transaction(producer)?
+        } else {
+            self.find(producer)?.id
+        };
+        let value = format!(
+            "record {}",
+            self.plan.scenario.producers.iter().map(|it| it.sends.len()).sum::<usize>() + 1
+        );
         let mut record = Document::from_entry("at", time_value(self.at)).with("key", key);
         if has_value {
             record.set("value", value);
@@ -111,10 +136,15 @@ impl Editor<'_> {
         self.plan.edit_client("producers", &id, |table| table.append("send", [record]));
         if needs_transaction {
             self.call(&id, "commit");
-            return Ok(format!("{producer} has a transactional.id, so it begins and commits a transaction for this record."));
+            return Ok(format!(
+                "{producer} has a transactional.id, so it begins and commits a transaction for \
+                 this record."
+            ));
         }
         if !has_value && !self.cluster.is_compacted() {
-            return Ok("A tombstone removes the earlier records of its key only if cleanup.policy is compact.".to_owned());
+            return Ok("A tombstone removes the earlier records of its key only if \
+                       cleanup.policy is compact."
+                .to_owned());
         }
         Ok(String::new())
     }
@@ -160,8 +190,10 @@ impl Editor<'_> {
 
     /// Ends a producer's load, and returns the part that it has yet to send.
     fn take_load(&mut self, producer: &Instance) -> Option<Document> {
-        let (_, load) = self.plan.loads().find(|(id, load)| *id == producer.id && load.until > self.at)?;
-        let mut rest = self.plan.values.find_table("producers", "id", &producer.id)?.table("load")?;
+        let (_, load) =
+            self.plan.loads().find(|(id, load)| *id == producer.id && load.until > self.at)?;
+        let mut rest =
+            self.plan.values.find_table("producers", "id", &producer.id)?.table("load")?;
         if load.from >= self.at {
             self.plan.edit_client("producers", &producer.id, |table| table.remove("load"));
         } else {
@@ -174,7 +206,8 @@ impl Editor<'_> {
     /// Removes and returns the records that a producer has yet to send.
     fn take_sends(&mut self, producer: &Instance) -> Vec<Literal> {
         let spec = self.plan.scenario.producers.iter().find(|it| it.setup.name == producer.id);
-        let is_later: Vec<bool> = spec.iter().flat_map(|spec| &spec.sends).map(|(at, _)| *at >= self.at).collect();
+        let is_later: Vec<bool> =
+            spec.iter().flat_map(|spec| &spec.sends).map(|(at, _)| *at >= self.at).collect();
         let mut is_later = is_later.into_iter();
         let mut later = Vec::new();
         self.plan.edit_client("producers", &producer.id, |table| {
@@ -200,24 +233,44 @@ impl Editor<'_> {
         self.add_consumer(&self.cluster.next_group())
     }
 
-    /// Adds a share group without `group-config`, because that key takes effect at the start of the run and would change the past.
+    /// Adds a share group without `group-config`, because that key takes effect at the start of the
+    /// run and would change the past.
     pub(super) fn add_share_group(&mut self) -> Outcome {
         check_limit(self.cluster.groups().len(), GROUPS_MAX, "consumer groups")?;
         let topic = self.plan.topic.as_str();
-        let mut table = Document::from_entry("share-group", SHARE_GROUP).with("topics", vec![topic]);
-        configure(&mut table, Setting::ProcessingTime, &self.cluster.setting(Setting::ProcessingTime));
-        self.start(("consumers", &self.next_name('c')), table, Some(SHARE_GROUP.to_owned()), self.at);
-        Ok("A new share group starts at the end of the log, once its first member has an assignment.".to_owned())
+        let mut table =
+            Document::from_entry("share-group", SHARE_GROUP).with("topics", vec![topic]);
+        configure(
+            &mut table,
+            Setting::ProcessingTime,
+            &self.cluster.setting(Setting::ProcessingTime),
+        );
+        self.start(
+            ("consumers", &self.next_name('c')),
+            table,
+            Some(SHARE_GROUP.to_owned()),
+            self.at,
+        );
+        Ok("A new share group starts at the end of the log, once its first member has an \
+            assignment."
+            .to_owned())
     }
 
     pub(super) fn add_consumer(&mut self, group: &str) -> Outcome {
         let members = self.instances(|it| it.group.as_deref() == Some(group));
         check_limit(members.len(), MEMBERS_MAX, "members of a group")?;
         if let Some(member) = members.last().filter(|member| member.is_share_consumer) {
-            self.start(("consumers", &self.next_name('c')), self.shared_keys(member), Some(group.to_owned()), self.at);
+            self.start(
+                ("consumers", &self.next_name('c')),
+                self.shared_keys(member),
+                Some(group.to_owned()),
+                self.at,
+            );
             return Ok(String::new());
         }
-        let model = members.last().or_else(|| self.plan.instances.iter().rfind(|it| it.group.is_some() && !it.is_share_consumer));
+        let model = members.last().or_else(|| {
+            self.plan.instances.iter().rfind(|it| it.group.is_some() && !it.is_share_consumer)
+        });
         let mut table = model.map(|model| self.shared_keys(model)).unwrap_or_default();
         table.edit_table("config", |config| {
             config.retain(|key| !["group.id", "group.instance.id"].contains(&key));
@@ -243,14 +296,19 @@ impl Editor<'_> {
         }
     }
 
-    /// Retires an instance. A simulated producer has no shutdown, so it only completes its pending sends, as `close()` does.
+    /// Retires an instance. A simulated producer has no shutdown, so it only completes its pending
+    /// sends, as `close()` does.
     pub(super) fn close(&mut self, instance: &Instance) {
         self.retire(instance, self.at);
         match self.cluster.state(instance.process) {
             _ if instance.list == "producers" => {}
             ProcessState::Up => self.fault(self.at, "shutdown", instance.id.as_str()),
             ProcessState::Paused => self.fault(self.at, "crash", instance.id.as_str()),
-            ProcessState::NotStarted => self.fault(self.at.max(Instant(instance.start.0 + 1)), "shutdown", instance.id.as_str()),
+            ProcessState::NotStarted => self.fault(
+                self.at.max(Instant(instance.start.0 + 1)),
+                "shutdown",
+                instance.id.as_str(),
+            ),
             _ => {}
         }
     }
@@ -273,9 +331,16 @@ impl Editor<'_> {
             }
             let mut table = self.shared_keys(&old);
             match self.cluster.transaction_phase(&old.name) {
-                Phase::Open => return Err(format!("{} has an open transaction. Commit or abort it first.", old.name)),
+                Phase::Open => {
+                    return Err(format!(
+                        "{} has an open transaction. Commit or abort it first.",
+                        old.name
+                    ));
+                }
                 // Only `acks=all` supports transactions.
-                Phase::Ready | Phase::Expired => table.edit_table("config", |config| config.remove("transactional.id")),
+                Phase::Ready | Phase::Expired => {
+                    table.edit_table("config", |config| config.remove("transactional.id"))
+                }
                 Phase::Scripted | Phase::NotTransactional => {}
             }
             configure(&mut table, setting, value);
@@ -285,7 +350,8 @@ impl Editor<'_> {
             table.set_list("send", self.take_sends(&old));
             self.close(&old);
             let consumer = self.plan.scenario.consumers.iter().find(|it| it.setup.name == old.id);
-            let delay = consumer.map_or(Duration::ZERO, |it| CLOSING_TIME.plus(it.setup.application.per_record));
+            let delay = consumer
+                .map_or(Duration::ZERO, |it| CLOSING_TIME.plus(it.setup.application.per_record));
             self.start((old.list, &old.name), table, old.group.clone(), self.at.plus(delay));
             names.push(old.name);
         }

@@ -1,6 +1,7 @@
 //! Adds an action to a plan.
 //!
-//! Invariant: an edit changes only what happens at or after the time of its action, so a running simulation can adopt the plan.
+//! Invariant: an edit changes only what happens at or after the time of its action, so a running
+//! simulation can adopt the plan.
 
 mod clients;
 pub(crate) mod transactions;
@@ -33,8 +34,14 @@ struct Editor<'a> {
 }
 
 impl Plan {
-    /// Returns the plan with an action at the time `at`, and a remark that can be empty. Returns an error if the action is rejected.
-    pub fn with_action(&self, action: &Action, cluster: &ClusterState<'_>, at: Instant) -> Result<(Self, String), String> {
+    /// Returns the plan with an action at the time `at`, and a remark that can be empty. Returns an
+    /// error if the action is rejected.
+    pub fn with_action(
+        &self,
+        action: &Action,
+        cluster: &ClusterState<'_>,
+        at: Instant,
+    ) -> Result<(Self, String), String> {
         let mut editor = Editor { plan: self.clone(), cluster, at };
         let note = editor.apply(action)?;
         editor.plan.rebuild()?;
@@ -48,16 +55,25 @@ fn kafka_error(code: ErrorCode, message: &str) -> String {
 
 /// Returns an error if `count` has reached a limit of the display.
 fn check_limit(count: usize, max: usize, noun: &str) -> Result<(), String> {
-    if count < max { Ok(()) } else { Err(format!("The playground can show at most {max} {noun}. This is not a limit of Kafka.")) }
+    if count < max {
+        Ok(())
+    } else {
+        Err(format!("The playground can show at most {max} {noun}. This is not a limit of Kafka."))
+    }
 }
 
 /// Returns Kafka's error if the cluster has too few brokers for a replication factor.
 fn check_factor(factor: usize, brokers: usize) -> Result<(), String> {
     let message = format!(
-        "Unable to replicate the partition {factor} time(s): The target replication factor of {factor} cannot be reached because \
-         only {brokers} broker(s) are registered or some brokers have all their log directories cordoned."
+        "Unable to replicate the partition {factor} time(s): The target replication factor of \
+         {factor} cannot be reached because only {brokers} broker(s) are registered or some \
+         brokers have all their log directories cordoned."
     );
-    if factor <= brokers { Ok(()) } else { Err(kafka_error(ErrorCode::InvalidReplicationFactor, &message)) }
+    if factor <= brokers {
+        Ok(())
+    } else {
+        Err(kafka_error(ErrorCode::InvalidReplicationFactor, &message))
+    }
 }
 
 impl Editor<'_> {
@@ -74,7 +90,9 @@ impl Editor<'_> {
             Action::AddConsumer(group) => return self.add_consumer(group),
             Action::AddGroup => return self.add_group(),
             Action::AddShareGroup => return self.add_share_group(),
-            Action::RemoveGroup(group) => self.remove_clients(|it| it.group.as_ref() == Some(group)),
+            Action::RemoveGroup(group) => {
+                self.remove_clients(|it| it.group.as_ref() == Some(group))
+            }
             Action::AddPartition => return self.add_partition(),
             Action::RemovePartition => return Err(self.removal_error()),
             Action::AddBroker => return self.add_broker(),
@@ -89,20 +107,35 @@ impl Editor<'_> {
             Action::Pause(name) => self.open_ended_fault("pause", self.find(name)?.id.into()),
             Action::Resume(name) => self.end_faults(name, true)?,
             Action::Cut { process, peers } => {
-                let peers = peers.iter().map(|peer| Ok(self.find(peer)?.id)).collect::<Result<Vec<_>, String>>()?;
-                self.open_ended_fault("cut", vec![Literal::from(self.find(process)?.id), peers.into()].into());
+                let peers = peers
+                    .iter()
+                    .map(|peer| Ok(self.find(peer)?.id))
+                    .collect::<Result<Vec<_>, String>>()?;
+                self.open_ended_fault(
+                    "cut",
+                    vec![Literal::from(self.find(process)?.id), peers.into()].into(),
+                );
             }
             Action::Heal(name) => self.end_faults(name, false)?,
             Action::SkewClock { process, seconds } => {
                 let (process, by) = (self.find(process)?.id, format!("{seconds}s"));
-                self.fault(self.at, "clock-jump", Document::from_entry("process", process).with("by", by));
+                self.fault(
+                    self.at,
+                    "clock-jump",
+                    Document::from_entry("process", process).with("by", by),
+                );
             }
             Action::Set(setting, value) if self.cluster.setting(*setting) == *value => {
                 return Err(format!("The value of {} is already {value}.", setting.name()));
             }
-            Action::Set(Setting::ReplicationFactor, value) => return self.set_factor(value.parse().unwrap_or(1)),
+            Action::Set(Setting::ReplicationFactor, value) => {
+                return self.set_factor(value.parse().unwrap_or(1));
+            }
             Action::Set(
-                setting @ (Setting::Acks | Setting::Assignor | Setting::ProcessingTime | Setting::IsolationLevel),
+                setting @ (Setting::Acks
+                | Setting::Assignor
+                | Setting::ProcessingTime
+                | Setting::IsolationLevel),
                 value,
             ) => {
                 return self.set_for_clients(*setting, value);
@@ -112,7 +145,9 @@ impl Editor<'_> {
                     self.admin(format!("set topic {} {key}={value}", self.plan.topic));
                 }
                 if *setting == Setting::CleanupPolicy && value == COMPACT {
-                    return Ok("Compaction skips the active segment. Send one key twice, wait 5 s, and send it again to start a new segment.".to_owned());
+                    return Ok("Compaction skips the active segment. Send one key twice, wait 5 \
+                               s, and send it again to start a new segment."
+                        .to_owned());
                 }
             }
         }
@@ -124,19 +159,29 @@ impl Editor<'_> {
     }
 
     fn fault(&mut self, at: Instant, key: &str, value: impl Into<Literal>) {
-        self.plan.values.append("faults", [Document::from_entry("at", time_value(at)).with(key, value)]);
+        self.plan
+            .values
+            .append("faults", [Document::from_entry("at", time_value(at)).with(key, value)]);
     }
 
     /// Adds a fault that lasts until [`Editor::end_faults`] gives it a duration.
     fn open_ended_fault(&mut self, key: &str, value: Literal) {
-        self.plan.values.append("faults", [Document::from_entry("at", time_value(self.at)).with(key, value).with("heal", "never")]);
+        self.plan.values.append(
+            "faults",
+            [Document::from_entry("at", time_value(self.at))
+                .with(key, value)
+                .with("heal", "never")],
+        );
     }
 
     fn end_faults(&mut self, name: &str, is_pause: bool) -> Result<(), String> {
         let faults = self.cluster.open_ended_faults(self.find(name)?.process, is_pause);
         for (index, started) in &faults {
             self.plan.values.edit_table_at("faults", *index, |fault| {
-                let Some(key) = FaultKind::from_document(fault).and_then(|kind| kind.ending.key()) else { return };
+                let Some(key) = FaultKind::from_document(fault).and_then(|kind| kind.ending.key())
+                else {
+                    return;
+                };
                 fault.remove("heal");
                 fault.set(key, time_value(Instant(self.at.since(*started).0)));
             });
@@ -149,20 +194,26 @@ impl Editor<'_> {
     }
 
     fn admin(&mut self, command: String) {
-        self.plan.values.append("admin", [Document::from_entry("at", time_value(self.at)).with("do", command)]);
+        self.plan
+            .values
+            .append("admin", [Document::from_entry("at", time_value(self.at)).with("do", command)]);
     }
 
     fn add_partition(&mut self) -> Outcome {
         check_limit(self.cluster.partition_count(), PARTITIONS_MAX, "partitions of a topic")?;
         self.plan.partitions = self.cluster.partition_count() + 1;
         self.admin(format!("create-partitions {} {}", self.plan.topic, self.plan.partitions));
-        Ok("Existing records stay where they are, but some keys now hash to a different partition.".to_owned())
+        Ok("Existing records stay where they are, but some keys now hash to a different partition."
+            .to_owned())
     }
 
     fn removal_error(&self) -> String {
         let (topic, count) = (&self.plan.topic, self.cluster.partition_count());
         let fewer = count.saturating_sub(1);
-        let message = format!("The topic {topic} currently has {count} partition(s); {fewer} would not be an increase.");
+        let message = format!(
+            "The topic {topic} currently has {count} partition(s); {fewer} would not be an \
+             increase."
+        );
         kafka_error(ErrorCode::InvalidPartitions, &message)
     }
 
@@ -177,33 +228,57 @@ impl Editor<'_> {
         };
         let Some(broker) = cluster.broker_ids().find(is_free) else {
             return Err(match self.plan.removed_brokers.is_empty() {
-                true => "The playground cannot add a broker to a scenario with racks, regions or a rolling restart.".to_owned(),
-                false => "The broker that was removed is still shutting down. Try again in a moment.".to_owned(),
+                true => "The playground cannot add a broker to a scenario with racks, regions or \
+                         a rolling restart."
+                    .to_owned(),
+                false => "The broker that was removed is still shutting down. Try again in a \
+                          moment."
+                    .to_owned(),
             });
         };
         self.plan.removed_brokers = self.plan.removed_brokers.without(broker);
-        self.plan.used_spares = self.plan.used_spares.max((broker.0 + 1).saturating_sub(first_spare));
+        self.plan.used_spares =
+            self.plan.used_spares.max((broker.0 + 1).saturating_sub(first_spare));
         self.fault(self.at, "restart", broker.to_string());
-        Ok(format!("{broker} starts without any replica, because Kafka does not move partitions to a new broker automatically."))
+        Ok(format!(
+            "{broker} starts without any replica, because Kafka does not move partitions to a new \
+             broker automatically."
+        ))
     }
 
     fn remove_broker(&mut self, broker: BrokerId) -> Outcome {
-        let others: Vec<BrokerId> = self.cluster.brokers().into_iter().filter(|other| *other != broker).collect();
-        for partition in self.cluster.view.partitions().filter(|it| !it.is_deleted && it.partition != TopicPartition::METADATA) {
+        let others: Vec<BrokerId> =
+            self.cluster.brokers().into_iter().filter(|other| *other != broker).collect();
+        for partition in self
+            .cluster
+            .view
+            .partitions()
+            .filter(|it| !it.is_deleted && it.partition != TopicPartition::METADATA)
+        {
             let replicas = target_replicas(partition);
             if !replicas.contains(&broker) {
                 continue;
             }
-            // An internal topic makes do with fewer replicas, so that the user's own topic decides how small the cluster can get.
-            let is_optional = is_internal(&self.cluster.flow.names().topic(partition.partition.topic)) && !others.is_empty();
-            let factor = if is_optional { replicas.len().min(others.len()) } else { replicas.len() };
+            // An internal topic makes do with fewer replicas, so that the user's own topic decides
+            // how small the cluster can get.
+            let is_optional =
+                is_internal(&self.cluster.flow.names().topic(partition.partition.topic))
+                    && !others.is_empty();
+            let factor =
+                if is_optional { replicas.len().min(others.len()) } else { replicas.len() };
             check_factor(factor, others.len())?;
-            self.reassign(partition.partition, &resize_replicas(&replicas, factor, &others, partition.partition));
+            self.reassign(
+                partition.partition,
+                &resize_replicas(&replicas, factor, &others, partition.partition),
+            );
         }
         check_factor(1, others.len())?;
         self.plan.removed_brokers = self.plan.removed_brokers.with(broker);
         self.fault(self.at.plus(DECOMMISSION_TIME), "shutdown", broker.to_string());
-        Ok(format!("The replicas of {broker} are reassigned to other brokers, and then {broker} shuts down."))
+        Ok(format!(
+            "The replicas of {broker} are reassigned to other brokers, and then {broker} shuts \
+             down."
+        ))
     }
 
     fn set_factor(&mut self, factor: usize) -> Outcome {
@@ -212,7 +287,12 @@ impl Editor<'_> {
         for partition in self.cluster.partitions() {
             self.reassign(
                 partition.partition,
-                &resize_replicas(&target_replicas(partition), factor, &brokers, partition.partition),
+                &resize_replicas(
+                    &target_replicas(partition),
+                    factor,
+                    &brokers,
+                    partition.partition,
+                ),
             );
         }
         Ok("Kafka changes the replication factor by reassigning each partition.".to_owned())
@@ -224,27 +304,48 @@ impl Editor<'_> {
         for partition in self.cluster.partitions() {
             let old = target_replicas(partition);
             check_factor(old.len(), brokers.len())?;
-            // Starting at the last broker gives a new broker a share of the leaders even if there are few partitions.
-            let first = (partition.partition.partition.0 as usize + brokers.len().saturating_sub(self.cluster.partition_count()))
+            // Starting at the last broker gives a new broker a share of the leaders even if there
+            // are few partitions.
+            let first = (partition.partition.partition.0 as usize
+                + brokers.len().saturating_sub(self.cluster.partition_count()))
                 % brokers.len().max(1);
-            let new: Vec<BrokerId> = brokers.iter().cycle().skip(first).take(old.len()).copied().collect();
+            let new: Vec<BrokerId> =
+                brokers.iter().cycle().skip(first).take(old.len()).copied().collect();
             if new != old {
                 self.reassign(partition.partition, &new);
                 moved += 1;
             }
         }
-        if moved == 0 { Err("The partitions are already spread over all brokers.".to_owned()) } else { Ok(String::new()) }
+        if moved == 0 {
+            Err("The partitions are already spread over all brokers.".to_owned())
+        } else {
+            Ok(String::new())
+        }
     }
 
     fn reassign(&mut self, partition: TopicPartition, replicas: &[BrokerId]) {
         let replicas: Vec<String> = replicas.iter().map(|broker| broker.0.to_string()).collect();
-        self.admin(format!("reassign {} to {}", self.cluster.flow.names().partition(partition), replicas.join(",")));
+        self.admin(format!(
+            "reassign {} to {}",
+            self.cluster.flow.names().partition(partition),
+            replicas.join(",")
+        ));
     }
 }
 
 /// Returns `factor` replicas on `brokers`. As many of the current replicas as possible stay.
-fn resize_replicas(current: &[BrokerId], factor: usize, brokers: &[BrokerId], partition: TopicPartition) -> Vec<BrokerId> {
+fn resize_replicas(
+    current: &[BrokerId],
+    factor: usize,
+    brokers: &[BrokerId],
+    partition: TopicPartition,
+) -> Vec<BrokerId> {
     let kept = current.iter().filter(|broker| brokers.contains(broker));
-    let added = brokers.iter().cycle().skip(partition.partition.0 as usize).take(brokers.len()).filter(|it| !current.contains(it));
+    let added = brokers
+        .iter()
+        .cycle()
+        .skip(partition.partition.0 as usize)
+        .take(brokers.len())
+        .filter(|it| !current.contains(it));
     kept.chain(added).take(factor).copied().collect()
 }

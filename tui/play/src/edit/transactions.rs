@@ -1,6 +1,7 @@
 //! The edits that begin and end a producer's transactions.
 //!
-//! The calls are entries in the producer's `do` list, so the state of a transaction follows from the scenario, also in a saved file.
+//! The calls are entries in the producer's `do` list, so the state of a transaction follows from
+//! the scenario, also in a saved file.
 
 use tribunal_core::event::{Acks, TransactionCall};
 use tribunal_core::scenario::{Document, ProducerSpec};
@@ -16,12 +17,14 @@ const CALL_GAP: Duration = Duration(10);
 /// The state of a producer's transactions, from the application's point of view.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Phase {
-    /// The scenario schedules the producer's transactions or its remaining records, so the user cannot begin a transaction.
+    /// The scenario schedules the producer's transactions or its remaining records, so the user
+    /// cannot begin a transaction.
     Scripted,
     NotTransactional,
     Ready,
     Open,
-    /// The last transaction exceeded `transaction.timeout.ms`, so the coordinator may have fenced the producer.
+    /// The last transaction exceeded `transaction.timeout.ms`, so the coordinator may have fenced
+    /// the producer.
     Expired,
 }
 
@@ -37,7 +40,8 @@ impl ClusterState<'_> {
 
     pub fn transaction_phase(&self, producer: &str) -> Phase {
         let Some(spec) = self.producer_spec(producer) else { return Phase::Scripted };
-        let is_pending = |at: tribunal_core::time::Instant| at.since(self.now) >= Duration::from_millis(1);
+        let is_pending =
+            |at: tribunal_core::time::Instant| at.since(self.now) >= Duration::from_millis(1);
         if spec.load.is_some_and(|load| is_pending(load.until))
             || spec.sends.iter().any(|(at, _)| is_pending(*at))
             || spec.calls.iter().any(|(at, ..)| is_pending(*at))
@@ -46,7 +50,9 @@ impl ClusterState<'_> {
         }
         let Some(id) = &spec.setup.config.transactional_id else { return Phase::NotTransactional };
         match spec.calls.as_slice() {
-            _ if **id != transactional_id(producer) || spec.setup.transactions.is_some() => Phase::Scripted,
+            _ if **id != transactional_id(producer) || spec.setup.transactions.is_some() => {
+                Phase::Scripted
+            }
             [.., (_, TransactionCall::Begin, _)] => Phase::Open,
             [.., (begin, ..), (end, TransactionCall::Commit | TransactionCall::Abort, _)]
                 if end.since(*begin) >= spec.setup.config.transaction_timeout =>
@@ -59,9 +65,11 @@ impl ClusterState<'_> {
 }
 
 impl Editor<'_> {
-    /// Adds a call to the transaction API after the action's earlier edits, and before its later ones.
+    /// Adds a call to the transaction API after the action's earlier edits, and before its later
+    /// ones.
     pub(super) fn call(&mut self, id: &str, call: &str) {
-        let entry = Document::from_entry("at", time_value(self.at.plus(CALL_GAP))).with("call", call);
+        let entry =
+            Document::from_entry("at", time_value(self.at.plus(CALL_GAP))).with("call", call);
         self.plan.edit_client("producers", id, |table| table.append("do", [entry]));
         self.at = self.at.plus(CALL_GAP).plus(CALL_GAP);
     }
@@ -69,13 +77,22 @@ impl Editor<'_> {
     /// Begins a transaction, and returns the ID of the instance that runs it.
     pub(super) fn open_transaction(&mut self, producer: &str) -> Result<String, String> {
         let mut id = self.find(producer)?.id;
-        if self.cluster.producer_spec(producer).is_some_and(|spec| spec.setup.config.acks != Acks::All) {
-            return Err("A transactional producer must be idempotent, which requires acks=all. Set acks to all first.".to_owned());
+        if self
+            .cluster
+            .producer_spec(producer)
+            .is_some_and(|spec| spec.setup.config.acks != Acks::All)
+        {
+            return Err("A transactional producer must be idempotent, which requires acks=all. \
+                        Set acks to all first."
+                .to_owned());
         }
         let needs_restart = self.cluster.transaction_phase(producer) != Phase::Ready;
-        if let Some(old) = self.cluster.producers().find(|it| needs_restart && it.name == producer) {
+        if let Some(old) = self.cluster.producers().find(|it| needs_restart && it.name == producer)
+        {
             let mut table = self.shared_keys(old);
-            table.edit_table("config", |config| config.set("transactional.id", transactional_id(producer)));
+            table.edit_table("config", |config| {
+                config.set("transactional.id", transactional_id(producer))
+            });
             self.close(old);
             id = self.start(("producers", producer), table, None, self.at);
             self.call(&id, "init");
@@ -86,18 +103,27 @@ impl Editor<'_> {
 
     pub(super) fn begin_transaction(&mut self, producer: &str) -> Outcome {
         self.open_transaction(producer)?;
-        let restart =
-            if self.cluster.transaction_phase(producer) == Phase::Ready { "" } else { "restarts with a transactional.id and " };
-        Ok(format!("{producer} {restart}begins a transaction. Send some records, and then commit or abort."))
+        let restart = if self.cluster.transaction_phase(producer) == Phase::Ready {
+            ""
+        } else {
+            "restarts with a transactional.id and "
+        };
+        Ok(format!(
+            "{producer} {restart}begins a transaction. Send some records, and then commit or \
+             abort."
+        ))
     }
 
     pub(super) fn restart(&mut self, name: &str) -> Outcome {
         let id = self.find(name)?.id;
         self.fault(self.at, "restart", id.as_str());
-        if matches!(self.cluster.transaction_phase(name), Phase::Scripted | Phase::NotTransactional) {
+        if matches!(self.cluster.transaction_phase(name), Phase::Scripted | Phase::NotTransactional)
+        {
             return Ok(String::new());
         }
         self.call(&id, "init");
-        Ok(format!("{name} calls initTransactions(), which aborts any transaction that it left open."))
+        Ok(format!(
+            "{name} calls initTransactions(), which aborts any transaction that it left open."
+        ))
     }
 }

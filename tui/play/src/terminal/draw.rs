@@ -56,7 +56,11 @@ fn rows(count: usize) -> i32 {
     i32::try_from(count).unwrap_or(i32::MAX / 2)
 }
 
-pub(super) fn frame(screen: &PlayScreen, area: Rect, targets: Option<&Targets>) -> (Buffer, Buttons) {
+pub(super) fn frame(
+    screen: &PlayScreen,
+    area: Rect,
+    targets: Option<&Targets>,
+) -> (Buffer, Buttons) {
     let mut buffer = Buffer::empty(area);
     buffer.set_style(area, theme::text().bg(theme::BACKGROUND));
     let mut painter = Painter {
@@ -68,7 +72,9 @@ pub(super) fn frame(screen: &PlayScreen, area: Rect, targets: Option<&Targets>) 
     painter.draw_all();
     let buttons = painter.buttons;
     match screen.help {
-        ScreenOverlay::Help => help::keys_page((area, None), &mut buffer, |message| is_available(screen, message)),
+        ScreenOverlay::Help => {
+            help::keys_page((area, None), &mut buffer, |message| is_available(screen, message))
+        }
         ScreenOverlay::Shapes => help::symbols_page((area, None), &mut buffer, ViewKind::Flow),
         _ => {}
     }
@@ -84,14 +90,23 @@ impl Painter<'_> {
     fn draw_all(&mut self) {
         let (columns, height) = (self.pane.width(), self.pane.height());
         if columns < SIZE_MIN.0 || height < SIZE_MIN.1 {
-            let text = format!("The playground needs a terminal of at least {}x{}. Press q to quit.", SIZE_MIN.0, SIZE_MIN.1);
+            let text = format!(
+                "The playground needs a terminal of at least {}x{}. Press q to quit.",
+                SIZE_MIN.0, SIZE_MIN.1
+            );
             self.pane.put_wrapped(0, 0, height, &text, theme::text());
             return;
         }
         self.title();
         let mut top = 1;
         if let Some((goal, _)) = self.display.challenge {
-            self.pane.put_within(1, 1, columns - 2, &format!("Challenge: {goal}. Press g for help."), theme::leader());
+            self.pane.put_within(
+                1,
+                1,
+                columns - 2,
+                &format!("Challenge: {goal}. Press g for help."),
+                theme::leader(),
+            );
             top += 1;
         }
         let caption_rows = 2 + i32::from(height >= 30);
@@ -99,11 +114,18 @@ impl Painter<'_> {
         self.stage(top, rule - top);
         self.totals(rule);
         self.timeline(height - 3);
-        // A notice takes the row of the latest action, so that the caption that it refers to stays readable.
+        // A notice takes the row of the latest action, so that the caption that it refers to stays
+        // readable.
         let action = self.display.action.clone().filter(|_| self.display.notice.is_none());
         self.captions(rule + 1, caption_rows + i32::from(self.display.notice.is_some()));
         if let Some((label, equivalent)) = action {
-            let x = self.pane.put_within(1, height - 4, columns / 2, &format!("{label}:"), theme::client()) + 1;
+            let x = self.pane.put_within(
+                1,
+                height - 4,
+                columns / 2,
+                &format!("{label}:"),
+                theme::client(),
+            ) + 1;
             self.pane.put_within(
                 x,
                 height - 4,
@@ -120,9 +142,19 @@ impl Painter<'_> {
     fn title(&mut self) {
         self.pane.row_style(0, theme::text().bg(theme::BAR));
         let scenario = self.screen.playground.cluster_state().plan.map(|plan| &plan.scenario);
-        let end = if scenario.is_some() { title::draw_tabs(ViewKind::Flow, false, &mut self.pane) } else { self.pane.width() };
+        let end = if scenario.is_some() {
+            title::draw_tabs(ViewKind::Flow, false, &mut self.pane)
+        } else {
+            self.pane.width()
+        };
         let note = scenario.map(|scenario| title::differences(scenario)).unwrap_or_default();
-        let x = self.pane.put_within(1, 0, (end - width(&note) - 4).max(10), &self.display.title, theme::strong()) + 2;
+        let x = self.pane.put_within(
+            1,
+            0,
+            (end - width(&note) - 4).max(10),
+            &self.display.title,
+            theme::strong(),
+        ) + 2;
         self.pane.put_within(x, 0, end - x - 1, &note, theme::client());
     }
 
@@ -144,7 +176,11 @@ impl Painter<'_> {
             options: playground.flow_options(),
             selection: self.screen.selection,
             progress: cursor.animation_progress(),
-            steps: StepList { past: playground.past_steps().take(LISTED_STEPS).collect(), future: Vec::new(), note: String::new() },
+            steps: StepList {
+                past: playground.past_steps().take(LISTED_STEPS).collect(),
+                future: Vec::new(),
+                note: String::new(),
+            },
             inspector: self.screen.shows_inspector.then(Vec::new),
         };
         stage.draw(&mut self.pane.part(0, top, self.pane.width(), rows));
@@ -152,16 +188,33 @@ impl Painter<'_> {
 
     fn timeline(&mut self, y: i32) {
         let (last, [start, now, end]) = (self.pane.width() - 1, self.display.times);
-        // The timeline covers at least ten seconds, so that the cursor visibly moves at the start of a session.
-        let (span, columns) = (end.saturating_sub(start).max(10_000), u64::try_from(last).unwrap_or(1));
-        let column = |ms: u64| i32::try_from(ms.saturating_sub(start).min(span) * columns / span).unwrap_or(0);
+        // The timeline covers at least ten seconds, so that the cursor visibly moves at the start
+        // of a session.
+        let (span, columns) =
+            (end.saturating_sub(start).max(10_000), u64::try_from(last).unwrap_or(1));
+        let column = |ms: u64| {
+            i32::try_from(ms.saturating_sub(start).min(span) * columns / span).unwrap_or(0)
+        };
         for x in 0..=last {
             let is_past = x <= column(now);
-            self.pane.glyph(x, y, if is_past { '━' } else { '╌' }, if is_past { theme::dim() } else { theme::faint() });
-            self.button((x, y), 1, Message::Seek(start + u64::try_from(x).unwrap_or(0) * span / columns));
+            self.pane.glyph(
+                x,
+                y,
+                if is_past { '━' } else { '╌' },
+                if is_past { theme::dim() } else { theme::faint() },
+            );
+            self.button(
+                (x, y),
+                1,
+                Message::Seek(start + u64::try_from(x).unwrap_or(0) * span / columns),
+            );
         }
         for marker in &self.display.signs {
-            let (glyph, style) = if marker.mood == Severity::Bad { ('✗', theme::fault()) } else { ('▸', theme::client()) };
+            let (glyph, style) = if marker.mood == Severity::Bad {
+                ('✗', theme::fault())
+            } else {
+                ('▸', theme::client())
+            };
             self.pane.glyph(column(marker.ms), y, glyph, style);
         }
         self.pane.glyph(column(now), y, '█', theme::leader());
@@ -173,7 +226,13 @@ impl Painter<'_> {
         if let Some((severity, text)) = &self.display.notice {
             let needed = rows(wrapped(text, columns - 2).len()).min(height);
             bottom -= needed;
-            self.pane.put_wrapped(1, bottom, needed, text, style(*severity).add_modifier(Modifier::BOLD));
+            self.pane.put_wrapped(
+                1,
+                bottom,
+                needed,
+                text,
+                style(*severity).add_modifier(Modifier::BOLD),
+            );
         }
         let indent = self.display.captions.first().map_or(0, |latest| width(&latest.at)) + 3;
         for (index, caption) in self.display.captions.iter().enumerate() {
@@ -185,21 +244,45 @@ impl Painter<'_> {
             bottom -= used;
             self.pane.put_left_of(indent - 2, bottom, &caption.at, theme::dim());
             let is_faded = index > 0 && caption.mood == Severity::Plain;
-            self.pane.put_wrapped(indent, bottom, used, &caption.text, if is_faded { theme::dim() } else { style(caption.mood) });
+            self.pane.put_wrapped(
+                indent,
+                bottom,
+                used,
+                &caption.text,
+                if is_faded { theme::dim() } else { style(caption.mood) },
+            );
         }
     }
 
     fn menu_bar(&mut self, y: i32) {
         self.pane.row_style(y, theme::text().bg(theme::BAR));
-        let menus: Vec<Menu> = self.screen.playground.columns().iter().filter_map(|id| self.screen.playground.menu(id)).collect();
+        let menus: Vec<Menu> = self
+            .screen
+            .playground
+            .columns()
+            .iter()
+            .filter_map(|id| self.screen.playground.menu(id))
+            .collect();
         let available = (self.pane.width() - 1) / rows(menus.len().max(1)) - 4;
-        let fits = menus.iter().map(|menu| width(&menu.title) + 4).sum::<i32>() <= self.pane.width() + 1;
+        let fits =
+            menus.iter().map(|menu| width(&menu.title) + 4).sum::<i32>() <= self.pane.width() + 1;
         let mut x = 1;
         for menu in menus {
             let is_selected = menu.id == self.screen.column && self.display.menu.is_some();
-            let after = self.pane.put(x, y, &shortcut_key(&menu.id).to_string(), theme::leader()) + 1;
-            let style = if is_selected { theme::strong().add_modifier(Modifier::REVERSED) } else { theme::text() };
-            let end = self.pane.put_within(after, y, if fits { i32::MAX } else { available + 1 }, &menu.title, style);
+            let after =
+                self.pane.put(x, y, &shortcut_key(&menu.id).to_string(), theme::leader()) + 1;
+            let style = if is_selected {
+                theme::strong().add_modifier(Modifier::REVERSED)
+            } else {
+                theme::text()
+            };
+            let end = self.pane.put_within(
+                after,
+                y,
+                if fits { i32::MAX } else { available + 1 },
+                &menu.title,
+                style,
+            );
             self.button((x, y), end - x, Message::Open(menu.id));
             x = end + if fits { 2 } else { 1 };
         }
@@ -214,14 +297,21 @@ impl Painter<'_> {
             MenuId::Brokers => "broker",
             _ => "",
         };
-        let (play, is_simulated) =
-            (if self.display.is_playing { "pause" } else { "play" }, self.screen.playground.session().is_some());
+        let (play, is_simulated) = (
+            if self.display.is_playing { "pause" } else { "play" },
+            self.screen.playground.session().is_some(),
+        );
         let if_simulated = |label| if is_simulated { label } else { "" };
         let keys = match () {
             () if self.screen.help != ScreenOverlay::None => vec![("any key", "close")],
             () if self.display.asks_key.is_some() => vec![("Enter", "send"), ("Esc", "cancel")],
             () if self.display.menu.is_some() => {
-                vec![("↑↓", "select"), ("Enter", "choose"), ("1-9", "choose a row"), ("Esc", "back")]
+                vec![
+                    ("↑↓", "select"),
+                    ("Enter", "choose"),
+                    ("1-9", "choose a row"),
+                    ("Esc", "back"),
+                ]
             }
             () if !self.display.why.is_empty() => vec![("←→", "step"), ("Esc", "close")],
             () => vec![
@@ -238,7 +328,10 @@ impl Painter<'_> {
             ],
         };
         let mut keys: Vec<_> = keys.into_iter().filter(|(_, label)| !label.is_empty()).collect();
-        while keys.len() > 3 && keys.iter().map(|(key, label)| width(key) + width(label) + 3).sum::<i32>() > self.pane.width() {
+        while keys.len() > 3
+            && keys.iter().map(|(key, label)| width(key) + width(label) + 3).sum::<i32>()
+                > self.pane.width()
+        {
             keys.remove(keys.len() - 3);
         }
         let mut x = 1;
@@ -261,9 +354,12 @@ impl Painter<'_> {
 
     fn paragraphs(&mut self, title: &str, paragraphs: &[String]) {
         let columns = self.pane.width().min(WINDOW_MAX + 2);
-        let lines: Vec<String> = paragraphs.iter().flat_map(|paragraph| wrapped(paragraph, columns - 3)).collect();
+        let lines: Vec<String> =
+            paragraphs.iter().flat_map(|paragraph| wrapped(paragraph, columns - 3)).collect();
         let top = self.window(title, rows(lines.len()));
-        (top..self.pane.height() - 2).zip(&lines).for_each(|(y, line)| _ = self.pane.put(2, y, line, theme::text()));
+        (top..self.pane.height() - 2)
+            .zip(&lines)
+            .for_each(|(y, line)| _ = self.pane.put(2, y, line, theme::text()));
     }
 
     fn windows(&mut self) {
@@ -272,7 +368,10 @@ impl Painter<'_> {
             self.pane.put(
                 2,
                 y,
-                &format!("Key: {}█", tribunal_core::event::keys::one_line(self.screen.input.as_str())),
+                &format!(
+                    "Key: {}█",
+                    tribunal_core::event::keys::one_line(self.screen.input.as_str())
+                ),
                 theme::text(),
             );
         } else if let Some(menu) = self.display.menu.take() {
@@ -288,31 +387,64 @@ impl Painter<'_> {
         let top = self.window(&menu.title, rows(menu.choices.len().max(1)) + DETAIL_ROWS + 1);
         let available = usize::try_from(bottom - DETAIL_ROWS - 1 - top).unwrap_or(1);
         let first = (self.screen.row + 1).saturating_sub(available);
-        let notes = menu.choices.iter().filter(|it| !it.note.is_empty()).map(|it| width(&it.label)).max().unwrap_or(0) + 10;
+        let notes = menu
+            .choices
+            .iter()
+            .filter(|it| !it.note.is_empty())
+            .map(|it| width(&it.label))
+            .max()
+            .unwrap_or(0)
+            + 10;
         if menu.choices.is_empty() {
             self.pane.put(2, top, "No application has connected yet.", theme::dim());
         }
-        for (y, (index, choice)) in (top..).zip(menu.choices.iter().enumerate().skip(first).take(available)) {
+        for (y, (index, choice)) in
+            (top..).zip(menu.choices.iter().enumerate().skip(first).take(available))
+        {
             let is_selected = index == self.screen.row;
             if is_selected {
                 self.pane.part(0, y, columns, 1).row_style(0, theme::text().bg(theme::HIGHLIGHT));
                 self.pane.glyph(0, y, '▶', theme::leader());
             }
-            self.pane.put(2, y, &if index < 9 { (index + 1).to_string() } else { String::new() }, theme::leader());
+            self.pane.put(
+                2,
+                y,
+                &if index < 9 { (index + 1).to_string() } else { String::new() },
+                theme::leader(),
+            );
             self.pane.put(4, y, if choice.is_marked { "✓" } else { "" }, style(Severity::Good));
-            let more = if matches!(choice.message, Message::Open(_) | Message::AskKey(_)) { " …" } else { "" };
+            let more = if matches!(choice.message, Message::Open(_) | Message::AskKey(_)) {
+                " …"
+            } else {
+                ""
+            };
             let style = if is_selected { theme::strong() } else { theme::text() };
             self.pane.put_within(6, y, columns - 7, &format!("{}{more}", choice.label), style);
             self.pane.put_within(notes, y, columns - notes - 1, &choice.note, theme::dim());
             self.button((0, y), columns, choice.message.clone());
         }
         if first + available < menu.choices.len() {
-            self.pane.put(6, bottom - DETAIL_ROWS - 1, &format!("↓ {} more", menu.choices.len() - first - available), theme::dim());
+            self.pane.put(
+                6,
+                bottom - DETAIL_ROWS - 1,
+                &format!("↓ {} more", menu.choices.len() - first - available),
+                theme::dim(),
+            );
         }
         if let Some(choice) = menu.choices.get(self.screen.row) {
-            let prefix = if matches!(choice.message, Message::Act(_) | Message::AskKey(_)) { "In Kafka: " } else { "" };
+            let prefix = if matches!(choice.message, Message::Act(_) | Message::AskKey(_)) {
+                "In Kafka: "
+            } else {
+                ""
+            };
             let mut detail = self.pane.part(0, bottom - DETAIL_ROWS, columns, DETAIL_ROWS);
-            detail.put_wrapped(2, 0, DETAIL_ROWS, &format!("{prefix}{}", choice.detail), theme::client());
+            detail.put_wrapped(
+                2,
+                0,
+                DETAIL_ROWS,
+                &format!("{prefix}{}", choice.detail),
+                theme::client(),
+            );
         }
     }
 }

@@ -12,7 +12,8 @@ use crate::action::Action;
 use crate::menu::{Menu, MenuId};
 use crate::playground::Message;
 
-/// A summary of the most important keys. The complete table is [`keys::BINDINGS`], which `watch` uses too.
+/// A summary of the most important keys. The complete table is [`keys::BINDINGS`], which `watch`
+/// uses too.
 pub const KEYS: [(&str, &str); 15] = [
     ("↑ ↓", "select an object"),
     ("Enter", "list the actions for the selected object"),
@@ -55,7 +56,9 @@ pub(super) fn press(screen: &mut PlayScreen, key: PressedKey) {
     }
     let menu = screen.playground.menu.as_ref().and_then(|id| screen.playground.menu(id));
     let message = match (key, screen.playground.key_prompt.clone(), menu) {
-        (PressedKey::Control('c'), _, Some(Menu { id: MenuId::Quit, .. })) => Some(Message::Discard),
+        (PressedKey::Control('c'), _, Some(Menu { id: MenuId::Quit, .. })) => {
+            Some(Message::Discard)
+        }
         (PressedKey::Control('c'), ..) => Some(Message::Quit),
         (_, Some(producer), _) => handle_prompt_key(screen, key, producer),
         (_, _, Some(menu)) => handle_menu_key(screen, key, &menu),
@@ -64,11 +67,17 @@ pub(super) fn press(screen: &mut PlayScreen, key: PressedKey) {
     message.into_iter().for_each(|message| screen.send(message));
 }
 
-fn handle_prompt_key(screen: &mut PlayScreen, key: PressedKey, producer: String) -> Option<Message> {
+fn handle_prompt_key(
+    screen: &mut PlayScreen,
+    key: PressedKey,
+    producer: String,
+) -> Option<Message> {
     match key {
         PressedKey::Char(ch) if screen.input.len() < 200 => screen.input.push(ch),
         PressedKey::Code(KeyCode::Backspace) => _ = screen.input.pop(),
-        PressedKey::Code(KeyCode::Enter) => return Some(Message::Act(Action::Send { producer, key: screen.input.clone() })),
+        PressedKey::Code(KeyCode::Enter) => {
+            return Some(Message::Act(Action::Send { producer, key: screen.input.clone() }));
+        }
         PressedKey::Code(KeyCode::Esc) => return Some(Message::Close),
         _ => {}
     }
@@ -79,26 +88,44 @@ fn handle_prompt_key(screen: &mut PlayScreen, key: PressedKey, producer: String)
 fn neighbor(screen: &PlayScreen, is_next: bool) -> MenuId {
     let columns = screen.playground.columns();
     let index = columns.iter().position(|column| *column == screen.column).unwrap_or(0);
-    columns.iter().cycle().nth(index + if is_next { 1 } else { columns.len() - 1 }).cloned().unwrap_or(MenuId::Brokers)
+    columns
+        .iter()
+        .cycle()
+        .nth(index + if is_next { 1 } else { columns.len() - 1 })
+        .cloned()
+        .unwrap_or(MenuId::Brokers)
 }
 
 fn handle_menu_key(screen: &mut PlayScreen, key: PressedKey, menu: &Menu) -> Option<Message> {
-    let (count, chosen) = (menu.choices.len().max(1), |row: usize| menu.choices.get(row).map(|choice| choice.message.clone()));
+    let (count, chosen) = (menu.choices.len().max(1), |row: usize| {
+        menu.choices.get(row).map(|choice| choice.message.clone())
+    });
     match key {
-        PressedKey::Code(KeyCode::Down) | PressedKey::Char('j') => screen.row = (screen.row + 1) % count,
-        PressedKey::Code(KeyCode::Up) | PressedKey::Char('k') => screen.row = (screen.row + count - 1) % count,
+        PressedKey::Code(KeyCode::Down) | PressedKey::Char('j') => {
+            screen.row = (screen.row + 1) % count
+        }
+        PressedKey::Code(KeyCode::Up) | PressedKey::Char('k') => {
+            screen.row = (screen.row + count - 1) % count
+        }
         PressedKey::Code(KeyCode::Enter) => return chosen(screen.row),
         PressedKey::Char(digit @ '1'..='9') => {
-            screen.row = usize::try_from(digit.to_digit(10)? - 1).ok().filter(|row| *row < count)?;
+            screen.row =
+                usize::try_from(digit.to_digit(10)? - 1).ok().filter(|row| *row < count)?;
             return chosen(screen.row);
         }
-        PressedKey::Code(KeyCode::Esc | KeyCode::Left | KeyCode::Backspace) if !screen.parents.is_empty() => {
+        PressedKey::Code(KeyCode::Esc | KeyCode::Left | KeyCode::Backspace)
+            if !screen.parents.is_empty() =>
+        {
             let (parent, row) = screen.parents.pop()?;
             screen.playground.update(Message::Open(parent));
             screen.row = row;
         }
-        PressedKey::Code(KeyCode::Right | KeyCode::Tab) => return Some(Message::Open(neighbor(screen, true))),
-        PressedKey::Code(KeyCode::Left | KeyCode::BackTab) => return Some(Message::Open(neighbor(screen, false))),
+        PressedKey::Code(KeyCode::Right | KeyCode::Tab) => {
+            return Some(Message::Open(neighbor(screen, true)));
+        }
+        PressedKey::Code(KeyCode::Left | KeyCode::BackTab) => {
+            return Some(Message::Open(neighbor(screen, false)));
+        }
         PressedKey::Char('-') => {
             let process = chosen(screen.row).and_then(|message| match message {
                 Message::Open(id @ MenuId::Process(_)) => Some(id),
@@ -108,7 +135,10 @@ fn handle_menu_key(screen: &mut PlayScreen, key: PressedKey, menu: &Menu) -> Opt
         }
         PressedKey::Code(KeyCode::Esc) => return Some(Message::Close),
         PressedKey::Char('+' | '=')
-            if matches!(menu.id, MenuId::Producers | MenuId::Topic | MenuId::Consumers | MenuId::Brokers) =>
+            if matches!(
+                menu.id,
+                MenuId::Producers | MenuId::Topic | MenuId::Consumers | MenuId::Brokers
+            ) =>
         {
             return Some(Message::Add(menu.id.clone()));
         }
@@ -123,11 +153,19 @@ fn handle_diagram_key(screen: &mut PlayScreen, key: PressedKey) -> Option<Messag
 
 /// Returns the menu of the selected object, and the menu for objects of its kind.
 pub(super) fn selected_menus(screen: &PlayScreen) -> (MenuId, MenuId) {
-    let clients = if screen.playground.session().is_some() { MenuId::Consumers } else { MenuId::Applications };
+    let clients = if screen.playground.session().is_some() {
+        MenuId::Consumers
+    } else {
+        MenuId::Applications
+    };
     let Some(selected) = screen.selection.object else { return (clients.clone(), clients) };
     let ObjectId::Process(process) = selected else { return (MenuId::Topic, MenuId::Topic) };
     let kind = match process {
-        ProcessId::Client(_) if screen.playground.cluster_state().producers().any(|it| it.process == process) => MenuId::Producers,
+        ProcessId::Client(_)
+            if screen.playground.cluster_state().producers().any(|it| it.process == process) =>
+        {
+            MenuId::Producers
+        }
         ProcessId::Client(_) => clients,
         _ => MenuId::Brokers,
     };
@@ -148,7 +186,9 @@ fn translate(screen: &PlayScreen, message: &ScreenMessage) -> Option<Message> {
         ScreenMessage::Close => Message::Close,
         ScreenMessage::Quit => Message::Quit,
         ScreenMessage::Open => Message::Open(selected_menus(screen).0),
-        ScreenMessage::Command(Command::Change(ClusterCommand::Brokers)) => Message::Open(MenuId::Brokers),
+        ScreenMessage::Command(Command::Change(ClusterCommand::Brokers)) => {
+            Message::Open(MenuId::Brokers)
+        }
         ScreenMessage::Command(Command::Change(ClusterCommand::Clients)) => {
             open(MenuId::Consumers).or_else(|| open(MenuId::Applications))?
         }
@@ -176,7 +216,10 @@ fn translate(screen: &PlayScreen, message: &ScreenMessage) -> Option<Message> {
 fn needs_recording(message: &ScreenMessage) -> bool {
     matches!(
         message,
-        ScreenMessage::NextView | ScreenMessage::Show(ViewKind::Logs | ViewKind::Messages | ViewKind::Groups | ViewKind::Story)
+        ScreenMessage::NextView
+            | ScreenMessage::Show(
+                ViewKind::Logs | ViewKind::Messages | ViewKind::Groups | ViewKind::Story
+            )
     )
 }
 
@@ -190,10 +233,13 @@ pub(super) fn is_available(screen: &PlayScreen, message: &ScreenMessage) -> bool
             | ScreenMessage::Command(Command::Inspect)
     );
     let is_view = needs_recording(message) || *message == ScreenMessage::Show(ViewKind::Flow);
-    is_local || translate(screen, message).is_some() || (is_view && screen.playground.session().is_some())
+    is_local
+        || translate(screen, message).is_some()
+        || (is_view && screen.playground.session().is_some())
 }
 
-/// Performs the action of a key or a click. Returns the message for the playground, unless the action concerns only the screen.
+/// Performs the action of a key or a click. Returns the message for the playground, unless the
+/// action concerns only the screen.
 pub(super) fn execute(screen: &mut PlayScreen, message: &ScreenMessage) -> Option<Message> {
     let (playground, options) = (&screen.playground, screen.playground.flow_options());
     let run = playground.flow().snapshot(&playground.cursor.view, playground.cursor.step);
@@ -206,12 +252,16 @@ pub(super) fn execute(screen: &mut PlayScreen, message: &ScreenMessage) -> Optio
             let was_selected = screen.selection.object.replace(*object) == Some(*object);
             return was_selected.then(|| Message::Open(selected_menus(screen).0));
         }
-        ScreenMessage::Command(Command::Inspect) => screen.shows_inspector = !screen.shows_inspector,
+        ScreenMessage::Command(Command::Inspect) => {
+            screen.shows_inspector = !screen.shows_inspector
+        }
         ScreenMessage::Help => screen.help = ScreenOverlay::Help,
         ScreenMessage::Close if playground.shows_explanation => return Some(Message::Close),
         ScreenMessage::Close if screen.shows_inspector => screen.shows_inspector = false,
         ScreenMessage::Close if screen.selection.object.is_some() => screen.selection.object = None,
-        ScreenMessage::Close if screen.has_parent && playground.notice.is_none() => return Some(Message::Quit),
+        ScreenMessage::Close if screen.has_parent && playground.notice.is_none() => {
+            return Some(Message::Quit);
+        }
         _ if needs_recording(message) => screen.open_view(message),
         _ => return translate(screen, message),
     }

@@ -25,7 +25,8 @@ use crate::menu::MenuId;
 use crate::playground::{Effect, Message, Playground, Source};
 pub use keys::KEYS;
 
-/// The number of events up to which a session is recorded for the other views, which takes a few seconds at most.
+/// The number of events up to which a session is recorded for the other views, which takes a few
+/// seconds at most.
 const RECORDED_EVENTS_MAX: u64 = 500_000;
 
 /// The playground together with the state that only a terminal needs.
@@ -51,7 +52,8 @@ pub struct PlayScreen {
 impl PlayScreen {
     #[must_use]
     pub fn new(playground: Playground) -> Self {
-        let column = if playground.session().is_some() { MenuId::Consumers } else { MenuId::Brokers };
+        let column =
+            if playground.session().is_some() { MenuId::Consumers } else { MenuId::Brokers };
         Self {
             playground,
             column,
@@ -68,7 +70,9 @@ impl PlayScreen {
 
     #[must_use]
     pub fn frame(&self, area: Rect) -> Buffer {
-        self.recorded.as_ref().map_or_else(|| draw::frame(self, area, None).0, |model| screen::frame(model, area))
+        self.recorded
+            .as_ref()
+            .map_or_else(|| draw::frame(self, area, None).0, |model| screen::frame(model, area))
     }
 
     pub fn press(&mut self, key: PressedKey) {
@@ -94,10 +98,17 @@ impl PlayScreen {
     /// Records the session, and shows that recording at the cursor.
     fn open_view(&mut self, message: &ScreenMessage) {
         let record = || {
-            let scenario = self.playground.session().ok_or("A served cluster has only the Flow view.")?.to_saved_scenario()?;
+            let scenario = self
+                .playground
+                .session()
+                .ok_or("A served cluster has only the Flow view.")?
+                .to_saved_scenario()?;
             let seed = scenario.seed;
-            screen::record::record(scenario, seed, RECORDED_EVENTS_MAX)
-                .map_err(|_| "This session is too long for that view. Save it, and open the file with `tribunal watch`.".to_owned())
+            screen::record::record(scenario, seed, RECORDED_EVENTS_MAX).map_err(|_| {
+                "This session is too long for that view. Save it, and open the file with `tribunal \
+                 watch`."
+                    .to_owned()
+            })
         };
         match record() {
             Ok((recording, _)) => {
@@ -116,7 +127,8 @@ impl PlayScreen {
         if let Some(model) = &mut self.recorded
             && model.effect.take().is_some()
         {
-            model.notice = Some("save the session, and open the file with `tribunal watch`".to_owned());
+            model.notice =
+                Some("save the session, and open the file with `tribunal watch`".to_owned());
         }
     }
 
@@ -129,13 +141,19 @@ impl PlayScreen {
             return;
         }
         let targets = Targets::default();
-        let button = draw::frame(self, area, Some(&targets)).1.into_iter().rev().find(|(area, _)| area.contains(at));
+        let button = draw::frame(self, area, Some(&targets))
+            .1
+            .into_iter()
+            .rev()
+            .find(|(area, _)| area.contains(at));
         let message = match (button, targets.at(at).filter(|_| self.playground.menu.is_none())) {
             (Some((_, message)), _) => Some(message),
             (None, Some(ClickTarget::Key(message))) => keys::execute(self, &message),
-            (None, Some(ClickTarget::Step(step))) => {
-                self.playground.past_steps().find(|(it, _)| it.step == step).map(|(it, _)| Message::Seek(it.at.0.div_ceil(1_000)))
-            }
+            (None, Some(ClickTarget::Step(step))) => self
+                .playground
+                .past_steps()
+                .find(|(it, _)| it.step == step)
+                .map(|(it, _)| Message::Seek(it.at.0.div_ceil(1_000))),
             (None, _) => Some(Message::Close),
         };
         message.into_iter().for_each(|message| self.send(message));
@@ -151,9 +169,15 @@ impl PlayScreen {
             _ => self.parents.clear(),
         }
         self.playground.update(message);
-        let menu =
-            self.playground.menu.as_ref().filter(|id| matches!(id, MenuId::Setting(_))).and_then(|id| self.playground.menu(id));
-        self.row = menu.and_then(|menu| menu.choices.iter().position(|choice| choice.is_marked)).unwrap_or(0);
+        let menu = self
+            .playground
+            .menu
+            .as_ref()
+            .filter(|id| matches!(id, MenuId::Setting(_)))
+            .and_then(|id| self.playground.menu(id));
+        self.row = menu
+            .and_then(|menu| menu.choices.iter().position(|choice| choice.is_marked))
+            .unwrap_or(0);
         self.input.clear();
     }
 
@@ -163,11 +187,13 @@ impl PlayScreen {
         let file = tribunal_console::files::create("playground", &saved.text);
         let file = file.map_err(|error| format!("Cannot write playground.toml: {error}"))?;
         self.playground.mark_saved();
-        let message = format!("Saved as {file}. Use `tribunal watch {file}` or `tribunal play {file}`.");
+        let message =
+            format!("Saved as {file}. Use `tribunal watch {file}` or `tribunal play {file}`.");
         Ok(saved.warning.map_or(message.clone(), |warning| format!("{message} {warning}")))
     }
 
-    /// Runs until the user quits, on a terminal that is already set up. Returns the message about the last file that was saved.
+    /// Runs until the user quits, on a terminal that is already set up. Returns the message about
+    /// the last file that was saved.
     #[allow(
         clippy::disallowed_types,
         clippy::disallowed_methods,
@@ -179,7 +205,9 @@ impl PlayScreen {
         let (mut last, mut saved) = (std::time::Instant::now(), None);
         loop {
             present(&mut terminal, appearance, |area| self.frame(area))?;
-            let needs_time = self.help == ScreenOverlay::None && self.recorded.is_none() && self.playground.is_running()
+            let needs_time = self.help == ScreenOverlay::None
+                && self.recorded.is_none()
+                && self.playground.is_running()
                 || self.playground.session().is_none();
             let mut has_input = !needs_time || event::poll(FRAME)?;
             while has_input {
@@ -194,7 +222,9 @@ impl PlayScreen {
                     Some(Effect::Quit) => return Ok(saved),
                     Some(Effect::Save { then_quits }) => match self.save() {
                         Ok(message) if then_quits => return Ok(Some(message)),
-                        Ok(message) => self.playground.notify(Severity::Good, saved.insert(message).clone()),
+                        Ok(message) => {
+                            self.playground.notify(Severity::Good, saved.insert(message).clone())
+                        }
                         Err(reason) => self.playground.notify(Severity::Bad, reason),
                     },
                     None => {}
@@ -203,7 +233,9 @@ impl PlayScreen {
             }
             let elapsed = std::mem::replace(&mut last, std::time::Instant::now()).elapsed();
             if needs_time {
-                self.playground.update(Message::Passed(u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX)));
+                self.playground.update(Message::Passed(
+                    u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX),
+                ));
             }
             if matches!(&self.playground.source, Source::Served(served) if served.has_ended) {
                 return Ok(None);
@@ -212,30 +244,47 @@ impl PlayScreen {
     }
 }
 
-/// Shows a playground until the user quits. Returns the message about the last file that was saved, if any.
-pub fn run(playground: Playground, appearance: Appearance, with_mouse: bool) -> Result<Option<String>, Problem> {
+/// Shows a playground until the user quits. Returns the message about the last file that was saved,
+/// if any.
+pub fn run(
+    playground: Playground,
+    appearance: Appearance,
+    with_mouse: bool,
+) -> Result<Option<String>, Problem> {
     let mut saved = None;
-    with_raw_terminal(with_mouse, || PlayScreen::new(playground).run(appearance).map(|message| saved = message))?;
+    with_raw_terminal(with_mouse, || {
+        PlayScreen::new(playground).run(appearance).map(|message| saved = message)
+    })?;
     Ok(saved)
 }
 
 /// Shows a served cluster until the user quits or the cluster stops.
 pub fn watch_served(remote: Remote) -> Result<(), Problem> {
-    run(Playground::from_remote(remote), tribunal_screen::launch::detect_appearance(), true).map(drop)
+    run(Playground::from_remote(remote), tribunal_screen::launch::detect_appearance(), true)
+        .map(drop)
 }
 
 /// Continues a run of the terminal UI from its current step. Returns a message for that UI.
 #[must_use]
 pub fn continue_run(model: &Model, appearance: Appearance) -> String {
-    let started = model.playground_start().and_then(|(scenario, seed, at)| Playground::from_scenario(scenario, seed, Some(at)));
+    let started = model
+        .playground_start()
+        .and_then(|(scenario, seed, at)| Playground::from_scenario(scenario, seed, Some(at)));
     let result = started.and_then(|playground| {
-        let mut screen = PlayScreen { selection: model.selection, has_parent: true, ..PlayScreen::new(playground) };
-        if let Some(message) =
-            model.pending.and_then(|command| keys::execute(&mut screen, &ScreenMessage::Command(Command::Change(command))))
-        {
+        let mut screen = PlayScreen {
+            selection: model.selection,
+            has_parent: true,
+            ..PlayScreen::new(playground)
+        };
+        if let Some(message) = model.pending.and_then(|command| {
+            keys::execute(&mut screen, &ScreenMessage::Command(Command::Change(command)))
+        }) {
             screen.send(message);
         }
         screen.run(appearance).map_err(|error| error.to_string())
     });
-    result.map_or_else(|reason| reason, |saved| saved.unwrap_or_else(|| "you have left the playground".to_owned()))
+    result.map_or_else(
+        |reason| reason,
+        |saved| saved.unwrap_or_else(|| "you have left the playground".to_owned()),
+    )
 }

@@ -11,7 +11,12 @@ fn solved(playground: &Playground) -> Vec<usize> {
 fn normal_use_solves_no_challenge() {
     let mut playground = started_playground();
     playground.update(Message::Load);
-    for message in [Message::Add(MenuId::Consumers), Message::Add(MenuId::Brokers), Message::Send, Message::Replay] {
+    for message in [
+        Message::Add(MenuId::Consumers),
+        Message::Add(MenuId::Brokers),
+        Message::Send,
+        Message::Replay,
+    ] {
         playground.update(message);
         playground.wait(4_000);
     }
@@ -88,15 +93,24 @@ fn blocked_writes_challenge_requires_exactly_one_broker_crash() {
     assert!(!attempt(&[strict], &[("b1", "Crash")], false), "no write was tried");
     assert!(!attempt(&[strict], &[("b1", "Pause")], true));
     assert!(!attempt(&[strict, (Setting::Acks, "1")], &[("b1", "Crash")], true));
-    assert!(!attempt(&[(Setting::MinInsyncReplicas, "2")], &[("b1", "Crash"), ("b2", "Crash")], true));
-    assert!(!attempt(&[(Setting::ReplicationFactor, "1")], &[("b1", "Crash")], true), "the other partitions still work");
+    assert!(!attempt(
+        &[(Setting::MinInsyncReplicas, "2")],
+        &[("b1", "Crash"), ("b2", "Crash")],
+        true
+    ));
+    assert!(
+        !attempt(&[(Setting::ReplicationFactor, "1")], &[("b1", "Crash")], true),
+        "the other partitions still work"
+    );
 }
 
 #[test]
 fn losing_unacknowledged_record_does_not_solve_data_loss_challenge() {
     for acks in ["0", "all"] {
         let mut playground = started_playground();
-        playground.attempt(Message::Act(Action::Set(Setting::Acks, acks.to_owned()))).unwrap_or_default();
+        playground
+            .attempt(Message::Act(Action::Set(Setting::Acks, acks.to_owned())))
+            .unwrap_or_default();
         playground.wait(1_000);
         playground.isolate_write_and_crash();
         assert_eq!(solved(&playground), [0; 0], "acks={acks}");
@@ -121,10 +135,19 @@ fn loss_prevention_challenge_requires_replay_with_safe_settings() {
     assert!(attempt(&[safe], &replay));
     assert!(!attempt(&[safe], &[]), "the setting alone tests nothing");
     assert!(!attempt(&[safe], &[Message::Reset]));
-    assert!(!attempt(&[safe], &[Message::Replay, Message::Send]), "a new action has discarded the faults");
+    assert!(
+        !attempt(&[safe], &[Message::Replay, Message::Send]),
+        "a new action has discarded the faults"
+    );
     assert!(!attempt(&[], &replay));
-    assert!(!attempt(&[(Setting::Acks, "0")], &replay), "nothing is acknowledged, so nothing counts as lost");
-    assert!(!attempt(&[safe, (Setting::MinInsyncReplicas, "3")], &replay), "all writes have stopped");
+    assert!(
+        !attempt(&[(Setting::Acks, "0")], &replay),
+        "nothing is acknowledged, so nothing counts as lost"
+    );
+    assert!(
+        !attempt(&[safe, (Setting::MinInsyncReplicas, "3")], &replay),
+        "all writes have stopped"
+    );
 }
 
 #[test]
@@ -136,7 +159,11 @@ fn replay_rewinds_to_just_before_actions_that_caused_data_loss() {
     playground.isolate_write_and_crash();
     playground.set(Setting::Acks, "all");
     playground.update(Message::Replay);
-    assert!(playground.narrative().contains("c2 joins") && !playground.narrative().contains("cut"), "{}", playground.narrative());
+    assert!(
+        playground.narrative().contains("c2 joins") && !playground.narrative().contains("cut"),
+        "{}",
+        playground.narrative()
+    );
     playground.wait(15_000);
     assert!(solved(&playground).contains(&5));
 }

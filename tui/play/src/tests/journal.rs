@@ -22,7 +22,8 @@ fn journal_of_another_cluster_is_rejected() {
     let mut original = started_playground();
     original.perform(Action::Crash("b3".to_owned()));
     let single = Scenario::read(
-        "name = \"single\"\nduration = \"1s\"\ncluster = { brokers = 1 }\ntopics = [{ name = \"t\" }]",
+        "name = \"single\"\nduration = \"1s\"\ncluster = { brokers = 1 }\n\
+         topics = [{ name = \"t\" }]",
         "single.toml",
     )
     .expect("it is valid");

@@ -34,7 +34,10 @@ impl Playground {
 
     fn attempt(&mut self, message: Message) -> Result<(), String> {
         self.update(message);
-        self.notice.clone().filter(|(severity, _)| *severity == Severity::Bad).map_or(Ok(()), |(_, reason)| Err(reason))
+        self.notice
+            .clone()
+            .filter(|(severity, _)| *severity == Severity::Bad)
+            .map_or(Ok(()), |(_, reason)| Err(reason))
     }
 
     #[track_caller]
@@ -52,9 +55,13 @@ impl Playground {
     #[track_caller]
     fn choose(&mut self, menu: &MenuId, text: &str) {
         let choices = self.menu(menu).expect("the menu exists").choices;
-        let choice = choices.iter().find(|choice| format!("{} {}", choice.label, choice.note).contains(text));
-        self.attempt(choice.unwrap_or_else(|| panic!("no `{text}` in {choices:#?}")).message.clone())
-            .expect("the choice is accepted");
+        let choice = choices
+            .iter()
+            .find(|choice| format!("{} {}", choice.label, choice.note).contains(text));
+        self.attempt(
+            choice.unwrap_or_else(|| panic!("no `{text}` in {choices:#?}")).message.clone(),
+        )
+        .expect("the choice is accepted");
     }
 
     /// Cuts b1 off from its followers, sends a record to its partition and crashes it.
@@ -81,7 +88,8 @@ impl Playground {
     #[track_caller]
     fn save_and_verify(&self) -> Scenario {
         let text = self.save().expect("the session can be saved").text;
-        let scenario = Scenario::read(&text, "playground.toml").unwrap_or_else(|error| panic!("{error}\n{text}"));
+        let scenario = Scenario::read(&text, "playground.toml")
+            .unwrap_or_else(|error| panic!("{error}\n{text}"));
         let session = self.session().expect("the cluster is simulated");
         assert_eq!(session.failure(), None, "{text}");
         assert!(session.is_reproduced_by(&scenario), "the file replays differently:\n{text}");

@@ -13,8 +13,15 @@ fn welcome_and_success_stay_until_dismissal_or_action() {
     let mut solved = started_playground();
     (0..3).for_each(|_| solved.update(Message::Add(MenuId::Consumers)));
     solved.wait(8_000);
-    for (mut playground, text) in [(Playground::default(), "Welcome"), (solved, "Challenge solved")] {
-        for message in [Message::Passed(900), Message::Forward, Message::Open(MenuId::More), Message::Close, Message::Faster] {
+    for (mut playground, text) in [(Playground::default(), "Welcome"), (solved, "Challenge solved")]
+    {
+        for message in [
+            Message::Passed(900),
+            Message::Forward,
+            Message::Open(MenuId::More),
+            Message::Close,
+            Message::Faster,
+        ] {
             playground.update(message);
         }
         assert!(notice(&playground).starts_with(text), "{text}");

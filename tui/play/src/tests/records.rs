@@ -18,7 +18,9 @@ fn call(playground: &mut Playground, label: &str) {
 #[track_caller]
 fn assert_processed(playground: &Playground, expected: &[&str]) {
     let narrative = playground.narrative();
-    let keys = ["Alice", "Bob", "Carol"].into_iter().filter(|key| narrative.contains(&format!("c1 processes \"{key}\"")));
+    let keys = ["Alice", "Bob", "Carol"]
+        .into_iter()
+        .filter(|key| narrative.contains(&format!("c1 processes \"{key}\"")));
     assert_eq!(keys.collect::<Vec<_>>(), expected, "{narrative}");
     assert_eq!(playground.violations().map(|check| check.name).collect::<Vec<_>>(), [""; 0]);
     let counts = playground.counts();
@@ -68,7 +70,9 @@ fn producer_recovers_from_crash_and_transaction_timeout() {
 #[test]
 fn saved_transaction_can_be_committed() {
     let playground = open_transaction();
-    let mut reopened = Playground::from_scenario(&playground.save_and_verify(), 1, Some(playground.now())).expect("the file opens");
+    let mut reopened =
+        Playground::from_scenario(&playground.save_and_verify(), 1, Some(playground.now()))
+            .expect("the file opens");
     call(&mut reopened, "Commit");
     assert_processed(&reopened, &["Alice"]);
 }
@@ -88,7 +92,12 @@ fn transactions_require_acks_all() {
 #[test]
 fn compaction_removes_old_values_and_then_tombstone() {
     let offsets = |playground: &Playground| -> Vec<u64> {
-        let log = playground.cluster_state().partitions().next().and_then(|it| it.leader()).expect("there is a leader");
+        let log = playground
+            .cluster_state()
+            .partitions()
+            .next()
+            .and_then(|it| it.leader())
+            .expect("there is a leader");
         log.records(Offset(0), log.end).map(|record| record.offset.0).collect()
     };
     let mut playground = started_playground();

@@ -38,14 +38,30 @@ fn frames_match_snapshots() {
 
 #[test]
 fn playground_docs_list_every_key_binding_and_challenge() {
-    let page = tribunal_book::PAGES.iter().find(|(name, _)| *name == "playground").expect("the book has the page").1;
-    assert!(crate::terminal::KEYS.iter().all(|(key, text)| page.contains(&format!("| `{key}` | {text} |"))));
+    let page = tribunal_book::PAGES
+        .iter()
+        .find(|(name, _)| *name == "playground")
+        .expect("the book has the page")
+        .1;
+    assert!(
+        crate::terminal::KEYS
+            .iter()
+            .all(|(key, text)| page.contains(&format!("| `{key}` | {text} |")))
+    );
     assert!(crate::challenge::CHALLENGES.iter().all(|challenge| page.contains(challenge.goal)));
 }
 
 #[test]
 fn plus_and_minus_keys_add_and_remove_items_in_selected_column() {
-    let brokers = |keys| type_keys(keys).playground.cluster_state().brokers().iter().map(|broker| broker.0).collect::<Vec<_>>();
+    let brokers = |keys| {
+        type_keys(keys)
+            .playground
+            .cluster_state()
+            .brokers()
+            .iter()
+            .map(|broker| broker.0)
+            .collect::<Vec<_>>()
+    };
     assert_eq!(brokers("j+~"), [1, 2, 3, 4]);
     assert_eq!(brokers("j+~jjj-~"), [1, 2, 3]);
     assert_eq!(brokers("b+~bj-~"), [1, 3, 4]);
@@ -64,11 +80,14 @@ fn clicking_selected_process_opens_its_menu() {
     for name in ["b2", "shop", "c1"] {
         let mut screen = type_keys("");
         let rendered = text(&screen);
-        let (row, line) =
-            (0..).zip(rendered.lines()).find(|(_, line)| line.contains(&format!("╭ {name}"))).expect("the process is shown");
+        let (row, line) = (0..)
+            .zip(rendered.lines())
+            .find(|(_, line)| line.contains(&format!("╭ {name}")))
+            .expect("the process is shown");
         let column = line.split(&format!("╭ {name}")).next().unwrap_or_default().chars().count();
         for _ in 0..2 {
-            screen.click(AREA, Position::new(u16::try_from(column).expect("the line is short"), row));
+            screen
+                .click(AREA, Position::new(u16::try_from(column).expect("the line is short"), row));
         }
         assert_eq!(screen.playground.menu, Some(super::process(name)));
     }
@@ -79,9 +98,19 @@ fn actions_have_kafka_equivalents_and_menus_render_at_any_size() {
     let mut screen = type_keys("T+j+~");
     let now = screen.playground.cluster_state();
     assert!(
-        now.available_actions().len() > 80 && now.available_actions().iter().all(|action| action.kafka_equivalent(&now).len() > 10)
+        now.available_actions().len() > 80
+            && now
+                .available_actions()
+                .iter()
+                .all(|action| action.kafka_equivalent(&now).len() > 10)
     );
-    for message in screen.playground.columns().into_iter().map(Message::Open).chain([Message::Why, Message::Quit]) {
+    for message in screen
+        .playground
+        .columns()
+        .into_iter()
+        .map(Message::Open)
+        .chain([Message::Why, Message::Quit])
+    {
         screen.playground.update(message);
         for (columns, rows) in [(0, 0), (1, 1), (59, 30), (60, 20), (300, 90)] {
             let rendered = Format::Text.print(&screen.frame(Rect::new(0, 0, columns, rows)));
@@ -97,7 +126,10 @@ fn plus_adds_a_consumer_after_choosing_a_challenge() {
 
 #[test]
 fn number_keys_open_the_other_views_and_escape_returns() {
-    assert!(text(&type_keys("s~4")).contains("[Groups]") && text(&type_keys("s~4")).contains("warehouse"));
+    assert!(
+        text(&type_keys("s~4")).contains("[Groups]")
+            && text(&type_keys("s~4")).contains("warehouse")
+    );
     assert_eq!(text(&type_keys("s~2\u{1b}")), text(&type_keys("s~")));
 }
 
@@ -112,10 +144,14 @@ fn lag_rises_only_when_a_record_is_written() {
 }
 
 #[test]
-#[allow(clippy::disallowed_methods, reason = "the variable only decides whether the picture is rewritten")]
+#[allow(
+    clippy::disallowed_methods,
+    reason = "the variable only decides whether the picture is rewritten"
+)]
 fn readme_shows_a_recording_of_the_playground() {
     let (mut screen, mut frames) = (PlayScreen::new(started_playground()), Vec::new());
-    // The user sends a record, adds a consumer and crashes a broker. Each `.` is a step, and each `~` is a wait.
+    // The user sends a record, adds a consumer and crashes a broker. Each `.` is a step, and each
+    // `~` is a wait.
     for key in "~s..+~~j\n\n~~~~~\u{1b}~".chars() {
         match key {
             '~' => screen.playground.wait(2_000),
@@ -124,13 +160,21 @@ fn readme_shows_a_recording_of_the_playground() {
             '\u{1b}' => screen.press(PressedKey::Code(KeyCode::Esc)),
             key => screen.press(PressedKey::Char(key)),
         }
-        frames
-            .push(TimedFrame { buffer: screen.frame(Rect::new(0, 0, 104, 26)), time: tribunal_core::Duration::from_millis(1_600) });
+        frames.push(TimedFrame {
+            buffer: screen.frame(Rect::new(0, 0, 104, 26)),
+            time: tribunal_core::Duration::from_millis(1_600),
+        });
     }
     assert!(screen.playground.narrative().contains("elects b2"));
-    let (svg, path) = (animated_svg(&frames, 12), concat!(env!("CARGO_MANIFEST_DIR"), "/../../book/src/pictures/playground.svg"));
+    let (svg, path) = (
+        animated_svg(&frames, 12),
+        concat!(env!("CARGO_MANIFEST_DIR"), "/../../book/src/pictures/playground.svg"),
+    );
     if std::env::var_os("UPDATE_BOOK").is_some() {
         std::fs::write(path, &svg).expect("the picture can be written");
     }
-    assert!(std::fs::read_to_string(path).is_ok_and(|stored| stored == svg), "run this test with UPDATE_BOOK=1");
+    assert!(
+        std::fs::read_to_string(path).is_ok_and(|stored| stored == svg),
+        "run this test with UPDATE_BOOK=1"
+    );
 }

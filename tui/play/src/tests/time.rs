@@ -10,7 +10,8 @@ fn render(playground: &Playground) -> (String, String) {
     (playground.diagram((80, 17)).0.description(), playground.narrative())
 }
 
-/// Plays for some wall-clock time, and returns the simulated time that has passed and the states of playback.
+/// Plays for some wall-clock time, and returns the simulated time that has passed and the states of
+/// playback.
 fn play(playground: &mut Playground, ms: u64) -> (Duration, Vec<String>) {
     let (before, mut states) = (playground.now(), Vec::new());
     for _ in 0..ms / 50 {
@@ -26,7 +27,10 @@ fn playback_stops_when_paused_or_in_menu() {
     let mut playground = started_playground();
     assert_eq!(play(&mut playground, 1_000).0, Duration::from_secs(1));
     playground.update(Message::Slower);
-    assert_eq!(play(&mut playground, 1_000), (Duration::from_millis(500), vec!["playing 1/2×".to_owned()]));
+    assert_eq!(
+        play(&mut playground, 1_000),
+        (Duration::from_millis(500), vec!["playing 1/2×".to_owned()])
+    );
     for message in [Message::Open(MenuId::Brokers), Message::PlayOrPause] {
         playground.update(message);
         assert_eq!(play(&mut playground, 1_000), (Duration::ZERO, vec!["paused".to_owned()]));
@@ -35,14 +39,16 @@ fn playback_stops_when_paused_or_in_menu() {
 
 #[test]
 fn playback_slows_for_elections_and_rebalances() {
-    for (message, reason, timeout) in
-        [(Message::Act(Action::Crash("b1".to_owned())), "an election", 9), (Message::Add(MenuId::Consumers), "a rebalance", 3)]
-    {
+    for (message, reason, timeout) in [
+        (Message::Act(Action::Crash("b1".to_owned())), "an election", 9),
+        (Message::Add(MenuId::Consumers), "a rebalance", 3),
+    ] {
         let mut playground = started_playground();
         playground.update(message);
         let (elapsed, states) = play(&mut playground, 12_000);
         assert!(
-            states.contains(&format!("slowed for {reason}")) && states.last().is_some_and(|it| it == "playing 1×"),
+            states.contains(&format!("slowed for {reason}"))
+                && states.last().is_some_and(|it| it == "playing 1×"),
             "{states:?}"
         );
         assert!(elapsed < Duration::from_secs(9 + timeout), "{elapsed}");
@@ -61,7 +67,10 @@ fn stepping_back_revisits_same_frames() {
         playground.update(Message::Forward);
         frames.push((playground.now(), playground.narrative()));
     }
-    assert!(frames.windows(2).all(|pair| pair[0].1.len() < pair[1].1.len()), "every step has a caption: {frames:#?}");
+    assert!(
+        frames.windows(2).all(|pair| pair[0].1.len() < pair[1].1.len()),
+        "every step has a caption: {frames:#?}"
+    );
     for frame in frames.iter().rev().skip(1) {
         playground.update(Message::Back);
         assert_eq!(&(playground.now(), playground.narrative()), frame);
@@ -94,7 +103,9 @@ fn acting_after_rewind_discards_later_actions_and_undo_restores_them() {
     playground.wait(1_000);
     playground.update(Message::Seek(7_000));
     playground.update(Message::Add(MenuId::Topic));
-    assert!(playground.notice.as_ref().is_some_and(|(_, text)| text.contains("without 1 later action")));
+    assert!(
+        playground.notice.as_ref().is_some_and(|(_, text)| text.contains("without 1 later action"))
+    );
     assert!(playground.save_and_verify().faults.is_empty());
     playground.update(Message::Undo);
     assert_eq!(playground.save_and_verify().faults.len(), 1);
@@ -107,10 +118,14 @@ fn long_session_evicts_old_events_but_can_still_rewind_to_them() {
     playground.move_to(Instant(20_000_000));
     let early = render(&playground);
     playground.move_to(Instant(150_000_000));
-    assert!(playground.flow().events().len() < 30_000 && playground.flow().retained_from() > Instant(130_000_000));
+    assert!(
+        playground.flow().events().len() < 30_000
+            && playground.flow().retained_from() > Instant(130_000_000)
+    );
     let counts = playground.counts();
     assert!(
-        (2_700..3_000).contains(&counts.acknowledged) && counts.repeated + counts.duplicates + counts.skipped == 0,
+        (2_700..3_000).contains(&counts.acknowledged)
+            && counts.repeated + counts.duplicates + counts.skipped == 0,
         "{counts:?}"
     );
     playground.update(Message::Seek(20_000));
@@ -128,10 +143,15 @@ fn waiting_for_eight_days_expires_a_record_and_is_saved_exactly() {
     playground.update(Message::Send);
     playground.wait(2_000);
     let narrative = playground.narrative();
-    assert!(narrative.contains("days later") && narrative.contains("delete offset 0"), "{narrative}");
+    assert!(
+        narrative.contains("days later") && narrative.contains("delete offset 0"),
+        "{narrative}"
+    );
     assert_eq!(playground.counts().acknowledged, 2);
     playground.update(Message::Load);
-    assert!(playground.attempt(Message::WaitADay).is_err_and(|reason| reason.contains("Stop the load")));
+    assert!(
+        playground.attempt(Message::WaitADay).is_err_and(|reason| reason.contains("Stop the load"))
+    );
     playground.save_and_verify();
 }
 
@@ -145,7 +165,11 @@ fn playback_passes_quickly_over_default_timeouts() {
         assert!(playground.is_fast_forwarding(), "{name}");
         play(&mut playground, 7_000);
         let step = playground.past_steps().find(|(step, _)| step.kind == kind);
-        assert!(step.is_some_and(|(step, _)| step.at.since(crash) > Duration::from_secs(timeout)), "{}", playground.narrative());
+        assert!(
+            step.is_some_and(|(step, _)| step.at.since(crash) > Duration::from_secs(timeout)),
+            "{}",
+            playground.narrative()
+        );
         playground.wait(3_000);
         assert!(!playground.is_fast_forwarding(), "{name}");
     }

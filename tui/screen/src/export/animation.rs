@@ -1,8 +1,9 @@
-//! Exports part of a run as an animated SVG. The file contains no scripts, so code hosting sites and browsers display it like any
-//! other image.
+//! Exports part of a run as an animated SVG. The file contains no scripts, so code hosting sites
+//! and browsers display it like any other image.
 //!
-//! Each distinct version of a screen row is drawn once, and a style sheet makes that version visible at the right times. Users who
-//! prefer reduced motion, and viewers without CSS support, see a single static frame.
+//! Each distinct version of a screen row is drawn once, and a style sheet makes that version
+//! visible at the right times. Users who prefer reduced motion, and viewers without CSS support,
+//! see a single static frame.
 //!
 //! Invariant: the same frames always produce the same bytes.
 
@@ -27,7 +28,8 @@ struct RowVersion {
     visible: Vec<bool>,
 }
 
-/// Renders frames of equal size as a looping animation. `static_frame` is the index of the frame to show when animation is disabled.
+/// Renders frames of equal size as a looping animation. `static_frame` is the index of the frame to
+/// show when animation is disabled.
 #[must_use]
 pub fn animated_svg(frames: &[TimedFrame], static_frame: usize) -> String {
     let Some(first) = frames.first() else { return String::new() };
@@ -37,17 +39,25 @@ pub fn animated_svg(frames: &[TimedFrame], static_frame: usize) -> String {
         for (index, frame) in frames.iter().enumerate() {
             let Some(row) = rows(&frame.buffer).nth(line) else { continue };
             let shapes = svg::row(row, line);
-            if let Some(visible) = contents.entry(shapes).or_insert_with(|| vec![false; frames.len()]).get_mut(index) {
+            if let Some(visible) =
+                contents.entry(shapes).or_insert_with(|| vec![false; frames.len()]).get_mut(index)
+            {
                 *visible = true;
             }
         }
         // A blank row needs no shapes.
         versions.extend(
-            contents.into_iter().filter(|(shapes, _)| !shapes.is_empty()).map(|(shapes, visible)| RowVersion { shapes, visible }),
+            contents
+                .into_iter()
+                .filter(|(shapes, _)| !shapes.is_empty())
+                .map(|(shapes, visible)| RowVersion { shapes, visible }),
         );
     }
-    let mut patterns: Vec<&Vec<bool>> =
-        versions.iter().map(|row| &row.visible).filter(|visible| visible.contains(&false)).collect();
+    let mut patterns: Vec<&Vec<bool>> = versions
+        .iter()
+        .map(|row| &row.visible)
+        .filter(|visible| visible.contains(&false))
+        .collect();
     patterns.sort_unstable();
     patterns.dedup();
     let mut out = svg::begin(&first.buffer);
@@ -55,7 +65,11 @@ pub fn animated_svg(frames: &[TimedFrame], static_frame: usize) -> String {
     for RowVersion { shapes, visible } in &versions {
         match patterns.binary_search(&visible) {
             Ok(pattern) => {
-                let hidden = if visible.get(static_frame) == Some(&true) { "" } else { " visibility=\"hidden\"" };
+                let hidden = if visible.get(static_frame) == Some(&true) {
+                    ""
+                } else {
+                    " visibility=\"hidden\""
+                };
                 let _ = write!(out, "<g class=\"p{pattern}\"{hidden}>\n{shapes}</g>\n");
             }
             Err(_) => out.push_str(shapes),
@@ -73,17 +87,27 @@ fn style(frames: &[TimedFrame], patterns: &[&Vec<bool>]) -> String {
         let (mut at, mut before) = (0, None);
         for (frame, is_shown) in frames.iter().zip(*visible) {
             if before != Some(*is_shown) {
-                // Use thousandths of a percent, because one percent of a long animation spans several frames.
+                // Use thousandths of a percent, because one percent of a long animation spans
+                // several frames.
                 let thousandths = u128::from(at) * 100_000 / u128::from(total);
                 let visibility = if *is_shown { "visible" } else { "hidden" };
-                let _ = write!(out, " {}.{:03}% {{ visibility: {visibility} }}", thousandths / 1_000, thousandths % 1_000);
+                let _ = write!(
+                    out,
+                    " {}.{:03}% {{ visibility: {visibility} }}",
+                    thousandths / 1_000,
+                    thousandths % 1_000
+                );
             }
             (at, before) = (at + frame.time.0, Some(*is_shown));
         }
-        // Round the total, because the frame times may not add up to a whole number of milliseconds.
+        // Round the total, because the frame times may not add up to a whole number of
+        // milliseconds.
         let millis = (total + 500) / 1_000;
         let seconds = format!("{}.{:03}", millis / 1_000, millis % 1_000);
-        let _ = writeln!(out, " }}\n.p{number} {{ animation: p{number} {seconds}s step-end infinite }}");
+        let _ = writeln!(
+            out,
+            " }}\n.p{number} {{ animation: p{number} {seconds}s step-end infinite }}"
+        );
     }
     out + "}\n</style>\n"
 }
@@ -105,8 +129,18 @@ mod tests {
     #[test]
     fn row_shared_by_several_frames_is_written_to_svg_once() {
         let image = animated_svg(&[frame("one"), frame("two"), frame("one"), frame("")], 1);
-        assert_eq!([image.matches(">title<").count(), image.matches(">one<").count(), image.matches(">two<").count()], [1, 1, 1]);
-        assert!(image.contains("0.000% { visibility: visible } 25.000% { visibility: hidden } 50.000%"), "{image}");
+        assert_eq!(
+            [
+                image.matches(">title<").count(),
+                image.matches(">one<").count(),
+                image.matches(">two<").count()
+            ],
+            [1, 1, 1]
+        );
+        assert!(
+            image.contains("0.000% { visibility: visible } 25.000% { visibility: hidden } 50.000%"),
+            "{image}"
+        );
         assert!(image.contains("8.000s step-end infinite"), "{image}");
         // With animation disabled, the second frame is shown.
         let static_frame = image.split("<g ").find(|part| part.contains(">two<")).expect("a row");

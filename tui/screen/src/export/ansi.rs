@@ -1,4 +1,5 @@
-//! Exports a buffer as text with ANSI color codes (SGR sequences). Each row becomes one line that ends with a reset sequence.
+//! Exports a buffer as text with ANSI color codes (SGR sequences). Each row becomes one line that
+//! ends with a reset sequence.
 
 use std::fmt::Write;
 

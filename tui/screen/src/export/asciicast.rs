@@ -1,7 +1,8 @@
-//! Exports part of a run as a terminal recording in the asciicast v2 format, which asciinema can play and a web page can embed.
+//! Exports part of a run as a terminal recording in the asciicast v2 format, which asciinema can
+//! play and a web page can embed.
 //!
-//! Invariant: the same run, range, size and color settings always produce the same bytes, and the last frame matches the output of
-//! `watch --snapshot`.
+//! Invariant: the same run, range, size and color settings always produce the same bytes, and the
+//! last frame matches the output of `watch --snapshot`.
 //!
 //! Source: <https://docs.asciinema.org/manual/asciicast/v2/>
 
@@ -26,9 +27,15 @@ const KEY_EVENT_TIME: Duration = Duration::from_millis(1_500);
 /// The display time of an election, a crash or a violated check.
 const MAJOR_EVENT_TIME: Duration = Duration::from_millis(3_500);
 
-/// Captures one frame for each of the given steps. Elections, crashes and violated checks get a marker that a player can jump to.
-/// Returns an error only if the terminal writer fails, which cannot happen when writing to memory.
-pub fn record_asciicast(model: &mut Model, steps: &[Step], size: Size, appearance: Appearance) -> io::Result<String> {
+/// Captures one frame for each of the given steps. Elections, crashes and violated checks get a
+/// marker that a player can jump to. Returns an error only if the terminal writer fails, which
+/// cannot happen when writing to memory.
+pub fn record_asciicast(
+    model: &mut Model,
+    steps: &[Step],
+    size: Size,
+    appearance: Appearance,
+) -> io::Result<String> {
     let mut recorder = CastRecorder::new(size, &model.recording.command)?;
     for step in steps {
         model.move_to(*step);
@@ -48,7 +55,9 @@ pub fn record_asciicast(model: &mut Model, steps: &[Step], size: Size, appearanc
 #[must_use]
 pub fn display_time(model: &Model) -> Duration {
     if let Some(caption) = crate::panes::flow::caption(model) {
-        return Duration::from_millis(tribunal_console::text::reading_time(&caption).unsigned_abs());
+        return Duration::from_millis(
+            tribunal_console::text::reading_time(&caption).unsigned_abs(),
+        );
     }
     if marker(model).is_some() { MAJOR_EVENT_TIME } else { KEY_EVENT_TIME }
 }
@@ -90,13 +99,17 @@ struct CastRecorder {
 
 impl CastRecorder {
     fn new(size: Size, title: &str) -> io::Result<Self> {
-        // Force color output, because the `Appearance` filter has already removed unwanted colors and `NO_COLOR` would otherwise remove
-        // the rest.
+        // Force color output, because the `Appearance` filter has already removed unwanted colors
+        // and `NO_COLOR` would otherwise remove the rest.
         crossterm::style::force_color_output(true);
         let sink = Sink::default();
         let viewport = Viewport::Fixed(Rect::from((Position::ORIGIN, size)));
-        let terminal = Terminal::with_options(CrosstermBackend::new(sink.clone()), TerminalOptions { viewport })?;
-        let header = json!({ "version": 2, "width": size.width, "height": size.height, "title": title });
+        let terminal = Terminal::with_options(
+            CrosstermBackend::new(sink.clone()),
+            TerminalOptions { viewport },
+        )?;
+        let header =
+            json!({ "version": 2, "width": size.width, "height": size.height, "title": title });
         Ok(Self { terminal, sink, at: Duration::ZERO, out: format!("{header}\n") })
     }
 
@@ -118,10 +131,18 @@ impl CastRecorder {
 
     fn event(&mut self, code: &str, data: &str) {
         let millis = self.at.as_millis();
-        let _ = writeln!(self.out, "[{}.{:03}, {}, {}]", millis / 1_000, millis % 1_000, json!(code), json!(data));
+        let _ = writeln!(
+            self.out,
+            "[{}.{:03}, {}, {}]",
+            millis / 1_000,
+            millis % 1_000,
+            json!(code),
+            json!(data)
+        );
     }
 
-    /// Appends an empty event so that the last frame stays visible, because a player stops at the last event.
+    /// Appends an empty event so that the last frame stays visible, because a player stops at the
+    /// last event.
     fn finish(mut self) -> String {
         self.event("o", "");
         self.out
@@ -144,8 +165,12 @@ mod tests {
     #[test]
     fn replayed_recording_matches_frames() {
         let trace = traces::LOST_RECORD.clone();
-        let is_new_leader =
-            |event: &Event| matches!(event.fact, Fact::Replica(ReplicaFact::BecameLeader { epoch, .. }) if epoch.0 == 1);
+        let is_new_leader = |event: &Event| {
+            matches!(
+                event.fact,
+                Fact::Replica(ReplicaFact::BecameLeader { epoch, .. }) if epoch.0 == 1
+            )
+        };
         let elected = traces::first(&trace.events, is_new_leader).step;
         let finding = CheckFinding {
             name: "any-ack-durable".to_owned(),
@@ -155,12 +180,21 @@ mod tests {
             detail: String::new(),
         };
         let mut model = Model::new(Arc::new(Recording::new(trace, &[], vec![finding])));
-        for (view_kind, size) in [(ViewKind::Logs, Size::new(80, 24)), (ViewKind::Messages, Size::new(140, 40))] {
+        for (view_kind, size) in
+            [(ViewKind::Logs, Size::new(80, 24)), (ViewKind::Messages, Size::new(140, 40))]
+        {
             model.shows = view_kind;
             let key_events = model.recording.beats.clone();
-            let text = record_asciicast(&mut model, &key_events, size, Appearance::default()).expect("it is written to memory");
-            let lines: Vec<Value> = text.lines().map(|line| serde_json::from_str(line).expect("each line is JSON")).collect();
-            assert_eq!((lines[0]["width"].as_u64(), lines[0]["version"].as_u64()), (Some(u64::from(size.width)), Some(2)));
+            let text = record_asciicast(&mut model, &key_events, size, Appearance::default())
+                .expect("it is written to memory");
+            let lines: Vec<Value> = text
+                .lines()
+                .map(|line| serde_json::from_str(line).expect("each line is JSON"))
+                .collect();
+            assert_eq!(
+                (lines[0]["width"].as_u64(), lines[0]["version"].as_u64()),
+                (Some(u64::from(size.width)), Some(2))
+            );
             let mut terminal = vt100::Parser::new(size.height, size.width, 0);
             let mut screens = Vec::new();
             for event in lines[1..].iter().filter(|event| event[1] == "o") {
@@ -171,12 +205,21 @@ mod tests {
             for (key_event, screens) in key_events.iter().zip(&screens) {
                 model.move_to(*key_event);
                 let expected = snapshot(&model, size, Format::Text, Appearance::default());
-                let rows = |text: &str| text.lines().map(|line| line.trim_end().to_owned()).collect::<Vec<_>>();
+                let rows = |text: &str| {
+                    text.lines().map(|line| line.trim_end().to_owned()).collect::<Vec<_>>()
+                };
                 assert_eq!(rows(screens), rows(&expected), "at {key_event}");
             }
-            let markers: Vec<&str> = lines.iter().filter(|event| event[1] == "m").filter_map(|event| event[2].as_str()).collect();
+            let markers: Vec<&str> = lines
+                .iter()
+                .filter(|event| event[1] == "m")
+                .filter_map(|event| event[2].as_str())
+                .collect();
             assert!(markers.iter().any(|marker| marker.starts_with("✖ b1 crashes")), "{markers:?}");
-            assert!(markers.iter().any(|marker| marker.starts_with("★ k1 elects b2")), "{markers:?}");
+            assert!(
+                markers.iter().any(|marker| marker.starts_with("★ k1 elects b2")),
+                "{markers:?}"
+            );
             assert!(markers.contains(&"✗ any-ack-durable violated"), "{markers:?}");
         }
     }

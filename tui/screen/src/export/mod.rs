@@ -1,4 +1,5 @@
-//! Exports a rendered buffer as plain text, ANSI text or SVG. These formats are used by `--snapshot`, the book and bug reports.
+//! Exports a rendered buffer as plain text, ANSI text or SVG. These formats are used by
+//! `--snapshot`, the book and bug reports.
 //!
 //! Invariant: the same buffer always produces the same bytes.
 
@@ -50,7 +51,9 @@ fn rows(buffer: &Buffer) -> impl Iterator<Item = &[Cell]> {
 // These former names remain available for existing programs.
 #[cfg(not(target_family = "wasm"))]
 #[doc(hidden)]
-pub use self::{TimedFrame as Shot, animated_svg as moving, display_time as time_of, record_asciicast as cast};
+pub use self::{
+    TimedFrame as Shot, animated_svg as moving, display_time as time_of, record_asciicast as cast,
+};
 
 #[cfg(test)]
 mod tests {
@@ -74,13 +77,23 @@ mod tests {
 
     #[test]
     fn ansi_sets_and_resets_colors() {
-        assert!(ansi(&sample()).starts_with("\u{1b}[0;38;2;1;2;3ma<b\u{1b}[0m"), "{:?}", ansi(&sample()));
+        assert!(
+            ansi(&sample()).starts_with("\u{1b}[0;38;2;1;2;3ma<b\u{1b}[0m"),
+            "{:?}",
+            ansi(&sample())
+        );
     }
 
-    /// Returns the text of an SVG image, one line per row, as a search tool or screen reader would see it.
+    /// Returns the text of an SVG image, one line per row, as a search tool or screen reader would
+    /// see it.
     fn svg_text(image: &str) -> Vec<String> {
         let rows = image.lines().filter(|line| line.starts_with("<text"));
-        let text = |row: &str| row.split('<').filter_map(|part| part.split_once('>')).map(|(_, text)| text).collect::<String>();
+        let text = |row: &str| {
+            row.split('<')
+                .filter_map(|part| part.split_once('>'))
+                .map(|(_, text)| text)
+                .collect::<String>()
+        };
         rows.map(text).collect()
     }
 

@@ -1,5 +1,5 @@
-//! Exports a buffer as an SVG image made of background rectangles and text. Lines and blocks are drawn as shapes so that no gaps
-//! appear between cells.
+//! Exports a buffer as an SVG image made of background rectangles and text. Lines and blocks are
+//! drawn as shapes so that no gaps appear between cells.
 
 use std::fmt::Write;
 
@@ -8,8 +8,9 @@ use ratatui_core::style::{Color, Modifier};
 
 const WIDTH: u32 = 9;
 const HEIGHT: u32 = 19;
-/// The font size. In DejaVu Sans Mono and Menlo, the character width is 0.602 times the font size, so at this size a character is
-/// `WIDTH` units wide. The grid therefore stays aligned even in viewers that ignore `textLength`.
+/// The font size. In DejaVu Sans Mono and Menlo, the character width is 0.602 times the font size,
+/// so at this size a character is `WIDTH` units wide. The grid therefore stays aligned even in
+/// viewers that ignore `textLength`.
 const FONT_SIZE: &str = "14.95";
 const MARGIN: u32 = 12;
 const BACKGROUND: &str = "#10151b";
@@ -27,8 +28,9 @@ pub(super) fn begin(buffer: &Buffer) -> String {
     let (columns, lines) = (u32::from(buffer.area.width), u32::from(buffer.area.height));
     let (width, height) = (columns * WIDTH + 2 * MARGIN, lines * HEIGHT + 2 * MARGIN);
     format!(
-        "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {width} {height}\" width=\"{width}\" height=\"{height}\" \
-         font-family=\"'DejaVu Sans Mono','Menlo','Consolas',monospace\" font-size=\"{FONT_SIZE}\" xml:space=\"preserve\" \
+        "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {width} {height}\" \
+         width=\"{width}\" height=\"{height}\" font-family=\"'DejaVu Sans \
+         Mono','Menlo','Consolas',monospace\" font-size=\"{FONT_SIZE}\" xml:space=\"preserve\" \
          style=\"white-space:pre\">\n\
          <rect width=\"{width}\" height=\"{height}\" rx=\"8\" fill=\"{BACKGROUND}\"/>\n"
     )
@@ -48,14 +50,19 @@ fn write_backgrounds(out: &mut String, row: &[Cell], y: u32) {
     for run in row.chunk_by(|left, right| colors(left).1 == colors(right).1) {
         let span = u32::try_from(run.len()).unwrap_or(0) * WIDTH;
         if let Some(background) = run.first().and_then(|cell| colors(cell).1) {
-            let _ = writeln!(out, "<rect x=\"{x}\" y=\"{y}\" width=\"{span}\" height=\"{HEIGHT}\" fill=\"{background}\"/>");
+            let _ = writeln!(
+                out,
+                "<rect x=\"{x}\" y=\"{y}\" width=\"{span}\" height=\"{HEIGHT}\" \
+                 fill=\"{background}\"/>"
+            );
         }
         x += span;
     }
 }
 
-/// Writes a row as one text element with real spaces, so that search tools, screen readers and viewers see separate words. Each
-/// style change or gap starts a new span with an explicit position and length, which keeps the grid aligned in any font.
+/// Writes a row as one text element with real spaces, so that search tools, screen readers and
+/// viewers see separate words. Each style change or gap starts a new span with an explicit position
+/// and length, which keeps the grid aligned in any font.
 fn write_glyphs(out: &mut String, row: &[Cell], y: u32) {
     let mut text = String::new();
     let mut x = MARGIN;
@@ -66,13 +73,23 @@ fn write_glyphs(out: &mut String, row: &[Cell], y: u32) {
         let shape = shape(symbol, x, y, &foreground);
         let is_blank = symbol == " " || shape.is_some();
         shape.into_iter().for_each(|shape| out.push_str(&shape));
-        let fits = part
-            .as_ref()
-            .is_some_and(|part| is_blank || (part.blanks < 2 && part.foreground == foreground && part.modifier == cell.modifier));
+        let fits = part.as_ref().is_some_and(|part| {
+            is_blank
+                || (part.blanks < 2
+                    && part.foreground == foreground
+                    && part.modifier == cell.modifier)
+        });
         if !fits && !is_blank {
-            part.replace(StyledText { x, foreground, modifier: cell.modifier, chars: String::new(), columns: 0, blanks: 0 })
-                .into_iter()
-                .for_each(|part| part.write(&mut text, " "));
+            part.replace(StyledText {
+                x,
+                foreground,
+                modifier: cell.modifier,
+                chars: String::new(),
+                columns: 0,
+                blanks: 0,
+            })
+            .into_iter()
+            .for_each(|part| part.write(&mut text, " "));
         }
         if let Some(part) = &mut part {
             part.add(if is_blank { " " } else { symbol });
@@ -127,7 +144,11 @@ impl StyledText {
         }
         let length = (self.columns + u32::from(!gap.is_empty())) * WIDTH;
         let Self { x, foreground, chars, .. } = self;
-        let _ = write!(text, "<tspan x=\"{x}\" textLength=\"{length}\" fill=\"{foreground}\"{style}>{chars}{gap}</tspan>");
+        let _ = write!(
+            text,
+            "<tspan x=\"{x}\" textLength=\"{length}\" \
+             fill=\"{foreground}\"{style}>{chars}{gap}</tspan>"
+        );
     }
 }
 
@@ -135,11 +156,16 @@ impl StyledText {
 fn shape(symbol: &str, x: u32, y: u32, foreground: &str) -> Option<String> {
     let (middle, center, right, bottom) = (y + HEIGHT / 2, x + WIDTH / 2, x + WIDTH, y + HEIGHT);
     let rect = |x: u32, y: u32, to_x: u32, to_y: u32| {
-        format!("<rect x=\"{x}\" y=\"{y}\" width=\"{}\" height=\"{}\" fill=\"{foreground}\"/>\n", to_x - x, to_y - y)
+        format!(
+            "<rect x=\"{x}\" y=\"{y}\" width=\"{}\" height=\"{}\" fill=\"{foreground}\"/>\n",
+            to_x - x,
+            to_y - y
+        )
     };
     let horizontal = |from: u32, to: u32| rect(from, middle, to, middle + 1);
     let vertical = |from: u32, to: u32| rect(center, from, center + 1, to);
-    // Draws a quarter circle from the middle of the top or bottom edge to the middle of the left or right edge.
+    // Draws a quarter circle from the middle of the top or bottom edge to the middle of the left or
+    // right edge.
     let corner = |edge_y: u32, edge_x: u32| {
         let path = format!("M{center}.5 {edge_y}Q{center}.5 {middle}.5 {edge_x} {middle}.5");
         format!("<path d=\"{path}\" fill=\"none\" stroke=\"{foreground}\"/>\n")
@@ -177,13 +203,20 @@ fn shape(symbol: &str, x: u32, y: u32, foreground: &str) -> Option<String> {
     Some(shapes)
 }
 
-/// Returns a cell's foreground color, and its background color if that differs from the image background.
+/// Returns a cell's foreground color, and its background color if that differs from the image
+/// background.
 fn colors(cell: &Cell) -> (String, Option<String>) {
     let (foreground, background) = (hex(cell.fg), hex(cell.bg));
     if cell.modifier.contains(Modifier::REVERSED) {
-        return (background.unwrap_or_else(|| BACKGROUND.to_owned()), Some(foreground.unwrap_or_else(|| FOREGROUND.to_owned())));
+        return (
+            background.unwrap_or_else(|| BACKGROUND.to_owned()),
+            Some(foreground.unwrap_or_else(|| FOREGROUND.to_owned())),
+        );
     }
-    (foreground.unwrap_or_else(|| FOREGROUND.to_owned()), background.filter(|background| background != BACKGROUND))
+    (
+        foreground.unwrap_or_else(|| FOREGROUND.to_owned()),
+        background.filter(|background| background != BACKGROUND),
+    )
 }
 
 fn hex(color: Color) -> Option<String> {

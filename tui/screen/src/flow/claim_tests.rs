@@ -1,4 +1,5 @@
-//! Compares the claims of the captions with the state of the cluster, and tests the explanation of each caption.
+//! Compares the claims of the captions with the state of the cluster, and tests the explanation of
+//! each caption.
 #![allow(clippy::indexing_slicing, reason = "a test may panic")]
 
 use std::collections::BTreeSet;
@@ -17,15 +18,20 @@ fn current_step(model: &Model) -> &FlowStep {
     &model.flow().steps()[model.flow().index_of(model.cursor()).expect("the cursor is at a step")]
 }
 
-/// Returns whether a transaction is open at or before an offset. Unlike the captions, this function reads the events directly.
+/// Returns whether a transaction is open at or before an offset. Unlike the captions, this function
+/// reads the events directly.
 fn is_blocked(model: &Model, id: TopicPartition, offset: Offset) -> bool {
     let mut open = BTreeSet::new();
     for event in model.recording.events().iter().take_while(|event| event.step <= model.cursor()) {
         match event.fact {
-            Fact::Log(LogFact::TransactionBegan { partition, producer, first, .. }) if partition == id && first <= offset => {
+            Fact::Log(LogFact::TransactionBegan { partition, producer, first, .. })
+                if partition == id && first <= offset =>
+            {
                 open.insert(producer);
             }
-            Fact::Log(LogFact::TransactionEnded { partition, producer, marker, .. }) if partition == id && marker <= offset => {
+            Fact::Log(LogFact::TransactionEnded { partition, producer, marker, .. })
+                if partition == id && marker <= offset =>
+            {
                 open.remove(&producer);
             }
             _ => {}
@@ -34,7 +40,8 @@ fn is_blocked(model: &Model, id: TopicPartition, offset: Offset) -> bool {
     !open.is_empty()
 }
 
-/// Returns the phrases that a caption can use for an event, and whether each phrase is true in the current state.
+/// Returns the phrases that a caption can use for an event, and whether each phrase is true in the
+/// current state.
 fn claims(model: &Model, event: &Event) -> Option<Vec<(&'static str, bool)>> {
     let view = &model.view;
     Some(match &event.fact {
@@ -44,34 +51,55 @@ fn claims(model: &Model, event: &Event) -> Option<Vec<(&'static str, bool)>> {
             vec![
                 (
                     "Every in-sync replica has",
-                    partition.replicas.iter().all(|it| it.end >= *new || !partition.is_in_sync(it.broker)),
+                    partition
+                        .replicas
+                        .iter()
+                        .all(|it| it.end >= *new || !partition.is_in_sync(it.broker)),
                 ),
                 ("Consumers can now read it", !is_marker && !is_blocked(model, *id, offset)),
                 ("open transaction at offset", is_blocked(model, *id, offset)),
             ]
         }
-        Fact::Log(LogFact::TransactionEnded { partition, first: Some(_), marker, is_committed: true, .. }) => {
+        Fact::Log(LogFact::TransactionEnded {
+            partition,
+            first: Some(_),
+            marker,
+            is_committed: true,
+            ..
+        }) => {
             vec![("consumers can read its records", !is_blocked(model, *partition, *marker))]
         }
         Fact::Controller(ControllerFact::LeaderElected { partition, leader: None, .. }) => {
             vec![("without a leader", view.partition(*partition)?.leader_id().is_none())]
         }
         Fact::Client(ClientFact::SendAcknowledged { partition, offset, digest, .. }) => {
-            vec![("although only", view.partition(*partition)?.replicas_with_record((*offset)?, *digest).count() == 1)]
+            vec![(
+                "although only",
+                view.partition(*partition)?.replicas_with_record((*offset)?, *digest).count() == 1,
+            )]
         }
         Fact::Log(LogFact::RecordsAppended { partition, .. }) => {
             let leader = view.partition(*partition)?.leader_id().map(ProcessId::Broker);
             vec![("replaced as the leader", leader.is_some_and(|leader| leader != event.process))]
         }
         Fact::Replica(ReplicaFact::BecameLeader { partition, .. }) => {
-            let (partition, ProcessId::Broker(broker)) = (view.partition(*partition)?, event.process) else { return None };
+            let (partition, ProcessId::Broker(broker)) =
+                (view.partition(*partition)?, event.process)
+            else {
+                return None;
+            };
             let log = partition.replica(broker)?;
-            let is_lost =
-                partition.acked.iter().any(|(offset, acked)| log.record(offset).is_none_or(|it| it.digest != acked.digest));
+            let is_lost = partition.acked.iter().any(|(offset, acked)| {
+                log.record(offset).is_none_or(|it| it.digest != acked.digest)
+            });
             vec![("does not have", is_lost)]
         }
         Fact::World(_) => {
-            vec![("Without a running leader", view.partitions().any(|it| it.leader_id().is_some_and(|leader| !view.is_up(leader))))]
+            vec![(
+                "Without a running leader",
+                view.partitions()
+                    .any(|it| it.leader_id().is_some_and(|leader| !view.is_up(leader))),
+            )]
         }
         _ => return None,
     })
@@ -81,15 +109,23 @@ fn claims(model: &Model, event: &Event) -> Option<Vec<(&'static str, bool)>> {
 fn captions_agree_with_the_state() {
     let lessons = RUNS.iter().map(|(name, model)| (*name, model.clone()));
     let (mut verified, mut false_claims) = (BTreeSet::new(), Vec::new());
-    let exhibits = tribunal_tests::sample(MUSEUM.iter(), 12).chain(MUSEUM.iter().filter(|(name, _)| name.starts_with("t1-")));
+    let exhibits = tribunal_tests::sample(MUSEUM.iter(), 12)
+        .chain(MUSEUM.iter().filter(|(name, _)| name.starts_with("t1-")));
     for (name, model) in lessons.chain(exhibits.map(|(name, text)| (*name, read(text)))) {
         for (model, caption) in walk(&model) {
             let step = current_step(&model);
-            let event = step.events.last().filter(|_| step.stop.is_none()).and_then(|last| model.recording.trace.event(*last));
-            for (phrase, is_true) in event.and_then(|event| claims(&model, event)).unwrap_or_default() {
+            let event = step
+                .events
+                .last()
+                .filter(|_| step.stop.is_none())
+                .and_then(|last| model.recording.trace.event(*last));
+            for (phrase, is_true) in
+                event.and_then(|event| claims(&model, event)).unwrap_or_default()
+            {
                 if caption.contains(phrase) {
                     verified.insert(phrase);
-                    false_claims.extend((!is_true).then(|| format!("{name} at {}: {caption}", step.step)));
+                    false_claims
+                        .extend((!is_true).then(|| format!("{name} at {}: {caption}", step.step)));
                 }
             }
         }
@@ -101,20 +137,30 @@ fn captions_agree_with_the_state() {
 #[test]
 fn why_begins_with_a_rule_at_every_step_of_every_lesson() {
     for (name, model) in RUNS.iter() {
-        for (model, caption) in walk(model).filter(|(model, _)| current_step(model).kind != StepKind::Result) {
+        for (model, caption) in
+            walk(model).filter(|(model, _)| current_step(model).kind != StepKind::Result)
+        {
             let why = why::text(&model);
-            assert!(why.starts_with("Rule: ") || caption.contains("the cluster was idle"), "{name}: {caption}\n{why}");
+            assert!(
+                why.starts_with("Rule: ") || caption.contains("the cluster was idle"),
+                "{name}: {caption}\n{why}"
+            );
         }
     }
 }
 
 #[test]
 fn why_explains_a_guide_stop_until_escape() {
-    let (mut model, _) = walk(&RUNS["12-price-list"]).find(|(_, caption)| caption.contains("price of the jug")).expect("a stop");
+    let (mut model, _) = walk(&RUNS["12-price-list"])
+        .find(|(_, caption)| caption.contains("price of the jug"))
+        .expect("a stop");
     let before = text(&model, (80, 24));
     update(&mut model, ScreenMessage::Why);
     let screen = text(&model, (80, 24));
-    assert!(screen.contains("Compaction keeps the latest record") && !screen.contains("Fetch"), "{screen}");
+    assert!(
+        screen.contains("Compaction keeps the latest record") && !screen.contains("Fetch"),
+        "{screen}"
+    );
     update(&mut model, ScreenMessage::Close);
     assert_eq!(text(&model, (80, 24)), before);
 }
@@ -123,8 +169,14 @@ fn why_explains_a_guide_stop_until_escape() {
 fn why_shows_the_incident_at_its_steps_and_at_the_end() {
     let shows_incident = |model: &Model| why::text(model).contains("Problem: ");
     let steps: Vec<Model> = walk(&RUNS["06-lost-ack"]).map(|(model, _)| model).collect();
-    for (kind, expected) in [(StepKind::Replicate, false), (StepKind::Loss, true), (StepKind::Result, true)] {
-        let mut model = steps.iter().find(|model| current_step(model).kind == kind).expect("a step of this kind").clone();
+    for (kind, expected) in
+        [(StepKind::Replicate, false), (StepKind::Loss, true), (StepKind::Result, true)]
+    {
+        let mut model = steps
+            .iter()
+            .find(|model| current_step(model).kind == kind)
+            .expect("a step of this kind")
+            .clone();
         assert_eq!(shows_incident(&model), expected, "{kind:?}");
         update(&mut model, ScreenMessage::Why);
         for size in [(60, 16), (80, 24), (200, 60)] {
@@ -134,5 +186,8 @@ fn why_shows_the_incident_at_its_steps_and_at_the_end() {
     let mut model = RUNS["06-lost-ack"].clone();
     update(&mut model, ScreenMessage::MomentForward);
     update(&mut model, ScreenMessage::MomentForward);
-    assert!(model.is_future_hidden() && !shows_incident(&model), "an incident would reveal the answer");
+    assert!(
+        model.is_future_hidden() && !shows_incident(&model),
+        "an incident would reveal the answer"
+    );
 }

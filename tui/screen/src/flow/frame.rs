@@ -1,6 +1,7 @@
 //! The result of the layout: shapes on a grid of columns and rows.
 //!
-//! A terminal draws one character per column. It does not read events or decide what happened to a record.
+//! A terminal draws one character per column. It does not read events or decide what happened to a
+//! record.
 
 use tribunal_core::ids::{Digest, Offset, ProcessId, TopicPartition};
 
@@ -35,7 +36,8 @@ pub enum Shape {
         height: i32,
         kind: CardKind,
     },
-    /// A line through the points of `path`, with an arrowhead at the last point. Consecutive points share a row or a column.
+    /// A line through the points of `path`, with an arrowhead at the last point. Consecutive points
+    /// share a row or a column.
     Arrow {
         path: Vec<GridPoint>,
         state: ArrowState,
@@ -271,27 +273,44 @@ impl FlowFrame {
     pub fn description(&self) -> String {
         let mut texts: Vec<(i32, i32, &str)> = Vec::new();
         for Item { shape, at: (x, y) } in &self.items {
-            if let Shape::Text { text, .. } | Shape::Note { text, .. } | Shape::Record { label: text, .. } = shape {
-                texts.extend((!text.is_empty() && !text.starts_with(['█', '░'])).then_some((*y, *x, text.as_str())));
+            if let Shape::Text { text, .. }
+            | Shape::Note { text, .. }
+            | Shape::Record { label: text, .. } = shape
+            {
+                texts.extend((!text.is_empty() && !text.starts_with(['█', '░'])).then_some((
+                    *y,
+                    *x,
+                    text.as_str(),
+                )));
             }
         }
         texts.sort_unstable();
         let rows = texts.chunk_by(|a, b| a.0 == b.0);
-        rows.map(|row| row.iter().map(|(.., text)| *text).collect::<Vec<_>>().join(", ")).collect::<Vec<_>>().join(". ")
+        rows.map(|row| row.iter().map(|(.., text)| *text).collect::<Vec<_>>().join(", "))
+            .collect::<Vec<_>>()
+            .join(". ")
     }
 }
 
-/// Returns the point at the given distance along a path, measured in thousandths of the path's length.
+/// Returns the point at the given distance along a path, measured in thousandths of the path's
+/// length.
 #[must_use]
-pub fn point_along<T: Copy + Default + Into<i64> + TryFrom<i64>>(path: &[(T, T)], thousandths: i64) -> (T, T) {
+pub fn point_along<T: Copy + Default + Into<i64> + TryFrom<i64>>(
+    path: &[(T, T)],
+    thousandths: i64,
+) -> (T, T) {
     let widen = |(x, y): &(T, T)| ((*x).into(), (*y).into());
-    let length = |from: (i64, i64), to: (i64, i64)| ((to.0 - from.0).pow(2) + (to.1 - from.1).pow(2)).isqrt();
+    let length = |from: (i64, i64), to: (i64, i64)| {
+        ((to.0 - from.0).pow(2) + (to.1 - from.1).pow(2)).isqrt()
+    };
     let segments = || path.iter().map(widen).zip(path.iter().map(widen).skip(1));
     let mut left = segments().map(|(from, to)| length(from, to)).sum::<i64>() * thousandths / 1_000;
     for (from, to) in segments() {
         let segment_length = length(from, to);
         if left <= segment_length && segment_length > 0 {
-            let interpolate = |from: i64, to: i64| T::try_from(from + (to - from) * left / segment_length).unwrap_or_default();
+            let interpolate = |from: i64, to: i64| {
+                T::try_from(from + (to - from) * left / segment_length).unwrap_or_default()
+            };
             return (interpolate(from.0, to.0), interpolate(from.1, to.1));
         }
         left -= segment_length;

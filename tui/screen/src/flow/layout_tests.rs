@@ -19,29 +19,43 @@ use crate::screen::{Model, ScreenMessage, update};
 pub(super) static EXHIBITS: LazyLock<BTreeMap<&str, Model>> =
     LazyLock::new(|| MUSEUM.iter().map(|(name, text)| (*name, read(text))).collect());
 
-/// Returns the texts that overlap, leave the frame or touch the side of a box, and the boxes that overlap each other or a link.
+/// Returns the texts that overlap, leave the frame or touch the side of a box, and the boxes that
+/// overlap each other or a link.
 pub(super) fn collisions(frame: &FlowFrame) -> Vec<String> {
-    let (mut occupied, mut problems) = (vec![None; (frame.columns * frame.rows).unsigned_abs() as usize], Vec::new());
+    let (mut occupied, mut problems) =
+        (vec![None; (frame.columns * frame.rows).unsigned_abs() as usize], Vec::new());
     let mut boxes: Vec<[i32; 4]> = Vec::new();
-    let overlap = |a: [i32; 4], b: [i32; 4]| a[0] <= b[1] && b[0] <= a[1] && a[2] <= b[3] && b[2] <= a[3];
+    let overlap =
+        |a: [i32; 4], b: [i32; 4]| a[0] <= b[1] && b[0] <= a[1] && a[2] <= b[3] && b[2] <= a[3];
     for item @ Item { shape, at: (x, y) } in &frame.items {
         let row = |columns: i32| (*x..x + columns).map(|x| (x, *y)).collect::<Vec<_>>();
         let cells = match shape {
             Shape::Text { text, .. } => row(width(text)),
-            Shape::Note { text, width: available, .. } | Shape::Record { label: text, width: available, .. } => {
+            Shape::Note { text, width: available, .. }
+            | Shape::Record { label: text, width: available, .. } => {
                 row(width(text).max(*available))
             }
             Shape::Marker(_) => row(1),
             Shape::Card { width, height, .. } => {
                 let area = [*x, x + width - 1, *y, y + height - 1];
-                problems.extend(boxes.iter().any(|other| overlap(area, *other)).then(|| format!("{item:?} covers another box")));
+                problems.extend(
+                    boxes
+                        .iter()
+                        .any(|other| overlap(area, *other))
+                        .then(|| format!("{item:?} covers another box")),
+                );
                 boxes.push(area);
                 (*y..y + height).flat_map(|y| [(area[0], y), (area[1], y)]).collect()
             }
             Shape::Arrow { path, .. } => {
-                let mut segments = path
-                    .windows(2)
-                    .map(|it| [it[0].0.min(it[1].0), it[0].0.max(it[1].0), it[0].1.min(it[1].1), it[0].1.max(it[1].1)]);
+                let mut segments = path.windows(2).map(|it| {
+                    [
+                        it[0].0.min(it[1].0),
+                        it[0].0.max(it[1].0),
+                        it[0].1.min(it[1].1),
+                        it[0].1.max(it[1].1),
+                    ]
+                });
                 problems.extend(
                     segments
                         .any(|segment| boxes.iter().any(|area| overlap(segment, *area)))
@@ -56,7 +70,9 @@ pub(super) fn collisions(frame: &FlowFrame) -> Vec<String> {
                 problems.push(format!("{item:?} does not fit"));
                 break;
             }
-            if let Some(other) = occupied[(y * frame.columns + x).unsigned_abs() as usize].replace(item) {
+            if let Some(other) =
+                occupied[(y * frame.columns + x).unsigned_abs() as usize].replace(item)
+            {
                 problems.push(format!("{item:?} covers {other:?}"));
                 break;
             }
@@ -65,13 +81,14 @@ pub(super) fn collisions(frame: &FlowFrame) -> Vec<String> {
     problems
 }
 
-/// Returns the words that are cut, the objects that appear twice, and the partitions that lack their leader or their offsets.
+/// Returns the words that are cut, the objects that appear twice, and the partitions that lack
+/// their leader or their offsets.
 fn omissions(diagram: &Diagram, Layout { frame, objects }: &Layout) -> Vec<String> {
     let texts = || {
         frame.items.iter().filter_map(|item| match &item.shape {
-            Shape::Text { text, .. } | Shape::Note { text, .. } | Shape::Record { label: text, .. } => {
-                Some((item.at, text.as_str()))
-            }
+            Shape::Text { text, .. }
+            | Shape::Note { text, .. }
+            | Shape::Record { label: text, .. } => Some((item.at, text.as_str())),
             _ => None,
         })
     };
@@ -86,18 +103,29 @@ fn omissions(diagram: &Diagram, Layout { frame, objects }: &Layout) -> Vec<Strin
             .map(|(id, _)| format!("{id:?} is repeated")),
     );
     for (index, partition) in diagram.partitions.iter().enumerate() {
-        let Some((_, area)) = objects.iter().find(|(id, _)| *id == super::diagram::ObjectId::Partition(partition.id)) else {
-            problems.extend((index == diagram.main).then(|| "the main partition is missing".to_owned()));
+        let Some((_, area)) =
+            objects.iter().find(|(id, _)| *id == super::diagram::ObjectId::Partition(partition.id))
+        else {
+            problems.extend(
+                (index == diagram.main).then(|| "the main partition is missing".to_owned()),
+            );
             continue;
         };
-        let is_offset =
-            |text: &str| text == "empty" || text.trim_start_matches("ends at ").starts_with(|first: char| first.is_ascii_digit());
-        let is_leader = |text: &str| text == "★ leader" || partition.leader.texts.iter().any(|own| own == text);
-        let has_offsets = texts().any(|((x, y), text)| y == area.y && (area.x..frame.columns).contains(&x) && is_offset(text));
+        let is_offset = |text: &str| {
+            text == "empty"
+                || text
+                    .trim_start_matches("ends at ")
+                    .starts_with(|first: char| first.is_ascii_digit())
+        };
+        let is_leader =
+            |text: &str| text == "★ leader" || partition.leader.texts.iter().any(|own| own == text);
+        let has_offsets = texts().any(|((x, y), text)| {
+            y == area.y && (area.x..frame.columns).contains(&x) && is_offset(text)
+        });
         let has_leader = texts().any(|((_, y), text)| y >= area.y && is_leader(text));
-        problems.extend(
-            (!has_offsets || !has_leader).then(|| format!("{:?} has offsets: {has_offsets}, a leader: {has_leader}", partition.id)),
-        );
+        problems.extend((!has_offsets || !has_leader).then(|| {
+            format!("{:?} has offsets: {has_offsets}, a leader: {has_leader}", partition.id)
+        }));
     }
     problems
 }
@@ -110,12 +138,17 @@ fn problems(model: &Model, size: (i32, i32)) -> Vec<String> {
 }
 
 /// Returns the problems at the steps that `key` visits, at most one for each run.
-fn check(runs: &BTreeMap<&str, Model>, key: &ScreenMessage, other_sizes: &[(i32, i32)]) -> Vec<String> {
+fn check(
+    runs: &BTreeMap<&str, Model>,
+    key: &ScreenMessage,
+    other_sizes: &[(i32, i32)],
+) -> Vec<String> {
     let first_problem = |(name, model): (&&str, &Model)| {
         let mut model = model.clone();
         loop {
             let terminals = [(80, 24), (120, 32), (200, 60)].map(|(width, height)| {
-                let areas = crate::panes::areas(&model, Rect::new(0, 0, width, height)).expect("the terminal is large enough");
+                let areas = crate::panes::areas(&model, Rect::new(0, 0, width, height))
+                    .expect("the terminal is large enough");
                 crate::panes::stage::diagram_size((width.into(), areas.logs.height.into()))
             });
             for size in terminals.iter().chain(other_sizes) {
@@ -123,14 +156,18 @@ fn check(runs: &BTreeMap<&str, Model>, key: &ScreenMessage, other_sizes: &[(i32,
                     return Some(format!("{name} --at {} {size:?}: {problem}", model.cursor().0));
                 }
             }
-            let caption = crate::panes::flow::caption(&model)
-                .filter(|text| text.len() > 150 && model.guide.index.is_none() && model.ending().len() < 2);
+            let caption = crate::panes::flow::caption(&model).filter(|text| {
+                text.len() > 150 && model.guide.index.is_none() && model.ending().len() < 2
+            });
             let words = |text: &str| text.split_whitespace().collect::<String>();
-            if caption.is_some_and(|caption| !words(&text(&model, (80, 24))).contains(&words(&caption))) {
+            if caption
+                .is_some_and(|caption| !words(&text(&model, (80, 24))).contains(&words(&caption)))
+            {
                 return Some(format!("{name} --at {}: the caption is cut", model.cursor().0));
             }
             let before = (model.cursor(), model.guide.index, model.guide.results.len());
-            let message = if model.open_question().is_some() { ScreenMessage::Accept } else { key.clone() };
+            let message =
+                if model.open_question().is_some() { ScreenMessage::Accept } else { key.clone() };
             update(&mut model, message);
             if before == (model.cursor(), model.guide.index, model.guide.results.len()) {
                 return None;
@@ -142,7 +179,11 @@ fn check(runs: &BTreeMap<&str, Model>, key: &ScreenMessage, other_sizes: &[(i32,
 
 #[test]
 fn every_step_of_every_lesson_is_complete_and_has_no_overlap() {
-    let found = [check(&RUNS, &ScreenMessage::BeatForward, &SIZES[4..]), check(&RUNS, &ScreenMessage::MomentForward, &[])].concat();
+    let found = [
+        check(&RUNS, &ScreenMessage::BeatForward, &SIZES[4..]),
+        check(&RUNS, &ScreenMessage::MomentForward, &[]),
+    ]
+    .concat();
     assert!(found.is_empty(), "{found:#?}");
 }
 
@@ -162,7 +203,11 @@ fn random_faults_cause_no_overlap_in_any_arrangement_or_size() {
             for arrangement in [Arrangement::Brokers, Arrangement::Topics, Arrangement::Quorum] {
                 model.selection.arrangement = Some(arrangement);
                 let size = (48 + index * 37 % 110, 8 + index * 7 % 30);
-                assert_eq!(problems(&model, size), [""; 0], "{name} at {step}, {arrangement:?}, {size:?}");
+                assert_eq!(
+                    problems(&model, size),
+                    [""; 0],
+                    "{name} at {step}, {arrangement:?}, {size:?}"
+                );
             }
         }
     }
@@ -170,12 +215,24 @@ fn random_faults_cause_no_overlap_in_any_arrangement_or_size() {
 
 #[test]
 fn wide_characters_keep_the_boxes_aligned() {
-    let mut model = read("name = 'wide'\nedition = 3\nduration = '9s'\ncluster = { brokers = 1, config = { 'offsets.topic.replication.factor' = 1 } }\ntopics = [{ name = 't' }]
-         producers = [{ id = 'p', topic = 't', send = [{ at = '6s', key = '日本🎉' }, { at = '7s', key = 'e\u{301}' }] }]
-         consumers = [{ id = 'c', group = '倉庫', topics = ['t'] }]");
+    let mut model = read(
+        "name = 'wide'\nedition = 3\nduration = '9s'\ncluster = { brokers = 1, config = { \
+         'offsets.topic.replication.factor' = 1 } }\ntopics = [{ name = 't' }]
+         producers = [{ id = 'p', topic = 't', send = [{ at = '6s', key = '日本🎉' }, { at = '7s', \
+         key = 'e\u{301}' }] }]
+         consumers = [{ id = 'c', group = '倉庫', topics = ['t'] }]",
+    );
     update(&mut model, ScreenMessage::End);
     let rendered = text(&model, (80, 24));
-    let widths =
-        Vec::from_iter(rendered.lines().filter(|line| line.ends_with(['│', '╮', '╯'])).map(unicode_width::UnicodeWidthStr::width));
-    assert!(widths.iter().filter(|width| **width == 80).count() > 10 && widths.iter().all(|width| *width <= 80), "{rendered}");
+    let widths = Vec::from_iter(
+        rendered
+            .lines()
+            .filter(|line| line.ends_with(['│', '╮', '╯']))
+            .map(unicode_width::UnicodeWidthStr::width),
+    );
+    assert!(
+        widths.iter().filter(|width| **width == 80).count() > 10
+            && widths.iter().all(|width| *width <= 80),
+        "{rendered}"
+    );
 }

@@ -1,16 +1,19 @@
 //! The Flow view of a run that is still in progress, such as the playground or a served cluster.
 //!
-//! Events arrive in batches. A step depends on the events that follow it, so a step is final only when it is [`LiveFlow::DELAY`]
-//! older than the latest batch. Its caption is written at that point.
+//! Events arrive in batches. A step depends on the events that follow it, so a step is final only
+//! when it is [`LiveFlow::DELAY`] older than the latest batch. Its caption is written at that
+//! point.
 //!
-//! Invariant: the size of a [`LiveFlow`] and the cost of a batch do not grow with the number of old events, apart from the logs in
-//! the view. Only the recent events and the recent steps are kept.
+//! Invariant: the size of a [`LiveFlow`] and the cost of a batch do not grow with the number of old
+//! events, apart from the logs in the view. Only the recent events and the recent steps are kept.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use tribunal_core::client::application::ApplicationSetup;
-use tribunal_core::event::{ClientFact, ControllerFact, Event, Fact, FaultIndex, LogFact, Names, event_at, split_at_step};
+use tribunal_core::event::{
+    ClientFact, ControllerFact, Event, Fact, FaultIndex, LogFact, Names, event_at, split_at_step,
+};
 use tribunal_core::ids::{ProcessId, Step, TopicPartition};
 use tribunal_core::scenario::{ProducerSpec, Scenario};
 use tribunal_core::time::{Duration, Instant};
@@ -21,13 +24,15 @@ use super::participants::FlowProducer;
 use super::steps::{StepInputs, merge};
 use super::{Flow, FlowFrame, FlowOptions, FlowStep, StepKind};
 
-/// The time for which events are kept. The window must include the causes of a rebalance after a session timeout.
+/// The time for which events are kept. The window must include the causes of a rebalance after a
+/// session timeout.
 const WINDOW: Duration = Duration::from_secs(12);
 /// The time for which events are kept if the longer window has more than [`EVENTS_MAX`] events.
 const WINDOW_MIN: Duration = Duration::from_secs(4);
 const EVENTS_MAX: usize = 40_000;
 const STEPS_RETAINED: usize = 1_000;
-/// A producer that has sent more records than this in the last two seconds gets summaries instead of a step for each record.
+/// A producer that has sent more records than this in the last two seconds gets summaries instead
+/// of a step for each record.
 const BUSY_SENDS: usize = 12;
 /// The time without any step after which the traffic is summarized.
 const SUMMARY_GAP: Duration = Duration::from_secs(5);
@@ -94,8 +99,8 @@ impl LiveFlow {
         }
     }
 
-    /// Sets the scenario, whose producers are shown even before they send a record. `aliases` maps names in the scenario to the
-    /// names that are displayed.
+    /// Sets the scenario, whose producers are shown even before they send a record. `aliases` maps
+    /// names in the scenario to the names that are displayed.
     pub fn set_scenario(&mut self, scenario: Arc<Scenario>, aliases: BTreeMap<String, String>) {
         self.flow.regions.clone_from(&scenario.geography.regions);
         self.flow.read_committed = scenario.guarantees().read_committed;
@@ -104,7 +109,8 @@ impl LiveFlow {
         self.apply_aliases();
     }
 
-    /// Declares that a correct clock is `offset_ms` ahead of an ordinary simulated run. Call this before adding any event.
+    /// Declares that a correct clock is `offset_ms` ahead of an ordinary simulated run. Call this
+    /// before adding any event.
     pub fn set_correct_clock(&mut self, offset_ms: i64) {
         self.flow.history.correct_clock_offset = offset_ms;
     }
@@ -119,7 +125,9 @@ impl LiveFlow {
         for (process, name) in scenario.processes() {
             self.flow.names.set_process(process, self.aliases.get(&name).cloned().unwrap_or(name));
         }
-        (0..).zip(&scenario.faults).for_each(|(index, fault)| self.flow.names.set_fault(FaultIndex(index), fault.text.clone()));
+        (0..).zip(&scenario.faults).for_each(|(index, fault)| {
+            self.flow.names.set_fault(FaultIndex(index), fault.text.clone())
+        });
     }
 
     /// Adds the next events, which must be all events up to the time `end`.
@@ -132,18 +140,23 @@ impl LiveFlow {
         if old_len == 0 {
             self.apply_aliases();
         }
-        let (Flow { participants, history, names, .. }, new) = (&mut self.flow, self.events.get(old_len..).unwrap_or_default());
+        let (Flow { participants, history, names, .. }, new) =
+            (&mut self.flow, self.events.get(old_len..).unwrap_or_default());
         if let Some(new_indexes) = participants.add_partition_rows(new, names) {
             let tracks = std::mem::take(&mut history.tracks).into_iter();
             history.tracks = tracks
-                .filter_map(|((subscriber, partition_row), track)| Some(((subscriber, *new_indexes.get(partition_row)?), track)))
+                .filter_map(|((subscriber, partition_row), track)| {
+                    Some(((subscriber, *new_indexes.get(partition_row)?), track))
+                })
                 .collect();
         }
         participants.observe(new, names);
         self.add_declared();
-        let (Flow { participants, history, .. }, new) = (&mut self.flow, self.events.get(old_len..).unwrap_or_default());
+        let (Flow { participants, history, .. }, new) =
+            (&mut self.flow, self.events.get(old_len..).unwrap_or_default());
         history.consumption.resize_with(participants.subscribers.len(), Consumption::default);
-        let mut builder = HistoryBuilder { history, state: &mut self.state, events: &self.events, participants };
+        let mut builder =
+            HistoryBuilder { history, state: &mut self.state, events: &self.events, participants };
         new.iter().for_each(|event| builder.add(event));
         new.last().into_iter().for_each(|last| builder.sample(last.step));
         self.classify();
@@ -151,24 +164,37 @@ impl LiveFlow {
         self.evict_old();
     }
 
-    /// Adds what the scenario says about its clients, which a whole run would reveal only through later events.
+    /// Adds what the scenario says about its clients, which a whole run would reveal only through
+    /// later events.
     fn add_declared(&mut self) {
-        let (Some(scenario), Flow { participants, names, .. }) = (&self.scenario, &mut self.flow) else { return };
+        let (Some(scenario), Flow { participants, names, .. }) = (&self.scenario, &mut self.flow)
+        else {
+            return;
+        };
         for ProducerSpec { setup, .. } in &scenario.producers {
             let partition_rows = participants.partition_rows.iter().enumerate();
-            let partition_rows = partition_rows
-                .filter(|(_, it)| it.topic == setup.topic && setup.partition.is_none_or(|only| only == it.id.partition));
-            let (process, partition_rows) = (setup.process, partition_rows.map(|(index, _)| index).collect());
+            let partition_rows = partition_rows.filter(|(_, it)| {
+                it.topic == setup.topic
+                    && setup.partition.is_none_or(|only| only == it.id.partition)
+            });
+            let (process, partition_rows) =
+                (setup.process, partition_rows.map(|(index, _)| index).collect());
             match participants.producers.iter_mut().find(|existing| existing.process == process) {
                 Some(existing) => existing.partition_rows = partition_rows,
                 None => {
                     let name = names.process(process).into_owned();
-                    participants.producers.push(FlowProducer { process, name, acks: setup.config.acks, partition_rows });
+                    participants.producers.push(FlowProducer {
+                        process,
+                        name,
+                        acks: setup.config.acks,
+                        partition_rows,
+                    });
                 }
             }
         }
         for setup in scenario.consumers.iter().map(|consumer| &consumer.setup) {
-            let reports = setup.config.group_id.is_some() || setup.application != ApplicationSetup::default();
+            let reports =
+                setup.config.group_id.is_some() || setup.application != ApplicationSetup::default();
             participants
                 .subscribers
                 .iter_mut()
@@ -176,24 +202,43 @@ impl LiveFlow {
                 .for_each(|it| it.reports_processing |= reports);
         }
         for client in participants.clients.values_mut() {
-            self.aliases.get(client.as_str()).into_iter().for_each(|alias| *client = Arc::new(alias.clone()));
+            self.aliases
+                .get(client.as_str())
+                .into_iter()
+                .for_each(|alias| *client = Arc::new(alias.clone()));
         }
     }
 
-    /// Turns the events that are old enough into open steps. A send is a step only if it is slow, which takes time to find out.
+    /// Turns the events that are old enough into open steps. A send is a step only if it is slow,
+    /// which takes time to find out.
     fn classify(&mut self) {
         let Flow { participants, history, script, .. } = &self.flow;
-        let inputs = StepInputs { events: &self.events, participants, history, script, violations: &[], budget: None };
+        let inputs = StepInputs {
+            events: &self.events,
+            participants,
+            history,
+            script,
+            violations: &[],
+            budget: None,
+        };
         let (losses, busy) = (inputs.losses(), self.busy_producers());
-        let is_busy = |digest| history.sent.get(digest).is_none_or(|sent| busy.contains(&sent.producer));
-        for event in
-            split_at_step(&self.events, self.unclassified).1.iter().take_while(|event| self.end.since(event.at) >= SLOW_ACK)
+        let is_busy =
+            |digest| history.sent.get(digest).is_none_or(|sent| busy.contains(&sent.producer));
+        for event in split_at_step(&self.events, self.unclassified)
+            .1
+            .iter()
+            .take_while(|event| self.end.since(event.at) >= SLOW_ACK)
         {
             self.unclassified = event.step.next();
-            // An operator's command can fail long after it was given, for example while the controller is down.
-            let has_failed = matches!(event.fact, Fact::Client(ClientFact::AdminAnswered { code: Some(_), .. }));
+            // An operator's command can fail long after it was given, for example while the
+            // controller is down.
+            let has_failed =
+                matches!(event.fact, Fact::Client(ClientFact::AdminAnswered { code: Some(_), .. }));
             let failure = || has_failed.then(|| FlowStep::new(event, StepKind::Error));
-            let Some(step) = inputs.classify_with_losses(event, &losses).or_else(failure).filter(|_| event.at >= self.start_time)
+            let Some(step) = inputs
+                .classify_with_losses(event, &losses)
+                .or_else(failure)
+                .filter(|_| event.at >= self.start_time)
             else {
                 continue;
             };
@@ -202,14 +247,22 @@ impl LiveFlow {
                 // Under load, only the first of several remarks in a row gets a step.
                 _ if step.anomaly.is_some() => {
                     let mut recent = self.open.iter().chain(self.flow.steps.iter().rev().take(4));
-                    !busy.is_empty() && recent.any(|it| it.class() == step.class() && event.at.since(it.at) < SUMMARY_GAP)
+                    !busy.is_empty()
+                        && recent.any(|it| {
+                            it.class() == step.class() && event.at.since(it.at) < SUMMARY_GAP
+                        })
                 }
-                Fact::Log(LogFact::RecordsAppended { batch, .. } | LogFact::RecordsReplicated { batch, .. }) => {
-                    batch.records.iter().all(|record| is_busy(&record.digest))
-                }
-                Fact::Client(ClientFact::SendInvoked { .. } | ClientFact::SendAcknowledged { .. }) => busy.contains(&event.process),
+                Fact::Log(
+                    LogFact::RecordsAppended { batch, .. }
+                    | LogFact::RecordsReplicated { batch, .. },
+                ) => batch.records.iter().all(|record| is_busy(&record.digest)),
+                Fact::Client(
+                    ClientFact::SendInvoked { .. } | ClientFact::SendAcknowledged { .. },
+                ) => busy.contains(&event.process),
                 Fact::Client(ClientFact::RecordProcessed { digest, .. }) => is_busy(digest),
-                Fact::Client(ClientFact::PollReturned { poll }) => poll.records.iter().all(|record| is_busy(&record.digest)),
+                Fact::Client(ClientFact::PollReturned { poll }) => {
+                    poll.records.iter().all(|record| is_busy(&record.digest))
+                }
                 _ => !busy.is_empty() || step.kind == StepKind::HighWatermark,
             };
             if !is_routine {
@@ -220,25 +273,53 @@ impl LiveFlow {
 
     /// Returns the producers whose records are too many for a step each.
     fn busy_producers(&self) -> BTreeSet<ProcessId> {
-        let recent = self.events.iter().rev().take_while(|event| self.end.since(event.at) <= Duration::from_secs(2));
+        let recent = self
+            .events
+            .iter()
+            .rev()
+            .take_while(|event| self.end.since(event.at) <= Duration::from_secs(2));
         let mut sends: BTreeMap<ProcessId, usize> = BTreeMap::new();
-        for event in recent.filter(|event| matches!(event.fact, Fact::Client(ClientFact::SendInvoked { .. }))) {
+        for event in recent
+            .filter(|event| matches!(event.fact, Fact::Client(ClientFact::SendInvoked { .. })))
+        {
             *sends.entry(event.process).or_default() += 1;
         }
         let has_load = |producer: &&ProducerSpec| {
-            producer.load.is_some_and(|load| load.from <= self.end && self.end.since(load.until) < WINDOW)
+            producer
+                .load
+                .is_some_and(|load| load.from <= self.end && self.end.since(load.until) < WINDOW)
         };
-        let loads = self.scenario.iter().flat_map(|scenario| &scenario.producers).filter(has_load).map(|it| it.setup.process);
-        sends.into_iter().filter(|(_, count)| *count > BUSY_SENDS).map(|(process, _)| process).chain(loads).collect()
+        let loads = self
+            .scenario
+            .iter()
+            .flat_map(|scenario| &scenario.producers)
+            .filter(has_load)
+            .map(|it| it.setup.process);
+        sends
+            .into_iter()
+            .filter(|(_, count)| *count > BUSY_SENDS)
+            .map(|(process, _)| process)
+            .chain(loads)
+            .collect()
     }
 
     /// Makes the old open steps final and writes their captions.
     fn finish_steps(&mut self) {
         let until = self.final_until();
-        let mut done: Vec<FlowStep> = self.open.drain(..self.open.partition_point(|step| step.at <= until)).collect();
-        if let (true, Some(last), Some(event)) = (done.is_empty(), self.flow.steps.last(), self.last_event_by(until)) {
-            let has_traffic = || self.flow.history.written.values().any(|total| total.total(event.step) > total.total(last.step));
-            let is_due = event.at.since(last.at) >= SUMMARY_GAP && self.open.is_empty() && has_traffic();
+        let mut done: Vec<FlowStep> =
+            self.open.drain(..self.open.partition_point(|step| step.at <= until)).collect();
+        if let (true, Some(last), Some(event)) =
+            (done.is_empty(), self.flow.steps.last(), self.last_event_by(until))
+        {
+            let has_traffic = || {
+                self.flow
+                    .history
+                    .written
+                    .values()
+                    .any(|total| total.total(event.step) > total.total(last.step))
+            };
+            let is_due =
+                event.at.since(last.at) >= SUMMARY_GAP && self.open.is_empty() && has_traffic();
             done.extend(is_due.then(|| FlowStep::pause(event, StepKind::Summary)));
         } else if self.flow.steps.is_empty() && until >= self.start_time {
             let first = self.last_event_by(Instant(self.start_time.0.saturating_sub(1)));
@@ -247,13 +328,25 @@ impl LiveFlow {
         let mut done = done.into_iter().peekable();
         while let Some(mut step) = done.next() {
             let Flow { participants, history, script, .. } = &self.flow;
-            let next = done.peek().or(self.open.first()).map_or(self.unclassified, |next| next.step);
-            StepInputs { events: &self.events, participants, history, script, violations: &[], budget: None }
-                .choose_displayed_state(&mut step, next);
+            let next =
+                done.peek().or(self.open.first()).map_or(self.unclassified, |next| next.step);
+            StepInputs {
+                events: &self.events,
+                participants,
+                history,
+                script,
+                violations: &[],
+                budget: None,
+            }
+            .choose_displayed_state(&mut step, next);
             let view = self.view_at(step.shown).unwrap_or_else(|| self.state.view.clone());
             let is_opening = step.kind == StepKind::Opening;
             self.flow.steps.push(step);
-            let caption = if is_opening { String::new() } else { self.flow.caption(&self.events, &view, self.captions.len()) };
+            let caption = if is_opening {
+                String::new()
+            } else {
+                self.flow.caption(&self.events, &view, self.captions.len())
+            };
             self.captions.push(caption.into());
         }
     }
@@ -261,13 +354,20 @@ impl LiveFlow {
     /// Drops old events and steps. The work is done for many batches at once.
     fn evict_old(&mut self) {
         let window = if self.events.len() > EVENTS_MAX { WINDOW_MIN } else { WINDOW };
-        if self.views.front().is_none_or(|first| self.end.since(first.at()).0 < window.0 + window.0 / 4) {
+        if self
+            .views
+            .front()
+            .is_none_or(|first| self.end.since(first.at()).0 < window.0 + window.0 / 4)
+        {
             return;
         }
         while self.views.get(1).is_some_and(|second| self.end.since(second.at()) >= window) {
             self.views.pop_front();
         }
-        let Some((first, step)) = self.views.front().and_then(|first| Some((first, first.step()?))) else { return };
+        let Some((first, step)) = self.views.front().and_then(|first| Some((first, first.step()?)))
+        else {
+            return;
+        };
         self.events.drain(..split_at_step(&self.events, step).0.len());
         self.flow.history.evict_before(step);
         let old = self.flow.steps.len().saturating_sub(STEPS_RETAINED);
@@ -275,15 +375,25 @@ impl LiveFlow {
         self.captions.drain(..old);
         // A broker that no longer has a replica needs no row.
         let changed = self.events.iter().filter_map(|event| match &event.fact {
-            Fact::Controller(ControllerFact::PartitionChanged { partition, .. }) => Some(*partition),
+            Fact::Controller(ControllerFact::PartitionChanged { partition, .. }) => {
+                Some(*partition)
+            }
             _ => None,
         });
         let changed: BTreeSet<_> = changed.collect();
-        for partition_row in
-            self.flow.participants.partition_rows.iter_mut().filter(|partition_row| !changed.contains(&partition_row.id))
+        for partition_row in self
+            .flow
+            .participants
+            .partition_rows
+            .iter_mut()
+            .filter(|partition_row| !changed.contains(&partition_row.id))
         {
-            let metadata = first.partition(partition_row.id).and_then(|partition| partition.committed.as_ref());
-            metadata.into_iter().for_each(|metadata| partition_row.brokers = metadata.replicas.iter().copied().collect());
+            let metadata = first
+                .partition(partition_row.id)
+                .and_then(|partition| partition.committed.as_ref());
+            metadata.into_iter().for_each(|metadata| {
+                partition_row.brokers = metadata.replicas.iter().copied().collect()
+            });
         }
     }
 
@@ -343,7 +453,8 @@ impl LiveFlow {
         self.flow.snapshot(&self.events, view, step)
     }
 
-    /// Returns the value of a topic's configuration key at `step`, if the topic overrides the default.
+    /// Returns the value of a topic's configuration key at `step`, if the topic overrides the
+    /// default.
     #[must_use]
     pub fn config(&self, topic: &str, key: &str, step: Step) -> Option<&str> {
         self.flow.history.config(topic, key, step)
@@ -359,16 +470,22 @@ impl LiveFlow {
     #[must_use]
     pub fn totals(&self, view: &View) -> Totals {
         let (history, step) = (&self.flow.history, view.step().unwrap_or_default());
-        let send_state = || history.send_state.values().filter_map(|send_state| send_state.at(step));
+        let send_state =
+            || history.send_state.values().filter_map(|send_state| send_state.at(step));
         Totals {
             acknowledged: send_state().map(|it| it.acknowledged).sum(),
-            // A loss stays a loss while its partition is offline, and after retention has passed its offset.
+            // A loss stays a loss while its partition is offline, and after retention has passed
+            // its offset.
             lost: history.losses.values().map(|losses| losses.until(step).len() as u64).sum(),
             duplicates: history.duplicates.values().filter(|since| **since <= step).count() as u64,
             repeated: history.consumption.iter().map(|it| it.repeated.total(step)).sum(),
             skipped: history.consumption.iter().map(|it| it.skipped.total(step)).sum(),
             failed: send_state().map(|it| it.failed).sum(),
-            waited: send_state().filter_map(|it| it.pending_since).map(|since| view.at().since(since)).max().unwrap_or_default(),
+            waited: send_state()
+                .filter_map(|it| it.pending_since)
+                .map(|since| view.at().since(since))
+                .max()
+                .unwrap_or_default(),
         }
     }
 }

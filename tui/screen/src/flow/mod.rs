@@ -1,15 +1,18 @@
 //! The Flow view, which draws each broker, controller, producer and consumer as an object.
 //!
-//! [`Flow::new`] indexes a run. It lists the participants (`participants`), notes what happened to each record and process (`history`),
-//! chooses the steps that are worth showing (`steps`, `walkthrough`) and describes them (`caption`). [`LiveFlow`] keeps the same index for
-//! a run in progress. At any step, `focus` chooses the layers and partitions, and [`diagram`] builds a model without coordinates.
+//! [`Flow::new`] indexes a run. It lists the participants (`participants`), notes what happened to
+//! each record and process (`history`), chooses the steps that are worth showing (`steps`,
+//! `walkthrough`) and describes them (`caption`). [`LiveFlow`] keeps the same index for a run in
+//! progress. At any step, `focus` chooses the layers and partitions, and [`diagram`] builds a model
+//! without coordinates.
 //!
 //! ```text
 //! events ──▶ Flow ──▶ Diagram ──┬─▶ layout ──▶ FlowFrame ──▶ panes::flow (terminal)
 //!                               └─▶ tribunal_site::scene (pixels)
 //! ```
 //!
-//! Invariant: the time that a frame takes depends on its size and on the number of partitions, but not on the length of the run.
+//! Invariant: the time that a frame takes depends on its size and on the number of partitions, but
+//! not on the length of the run.
 
 mod caption;
 #[cfg(test)]
@@ -47,7 +50,8 @@ use focus::LessonScript;
 pub use focus::{CellSize, FlowOptions};
 pub use followed::SentRecord;
 pub use frame::{
-    ArrowState, CardKind, Fill, FlowFrame, GridPoint, Item, Marker, Move, RecordState, Shape, Target, Tone, point_along,
+    ArrowState, CardKind, Fill, FlowFrame, GridPoint, Item, Marker, Move, RecordState, Shape,
+    Target, Tone, point_along,
 };
 use history::History;
 pub use live::{LiveFlow, Totals};
@@ -63,11 +67,13 @@ pub const STEPS_MAX: usize = 32;
 pub struct FlowInput<'a> {
     pub events: &'a [Event],
     pub names: &'a Names,
-    /// The scenario, which provides the lesson, the regions and the isolation levels. A trace can be shown without it.
+    /// The scenario, which provides the lesson, the regions and the isolation levels. A trace can
+    /// be shown without it.
     pub scenario: Option<&'a Scenario>,
     /// The step, the name and the description of each violated check.
     pub violations: &'a [(Step, (String, String))],
-    /// Whether the run is the one that the scenario's description and guide describe, so that their text can be shown.
+    /// Whether the run is the one that the scenario's description and guide describe, so that their
+    /// text can be shown.
     pub is_as_written: bool,
     /// Whether to limit the number of steps to [`STEPS_MAX`] even if the scenario is not a lesson.
     pub is_brief: bool,
@@ -108,21 +114,29 @@ impl Flow {
         output.get(..output.partition_point(|step| *step <= last)).unwrap_or_default()
     }
 
-    pub(crate) fn with_walkthrough(input: FlowInput<'_>, mut walkthrough: Option<Walkthrough>) -> Self {
+    pub(crate) fn with_walkthrough(
+        input: FlowInput<'_>,
+        mut walkthrough: Option<Walkthrough>,
+    ) -> Self {
         let FlowInput { events, names, scenario, is_as_written, .. } = input;
         let participants = Participants::from_events(events, names);
         let history = History::from_events(events, &participants, names);
-        let script = scenario.map(|scenario| LessonScript::from_scenario(scenario, events, is_as_written)).unwrap_or_default();
+        let script = scenario
+            .map(|scenario| LessonScript::from_scenario(scenario, events, is_as_written))
+            .unwrap_or_default();
         let is_lesson = !script.texts.is_empty() || !script.lesson.title.is_empty();
         let mut violations: Vec<Step> = input.violations.iter().map(|(step, _)| *step).collect();
         if let Some(walkthrough) = &mut walkthrough {
-            walkthrough.resolve_faults(
-                events,
-                |fact| matches!(fact, FaultFact::FaultStruck { fault, .. } if history.faults.contains_key(fault)),
-            );
+            walkthrough.resolve_faults(events, |fact| {
+                matches!(
+                    fact,
+                    FaultFact::FaultStruck { fault, .. } if history.faults.contains_key(fault)
+                )
+            });
             violations.extend(&walkthrough.events);
         }
-        let follows_record = walkthrough.as_ref().is_some_and(|walkthrough| walkthrough.record.is_some());
+        let follows_record =
+            walkthrough.as_ref().is_some_and(|walkthrough| walkthrough.record.is_some());
         let budget = ((is_lesson || input.is_brief) && !follows_record).then_some(STEPS_MAX);
         let mut source = steps::StepInputs {
             events,
@@ -132,7 +146,8 @@ impl Flow {
             violations: &violations,
             budget,
         };
-        // With few records, every event of the followed record is in a step anyway, and similar events can share one.
+        // With few records, every event of the followed record is in a step anyway, and similar
+        // events can share one.
         if follows_record && source.is_low_traffic() {
             source.violations = &[];
         }
@@ -144,10 +159,17 @@ impl Flow {
             steps: source.steps(),
             is_low_traffic: source.is_low_traffic(),
             is_live: false,
-            description: scenario.filter(|_| is_as_written).map(|scenario| scenario.story.clone()).unwrap_or_default(),
+            description: scenario
+                .filter(|_| is_as_written)
+                .map(|scenario| scenario.story.clone())
+                .unwrap_or_default(),
             violations: input.violations.iter().rev().cloned().collect(),
-            regions: scenario.map(|scenario| scenario.geography.regions.clone()).unwrap_or_default(),
-            read_committed: scenario.map(|scenario| scenario.guarantees().read_committed).unwrap_or_default(),
+            regions: scenario
+                .map(|scenario| scenario.geography.regions.clone())
+                .unwrap_or_default(),
+            read_committed: scenario
+                .map(|scenario| scenario.guarantees().read_committed)
+                .unwrap_or_default(),
             participants,
             history,
             script,
@@ -174,29 +196,50 @@ impl Flow {
         &self.script.lesson.title
     }
 
-    /// Returns whether the run has no topic apart from internal ones, so that the view has nothing to draw by default.
+    /// Returns whether the run has no topic apart from internal ones, so that the view has nothing
+    /// to draw by default.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.participants.partition_rows.iter().all(|partition_row| partition_row.is_internal)
     }
 
-    /// Returns the number of partitions that a group has revoked since the first step, which excludes the group's startup.
+    /// Returns the number of partitions that a group has revoked since the first step, which
+    /// excludes the group's startup.
     fn revoked(&self, subscriber: usize, step: Step) -> u64 {
-        let (first, totals) =
-            (self.steps.first().map_or(step, |first| first.step.min(step)), self.history.consumption.get(subscriber));
-        totals.filter(|_| !self.is_live).map_or(0, |totals| totals.revoked.total(step) - totals.revoked.total(first))
+        let (first, totals) = (
+            self.steps.first().map_or(step, |first| first.step.min(step)),
+            self.history.consumption.get(subscriber),
+        );
+        totals
+            .filter(|_| !self.is_live)
+            .map_or(0, |totals| totals.revoked.total(step) - totals.revoked.total(first))
     }
 
     /// Returns the diagram at `step`. `view` must be the state of the cluster at that step.
     #[must_use]
-    pub fn frame(&self, events: &[Event], view: &View, step: Step, options: &FlowOptions) -> FlowFrame {
-        layout::lay_out(&self.snapshot(events, view, step).diagram(options, diagram::Selection::default()), options, self.is_live)
-            .frame
+    pub fn frame(
+        &self,
+        events: &[Event],
+        view: &View,
+        step: Step,
+        options: &FlowOptions,
+    ) -> FlowFrame {
+        layout::lay_out(
+            &self.snapshot(events, view, step).diagram(options, diagram::Selection::default()),
+            options,
+            self.is_live,
+        )
+        .frame
     }
 
     /// Returns the run at `step`. `view` must be the state of the cluster at that step.
     #[must_use]
-    pub fn snapshot<'a>(&'a self, events: &'a [Event], view: &'a View, step: Step) -> diagram::Snapshot<'a> {
+    pub fn snapshot<'a>(
+        &'a self,
+        events: &'a [Event],
+        view: &'a View,
+        step: Step,
+    ) -> diagram::Snapshot<'a> {
         diagram::Snapshot { flow: self, events, view, step }
     }
 
@@ -205,14 +248,20 @@ impl Flow {
     }
 
     /// Returns the steps of a complete run with their captions.
-    pub(crate) fn captioned_steps(&self) -> impl DoubleEndedIterator<Item = (&FlowStep, &str)> + Clone {
+    pub(crate) fn captioned_steps(
+        &self,
+    ) -> impl DoubleEndedIterator<Item = (&FlowStep, &str)> + Clone {
         self.steps.iter().zip(self.captions.iter().map(String::as_str))
     }
 
-    /// Describes the step with the given index. `view` must be the state of the cluster at that step.
+    /// Describes the step with the given index. `view` must be the state of the cluster at that
+    /// step.
     #[must_use]
     pub fn caption(&self, events: &[Event], view: &View, index: usize) -> String {
-        self.captions.get(index).cloned().unwrap_or_else(|| caption::caption(self, events, view, index))
+        self.captions
+            .get(index)
+            .cloned()
+            .unwrap_or_else(|| caption::caption(self, events, view, index))
     }
 }
 

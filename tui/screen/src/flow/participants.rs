@@ -1,4 +1,5 @@
-//! Lists the partitions, producers and consumers of a whole run, so that each keeps its place from the first step to the last.
+//! Lists the partitions, producers and consumers of a whole run, so that each keeps its place from
+//! the first step to the last.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -6,7 +7,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use tribunal_core::event::keys::{one_line, readable};
 use tribunal_core::event::{
-    Acks, ClientFact, ControllerFact, Event, Fact, GroupFact, GroupId, LogFact, Names, ShareFact, event_at, is_internal,
+    Acks, ClientFact, ControllerFact, Event, Fact, GroupFact, GroupId, LogFact, Names, ShareFact,
+    event_at, is_internal,
 };
 use tribunal_core::ids::{BrokerId, Offset, ProcessId, Step, TopicPartition};
 
@@ -59,12 +61,14 @@ pub(super) enum SubscriberId {
 pub(super) struct Subscriber {
     pub id: SubscriberId,
     pub name: String,
-    /// The simulated consumers, in the order of the scenario file. A group of external consumers has none.
+    /// The simulated consumers, in the order of the scenario file. A group of external consumers
+    /// has none.
     pub members: Vec<ProcessId>,
     /// The indexes of the partitions that the reader consumes.
     pub partition_rows: BTreeSet<usize>,
 
-    /// Whether the application reports each record that it has processed. Otherwise, a record counts as consumed when it is read.
+    /// Whether the application reports each record that it has processed. Otherwise, a record
+    /// counts as consumed when it is read.
     pub reports_processing: bool,
     pub is_share_group: bool,
 }
@@ -101,27 +105,39 @@ impl Participants {
         participants
     }
 
-    /// Adds the partitions and replicas that `events` mention. If existing partitions move, returns the new index of each of them.
+    /// Adds the partitions and replicas that `events` mention. If existing partitions move, returns
+    /// the new index of each of them.
     pub fn add_partition_rows(&mut self, events: &[Event], names: &Names) -> Option<Vec<usize>> {
         let mut partition_rows: BTreeMap<TopicPartition, BTreeSet<BrokerId>> = BTreeMap::new();
         for event in events {
-            if let Fact::Controller(ControllerFact::PartitionChanged { partition, now }) = &event.fact
+            if let Fact::Controller(ControllerFact::PartitionChanged { partition, now }) =
+                &event.fact
                 && *partition != TopicPartition::METADATA
             {
                 partition_rows.entry(*partition).or_default().extend(&now.replicas);
             }
         }
-        self.partition_rows
-            .iter_mut()
-            .for_each(|partition_row| partition_row.brokers.extend(partition_rows.remove(&partition_row.id).into_iter().flatten()));
+        self.partition_rows.iter_mut().for_each(|partition_row| {
+            partition_row
+                .brokers
+                .extend(partition_rows.remove(&partition_row.id).into_iter().flatten())
+        });
         if partition_rows.is_empty() {
             return None;
         }
         let partition_row = |(id, brokers): (TopicPartition, _)| {
             let topic = names.topic(id.topic).into_owned();
-            PartitionRow { id, is_internal: is_internal(&topic), topic, brokers, key_width: 1, ..PartitionRow::default() }
+            PartitionRow {
+                id,
+                is_internal: is_internal(&topic),
+                topic,
+                brokers,
+                key_width: 1,
+                ..PartitionRow::default()
+            }
         };
-        let existing: Vec<TopicPartition> = self.partition_rows.iter().map(|partition_row| partition_row.id).collect();
+        let existing: Vec<TopicPartition> =
+            self.partition_rows.iter().map(|partition_row| partition_row.id).collect();
         self.partition_rows.extend(partition_rows.into_iter().map(partition_row));
         self.partition_rows.sort_by_key(|partition_row| partition_row.id);
         let topics: BTreeSet<&str> = self
@@ -131,14 +147,18 @@ impl Participants {
             .map(|partition_row| partition_row.topic.as_str())
             .collect();
         self.has_several_topics = topics.len() > 1;
-        let new_indexes: Vec<usize> = existing.into_iter().filter_map(|id| self.partition_row_index(id)).collect();
+        let new_indexes: Vec<usize> =
+            existing.into_iter().filter_map(|id| self.partition_row_index(id)).collect();
         for partition_rows in self
             .producers
             .iter_mut()
             .map(|it| &mut it.partition_rows)
             .chain(self.subscribers.iter_mut().map(|it| &mut it.partition_rows))
         {
-            *partition_rows = partition_rows.iter().filter_map(|partition_row| new_indexes.get(*partition_row).copied()).collect();
+            *partition_rows = partition_rows
+                .iter()
+                .filter_map(|partition_row| new_indexes.get(*partition_row).copied())
+                .collect();
         }
         Some(new_indexes)
     }
@@ -157,7 +177,10 @@ impl Participants {
             if let Fact::Group(GroupFact::MemberJoined { member, .. }) = &event.fact
                 && let Some(request) = event_at(events, event.trail.origin)
             {
-                self.clients.insert(Arc::clone(&member.member), Arc::new(client_name(&member.client, request.process, names)));
+                self.clients.insert(
+                    Arc::clone(&member.member),
+                    Arc::new(client_name(&member.client, request.process, names)),
+                );
             }
         }
     }
@@ -177,7 +200,9 @@ impl Participants {
     /// Returns the index of the consumer or group that an event concerns.
     pub fn subscriber_of(&self, event: &Event) -> Option<usize> {
         match &event.fact {
-            Fact::Client(ClientFact::RecordsFetched { client, .. }) => self.by_client.get(client).copied(),
+            Fact::Client(ClientFact::RecordsFetched { client, .. }) => {
+                self.by_client.get(client).copied()
+            }
             Fact::Group(fact) => self.subscriber_of_group(fact.group()?),
             Fact::Share(fact) => self.subscriber_of_group(fact.group()?),
             _ => self.by_process.get(&event.process).copied(),
@@ -195,22 +220,32 @@ impl Participants {
                 let Some(partition_row) = self.partition_row_mut(*partition) else { return };
                 partition_row.end = partition_row.end.max(batch.last.0.saturating_add(1));
                 partition_row.records += batch.records.len() as u64;
-                // The keys of other topics are measured when they are sent, which excludes transaction markers.
+                // The keys of other topics are measured when they are sent, which excludes
+                // transaction markers.
                 if partition_row.is_internal {
-                    partition_row.key_width = columns(names.keys(*partition).max_width().min(LABEL_MAX));
+                    partition_row.key_width =
+                        columns(names.keys(*partition).max_width().min(LABEL_MAX));
                 }
             }
             LogFact::TransactionBegan { partition, .. } => {
-                self.partition_row_mut(*partition).into_iter().for_each(|partition_row| partition_row.has_transactions = true);
+                self.partition_row_mut(*partition)
+                    .into_iter()
+                    .for_each(|partition_row| partition_row.has_transactions = true);
             }
             LogFact::TransactionEnded { partition, marker, .. } => {
-                self.partition_row_mut(*partition).into_iter().for_each(|partition_row| _ = partition_row.markers.insert(*marker));
+                self.partition_row_mut(*partition)
+                    .into_iter()
+                    .for_each(|partition_row| _ = partition_row.markers.insert(*marker));
             }
             LogFact::LogStartAdvanced { partition, .. } => {
-                self.partition_row_mut(*partition).into_iter().for_each(|partition_row| partition_row.has_deletions = true);
+                self.partition_row_mut(*partition)
+                    .into_iter()
+                    .for_each(|partition_row| partition_row.has_deletions = true);
             }
             LogFact::SegmentCleaned { cleaned } => {
-                self.partition_row_mut(cleaned.partition).into_iter().for_each(|partition_row| partition_row.is_compacted = true);
+                self.partition_row_mut(cleaned.partition)
+                    .into_iter()
+                    .for_each(|partition_row| partition_row.is_compacted = true);
             }
             _ => {}
         }
@@ -222,9 +257,17 @@ impl Participants {
                 let Some(index) = self.partition_row_index(*partition) else { return };
                 if !self.producers.iter().any(|producer| producer.process == process) {
                     let name = one_line(names.process(process)).into_owned();
-                    self.producers.push(FlowProducer { process, name, acks: *acks, partition_rows: BTreeSet::new() });
+                    self.producers.push(FlowProducer {
+                        process,
+                        name,
+                        acks: *acks,
+                        partition_rows: BTreeSet::new(),
+                    });
                 }
-                self.producers.iter_mut().filter(|it| it.process == process).for_each(|it| _ = it.partition_rows.insert(index));
+                self.producers
+                    .iter_mut()
+                    .filter(|it| it.process == process)
+                    .for_each(|it| _ = it.partition_rows.insert(index));
                 let Some(partition_row) = self.partition_rows.get_mut(index) else { return };
                 let width = |bytes: &Bytes| columns(label(bytes).chars().count());
                 if let Some(key) = record.key.as_ref().or(record.value.as_ref()) {
@@ -238,16 +281,22 @@ impl Participants {
             ClientFact::PartitionsAssigned { partitions, .. } => {
                 partitions.iter().for_each(|partition| self.consume(process, *partition, names));
             }
-            ClientFact::PositionSet { partition, .. } | ClientFact::ReadFailed { partition, .. } => {
+            ClientFact::PositionSet { partition, .. }
+            | ClientFact::ReadFailed { partition, .. } => {
                 self.consume(process, *partition, names);
             }
             ClientFact::RecordProcessed { .. } => {
-                let subscriber = self.by_process.get(&process).and_then(|subscriber| self.subscribers.get_mut(*subscriber));
+                let subscriber = self
+                    .by_process
+                    .get(&process)
+                    .and_then(|subscriber| self.subscribers.get_mut(*subscriber));
                 subscriber.into_iter().for_each(|subscriber| subscriber.reports_processing = true);
             }
             ClientFact::RecordsFetched { partition, client, .. } => {
                 let existing = self.by_client.get(client).copied();
-                let subscriber = existing.unwrap_or_else(|| self.add(SubscriberId::External(Arc::clone(client)), client));
+                let subscriber = existing.unwrap_or_else(|| {
+                    self.add(SubscriberId::External(Arc::clone(client)), client)
+                });
                 self.by_client.insert(Arc::clone(client), subscriber);
                 self.add_partition_row(subscriber, *partition);
             }
@@ -319,13 +368,20 @@ impl Participants {
 
     fn add_member(&mut self, index: usize, process: ProcessId) {
         self.by_process.insert(process, index);
-        if let Some(subscriber) = self.subscribers.get_mut(index).filter(|subscriber| !subscriber.members.contains(&process)) {
-            subscriber.members.insert(subscriber.members.partition_point(|member| *member < process), process);
+        if let Some(subscriber) = self
+            .subscribers
+            .get_mut(index)
+            .filter(|subscriber| !subscriber.members.contains(&process))
+        {
+            subscriber
+                .members
+                .insert(subscriber.members.partition_point(|member| *member < process), process);
         }
     }
 
     fn add_partition_row(&mut self, subscriber: usize, partition: TopicPartition) {
-        if let (Some(partition_row), Some(subscriber)) = (self.partition_row_index(partition), self.subscribers.get_mut(subscriber))
+        if let (Some(partition_row), Some(subscriber)) =
+            (self.partition_row_index(partition), self.subscribers.get_mut(subscriber))
         {
             subscriber.partition_rows.insert(partition_row);
         }
@@ -342,10 +398,11 @@ impl Participants {
     }
 }
 
-/// Returns the name to show for a `client.id` that `process` uses. The instances of an application share a `client.id`, so they are
-/// shown by their own names.
+/// Returns the name to show for a `client.id` that `process` uses. The instances of an application
+/// share a `client.id`, so they are shown by their own names.
 pub(super) fn client_name(client_id: &str, process: ProcessId, names: &Names) -> String {
-    let is_instance = matches!(process, ProcessId::Client(_)) && names.processes().all(|(_, name)| name != client_id);
+    let is_instance = matches!(process, ProcessId::Client(_))
+        && names.processes().all(|(_, name)| name != client_id);
     if is_instance { names.process(process).into_owned() } else { client_id.to_owned() }
 }
 
@@ -354,7 +411,8 @@ pub(super) fn label(bytes: &Bytes) -> String {
     format_truncated(bytes, LABEL_MAX)
 }
 
-/// Formats a key or a value with at most `max` characters. Only the start of a large value is examined.
+/// Formats a key or a value with at most `max` characters. Only the start of a large value is
+/// examined.
 pub(super) fn format_truncated(bytes: &[u8], max: usize) -> String {
     // A character has at most four bytes, and the cut must not split one.
     let is_boundary = |end: &usize| bytes.get(*end).is_none_or(|byte| byte & 0xC0 != 0x80);
@@ -367,8 +425,13 @@ pub(super) fn columns(count: usize) -> i32 {
     i32::try_from(count).unwrap_or(i32::MAX / 4)
 }
 
-/// Formats a value with as many whole words as fit in a cell. The text is empty if the first word is too long.
+/// Formats a value with as many whole words as fit in a cell. The text is empty if the first word
+/// is too long.
 pub(super) fn value_label(bytes: &Bytes) -> String {
     let text = format_truncated(bytes, LABEL_MAX + 4);
-    if text.ends_with('…') { text.rsplit_once(' ').map(|(words, _)| format!("{words} …")).unwrap_or_default() } else { text }
+    if text.ends_with('…') {
+        text.rsplit_once(' ').map(|(words, _)| format!("{words} …")).unwrap_or_default()
+    } else {
+        text
+    }
 }

@@ -11,7 +11,9 @@ use super::participants::columns;
 pub(super) fn format_duration(time: Duration) -> String {
     match time.as_millis() {
         ms @ ..1_000 => format!("{ms} ms"),
-        ms @ 1_000..9_950 if (ms + 50) / 100 % 10 != 0 => format!("{}.{} s", (ms + 50) / 1_000, (ms + 50) / 100 % 10),
+        ms @ 1_000..9_950 if (ms + 50) / 100 % 10 != 0 => {
+            format!("{}.{} s", (ms + 50) / 1_000, (ms + 50) / 100 % 10)
+        }
         ms @ ..180_000 => format!("{} s", (ms + 500) / 1_000),
         ms @ ..7_170_000 => format!("{} min", (ms + 30_000) / 60_000),
         ms => format!("{} h", ms.saturating_add(1_800_000) / 3_600_000),
@@ -33,19 +35,29 @@ pub(super) fn format_time_of_day(time: Timestamp) -> String {
     format!("{:02}:{:02}:{:02}", seconds / 3_600, seconds / 60 % 60, seconds % 60)
 }
 
-/// Returns how many milliseconds a process's wall clock is ahead of the wall clock of an ordinary simulated run.
+/// Returns how many milliseconds a process's wall clock is ahead of the wall clock of an ordinary
+/// simulated run.
 pub(super) fn clock_offset(view: &View, process: ProcessId) -> i64 {
     view.process(process).map_or(0, |process_view| process_view.clock_offset_us / 1_000)
 }
 
 /// Returns the time that a process's wall clock shows.
 pub(super) fn wall_clock(view: &View, process: ProcessId) -> Timestamp {
-    Timestamp(Timestamp::RUN_START.plus(Duration(view.at().0)).0.saturating_add(clock_offset(view, process)))
+    Timestamp(
+        Timestamp::RUN_START
+            .plus(Duration(view.at().0))
+            .0
+            .saturating_add(clock_offset(view, process)),
+    )
 }
 
 /// Describes a clock error, such as `6 s ahead`.
 pub(super) fn skew(error_ms: i64) -> String {
-    format!("{} {}", format_duration(Duration::from_millis(error_ms.unsigned_abs())), if error_ms < 0 { "behind" } else { "ahead" })
+    format!(
+        "{} {}",
+        format_duration(Duration::from_millis(error_ms.unsigned_abs())),
+        if error_ms < 0 { "behind" } else { "ahead" }
+    )
 }
 
 /// Describes a range of offsets with an inclusive end, such as `offset 3` or `offsets 3 to 5`.
@@ -59,7 +71,11 @@ pub(super) fn offsets(first: Offset, last: Offset) -> String {
 
 /// Joins up to four names. A longer list is replaced with its length and `noun`.
 pub(super) fn some<T: AsRef<str>>(names: &[T], noun: &str) -> String {
-    if names.len() <= 4 { join_names(names) } else { tribunal_core::event::counted(names.len(), noun) }
+    if names.len() <= 4 {
+        join_names(names)
+    } else {
+        tribunal_core::event::counted(names.len(), noun)
+    }
 }
 
 /// Returns the form of a verb or a noun that agrees with `count`.

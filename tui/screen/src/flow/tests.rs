@@ -14,13 +14,19 @@ use crate::screen::result::Evaluation;
 use crate::screen::tests::text;
 use crate::screen::{Model, Recording, ScreenMessage, ViewKind, update};
 
-/// The sizes of the diagram in terminals of 80x24 and 140x45, and in the four forms of the animation.
-pub(super) const SIZES: [(i32, i32); 6] = [(80, 18), (132, 34), (84, 22), (96, 19), (66, 20), (52, 26)];
+/// The sizes of the diagram in terminals of 80x24 and 140x45, and in the four forms of the
+/// animation.
+pub(super) const SIZES: [(i32, i32); 6] =
+    [(80, 18), (132, 34), (84, 22), (96, 19), (66, 20), (52, 26)];
 
 fn model_of(scenario: Scenario) -> Model {
     let mut outcome = tribunal_core::run(&scenario, scenario.seed);
     let trace = outcome.trace.take().expect("the trace is kept");
-    let mut model = Model::new(Arc::new(Recording::from_run(trace, scenario, Some(Evaluation::from_outcome(outcome)))));
+    let mut model = Model::new(Arc::new(Recording::from_run(
+        trace,
+        scenario,
+        Some(Evaluation::from_outcome(outcome)),
+    )));
     model.shows = ViewKind::Flow;
     model.move_to_initial_step();
     model
@@ -34,7 +40,12 @@ pub(super) static RUNS: LazyLock<BTreeMap<&str, Model>> =
     LazyLock::new(|| LESSONS.iter().map(|(name, text)| (*name, read(text))).collect());
 
 pub(super) fn frame(model: &Model, size: (i32, i32)) -> FlowFrame {
-    model.flow().frame(model.recording.events(), &model.view, model.cursor(), &model.flow_options(size))
+    model.flow().frame(
+        model.recording.events(),
+        &model.view,
+        model.cursor(),
+        &model.flow_options(size),
+    )
 }
 
 /// Returns the model at each step of the Flow view, with the step's caption.
@@ -48,15 +59,22 @@ pub(super) fn walk(model: &Model) -> impl Iterator<Item = (Model, String)> {
 
 /// Returns the screen at the first step of a lesson whose caption contains `needle`.
 pub(super) fn screen(lesson: &str, needle: &str) -> String {
-    let (model, _) =
-        walk(&RUNS[lesson]).find(|(_, caption)| caption.contains(needle)).unwrap_or_else(|| panic!("{lesson}: {needle}"));
+    let (model, _) = walk(&RUNS[lesson])
+        .find(|(_, caption)| caption.contains(needle))
+        .unwrap_or_else(|| panic!("{lesson}: {needle}"));
     text(&model, (80, 24))
 }
 
 /// Returns the words of the first row that contains `needle`, without the arrows.
 pub(super) fn row(screen: &str, needle: &str) -> String {
-    let line = screen.lines().find(|line| line.contains(needle)).unwrap_or_else(|| panic!("no row with `{needle}`:\n{screen}"));
-    line.replace(|glyph| "─━╌▶◀┌┐└┘├┤┬┴┼│╭╮╰╯".contains(glyph), " ").split_whitespace().collect::<Vec<_>>().join(" ")
+    let line = screen
+        .lines()
+        .find(|line| line.contains(needle))
+        .unwrap_or_else(|| panic!("no row with `{needle}`:\n{screen}"));
+    line.replace(|glyph| "─━╌▶◀┌┐└┘├┤┬┴┼│╭╮╰╯".contains(glyph), " ")
+        .split_whitespace()
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 #[test]
@@ -65,12 +83,19 @@ fn every_lesson_has_title_and_reaches_its_conclusion_within_40_steps() {
         let lesson = model.recording.scenario.as_ref().expect("it has a scenario").lesson();
         assert!(!lesson.title.is_empty() && lesson.flow.layers.is_some(), "{name}");
         let (mut model, mut presses) = (model.clone(), 0);
-        while !crate::panes::flow::caption(&model).expect("the arrow key stops at captions").starts_with("Key point: ") {
+        while !crate::panes::flow::caption(&model)
+            .expect("the arrow key stops at captions")
+            .starts_with("Key point: ")
+        {
             update(&mut model, ScreenMessage::BeatForward);
             presses += 1;
             assert!(presses < 40, "{name}");
         }
-        assert_eq!(model.step_after(model.cursor()), None, "{name}: the key point is the last step");
+        assert_eq!(
+            model.step_after(model.cursor()),
+            None,
+            "{name}: the key point is the last step"
+        );
     }
 }
 
@@ -78,9 +103,18 @@ fn every_lesson_has_title_and_reaches_its_conclusion_within_40_steps() {
 fn guide_explains_every_violated_check() {
     let mut explained = 0;
     for (name, model) in RUNS.iter() {
-        for finding in model.recording.findings.iter().filter(|finding| finding.status == Some(Status::Violated)) {
+        for finding in model
+            .recording
+            .findings
+            .iter()
+            .filter(|finding| finding.status == Some(Status::Violated))
+        {
             let mut texts = model.recording.guide.moments.iter().map(|guide_step| &guide_step.text);
-            assert!(texts.any(|text| text.contains(&finding.name)), "{name} does not explain {}", finding.name);
+            assert!(
+                texts.any(|text| text.contains(&finding.name)),
+                "{name} does not explain {}",
+                finding.name
+            );
             explained += 1;
         }
     }
@@ -93,7 +127,10 @@ fn new_partition_and_record_loss_are_not_shown_ahead_of_time() {
     assert!(screen("02-grow", "This is out of order").contains("│ out of order"));
     assert!(!screen("06-lost-ack", "b3 crashes").contains("✗ lost"));
     let lost = screen("06-lost-ack", "does not have \"");
-    assert!(row(&lost, "★ leader").contains('✗') && row(&lost, "not in ISR").contains('≠'), "{lost}");
+    assert!(
+        row(&lost, "★ leader").contains('✗') && row(&lost, "not in ISR").contains('≠'),
+        "{lost}"
+    );
     assert!(!row(&lost, "follower").contains('✗'), "only the leader's log shows the hole:\n{lost}");
 }
 
@@ -108,11 +145,17 @@ fn consumer_row_shows_reprocessed_and_skipped_records() {
 #[test]
 fn only_eager_rebalance_stops_all_partitions() {
     let stopped = |screen: &str| {
-        screen.lines().filter(|line| line.contains('★') && (line.contains("unowned") || line.contains(" none "))).count()
+        screen
+            .lines()
+            .filter(|line| {
+                line.contains('★') && (line.contains("unowned") || line.contains(" none "))
+            })
+            .count()
     };
     assert_eq!(stopped(&screen("10-rebalance", "In group eager, e1 and e2 revoke")), 4);
-    let cooperative =
-        walk(&RUNS["10-rebalance"]).find(|(_, caption)| caption.contains("cooperative") && caption.contains("revokes partition"));
+    let cooperative = walk(&RUNS["10-rebalance"]).find(|(_, caption)| {
+        caption.contains("cooperative") && caption.contains("revokes partition")
+    });
     assert_eq!(stopped(&text(&cooperative.expect("a member revokes a partition").0, (80, 24))), 1);
 }
 
@@ -122,14 +165,19 @@ fn diagram_matches_caption() {
     assert!(screen("10-rebalance", "e3 leaves").contains("e3 leaves group"));
     assert!(screen("08-cut-leader", "only b1 has the record").contains("▶│ old leader"));
     assert!(row(&screen("00-tour", "b1 crashes"), "╭ b1").contains("crashed"));
-    assert!(screen("21-two-regions", "b1 recovers partition 0 without offsets 0 to 124").contains("recovered 0 of 125 offsets"));
+    assert!(
+        screen("21-two-regions", "b1 recovers partition 0 without offsets 0 to 124")
+            .contains("recovered 0 of 125 offsets")
+    );
 }
 
 #[test]
 fn group_lag_includes_uncommitted_records() {
     let read = screen("03-commit-crash", "Group billers commits offset 10");
     assert!(
-        read.split_once("group billers").is_some_and(|(packers, billers)| packers.contains("lag 10") && billers.contains("lag 0")),
+        read.split_once("group billers").is_some_and(|(packers, billers)| packers
+            .contains("lag 10")
+            && billers.contains("lag 0")),
         "{read}"
     );
 }
@@ -137,42 +185,75 @@ fn group_lag_includes_uncommitted_records() {
 #[test]
 fn time_layer_shows_clocks_and_segment_ages() {
     let skewed = screen("11-retention-skew", "b1 deletes offsets 0 to 10");
-    assert!(skewed.contains("clock 00:00:17, 6 s ahead") && skewed.contains("clock 00:00:05, 6 s behind"), "{skewed}");
-    assert!(row(&skewed, "follower").contains("---") && !row(&skewed, "★ leader").contains("---"), "{skewed}");
-    assert!(row(&screen("11-retention", "The first segment is closed"), "oldest segment").contains("0.8 of 3 s"));
+    assert!(
+        skewed.contains("clock 00:00:17, 6 s ahead")
+            && skewed.contains("clock 00:00:05, 6 s behind"),
+        "{skewed}"
+    );
+    assert!(
+        row(&skewed, "follower").contains("---") && !row(&skewed, "★ leader").contains("---"),
+        "{skewed}"
+    );
+    assert!(
+        row(&screen("11-retention", "The first segment is closed"), "oldest segment")
+            .contains("0.8 of 3 s")
+    );
 }
 
 #[test]
 fn shows_latest_value_per_key_and_transaction_outcomes() {
     let compacted = screen("12-price-list", "Result");
     assert!(row(&compacted, "★").contains("· pan · · jug cup lid∅ pot jug"), "{compacted}");
-    assert_eq!([compacted.matches("cup=4 jug=6").count(), compacted.matches("pan=9 pot=8").count()], [2, 2]);
+    assert_eq!(
+        [compacted.matches("cup=4 jug=6").count(), compacted.matches("pan=9 pot=8").count()],
+        [2, 2]
+    );
     let transfers = screen("13-transfers", "Result");
     assert!(row(&transfers, "★").contains("Alice ◆ Carol× ◇ Erin× ◇ Erin ◆┃"), "{transfers}");
-    let (open, _) =
-        walk(&RUNS["13-transfers"]).find(|(_, caption)| caption.starts_with("Both records")).expect("the guide stops there");
+    let (open, _) = walk(&RUNS["13-transfers"])
+        .find(|(_, caption)| caption.starts_with("Both records"))
+        .expect("the guide stops there");
     let items = frame(&open, SIZES[0]).items;
-    assert_eq!(items.iter().filter(|item| matches!(item.shape, Shape::Record { state: RecordState::Open, .. })).count(), 2);
+    assert_eq!(
+        items
+            .iter()
+            .filter(|item| matches!(item.shape, Shape::Record { state: RecordState::Open, .. }))
+            .count(),
+        2
+    );
     assert!(items.iter().any(|item| item.shape == Shape::Marker(Marker::StableOffset)));
 }
 
 #[test]
 fn attributes_identical_records_to_their_producers() {
-    let writes: Vec<String> =
-        walk(&RUNS["13-transfers"]).map(|(_, caption)| caption).filter(|it| it.contains("writes \"Erin\"")).collect();
+    let writes: Vec<String> = walk(&RUNS["13-transfers"])
+        .map(|(_, caption)| caption)
+        .filter(|it| it.contains("writes \"Erin\""))
+        .collect();
     assert!(writes[0].starts_with("bank ") && writes[1].starts_with("spare "), "{writes:?}");
 }
 
 #[test]
 fn reported_loss_matches_client_summary() {
-    let exhibits = MUSEUM.iter().filter(|(name, _)| name.starts_with("r1")).map(|(name, text)| (*name, read(text)));
+    let exhibits = MUSEUM
+        .iter()
+        .filter(|(name, _)| name.starts_with("r1"))
+        .map(|(name, text)| (*name, read(text)));
     let mut lossy = 0;
     for (name, model) in exhibits.chain(RUNS.iter().map(|(name, model)| (*name, model.clone()))) {
-        let result =
-            model.flow().steps().iter().rposition(|step| step.kind == StepKind::Result).unwrap_or_else(|| panic!("{name}"));
+        let result = model
+            .flow()
+            .steps()
+            .iter()
+            .rposition(|step| step.kind == StepKind::Result)
+            .unwrap_or_else(|| panic!("{name}"));
         let (_, caption) = walk(&model).nth(result).expect("the step exists");
         let lost = model.recording.result.lost;
-        assert_eq!(caption.contains(&format!(", {lost} of them lost")), lost > 0, "{name}: {caption}");
+        assert_eq!(
+            caption.contains(&format!(", {lost} of them lost")),
+            lost > 0,
+            "{name}: {caption}"
+        );
         assert_eq!(caption.contains("of them lost"), lost > 0, "{name}: {caption}");
         lossy += u32::from(lost > 0);
     }
@@ -191,7 +272,10 @@ fn animates_record_along_arrow() {
         columns.extend(line.and_then(|line| Some(line[..line.find("Alice")?].chars().count())));
         update(&mut model, ScreenMessage::Passed(tribunal_core::Duration::from_millis(200)));
     }
-    assert!(columns.len() > 3 && columns.is_sorted() && columns[0] + 10 < columns[columns.len() - 1], "{columns:?}");
+    assert!(
+        columns.len() > 3 && columns.is_sorted() && columns[0] + 10 < columns[columns.len() - 1],
+        "{columns:?}"
+    );
 }
 
 #[test]
@@ -202,25 +286,37 @@ fn tab_changes_the_arrangement_and_back_tab_the_layers() {
         assert_eq!(text(&model, (80, 24)).contains("follower"), is_by_broker);
     }
     update(&mut model, ScreenMessage::PreviousPane);
-    assert!(model.flow().layers(model.cursor(), &model.flow_options((80, 16))).contains(&Layer::Group));
+    assert!(
+        model.flow().layers(model.cursor(), &model.flow_options((80, 16))).contains(&Layer::Group)
+    );
 }
 
 #[test]
 fn share_layer_shows_owner_and_delivery_count() {
     let third = screen("22-share-groups", "(delivery 3)");
-    assert!(row(&third, "●3").contains("✓ △ ●3") && third.contains("holds offset 2") && third.contains("lock "), "{third}");
+    assert!(
+        row(&third, "●3").contains("✓ △ ●3")
+            && third.contains("holds offset 2")
+            && third.contains("lock "),
+        "{third}"
+    );
     let end = screen("22-share-groups", "Share group workers accepted 5 and archived 1.");
     assert!(row(&end, "│ workers").contains("† ✓ ✓ ✓ △") && end.contains("stuck"), "{end}");
 }
 
-const CLUSTER: &str = "name = \"test\"\nedition = 2\nduration = \"4s\"\ncluster = { brokers = 3 }\n";
+const CLUSTER: &str =
+    "name = \"test\"\nedition = 2\nduration = \"4s\"\ncluster = { brokers = 3 }\n";
 
 #[test]
 fn shows_notice_if_run_has_no_topics_or_no_consumers() {
     assert!(text(&read(CLUSTER), (80, 24)).contains("The cluster has no topic at this step."));
-    let producer =
-        "topics = [{ name = \"t\" }]\nproducers = [{ id = \"p\", topic = \"t\", send = [{ at = \"1s\", value = \"v\" }] }]";
-    assert!(text(&read(&format!("{CLUSTER}{producer}")), (80, 24)).contains("No consumer reads the records in this run."));
+    let producer = "topics = [{ name = \"t\" }]\n\
+                    producers = [{ id = \"p\", topic = \"t\", send = [{ at = \"1s\", value = \
+                    \"v\" }] }]";
+    assert!(
+        text(&read(&format!("{CLUSTER}{producer}")), (80, 24))
+            .contains("No consumer reads the records in this run.")
+    );
 }
 
 #[test]
@@ -228,20 +324,25 @@ fn paginates_partitions_of_large_run() {
     let mut model = read(
         "name = \"large\"\nedition = 2\nduration = \"4s\"\ncluster = { brokers = 12 }\n\
          topics = [{ name = \"orders\", partitions = 60, replication-factor = 3 }]\n\
-         producers = [{ id = \"shop\", topic = \"orders\", load = { from = \"1s\", until = \"3s\", rate = 300, keys = 500 } }]\n\
+         producers = [{ id = \"shop\", topic = \"orders\", load = { from = \"1s\", until = \
+         \"3s\", rate = 300, keys = 500 } }]\n\
          consumers = [{ id = \"c\", count = 7, group = \"packers\", topics = [\"orders\"] }]\n\
          faults = [{ at = \"2s\", crash = \"b12\" }]",
     );
     model.move_to(model.recording.last());
-    model.chosen = model.recording.partitions.iter().position(|partition| partition.name == "orders-47");
+    model.chosen =
+        model.recording.partitions.iter().position(|partition| partition.name == "orders-47");
     let rendered = text(&model, (80, 24));
     assert!(rendered.contains("#47 ★") && !rendered.contains("#0  ★"), "{rendered}");
     assert!(
-        row(&rendered, "more partitions").contains("not in sync") && row(&rendered, "b12").contains("b12 crashed"),
+        row(&rendered, "more partitions").contains("not in sync")
+            && row(&rendered, "b12").contains("b12 crashed"),
         "{rendered}"
     );
     for (model, caption) in walk(&model) {
-        SIZES.into_iter().for_each(|size| assert_eq!(collisions(&frame(&model, size)), [""; 0], "{size:?}: {caption}"));
+        SIZES.into_iter().for_each(|size| {
+            assert_eq!(collisions(&frame(&model, size)), [""; 0], "{size:?}: {caption}")
+        });
     }
 }
 
@@ -251,12 +352,27 @@ fn renders_every_layer_at_every_size() {
     let mut model = read(text);
     for (index, step) in (0..model.recording.last().0).step_by(2_999).enumerate() {
         model.move_to(Step(step));
-        let toggled =
-            Layer::ALL.into_iter().enumerate().filter(|(bit, _)| (index * 37) >> bit & 1 == 1).map(|(_, layer)| layer).collect();
+        let toggled = Layer::ALL
+            .into_iter()
+            .enumerate()
+            .filter(|(bit, _)| (index * 37) >> bit & 1 == 1)
+            .map(|(_, layer)| layer)
+            .collect();
         for (columns, rows) in [(0, 0), (1, 1), (20, 4), (60, 8), (80, 16), (400, 200)] {
-            let options =
-                FlowOptions { columns, rows, toggled: Clone::clone(&toggled), scrolled: step.into(), ..FlowOptions::default() };
-            assert_eq!(model.flow().frame(model.recording.events(), &model.view, model.cursor(), &options).columns, columns);
+            let options = FlowOptions {
+                columns,
+                rows,
+                toggled: Clone::clone(&toggled),
+                scrolled: step.into(),
+                ..FlowOptions::default()
+            };
+            assert_eq!(
+                model
+                    .flow()
+                    .frame(model.recording.events(), &model.view, model.cursor(), &options)
+                    .columns,
+                columns
+            );
         }
     }
     assert!(walk(&model).all(|(_, caption)| caption.ends_with('.')));
@@ -273,6 +389,9 @@ lesson = { title = "<i>\u001b[31m", layers = ["keys", "group"] }
     let model = read(&format!("{CLUSTER}{hostile}"));
     for (model, _) in walk(&model) {
         let rendered = text(&model, (80, 24));
-        assert!(rendered.lines().count() == 24 && !rendered.contains(['\u{1b}', '\u{202e}']), "{rendered}");
+        assert!(
+            rendered.lines().count() == 24 && !rendered.contains(['\u{1b}', '\u{202e}']),
+            "{rendered}"
+        );
     }
 }

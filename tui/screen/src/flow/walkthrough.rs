@@ -1,5 +1,5 @@
-//! Turns the steps of a run into a walkthrough: it marks the steps that lead to an incident, adds a step for each long wait, writes the
-//! captions and merges repetitions.
+//! Turns the steps of a run into a walkthrough: it marks the steps that lead to an incident, adds a
+//! step for each long wait, writes the captions and merges repetitions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,8 @@ use tribunal_core::trial::diagnosis::{Incident, IncidentKind};
 use super::diagram::Selection;
 use super::{Flow, FlowOptions, FlowStep, SentRecord, StepKind, caption, steps};
 
-/// The number of steps up to which the walkthrough of a scripted run adds context to the steps of its incident.
+/// The number of steps up to which the walkthrough of a scripted run adds context to the steps of
+/// its incident.
 const SCRIPTED_STEPS: usize = 16;
 const WAITS_MAX: usize = 3;
 const WAIT_MIN: Duration = Duration::from_millis(300);
@@ -29,39 +30,68 @@ pub(crate) struct Walkthrough {
     /// The layer that shows the symptom.
     pub layer: Option<Layer>,
     pub is_about_quorum: bool,
-    /// The record that the walkthrough follows instead of an incident, and the offsets at which it is stored.
+    /// The record that the walkthrough follows instead of an incident, and the offsets at which it
+    /// is stored.
     pub record: Option<(SentRecord, Vec<Offset>)>,
 }
 
 /// Returns the position in a log that an event concerns.
 fn position(event: &Event) -> Option<(TopicPartition, Option<Offset>)> {
     match &event.fact {
-        Fact::Client(ClientFact::SendAcknowledged { partition, offset, .. }) => Some((*partition, *offset)),
-        Fact::Client(ClientFact::PollReturned { poll }) => Some((poll.partition, poll.records.first().map(|first| first.offset))),
-        Fact::Log(LogFact::RecordsAppended { partition, batch }) => Some((*partition, Some(batch.base))),
-        Fact::Client(ClientFact::PositionSet { partition, offset, .. } | ClientFact::RecordProcessed { partition, offset, .. })
-        | Fact::Log(LogFact::TransactionBegan { partition, first: offset, .. }) => Some((*partition, Some(*offset))),
+        Fact::Client(ClientFact::SendAcknowledged { partition, offset, .. }) => {
+            Some((*partition, *offset))
+        }
+        Fact::Client(ClientFact::PollReturned { poll }) => {
+            Some((poll.partition, poll.records.first().map(|first| first.offset)))
+        }
+        Fact::Log(LogFact::RecordsAppended { partition, batch }) => {
+            Some((*partition, Some(batch.base)))
+        }
+        Fact::Client(
+            ClientFact::PositionSet { partition, offset, .. }
+            | ClientFact::RecordProcessed { partition, offset, .. },
+        )
+        | Fact::Log(LogFact::TransactionBegan { partition, first: offset, .. }) => {
+            Some((*partition, Some(*offset)))
+        }
         fact => tribunal_core::trace::fold::partition(fact).map(|partition| (partition, None)),
     }
 }
 
 impl Walkthrough {
     /// `place` is the position at which the incident violates a check, if it does.
-    pub fn new(incident: &Incident, events: &[Event], place: Option<(TopicPartition, Offset)>) -> Self {
+    pub fn new(
+        incident: &Incident,
+        events: &[Event],
+        place: Option<(TopicPartition, Offset)>,
+    ) -> Self {
         use IncidentKind as Kind;
-        let steps: BTreeSet<Step> =
-            incident.timeline.iter().filter(|line| line.mark.is_some()).filter_map(|line| line.step).collect();
+        let steps: BTreeSet<Step> = incident
+            .timeline
+            .iter()
+            .filter(|line| line.mark.is_some())
+            .filter_map(|line| line.step)
+            .collect();
         let positions = steps.iter().filter_map(|step| position(event_at(events, *step)?));
         let shown = positions.max_by_key(|(_, offset)| offset.is_some());
         let place = place.map(|(partition, offset)| (partition, Some(offset)));
-        let (partition, offset) = if incident.kind == Kind::Violation { place.or(shown) } else { shown.or(place) }.unzip();
-        let has_quorum = steps.iter().filter_map(|step| event_at(events, *step)).any(|event| matches!(event.fact, Fact::Raft(_)));
+        let (partition, offset) =
+            if incident.kind == Kind::Violation { place.or(shown) } else { shown.or(place) }
+                .unzip();
+        let has_quorum = steps
+            .iter()
+            .filter_map(|step| event_at(events, *step))
+            .any(|event| matches!(event.fact, Fact::Raft(_)));
         let is_about_quorum = incident.kind == Kind::NoController
             || partition == Some(TopicPartition::METADATA)
             || (has_quorum && offset.flatten().is_none());
         let layer = match incident.kind {
             _ if is_about_quorum => None,
-            Kind::Lost | Kind::NoLeader | Kind::StalledWrites | Kind::UnderReplicated | Kind::FailedSends => Some(Layer::Replicas),
+            Kind::Lost
+            | Kind::NoLeader
+            | Kind::StalledWrites
+            | Kind::UnderReplicated
+            | Kind::FailedSends => Some(Layer::Replicas),
             Kind::Violation => incident
                 .check
                 .filter(|check| {
@@ -85,10 +115,16 @@ impl Walkthrough {
         }
     }
 
-    /// Replaces each fault that only stops a process or moves its clock with that effect, which the diagram can show.
-    pub(super) fn resolve_faults(&mut self, events: &[Event], has_scope: impl Fn(&FaultFact) -> bool) {
+    /// Replaces each fault that only stops a process or moves its clock with that effect, which the
+    /// diagram can show.
+    pub(super) fn resolve_faults(
+        &mut self,
+        events: &[Event],
+        has_scope: impl Fn(&FaultFact) -> bool,
+    ) {
         let resolve = |step: Step| {
-            let (event, later) = tribunal_core::event::split_at_step(events, step).1.split_first()?;
+            let (event, later) =
+                tribunal_core::event::split_at_step(events, step).1.split_first()?;
             let is_indirect = matches!(&event.fact, Fact::Fault(fault) if !has_scope(fault));
             later
                 .iter()
@@ -107,7 +143,9 @@ impl Flow {
 
     /// Returns whether the latest step up to `step` belongs to the walkthrough.
     pub(super) fn follows_walkthrough(&self, step: Step) -> bool {
-        self.steps.get(self.steps.partition_point(|it| it.step <= step).saturating_sub(1)).is_some_and(|it| it.matters)
+        self.steps
+            .get(self.steps.partition_point(|it| it.step <= step).saturating_sub(1))
+            .is_some_and(|it| it.matters)
     }
 
     pub(super) fn narrate(&mut self, events: &[Event]) {
@@ -125,21 +163,27 @@ impl Flow {
                 view.apply(event);
             }
             let text = if step.is_wait() {
-                let Some(text) = self.wait_caption(events, &view, step.step).filter(|_| waits < WAITS_MAX) else { continue };
+                let Some(text) =
+                    self.wait_caption(events, &view, step.step).filter(|_| waits < WAITS_MAX)
+                else {
+                    continue;
+                };
                 waits += 1;
                 text
             } else {
                 caption::caption(self, events, &view, index)
             };
             let mut step = step.clone();
-            let repeated = narrated.pop_if(|(earlier, other, _)| *other == text && earlier.stop.is_none());
+            let repeated =
+                narrated.pop_if(|(earlier, other, _)| *other == text && earlier.stop.is_none());
             step.matters |= repeated.as_ref().is_some_and(|(earlier, ..)| earlier.matters);
             narrated.push((step, text, repeated.map_or(1, |(.., count)| count + 1)));
         }
         // A repetition can also be separated from its predecessor by steps that do not matter.
         let mut previous = None;
         for (step, text, _) in narrated.iter_mut().filter(|(step, ..)| step.matters) {
-            step.matters = previous.replace(text.as_str()) != Some(text.as_str()) || step.stop.is_some();
+            step.matters =
+                previous.replace(text.as_str()) != Some(text.as_str()) || step.stop.is_some();
         }
         let counted = |(step, text, count)| {
             (
@@ -160,12 +204,17 @@ impl Flow {
             step.matters = matches!(step.kind, StepKind::Opening | StepKind::Result)
                 || step.events.iter().any(|event| walkthrough.events.contains(event));
         }
-        // Most random faults are unrelated to the incident, but the author of a script has chosen each fault for a reason.
+        // Most random faults are unrelated to the incident, but the author of a script has chosen
+        // each fault for a reason.
         if self.scenario.as_ref().is_some_and(|scenario| scenario.chaos.is_none()) {
-            let spare = SCRIPTED_STEPS.saturating_sub(self.steps.iter().filter(|step| step.matters).count());
+            let spare = SCRIPTED_STEPS
+                .saturating_sub(self.steps.iter().filter(|step| step.matters).count());
             let ranks = steps::importances(&self.steps);
-            // A fault at time zero makes the startup of the cluster a part of the run, but the startup explains nothing.
-            let first_topic = events.iter().find(|event| matches!(event.fact, Fact::Replica(ReplicaFact::BecameLeader { .. })));
+            // A fault at time zero makes the startup of the cluster a part of the run, but the
+            // startup explains nothing.
+            let first_topic = events.iter().find(|event| {
+                matches!(event.fact, Fact::Replica(ReplicaFact::BecameLeader { .. }))
+            });
             let is_startup = |step: &FlowStep| {
                 matches!(step.kind, StepKind::Controller | StepKind::Admin)
                     && first_topic.is_some_and(|first| step.events.first() < Some(&first.step))
@@ -173,14 +222,17 @@ impl Flow {
             let others: BTreeMap<_, _> = ranks
                 .into_iter()
                 .zip(&mut self.steps)
-                .filter(|(rank, step)| *rank >= steps::CONTEXT_IMPORTANCE && !step.matters && !is_startup(step))
+                .filter(|(rank, step)| {
+                    *rank >= steps::CONTEXT_IMPORTANCE && !step.matters && !is_startup(step)
+                })
                 .map(|(rank, step)| ((-rank, step.step), step))
                 .collect();
             others.into_values().take(spare).for_each(|step| step.matters = true);
         }
     }
 
-    /// Adds a step three quarters of the way to each step that a timeout may have caused. It stays only if a timer is running there.
+    /// Adds a step three quarters of the way to each step that a timeout may have caused. It stays
+    /// only if a timer is running there.
     fn add_waits(&mut self, events: &[Event]) {
         use StepKind as Kind;
         let shown = || self.steps.iter().filter(|step| step.matters);
@@ -191,7 +243,13 @@ impl Flow {
                 && before.kind != Kind::Guide
                 && matches!(
                     after.kind,
-                    Kind::Election | Kind::Loss | Kind::Isr | Kind::Leave | Kind::Controller | Kind::Release | Kind::Error
+                    Kind::Election
+                        | Kind::Loss
+                        | Kind::Isr
+                        | Kind::Leave
+                        | Kind::Controller
+                        | Kind::Release
+                        | Kind::Error
                 )
             {
                 let at = Instant(before.at.0 + gap.0 / 4 * 3);
@@ -210,8 +268,14 @@ impl Flow {
     }
 
     fn wait_caption(&self, events: &[Event], view: &View, step: Step) -> Option<String> {
-        let diagram = self.snapshot(events, view, step).diagram(&FlowOptions::default(), Selection::default());
-        let timers = diagram.timers().filter(|timer| (timer.limit.0 / 2..timer.limit.0).contains(&timer.elapsed.0));
-        timers.min_by_key(|timer| timer.limit.0 - timer.elapsed.0).map(|timer| timer.caption.clone())
+        let diagram = self
+            .snapshot(events, view, step)
+            .diagram(&FlowOptions::default(), Selection::default());
+        let timers = diagram
+            .timers()
+            .filter(|timer| (timer.limit.0 / 2..timer.limit.0).contains(&timer.elapsed.0));
+        timers
+            .min_by_key(|timer| timer.limit.0 - timer.elapsed.0)
+            .map(|timer| timer.caption.clone())
     }
 }

@@ -2,7 +2,9 @@
 
 #![allow(clippy::indexing_slicing, reason = "a test may panic")]
 
-use tribunal_core::event::{ClientFact, ControllerFact, Fact, GroupFact, LeaveReason, ReplicaFact, SettleReason, ShareFact};
+use tribunal_core::event::{
+    ClientFact, ControllerFact, Fact, GroupFact, LeaveReason, ReplicaFact, SettleReason, ShareFact,
+};
 use tribunal_core::ids::Step;
 
 use super::StepKind;
@@ -24,10 +26,17 @@ fn every_exhibit_has_an_introduction_and_an_ending_and_repeats_no_caption() {
     let mut unknown: Vec<&&str> = Vec::new();
     for (name, model) in EXHIBITS.iter() {
         let steps = Vec::from_iter(model.shown_steps());
-        assert_eq!((steps[0].0.step, steps[0].0.kind), (model.cursor(), StepKind::Opening), "{name}");
+        assert_eq!(
+            (steps[0].0.step, steps[0].0.kind),
+            (model.cursor(), StepKind::Opening),
+            "{name}"
+        );
         assert!(steps.len() <= 40 && steps.windows(2).all(|pair| pair[0].1 != pair[1].1), "{name}");
         let ending = text(&after(model, [ScreenMessage::End]), (80, 24));
-        assert!(ending.contains("\n Problem ") && ending.contains("\n Cause "), "{name}:\n{ending}");
+        assert!(
+            ending.contains("\n Problem ") && ending.contains("\n Cause "),
+            "{name}:\n{ending}"
+        );
         unknown.extend(ending.contains("cause is unknown").then_some(name));
     }
     assert!(unknown.is_empty(), "{unknown:?}");
@@ -35,12 +44,20 @@ fn every_exhibit_has_an_introduction_and_an_ending_and_repeats_no_caption() {
 
 #[test]
 fn seed_with_random_faults_shows_the_offsets_of_its_loss() {
-    let scenario =
-        tribunal_core::Scenario::embedded("storm").expect("it is built in").and_then(|it| it.with_seed(5)).expect("it is valid");
+    let scenario = tribunal_core::Scenario::embedded("storm")
+        .expect("it is built in")
+        .and_then(|it| it.with_seed(5))
+        .expect("it is valid");
     let model = read(&scenario.text);
-    assert!(model.step_number().1 < 20 && after(&model, [ScreenMessage::Command(Command::AllSteps)]).step_number().1 > 100);
+    assert!(
+        model.step_number().1 < 20
+            && after(&model, [ScreenMessage::Command(Command::AllSteps)]).step_number().1 > 100
+    );
     let ending = text(&after(&model, [ScreenMessage::End]), (80, 24));
-    assert!(row(&ending, "187✗").contains("audit-0") && row(&ending, "Problem").contains("offset 187"), "{ending}");
+    assert!(
+        row(&ending, "187✗").contains("audit-0") && row(&ending, "Problem").contains("offset 187"),
+        "{ending}"
+    );
 }
 
 #[test]
@@ -52,7 +69,10 @@ fn reset_skips_only_the_records_that_poll_has_not_returned() {
 #[test]
 fn fault_at_time_zero_does_not_add_the_startup_to_the_walkthrough() {
     let kinds = Vec::from_iter(EXHIBITS["c9-stuck-group"].shown_steps().map(|(step, _)| step.kind));
-    assert!(kinds.contains(&StepKind::Fault) && !kinds.contains(&StepKind::Controller), "{kinds:?}");
+    assert!(
+        kinds.contains(&StepKind::Fault) && !kinds.contains(&StepKind::Controller),
+        "{kinds:?}"
+    );
 }
 
 #[test]
@@ -60,16 +80,28 @@ fn ending_tries_the_fix_and_leads_to_the_next_lesson() {
     let ending = after(&RUNS["06-lost-ack"], [ScreenMessage::End]);
     let fixed = after(&ending, [ScreenMessage::Command(Command::TryFix)]);
     assert_eq!((ending.recording.result.lost, fixed.recording.result.lost), (1, 0));
-    assert!(!text(&ending, (80, 24)).contains("Futures") && text(&fixed, (80, 24)).contains("[Futures]"));
-    assert_eq!(after(&ending, [ScreenMessage::Command(Command::Leave(Exit::NextLesson))]).exit, Exit::NextLesson);
+    assert!(
+        !text(&ending, (80, 24)).contains("Futures")
+            && text(&fixed, (80, 24)).contains("[Futures]")
+    );
+    assert_eq!(
+        after(&ending, [ScreenMessage::Command(Command::Leave(Exit::NextLesson))]).exit,
+        Exit::NextLesson
+    );
 }
 
 #[test]
 fn action_on_selected_object_continues_the_run_and_escape_goes_back() {
-    let selected = after(&RUNS["05-pull"], [ScreenMessage::BeatForward, ScreenMessage::SelectNext, ScreenMessage::SelectNext]);
+    let selected = after(
+        &RUNS["05-pull"],
+        [ScreenMessage::BeatForward, ScreenMessage::SelectNext, ScreenMessage::SelectNext],
+    );
     assert!(text(&selected, (80, 24)).contains("┏ b2"));
     let crashed = after(&selected, [ScreenMessage::Open, ScreenMessage::Accept]);
-    assert!(crashed.shows == ViewKind::Flow && row(&text(&crashed, (80, 24)), "┏ b2").contains("crashed"));
+    assert!(
+        crashed.shows == ViewKind::Flow
+            && row(&text(&crashed, (80, 24)), "┏ b2").contains("crashed")
+    );
     let restored = after(&crashed, [ScreenMessage::Close, ScreenMessage::Close]);
     assert!(restored.fork.is_none() && restored.cursor() == selected.cursor());
 }
@@ -78,39 +110,64 @@ fn action_on_selected_object_continues_the_run_and_escape_goes_back() {
 fn timer_is_full_when_its_timeout_takes_effect() {
     type Expiry = fn(&Fact) -> bool;
     let cases: [(&str, &str, Expiry); 5] = [
-        ("crash = 'b3'", "b3's session", |fact| matches!(fact, Fact::Controller(ControllerFact::BrokerFenced { .. }))),
+        ("crash = 'b3'", "b3's session", |fact| {
+            matches!(fact, Fact::Controller(ControllerFact::BrokerFenced { .. }))
+        }),
         ("crash = 'c'", "session", |fact| {
-            matches!(fact, Fact::Group(GroupFact::MemberLeft { why: LeaveReason::SessionExpired, .. }))
+            matches!(
+                fact,
+                Fact::Group(GroupFact::MemberLeft { why: LeaveReason::SessionExpired, .. })
+            )
         }),
         ("cut = ['b1', 'b2'], heal = 'never'", "replica lag", |fact| {
             matches!(fact, Fact::Replica(ReplicaFact::IsrProposed { .. }))
         }),
         ("pause = 'w', resume-after = '5s'", "record lock", |fact| {
-            matches!(fact, Fact::Share(ShareFact::RecordsSettled { why: SettleReason::LockExpired, .. }))
+            matches!(
+                fact,
+                Fact::Share(ShareFact::RecordsSettled { why: SettleReason::LockExpired, .. })
+            )
         }),
         ("", "poll interval", |fact| matches!(fact, Fact::Client(ClientFact::PollOverdue { .. }))),
     ];
     for (fault, name, is_expiry) in cases {
         let scenario = format!(
-            "name = 'timers'\nedition = 3\nprofile = 'fast'\nduration = '10s'\ncluster = {{ brokers = 3 }}
+            "name = 'timers'\nedition = 3\nprofile = 'fast'\nduration = '10s'\ncluster = {{ \
+             brokers = 3 }}
              topics = [{{ name = 't', assignment = [[1, 2, 3]] }}]
-             producers = [{{ id = 'p', topic = 't', load = {{ from = '1s', until = '9s', rate = 10 }} }}]
+             producers = [{{ id = 'p', topic = 't', load = {{ from = '1s', until = '9s', rate = 10 \
+             }} }}]
              consumers = [{{ id = 'c', group = 'g', topics = ['t'] }},
-                          {{ id = 'w', share-group = 's', topics = ['t'], processing = {{ per-record = '100ms' }} }}]
+                          {{ id = 'w', share-group = 's', topics = ['t'], processing = {{ \
+             per-record = '100ms' }} }}]
              faults = [{{ at = '4.05s', {fault} }}]"
         );
-        let mut model = if fault.is_empty() { RUNS["09-slow-poll"].clone() } else { read(&scenario) };
+        let mut model =
+            if fault.is_empty() { RUNS["09-slow-poll"].clone() } else { read(&scenario) };
         let percent = |model: &Model| {
             let diagram = model.snapshot().diagram(&model.flow_options((80, 18)), model.selection);
-            diagram.timers().find(|timer| timer.name.text() == name).map(|timer| timer.elapsed.0 * 100 / timer.limit.0)
+            diagram
+                .timers()
+                .find(|timer| timer.name.text() == name)
+                .map(|timer| timer.elapsed.0 * 100 / timer.limit.0)
         };
         assert_eq!(percent(&model), None, "{name}");
-        let expiry =
-            model.recording.events().iter().find(|event| event.step > model.cursor() && is_expiry(&event.fact)).expect(name).step;
+        let expiry = model
+            .recording
+            .events()
+            .iter()
+            .find(|event| event.step > model.cursor() && is_expiry(&event.fact))
+            .expect(name)
+            .step;
         model.move_to(Step(expiry.0 - 1));
-        // The leader checks the lag of its followers twice per limit, and the controller checks the sessions eight times.
+        // The leader checks the lag of its followers twice per limit, and the controller checks the
+        // sessions eight times.
         let latest = if name == "replica lag" { 155 } else { 115 };
-        assert!(percent(&model).is_some_and(|percent| (93..=latest).contains(&percent)), "{name}: {:?}", percent(&model));
+        assert!(
+            percent(&model).is_some_and(|percent| (93..=latest).contains(&percent)),
+            "{name}: {:?}",
+            percent(&model)
+        );
     }
 }
 
@@ -118,7 +175,9 @@ fn timer_is_full_when_its_timeout_takes_effect() {
 fn quorum_shows_votes_and_logs() {
     let vote = screen("08-three-controllers", "k3 votes for k2");
     assert!(
-        ["votes ●●○  needs 2", "voted for k2", "log 1 1", "timeout ", "━vote━"].iter().all(|part| vote.contains(part)),
+        ["votes ●●○  needs 2", "voted for k2", "log 1 1", "timeout ", "━vote━"]
+            .iter()
+            .all(|part| vote.contains(part)),
         "{vote}"
     );
 }
@@ -134,8 +193,16 @@ fn header_names_differences_from_kafka() {
 fn large_terminal_adds_panels_and_small_terminal_opens_them() {
     let model = after(&RUNS["08-cut-leader"], [ScreenMessage::BeatForward]);
     for panel in ["╭ Steps", " inspector ╮", "╭ Graphs"] {
-        assert!(text(&model, (120, 32)).contains(panel) && !text(&model, (80, 24)).contains(panel), "{panel}");
+        assert!(
+            text(&model, (120, 32)).contains(panel) && !text(&model, (80, 24)).contains(panel),
+            "{panel}"
+        );
     }
-    assert!(text(&after(&model, [ScreenMessage::Command(Command::Inspect)]), (80, 24)).contains("UnderReplicatedPartitions"));
-    assert!(text(&after(&model, [ScreenMessage::Show(ViewKind::Story)]), (80, 24)).contains("╭ Steps"));
+    assert!(
+        text(&after(&model, [ScreenMessage::Command(Command::Inspect)]), (80, 24))
+            .contains("UnderReplicatedPartitions")
+    );
+    assert!(
+        text(&after(&model, [ScreenMessage::Show(ViewKind::Story)]), (80, 24)).contains("╭ Steps")
+    );
 }

@@ -1,4 +1,5 @@
-//! Draws the home screen. The menu and the list are on the left, and the boxes of the preview are on the right.
+//! Draws the home screen. The menu and the list are on the left, and the boxes of the preview are
+//! on the right.
 
 use std::collections::BTreeMap;
 
@@ -60,7 +61,10 @@ fn take_rows(area: &mut Rect, rows: u16) -> Rect {
 
 /// Shortens a text to `columns` columns, at the end of a word if possible.
 fn abbreviated(text: &str, columns: i32) -> String {
-    let words = text.rmatch_indices(' ').filter_map(|(end, _)| text.get(..end)).find(|words| width(words) < columns);
+    let words = text
+        .rmatch_indices(' ')
+        .filter_map(|(end, _)| text.get(..end))
+        .find(|words| width(words) < columns);
     match words.filter(|words| width(text) > columns && width(words) > columns / 3) {
         Some(words) => format!("{words}…"),
         None => shortened(text, columns),
@@ -85,7 +89,8 @@ fn page_lines(home: &Home, page: &str, columns: u16) -> Lines {
     let mut lines = Lines::new();
     for line in (home.render_page)(page, columns.min(TEXT_WIDTH_MAX).into()).lines() {
         let is_underline = !line.is_empty() && line.chars().all(|ch| ch == '=' || ch == '-');
-        match lines.last_mut().filter(|(heading, _)| is_underline && width(heading) == width(line)) {
+        match lines.last_mut().filter(|(heading, _)| is_underline && width(heading) == width(line))
+        {
             Some((_, style)) => *style = accent().add_modifier(Modifier::BOLD),
             None => lines.push((line.to_owned(), theme::text())),
         }
@@ -107,7 +112,9 @@ pub(crate) fn frame(home: &Home, diagrams: &Diagrams, area: Rect) -> Frame {
     let body_rows = rest.height.saturating_sub(notice_rows + 1);
     let body = take_rows(&mut rest, body_rows);
     match (home.focus, home.selected()) {
-        (Focus::Reader { line, column }, Some(entry)) => frame.reader(home, entry, (line, column), body),
+        (Focus::Reader { line, column }, Some(entry)) => {
+            frame.reader(home, entry, (line, column), body)
+        }
         _ => frame.columns(home, diagrams, body),
     }
     let notice: Lines = notice.into_iter().map(|line| (line, theme::leader())).collect();
@@ -121,7 +128,8 @@ impl Frame {
         Pane::new(&mut self.buffer, area)
     }
 
-    /// Draws a box with a title at the top and a note at the bottom. Returns the area inside the border.
+    /// Draws a box with a title at the top and a note at the bottom. Returns the area inside the
+    /// border.
     fn border(&mut self, area: Rect, title: &str, note: &str, has_focus: bool) -> Rect {
         let style = if has_focus { accent() } else { theme::faint() };
         let (line, mut pane) = ("─".repeat(area.width.saturating_sub(2).into()), self.pane(area));
@@ -152,7 +160,12 @@ impl Frame {
             let length = (rows * rows).div_ceil(count);
             let start = first * (rows - length) / (count - rows);
             for y in start..start + length {
-                self.pane(area).glyph(i32::from(area.width) - 1, i32::from(cells(y)) + 1, '┃', theme::dim());
+                self.pane(area).glyph(
+                    i32::from(area.width) - 1,
+                    i32::from(cells(y)) + 1,
+                    '┃',
+                    theme::dim(),
+                );
             }
         }
     }
@@ -167,13 +180,25 @@ impl Frame {
     }
 
     fn columns(&mut self, home: &Home, diagrams: &Diagrams, area: Rect) {
-        let list_width = if home.focus == Focus::List && area.width < 80 { area.width / 2 } else { (area.width / 8 * 3).min(46) };
+        let list_width = if home.focus == Focus::List && area.width < 80 {
+            area.width / 2
+        } else {
+            (area.width / 8 * 3).min(46)
+        };
         let mut left = Rect { width: list_width, ..area };
         if home.menu.len() > 1 {
-            let is_collapsed = home.focus == Focus::List && area.height < cells(home.menu.len() + 2) + LIST_HEIGHT_MIN;
-            let (first, count) = if is_collapsed { (home.section, 1) } else { (0, home.menu.len()) };
-            let inner = self.border(take_rows(&mut left, cells(count + 2)), "Menu", "", home.focus == Focus::Menu);
-            for ((index, entry), row) in home.menu.iter().enumerate().skip(first).zip(inner.rows()) {
+            let is_collapsed = home.focus == Focus::List
+                && area.height < cells(home.menu.len() + 2) + LIST_HEIGHT_MIN;
+            let (first, count) =
+                if is_collapsed { (home.section, 1) } else { (0, home.menu.len()) };
+            let inner = self.border(
+                take_rows(&mut left, cells(count + 2)),
+                "Menu",
+                "",
+                home.focus == Focus::Menu,
+            );
+            for ((index, entry), row) in home.menu.iter().enumerate().skip(first).zip(inner.rows())
+            {
                 self.row(entry, row, index == home.section, home.focus == Focus::Menu);
                 self.buttons.push((row, Button::Menu(index)));
             }
@@ -181,7 +206,11 @@ impl Frame {
         if left.height > 2 {
             self.list(home, left);
         }
-        let nothing = Entry::new("", "No results", &format!("Nothing matches `{}`.", home.filter.as_deref().unwrap_or_default()));
+        let nothing = Entry::new(
+            "",
+            "No results",
+            &format!("Nothing matches `{}`.", home.filter.as_deref().unwrap_or_default()),
+        );
         self.preview(
             home,
             home.selected().unwrap_or(&nothing),
@@ -192,7 +221,9 @@ impl Frame {
 
     fn row(&mut self, entry: &Entry, area: Rect, is_selected: bool, has_focus: bool) {
         let (note, note_style) = match entry.progress() {
-            Some((done, total)) => (format!(" {done}/{total} "), if done > 0 { accent() } else { theme::dim() }),
+            Some((done, total)) => {
+                (format!(" {done}/{total} "), if done > 0 { accent() } else { theme::dim() })
+            }
             None if entry.is_done == Some(true) => (" ✓ ".to_owned(), accent()),
             None if entry.children.is_empty() => (String::new(), theme::dim()),
             None => (format!(" {} ", entry.children.len()), theme::dim()),
@@ -216,7 +247,11 @@ impl Frame {
     fn list(&mut self, home: &Home, area: Rect) {
         let (listed, has_focus) = (home.listed(), home.focus == Focus::List);
         let section = home.menu.get(home.listed_section()).filter(|_| !home.searches_all);
-        let note = if has_focus { format!("{} of {}", listed.len().min(home.row + 1), listed.len()) } else { String::new() };
+        let note = if has_focus {
+            format!("{} of {}", listed.len().min(home.row + 1), listed.len())
+        } else {
+            String::new()
+        };
         let inner = self.border(area, section.map_or("Results", |it| &it.label), &note, has_focus);
         let (mut lines, mut previous, mut selected) = (Vec::new(), "", 0);
         for (index, (heading, entry)) in listed.into_iter().enumerate() {
@@ -231,7 +266,8 @@ impl Frame {
         // The list scrolls only if it must, so that a second click finds the same entry.
         let rows = usize::from(inner.height);
         let top = if home.row == 0 { 0 } else { home.top.min(selected) };
-        self.top = top.max((selected + 1).saturating_sub(rows)).min(lines.len().saturating_sub(rows));
+        self.top =
+            top.max((selected + 1).saturating_sub(rows)).min(lines.len().saturating_sub(rows));
         self.page_rows = isize::try_from(rows).unwrap_or(1);
         self.scrollbar(area, self.top, lines.len());
         for ((heading, line), row) in lines.into_iter().skip(self.top).zip(inner.rows()) {
@@ -239,7 +275,13 @@ impl Frame {
                 self.row(entry, row, has_focus && index == home.row, has_focus);
                 self.buttons.push((row, Button::List(index)));
             } else {
-                self.pane(row).put_within(1, 0, i32::from(row.width) - 1, heading, theme::client().add_modifier(Modifier::BOLD));
+                self.pane(row).put_within(
+                    1,
+                    0,
+                    i32::from(row.width) - 1,
+                    heading,
+                    theme::client().add_modifier(Modifier::BOLD),
+                );
             }
         }
     }
@@ -251,27 +293,53 @@ impl Frame {
         if let Some((done, total)) = entry.progress() {
             let length = usize::from(columns.saturating_sub(16).min(40));
             let filled = (length * done).div_ceil(total);
-            lines.push((format!("{}{}  {done} of {total} done", "█".repeat(filled), "░".repeat(length - filled)), accent()));
+            lines.push((
+                format!(
+                    "{}{}  {done} of {total} done",
+                    "█".repeat(filled),
+                    "░".repeat(length - filled)
+                ),
+                accent(),
+            ));
         } else if entry.is_done == Some(true) {
             lines.push(("✓ Done".to_owned(), accent()));
         }
         let text_rows = cells(lines.len().max(3) + 2);
         let free_rows = area.height.saturating_sub(text_rows);
-        let grid = ((i32::from(area.width) - 2).min(DIAGRAM_MAX.0), (i32::from(free_rows) - 2).min(DIAGRAM_MAX.1));
-        let key = entry.diagram.clone().filter(|_| grid.0 >= DIAGRAM_MIN.0 && grid.1 >= DIAGRAM_MIN.1).map(|run| (run, grid));
-        let diagram = key.as_ref().and_then(|key| diagrams.get(key)?.as_ref()).filter(|diagram| diagram.rows <= grid.1);
+        let grid = (
+            (i32::from(area.width) - 2).min(DIAGRAM_MAX.0),
+            (i32::from(free_rows) - 2).min(DIAGRAM_MAX.1),
+        );
+        let key = entry
+            .diagram
+            .clone()
+            .filter(|_| grid.0 >= DIAGRAM_MIN.0 && grid.1 >= DIAGRAM_MIN.1)
+            .map(|run| (run, grid));
+        let diagram = key
+            .as_ref()
+            .and_then(|key| diagrams.get(key)?.as_ref())
+            .filter(|diagram| diagram.rows <= grid.1);
         self.missing = key.filter(|key| !diagrams.contains_key(key));
         let reserved = if self.missing.is_some() { grid.1 + 2 } else { 0 };
         let diagram_rows = cells(diagram.map_or(reserved, |diagram| diagram.rows + 4));
         page = page.filter(|_| free_rows >= diagram_rows + EXCERPT_HEIGHT_MIN);
 
         // The last box takes the remaining rows.
-        let text_area = take_rows(&mut area, if diagram_rows > 0 || page.is_some() { text_rows } else { u16::MAX });
+        let text_area = take_rows(
+            &mut area,
+            if diagram_rows > 0 || page.is_some() { text_rows } else { u16::MAX },
+        );
         let inner = self.border(text_area, &entry.title, &entry.command, false);
         self.text(&lines, inner.inner(padding));
         if diagram_rows > 0 {
-            let diagram_area = take_rows(&mut area, if page.is_some() { diagram_rows } else { u16::MAX });
-            let inner = self.border(diagram_area, "Preview", if diagram.is_some() { "" } else { "simulating" }, false);
+            let diagram_area =
+                take_rows(&mut area, if page.is_some() { diagram_rows } else { u16::MAX });
+            let inner = self.border(
+                diagram_area,
+                "Preview",
+                if diagram.is_some() { "" } else { "simulating" },
+                false,
+            );
             if let Some(diagram) = diagram {
                 let mut pane = self.pane(inner);
                 let (x, y) = ((pane.width() - grid.0) / 2, (pane.height() - diagram.rows) / 2);
@@ -290,13 +358,23 @@ impl Frame {
         let inner = area.inner(Margin::new(if has_sides { 2 } else { 0 }, 1));
         let (lines, rows) = (contents(home, entry, inner.width), usize::from(inner.height));
         let longest = lines.iter().map(|(text, _)| cells(width(text))).max().unwrap_or(0);
-        self.scroll_max = (lines.len().saturating_sub(rows), longest.saturating_sub(inner.width).into());
+        self.scroll_max =
+            (lines.len().saturating_sub(rows), longest.saturating_sub(inner.width).into());
         self.page_rows = isize::try_from(rows.saturating_sub(1)).unwrap_or(1);
         let (line, column) = (line.min(self.scroll_max.0), column.min(self.scroll_max.1));
-        self.border(area, &entry.title, &format!("{}%", (line + rows).min(lines.len()) * 100 / lines.len().max(1)), true);
+        self.border(
+            area,
+            &entry.title,
+            &format!("{}%", (line + rows).min(lines.len()) * 100 / lines.len().max(1)),
+            true,
+        );
         self.scrollbar(area, line, lines.len());
-        let visible: Lines =
-            lines.iter().skip(line).take(rows).map(|(text, style)| (text.chars().skip(column).collect(), *style)).collect();
+        let visible: Lines = lines
+            .iter()
+            .skip(line)
+            .take(rows)
+            .map(|(text, style)| (text.chars().skip(column).collect(), *style))
+            .collect();
         self.pane(inner).clear();
         self.buffer.set_style(inner, theme::text().bg(theme::BACKGROUND));
         self.text(&visible, inner);
@@ -304,15 +382,22 @@ impl Frame {
 
     fn footer(&mut self, home: &Home, area: Rect) {
         let (select, open) = (("↑↓", "select", KeyCode::Down), ("Enter", "open", KeyCode::Enter));
-        let (filter, back, quit) =
-            (("/", "filter", KeyCode::Char('/')), ("Esc", "back", KeyCode::Esc), ("q", "quit", KeyCode::Char('q')));
+        let (filter, back, quit) = (
+            ("/", "filter", KeyCode::Char('/')),
+            ("Esc", "back", KeyCode::Esc),
+            ("q", "quit", KeyCode::Char('q')),
+        );
         let scroll = (if self.scroll_max.1 > 0 { "↑↓←→" } else { "↑↓" }, "scroll", KeyCode::Down);
         let mut x = 1;
         let keys = match (home.focus, &home.filter) {
-            (Focus::Reader { .. }, _) if home.selected().is_some_and(|it| it.destination != Destination::Contents) => {
+            (Focus::Reader { .. }, _)
+                if home.selected().is_some_and(|it| it.destination != Destination::Contents) =>
+            {
                 vec![scroll, ("Enter", "start in the shell", KeyCode::Enter), back, quit]
             }
-            (Focus::Reader { .. }, _) => vec![scroll, ("Space", "page down", KeyCode::PageDown), back, quit],
+            (Focus::Reader { .. }, _) => {
+                vec![scroll, ("Space", "page down", KeyCode::PageDown), back, quit]
+            }
             (_, Some(text)) => {
                 x = self.pane(area).put(x, 0, &format!("Filter: {text}█"), theme::leader()) + 2;
                 vec![select, open, ("Esc", "clear", KeyCode::Esc)]
@@ -324,7 +409,10 @@ impl Frame {
             let mut pane = self.pane(area);
             let end = pane.put(x, 0, key, accent().add_modifier(Modifier::BOLD));
             let end = pane.put(end + 1, 0, label, theme::dim());
-            self.buttons.push((Rect { x: area.x.saturating_add(cells(x)), width: cells(end - x), ..area }, Button::Key(code)));
+            self.buttons.push((
+                Rect { x: area.x.saturating_add(cells(x)), width: cells(end - x), ..area },
+                Button::Key(code),
+            ));
             x = end + 2;
         }
     }

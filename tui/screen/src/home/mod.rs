@@ -1,7 +1,9 @@
-//! The home screen: a menu, the list that belongs to the selected menu entry, a preview, and a reader for long texts.
+//! The home screen: a menu, the list that belongs to the selected menu entry, a preview, and a
+//! reader for long texts.
 //!
-//! The program supplies the entries and opens their [`Destination`]s, because the playground, the course and the book are in other
-//! crates. This module handles input, `draw` produces a frame, and `terminal` runs the event loop.
+//! The program supplies the entries and opens their [`Destination`]s, because the playground, the
+//! course and the book are in other crates. This module handles input, `draw` produces a frame, and
+//! `terminal` runs the event loop.
 
 mod draw;
 pub mod terminal;
@@ -10,7 +12,9 @@ mod tests;
 
 use std::ops::ControlFlow;
 
-use crossterm::event::{KeyCode, KeyEvent, KeyEventKind, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
+use crossterm::event::{
+    KeyCode, KeyEvent, KeyEventKind, KeyModifiers, MouseButton, MouseEvent, MouseEventKind,
+};
 use ratatui_core::layout::Position;
 use tribunal_core::ids::Step;
 
@@ -38,7 +42,8 @@ pub struct Entry {
     /// The heading under which a list shows the entry.
     pub group: &'static str,
     pub title: String,
-    /// The description. Each line is a paragraph, and a line that starts with a space is not wrapped.
+    /// The description. Each line is a paragraph, and a line that starts with a space is not
+    /// wrapped.
     pub text: String,
     /// The command that opens the entry from a shell.
     pub command: String,
@@ -55,7 +60,12 @@ pub struct Entry {
 impl Entry {
     #[must_use]
     pub fn new(label: &str, title: &str, text: &str) -> Self {
-        Self { label: label.to_owned(), title: title.to_owned(), text: text.to_owned(), ..Self::default() }
+        Self {
+            label: label.to_owned(),
+            title: title.to_owned(),
+            text: text.to_owned(),
+            ..Self::default()
+        }
     }
 
     /// Returns the number of completed children, and the number of children that can be completed.
@@ -65,7 +75,8 @@ impl Entry {
     }
 
     fn matches(&self, filter: &str) -> bool {
-        let text = format!("{} {} {} {}", self.label, self.title, self.command, self.text).to_lowercase();
+        let text =
+            format!("{} {} {} {}", self.label, self.title, self.command, self.text).to_lowercase();
         filter.to_lowercase().split_whitespace().all(|word| text.contains(word))
     }
 }
@@ -133,7 +144,9 @@ impl Home {
     /// Selects the list entry that opens `destination`, if there is one.
     pub fn select(&mut self, destination: &Destination) {
         for (section, entry) in self.menu.iter().enumerate() {
-            if let Some(row) = entry.children.iter().position(|child| child.destination == *destination) {
+            if let Some(row) =
+                entry.children.iter().position(|child| child.destination == *destination)
+            {
                 (self.focus, self.section, self.row) = (Focus::List, section, row);
                 (self.filter, self.searches_all) = (None, false);
                 return;
@@ -146,41 +159,72 @@ impl Home {
         self.focus = Focus::Reader { line: 0, column: 0 };
     }
 
-    /// Returns the index of the menu entry whose list is visible. An entry without a list shows the next list.
+    /// Returns the index of the menu entry whose list is visible. An entry without a list shows the
+    /// next list.
     fn listed_section(&self) -> usize {
-        self.section + self.menu.iter().skip(self.section).position(|entry| !entry.children.is_empty()).unwrap_or(0)
+        self.section
+            + self
+                .menu
+                .iter()
+                .skip(self.section)
+                .position(|entry| !entry.children.is_empty())
+                .unwrap_or(0)
     }
 
     /// Returns the entries of the list, each with its heading.
     fn listed(&self) -> Vec<(&str, &Entry)> {
         let mut listed = Vec::new();
-        for (_, section) in self.menu.iter().enumerate().filter(|(index, _)| self.searches_all || *index == self.listed_section()) {
-            let found = section.children.iter().filter(|entry| self.filter.as_ref().is_none_or(|filter| entry.matches(filter)));
-            listed.extend(found.map(|entry| (if self.searches_all { section.label.as_str() } else { entry.group }, entry)));
+        for (_, section) in self
+            .menu
+            .iter()
+            .enumerate()
+            .filter(|(index, _)| self.searches_all || *index == self.listed_section())
+        {
+            let found = section
+                .children
+                .iter()
+                .filter(|entry| self.filter.as_ref().is_none_or(|filter| entry.matches(filter)));
+            listed.extend(found.map(|entry| {
+                (if self.searches_all { section.label.as_str() } else { entry.group }, entry)
+            }));
         }
         listed
     }
 
     fn selected(&self) -> Option<&Entry> {
-        if self.focus == Focus::Menu { self.menu.get(self.section) } else { self.listed().get(self.row).map(|(_, entry)| *entry) }
+        if self.focus == Focus::Menu {
+            self.menu.get(self.section)
+        } else {
+            self.listed().get(self.row).map(|(_, entry)| *entry)
+        }
     }
 
     fn move_by(&mut self, rows: isize, frame: &Frame) {
-        let moved = |index: usize, count: usize| index.saturating_add_signed(rows).min(count.saturating_sub(1));
+        let moved = |index: usize, count: usize| {
+            index.saturating_add_signed(rows).min(count.saturating_sub(1))
+        };
         match self.focus {
-            Focus::Menu => (self.section, self.row, self.top) = (moved(self.section, self.menu.len()), 0, 0),
+            Focus::Menu => {
+                (self.section, self.row, self.top) = (moved(self.section, self.menu.len()), 0, 0)
+            }
             Focus::List => self.row = moved(self.row, self.listed().len()),
             Focus::Reader { line, column } => {
-                self.focus = Focus::Reader { line: moved(line.min(frame.scroll_max.0), frame.scroll_max.0 + 1), column }
+                self.focus = Focus::Reader {
+                    line: moved(line.min(frame.scroll_max.0), frame.scroll_max.0 + 1),
+                    column,
+                }
             }
         }
     }
 
-    /// Moves to the first entry under the next or the previous heading, and wraps around at the ends of the list.
+    /// Moves to the first entry under the next or the previous heading, and wraps around at the
+    /// ends of the list.
     fn move_to_heading(&mut self, is_next: bool) {
         let listed = self.listed();
         let groups = listed.chunk_by(|(first, _), (second, _)| first == second);
-        let starts: Vec<usize> = groups.scan(0, |next, group| Some(std::mem::replace(next, *next + group.len()))).collect();
+        let starts: Vec<usize> = groups
+            .scan(0, |next, group| Some(std::mem::replace(next, *next + group.len())))
+            .collect();
         let start = if is_next {
             starts.iter().find(|start| **start > self.row)
         } else {
@@ -217,7 +261,9 @@ impl Home {
     fn edit_filter(&mut self, code: KeyCode) -> bool {
         match (&mut self.filter, code) {
             _ if matches!(self.focus, Focus::Reader { .. }) => return false,
-            (None, KeyCode::Char('/')) => (self.filter, self.searches_all) = (Some(String::new()), self.focus == Focus::Menu),
+            (None, KeyCode::Char('/')) => {
+                (self.filter, self.searches_all) = (Some(String::new()), self.focus == Focus::Menu)
+            }
             (Some(filter), KeyCode::Char(ch)) => filter.push(ch),
             (Some(filter), KeyCode::Backspace) => _ = filter.pop(),
             _ => return false,
@@ -234,18 +280,28 @@ impl Home {
         (self.notice, self.top) = (None, frame.top);
         // Windows reports a character that is typed with AltGr as Control and Alt.
         if key.modifiers == KeyModifiers::CONTROL {
-            return if key.code == KeyCode::Char('c') { ControlFlow::Break(None) } else { ControlFlow::Continue(()) };
+            return if key.code == KeyCode::Char('c') {
+                ControlFlow::Break(None)
+            } else {
+                ControlFlow::Continue(())
+            };
         }
         if self.edit_filter(key.code) {
             return ControlFlow::Continue(());
         }
         match (key.code, &mut self.focus) {
             (KeyCode::Char('q'), _) => return ControlFlow::Break(None),
-            (KeyCode::Right | KeyCode::Char('l'), Focus::Reader { column, .. }) => *column = (*column + 8).min(frame.scroll_max.1),
-            (KeyCode::Left | KeyCode::Char('h'), Focus::Reader { column, .. }) => *column = column.saturating_sub(8),
+            (KeyCode::Right | KeyCode::Char('l'), Focus::Reader { column, .. }) => {
+                *column = (*column + 8).min(frame.scroll_max.1)
+            }
+            (KeyCode::Left | KeyCode::Char('h'), Focus::Reader { column, .. }) => {
+                *column = column.saturating_sub(8)
+            }
             (KeyCode::Enter | KeyCode::Right | KeyCode::Char('l'), _) => return self.open(),
             (KeyCode::Esc | KeyCode::Left | KeyCode::Char('h'), _) => self.go_back(),
-            (KeyCode::Tab | KeyCode::BackTab, Focus::List) => self.move_to_heading(key.code == KeyCode::Tab),
+            (KeyCode::Tab | KeyCode::BackTab, Focus::List) => {
+                self.move_to_heading(key.code == KeyCode::Tab)
+            }
             (KeyCode::Up | KeyCode::BackTab | KeyCode::Char('k'), _) => self.move_by(-1, frame),
             (KeyCode::Down | KeyCode::Tab | KeyCode::Char('j'), _) => self.move_by(1, frame),
             (KeyCode::PageUp, _) => self.move_by(-frame.page_rows, frame),
@@ -259,13 +315,15 @@ impl Home {
 
     /// Handles the mouse. A click selects an entry, and a click on the selected entry opens it.
     fn point(&mut self, mouse: MouseEvent, frame: &Frame) -> Outcome {
-        let pointed = frame.buttons.iter().find(|(area, _)| area.contains(Position::new(mouse.column, mouse.row)));
+        let pointed = frame
+            .buttons
+            .iter()
+            .find(|(area, _)| area.contains(Position::new(mouse.column, mouse.row)));
         let button = match (mouse.kind, pointed) {
-            (MouseEventKind::ScrollUp | MouseEventKind::ScrollDown, Some((_, row @ Button::List(_))))
-                if self.focus == Focus::Menu =>
-            {
-                *row
-            }
+            (
+                MouseEventKind::ScrollUp | MouseEventKind::ScrollDown,
+                Some((_, row @ Button::List(_))),
+            ) if self.focus == Focus::Menu => *row,
             (MouseEventKind::ScrollUp, _) => Button::Key(KeyCode::Up),
             (MouseEventKind::ScrollDown, _) => Button::Key(KeyCode::Down),
             (MouseEventKind::Down(MouseButton::Left), Some((_, button))) => *button,
@@ -274,13 +332,19 @@ impl Home {
         (self.notice, self.top) = (None, frame.top);
         match button {
             Button::Key(code) => return self.press(code.into(), frame),
-            Button::Menu(section) if (self.focus, self.section) == (Focus::Menu, section) => return self.open(),
-            Button::List(row) if (self.focus, self.row) == (Focus::List, row) => return self.open(),
+            Button::Menu(section) if (self.focus, self.section) == (Focus::Menu, section) => {
+                return self.open();
+            }
+            Button::List(row) if (self.focus, self.row) == (Focus::List, row) => {
+                return self.open();
+            }
             Button::Menu(section) => {
                 (self.focus, self.section, self.row) = (Focus::Menu, section, 0);
                 (self.filter, self.searches_all) = (None, false);
             }
-            Button::List(row) => (self.focus, self.section, self.row) = (Focus::List, self.listed_section(), row),
+            Button::List(row) => {
+                (self.focus, self.section, self.row) = (Focus::List, self.listed_section(), row)
+            }
         }
         ControlFlow::Continue(())
     }

@@ -1,6 +1,7 @@
 //! Runs the home screen on the terminal.
 //!
-//! A diagram needs a simulation, which can take longer than a key repeats. A separate thread therefore computes the diagrams.
+//! A diagram needs a simulation, which can take longer than a key repeats. A separate thread
+//! therefore computes the diagrams.
 
 use std::io::{self, stdout};
 use std::ops::ControlFlow;
@@ -26,7 +27,8 @@ const DEBOUNCE: Duration = Duration::from_millis(50);
 /// Computes the diagram of a destination for a grid of the given size.
 pub type DiagramSource = fn(&Destination, (i32, i32)) -> Option<FlowFrame>;
 
-/// Returns the diagram of an early step of a built-in scenario. The step reveals the answer to none of a lesson's questions.
+/// Returns the diagram of an early step of a built-in scenario. The step reveals the answer to none
+/// of a lesson's questions.
 #[must_use]
 pub fn scenario_diagram(destination: &Destination, grid: (i32, i32)) -> Option<FlowFrame> {
     let Destination::Run(name, step) = destination else { return None };
@@ -34,35 +36,51 @@ pub fn scenario_diagram(destination: &Destination, grid: (i32, i32)) -> Option<F
     let seed = scenario.seed;
     let mut model = Model::new(Arc::new(crate::launch::recording(record_scenario(scenario, seed))));
     let has_question = |it: &FlowStep| {
-        it.stop.and_then(|stop| model.recording.guide.moments.get(stop)).is_some_and(|stop| stop.question.is_some())
+        it.stop
+            .and_then(|stop| model.recording.guide.moments.get(stop))
+            .is_some_and(|stop| stop.question.is_some())
     };
     let steps = model.flow().steps();
     let early = steps.get(steps.iter().position(has_question).unwrap_or(steps.len() / 3))?.step;
     model.move_to(step.unwrap_or(early));
-    Some(model.flow().frame(model.recording.events(), &model.view, model.cursor(), &model.flow_options(grid)))
+    Some(model.flow().frame(
+        model.recording.events(),
+        &model.view,
+        model.cursor(),
+        &model.flow_options(grid),
+    ))
 }
 
 /// Starts the thread that computes diagrams. The thread ends when the channels are dropped.
 fn start_previews(source: DiagramSource) -> (Sender<DiagramKey>, Receiver<Diagrams>) {
     let ((requests, requested), (results, computed)) = (channel::<DiagramKey>(), channel());
     // If the thread cannot start, the closed channel makes the screen omit the diagrams.
-    let _ = std::thread::Builder::new().name("previews".to_owned()).stack_size(8 << 20).spawn(move || {
-        while let Ok(mut key) = requested.recv() {
-            while let Ok(later) = requested.recv_timeout(DEBOUNCE) {
-                key = later;
+    let _ = std::thread::Builder::new().name("previews".to_owned()).stack_size(8 << 20).spawn(
+        move || {
+            while let Ok(mut key) = requested.recv() {
+                while let Ok(later) = requested.recv_timeout(DEBOUNCE) {
+                    key = later;
+                }
+                // The empty result detects a closed screen before a simulation would compete with
+                // the run that the user has opened.
+                if results.send(Diagrams::new()).is_ok() {
+                    let diagram = source(&key.0, key.1);
+                    let _ = results.send([(key, diagram)].into());
+                }
             }
-            // The empty result detects a closed screen before a simulation would compete with the run that the user has opened.
-            if results.send(Diagrams::new()).is_ok() {
-                let diagram = source(&key.0, key.1);
-                let _ = results.send([(key, diagram)].into());
-            }
-        }
-    });
+        },
+    );
     (requests, computed)
 }
 
-/// Shows the home screen until the user opens a destination or quits. Returns an error if terminal I/O fails.
-pub fn choose(home: &mut Home, appearance: Appearance, with_mouse: bool, source: DiagramSource) -> io::Result<Option<Destination>> {
+/// Shows the home screen until the user opens a destination or quits. Returns an error if terminal
+/// I/O fails.
+pub fn choose(
+    home: &mut Home,
+    appearance: Appearance,
+    with_mouse: bool,
+    source: DiagramSource,
+) -> io::Result<Option<Destination>> {
     with_terminal(with_mouse, || {
         let mut terminal = Terminal::new(CrosstermBackend::new(stdout()))?;
         let (requests, computed) = start_previews(source);
@@ -85,7 +103,9 @@ pub fn choose(home: &mut Home, appearance: Appearance, with_mouse: bool, source:
             match outcome {
                 ControlFlow::Break(destination) => return Ok(destination),
                 // A single list has no menu to go back to.
-                ControlFlow::Continue(()) if home.menu.len() == 1 && home.focus == Focus::Menu => return Ok(None),
+                ControlFlow::Continue(()) if home.menu.len() == 1 && home.focus == Focus::Menu => {
+                    return Ok(None);
+                }
                 ControlFlow::Continue(()) => {}
             }
         }
@@ -93,7 +113,11 @@ pub fn choose(home: &mut Home, appearance: Appearance, with_mouse: bool, source:
 }
 
 /// Waits for an input. Returns `None` if the missing diagram arrives first.
-fn next_event(missing: Option<&DiagramKey>, computed: &Receiver<Diagrams>, diagrams: &mut Diagrams) -> io::Result<Option<Event>> {
+fn next_event(
+    missing: Option<&DiagramKey>,
+    computed: &Receiver<Diagrams>,
+    diagrams: &mut Diagrams,
+) -> io::Result<Option<Event>> {
     while missing.is_none_or(|key| !diagrams.contains_key(key)) {
         match (computed.try_recv(), missing) {
             (Ok(new), _) => diagrams.extend(new),

@@ -19,11 +19,15 @@ fn home() -> Home {
         is_done: Some(name == "00-tour"),
         ..Entry::new(name, name, "A story about 注文.")
     };
-    let lessons = [("A", "00-tour"), ("A", "06-lost-ack"), ("B", "r1"), ("B", "s1"), ("B", "s2")].map(lesson).into();
+    let lessons = [("A", "00-tour"), ("A", "06-lost-ack"), ("B", "r1"), ("B", "s1"), ("B", "s2")]
+        .map(lesson)
+        .into();
     let pages = vec![Entry { page: Some("line\n"), ..Entry::new("Lost records", "Chapter", "") }];
     let mut home = Home::new("Tribunal", |page, _| page.repeat(100) + "the end");
-    home.menu =
-        vec![Entry { children: lessons, ..Entry::new("Lessons", "", "") }, Entry { children: pages, ..Entry::new("Book", "", "") }];
+    home.menu = vec![
+        Entry { children: lessons, ..Entry::new("Lessons", "", "") },
+        Entry { children: pages, ..Entry::new("Book", "", "") },
+    ];
     home
 }
 
@@ -47,8 +51,9 @@ fn type_text(home: &mut Home, text: &str) {
 fn renders_at_any_size() {
     for focus in [Focus::Menu, Focus::List, Focus::Reader { line: 500, column: 500 }] {
         let home = Home { focus, notice: Some("word ".repeat(50)), ..home() };
-        for (width, height) in
-            [0, 1, 2, 5, 9, 30, 60, 80, 200].into_iter().flat_map(|width| (0..30).map(move |height| (width, height)))
+        for (width, height) in [0, 1, 2, 5, 9, 30, 60, 80, 200]
+            .into_iter()
+            .flat_map(|width| (0..30).map(move |height| (width, height)))
         {
             frame(&home, &Diagrams::new(), Rect::new(0, 0, width, height));
         }
@@ -59,9 +64,15 @@ fn renders_at_any_size() {
 fn filters_until_escape() {
     let mut home = home();
     type_text(&mut home, "/LOST");
-    assert_eq!(home.listed().iter().map(|(heading, _)| *heading).collect::<Vec<_>>(), ["Lessons", "Book"]);
+    assert_eq!(
+        home.listed().iter().map(|(heading, _)| *heading).collect::<Vec<_>>(),
+        ["Lessons", "Book"]
+    );
     type_text(&mut home, " story");
-    assert_eq!((press(&mut home, KeyCode::Down), press(&mut home, KeyCode::Enter)), (None, Some(Some(run("06-lost-ack")))));
+    assert_eq!(
+        (press(&mut home, KeyCode::Down), press(&mut home, KeyCode::Enter)),
+        (None, Some(Some(run("06-lost-ack"))))
+    );
     type_text(&mut home, "q");
     assert!(text(&home).contains("Nothing matches `LOST storyq`"));
     assert_eq!((press(&mut home, KeyCode::Enter), press(&mut home, KeyCode::Esc)), (None, None));
@@ -76,7 +87,10 @@ fn moves_by_entry_page_and_heading() {
         let _ = home.press(code.into(), &Frame { page_rows: 2, ..Frame::default() });
         home.row
     };
-    assert_eq!((after(0, KeyCode::Up), after(1, KeyCode::Down), after(4, KeyCode::Down)), (0, 2, 4));
+    assert_eq!(
+        (after(0, KeyCode::Up), after(1, KeyCode::Down), after(4, KeyCode::Down)),
+        (0, 2, 4)
+    );
     assert_eq!((after(4, KeyCode::PageUp), after(0, KeyCode::PageDown)), (2, 2));
     assert_eq!((after(3, KeyCode::Home), after(0, KeyCode::End)), (0, 4));
     assert_eq!([0, 2].map(|row| after(row, KeyCode::Tab)), [2, 0]);
@@ -87,8 +101,16 @@ fn moves_by_entry_page_and_heading() {
 #[test]
 fn first_click_selects_and_second_click_opens() {
     let mut home = home();
-    let (row, _) = (0..).zip(text(&home).lines()).find(|(_, line)| line.contains("s1")).expect("the entry is listed");
-    let click = MouseEvent { kind: MouseEventKind::Down(MouseButton::Left), column: 4, row, modifiers: KeyModifiers::NONE };
+    let (row, _) = (0..)
+        .zip(text(&home).lines())
+        .find(|(_, line)| line.contains("s1"))
+        .expect("the entry is listed");
+    let click = MouseEvent {
+        kind: MouseEventKind::Down(MouseButton::Left),
+        column: 4,
+        row,
+        modifiers: KeyModifiers::NONE,
+    };
     assert!(home.point(click, &shown(&home)).is_continue());
     assert_eq!(home.point(click, &shown(&home)), ControlFlow::Break(Some(run("s1"))));
 }

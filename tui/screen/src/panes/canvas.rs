@@ -1,4 +1,5 @@
-//! Drawing primitives for a rectangular part of the screen, clipped on all four sides. Each character occupies one column.
+//! Drawing primitives for a rectangular part of the screen, clipped on all four sides. Each
+//! character occupies one column.
 //!
 //! Invariant: no call writes outside the pane or panics, regardless of its coordinates.
 
@@ -57,9 +58,12 @@ impl<'a> Pane<'a> {
 
     /// Returns a subpane with its own coordinate system.
     pub fn part(&mut self, x: i32, y: i32, width: i32, height: i32) -> Pane<'_> {
-        let clamp = |value: i32, max_width: u16| u16::try_from(value.max(0)).unwrap_or(u16::MAX).min(max_width);
+        let clamp = |value: i32, max_width: u16| {
+            u16::try_from(value.max(0)).unwrap_or(u16::MAX).min(max_width)
+        };
         let (x, y) = (clamp(x, self.area.width), clamp(y, self.area.height));
-        let (width, height) = (clamp(width, self.area.width - x), clamp(height, self.area.height - y));
+        let (width, height) =
+            (clamp(width, self.area.width - x), clamp(height, self.area.height - y));
         let area = Rect::new(self.area.x + x, self.area.y + y, width, height);
         Pane { area, buffer: self.buffer, targets: self.targets }
     }
@@ -74,7 +78,8 @@ impl<'a> Pane<'a> {
         i32::from(self.area.height)
     }
 
-    /// Writes text starting at column `x`. Returns the column after the text, even if the text is clipped.
+    /// Writes text starting at column `x`. Returns the column after the text, even if the text is
+    /// clipped.
     pub fn put(&mut self, x: i32, y: i32, text: &str, style: Style) -> i32 {
         let mut x = x;
         for glyph in text.chars() {
@@ -107,16 +112,20 @@ impl<'a> Pane<'a> {
         }
     }
 
-    /// Returns whether a range of columns in a row is blank. Columns outside the pane do not count as blank.
+    /// Returns whether a range of columns in a row is blank. Columns outside the pane do not count
+    /// as blank.
     #[must_use]
     pub fn is_blank(&mut self, from: i32, end: i32, y: i32) -> bool {
         (from..end).all(|x| self.cell(x, y).is_some_and(|cell| cell.symbol() == " "))
     }
 
-    /// Returns whether a cell is the space between two words. Drawing a glyph in such a cell would join the two words.
+    /// Returns whether a cell is the space between two words. Drawing a glyph in such a cell would
+    /// join the two words.
     #[must_use]
     pub fn is_between_text(&mut self, x: i32, y: i32) -> bool {
-        let is_letter = |cell: &mut ratatui_core::buffer::Cell| cell.symbol().chars().all(char::is_alphanumeric);
+        let is_letter = |cell: &mut ratatui_core::buffer::Cell| {
+            cell.symbol().chars().all(char::is_alphanumeric)
+        };
         [x - 1, x + 1].into_iter().all(|neighbor| self.cell(neighbor, y).is_some_and(is_letter))
     }
 
@@ -154,14 +163,20 @@ impl<'a> Pane<'a> {
             self.glyph(0, y, vertical, style);
             self.glyph(right, y, vertical, style);
         }
-        for ((x, y), corner) in [(0, 0), (right, 0), (0, bottom), (right, bottom)].into_iter().zip(corners) {
+        for ((x, y), corner) in
+            [(0, 0), (right, 0), (0, bottom), (right, bottom)].into_iter().zip(corners)
+        {
             self.glyph(x, y, corner, style);
         }
     }
 
     /// Repeats a symbol in a range of columns.
     pub(crate) fn fill(&mut self, (from, end): (i32, i32), y: i32, symbol: &str, style: Style) {
-        let Some(first) = self.cell(from, y).map(|cell| cell.set_symbol(symbol).set_style(style).clone()) else { return };
+        let Some(first) =
+            self.cell(from, y).map(|cell| cell.set_symbol(symbol).set_style(style).clone())
+        else {
+            return;
+        };
         for x in from + 1..end {
             if let Some(cell) = self.cell(x, y) {
                 cell.clone_from(&first);
@@ -176,7 +191,8 @@ impl<'a> Pane<'a> {
     /// Draws a box with a title and a note, and returns the space within it.
     pub fn panel(&mut self, title: &str, note: &str) -> Pane<'_> {
         self.border(Border::Solid, theme::faint());
-        let end = self.put(1, 0, &format!(" {} ", shortened(title, self.width() - 4)), theme::strong());
+        let end =
+            self.put(1, 0, &format!(" {} ", shortened(title, self.width() - 4)), theme::strong());
         if !note.is_empty() && end + width(note) + 3 < self.width() {
             self.put_left_of(self.width() - 1, 0, &format!(" {note} "), theme::dim());
         }
@@ -212,7 +228,8 @@ impl<'a> Pane<'a> {
         }
     }
 
-    /// Writes wrapped text in at most `rows` rows, ending with `…` if the text does not fit. Returns the number of rows used.
+    /// Writes wrapped text in at most `rows` rows, ending with `…` if the text does not fit.
+    /// Returns the number of rows used.
     pub fn put_wrapped(&mut self, x: i32, y: i32, rows: i32, text: &str, style: Style) -> i32 {
         let lines = wrapped(text, self.width() - x - 1);
         let mut used = 0;
@@ -220,8 +237,15 @@ impl<'a> Pane<'a> {
         for line in lines.iter().take(usize::try_from(rows).unwrap_or(0)) {
             let is_last = overflows && used + 1 == rows;
             // The ellipsis replaces a whole word if the line has no room for it.
-            let kept = line.rsplit_once(' ').filter(|_| width(line) + 3 > self.width() - x).map_or(line.as_str(), |(kept, _)| kept);
-            let line = if is_last { shortened(&format!("{kept} …"), self.width() - x - 1) } else { line.clone() };
+            let kept = line
+                .rsplit_once(' ')
+                .filter(|_| width(line) + 3 > self.width() - x)
+                .map_or(line.as_str(), |(kept, _)| kept);
+            let line = if is_last {
+                shortened(&format!("{kept} …"), self.width() - x - 1)
+            } else {
+                line.clone()
+            };
             self.put(x, y + used, &line, style);
             used += 1;
         }
@@ -258,7 +282,8 @@ pub fn shortened(text: &str, max_width: i32) -> String {
     short
 }
 
-/// Shortens a name to `max_width` columns by removing its middle, because partition and client names usually differ at the end.
+/// Shortens a name to `max_width` columns by removing its middle, because partition and client
+/// names usually differ at the end.
 #[must_use]
 pub fn short_name(name: &str, max_width: i32) -> String {
     let available = usize::try_from(max_width).unwrap_or(0);
@@ -267,11 +292,17 @@ pub fn short_name(name: &str, max_width: i32) -> String {
         return shortened(name, max_width);
     }
     let end = (available - 1).div_ceil(2);
-    chars.iter().take(available - 1 - end).chain(&['…']).chain(chars.iter().skip(chars.len() - end)).collect()
+    chars
+        .iter()
+        .take(available - 1 - end)
+        .chain(&['…'])
+        .chain(chars.iter().skip(chars.len() - end))
+        .collect()
 }
 
-/// Shortens names to `max_width` columns while keeping them distinguishable where possible. The function first tries to drop the ends of
-/// the names, then their middles, and finally their common prefix.
+/// Shortens names to `max_width` columns while keeping them distinguishable where possible. The
+/// function first tries to drop the ends of the names, then their middles, and finally their common
+/// prefix.
 #[must_use]
 pub fn shorten_distinct(names: &[&str], max_width: i32) -> Vec<String> {
     let differ = |short: &[String]| {
@@ -288,11 +319,16 @@ pub fn shorten_distinct(names: &[&str], max_width: i32) -> Vec<String> {
         return in_middle;
     }
     // Remove the common prefix so that the names differ in their first characters.
-    let common = names.iter().skip(1).fold(names.first().map_or(0, |name| name.chars().count()), |common, name| {
-        let first = names.first().map_or("", |first| *first);
-        first.chars().zip(name.chars()).take(common).take_while(|(a, b)| a == b).count()
-    });
-    let rest = |name: &&str| shortened(&format!("…{}", name.chars().skip(common).collect::<String>()), max_width);
+    let common = names.iter().skip(1).fold(
+        names.first().map_or(0, |name| name.chars().count()),
+        |common, name| {
+            let first = names.first().map_or("", |first| *first);
+            first.chars().zip(name.chars()).take(common).take_while(|(a, b)| a == b).count()
+        },
+    );
+    let rest = |name: &&str| {
+        shortened(&format!("…{}", name.chars().skip(common).collect::<String>()), max_width)
+    };
     names.iter().map(rest).collect()
 }
 
@@ -310,7 +346,8 @@ pub fn short_time(us: u64) -> String {
 /// Returns `?` in place of any character that is not exactly one column wide.
 fn single_width(glyph: char) -> char {
     if matches!(glyph, ' '..='~')
-        || (unicode_width::UnicodeWidthChar::width(glyph) == Some(1) && tribunal_core::trace::keys::is_printable(glyph))
+        || (unicode_width::UnicodeWidthChar::width(glyph) == Some(1)
+            && tribunal_core::trace::keys::is_printable(glyph))
     {
         glyph
     } else {
@@ -333,7 +370,8 @@ mod tests {
         pane.put(-2, 0, "abcdefghij", Style::new());
         pane.put(0, -1, "above", Style::new());
         pane.put(i32::MAX, 0, "far", Style::new());
-        let rows: Vec<String> = (0..3).map(|y| (0..9).map(|x| buffer[(x, y)].symbol()).collect()).collect();
+        let rows: Vec<String> =
+            (0..3).map(|y| (0..9).map(|x| buffer[(x, y)].symbol()).collect()).collect();
         assert_eq!(rows, ["         ", "   cdef  ", "         "]);
     }
 
@@ -343,14 +381,26 @@ mod tests {
         assert_eq!(wrapped("incomprehensible", 6), ["incomp", "rehens", "ible"]);
         assert_eq!(shortened("abcdef", 4), "abc…");
         let mut buffer = Buffer::empty(Rect::new(0, 0, 9, 1));
-        assert_eq!(Pane::new(&mut buffer, Rect::new(0, 0, 9, 1)).put_wrapped(0, 0, 1, "one two three", Style::new()), 1);
+        assert_eq!(
+            Pane::new(&mut buffer, Rect::new(0, 0, 9, 1)).put_wrapped(
+                0,
+                0,
+                1,
+                "one two three",
+                Style::new()
+            ),
+            1
+        );
         assert_eq!((0..9).map(|x| buffer[(x, 0)].symbol()).collect::<String>(), "one …    ");
     }
 
     #[test]
     fn shortened_names_stay_distinct() {
         assert_eq!(shorten_distinct(&["orders-0", "payments-0"], 8), ["orders-0", "payment…"]);
-        assert_eq!(shorten_distinct(&["warehouse-eu-1", "warehouse-eu-2"], 9), ["ware…eu-1", "ware…eu-2"]);
+        assert_eq!(
+            shorten_distinct(&["warehouse-eu-1", "warehouse-eu-2"], 9),
+            ["ware…eu-1", "ware…eu-2"]
+        );
         let long = ["invoices-2024-archive-eu", "invoices-2025-archive-eu"];
         assert_eq!(shorten_distinct(&long, 10), ["…4-archiv…", "…5-archiv…"]);
         for max_width in 0..30 {

@@ -1,4 +1,5 @@
-//! The former Cluster view, which is now the Flow view arranged by broker. Old links and programs still use this name.
+//! The former Cluster view, which is now the Flow view arranged by broker. Old links and programs
+//! still use this name.
 
 use tribunal_core::ids::ProcessId;
 use tribunal_core::trace::View;
@@ -14,7 +15,11 @@ pub fn preferred_rows(_model: &Model) -> i32 {
 }
 
 pub fn draw(model: &Model, pane: &mut Pane<'_>) {
-    super::flow::draw_stage(model, Selection { arrangement: Some(Arrangement::Brokers), ..model.selection }, pane);
+    super::flow::draw_stage(
+        model,
+        Selection { arrangement: Some(Arrangement::Brokers), ..model.selection },
+        pane,
+    );
 }
 
 #[must_use]

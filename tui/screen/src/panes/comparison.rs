@@ -1,5 +1,6 @@
-//! The Futures view, which shows the original run and the modified run on a shared time axis. An event that occurs in both runs is
-//! drawn as one dim line. An event that occurs in only one run is drawn on that run's side.
+//! The Futures view, which shows the original run and the modified run on a shared time axis. An
+//! event that occurs in both runs is drawn as one dim line. An event that occurs in only one run is
+//! drawn on that run's side.
 //!
 //! ```text
 //! ─ Futures ── p1 acks=1 ────────────────┬ p1 acks=all ────────────────
@@ -75,15 +76,19 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
     let recordings = [fork.original.as_ref(), model.recording.as_ref()];
     pane.heading(0, "Futures", "");
     for (((from, end), recording), name) in sides.into_iter().zip(recordings).zip(&fork.names) {
-        let style = if recording.result.is_good() { theme::text().fg(theme::GOOD) } else { theme::fault() };
-        // Keep the most informative part of the name: a setting ends with its value, whereas a fault starts with its action.
+        let style =
+            if recording.result.is_good() { theme::text().fg(theme::GOOD) } else { theme::fault() };
+        // Keep the most informative part of the name: a setting ends with its value, whereas a
+        // fault starts with its action.
         let shorten = if name.contains('=') { short_name } else { shortened };
         pane.put(from, 0, &format!(" {} ", shorten(name, end - from - 2)), style);
     }
     pane.glyph(middle, 0, '┬', theme::faint());
     let mut top = 1;
     for ((from, end), recording) in sides.into_iter().zip(recordings) {
-        top = top.max(1 + result(&recording.result, &mut pane.part(from, 1, end - from, pane.height() / 2)));
+        top = top.max(
+            1 + result(&recording.result, &mut pane.part(from, 1, end - from, pane.height() / 2)),
+        );
     }
     for y in 1..top {
         pane.glyph(middle, y, '│', theme::faint());
@@ -93,16 +98,25 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
     }
     top += 1;
     if !fork.comparison.has_difference() {
-        let from = model.recording.trace.event(fork.difference).map_or(model.now(), |event| event.at);
-        let label = format!("Every step below occurs in both runs. Only timing and routine messages differ, starting at {from}.");
+        let from =
+            model.recording.trace.event(fork.difference).map_or(model.now(), |event| event.at);
+        let label = format!(
+            "Every step below occurs in both runs. Only timing and routine messages differ, \
+             starting at {from}."
+        );
         top += pane.put_wrapped(2, top, 2, &label, theme::strong()) + 1;
     }
     rows(model, fork, sides, &mut pane.part(0, top, pane.width(), pane.height() - top));
 }
 
-/// Draws a summary of a run's lost records, duplicates and client wait times. Returns the number of rows used.
+/// Draws a summary of a run's lost records, duplicates and client wait times. Returns the number of
+/// rows used.
 fn result(result: &RunResult, pane: &mut Pane<'_>) -> i32 {
-    let (marker, style) = if result.is_good() { ('✓', theme::text().fg(theme::GOOD)) } else { ('✗', theme::fault()) };
+    let (marker, style) = if result.is_good() {
+        ('✓', theme::text().fg(theme::GOOD))
+    } else {
+        ('✗', theme::fault())
+    };
     pane.glyph(0, 0, marker, style);
     let mut y = 0;
     for (index, line) in result.lines().iter().enumerate() {
@@ -120,7 +134,13 @@ struct ComparisonRow {
 }
 
 impl ComparisonRow {
-    fn new(row: &ComparedRow, recordings: [&Recording; 2], sides: [(i32, i32); 2], width: i32, is_current: bool) -> Self {
+    fn new(
+        row: &ComparedRow,
+        recordings: [&Recording; 2],
+        sides: [(i32, i32); 2],
+        width: i32,
+        is_current: bool,
+    ) -> Self {
         let index = usize::from(row.steps[0].is_none());
         let (recording, step, side) = match (recordings, row.steps, sides) {
             ([original, _], [Some(step), _], [side, _]) => (original, step, side),
@@ -138,11 +158,19 @@ impl ComparisonRow {
         let end = if row.is_in_both() { width - 1 } else { side.1 };
         let from = if index == 0 { sides[0].0 } else { side.0 };
         let mut lines = wrapped(&label, end - from - 2);
-        // If a step occurs in both runs, give it only one line, because the user is looking for differences.
-        let max_rows = if row.is_in_both() && !is_current { 1 } else { usize::try_from(STEP_ROWS_MAX).unwrap_or(1) };
+        // If a step occurs in both runs, give it only one line, because the user is looking for
+        // differences.
+        let max_rows = if row.is_in_both() && !is_current {
+            1
+        } else {
+            usize::try_from(STEP_ROWS_MAX).unwrap_or(1)
+        };
         if lines.len() > max_rows {
             lines.truncate(max_rows);
-            lines.last_mut().into_iter().for_each(|line| *line = shortened(&format!("{line} …"), end - from - 2));
+            lines
+                .last_mut()
+                .into_iter()
+                .for_each(|line| *line = shortened(&format!("{line} …"), end - from - 2));
         }
         Self { from, symbol, lines }
     }
@@ -192,7 +220,12 @@ fn rows(model: &Model, fork: &Fork, sides: [(i32, i32); 2], pane: &mut Pane<'_>)
         pane.target(0, begin, width, y - begin, ClickTarget::Row(index));
         if is_current {
             (begin..y).for_each(|y| pane.row_style(y, Style::new().bg(theme::HIGHLIGHT)));
-            pane.glyph(if index == fork.comparison.first { 1 } else { 0 }, begin, '▶', theme::leader().bg(theme::HIGHLIGHT));
+            pane.glyph(
+                if index == fork.comparison.first { 1 } else { 0 },
+                begin,
+                '▶',
+                theme::leader().bg(theme::HIGHLIGHT),
+            );
         }
     }
 }
@@ -211,8 +244,8 @@ fn draw_suggestion(model: &Model, pane: &mut Pane<'_>) {
             y += pane.put_wrapped(2, y, 3, &question, theme::strong()) + 1;
         }
     }
-    let label = "Press f to rerun the scenario with a different setting, or with a fault injected after this step. This view \
-     then compares the two runs. It shows their data loss, duplicates and waits, and every step that occurs in \
-     only one run.";
+    let label = "Press f to rerun the scenario with a different setting, or with a fault injected \
+                 after this step. This view then compares the two runs. It shows their data loss, \
+                 duplicates and waits, and every step that occurs in only one run.";
     pane.put_wrapped(2, y, pane.height() - y, label, theme::dim());
 }

@@ -3,7 +3,9 @@
 use ratatui_core::style::{Color, Modifier, Style};
 
 use super::canvas::{Border, Pane, width};
-use crate::flow::{ArrowState, CardKind, Fill, FlowFrame, GridPoint, Item, RecordState, Shape, Tone, point_along};
+use crate::flow::{
+    ArrowState, CardKind, Fill, FlowFrame, GridPoint, Item, RecordState, Shape, Tone, point_along,
+};
 use crate::screen::theme;
 
 /// Draws a diagram. `progress` is how far its records have traveled, in thousandths of their way.
@@ -12,12 +14,18 @@ pub fn draw(frame: &FlowFrame, progress: Option<i64>, pane: &mut Pane<'_>) {
 }
 
 /// Like [`draw`], but the box whose corner is at `selected` has a heavy border.
-pub(super) fn draw_with_selection(frame: &FlowFrame, progress: Option<i64>, selected: Option<GridPoint>, pane: &mut Pane<'_>) {
+pub(super) fn draw_with_selection(
+    frame: &FlowFrame,
+    progress: Option<i64>,
+    selected: Option<GridPoint>,
+    pane: &mut Pane<'_>,
+) {
     arrows(frame, pane);
     let mut borders = Vec::new();
     for Item { shape, at: (x, y) } in &frame.items {
-        let repeated =
-            |glyph: char, count: i32| std::iter::repeat_n(glyph, usize::try_from(count).unwrap_or(0)).collect::<String>();
+        let repeated = |glyph: char, count: i32| {
+            std::iter::repeat_n(glyph, usize::try_from(count).unwrap_or(0)).collect::<String>()
+        };
         // A text on a border has a space on each side.
         if let Shape::Text { text, .. } | Shape::Record { label: text, .. } = shape
             && borders.contains(y)
@@ -53,11 +61,15 @@ pub(super) fn draw_with_selection(frame: &FlowFrame, progress: Option<i64>, sele
                 record(pane, (*x, *y), *width, (label, *color, *state), *is_current);
             }
             Shape::Sparkline(levels) => {
-                let glyphs = levels.iter().map(|level| "▁▁▂▃▄▅▆▇█".chars().nth(usize::from(*level)).unwrap_or('█'));
+                let glyphs = levels
+                    .iter()
+                    .map(|level| "▁▁▂▃▄▅▆▇█".chars().nth(usize::from(*level)).unwrap_or('█'));
                 pane.put(*x, *y, &glyphs.collect::<String>(), Style::new().fg(color(1)));
             }
             Shape::Text { text, tone } => _ = pane.put(*x, *y, text, style(*tone)),
-            Shape::Note { text, tone, width: available } => _ = pane.put(x + (available - width(text)) / 2, *y, text, style(*tone)),
+            Shape::Note { text, tone, width: available } => {
+                _ = pane.put(x + (available - width(text)) / 2, *y, text, style(*tone))
+            }
             Shape::Marker(marker) => pane.glyph(*x, *y, marker.glyph(), style(marker.tone())),
         }
     }
@@ -65,7 +77,9 @@ pub(super) fn draw_with_selection(frame: &FlowFrame, progress: Option<i64>, sele
     for movement in &frame.moves {
         let (x, y) = point_along(&movement.path, thousandths);
         let label = if movement.label.is_empty() { "■" } else { &movement.label };
-        let style = movement.color.map_or(theme::followed(), |index| Style::new().fg(theme::BACKGROUND).bg(color(index)));
+        let style = movement
+            .color
+            .map_or(theme::followed(), |index| Style::new().fg(theme::BACKGROUND).bg(color(index)));
         pane.put(x - width(label) / 2, y, label, style.add_modifier(Modifier::BOLD));
     }
 }
@@ -78,7 +92,9 @@ fn record(
     is_current: bool,
 ) {
     let mut style = match state {
-        _ if state.is_filled() && !label.is_empty() => Style::new().fg(theme::BACKGROUND).bg(color(index)),
+        _ if state.is_filled() && !label.is_empty() => {
+            Style::new().fg(theme::BACKGROUND).bg(color(index))
+        }
         RecordState::Lost => theme::fault().add_modifier(Modifier::BOLD),
         RecordState::Aborted | RecordState::Removed => theme::dim(),
         RecordState::CommitMarker | RecordState::AbortMarker => theme::text(),
@@ -89,7 +105,8 @@ fn record(
     }
     let text = if label.is_empty() { state.glyph().to_string() } else { label.to_owned() };
     if state.is_filled() && !label.is_empty() {
-        (x..x + available).for_each(|x| pane.glyph(x, y, ' ', style.remove_modifier(Modifier::UNDERLINED)));
+        (x..x + available)
+            .for_each(|x| pane.glyph(x, y, ' ', style.remove_modifier(Modifier::UNDERLINED)));
     }
     pane.put(x + (available - width(&text)) / 2, y, &text, style);
 }
@@ -104,16 +121,18 @@ fn arrows(frame: &FlowFrame, pane: &mut Pane<'_>) {
             _ => 8,
         }
     };
-    // Each cell of the pane stores the sides through which arrows leave it, and the state of the most prominent arrow.
+    // Each cell of the pane stores the sides through which arrows leave it, and the state of the
+    // most prominent arrow.
     let (columns, rows) = (pane.width(), pane.height());
-    let mut cells: Vec<Option<(u8, ArrowState)>> = vec![None; usize::try_from(columns * rows).unwrap_or(0)];
-    let index = |(x, y): GridPoint| usize::try_from(y * columns + x).ok().filter(|_| (0..columns).contains(&x));
+    let mut cells: Vec<Option<(u8, ArrowState)>> =
+        vec![None; usize::try_from(columns * rows).unwrap_or(0)];
+    let index = |(x, y): GridPoint| {
+        usize::try_from(y * columns + x).ok().filter(|_| (0..columns).contains(&x))
+    };
     let (mut heads, mut used) = (Vec::new(), Vec::new());
-    for (path, state) in frame
-        .items
-        .iter()
-        .filter_map(|item| if let Shape::Arrow { path, state } = &item.shape { Some((path, *state)) } else { None })
-    {
+    for (path, state) in frame.items.iter().filter_map(|item| {
+        if let Shape::Arrow { path, state } = &item.shape { Some((path, *state)) } else { None }
+    }) {
         let mut connect = |at: GridPoint, direction: GridPoint| {
             if let Some(cell) = index(at).and_then(|index| cells.get_mut(index)) {
                 if cell.is_none() {
@@ -139,7 +158,9 @@ fn arrows(frame: &FlowFrame, pane: &mut Pane<'_>) {
         ArrowState::Idle => theme::dim(),
         ArrowState::Broken => theme::faint(),
     };
-    for (at, (sides, state)) in used.into_iter().filter_map(|at| Some((at, cells.get(index(at)?)?.as_ref()?))) {
+    for (at, (sides, state)) in
+        used.into_iter().filter_map(|at| Some((at, cells.get(index(at)?)?.as_ref()?)))
+    {
         let glyph = match (sides, state) {
             (1..=3, ArrowState::Active) => '━',
             (1..=3, ArrowState::Broken) => '╌',

@@ -1,4 +1,5 @@
-//! Draws the explanation pane, which appears in every view and shows the event at the cursor, its causes and the next event.
+//! Draws the explanation pane, which appears in every view and shows the event at the cursor, its
+//! causes and the next event.
 
 use tribunal_console::text::wrapped;
 use tribunal_core::check::loss::advice;
@@ -9,7 +10,8 @@ use super::canvas::Pane;
 use super::targets::ClickTarget;
 use crate::screen::{Model, theme};
 
-/// The pane width below which the descriptions of an event's causes and of the next event are wrapped.
+/// The pane width below which the descriptions of an event's causes and of the next event are
+/// wrapped.
 const NARROW_WIDTH: i32 = 78;
 
 pub fn draw(model: &Model, pane: &mut Pane<'_>) {
@@ -17,10 +19,15 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
     // When two runs are compared, the current step may exist in only one run.
     let model = model.model_with_event();
     let explanation = &model.story;
-    let first_cause = explanation.why.first().map_or_else(String::new, |cause| format!(" because {}", cause.step));
+    let first_cause = explanation
+        .why
+        .first()
+        .map_or_else(String::new, |cause| format!(" because {}", cause.step));
     let names = &model.recording.names;
     let event = model.recording.trace.event(model.cursor());
-    let source = event.map_or_else(String::new, |event| format!("{} · {} · ", names.process(event.process), event.fact.name()));
+    let source = event.map_or_else(String::new, |event| {
+        format!("{} · {} · ", names.process(event.process), event.fact.name())
+    });
     pane.heading(0, &title, &format!("{source}step {}{first_cause}", model.cursor().0));
     let mut rows = pane.height() - 1;
     let mut y = 1;
@@ -29,23 +36,35 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
         let fixes = &model.recording.remedies;
         let is_match = fixes.at.is_none_or(|at| at == model.cursor());
         if let Some(fix) = fixes.all.first().filter(|_| is_match && rows > 1) {
-            // Show the keyboard shortcut before the reason for the fix, because the end of the text may be truncated.
-            let label = format!("Fix (press f to try it): {}: {}", advice(&fix.settings), fix.reason);
+            // Show the keyboard shortcut before the reason for the fix, because the end of the text
+            // may be truncated.
+            let label =
+                format!("Fix (press f to try it): {}: {}", advice(&fix.settings), fix.reason);
             let used = pane.put_wrapped(2, y, (rows - 1).min(2), &label, theme::leader());
             (y, rows) = (y + used, rows - used);
         }
     }
     if let Some(introduction) = model.introduction() {
         let used = pane.put_wrapped(2, y, rows - 1, &introduction, theme::text());
-        let guide_hint = if model.recording.guide.moments.is_empty() { "" } else { "n guide with questions; " };
+        let guide_hint =
+            if model.recording.guide.moments.is_empty() { "" } else { "n guide with questions; " };
         let next = match model.recording.troubles.first() {
-            Some(problem) if model.step_after(model.cursor()) == Some(*problem) => "→ first problem; g start of run",
+            Some(problem) if model.step_after(model.cursor()) == Some(*problem) => {
+                "→ first problem; g start of run"
+            }
             _ => "→ next step",
         };
-        pane.put_within(2, y + used, pane.width() - 3, &format!("{guide_hint}{next}; ? keys and symbols"), theme::dim());
+        pane.put_within(
+            2,
+            y + used,
+            pane.width() - 3,
+            &format!("{guide_hint}{next}; ? keys and symbols"),
+            theme::dim(),
+        );
         return;
     }
-    let needed = i32::try_from(wrapped(&explanation.what, pane.width() - 3).len()).unwrap_or(i32::MAX);
+    let needed =
+        i32::try_from(wrapped(&explanation.what, pane.width() - 3).len()).unwrap_or(i32::MAX);
     let tail = rows - needed;
     let used = pane.put_wrapped(2, y, rows, &explanation.what, theme::text());
     (y, rows) = (y + used, rows - used);
@@ -54,7 +73,14 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
         if rows <= 1 {
             break;
         }
-        let used = link(pane, (y, rows - 1), if index == 0 { "why " } else { "  ← " }, cause, "earlier", theme::dim());
+        let used = link(
+            pane,
+            (y, rows - 1),
+            if index == 0 { "why " } else { "  ← " },
+            cause,
+            "earlier",
+            theme::dim(),
+        );
         (y, rows) = (y + used, rows - used);
     }
     if rows >= 1
@@ -64,7 +90,8 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
     }
 }
 
-/// Returns the title of the pane. When two runs are compared, the title names the run that contains the event.
+/// Returns the title of the pane. When two runs are compared, the title names the run that contains
+/// the event.
 pub(super) fn title(model: &Model) -> String {
     let heading = if model.shows_causes { "Why this happens" } else { "What happens" };
     let run = match (&model.fork, model.compared_row().map(|row| row.steps)) {
@@ -77,18 +104,23 @@ pub(super) fn title(model: &Model) -> String {
     format!("{heading}{run}")
 }
 
-/// Draws the checks that are violated at the cursor, with details for the first check only. Returns the number of rows used, or
-/// `None` if no check is violated.
+/// Draws the checks that are violated at the cursor, with details for the first check only. Returns
+/// the number of rows used, or `None` if no check is violated.
 fn draw_violations(model: &Model, pane: &mut Pane<'_>, rows: i32) -> Option<i32> {
     let mut found = model.recording.violations_at(model.cursor());
     let first = found.next()?;
     let others: Vec<&str> = found.map(|finding| finding.name.as_str()).collect();
-    let others = if others.is_empty() { String::new() } else { format!(" (along with {})", others.join(", ")) };
+    let others = if others.is_empty() {
+        String::new()
+    } else {
+        format!(" (along with {})", others.join(", "))
+    };
     let label = format!("✗ {} is violated{others}: {}", first.name, first.detail);
     Some(pane.put_wrapped(2, 1, (rows - 2).clamp(1, 4), &label, theme::fault()))
 }
 
-/// Draws a cause or successor of the current event in at most `rows` rows, starting at row `y`. Returns the number of rows used.
+/// Draws a cause or successor of the current event in at most `rows` rows, starting at row `y`.
+/// Returns the number of rows used.
 fn link(
     pane: &mut Pane<'_>,
     (y, rows): (i32, i32),
@@ -102,9 +134,11 @@ fn link(
         Duration::ZERO => format!(" {}, same time", link.step),
         gap => format!(" {}, {} {direction}", link.step, span(gap)),
     };
-    // On a phone, only about half of the text fits in one row, so use a second row if there is room.
+    // On a phone, only about half of the text fits in one row, so use a second row if there is
+    // room.
     if pane.width() < NARROW_WIDTH && rows > 1 {
-        let used = pane.put_wrapped(x + 1, y, 2, &format!("{}{gap_text}", link.words), style).max(1);
+        let used =
+            pane.put_wrapped(x + 1, y, 2, &format!("{}{gap_text}", link.words), style).max(1);
         pane.target(0, y, pane.width(), used, ClickTarget::Step(link.step));
         return used;
     }

@@ -1,4 +1,5 @@
-//! The Flow view of a recorded run: the stage, and below it the caption of the step or the ending of the walkthrough.
+//! The Flow view of a recorded run: the stage, and below it the caption of the step or the ending
+//! of the walkthrough.
 
 use ratatui_core::style::Style;
 use tribunal_console::text::wrapped;
@@ -24,7 +25,8 @@ const HEIGHT_FOR_LABELS: u16 = 40;
 /// The column of a text that has a label.
 const LABELED_COLUMN: i32 = 10;
 /// The layers that `⇧Tab` cycles through.
-const EXTRA_LAYERS: [Layer; 6] = [Layer::Group, Layer::Backlog, Layer::Time, Layer::Keys, Layer::Transactions, Layer::Share];
+const EXTRA_LAYERS: [Layer; 6] =
+    [Layer::Group, Layer::Backlog, Layer::Time, Layer::Keys, Layer::Transactions, Layer::Share];
 
 pub(super) enum FlowView {
     Automatic,
@@ -38,12 +40,16 @@ impl ScreenView for FlowView {
             Self::Automatic => &ViewText {
                 name: "Flow",
                 option: "flow",
-                about: "The brokers, controllers and clients as objects, with a caption for each step",
+                about: "The brokers, controllers and clients as objects, with a caption for each \
+                        step",
                 symbols: SYMBOLS,
             },
-            Self::ByBroker => {
-                &ViewText { name: "Flow", option: "cluster", about: "The Flow view, arranged by broker", symbols: SYMBOLS }
-            }
+            Self::ByBroker => &ViewText {
+                name: "Flow",
+                option: "cluster",
+                about: "The Flow view, arranged by broker",
+                symbols: SYMBOLS,
+            },
         }
     }
 
@@ -68,11 +74,17 @@ impl ScreenView for FlowView {
             model.selection = selection;
             return;
         }
-        let next = EXTRA_LAYERS.iter().position(|layer| model.layers.contains(layer)).map_or(0, |index| index + 1);
+        let next = EXTRA_LAYERS
+            .iter()
+            .position(|layer| model.layers.contains(layer))
+            .map_or(0, |index| index + 1);
         model.layers = EXTRA_LAYERS.get(next).copied().into_iter().collect();
         let visible = model.flow().layers(model.cursor(), &model.flow_options((0, 0)));
-        let names: Vec<&str> =
-            [Layer::Base].into_iter().chain(visible.into_iter().filter(|it| *it != Layer::Base)).map(Layer::name).collect();
+        let names: Vec<&str> = [Layer::Base]
+            .into_iter()
+            .chain(visible.into_iter().filter(|it| *it != Layer::Base))
+            .map(Layer::name)
+            .collect();
         model.notice = Some(format!("layers: {}", names.join(", ")));
     }
 
@@ -90,7 +102,8 @@ impl ScreenView for FlowView {
 pub(super) fn draw_stage(model: &Model, selection: Selection, pane: &mut Pane<'_>) {
     let metrics = || {
         let readings = model.recording.dashboard.at(model.recording.events(), &model.view);
-        let all: Vec<String> = readings.iter().map(|metric| format!("{} {}", metric.name, metric.value)).collect();
+        let all: Vec<String> =
+            readings.iter().map(|metric| format!("{} {}", metric.name, metric.value)).collect();
         vec![format!("Metrics: {}", all.join(" · "))]
     };
     Stage {
@@ -115,17 +128,26 @@ pub fn caption(model: &Model) -> Option<String> {
 /// Returns the paragraphs below the diagram, each with its label, which may be empty.
 fn paragraphs(model: &Model, caption: &str) -> Vec<(&'static str, String, Style)> {
     let ending = model.ending();
-    let caption = ending.iter().all(|(label, _)| *label != "Problem").then(|| ("", caption.to_owned(), theme::text()));
+    let caption = ending
+        .iter()
+        .all(|(label, _)| *label != "Problem")
+        .then(|| ("", caption.to_owned(), theme::text()));
     let style = |label| match label {
         "Problem" => theme::fault(),
         "Fix" => theme::leader(),
         _ => theme::text(),
     };
-    caption.into_iter().chain(ending.into_iter().map(|(label, text)| (label, text, style(label)))).collect()
+    caption
+        .into_iter()
+        .chain(ending.into_iter().map(|(label, text)| (label, text, style(label))))
+        .collect()
 }
 
 fn rows((label, text, _): &(&str, String, Style), columns: i32) -> i32 {
-    i32::try_from(wrapped(text, columns - if label.is_empty() { 2 } else { LABELED_COLUMN + 1 }).len()).unwrap_or(0)
+    i32::try_from(
+        wrapped(text, columns - if label.is_empty() { 2 } else { LABELED_COLUMN + 1 }).len(),
+    )
+    .unwrap_or(0)
 }
 
 /// Gives the diagram the rows that the caption and the timeline can spare.
@@ -135,10 +157,13 @@ pub fn reserve_rows(model: &Model, areas: &mut Areas, height: u16) {
     }
     let needed = match caption(model) {
         _ if super::guide::is_shown(model) => CAPTION_ROWS,
-        Some(caption) => {
-            u16::try_from(1 + paragraphs(model, &caption).iter().map(|it| rows(it, areas.story.width.into())).sum::<i32>())
-                .unwrap_or(u16::MAX)
-        }
+        Some(caption) => u16::try_from(
+            1 + paragraphs(model, &caption)
+                .iter()
+                .map(|it| rows(it, areas.story.width.into()))
+                .sum::<i32>(),
+        )
+        .unwrap_or(u16::MAX),
         None if model.shows_causes || model.followed.is_some() => areas.story.height,
         None => CAPTION_ROWS,
     };
@@ -155,7 +180,11 @@ pub fn reserve_rows(model: &Model, areas: &mut Areas, height: u16) {
 pub fn draw_caption(model: &Model, caption: &str, pane: &mut Pane<'_>) {
     pane.fill((0, pane.width()), 0, "─", theme::faint());
     if model.flow().index_of(model.cursor()) == Some(0) {
-        let guide_hint = if model.recording.guide.moments.is_empty() { "" } else { " · n guide with questions" };
+        let guide_hint = if model.recording.guide.moments.is_empty() {
+            ""
+        } else {
+            " · n guide with questions"
+        };
         pane.put_left_of(pane.width() - 1, 0, &format!(" → next step{guide_hint} "), theme::dim());
     }
     let paragraphs = paragraphs(model, caption);
@@ -167,9 +196,17 @@ pub fn draw_caption(model: &Model, caption: &str, pane: &mut Pane<'_>) {
         *longest -= 1;
     }
     let mut y = 1;
-    for ((label, text, style), height) in paragraphs.iter().zip(heights).filter(|(_, height)| *height > 0) {
+    for ((label, text, style), height) in
+        paragraphs.iter().zip(heights).filter(|(_, height)| *height > 0)
+    {
         pane.put(1, y, label, theme::client());
-        y += pane.put_wrapped(if label.is_empty() { 1 } else { LABELED_COLUMN }, y, height, text, *style);
+        y += pane.put_wrapped(
+            if label.is_empty() { 1 } else { LABELED_COLUMN },
+            y,
+            height,
+            text,
+            *style,
+        );
     }
 }
 

@@ -1,5 +1,6 @@
-//! Draws the guide pane. At each stop of a lesson's guide, this pane replaces the explanation pane. The guide pane shows the stop's
-//! text, a question with its choices, or an answer with the steps that support it.
+//! Draws the guide pane. At each stop of a lesson's guide, this pane replaces the explanation pane.
+//! The guide pane shows the stop's text, a question with its choices, or an answer with the steps
+//! that support it.
 
 use ratatui_core::style::Style;
 use tribunal_console::text::wrapped;
@@ -40,12 +41,16 @@ pub fn reserve_rows(model: &Model, areas: &mut Areas) {
     if !is_shown(model) {
         return;
     }
-    let rows: usize = paragraphs(model, i32::from(areas.story.width) - 3).iter().map(|paragraph| paragraph.lines.len()).sum();
+    let rows: usize = paragraphs(model, i32::from(areas.story.width) - 3)
+        .iter()
+        .map(|paragraph| paragraph.lines.len())
+        .sum();
     let needed = u16::try_from(rows + 1).unwrap_or(u16::MAX).saturating_sub(areas.story.height);
     grow_explanation(areas, needed, ROWS_ABOVE);
 }
 
-/// Gives the explanation pane up to `needed` more rows, and leaves the view at least `view_rows` rows.
+/// Gives the explanation pane up to `needed` more rows, and leaves the view at least `view_rows`
+/// rows.
 pub(super) fn grow_explanation(areas: &mut Areas, needed: u16, view_rows: u16) {
     let from_events = needed.min(areas.events.height);
     let from_view = (needed - from_events).min(areas.logs.height.saturating_sub(view_rows));
@@ -63,15 +68,19 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
     let columns = pane.width() - 3;
     let paragraphs = paragraphs(model, columns);
     let rows = usize::try_from(pane.height() - 1).unwrap_or(0);
-    // If there are too few rows, truncate the first paragraph, because the user cannot continue without seeing the question or the
-    // supporting steps.
+    // If there are too few rows, truncate the first paragraph, because the user cannot continue
+    // without seeing the question or the supporting steps.
     let later: usize = paragraphs.iter().skip(1).map(|paragraph| paragraph.lines.len()).sum();
     let mut y = 1;
     for (index, paragraph) in paragraphs.iter().enumerate() {
         let available = if index == 0 { rows.saturating_sub(later).max(1) } else { rows };
         for (line, text) in paragraph.lines.iter().take(available).enumerate() {
             let is_truncated = line + 1 == available && paragraph.lines.len() > available;
-            let text = if is_truncated { shortened(&format!("{text} …"), columns) } else { text.clone() };
+            let text = if is_truncated {
+                shortened(&format!("{text} …"), columns)
+            } else {
+                text.clone()
+            };
             pane.put(2, y, &text, paragraph.style);
             y += 1;
         }
@@ -79,15 +88,18 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
 }
 
 fn heading(model: &Model) -> (String, String) {
-    let is_last = model.guide.index.is_some_and(|index| index + 1 == model.recording.guide.moments.len());
+    let is_last =
+        model.guide.index.is_some_and(|index| index + 1 == model.recording.guide.moments.len());
     let next = if is_last { "end of guide · → continue" } else { "n next stop" };
     match (&model.overlay, result(model)) {
-        (ScreenOverlay::Question, _) => {
-            (format!("Question {}", model.question_number()), "later steps are hidden · Esc skip".to_owned())
-        }
-        (_, Some(QuestionResult::Answered(_))) => {
-            (format!("Answer {}", model.question_number()), format!("press a letter to see its step · {next}"))
-        }
+        (ScreenOverlay::Question, _) => (
+            format!("Question {}", model.question_number()),
+            "later steps are hidden · Esc skip".to_owned(),
+        ),
+        (_, Some(QuestionResult::Answered(_))) => (
+            format!("Answer {}", model.question_number()),
+            format!("press a letter to see its step · {next}"),
+        ),
         _ => ("Guide".to_owned(), format!("{next} · Esc exit")),
     }
 }
@@ -99,13 +111,20 @@ fn result(model: &Model) -> Option<&QuestionResult> {
 fn paragraphs(model: &Model, columns: i32) -> Vec<GuideParagraph> {
     let Some(guide_step) = model.guide_step() else { return Vec::new() };
     match (&guide_step.question, result(model)) {
-        (Some(question), Some(QuestionResult::Answered(reply))) => answer(model, question, reply, columns),
+        (Some(question), Some(QuestionResult::Answered(reply))) => {
+            answer(model, question, reply, columns)
+        }
         (Some(question), None) => question_lines(model, guide_step, question, columns),
         (_, _) => vec![GuideParagraph::new(&guide_step.text, columns, theme::text())],
     }
 }
 
-fn question_lines(model: &Model, guide_step: &GuideStep, question: &Question, columns: i32) -> Vec<GuideParagraph> {
+fn question_lines(
+    model: &Model,
+    guide_step: &GuideStep,
+    question: &Question,
+    columns: i32,
+) -> Vec<GuideParagraph> {
     let marked = Some(model.guide.selected).filter(|_| model.guide.typed.is_empty());
     let choice = |(index, (letter, choice)): (usize, (char, &str))| {
         let marker = if marked == Some(index) { '▶' } else { ' ' };
@@ -136,8 +155,11 @@ fn side_by_side(parts: &[String], columns: i32) -> Vec<String> {
 
 fn answer(model: &Model, question: &Question, reply: &Reply, columns: i32) -> Vec<GuideParagraph> {
     let recording = model.whole_recording();
-    let (verdict, style) =
-        if reply.is_right { ("✓ Correct.", theme::text().fg(theme::GOOD)) } else { ("✗ Incorrect.", theme::fault()) };
+    let (verdict, style) = if reply.is_right {
+        ("✓ Correct.", theme::text().fg(theme::GOOD))
+    } else {
+        ("✗ Incorrect.", theme::fault())
+    };
     let mut paragraphs = vec![
         GuideParagraph::new(&format!("{verdict} {}", question.answer.statement), columns, style),
         GuideParagraph::new(&question.answer.reason, columns, theme::text()),
@@ -145,12 +167,25 @@ fn answer(model: &Model, question: &Question, reply: &Reply, columns: i32) -> Ve
     for (letter, step) in ('a'..='z').zip(&question.answer.because) {
         let Some(event) = recording.trace.event(*step) else { continue };
         let label = event.text(&recording.names, recording.events()).words;
-        let text = format!("{letter}) {} {} {label} ({step})", event.at, recording.names.process(event.process));
-        paragraphs.push(GuideParagraph { lines: vec![shortened(&text, columns)], style: theme::dim() });
+        let text = format!(
+            "{letter}) {} {} {label} ({step})",
+            event.at,
+            recording.names.process(event.process)
+        );
+        paragraphs
+            .push(GuideParagraph { lines: vec![shortened(&text, columns)], style: theme::dim() });
     }
     if !question.settings_to_try.is_empty() {
-        let settings: String = question.settings_to_try.iter().map(|(key, value)| format!(" --set {key}={value}")).collect();
-        paragraphs.push(GuideParagraph::new(&format!("For a different result, try{settings}"), columns, theme::dim()));
+        let settings: String = question
+            .settings_to_try
+            .iter()
+            .map(|(key, value)| format!(" --set {key}={value}"))
+            .collect();
+        paragraphs.push(GuideParagraph::new(
+            &format!("For a different result, try{settings}"),
+            columns,
+            theme::dim(),
+        ));
     }
     paragraphs
 }

@@ -21,14 +21,17 @@ const NOTICE_ROWS_MAX: u16 = 3;
 /// The screen area for overlays, and the list that collects their click targets.
 pub type Screen<'a> = (Rect, Option<&'a Targets>);
 
-/// Returns the footer area, which ends with the `keys` row. A long notice, such as the reason why a rerun failed, extends upward
-/// over the timeline.
+/// Returns the footer area, which ends with the `keys` row. A long notice, such as the reason why a
+/// rerun failed, extends upward over the timeline.
 #[must_use]
 pub fn footer_area(model: &Model, keys: Rect) -> Rect {
     let has_prompt = matches!(model.overlay, ScreenOverlay::GoTo(_) | ScreenOverlay::Search(_));
     let Some(notice) = model.notice.as_ref().filter(|_| !has_prompt) else { return keys };
     let lines = wrapped(notice, i32::from(keys.width) - 2).len();
-    let above = u16::try_from(lines.saturating_sub(1)).unwrap_or(u16::MAX).min(NOTICE_ROWS_MAX - 1).min(keys.y);
+    let above = u16::try_from(lines.saturating_sub(1))
+        .unwrap_or(u16::MAX)
+        .min(NOTICE_ROWS_MAX - 1)
+        .min(keys.y);
     Rect { y: keys.y - above, height: keys.height + above, ..keys }
 }
 
@@ -37,8 +40,12 @@ pub fn footer(model: &Model, pane: &mut Pane<'_>) {
     pane.row_style(0, theme::text().bg(theme::BAR));
     let bar = theme::BAR;
     let prompt = match &model.overlay {
-        ScreenOverlay::GoTo(text) => Some(("go to step, time or record: ", text, "412 · 1.284s · orders-0@1 · key=Bob")),
-        ScreenOverlay::Search(text) => Some(("find: ", text, "event text, client name, record key or value")),
+        ScreenOverlay::GoTo(text) => {
+            Some(("go to step, time or record: ", text, "412 · 1.284s · orders-0@1 · key=Bob"))
+        }
+        ScreenOverlay::Search(text) => {
+            Some(("find: ", text, "event text, client name, record key or value"))
+        }
         _ => None,
     };
     if let Some((label, text, examples)) = prompt {
@@ -58,12 +65,16 @@ pub fn footer(model: &Model, pane: &mut Pane<'_>) {
     for shortcut in fit_to_width(shortcuts(model), usize::try_from(pane.width() - 2).unwrap_or(0)) {
         let begin = x;
         x = pane.put(x, 0, shortcut.keys, theme::leader().bg(bar));
-        // In a pair of keyboard shortcuts, each symbol is a separate click target, and a click on the label triggers the last
-        // shortcut.
+        // In a pair of keyboard shortcuts, each symbol is a separate click target, and a click on
+        // the label triggers the last shortcut.
         let keys = i32::try_from(shortcut.bindings.len()).unwrap_or(1).max(1);
         for (index, binding) in (0..).zip(&shortcut.bindings) {
             let from = if keys == 1 { begin } else { x - (keys - index) * (x - begin) / keys };
-            let end = if index + 1 == keys { x + 1 + width(shortcut.word) } else { from + (x - begin) / keys };
+            let end = if index + 1 == keys {
+                x + 1 + width(shortcut.word)
+            } else {
+                from + (x - begin) / keys
+            };
             pane.target(from, 0, end - from, 1, ClickTarget::Key((binding.action)()));
         }
         x = pane.put(x + 1, 0, shortcut.word, theme::dim().bg(bar)) + 2;
@@ -77,12 +88,15 @@ pub fn overlay(model: &Model, area: Rect, buffer: &mut Buffer, targets: Option<&
         | ScreenOverlay::Search(_)
         | ScreenOverlay::Question
         | ScreenOverlay::Answer => {}
-        ScreenOverlay::Help => keys_page((area, targets), buffer, |message| is_available(model, message)),
+        ScreenOverlay::Help => {
+            keys_page((area, targets), buffer, |message| is_available(model, message))
+        }
         ScreenOverlay::Shapes => symbols_page((area, targets), buffer, model.shows),
         ScreenOverlay::WhatIf(menu) => what_if(menu, model, (area, targets), buffer),
         ScreenOverlay::Setting(prompt) => setting(prompt, (area, targets), buffer),
         ScreenOverlay::Kinds(selection) => {
-            let mut pane = frame((area, targets), buffer, 34, Kind::ALL.len(), "Event type to jump to");
+            let mut pane =
+                frame((area, targets), buffer, 34, Kind::ALL.len(), "Event type to jump to");
             for ((y, index), kind) in (1..).zip(0..).zip(Kind::ALL) {
                 let is_selected = index == *selection;
                 let style = if is_selected { theme::leader() } else { theme::text() };
@@ -99,18 +113,23 @@ pub fn overlay(model: &Model, area: Rect, buffer: &mut Buffer, targets: Option<&
 /// Draws the what-if menu, which lists the settings followed by the faults for one target.
 fn what_if(menu: &Menu, model: &Model, area: Screen<'_>, buffer: &mut Buffer) {
     let target = menu.targets.get(menu.target).map(|(name, _)| name.as_str());
-    let mut rows: Vec<(Option<usize>, String)> = vec![(None, "rerun from the start with a different setting:".to_owned())];
+    let mut rows: Vec<(Option<usize>, String)> =
+        vec![(None, "rerun from the start with a different setting:".to_owned())];
     for (index, entry) in menu.entries().enumerate() {
         match entry {
             MenuEntry::Setting(change) => rows.push((Some(index), change.text.clone())),
             MenuEntry::AnySetting => {
                 rows.push((Some(index), "any other setting …".to_owned()));
                 if let Some(target) = target {
-                    let more =
-                        if menu.targets.len() > 1 { format!(" (Tab: {} more)", menu.targets.len() - 1) } else { String::new() };
+                    let more = if menu.targets.len() > 1 {
+                        format!(" (Tab: {} more)", menu.targets.len() - 1)
+                    } else {
+                        String::new()
+                    };
                     let heading = format!("after {}, {target} …", model.now());
                     // The key bar also shows Tab, so omit the hint instead of truncating it.
-                    let fits = width(&heading) + width(&more) <= i32::from(area.0.width).min(80) - 6;
+                    let fits =
+                        width(&heading) + width(&more) <= i32::from(area.0.width).min(80) - 6;
                     rows.push((None, if fits { heading + &more } else { heading }));
                 }
             }
@@ -144,7 +163,8 @@ fn setting(prompt: &SettingPrompt, area: Screen<'_>, buffer: &mut Buffer) {
     let mut pane = frame(area, buffer, 78, 7, "Rerun from the start with KEY=VALUE");
     let max_width = pane.width() - 5;
     // Show the end of a long input, because that is where the user is typing.
-    let skipped = prompt.text.chars().count().saturating_sub(usize::try_from(max_width - 1).unwrap_or(0));
+    let skipped =
+        prompt.text.chars().count().saturating_sub(usize::try_from(max_width - 1).unwrap_or(0));
     let text: String = prompt.text.chars().skip(skipped).collect();
     let x = pane.put(2, 1, &text, theme::strong());
     pane.put(x, 1, "█", theme::leader());
@@ -168,34 +188,57 @@ fn is_available(model: &Model, message: &ScreenMessage) -> bool {
             recording.scenario.as_ref().is_some_and(|it| it.chaos.is_none())
         }
         ScreenMessage::Command(Command::Leave(_)) => model.is_lesson(),
-        ScreenMessage::Command(Command::TryFix) | ScreenMessage::TryFault => recording.scenario.is_some(),
-        ScreenMessage::Command(Command::AllSteps) => !model.shows.is_flow() || model.flow().has_walkthrough(),
-        ScreenMessage::MomentForward | ScreenMessage::MomentBack => !recording.guide.moments.is_empty(),
+        ScreenMessage::Command(Command::TryFix) | ScreenMessage::TryFault => {
+            recording.scenario.is_some()
+        }
+        ScreenMessage::Command(Command::AllSteps) => {
+            !model.shows.is_flow() || model.flow().has_walkthrough()
+        }
+        ScreenMessage::MomentForward | ScreenMessage::MomentBack => {
+            !recording.guide.moments.is_empty()
+        }
         ScreenMessage::Undo | ScreenMessage::Save | ScreenMessage::Show(ViewKind::Futures) => {
             model.fork.is_some() || model.is_shrunk()
         }
         ScreenMessage::Shrink | ScreenMessage::Doom => recording.violated_checks().next().is_some(),
-        ScreenMessage::VerdictBack | ScreenMessage::VerdictForward => !recording.troubles.is_empty(),
+        ScreenMessage::VerdictBack | ScreenMessage::VerdictForward => {
+            !recording.troubles.is_empty()
+        }
         _ => true,
     }
 }
 
-pub fn keys_page(area: Screen<'_>, buffer: &mut Buffer, is_available: impl Fn(&ScreenMessage) -> bool) {
+pub fn keys_page(
+    area: Screen<'_>,
+    buffer: &mut Buffer,
+    is_available: impl Fn(&ScreenMessage) -> bool,
+) {
     let rows = help_rows(is_available);
-    page(area, buffer, "Keys (press ? again for symbols)", &Vec::from_iter(rows.iter().map(|(keys, help)| (keys.as_str(), *help))));
+    page(
+        area,
+        buffer,
+        "Keys (press ? again for symbols)",
+        &Vec::from_iter(rows.iter().map(|(keys, help)| (keys.as_str(), *help))),
+    );
 }
 
 pub fn symbols_page(area: Screen<'_>, buffer: &mut Buffer, view: ViewKind) {
     page(area, buffer, &symbols::title(view), &symbols::for_view(view));
 }
 
-/// Draws a list of terms and descriptions, using two columns if the list is too long for one. A row without a term is a heading.
+/// Draws a list of terms and descriptions, using two columns if the list is too long for one. A row
+/// without a term is a heading.
 fn page(area: Screen<'_>, buffer: &mut Buffer, title: &str, rows: &[(&str, &str)]) {
     let available = usize::from(area.0.height).saturating_sub(2).max(1);
     let is_heading = |index: &usize| rows.get(*index).is_some_and(|(term, _)| term.is_empty());
-    let heading =
-        (rows.len().saturating_sub(available)..=available).filter(is_heading).min_by_key(|index| index.abs_diff(rows.len() / 2));
-    let (left, right) = rows.split_at(heading.unwrap_or(if rows.len() > available { rows.len().div_ceil(2) } else { rows.len() }));
+    let heading = (rows.len().saturating_sub(available)..=available)
+        .filter(is_heading)
+        .min_by_key(|index| index.abs_diff(rows.len() / 2));
+    let (left, right) = rows.split_at(heading.unwrap_or(if rows.len() > available {
+        rows.len().div_ceil(2)
+    } else {
+        rows.len()
+    }));
     let mut pane = frame(area, buffer, 80, left.len().max(right.len()), title);
     let max_width = (pane.width() - 2) / if right.is_empty() { 1 } else { 2 };
     for (x, column) in [(2, left), (1 + max_width, right)] {
@@ -212,12 +255,33 @@ fn page(area: Screen<'_>, buffer: &mut Buffer, title: &str, rows: &[(&str, &str)
 }
 
 /// Draws an empty box in the center of the screen and returns its pane.
-fn frame<'a>((area, targets): Screen<'a>, buffer: &'a mut Buffer, columns: u16, rows: usize, title: &str) -> Pane<'a> {
-    let (columns, rows) = (columns.min(area.width), u16::try_from(rows).unwrap_or(0).saturating_add(2).min(area.height));
-    let middle = Rect::new(area.x + (area.width - columns) / 2, area.y + (area.height - rows) / 2, columns, rows);
-    // The overlay is modal, so it blocks clicks everywhere except on the keyboard shortcuts in the last row.
+fn frame<'a>(
+    (area, targets): Screen<'a>,
+    buffer: &'a mut Buffer,
+    columns: u16,
+    rows: usize,
+    title: &str,
+) -> Pane<'a> {
+    let (columns, rows) = (
+        columns.min(area.width),
+        u16::try_from(rows).unwrap_or(0).saturating_add(2).min(area.height),
+    );
+    let middle = Rect::new(
+        area.x + (area.width - columns) / 2,
+        area.y + (area.height - rows) / 2,
+        columns,
+        rows,
+    );
+    // The overlay is modal, so it blocks clicks everywhere except on the keyboard shortcuts in the
+    // last row.
     let above = i32::from(area.height) - 1;
-    Pane::new(buffer, area).with_targets(targets).target(0, 0, i32::from(area.width), above, ClickTarget::Covered);
+    Pane::new(buffer, area).with_targets(targets).target(
+        0,
+        0,
+        i32::from(area.width),
+        above,
+        ClickTarget::Covered,
+    );
     let mut pane = Pane::new(buffer, middle).with_targets(targets);
     pane.clear();
     let (width, height) = (pane.width(), pane.height());

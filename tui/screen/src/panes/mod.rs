@@ -1,9 +1,11 @@
-//! The panes of the terminal UI. Each pane is a pure function that draws the model into part of a buffer.
+//! The panes of the terminal UI. Each pane is a pure function that draws the model into part of a
+//! buffer.
 //!
-//! To add a view, implement [`ScreenView`] in a new file and add a line to the `views!` list in this module. The values of
-//! `--view` are generated from that list.
+//! To add a view, implement [`ScreenView`] in a new file and add a line to the `views!` list in
+//! this module. The values of `--view` are generated from that list.
 //!
-//! Invariant: a pane draws only through [`canvas::Pane`], so it never writes outside its area and never panics.
+//! Invariant: a pane draws only through [`canvas::Pane`], so it never writes outside its area and
+//! never panics.
 
 pub mod canvas;
 pub mod cluster;
@@ -76,10 +78,11 @@ views! {
 pub fn areas(model: &Model, area: Rect) -> Option<Areas> {
     let rows = |rows: i32| u16::try_from(rows).unwrap_or(u16::MAX);
     let view = model.shows.view();
-    let mut areas = layout::areas(area, title::rows(model, area.width, area.height), |body| BodyRows {
-        rows: rows(view.preferred_rows(model, i32::from(body))),
-        minimum: rows(view.minimum_rows(model)),
-    })?;
+    let mut areas =
+        layout::areas(area, title::rows(model, area.width, area.height), |body| BodyRows {
+            rows: rows(view.preferred_rows(model, i32::from(body))),
+            minimum: rows(view.minimum_rows(model)),
+        })?;
     flow::reserve_rows(model, &mut areas, area.height);
     guide::reserve_rows(model, &mut areas);
     timeline::reserve_rows(model, &mut areas);
@@ -92,7 +95,9 @@ pub fn draw(model: &Model, area: Rect, buffer: &mut Buffer, targets: Option<&Tar
     let Some(areas) = areas(model, area) else {
         return notice(area, buffer);
     };
-    let mut pane = |area: Rect, draw: &dyn Fn(&mut Pane<'_>)| draw(&mut Pane::new(buffer, area).with_targets(targets));
+    let mut pane = |area: Rect, draw: &dyn Fn(&mut Pane<'_>)| {
+        draw(&mut Pane::new(buffer, area).with_targets(targets))
+    };
     pane(areas.title, &|pane| title::draw(model, pane));
     let view = model.shows.view();
     let body = if view.covers_side() { areas.logs.union(areas.side) } else { areas.logs };
@@ -120,7 +125,10 @@ pub fn draw(model: &Model, area: Rect, buffer: &mut Buffer, targets: Option<&Tar
 fn notice(area: Rect, buffer: &mut Buffer) {
     let mut pane = Pane::new(buffer, area);
     let (width, height) = layout::SIZE_MIN;
-    let label = format!("the terminal must be at least {width}x{height} but is {}x{}; press q to quit", area.width, area.height);
+    let label = format!(
+        "the terminal must be at least {width}x{height} but is {}x{}; press q to quit",
+        area.width, area.height
+    );
     let rows = i32::try_from(canvas::wrapped(&label, pane.width() - 1).len()).unwrap_or(1);
     let y = ((pane.height() - rows) / 2).max(0);
     let available = pane.height() - y;
@@ -133,5 +141,6 @@ mod tests;
 // These former names remain available for existing programs.
 #[doc(hidden)]
 pub use self::{
-    canvas as put, comparison as futures, explanation as story, logs as lanes, record_history as life, symbols as shapes,
+    canvas as put, comparison as futures, explanation as story, logs as lanes,
+    record_history as life, symbols as shapes,
 };

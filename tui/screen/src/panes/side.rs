@@ -17,8 +17,14 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
     pane.heading(0, "Processes", "clock");
     pane.glyph(0, 0, '┬', theme::faint());
     let mut y = 1;
-    let visible: Vec<&ProcessView> = model.view.processes().iter().filter(|process| process.process != ProcessId::World).collect();
-    let names: Vec<_> = visible.iter().map(|process| model.recording.names.process(process.process)).collect();
+    let visible: Vec<&ProcessView> = model
+        .view
+        .processes()
+        .iter()
+        .filter(|process| process.process != ProcessId::World)
+        .collect();
+    let names: Vec<_> =
+        visible.iter().map(|process| model.recording.names.process(process.process)).collect();
     let names = shorten_distinct(&names.iter().map(AsRef::as_ref).collect::<Vec<_>>(), 9);
     for (process, name) in visible.into_iter().zip(names) {
         if y >= pane.height() {
@@ -57,7 +63,10 @@ fn row(model: &Model, pane: &mut Pane<'_>, y: i32, process: &ProcessView, name: 
         label.push_str(" · fenced");
     }
     if !unreachable_peers.is_empty() {
-        let peers: Vec<String> = unreachable_peers.iter().map(|peer| model.recording.names.process(*peer).into_owned()).collect();
+        let peers: Vec<String> = unreachable_peers
+            .iter()
+            .map(|peer| model.recording.names.process(*peer).into_owned())
+            .collect();
         label.push_str(&format!(" · no link to {}", peers.join(", ")));
     }
     if process.incarnation.0 > 1 {

@@ -1,5 +1,5 @@
-//! Draws the main area of the Flow view and of the playground: the diagram and, on a large terminal, the list of steps, the inspector
-//! and the graphs or the applications' output.
+//! Draws the main area of the Flow view and of the playground: the diagram and, on a large
+//! terminal, the list of steps, the inspector and the graphs or the applications' output.
 
 use ratatui_core::style::{Modifier, Style};
 use tribunal_core::event::keys::one_line;
@@ -31,7 +31,8 @@ pub struct Stage<'a> {
     /// How far the records have traveled, in thousandths of their way.
     pub progress: Option<i64>,
     pub steps: StepList<'a>,
-    /// The paragraphs that the inspector adds if the user has opened it. A small terminal then shows only the inspector.
+    /// The paragraphs that the inspector adds if the user has opened it. A small terminal then
+    /// shows only the inspector.
     pub inspector: Option<Vec<String>>,
 }
 
@@ -46,7 +47,11 @@ pub struct StepList<'a> {
 /// Returns the size of the diagram on a stage of the given size.
 pub(crate) fn diagram_size((width, height): (i32, i32)) -> (i32, i32) {
     let side = if width >= WIDTH_FOR_SIDE { (width * 3 / 10).min(60) } else { 0 };
-    let graphs = if height >= HEIGHT_FOR_GRAPHS { 2 + 3 * ((height - DIAGRAM_ROWS) / 4).clamp(1, 6) } else { 0 };
+    let graphs = if height >= HEIGHT_FOR_GRAPHS {
+        2 + 3 * ((height - DIAGRAM_ROWS) / 4).clamp(1, 6)
+    } else {
+        0
+    };
     (width - side, height - graphs)
 }
 
@@ -57,12 +62,20 @@ impl Stage<'_> {
         let options = FlowOptions { columns, rows, ..self.options.clone() };
         let model = self.run.diagram(&options, self.selection);
         let inspect = |pane: &mut Pane<'_>| {
-            inspector::draw((self.run, &model), self.selection.object, self.inspector.as_deref().unwrap_or_default(), pane);
+            inspector::draw(
+                (self.run, &model),
+                self.selection.object,
+                self.inspector.as_deref().unwrap_or_default(),
+                pane,
+            );
         };
         if columns == width && self.inspector.is_some() {
             return inspect(pane);
         }
-        self.diagram(&lay_out(&model, &options, self.run.flow.is_live), &mut pane.part(0, 0, columns, rows));
+        self.diagram(
+            &lay_out(&model, &options, self.run.flow.is_live),
+            &mut pane.part(0, 0, columns, rows),
+        );
         if rows < height {
             let mut below = pane.part(0, rows, columns, height - rows);
             match self.run.flow.output_until(self.run.step) {
@@ -78,16 +91,32 @@ impl Stage<'_> {
     }
 
     fn diagram(&self, layout: &Layout, pane: &mut Pane<'_>) {
-        let selected = layout.objects.iter().find(|(id, _)| Some(*id) == self.selection.object).map(|(_, area)| *area);
-        diagram::draw_with_selection(&layout.frame, self.progress, selected.map(|area| (area.x, area.y)), pane);
+        let selected = layout
+            .objects
+            .iter()
+            .find(|(id, _)| Some(*id) == self.selection.object)
+            .map(|(_, area)| *area);
+        diagram::draw_with_selection(
+            &layout.frame,
+            self.progress,
+            selected.map(|area| (area.x, area.y)),
+            pane,
+        );
         if let Some(area) = selected.filter(|area| area.height == 1) {
-            pane.part(area.x, area.y, area.width, 1).row_style(0, Style::new().add_modifier(Modifier::REVERSED));
+            pane.part(area.x, area.y, area.width, 1)
+                .row_style(0, Style::new().add_modifier(Modifier::REVERSED));
         }
         if !pane.collects_targets() {
             return;
         }
         for (id, area) in &layout.objects {
-            pane.target(area.x, area.y, area.width, area.height, ClickTarget::Key(ScreenMessage::Command(Command::Select(*id))));
+            pane.target(
+                area.x,
+                area.y,
+                area.width,
+                area.height,
+                ClickTarget::Key(ScreenMessage::Command(Command::Select(*id))),
+            );
         }
         for target in layout.frame.targets.iter().filter(|_| !self.run.flow.is_live) {
             if let Target::Record { partition, offset, digest, at, width } = *target {
@@ -100,9 +129,16 @@ impl Stage<'_> {
     fn output(&self, lines: &[Step], pane: &mut Pane<'_>) {
         let mut pane = pane.panel("Output", &counted(lines.len(), "line"));
         let first = lines.len().saturating_sub(usize::try_from(pane.height()).unwrap_or(0));
-        for (y, event) in (0..).zip(lines.iter().skip(first).filter_map(|step| event_at(self.run.events, *step))) {
+        for (y, event) in
+            (0..).zip(lines.iter().skip(first).filter_map(|step| event_at(self.run.events, *step)))
+        {
             let Fact::Client(ClientFact::ServiceLogged { line }) = &event.fact else { continue };
-            let text = format!("{} {} | {}", event.at, self.run.flow.names.process(event.process), one_line(line.as_str()));
+            let text = format!(
+                "{} {} | {}",
+                event.at,
+                self.run.flow.names.process(event.process),
+                one_line(line.as_str())
+            );
             pane.put(1, y, &text, theme::text());
         }
     }
@@ -110,30 +146,50 @@ impl Stage<'_> {
     fn graphs(&self, model: &Diagram, pane: &mut Pane<'_>) {
         const LEVELS: [&str; 9] = [" ", "▁", "▂", "▃", "▄", "▅", "▆", "▇", "█"];
         const NAME_WIDTH: i32 = 19;
-        let (period, graphs) = self.run.graphs(model.partitions.get(model.main).map(|partition| partition.id));
-        let mut pane = pane.panel("Graphs", &format!("last {}", super::canvas::short_time(period.0)));
-        let (pitch, length) = (pane.height() / count(graphs.len()).max(1), pane.width() - NAME_WIDTH - 8);
+        let (period, graphs) =
+            self.run.graphs(model.partitions.get(model.main).map(|partition| partition.id));
+        let mut pane =
+            pane.panel("Graphs", &format!("last {}", super::canvas::short_time(period.0)));
+        let (pitch, length) =
+            (pane.height() / count(graphs.len()).max(1), pane.width() - NAME_WIDTH - 8);
         // The top of each graph stays free, which separates it from the graph above.
         let (rows, eighths) = (
             if pitch > 2 { pitch - 1 } else { pitch },
             u64::from(if pitch > 2 { (pitch - 1) * 8 } else { pitch * 8 - 2 }.unsigned_abs()),
         );
         for ((index, graph), color) in (1..).zip(&graphs).zip(theme::EPOCHS) {
-            let (bottom, peak, samples) =
-                (index * pitch - 1, graph.values.iter().copied().max().unwrap_or(0), count(graph.values.len()));
+            let (bottom, peak, samples) = (
+                index * pitch - 1,
+                graph.values.iter().copied().max().unwrap_or(0),
+                count(graph.values.len()),
+            );
             pane.put(1, bottom, &graph.name, theme::text());
-            pane.put_left_of(pane.width() - 1, bottom, &graph.values.last().unwrap_or(&0).to_string(), theme::strong());
+            pane.put_left_of(
+                pane.width() - 1,
+                bottom,
+                &graph.values.last().unwrap_or(&0).to_string(),
+                theme::strong(),
+            );
             if rows > 1 {
                 pane.put(1, bottom - 1, &format!("peak {peak}"), theme::dim());
             }
             let mut start = 0;
             for run in graph.values.chunk_by(|one, next| one == next) {
-                let range = [start, start + count(run.len())].map(|sample| NAME_WIDTH + length * sample / samples).into();
-                let level = usize::try_from((run.first().unwrap_or(&0) * eighths).div_ceil(peak.max(1))).unwrap_or(0);
+                let range = [start, start + count(run.len())]
+                    .map(|sample| NAME_WIDTH + length * sample / samples)
+                    .into();
+                let level =
+                    usize::try_from((run.first().unwrap_or(&0) * eighths).div_ceil(peak.max(1)))
+                        .unwrap_or(0);
                 start += count(run.len());
                 pane.fill(range, bottom, "▁", theme::faint());
                 for (row, filled) in (0..rows).zip((1..=level).rev().step_by(8)) {
-                    pane.fill(range, bottom - row, LEVELS.get(filled).unwrap_or(&"█"), Style::new().fg(color));
+                    pane.fill(
+                        range,
+                        bottom - row,
+                        LEVELS.get(filled).unwrap_or(&"█"),
+                        Style::new().fg(color),
+                    );
                 }
             }
         }
@@ -146,15 +202,25 @@ fn count(length: usize) -> i32 {
 
 /// Returns the first sentence of a step's caption.
 fn headline<'a>(step: &FlowStep, caption: &'a str) -> &'a str {
-    if step.kind == StepKind::Opening { "Introduction" } else { caption.split_inclusive(". ").next().unwrap_or_default() }
+    if step.kind == StepKind::Opening {
+        "Introduction"
+    } else {
+        caption.split_inclusive(". ").next().unwrap_or_default()
+    }
 }
 
 impl StepList<'_> {
     pub(super) fn draw(&self, pane: &mut Pane<'_>) {
         let mut pane = pane.panel("Steps", &self.note);
-        let indent = self.future.last().or(self.past.first()).map_or(0, |(step, _)| count(step.at.to_string().len())) + 2;
+        let indent = self
+            .future
+            .last()
+            .or(self.past.first())
+            .map_or(0, |(step, _)| count(step.at.to_string().len()))
+            + 2;
         let (available, height) = (pane.width() - indent - 1, pane.height());
-        let rows = |step, caption| count(wrapped(headline(step, caption), available).len()).clamp(1, 2);
+        let rows =
+            |step, caption| count(wrapped(headline(step, caption), available).len()).clamp(1, 2);
         let mut left = height - (2 * count(self.future.len())).min(height / 3);
         let past = self
             .past
@@ -165,7 +231,9 @@ impl StepList<'_> {
             })
             .count();
         let mut y = 0;
-        for (index, (step, caption)) in (1..).zip(self.past.iter().take(past).rev().chain(&self.future)) {
+        for (index, (step, caption)) in
+            (1..).zip(self.past.iter().take(past).rev().chain(&self.future))
+        {
             if y >= height {
                 break;
             }
@@ -177,7 +245,9 @@ impl StepList<'_> {
             };
             pane.put(0, y, if index == past { "▶" } else { "" }, theme::leader());
             pane.put_left_of(indent - 1, y, &step.at.to_string(), style);
-            let used = pane.put_wrapped(indent, y, (height - y).min(2), headline(step, caption), style).max(1);
+            let used = pane
+                .put_wrapped(indent, y, (height - y).min(2), headline(step, caption), style)
+                .max(1);
             pane.target(0, y, pane.width(), used, ClickTarget::Step(step.step));
             y += used;
         }

@@ -23,8 +23,13 @@ impl ClusterSpan {
 /// Draws the pieces of a row and highlights the pieces that changed since the previous key event.
 pub(super) fn row(pane: &mut Pane<'_>, y: i32, now: &[ClusterSpan], before: &[ClusterSpan]) {
     for (index, span) in now.iter().enumerate() {
-        let is_new = before.get(index).is_none_or(|earlier| earlier.text != span.text) && !span.text.trim().is_empty();
-        let style = if is_new { span.style.bg(theme::HIGHLIGHT).add_modifier(Modifier::BOLD) } else { span.style };
+        let is_new = before.get(index).is_none_or(|earlier| earlier.text != span.text)
+            && !span.text.trim().is_empty();
+        let style = if is_new {
+            span.style.bg(theme::HIGHLIGHT).add_modifier(Modifier::BOLD)
+        } else {
+            span.style
+        };
         pane.put_within(span.x, y, span.max_width, &span.text, style);
     }
 }

@@ -1,4 +1,5 @@
-//! Click targets. The panes register their targets while they draw, because only a pane knows where its rows and records are.
+//! Click targets. The panes register their targets while they draw, because only a pane knows where
+//! its rows and records are.
 
 use std::cell::RefCell;
 
@@ -38,6 +39,11 @@ impl Targets {
 
     #[must_use]
     pub fn at(&self, position: Position) -> Option<ClickTarget> {
-        self.0.borrow().iter().rev().find(|(area, _)| area.contains(position)).map(|(_, target)| target.clone())
+        self.0
+            .borrow()
+            .iter()
+            .rev()
+            .find(|(area, _)| area.contains(position))
+            .map(|(_, target)| target.clone())
     }
 }

@@ -1,4 +1,5 @@
-//! Tests how the Logs and Groups views show committed, aborted and open transactions, and how the Cluster view shows faults.
+//! Tests how the Logs and Groups views show committed, aborted and open transactions, and how the
+//! Cluster view shows faults.
 
 use std::sync::{Arc, LazyLock};
 
@@ -65,7 +66,10 @@ fn text(model: &Model) -> String {
 
 /// Returns the first row that contains the given text.
 pub(super) fn row<'a>(rendered: &'a str, needle: &str) -> &'a str {
-    rendered.lines().find(|line| line.contains(needle)).unwrap_or_else(|| panic!("no row of {needle}:\n{rendered}"))
+    rendered
+        .lines()
+        .find(|line| line.contains(needle))
+        .unwrap_or_else(|| panic!("no row of {needle}:\n{rendered}"))
 }
 
 #[test]
@@ -102,7 +106,10 @@ fn records_show_transaction_outcome() {
     for (time, cells, stable) in expected {
         let rendered = text(&model_at(time, ViewKind::Logs));
         assert!(row(&rendered, "b1 leader").contains(cells), "{time}:\n{rendered}");
-        assert!(rendered.contains(stable) && rendered.contains("LSO") != stable.is_empty(), "{time}:\n{rendered}");
+        assert!(
+            rendered.contains(stable) && rendered.contains("LSO") != stable.is_empty(),
+            "{time}:\n{rendered}"
+        );
     }
 }
 
@@ -128,7 +135,8 @@ fn transaction_states_are_distinct_in_ascii() {
 
 #[test]
 fn help_lists_every_transaction_glyph() {
-    let documented: String = symbols::for_view(ViewKind::Logs).into_iter().map(|(shape, _)| shape).collect();
+    let documented: String =
+        symbols::for_view(ViewKind::Logs).into_iter().map(|(shape, _)| shape).collect();
     for shape in ["<k>", "{k}", "=C=", "=A=", "╎"] {
         assert!(documented.contains(shape), "{shape}");
     }
@@ -142,7 +150,8 @@ fn shows_transaction_state_producer_and_time_left() {
     };
     assert_eq!(columns("0.5s"), ["shop", "not", "used", "yet"]);
     assert_eq!(columns("1.9s"), ["shop", "Empty", "0", "0", "—", "—"]);
-    // The remaining time is this profile's default `transaction.timeout.ms` minus the time since the first record.
+    // The remaining time is this profile's default `transaction.timeout.ms` minus the time since
+    // the first record.
     assert_eq!(columns("2.3s"), ["shop", "Ongoing", "0", "0", "5.81s", "orders-0"]);
     assert_eq!(columns("3.9s"), ["shop", "CompleteAbort", "0", "2", "—", "—"]);
     let rendered = text(&model_at("4.9s", ViewKind::Groups));

@@ -1,4 +1,5 @@
-//! Draws the timeline. The past is a solid line and the future is dashed, with markers for faults and important events.
+//! Draws the timeline. The past is a solid line and the future is dashed, with markers for faults
+//! and important events.
 
 use std::collections::BTreeSet;
 
@@ -22,7 +23,8 @@ pub(crate) const STATUS_WIDTH: i32 = 13;
 /// The margin on each side of the bar, in columns.
 const MARGIN: i32 = 2;
 
-/// Draws the timeline. `has_command` is true if the title bar already has dedicated rows for the command that reproduces the frame.
+/// Draws the timeline. `has_command` is true if the title bar already has dedicated rows for the
+/// command that reproduces the frame.
 pub fn draw(model: &Model, has_command: bool, pane: &mut Pane<'_>) {
     let playing = if model.is_playing { "playing" } else { "paused" };
     let key_events = &model.recording.beats;
@@ -33,11 +35,16 @@ pub fn draw(model: &Model, has_command: bool, pane: &mut Pane<'_>) {
         None => format!("key event {key_event}/{}", key_events.len()),
     };
     if pane.height() == 1 {
-        let status = if model.is_playing { format!("{} {key_events}", speed_label(model.speed)) } else { key_events };
+        let status = if model.is_playing {
+            format!("{} {key_events}", speed_label(model.speed))
+        } else {
+            key_events
+        };
         pane.put_left_of(pane.width() - 1, 0, &status, theme::dim());
         return bar(model, end(model), &mut pane.part(0, 0, pane.width() - STATUS_WIDTH, 1), 0);
     }
-    let counts = format!("step {step}/{last} · {key_events} · {playing} {}", speed_label(model.speed));
+    let counts =
+        format!("step {step}/{last} · {key_events} · {playing} {}", speed_label(model.speed));
     let command = title::for_timeline(model, pane.width(), has_command);
     match (model.recording.violation_by(model.cursor()), command) {
         (Some(finding), command) => {
@@ -58,8 +65,8 @@ pub fn draw(model: &Model, has_command: bool, pane: &mut Pane<'_>) {
     let end = end(model);
     let current = column(model.now(), end, cells);
     match &model.other {
-        // Both runs share one time axis, with the original run on top. Labels are omitted, because the second run's bar takes their
-        // row.
+        // Both runs share one time axis, with the original run on top. Labels are omitted, because
+        // the second run's bar takes their row.
         Some(other) => {
             bar(other, end, pane, 1);
             bar(model, end, pane, 2);
@@ -85,7 +92,8 @@ pub fn reserve_rows(model: &Model, areas: &mut Areas) {
     }
 }
 
-/// Draws the fraction of reruns that still fail when the random choices are changed from each point in time onward.
+/// Draws the fraction of reruns that still fail when the random choices are changed from each point
+/// in time onward.
 fn draw_failure_rates(analysis: &PointOfNoReturn, model: &Model, pane: &mut Pane<'_>, y: i32) {
     let cells = pane.width() - 2 * MARGIN;
     let end = end(model);
@@ -94,7 +102,12 @@ fn draw_failure_rates(analysis: &PointOfNoReturn, model: &Model, pane: &mut Pane
         let level = usize::try_from(from.failing * 8 / analysis.futures.max(1)).unwrap_or(0);
         let glyph = LEVELS.get(level).copied().unwrap_or('█');
         for x in column(from.at, end, cells)..column(to.at, end, cells) {
-            pane.glyph(MARGIN + x, y, glyph, if level == 8 { theme::fault() } else { theme::client() });
+            pane.glyph(
+                MARGIN + x,
+                y,
+                glyph,
+                if level == 8 { theme::fault() } else { theme::client() },
+            );
         }
     }
     let last = analysis.moments.last().map_or(0, |last| column(last.at, end, cells));
@@ -116,17 +129,23 @@ fn bar(model: &Model, end: Instant, pane: &mut Pane<'_>, y: i32) {
     let cells = pane.width() - 2 * MARGIN;
     let current = column(model.now(), end, cells);
     for x in 0..=column(model.recording.end(), end, cells) {
-        let (glyph, style) = if x < current { ('━', theme::dim()) } else { ('╌', theme::faint()) };
+        let (glyph, style) =
+            if x < current { ('━', theme::dim()) } else { ('╌', theme::faint()) };
         pane.glyph(MARGIN + x, y, glyph, style);
     }
-    // The markers are sorted by time. If several markers share a column, the most important marker is shown. A long run has tens of
-    // thousands of markers, so process them one column at a time.
+    // The markers are sorted by time. If several markers share a column, the most important marker
+    // is shown. A long run has tens of thousands of markers, so process them one column at a time.
     let mut markers = model.recording.marks.as_slice();
     while let Some(first) = markers.first() {
         let x = column(first.at, end, cells);
-        let (current, later) = markers.split_at(markers.partition_point(|marker| column(marker.at, end, cells) <= x));
+        let (current, later) =
+            markers.split_at(markers.partition_point(|marker| column(marker.at, end, cells) <= x));
         markers = later;
-        let (Some(marker_kind), Some(last)) = (current.iter().map(|marker| marker.sign).max(), current.last()) else { break };
+        let (Some(marker_kind), Some(last)) =
+            (current.iter().map(|marker| marker.sign).max(), current.last())
+        else {
+            break;
+        };
         let (glyph, _, style) = marker_appearance(marker_kind);
         let style = if last.at > model.now() { theme::dim() } else { style };
         pane.glyph(MARGIN + x, y, glyph, style);
@@ -142,7 +161,11 @@ fn labels(model: &Model, pane: &mut Pane<'_>, current: i32, cells: i32) {
         pane.put_left_of(MARGIN + cells, 2, &end, theme::dim());
     }
     let last = if is_end { cells - width(&now) } else { cells - width(&end) - width(&now) - 2 };
-    let x = if current > last { (MARGIN + current - width(&now) + 1).min(MARGIN + last) } else { MARGIN + current };
+    let x = if current > last {
+        (MARGIN + current - width(&now) + 1).min(MARGIN + last)
+    } else {
+        MARGIN + current
+    };
     let text = if current > last { format!("{} ▲", model.now()) } else { now };
     let x = x.max(MARGIN + if current < 4 { 0 } else { 3 });
     pane.put(x, 2, &text, theme::strong());

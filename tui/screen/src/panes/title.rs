@@ -1,5 +1,6 @@
-//! Draws the title bar, which shows the view tabs and the command that reproduces the frame. On a narrow screen, the command moves
-//! to the timeline's heading. A long command is shown in its own rows.
+//! Draws the title bar, which shows the view tabs and the command that reproduces the frame. On a
+//! narrow screen, the command moves to the timeline's heading. A long command is shown in its own
+//! rows.
 
 use tribunal_console::text::wrapped;
 use tribunal_core::Scenario;
@@ -14,8 +15,8 @@ use crate::screen::{Model, ViewKind, theme};
 const HEIGHT_FOR_COMMAND_ROWS: u16 = 28;
 /// The maximum height of the title bar, in rows.
 const ROWS_MAX: usize = 4;
-/// The number of columns that the timeline's heading needs in addition to the command. These columns hold a counter such as
-/// `key event 2398/5739` and the horizontal lines around it.
+/// The number of columns that the timeline's heading needs in addition to the command. These
+/// columns hold a counter such as `key event 2398/5739` and the horizontal lines around it.
 const HEADING_WIDTH: i32 = 27;
 
 /// The screen location of the command that reproduces the frame.
@@ -26,7 +27,8 @@ enum CommandRow {
     SeparateRows,
 }
 
-/// Returns the lesson's title or the name of the run, which the Flow view shows instead of the command.
+/// Returns the lesson's title or the name of the run, which the Flow view shows instead of the
+/// command.
 fn title(model: &Model) -> Option<String> {
     let recording = &model.recording;
     let seed = recording
@@ -41,29 +43,39 @@ fn title(model: &Model) -> Option<String> {
     })
 }
 
-/// Says how a scenario differs from a current Kafka cluster with its default timeouts. The text is empty if it does not differ.
+/// Says how a scenario differs from a current Kafka cluster with its default timeouts. The text is
+/// empty if it does not differ.
 #[must_use]
 pub fn differences(scenario: &Scenario) -> String {
-    let (defaults, consumer) = (BrokerConfig::of(Profile::Kafka), ConsumerConfig::of(Profile::Kafka));
+    let (defaults, consumer) =
+        (BrokerConfig::of(Profile::Kafka), ConsumerConfig::of(Profile::Kafka));
     let timeouts = |it: &BrokerConfig| {
-        [it.broker_session_timeout, it.replica_lag_time_max, it.quorum_fetch_timeout, it.group_consumer_session_timeout]
+        [
+            it.broker_session_timeout,
+            it.replica_lag_time_max,
+            it.quorum_fetch_timeout,
+            it.group_consumer_session_timeout,
+        ]
     };
     let producer = ProducerConfig::of(Profile::Kafka);
     let is_fast = scenario.profile != Profile::Kafka
-        || timeouts(&scenario.cluster.config).iter().zip(timeouts(&defaults)).any(|(own, default)| *own < default)
-        || scenario
-            .consumers
+        || timeouts(&scenario.cluster.config)
             .iter()
-            .map(|it| &it.setup.config)
-            .any(|it| it.session_timeout < consumer.session_timeout || it.max_poll_interval < consumer.max_poll_interval)
-        || scenario
-            .producers
-            .iter()
-            .map(|it| &it.setup.config)
-            .any(|it| it.request_timeout < producer.request_timeout || it.delivery_timeout < producer.delivery_timeout);
+            .zip(timeouts(&defaults))
+            .any(|(own, default)| *own < default)
+        || scenario.consumers.iter().map(|it| &it.setup.config).any(|it| {
+            it.session_timeout < consumer.session_timeout
+                || it.max_poll_interval < consumer.max_poll_interval
+        })
+        || scenario.producers.iter().map(|it| &it.setup.config).any(|it| {
+            it.request_timeout < producer.request_timeout
+                || it.delivery_timeout < producer.delivery_timeout
+        });
     let changed: Vec<_> = Variants::ALL
         .iter()
-        .filter_map(|it| Some((it.name, scenario.variants.word(it.name).filter(|word| *word != it.default)?)))
+        .filter_map(|it| {
+            Some((it.name, scenario.variants.word(it.name).filter(|word| *word != it.default)?))
+        })
         .collect();
     let rules = match (scenario.cluster.release, changed.as_slice()) {
         (_, []) => None,
@@ -71,7 +83,12 @@ pub fn differences(scenario: &Scenario) -> String {
         (None, [(name, word)]) => Some(format!("changed rule: {name}={word}")),
         (None, all) => Some(format!("{} rules differ from current Kafka", all.len())),
     };
-    is_fast.then(|| "short timeouts".to_owned()).into_iter().chain(rules).collect::<Vec<_>>().join(", ")
+    is_fast
+        .then(|| "short timeouts".to_owned())
+        .into_iter()
+        .chain(rules)
+        .collect::<Vec<_>>()
+        .join(", ")
 }
 
 /// Returns the text on the left, the differences from Kafka, and whether those need a separate row.
@@ -82,7 +99,8 @@ fn heading(model: &Model, columns: i32) -> (String, String, bool) {
         title(model).unwrap_or_else(|| model.recording.scenario_name().to_owned())
     };
     let note = note(model);
-    let overflows = !note.is_empty() && width(&text) + width(&note) + 4 > columns - tabs_width(model, columns);
+    let overflows =
+        !note.is_empty() && width(&text) + width(&note) + 4 > columns - tabs_width(model, columns);
     (text, note, overflows)
 }
 
@@ -92,7 +110,9 @@ fn note(model: &Model) -> String {
 
 fn command_row(model: &Model, columns: i32) -> CommandRow {
     let command = width(&model.command());
-    if !model.shows.is_flow() && command + width(&note(model)) <= columns - tabs_width(model, columns) - 4 {
+    if !model.shows.is_flow()
+        && command + width(&note(model)) <= columns - tabs_width(model, columns) - 4
+    {
         CommandRow::BesideTabs
     } else if command <= columns - HEADING_WIDTH || model.shows.is_flow() {
         CommandRow::Timeline
@@ -101,8 +121,8 @@ fn command_row(model: &Model, columns: i32) -> CommandRow {
     }
 }
 
-/// Returns the command if it belongs in the timeline's heading. On a short screen the command may be truncated, but pressing `y`
-/// always copies the whole command.
+/// Returns the command if it belongs in the timeline's heading. On a short screen the command may
+/// be truncated, but pressing `y` always copies the whole command.
 #[must_use]
 pub fn for_timeline(model: &Model, columns: i32, has_separate_rows: bool) -> Option<String> {
     let belongs_in_timeline = command_row(model, columns) != CommandRow::BesideTabs
@@ -118,7 +138,9 @@ pub fn rows(model: &Model, columns: u16, height: u16) -> u16 {
     if height < HEIGHT_FOR_COMMAND_ROWS || command_row(model, columns) != CommandRow::SeparateRows {
         return rows;
     }
-    rows - 1 + u16::try_from((1 + wrapped(&model.command(), columns - 2).len()).min(ROWS_MAX)).unwrap_or(1)
+    rows - 1
+        + u16::try_from((1 + wrapped(&model.command(), columns - 2).len()).min(ROWS_MAX))
+            .unwrap_or(1)
 }
 
 pub fn draw(model: &Model, pane: &mut Pane<'_>) {
@@ -169,5 +191,9 @@ fn tabs(current: ViewKind, has_fork: bool, columns: i32) -> Vec<(ViewKind, Strin
         let name = if columns >= 100 { view.name() } else { view.view().text().name.to_owned() };
         (view, if view == current { format!("[{name}]") } else { format!(" {name} ") })
     };
-    ViewKind::TABS.into_iter().chain((has_fork || current == ViewKind::Futures).then_some(ViewKind::Futures)).map(tab).collect()
+    ViewKind::TABS
+        .into_iter()
+        .chain((has_fork || current == ViewKind::Futures).then_some(ViewKind::Futures))
+        .map(tab)
+        .collect()
 }

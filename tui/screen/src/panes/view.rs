@@ -1,5 +1,5 @@
-//! The trait that defines the behavior of a view. Each view implements the trait in its own file, and [`panes`](super) lists all
-//! views.
+//! The trait that defines the behavior of a view. Each view implements the trait in its own file,
+//! and [`panes`](super) lists all views.
 
 use super::ViewKind;
 use super::canvas::Pane;
@@ -15,7 +15,8 @@ pub(crate) struct ViewText {
     /// The description for `--help`, without a final period.
     pub about: &'static str,
 
-    /// The view's symbols with their meanings, most frequent first. A test checks that no glyph is missing.
+    /// The view's symbols with their meanings, most frequent first. A test checks that no glyph is
+    /// missing.
     pub symbols: &'static [(&'static str, &'static str)],
 }
 
@@ -25,8 +26,8 @@ pub(crate) trait ScreenView {
 
     fn draw(&self, model: &Model, pane: &mut Pane<'_>);
 
-    /// Returns the number of rows that the view can fill, given that `max_rows` rows are available. The event list gets the remaining
-    /// rows.
+    /// Returns the number of rows that the view can fill, given that `max_rows` rows are available.
+    /// The event list gets the remaining rows.
     fn preferred_rows(&self, _model: &Model, max_rows: i32) -> i32 {
         max_rows
     }
@@ -36,7 +37,8 @@ pub(crate) trait ScreenView {
         0
     }
 
-    /// Returns whether the view extends over the side panel, which normally lists the processes and checks.
+    /// Returns whether the view extends over the side panel, which normally lists the processes and
+    /// checks.
     fn covers_side(&self) -> bool {
         false
     }
@@ -50,11 +52,13 @@ pub(crate) trait ScreenView {
         model.notice = Some(format!("zoom: {}", model.zoom.name()));
     }
 
-    /// Handles `Tab` (`delta` is 1) and `⇧Tab` (`delta` is -1), which move to another pane, partition or group.
+    /// Handles `Tab` (`delta` is 1) and `⇧Tab` (`delta` is -1), which move to another pane,
+    /// partition or group.
     fn next_pane(&self, model: &mut Model, delta: isize) {
         let count = model.recording.partitions.len();
         if count > 1 {
-            (model.chosen, model.hand) = (Some(move_wrapping(model.partition(), delta, count)), None);
+            (model.chosen, model.hand) =
+                (Some(move_wrapping(model.partition(), delta, count)), None);
         }
     }
 
@@ -70,7 +74,8 @@ pub(crate) trait ScreenView {
 }
 
 pub(super) fn select_partition(model: &mut Model, delta: isize) {
-    (model.chosen, model.hand) = (Some(move_clamped(model.partition(), delta, model.recording.partitions.len())), None);
+    (model.chosen, model.hand) =
+        (Some(move_clamped(model.partition(), delta, model.recording.partitions.len())), None);
 }
 
 /// Moves an index within a list, stopping at either end.

@@ -1,5 +1,6 @@
-//! Long-running analyses of a failing run: shrinking the run, and finding when its failure became inevitable. The model requests
-//! each analysis as a side effect, because only the terminal front end can show progress and read key presses during the analysis.
+//! Long-running analyses of a failing run: shrinking the run, and finding when its failure became
+//! inevitable. The model requests each analysis as a side effect, because only the terminal front
+//! end can show progress and read key presses during the analysis.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -21,7 +22,8 @@ const RERUNS: u64 = 20;
 pub type Progress<'a> = &'a mut dyn FnMut(String) -> ControlFlow<()>;
 
 impl Model {
-    /// Requests an analysis if the run has a failure, and otherwise shows the reason why the analysis is unavailable.
+    /// Requests an analysis if the run has a failure, and otherwise shows the reason why the
+    /// analysis is unavailable.
     pub(super) fn request_analysis(&mut self, effect: ScreenEffect) {
         self.is_playing = false;
         let reason = if self.is_future_hidden() {
@@ -39,7 +41,8 @@ impl Model {
         }
     }
 
-    /// Returns the check that was violated at or before the cursor, or else the run's first violated check.
+    /// Returns the check that was violated at or before the cursor, or else the run's first
+    /// violated check.
     fn failing_check(&self) -> Option<&CheckFinding> {
         let earlier = self.recording.violation_by(self.cursor());
         earlier.or_else(|| self.recording.findings.iter().find(|finding| finding.is_violation()))
@@ -50,11 +53,13 @@ impl Model {
         self.recording.trace.run().map_or(existing, |run| run.seed)
     }
 
-    /// Shrinks the run and shows the smallest run that violates the same check. Returns a message that describes the result.
+    /// Shrinks the run and shows the smallest run that violates the same check. Returns a message
+    /// that describes the result.
     pub fn shrink_run(&mut self, progress: Progress<'_>) -> String {
-        let (Some(scenario), Some(check)) =
-            (self.recording.scenario.clone(), self.failing_check().map(|finding| finding.name.clone()))
-        else {
+        let (Some(scenario), Some(check)) = (
+            self.recording.scenario.clone(),
+            self.failing_check().map(|finding| finding.name.clone()),
+        ) else {
             return "there is no failure to shrink".to_owned();
         };
         let shrunk = shrink(&scenario, self.seed(), &Goal::Violated(check.clone()), &mut |size| {
@@ -73,14 +78,19 @@ impl Model {
         let seed = shrunk.scenario.seed;
         let recording = match record::record(shrunk.scenario, seed, record::event_budget()) {
             Ok((recording, _)) => recording,
-            Err(TooLong { most: max }) => return format!("even the smallest run has more than {max} events"),
+            Err(TooLong { most: max }) => {
+                return format!("even the smallest run has more than {max} events");
+            }
         };
         let name = format!("{check}.toml");
         let file = quoted(&name);
-        let shrink_command = self.recording.command.replacen("tribunal watch", "tribunal shrink", 1);
-        let command = format!("{shrink_command} --check {check} -o {file} && tribunal watch {file}");
+        let shrink_command =
+            self.recording.command.replacen("tribunal watch", "tribunal shrink", 1);
+        let command =
+            format!("{shrink_command} --check {check} -o {file} && tribunal watch {file}");
         self.fork = None;
-        let original = std::mem::replace(&mut self.recording, Arc::new(recording.with_command(command)));
+        let original =
+            std::mem::replace(&mut self.recording, Arc::new(recording.with_command(command)));
         let cursor = self.cursor();
         self.before_shrink.get_or_insert((original, cursor));
         self.reset_after_swap(tribunal_core::Step(0));
@@ -100,25 +110,35 @@ impl Model {
         self.before_shrink.is_some()
     }
 
-    /// Reruns the scenario from several points in time with different random choices, and measures how often it still fails.
-    /// Returns a message that says when the failure became inevitable.
+    /// Reruns the scenario from several points in time with different random choices, and measures
+    /// how often it still fails. Returns a message that says when the failure became inevitable.
     pub fn find_point_of_no_return(&mut self, progress: Progress<'_>) -> String {
-        let (Some(scenario), Some(check)) =
-            (self.recording.scenario.clone(), self.failing_check().map(|finding| finding.name.clone()))
-        else {
+        let (Some(scenario), Some(check)) = (
+            self.recording.scenario.clone(),
+            self.failing_check().map(|finding| finding.name.clone()),
+        ) else {
             return "there is no failure to analyze".to_owned();
         };
-        let found = point_of_no_return_until(&scenario, self.seed(), &check, RERUNS, &mut |samples| {
-            let at = samples.last().map(|sample| sample.at.to_string()).unwrap_or_default();
-            progress(format!("trying {RERUNS} reruns from each point in time; now at {at} (press any key to stop)"))
-        });
-        let Some(analysis) = found else { return "canceled: no chart is shown because the reruns did not finish".to_owned() };
+        let found =
+            point_of_no_return_until(&scenario, self.seed(), &check, RERUNS, &mut |samples| {
+                let at = samples.last().map(|sample| sample.at.to_string()).unwrap_or_default();
+                progress(format!(
+                    "trying {RERUNS} reruns from each point in time; now at {at} (press any key \
+                     to stop)"
+                ))
+            });
+        let Some(analysis) = found else {
+            return "canceled: no chart is shown because the reruns did not finish".to_owned();
+        };
         let message = match analysis.decided {
             Some((_, step)) => {
                 self.move_to(step);
                 format!("the violation of {check} became inevitable here, at step {}", step.0)
             }
-            None => format!("the violation of {check} was inevitable from the start, regardless of random choices"),
+            None => format!(
+                "the violation of {check} was inevitable from the start, regardless of random \
+                 choices"
+            ),
         };
         self.doom = Some(Arc::new(analysis));
         message
@@ -136,12 +156,13 @@ mod tests {
 
     fn model(text: &str) -> Model {
         let scenario = Scenario::read(text, "test.toml").expect("it is well formed");
-        let (recording, _) = record::record(scenario, 7, record::event_budget()).expect("it is short");
+        let (recording, _) =
+            record::record(scenario, 7, record::event_budget()).expect("it is short");
         Model::new(Arc::new(recording.with_command("tribunal watch test.toml".to_owned())))
     }
 
-    /// A scenario in which the leader fails before any follower has replicated the records written with acks=1. The scenario also
-    /// contains many irrelevant details for shrinking to remove.
+    /// A scenario in which the leader fails before any follower has replicated the records written
+    /// with acks=1. The scenario also contains many irrelevant details for shrinking to remove.
     const LOSS: &str = r#"
         name = "loss"
         duration = "6s"
@@ -169,14 +190,22 @@ mod tests {
         let message = model.shrink_run(&mut |_| ControlFlow::Continue(()));
         let after = model.recording.events().len();
         assert!(after * 3 < before, "{before} events, then {after}: {message}");
-        assert!(model.recording.findings.iter().any(|finding| finding.name == "any-ack-durable" && finding.is_violation()));
+        assert!(
+            model
+                .recording
+                .findings
+                .iter()
+                .any(|finding| finding.name == "any-ack-durable" && finding.is_violation())
+        );
         assert!(
             model.recording.command.contains("tribunal shrink test.toml --check any-ack-durable"),
             "{}",
             model.recording.command
         );
         update(&mut model, ScreenMessage::Save);
-        let Some(ScreenEffect::Save { name, text }) = model.effect.take() else { panic!("{:?}", model.notice) };
+        let Some(ScreenEffect::Save { name, text }) = model.effect.take() else {
+            panic!("{:?}", model.notice)
+        };
         assert_eq!(name, "any-ack-durable");
         assert!(!text.contains("other"), "{text}");
         update(&mut model, ScreenMessage::Undo);
@@ -188,10 +217,17 @@ mod tests {
         let mut model = model(LOSS);
         let message = model.find_point_of_no_return(&mut |_| ControlFlow::Continue(()));
         let analysis = model.doom.as_ref().expect("it was found");
-        assert_eq!(analysis.moments.last().map(|sample| sample.failing), Some(analysis.futures), "{message}");
+        assert_eq!(
+            analysis.moments.last().map(|sample| sample.failing),
+            Some(analysis.futures),
+            "{message}"
+        );
         let text = snapshot(&model, Size::new(100, 30), Format::Text, Appearance::default());
         let rows: Vec<&str> = text.lines().collect();
-        let row = rows.iter().rposition(|row| row.contains("failure rate in 20 reruns")).expect("the line is there");
+        let row = rows
+            .iter()
+            .rposition(|row| row.contains("failure rate in 20 reruns"))
+            .expect("the line is there");
         assert!(rows.get(row - 1).is_some_and(|above| above.contains('▲')), "{rows:#?}");
     }
 
@@ -199,6 +235,9 @@ mod tests {
     fn shrinking_passing_run_reports_that_no_check_is_violated() {
         let mut model = model("name = \"calm\"\nduration = \"1s\"\ncluster = { brokers = 1 }");
         update(&mut model, ScreenMessage::Shrink);
-        assert_eq!((model.effect.take(), model.notice.as_deref()), (None, Some("this run does not violate any check")));
+        assert_eq!(
+            (model.effect.take(), model.notice.as_deref()),
+            (None, Some("this run does not violate any check"))
+        );
     }
 }

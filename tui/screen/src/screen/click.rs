@@ -1,4 +1,5 @@
-//! Handles clicks and taps on the timeline, view tabs, events, records, partitions, servers and footer keys.
+//! Handles clicks and taps on the timeline, view tabs, events, records, partitions, servers and
+//! footer keys.
 
 use ratatui_core::buffer::Buffer;
 use ratatui_core::layout::{Position, Rect};
@@ -17,11 +18,18 @@ pub fn click(model: &mut Model, area: Rect, position: Position) -> bool {
     match targets.at(position) {
         Some(target) => return apply(model, target),
         // The views remain usable while the guide shows a question or an answer.
-        None if !matches!(model.overlay, ScreenOverlay::None | ScreenOverlay::Question | ScreenOverlay::Answer) => return false,
+        None if !matches!(
+            model.overlay,
+            ScreenOverlay::None | ScreenOverlay::Question | ScreenOverlay::Answer
+        ) =>
+        {
+            return false;
+        }
         None => {}
     }
     if position.y == areas.title.y
-        && let Some(view) = panes::title::view_at(model, i32::from(areas.title.width), i32::from(position.x))
+        && let Some(view) =
+            panes::title::view_at(model, i32::from(areas.title.width), i32::from(position.x))
     {
         model.shows = view;
         return true;
@@ -30,7 +38,8 @@ pub fn click(model: &mut Model, area: Rect, position: Position) -> bool {
         return false;
     }
     let column = i32::from(position.x) - i32::from(areas.timeline.x);
-    let width = i32::from(areas.timeline.width) - if areas.timeline.height == 1 { panes::timeline::STATUS_WIDTH } else { 0 };
+    let width = i32::from(areas.timeline.width)
+        - if areas.timeline.height == 1 { panes::timeline::STATUS_WIDTH } else { 0 };
     let time = panes::timeline::time_at(model, width, column);
     model.is_playing = false;
     model.move_to(model.recording.trace.step_at(time));
@@ -46,13 +55,19 @@ fn apply(model: &mut Model, target: ClickTarget) -> bool {
         ClickTarget::Row(row) => return model.move_to_row(row),
         ClickTarget::Record(partition, offset, digest) => {
             let records = record_history::at_offset(model.recording.events(), partition, offset);
-            let Some(record) = records.into_iter().rfind(|record| record.digest == digest) else { return false };
+            let Some(record) = records.into_iter().rfind(|record| record.digest == digest) else {
+                return false;
+            };
             model.follow(record);
         }
-        ClickTarget::Partition(index) if model.chosen == Some(index) && model.focus == Focus::Partitions => {
+        ClickTarget::Partition(index)
+            if model.chosen == Some(index) && model.focus == Focus::Partitions =>
+        {
             update(model, ScreenMessage::Show(ViewKind::Logs));
         }
-        ClickTarget::Partition(index) => (model.chosen, model.hand, model.focus) = (Some(index), None, Focus::Partitions),
+        ClickTarget::Partition(index) => {
+            (model.chosen, model.hand, model.focus) = (Some(index), None, Focus::Partitions)
+        }
         ClickTarget::Server(index) => (model.server, model.focus) = (index, Focus::Servers),
         ClickTarget::Entry(index) => {
             match &mut model.overlay {
@@ -77,7 +92,8 @@ mod tests {
 
     const AREA: Rect = Rect { x: 0, y: 0, width: 120, height: 40 };
 
-    /// Returns the model of the run that loses an acknowledged record, positioned at the leader's crash.
+    /// Returns the model of the run that loses an acknowledged record, positioned at the leader's
+    /// crash.
     fn lost_ack() -> Model {
         let mut model = crate::screen::navigation_tests::lost_ack();
         let crash = last(&model, "ProcessCrashed");
@@ -94,8 +110,13 @@ mod tests {
     /// Clicks the first occurrence of the given text on the screen.
     fn click_on(model: &mut Model, needle: &str) -> bool {
         let text = snapshot(model, AREA.as_size(), Format::Text, Appearance::default());
-        let find = |(y, line): (usize, &str)| line.find(needle).map(|at| (line[..at].chars().count(), y));
-        let (x, y) = text.lines().enumerate().find_map(find).unwrap_or_else(|| panic!("{needle} is not in\n{text}"));
+        let find =
+            |(y, line): (usize, &str)| line.find(needle).map(|at| (line[..at].chars().count(), y));
+        let (x, y) = text
+            .lines()
+            .enumerate()
+            .find_map(find)
+            .unwrap_or_else(|| panic!("{needle} is not in\n{text}"));
         let cell = |value| u16::try_from(value).expect("a column of the frame");
         click(model, AREA, Position::new(cell(x), cell(y)))
     }
@@ -106,14 +127,22 @@ mod tests {
         assert!(click_on(&mut model, "receives the acknowledgment for \"Bob\""));
         assert_eq!(model.cursor(), last(&model, "SendAcknowledged"));
         assert!(click_on(&mut model, "Bob=5"));
-        assert_eq!(model.followed.as_ref().map(|followed| followed.place.as_str()), Some("orders-0@1"));
+        assert_eq!(
+            model.followed.as_ref().map(|followed| followed.place.as_str()),
+            Some("orders-0@1")
+        );
         assert!(click_on(&mut model, "truncates its log to offset 1"));
         let truncated = last(&model, "LogTruncated");
         assert_eq!(model.cursor(), truncated);
         assert!(click_on(&mut model, "Esc stop following") && model.followed.is_none());
         assert!(click_on(&mut model, "Flow") && model.shows == ViewKind::Flow);
-        assert!(click_on(&mut model, "b2 ───") && panes::cluster::selected_server(&model).is_some_and(|it| it.to_string() == "b2"));
-        assert!(click_on(&mut model, "b2 ━━━") && matches!(model.overlay, ScreenOverlay::WhatIf(_)));
+        assert!(
+            click_on(&mut model, "b2 ───")
+                && panes::cluster::selected_server(&model).is_some_and(|it| it.to_string() == "b2")
+        );
+        assert!(
+            click_on(&mut model, "b2 ━━━") && matches!(model.overlay, ScreenOverlay::WhatIf(_))
+        );
         update(&mut model, ScreenMessage::Close);
         assert!(click_on(&mut model, "orders-0  ") && model.chosen == Some(0));
         assert!(click_on(&mut model, "←→ step"));
@@ -125,7 +154,9 @@ mod tests {
         let mut model = lost_ack();
         assert!(click_on(&mut model, "f what if"));
         let cursor = model.cursor();
-        assert!(!click_on(&mut model, "What if …") && !click_on(&mut model, &format!("#{}", cursor.0)));
+        assert!(
+            !click_on(&mut model, "What if …") && !click_on(&mut model, &format!("#{}", cursor.0))
+        );
         assert_eq!(model.cursor(), cursor);
         assert!(click_on(&mut model, "shop acks=all"));
         assert!(model.fork.is_some(), "{:?}", model.notice);

@@ -1,4 +1,5 @@
-//! The commands that act on the objects of the Flow view or on its walkthrough, and their effect on a recorded run.
+//! The commands that act on the objects of the Flow view or on its walkthrough, and their effect on
+//! a recorded run.
 
 use tribunal_core::trial::what_if::{Argument, Change};
 
@@ -19,7 +20,8 @@ pub enum Command {
     Change(ClusterCommand),
 }
 
-/// A command that needs a running cluster. In a recorded run, it continues that run in the playground.
+/// A command that needs a running cluster. In a recorded run, it continues that run in the
+/// playground.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClusterCommand {
     Send,
@@ -36,26 +38,45 @@ pub enum ClusterCommand {
 impl Model {
     pub(super) fn execute(&mut self, command: Command) {
         match command {
-            Command::Select(object) if self.selection.object == Some(object) => super::update::try_change(self),
+            Command::Select(object) if self.selection.object == Some(object) => {
+                super::update::try_change(self)
+            }
             Command::Select(object) => self.select(Some(object)),
-            Command::Inspect => (self.with_internals, self.shows) = (!self.with_internals, ViewKind::Flow),
+            Command::Inspect => {
+                (self.with_internals, self.shows) = (!self.with_internals, ViewKind::Flow)
+            }
             Command::AllSteps => {
                 self.unfolds_all = !self.unfolds_all;
-                self.notice = Some(if self.unfolds_all { "showing all steps" } else { "showing the steps that matter" }.to_owned());
+                self.notice = Some(
+                    if self.unfolds_all {
+                        "showing all steps"
+                    } else {
+                        "showing the steps that matter"
+                    }
+                    .to_owned(),
+                );
             }
             Command::TryFix => self.try_fix(),
-            Command::Leave(_) if !self.is_lesson() => self.notice = Some("this run is not a lesson".to_owned()),
+            Command::Leave(_) if !self.is_lesson() => {
+                self.notice = Some("this run is not a lesson".to_owned())
+            }
             Command::Leave(exit) => (self.exit, self.is_done) = (exit, true),
             Command::Change(_) if self.is_future_hidden() => {
-                self.notice = Some("answer the guide's question first, or press Esc to skip it".to_owned());
+                self.notice =
+                    Some("answer the guide's question first, or press Esc to skip it".to_owned());
             }
-            Command::Change(command) => (self.pending, self.effect) = (Some(command), Some(ScreenEffect::Playground)),
+            Command::Change(command) => {
+                (self.pending, self.effect) = (Some(command), Some(ScreenEffect::Playground))
+            }
         }
     }
 
     pub(crate) fn select(&mut self, object: Option<ObjectId>) {
         if let Some(ObjectId::Partition(id)) = object {
-            (self.chosen, self.hand) = (self.recording.partitions.iter().position(|partition| partition.id == Some(id)), None);
+            (self.chosen, self.hand) = (
+                self.recording.partitions.iter().position(|partition| partition.id == Some(id)),
+                None,
+            );
         }
         self.selection.object = object;
     }
@@ -84,11 +105,16 @@ impl Model {
             self.notice = Some("no fix is known for this run; press f to try a setting".to_owned());
             return;
         };
-        let pairs =
-            settings.iter().filter_map(|setting| setting.split_once('=')).map(|(key, value)| (key.to_owned(), value.to_owned()));
-        let change = Change { text: settings.join(", "), argument: Argument::Settings(pairs.collect()) };
+        let pairs = settings
+            .iter()
+            .filter_map(|setting| setting.split_once('='))
+            .map(|(key, value)| (key.to_owned(), value.to_owned()));
+        let change =
+            Change { text: settings.join(", "), argument: Argument::Settings(pairs.collect()) };
         self.notice = Some(match self.fork(&change) {
-            Ok(()) => format!("with the fix: {} (u to undo)", self.recording.result.lines().join("; ")),
+            Ok(()) => {
+                format!("with the fix: {} (u to undo)", self.recording.result.lines().join("; "))
+            }
             Err(reason) => format!("not applied: {reason}"),
         });
     }

@@ -1,4 +1,5 @@
-//! Connects the model to the Flow view: the index of the run, the user's choices and the steps that the arrow keys visit.
+//! Connects the model to the Flow view: the index of the run, the user's choices and the steps that
+//! the arrow keys visit.
 
 use std::sync::{Arc, OnceLock};
 
@@ -29,32 +30,46 @@ pub(crate) struct CachedValues {
 }
 
 impl Recording {
-    fn index(&self, walkthrough: Option<Walkthrough>, is_as_written: bool, is_brief: bool) -> Arc<Flow> {
-        let follows_record = walkthrough.as_ref().is_some_and(|walkthrough| walkthrough.record.is_some());
+    fn index(
+        &self,
+        walkthrough: Option<Walkthrough>,
+        is_as_written: bool,
+        is_brief: bool,
+    ) -> Arc<Flow> {
+        let follows_record =
+            walkthrough.as_ref().is_some_and(|walkthrough| walkthrough.record.is_some());
         let violated = self.violated_checks().filter(|_| !follows_record);
-        let violations: Vec<_> = violated.map(|(step, finding)| (step, (finding.name.clone(), finding.detail.clone()))).collect();
+        let violations: Vec<_> = violated
+            .map(|(step, finding)| (step, (finding.name.clone(), finding.detail.clone())))
+            .collect();
         let (events, names, scenario) = (self.events(), &self.names, self.scenario.as_deref());
-        let input = FlowInput { events, names, scenario, violations: &violations, is_as_written, is_brief };
+        let input =
+            FlowInput { events, names, scenario, violations: &violations, is_as_written, is_brief };
         Arc::new(Flow::with_walkthrough(input, walkthrough))
     }
 
-    /// Limits the Flow view to the steps of an animation, which follows a record if one is given. `is_as_written` says whether
-    /// the scenario's description and guide apply to this run.
+    /// Limits the Flow view to the steps of an animation, which follows a record if one is given.
+    /// `is_as_written` says whether the scenario's description and guide apply to this run.
     #[must_use]
     pub fn for_animation(mut self, is_as_written: bool, followed: Option<SentRecord>) -> Self {
         let walkthrough = match followed {
             Some(record) => Some(Walkthrough::for_record(record, self.events(), &self.names)),
             None => self.walkthrough(),
         };
-        self.flow.0.index = self.index(walkthrough, is_as_written && followed.is_none(), true).into();
+        self.flow.0.index =
+            self.index(walkthrough, is_as_written && followed.is_none(), true).into();
         self
     }
 }
 
 impl Model {
-    /// Returns the incidents of the run. The list is empty while a question hides later events, because an incident reveals them.
+    /// Returns the incidents of the run. The list is empty while a question hides later events,
+    /// because an incident reveals them.
     pub(crate) fn incidents(&self) -> &[Incident] {
-        (!self.is_future_hidden()).then(|| self.recording.diagnosis()).flatten().map_or(&[], |diagnosis| &diagnosis.incidents)
+        (!self.is_future_hidden())
+            .then(|| self.recording.diagnosis())
+            .flatten()
+            .map_or(&[], |diagnosis| &diagnosis.incidents)
     }
 
     /// Returns the run at the cursor.
@@ -63,12 +78,14 @@ impl Model {
         self.flow().snapshot(self.recording.events(), &self.view, self.cursor())
     }
 
-    /// Returns the index of the whole run. While a question hides later events, the layout still reserves their space.
+    /// Returns the index of the whole run. While a question hides later events, the layout still
+    /// reserves their space.
     #[must_use]
     pub fn flow(&self) -> &Flow {
         let recording = self.whole_recording();
         recording.flow.0.index.get_or_init(|| {
-            let is_as_written = self.fork.is_none() && recording.scenario.as_ref().is_some_and(|it| it.settings.is_empty());
+            let is_as_written = self.fork.is_none()
+                && recording.scenario.as_ref().is_some_and(|it| it.settings.is_empty());
             recording.index(recording.walkthrough(), is_as_written, false)
         })
     }
@@ -78,7 +95,9 @@ impl Model {
     pub fn flow_options(&self, (columns, rows): (i32, i32)) -> FlowOptions {
         let followed = self.followed.as_ref().map(|followed| followed.record);
         let selection = self.chosen.and_then(|index| self.recording.partitions.get(index)?.id);
-        let around = self.hand.map_or(followed.map(|record| record.offset), |manual_scroll| manual_scroll.around);
+        let around = self
+            .hand
+            .map_or(followed.map(|record| record.offset), |manual_scroll| manual_scroll.around);
         let delta = self.hand.map_or(0, |manual_scroll| manual_scroll.by);
         FlowOptions {
             columns,
@@ -105,7 +124,10 @@ impl Model {
 
     /// Returns the first step of the Flow view after `step`, unless a question hides it.
     pub(super) fn flow_step_after(&self, step: Step) -> Option<Step> {
-        self.shown_steps().map(|(it, _)| it.step).find(|next| *next > step).filter(|next| *next <= self.recording.last())
+        self.shown_steps()
+            .map(|(it, _)| it.step)
+            .find(|next| *next > step)
+            .filter(|next| *next <= self.recording.last())
     }
 
     pub(super) fn flow_step_before(&self, step: Step) -> Option<Step> {
@@ -117,8 +139,8 @@ impl Model {
         Duration(step_duration(self.speed).0 * if self.shows.is_flow() { SLOWDOWN } else { 1 })
     }
 
-    /// Returns how far the records of the current step have traveled, in thousandths of their way. They travel during the first
-    /// third of a step's playback.
+    /// Returns how far the records of the current step have traveled, in thousandths of their way.
+    /// They travel during the first third of a step's playback.
     #[must_use]
     pub fn animation_progress(&self) -> Option<i64> {
         let frame = self.waited.0 * 3 * ANIMATION_FRAMES / self.step_length().0.max(1);

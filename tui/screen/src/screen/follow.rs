@@ -1,5 +1,5 @@
-//! Follows one record through a run. This module tracks the steps in the record's history and determines which record the cursor
-//! refers to.
+//! Follows one record through a run. This module tracks the steps in the record's history and
+//! determines which record the cursor refers to.
 
 use tribunal_core::event::{ClientFact, Event, Fact, LogFact, ReplicaFact};
 use tribunal_core::ids::{Offset, Step, TopicPartition};
@@ -19,7 +19,8 @@ pub struct FollowedRecord {
 }
 
 impl FollowedRecord {
-    /// Returns the index of the last history entry at or before `step`, or 0 if all entries are later.
+    /// Returns the index of the last history entry at or before `step`, or 0 if all entries are
+    /// later.
     #[must_use]
     pub fn entry_at(&self, step: Step) -> usize {
         self.moments.partition_point(|entry| entry.step <= step).saturating_sub(1)
@@ -37,8 +38,8 @@ impl FollowedRecord {
 }
 
 impl Model {
-    /// Follows a record and selects its partition. If the record does not exist yet, the cursor moves to the step at which the
-    /// record is sent.
+    /// Follows a record and selects its partition. If the record does not exist yet, the cursor
+    /// moves to the step at which the record is sent.
     pub fn follow(&mut self, record: RecordId) {
         let events = self.recording.events();
         let entries = record_history::record_history(events, record, &self.recording.names);
@@ -46,8 +47,17 @@ impl Model {
         // The epoch is needed only if the offset was written more than once.
         let is_only = record_history::at_offset(events, record.partition, record.offset).len() == 1;
         let epoch = if is_only { String::new() } else { format!("/{}", record.epoch) };
-        let location = format!("{}@{}{epoch}", self.recording.names.partition(record.partition), record.offset);
-        self.chosen = self.recording.partitions.iter().position(|recorded| recorded.id == Some(record.partition)).or(self.chosen);
+        let location = format!(
+            "{}@{}{epoch}",
+            self.recording.names.partition(record.partition),
+            record.offset
+        );
+        self.chosen = self
+            .recording
+            .partitions
+            .iter()
+            .position(|recorded| recorded.id == Some(record.partition))
+            .or(self.chosen);
         self.hand = None;
         self.followed = Some(FollowedRecord { record, place: location, moments: entries });
         if self.cursor() < first {
@@ -55,8 +65,9 @@ impl Model {
         }
     }
 
-    /// Returns the record that the event at the cursor refers to. If there is no such record, the method returns the lost or
-    /// at-risk record in the selected partition, or else the partition's last record.
+    /// Returns the record that the event at the cursor refers to. If there is no such record, the
+    /// method returns the lost or at-risk record in the selected partition, or else the partition's
+    /// last record.
     #[must_use]
     pub fn record_at_cursor(&self) -> Option<RecordId> {
         let events = self.recording.events();
@@ -65,13 +76,24 @@ impl Model {
         let newest = || {
             let partition = self.view.partition(self.selected_partition()?.id?)?;
             // Prefer the record that the view warns about, even if no leader is running.
-            let last = || partition.end().0.checked_sub(1).map(Offset).filter(|last| *last >= partition.start());
+            let last = || {
+                partition
+                    .end()
+                    .0
+                    .checked_sub(1)
+                    .map(Offset)
+                    .filter(|last| *last >= partition.start())
+            };
             Some((partition.partition, logs::at_risk(partition).or_else(last)?))
         };
         let (partition, offset) = current.or_else(newest)?;
-        // Use the latest record written so far, because any earlier record at this offset was truncated.
+        // Use the latest record written so far, because any earlier record at this offset was
+        // truncated.
         let records = record_history::at_offset(past, partition, offset);
-        records.last().copied().or_else(|| record_history::at_offset(events, partition, offset).first().copied())
+        records
+            .last()
+            .copied()
+            .or_else(|| record_history::at_offset(events, partition, offset).first().copied())
     }
 
     /// Returns the record that is `delta` offsets away from the followed record.
@@ -83,27 +105,38 @@ impl Model {
     }
 }
 
-/// Returns the partition and offset of the first record that an event refers to. Returns `None` if the event refers to no record or
-/// to the metadata log.
+/// Returns the partition and offset of the first record that an event refers to. Returns `None` if
+/// the event refers to no record or to the metadata log.
 fn referenced_record(event: &Event, events: &[Event]) -> Option<(TopicPartition, Offset)> {
     let (partition, offset) = match &event.fact {
-        Fact::Log(LogFact::RecordsAppended { partition, batch } | LogFact::RecordsReplicated { partition, batch, .. }) => {
-            (*partition, batch.records.first()?.offset)
+        Fact::Log(
+            LogFact::RecordsAppended { partition, batch }
+            | LogFact::RecordsReplicated { partition, batch, .. },
+        ) => (*partition, batch.records.first()?.offset),
+        Fact::Replica(ReplicaFact::HighWatermarkAdvanced { partition, old, .. }) => {
+            (*partition, *old)
         }
-        Fact::Replica(ReplicaFact::HighWatermarkAdvanced { partition, old, .. }) => (*partition, *old),
         Fact::Client(ClientFact::SendInvoked { partition, record, .. }) => {
             let later = events.get(usize::try_from(event.step.0).ok()?..)?;
             let appended = later.iter().find_map(|event| match &event.fact {
-                Fact::Log(LogFact::RecordsAppended { partition: appended_partition, batch }) if appended_partition == partition => {
+                Fact::Log(LogFact::RecordsAppended { partition: appended_partition, batch })
+                    if appended_partition == partition =>
+                {
                     batch.records.iter().find(|appended| appended.digest == record.digest)
                 }
                 _ => None,
             });
             (*partition, appended?.offset)
         }
-        Fact::Client(ClientFact::SendAcknowledged { partition, offset: Some(offset), .. }) => (*partition, *offset),
-        Fact::Client(ClientFact::PollReturned { poll }) => (poll.partition, poll.records.first()?.offset),
-        Fact::Client(ClientFact::RecordProcessed { partition, offset, .. }) => (*partition, *offset),
+        Fact::Client(ClientFact::SendAcknowledged { partition, offset: Some(offset), .. }) => {
+            (*partition, *offset)
+        }
+        Fact::Client(ClientFact::PollReturned { poll }) => {
+            (poll.partition, poll.records.first()?.offset)
+        }
+        Fact::Client(ClientFact::RecordProcessed { partition, offset, .. }) => {
+            (*partition, *offset)
+        }
         _ => return None,
     };
     (partition != TopicPartition::METADATA).then_some((partition, offset))

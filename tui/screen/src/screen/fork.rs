@@ -1,5 +1,5 @@
-//! Forks of a run. A fork repeats the run with a different setting, or with an extra fault after the cursor, and is shown next to
-//! the original run.
+//! Forks of a run. A fork repeats the run with a different setting, or with an extra fault after
+//! the cursor, and is shown next to the original run.
 
 use std::sync::Arc;
 
@@ -36,7 +36,8 @@ pub struct Fork {
 struct Undo {
     recording: Arc<Recording>,
     fork: Option<Arc<Fork>>,
-    /// The cursor position to restore, or `None` if the user has not yet viewed the run that is being restored.
+    /// The cursor position to restore, or `None` if the user has not yet viewed the run that is
+    /// being restored.
     cursor: Option<Step>,
     /// The view that was shown before the change.
     view_kind: ViewKind,
@@ -45,23 +46,40 @@ struct Undo {
 impl Model {
     /// Returns the scenario, the seed and the time from which a playground continues this run.
     pub fn playground_start(&self) -> Result<(&Scenario, u64, Instant), String> {
-        let scenario = self.recording.scenario.as_deref().ok_or("the scenario for this run is not available")?;
-        Ok((scenario, self.recording.trace.run().map_or(scenario.seed, |run| run.seed), self.view.at()))
+        let scenario = self
+            .recording
+            .scenario
+            .as_deref()
+            .ok_or("the scenario for this run is not available")?;
+        Ok((
+            scenario,
+            self.recording.trace.run().map_or(scenario.seed, |run| run.seed),
+            self.view.at(),
+        ))
     }
 
-    /// Reruns the scenario with a change and shows both runs at their first difference. If no different run can be produced, the
-    /// method returns the reason as an error and leaves the model unchanged.
+    /// Reruns the scenario with a change and shows both runs at their first difference. If no
+    /// different run can be produced, the method returns the reason as an error and leaves the
+    /// model unchanged.
     pub fn fork(&mut self, change: &Change) -> Result<(), String> {
-        let scenario = self.recording.scenario.as_ref().ok_or("the scenario for this run is not available")?;
+        let scenario =
+            self.recording.scenario.as_ref().ok_or("the scenario for this run is not available")?;
         let seed = self.recording.trace.run().map_or(scenario.seed, |run| run.seed);
-        // Write the seed into the scenario text so that a saved scenario reproduces the run without options.
-        let seeded = if seed == scenario.seed { Ok((**scenario).clone()) } else { scenario.with_seed(seed) };
-        let forked = seeded.and_then(|scenario| change.argument.apply(&scenario)).map_err(|error| match error.help {
-            Some(help) => format!("{} ({help})", error.message),
-            None => error.message,
-        })?;
+        // Write the seed into the scenario text so that a saved scenario reproduces the run without
+        // options.
+        let seeded =
+            if seed == scenario.seed { Ok((**scenario).clone()) } else { scenario.with_seed(seed) };
+        let forked =
+            seeded.and_then(|scenario| change.argument.apply(&scenario)).map_err(|error| {
+                match error.help {
+                    Some(help) => format!("{} ({help})", error.message),
+                    None => error.message,
+                }
+            })?;
         if let Some(key) = forked.no_effect.iter().find(|key| !scenario.no_effect.contains(key)) {
-            return Err(format!("{key} is a valid Kafka setting, but it has no effect in this simulation"));
+            return Err(format!(
+                "{key} is a valid Kafka setting, but it has no effect in this simulation"
+            ));
         }
         let command = with_change(&self.recording.command, &change.argument);
         let events = u64::from(self.recording.last().0) + 1;
@@ -69,16 +87,22 @@ impl Model {
         let too_long = |TooLong { most: max_events }| {
             let run = command.replacen("tribunal watch", "tribunal run", 1);
             format!(
-                "there is not enough free memory for a second run of more than {max_events} events; to see that run's result, use \
-                 {run}"
+                "there is not enough free memory for a second run of more than {max_events} \
+                 events; to see that run's result, use {run}"
             )
         };
         if events > max_events {
             return Err(too_long(TooLong { most: max_events }));
         }
         let (recording, summary) = record::record(forked, seed, max_events).map_err(too_long)?;
-        if first_difference(after_start(self.recording.events()), after_start(recording.events())).is_none() {
-            return Err(explain_identical_run(recording.scenario.as_deref(), &summary, &change.argument));
+        if first_difference(after_start(self.recording.events()), after_start(recording.events()))
+            .is_none()
+        {
+            return Err(explain_identical_run(
+                recording.scenario.as_deref(),
+                &summary,
+                &change.argument,
+            ));
         }
         let recording = Arc::new(recording.with_command(command));
         let cursor = Some(self.cursor());
@@ -88,7 +112,10 @@ impl Model {
             cursor,
             view_kind: self.shows,
         };
-        let original = undo.fork.as_ref().map_or_else(|| Arc::clone(&undo.recording), |fork| Arc::clone(&fork.original));
+        let original = undo
+            .fork
+            .as_ref()
+            .map_or_else(|| Arc::clone(&undo.recording), |fork| Arc::clone(&fork.original));
         self.guide = GuideState::default();
         self.compare(original, undo);
         self.shows = ViewKind::Futures;
@@ -98,15 +125,21 @@ impl Model {
     /// Shows this run next to `original`, which is the same run with fewer changes applied.
     #[must_use]
     pub fn compared_with(mut self, original: Arc<Recording>) -> Self {
-        let undo = Undo { recording: Arc::clone(&original), fork: None, cursor: None, view_kind: ViewKind::default() };
+        let undo = Undo {
+            recording: Arc::clone(&original),
+            fork: None,
+            cursor: None,
+            view_kind: ViewKind::default(),
+        };
         self.compare(original, undo);
         self
     }
 
-    /// Starts a comparison with `original` and moves the cursor to the first visible difference. If no difference is visible, the
-    /// cursor stays at the step where the runs diverge.
+    /// Starts a comparison with `original` and moves the cursor to the first visible difference. If
+    /// no difference is visible, the cursor stays at the step where the runs diverge.
     fn compare(&mut self, original: Arc<Recording>, undo: Undo) {
-        let difference = first_difference(after_start(original.events()), after_start(self.recording.events()));
+        let difference =
+            first_difference(after_start(original.events()), after_start(self.recording.events()));
         let difference = difference.map_or(self.recording.last(), |difference| difference.step);
         let comparison = RunComparison::new(&original, &self.recording);
         let names = names(&original, &self.recording);
@@ -126,7 +159,9 @@ impl Model {
         self.fork.clone_from(&fork.undo.fork);
         self.reset_after_swap(fork.undo.cursor.unwrap_or_default());
         if self.fork.is_none() && self.shows == ViewKind::Futures {
-            self.shows = Some(fork.undo.view_kind).filter(|view_kind| *view_kind != ViewKind::Futures).unwrap_or_default();
+            self.shows = Some(fork.undo.view_kind)
+                .filter(|view_kind| *view_kind != ViewKind::Futures)
+                .unwrap_or_default();
         }
         if fork.undo.cursor.is_none() {
             self.move_to_initial_step();
@@ -134,12 +169,13 @@ impl Model {
         true
     }
 
-    /// Ends the comparison and keeps only the modified run. Returns `false` if the run has extra faults or pinned random choices,
-    /// because the lesson's guide does not cover such a run.
+    /// Ends the comparison and keeps only the modified run. Returns `false` if the run has extra
+    /// faults or pinned random choices, because the lesson's guide does not cover such a run.
     pub(super) fn keep_settings(&mut self) -> bool {
         let Some(fork) = &self.fork else { return true };
-        let parts =
-            |recording: &Recording| recording.scenario.as_ref().map(|existing| (existing.faults.len(), existing.pins.len()));
+        let parts = |recording: &Recording| {
+            recording.scenario.as_ref().map(|existing| (existing.faults.len(), existing.pins.len()))
+        };
         if parts(&fork.original) != parts(&self.recording) {
             return false;
         }
@@ -150,7 +186,8 @@ impl Model {
 
     /// Resets the views and the followed record, which belong to the previous recording.
     pub(super) fn reset_after_swap(&mut self, step: Step) {
-        (self.view, self.before) = (tribunal_core::trace::View::new(), tribunal_core::trace::View::new());
+        (self.view, self.before) =
+            (tribunal_core::trace::View::new(), tribunal_core::trace::View::new());
         (self.followed, self.is_playing, self.doom) = (None, false, None);
         self.chosen = self.chosen.filter(|index| *index < self.recording.partitions.len());
         self.unfolded.clear();
@@ -165,22 +202,33 @@ fn with_change(command: &str, argument: &Argument) -> String {
         Argument::Fault(fault) => format!("{command} --fault {}", quoted(fault)),
         Argument::Choice(choice) => format!("{command} --choose {}", quoted(choice)),
         Argument::Settings(all) => all.iter().fold(command.to_owned(), |command, (key, value)| {
-            format!("{} --set {}", without_setting(&command, key), quoted(&format!("{key}={value}")))
+            format!(
+                "{} --set {}",
+                without_setting(&command, key),
+                quoted(&format!("{key}={value}"))
+            )
         }),
     }
 }
 
 /// Explains why a change produced an identical run.
-fn explain_identical_run(scenario: Option<&Scenario>, summary: &RunSummary, argument: &Argument) -> String {
+fn explain_identical_run(
+    scenario: Option<&Scenario>,
+    summary: &RunSummary,
+    argument: &Argument,
+) -> String {
     if let Argument::Settings(settings) = argument {
-        let all: Vec<String> = settings.iter().map(|(key, value)| format!("{key}={value}")).collect();
+        let all: Vec<String> =
+            settings.iter().map(|(key, value)| format!("{key}={value}")).collect();
         return format!("the run is identical with {}", all.join(" and "));
     }
     let fault = summary.faults.iter().find(|fault| !fault.is_random && fault.effect.is_empty());
     let pin = summary.unmet_pins.first().zip(scenario);
     match (fault, pin) {
         (Some(fault), _) => format!("this fault had no effect: {}", fault.text),
-        (None, Some((pin, scenario))) => format!("this random choice never occurred: {}", scenario.pin_text(pin)),
+        (None, Some((pin, scenario))) => {
+            format!("this random choice never occurred: {}", scenario.pin_text(pin))
+        }
         (None, None) => "the change has no effect on this run".to_owned(),
     }
 }
@@ -190,11 +238,13 @@ fn after_start(events: &[Event]) -> &[Event] {
     events.get(1..).unwrap_or(&[])
 }
 
-/// Returns labels that distinguish two runs. Each label lists that run's values for the changed settings. The second label also
-/// lists the added faults and pinned random choices.
+/// Returns labels that distinguish two runs. Each label lists that run's values for the changed
+/// settings. The second label also lists the added faults and pinned random choices.
 fn names(original: &Recording, forked: &Recording) -> [String; 2] {
     let original_label = || "original".to_owned();
-    let (Some(original), Some(forked)) = (&original.scenario, &forked.scenario) else { return [original_label(), String::new()] };
+    let (Some(original), Some(forked)) = (&original.scenario, &forked.scenario) else {
+        return [original_label(), String::new()];
+    };
     let mut before = Vec::new();
     let mut after = Vec::new();
     let mut keys: Vec<&str> = Vec::new();
@@ -204,7 +254,8 @@ fn names(original: &Recording, forked: &Recording) -> [String; 2] {
             continue;
         }
         keys.push(key);
-        before.extend(settings::value(original, key).map(|value| settings::abbreviate(key, &value)));
+        before
+            .extend(settings::value(original, key).map(|value| settings::abbreviate(key, &value)));
         let value = settings::value(forked, key).or_else(|| settings::override_value(forked, key));
         after.extend(value.map(|value| settings::abbreviate(key, &value)));
     }

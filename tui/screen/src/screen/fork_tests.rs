@@ -9,7 +9,10 @@ use super::record::{self, TooLong};
 use super::{Model, ScreenMessage, ViewKind};
 
 fn setting(key: &str, value: &str) -> Change {
-    Change { text: String::new(), argument: Argument::Settings(vec![(key.to_owned(), value.to_owned())]) }
+    Change {
+        text: String::new(),
+        argument: Argument::Settings(vec![(key.to_owned(), value.to_owned())]),
+    }
 }
 
 #[test]
@@ -17,11 +20,16 @@ fn run_comparison_ignores_timing_changes_of_routine_events() {
     let mut model = lost_ack();
     model.fork(&setting("producer.shop.linger.ms", "0")).expect("other times are another run");
     let fork = model.fork.clone().expect("a fork");
-    assert!(!fork.comparison.has_difference(), "{:?}", fork.comparison.rows.get(fork.comparison.first));
+    assert!(
+        !fork.comparison.has_difference(),
+        "{:?}",
+        fork.comparison.rows.get(fork.comparison.first)
+    );
     assert_eq!(model.cursor(), fork.difference);
     let rendered = text(&model);
     assert!(
-        rendered.contains("Every step below occurs in both runs") && !rendered.lines().any(|line| line.starts_with('≠')),
+        rendered.contains("Every step below occurs in both runs")
+            && !rendered.lines().any(|line| line.starts_with('≠')),
         "{rendered}"
     );
     assert!(!model.command().contains("--at"), "{}", model.command());
@@ -48,9 +56,14 @@ fn run_over_event_limit_is_aborted_and_error_is_shown_in_full() {
     let scenario = model.recording.scenario.as_deref().cloned().expect("a story of the program");
     let stopped = record::record(scenario, 1, 100).map(|_| ());
     assert_eq!(stopped, Err(TooLong { most: 100 }));
-    let reason = "not applied: there is not enough free memory for a second run of more than 100 events; use tribunal run";
+    let reason = "not applied: there is not enough free memory for a second run of more than 100 \
+                  events; use tribunal run";
     model.notice = Some(reason.to_owned());
-    assert!(text(&model).split_whitespace().collect::<Vec<_>>().join(" ").contains(reason), "{}", text(&model));
+    assert!(
+        text(&model).split_whitespace().collect::<Vec<_>>().join(" ").contains(reason),
+        "{}",
+        text(&model)
+    );
 }
 
 #[test]
@@ -58,18 +71,27 @@ fn displayed_command_has_only_last_value_of_setting_changed_twice() {
     let mut model = lost_ack();
     model.fork(&setting("producer.shop.acks", "all")).expect("another run");
     model.fork(&setting("producer.shop.acks", "0")).expect("another run");
-    assert!(model.command().contains("acks=0") && !model.command().contains("acks=all"), "{}", model.command());
+    assert!(
+        model.command().contains("acks=0") && !model.command().contains("acks=all"),
+        "{}",
+        model.command()
+    );
 }
 
 #[test]
 fn fixes_suggested_for_slow_poll_exclude_session_timeout() {
-    let (name, text) = tribunal_core::scenario::embedded("09-slow-poll").expect("the lesson is built in");
+    let (name, text) =
+        tribunal_core::scenario::embedded("09-slow-poll").expect("the lesson is built in");
     let scenario = tribunal_core::Scenario::read(text, name).expect("the lesson is valid");
-    let (recording, _) = record::record(scenario.clone(), scenario.seed, u64::MAX).expect("the run is short");
-    let fixes: Vec<String> = recording.remedies.all.iter().map(|fix| fix.settings.join(" ")).collect();
-    let expected = ["max.poll.interval.ms=5000", "max.poll.records=5", "processing.hands-over=true"];
+    let (recording, _) =
+        record::record(scenario.clone(), scenario.seed, u64::MAX).expect("the run is short");
+    let fixes: Vec<String> =
+        recording.remedies.all.iter().map(|fix| fix.settings.join(" ")).collect();
+    let expected =
+        ["max.poll.interval.ms=5000", "max.poll.records=5", "processing.hands-over=true"];
     assert_eq!(fixes, expected.map(|setting| format!("consumer.c1.{setting}")));
     let suggestions = Model::new(Arc::new(recording)).settings_to_try();
-    let mut timeouts = suggestions.iter().filter(|change| change.text.contains("session.timeout.ms"));
+    let mut timeouts =
+        suggestions.iter().filter(|change| change.text.contains("session.timeout.ms"));
     assert!(timeouts.all(|change| change.text.contains("does not help")), "{suggestions:?}");
 }

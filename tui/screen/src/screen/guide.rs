@@ -1,7 +1,9 @@
-//! The state of a lesson's guide in the terminal UI: the current stop, its question and the results of earlier questions.
+//! The state of a lesson's guide in the terminal UI: the current stop, its question and the results
+//! of earlier questions.
 //!
-//! While a question is open, the model holds the recording only up to that question (see [`Recording::until`]). As a result, no
-//! view, marker or jump can reveal later events, and stepping forward ends at the question.
+//! While a question is open, the model holds the recording only up to that question (see
+//! [`Recording::until`]). As a result, no view, marker or jump can reveal later events, and
+//! stepping forward ends at the question.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,7 +20,8 @@ const DIGITS_MAX: usize = 12;
 
 #[derive(Clone, Debug, Default)]
 pub struct GuideState {
-    /// The index of the most recently shown guide stop, or `None` if the user is not following the guide.
+    /// The index of the most recently shown guide stop, or `None` if the user is not following the
+    /// guide.
     pub index: Option<usize>,
     /// The result of each question, keyed by the index of the guide stop that asks it.
     pub results: BTreeMap<usize, QuestionResult>,
@@ -47,7 +50,8 @@ impl Model {
     /// Returns the question at the cursor if it has not been answered or skipped yet.
     #[must_use]
     pub fn open_question(&self) -> Option<&Question> {
-        let is_open = self.guide.index.is_some_and(|index| !self.guide.results.contains_key(&index));
+        let is_open =
+            self.guide.index.is_some_and(|index| !self.guide.results.contains_key(&index));
         self.guide_step().filter(|_| is_open)?.question.as_ref()
     }
 
@@ -57,7 +61,8 @@ impl Model {
         self.guide.full_recording.is_some()
     }
 
-    /// Returns the recording of the whole run. An answer can refer to steps that the views still hide.
+    /// Returns the recording of the whole run. An answer can refer to steps that the views still
+    /// hide.
     #[must_use]
     pub fn whole_recording(&self) -> &Recording {
         self.guide.full_recording.as_ref().unwrap_or(&self.recording)
@@ -77,10 +82,13 @@ impl Model {
     }
 
     pub(super) fn next_guide_step(&mut self) {
-        // Showing both runs would reveal the answers to the guide's questions. Those answers depend on the settings, so the guide
-        // continues with only the modified run.
+        // Showing both runs would reveal the answers to the guide's questions. Those answers depend
+        // on the settings, so the guide continues with only the modified run.
         if !self.keep_settings() {
-            self.notice = Some("the guide does not cover the faults that you added; press u to undo them".to_owned());
+            self.notice = Some(
+                "the guide does not cover the faults that you added; press u to undo them"
+                    .to_owned(),
+            );
             return;
         }
         let index = self.guide.index.map_or(0, |index| index + 1);
@@ -111,7 +119,12 @@ impl Model {
     /// Shows the guide stop with the given index, as if the user had skipped all earlier questions.
     pub fn open_guide_step(&mut self, index: usize) {
         for earlier in 0..index {
-            let has_question = self.recording.guide.moments.get(earlier).is_some_and(|guide_step| guide_step.question.is_some());
+            let has_question = self
+                .recording
+                .guide
+                .moments
+                .get(earlier)
+                .is_some_and(|guide_step| guide_step.question.is_some());
             if has_question {
                 self.guide.results.entry(earlier).or_insert(QuestionResult::Skipped);
             }
@@ -125,40 +138,52 @@ impl Model {
             return "this run has no guide".to_owned();
         }
         let right =
-            self.guide.results.values().filter(|result| matches!(result, QuestionResult::Answered(reply) if reply.is_right));
+            self.guide.results.values().filter(
+                |result| matches!(result, QuestionResult::Answered(reply) if reply.is_right),
+            );
         let total = self.recording.guide.questions().count();
         format!("end of the guide: {} of {total} answered correctly", right.count())
     }
 
     fn show_guide_step(&mut self, index: usize) {
-        // Leave record-following mode, because the record's history would be shown instead of the guide pane.
+        // Leave record-following mode, because the record's history would be shown instead of the
+        // guide pane.
         (self.is_playing, self.followed) = (false, None);
         self.guide.index = Some(index);
         self.truncate_at_open_question();
-        if let Some(step) = self.recording.guide.moments.get(index).map(|guide_step| guide_step.step) {
+        if let Some(step) =
+            self.recording.guide.moments.get(index).map(|guide_step| guide_step.step)
+        {
             self.move_to(step);
         }
-        let is_answered = matches!(self.guide.results.get(&index), Some(QuestionResult::Answered(_)));
+        let is_answered =
+            matches!(self.guide.results.get(&index), Some(QuestionResult::Answered(_)));
         self.overlay = if is_answered { ScreenOverlay::Answer } else { ScreenOverlay::None };
     }
 
-    /// Returns the index of the first guide stop whose question has been neither answered nor skipped.
+    /// Returns the index of the first guide stop whose question has been neither answered nor
+    /// skipped.
     fn first_unanswered(&self) -> Option<usize> {
         let mut guide_steps = self.recording.guide.moments.iter().enumerate();
         guide_steps
-            .find(|(index, guide_step)| guide_step.question.is_some() && !self.guide.results.contains_key(index))
+            .find(|(index, guide_step)| {
+                guide_step.question.is_some() && !self.guide.results.contains_key(index)
+            })
             .map(|(index, _)| index)
     }
 
-    /// Truncates the model's recording at the guide's first unanswered question. If no question is open or the user is not
-    /// following the guide, the full recording is restored.
+    /// Truncates the model's recording at the guide's first unanswered question. If no question is
+    /// open or the user is not following the guide, the full recording is restored.
     fn truncate_at_open_question(&mut self) {
         let open = self.guide.index.and_then(|_| self.first_unanswered());
-        let horizon = open.and_then(|index| self.recording.guide.moments.get(index)).map(|guide_step| guide_step.step);
+        let horizon = open
+            .and_then(|index| self.recording.guide.moments.get(index))
+            .map(|guide_step| guide_step.step);
         if horizon == self.guide.full_recording.as_ref().map(|_| self.recording.last()) {
             return;
         }
-        let full_recording = self.guide.full_recording.take().unwrap_or_else(|| Arc::clone(&self.recording));
+        let full_recording =
+            self.guide.full_recording.take().unwrap_or_else(|| Arc::clone(&self.recording));
         match horizon {
             Some(step) => {
                 self.replace_recording(Arc::new(full_recording.until(step)));
@@ -168,31 +193,48 @@ impl Model {
         }
     }
 
-    /// Replaces the recording and preserves the user's selection by name, because a truncated recording may have fewer partitions
-    /// and groups.
+    /// Replaces the recording and preserves the user's selection by name, because a truncated
+    /// recording may have fewer partitions and groups.
     fn replace_recording(&mut self, recording: Arc<Recording>) {
-        let partition = self.chosen.and_then(|index| self.recording.partitions.get(index)).map(|partition| partition.name.clone());
-        let group = self.chosen_group.and_then(|index| self.recording.groups.get(index)).map(|group| Arc::clone(&group.group));
-        self.chosen = partition.and_then(|name| recording.partitions.iter().position(|partition| partition.name == name));
-        self.chosen_group = group.and_then(|name| recording.groups.iter().position(|group| group.group == name));
+        let partition = self
+            .chosen
+            .and_then(|index| self.recording.partitions.get(index))
+            .map(|partition| partition.name.clone());
+        let group = self
+            .chosen_group
+            .and_then(|index| self.recording.groups.get(index))
+            .map(|group| Arc::clone(&group.group));
+        self.chosen = partition.and_then(|name| {
+            recording.partitions.iter().position(|partition| partition.name == name)
+        });
+        self.chosen_group =
+            group.and_then(|name| recording.groups.iter().position(|group| group.group == name));
         self.recording = recording;
         self.reset_after_swap(self.cursor());
     }
 
-    /// Opens a question when the cursor reaches it, and closes the question or answer when the cursor moves away.
+    /// Opens a question when the cursor reaches it, and closes the question or answer when the
+    /// cursor moves away.
     pub(super) fn sync_guide_with_cursor(&mut self) {
         if self.guide.index.is_none() {
             return;
         }
         let open = self.first_unanswered();
-        let current = open
-            .filter(|index| self.recording.guide.moments.get(*index).is_some_and(|guide_step| guide_step.step == self.cursor()));
+        let current = open.filter(|index| {
+            self.recording
+                .guide
+                .moments
+                .get(*index)
+                .is_some_and(|guide_step| guide_step.step == self.cursor())
+        });
         match (&self.overlay, current) {
             (ScreenOverlay::None, Some(index)) => {
                 (self.guide.index, self.overlay) = (Some(index), ScreenOverlay::Question);
             }
             (ScreenOverlay::Question, None) => self.overlay = ScreenOverlay::None,
-            (ScreenOverlay::Answer, _) if self.guide_step().is_none() => self.overlay = ScreenOverlay::None,
+            (ScreenOverlay::Answer, _) if self.guide_step().is_none() => {
+                self.overlay = ScreenOverlay::None
+            }
             _ => {}
         }
     }
@@ -212,21 +254,26 @@ impl Model {
         }
     }
 
-    /// Handles a typed character. During a question, a letter picks a choice and a digit extends a numeric answer. Once the answer
-    /// is shown, a letter jumps to one of the steps that support the answer.
+    /// Handles a typed character. During a question, a letter picks a choice and a digit extends a
+    /// numeric answer. Once the answer is shown, a letter jumps to one of the steps that support
+    /// the answer.
     fn handle_guide_char(&mut self, ch: char) {
         match self.overlay {
             ScreenOverlay::Question if ch.is_ascii_digit() => {
-                let takes_numbers = self.open_question().is_some_and(|question| question.takes_numbers);
+                let takes_numbers =
+                    self.open_question().is_some_and(|question| question.takes_numbers);
                 if takes_numbers && self.guide.typed.len() < DIGITS_MAX {
                     self.guide.typed.push(ch);
                 }
             }
             ScreenOverlay::Question => self.answer(&ch.to_string()),
             ScreenOverlay::Answer => {
-                let question = self.guide_step().and_then(|guide_step| guide_step.question.as_ref());
-                let steps = question.map(|question| question.answer.because.as_slice()).unwrap_or_default();
-                let step = ('a'..='z').zip(steps).find(|(name, _)| *name == ch).map(|(_, step)| *step);
+                let question =
+                    self.guide_step().and_then(|guide_step| guide_step.question.as_ref());
+                let steps =
+                    question.map(|question| question.answer.because.as_slice()).unwrap_or_default();
+                let step =
+                    ('a'..='z').zip(steps).find(|(name, _)| *name == ch).map(|(_, step)| *step);
                 self.visit(step);
             }
             _ => {}
@@ -236,7 +283,9 @@ impl Model {
     fn visit(&mut self, step: Option<Step>) {
         match step {
             Some(step) if step > self.recording.last() => {
-                self.notice = Some(format!("{step} is after the next question; press n to go to that question"));
+                self.notice = Some(format!(
+                    "{step} is after the next question; press n to go to that question"
+                ));
             }
             Some(step) => {
                 self.overlay = ScreenOverlay::None;
@@ -250,13 +299,17 @@ impl Model {
     /// Selects the next or previous choice of a multiple-choice question.
     fn select_choice(&mut self, delta: isize) {
         let count = self.open_question().map_or(0, |question| question.choices.len());
-        self.guide.selected = self.guide.selected.saturating_add_signed(delta).min(count.saturating_sub(1));
+        self.guide.selected =
+            self.guide.selected.saturating_add_signed(delta).min(count.saturating_sub(1));
         self.guide.typed.clear();
     }
 
     /// Submits the typed number if there is one, or the selected choice otherwise.
     fn accept_choice(&mut self) {
-        let marked = self.open_question().and_then(|question| question.choices.get(self.guide.selected)).cloned();
+        let marked = self
+            .open_question()
+            .and_then(|question| question.choices.get(self.guide.selected))
+            .cloned();
         let typed = std::mem::take(&mut self.guide.typed);
         if let Some(reply) = Some(typed).filter(|typed| !typed.is_empty()).or(marked) {
             self.answer(&reply);
@@ -274,8 +327,10 @@ impl Model {
             }
             None => {
                 let last = question.lettered_choices().last().map_or('a', |(ch, _)| ch);
-                self.notice =
-                    Some(format!("`{reply}` is not a valid answer: press a letter from a to {last}, or use ↑ ↓ and Enter"));
+                self.notice = Some(format!(
+                    "`{reply}` is not a valid answer: press a letter from a to {last}, or use ↑ ↓ \
+                     and Enter"
+                ));
             }
         }
     }

@@ -1,4 +1,5 @@
-//! The table of key bindings. The table drives key handling, the footer, the help overlay and a page of the book.
+//! The table of key bindings. The table drives key handling, the footer, the help overlay and a
+//! page of the book.
 //!
 //! This module defines its own key types, because terminals and browsers report keys differently.
 //!
@@ -38,10 +39,11 @@ pub struct Binding {
     /// The display name of the keys.
     pub name: &'static str,
     pub action: fn() -> ScreenMessage,
-    /// The description in the help. The string is empty if this key shares the description of the previous binding.
+    /// The description in the help. The string is empty if this key shares the description of the
+    /// previous binding.
     pub help: &'static str,
-    /// The label in an overlay's footer, or an empty string if the footer omits this key. The main footer depends on the current
-    /// state (see [`shortcuts`](super::shortcuts)).
+    /// The label in an overlay's footer, or an empty string if the footer omits this key. The main
+    /// footer depends on the current state (see [`shortcuts`](super::shortcuts)).
     pub footer: &'static str,
 }
 
@@ -74,7 +76,13 @@ pub enum KeyCode {
 }
 
 macro_rules! bindings {
-    ($($context:ident [$($key:expr),+] $name:literal $action:ident $(($argument:expr))? $help:literal $footer:literal;)*) => {
+    (
+        $(
+            $context:ident [$($key:expr),+] $name:literal $action:ident $(
+                ($argument:expr)
+            )? $help:literal $footer:literal;
+        )*
+    ) => {
         &[$(Binding {
             context: KeyContext::$context,
             keys: &[$($key),+],
@@ -89,12 +97,19 @@ macro_rules! bindings {
 use PressedKey::{Char, Code, Control, Shift};
 
 /// All key bindings, in the order in which the help lists them.
-pub static BINDINGS: LazyLock<Vec<Binding>> =
-    LazyLock::new(|| GROUPS.iter().flat_map(|(_, bindings)| *bindings).chain(DIALOGS).cloned().collect());
+pub static BINDINGS: LazyLock<Vec<Binding>> = LazyLock::new(|| {
+    GROUPS.iter().flat_map(|(_, bindings)| *bindings).chain(DIALOGS).cloned().collect()
+});
 
-/// The keys of the main screen with their headings. A key means the same in a recorded run and in the playground.
-const GROUPS: [(&str, &[Binding]); 5] =
-    [("Move", MOVE), ("Look", LOOK), ("Change the run", CHANGE), ("Investigate", INVESTIGATE), ("Learn", LEARN)];
+/// The keys of the main screen with their headings. A key means the same in a recorded run and in
+/// the playground.
+const GROUPS: [(&str, &[Binding]); 5] = [
+    ("Move", MOVE),
+    ("Look", LOOK),
+    ("Change the run", CHANGE),
+    ("Investigate", INVESTIGATE),
+    ("Learn", LEARN),
+];
 
 const MOVE: &[Binding] = bindings! {
     Screen [Code(KeyCode::Left), Char('h')] "← h" BeatBack "previous or next step" "";
@@ -133,9 +148,13 @@ const CHANGE: &[Binding] = bindings! {
     Screen [Code(KeyCode::Enter)] "Enter" Open "act on the selection" "";
     Screen [Char('f')] "f" TryFault "what if: change a setting" "";
     Screen [Char('x')] "x" Command(Command::TryFix) "try the fix" "";
-    Screen [Char('s')] "s" Command(Command::Change(ClusterCommand::Send)) "send a record, or a load" "";
+    Screen [Char('s')] "s" Command(
+        Command::Change(ClusterCommand::Send)
+    ) "send a record, or a load" "";
     Screen [Char('T')] "T" Command(Command::Change(ClusterCommand::Load)) "" "";
-    Screen [Char('+'), Char('=')] "+" Command(Command::Change(ClusterCommand::Add)) "add or remove an object" "";
+    Screen [Char('+'), Char('=')] "+" Command(
+        Command::Change(ClusterCommand::Add)
+    ) "add or remove an object" "";
     Screen [Char('-')] "-" Command(Command::Change(ClusterCommand::Remove)) "" "";
     Screen [Char('p')] "p" Playground "open a playground menu" "";
     Screen [Char('t')] "t" Command(Command::Change(ClusterCommand::Topic)) "" "";
@@ -166,7 +185,9 @@ const LEARN: &[Binding] = bindings! {
     Screen [Char('N')] "N" MomentBack "" "";
     Screen [Char('E')] "E" Command(Command::Leave(Exit::Exercise)) "exercise; next lesson" "";
     Screen [Char('C')] "C" Command(Command::Leave(Exit::NextLesson)) "" "";
-    Screen [Char('g')] "g" Command(Command::Change(ClusterCommand::Challenges)) "choose a challenge" "";
+    Screen [Char('g')] "g" Command(
+        Command::Change(ClusterCommand::Challenges)
+    ) "choose a challenge" "";
     Screen [Char('?')] "?" Help "show the keys or symbols" "";
 };
 
@@ -176,9 +197,17 @@ pub fn help_rows(is_available: impl Fn(&ScreenMessage) -> bool) -> Vec<(String, 
     for (heading, bindings) in GROUPS {
         rows.push((String::new(), heading));
         for related in bindings.chunk_by(|_, next| next.help.is_empty()) {
-            let names: Vec<&str> =
-                related.iter().filter(|it| is_available(&(it.action)())).filter_map(|it| it.name.split(' ').next()).collect();
-            rows.extend(related.first().filter(|_| !names.is_empty()).map(|first| (names.join(" "), first.help)));
+            let names: Vec<&str> = related
+                .iter()
+                .filter(|it| is_available(&(it.action)()))
+                .filter_map(|it| it.name.split(' ').next())
+                .collect();
+            rows.extend(
+                related
+                    .first()
+                    .filter(|_| !names.is_empty())
+                    .map(|first| (names.join(" "), first.help)),
+            );
         }
         rows.pop_if(|(keys, _)| keys.is_empty());
     }
@@ -191,7 +220,9 @@ const DIALOGS: &[Binding] = bindings! {
     Help [Char('q'), Control('c')] "q" Quit "quit" "quit";
     Menu [Code(KeyCode::Down), Char('j'), Char('e')] "↓ j" Down "select the next entry" "";
     Menu [Code(KeyCode::Up), Char('k')] "↑ k" Up "select the previous entry" "select";
-    Menu [Code(KeyCode::Tab), Code(KeyCode::Right), Code(KeyCode::Left)] "Tab" NextPane "list the faults for the next target" "next target";
+    Menu [
+        Code(KeyCode::Tab), Code(KeyCode::Right), Code(KeyCode::Left)
+    ] "Tab" NextPane "list the faults for the next target" "next target";
     Menu [Code(KeyCode::Enter), Char(' ')] "Enter" Accept "apply the selected entry" "apply";
     Menu [Code(KeyCode::Esc)] "Esc" Close "close the menu" "close";
     Menu [Char('q'), Control('c')] "q" Quit "quit" "quit";
@@ -214,7 +245,9 @@ const DIALOGS: &[Binding] = bindings! {
     Question [Char('N')] "N" MomentBack "previous guide stop" "";
     Question [Char('?')] "?" Help "show the keys" "help";
     Question [Char('q'), Control('c')] "q" Quit "quit" "quit";
-    Answer [Code(KeyCode::Right), Code(KeyCode::Enter), Char('l')] "→" BeatForward "continue to the next key event" "continue";
+    Answer [
+        Code(KeyCode::Right), Code(KeyCode::Enter), Char('l')
+    ] "→" BeatForward "continue to the next key event" "continue";
     Answer [Code(KeyCode::Left), Char('h')] "←" BeatBack "previous key event" "";
     Answer [Char('n')] "n" MomentForward "next guide stop" "next stop";
     Answer [Char('N')] "N" MomentBack "previous guide stop" "";
@@ -232,7 +265,9 @@ pub fn context(overlay: &ScreenOverlay) -> KeyContext {
         ScreenOverlay::None => KeyContext::Screen,
         ScreenOverlay::Help | ScreenOverlay::Shapes => KeyContext::Help,
         ScreenOverlay::Kinds(_) | ScreenOverlay::WhatIf(_) => KeyContext::Menu,
-        ScreenOverlay::GoTo(_) | ScreenOverlay::Search(_) | ScreenOverlay::Setting(_) => KeyContext::Prompt,
+        ScreenOverlay::GoTo(_) | ScreenOverlay::Search(_) | ScreenOverlay::Setting(_) => {
+            KeyContext::Prompt
+        }
         ScreenOverlay::Question => KeyContext::Question,
         ScreenOverlay::Answer => KeyContext::Answer,
     }
@@ -242,17 +277,21 @@ pub fn context(overlay: &ScreenOverlay) -> KeyContext {
 #[must_use]
 pub fn message(pressed: PressedKey, overlay: &ScreenOverlay) -> Option<ScreenMessage> {
     let context = context(overlay);
-    let bound = BINDINGS.iter().find(|binding| binding.context == context && binding.keys.contains(&pressed));
+    let bound = BINDINGS
+        .iter()
+        .find(|binding| binding.context == context && binding.keys.contains(&pressed));
     match (bound, context, pressed) {
         (Some(binding), _, _) => Some((binding.action)()),
-        (None, KeyContext::Prompt | KeyContext::Question | KeyContext::Answer, Char(ch)) => Some(ScreenMessage::Typed(ch)),
+        (None, KeyContext::Prompt | KeyContext::Question | KeyContext::Answer, Char(ch)) => {
+            Some(ScreenMessage::Typed(ch))
+        }
         (None, KeyContext::Screen, Char(ch)) => Some(ScreenMessage::Unknown(ch)),
         (None, _, _) => None,
     }
 }
 
-/// The pairs of keyboard shortcuts that share one footer label. In the binding table, the second shortcut of a pair directly
-/// follows the first and has the label.
+/// The pairs of keyboard shortcuts that share one footer label. In the binding table, the second
+/// shortcut of a pair directly follows the first and has the label.
 const PAIRS: [(&str, &str); 2] = [("↑ k", "↑↓"), ("↑", "↑↓")];
 
 /// Returns the keyboard shortcuts and labels for an overlay's footer.
@@ -260,10 +299,17 @@ const PAIRS: [(&str, &str); 2] = [("↑ k", "↑↓"), ("↑", "↑↓")];
 pub fn footer(context: KeyContext) -> Vec<Shortcut> {
     let is_shown = |binding: &Binding| binding.context == context && !binding.footer.is_empty();
     let visible = BINDINGS.iter().enumerate().filter(|(_, binding)| is_shown(binding));
-    let shortcut = |(index, binding): (usize, &'static Binding)| match PAIRS.iter().find(|(key, _)| *key == binding.name) {
+    let shortcut = |(index, binding): (usize, &'static Binding)| match PAIRS
+        .iter()
+        .find(|(key, _)| *key == binding.name)
+    {
         Some((_, both)) => {
             let partner = index.checked_sub(1).and_then(|before| BINDINGS.get(before));
-            Shortcut::for_overlay([binding].into_iter().chain(partner).collect(), both, binding.footer)
+            Shortcut::for_overlay(
+                [binding].into_iter().chain(partner).collect(),
+                both,
+                binding.footer,
+            )
         }
         None => Shortcut::for_overlay(vec![binding], binding.name, binding.footer),
     };
@@ -274,11 +320,12 @@ pub fn footer(context: KeyContext) -> Vec<Shortcut> {
 const BOOK_INTRODUCTION: &str = "\
 # Terminal UI keys and symbols
 
-`tribunal watch 06-lost-ack` opens a run in the terminal UI, and `tribunal open 06-lost-ack` opens the same UI in a browser. \
-Press `?` to list the keys. Press `?` again to list the symbols in the current view. \
-Every event in a run has a step number, and the *cursor* is the step that the screen shows. Most events are routine, such as \
-heartbeats and empty fetches. The arrow keys skip routine events and stop at *key events*, such as a send, an election or a crash. \
-In the Flow view, they stop only at the steps that have a caption.
+`tribunal watch 06-lost-ack` opens a run in the terminal UI, and `tribunal open 06-lost-ack` opens \
+     the same UI in a browser. Press `?` to list the keys. Press `?` again to list the symbols in \
+     the current view. Every event in a run has a step number, and the *cursor* is the step that \
+     the screen shows. Most events are routine, such as heartbeats and empty fetches. The arrow \
+     keys skip routine events and stop at *key events*, such as a send, an election or a crash. \
+     In the Flow view, they stop only at the steps that have a caption.
 ";
 
 /// The tables of keyboard shortcuts on the book page, each with a heading and an introduction.
@@ -286,27 +333,34 @@ const BOOK_KEYS: [(KeyContext, &str, &str); 5] = [
     (
         KeyContext::Screen,
         "Keys",
-        "The keys mean the same in the playground, and `h`, `j`, `k` and `l` act as arrow keys. In a recorded run, the keys that need \
-         a running cluster continue the run in the playground. The help lists only the keys that are available. \
-         The *point of no return* is the step at which a failure became \
-         inevitable: almost every rerun from that step fails, even with different random choices.",
+        "The keys mean the same in the playground, and `h`, `j`, `k` and `l` act as arrow keys. \
+         In a recorded run, the keys that need a running cluster continue the run in the \
+         playground. The help lists only the keys that are available. The *point of no return* is \
+         the step at which a failure became inevitable: almost every rerun from that step fails, \
+         even with different random choices.",
     ),
     (
         KeyContext::Menu,
         "Keys in a menu",
         "`f` opens the what-if menu of settings and faults, and `e` opens the menu of event types.",
     ),
-    (KeyContext::Prompt, "Keys at a prompt", "To open a prompt, press `:` or `/`, or press `f` and choose \"any other setting\"."),
+    (
+        KeyContext::Prompt,
+        "Keys at a prompt",
+        "To open a prompt, press `:` or `/`, or press `f` and choose \"any other setting\".",
+    ),
     (
         KeyContext::Question,
         "Keys at a question",
-        "A lesson's guide stops at important steps and asks you to predict what happens next. Later steps stay hidden until you \
-         answer or skip the question. To answer, press the letter of a choice, or type a number if the question accepts one.",
+        "A lesson's guide stops at important steps and asks you to predict what happens next. \
+         Later steps stay hidden until you answer or skip the question. To answer, press the \
+         letter of a choice, or type a number if the question accepts one.",
     ),
     (
         KeyContext::Answer,
         "Keys at an answer",
-        "Each answer lists the steps that show why it is correct. Press a step's letter to go to that step.",
+        "Each answer lists the steps that show why it is correct. Press a step's letter to go to \
+         that step.",
     ),
 ];
 
@@ -314,7 +368,10 @@ const BOOK_KEYS: [(KeyContext, &str, &str); 5] = [
 #[must_use]
 pub fn book_page() -> String {
     let symbol_table = |title: &str, about: &str, symbols: &[(&str, &str)]| {
-        let rows: Vec<String> = symbols.iter().map(|(symbol, meaning)| format!("| `{symbol}` | {meaning} |\n")).collect();
+        let rows: Vec<String> = symbols
+            .iter()
+            .map(|(symbol, meaning)| format!("| `{symbol}` | {meaning} |\n"))
+            .collect();
         format!("\n## {title}\n\n{about}\n\n| Symbol | Meaning |\n|---|---|\n{}", rows.concat())
     };
     let mut page = String::from(BOOK_INTRODUCTION);
@@ -322,17 +379,23 @@ pub fn book_page() -> String {
         page.push_str(&format!("\n## {title}\n\n{about}\n\n| Key | Action |\n|---|---|\n"));
         if context == KeyContext::Screen {
             let row = |(keys, help): (String, &str)| {
-                if keys.is_empty() { format!("| | **{help}** |\n") } else { format!("| `{keys}` | {help} |\n") }
+                if keys.is_empty() {
+                    format!("| | **{help}** |\n")
+                } else {
+                    format!("| `{keys}` | {help} |\n")
+                }
             };
             page.extend(help_rows(|_| true).into_iter().map(row));
             continue;
         }
-        for binding in BINDINGS.iter().filter(|binding| binding.context == context && !binding.help.is_empty()) {
+        for binding in
+            BINDINGS.iter().filter(|binding| binding.context == context && !binding.help.is_empty())
+        {
             page.push_str(&format!("| `{}` | {} |\n", binding.name, binding.help));
         }
     }
-    let about = "The timeline appears below every view. In all symbol tables, semicolons separate the meanings of different symbols \
-                 in the same row.";
+    let about = "The timeline appears below every view. In all symbol tables, semicolons separate \
+                 the meanings of different symbols in the same row.";
     page.push_str(&symbol_table("Symbols in the timeline", about, symbols::TIMELINE_SYMBOLS));
     for view_kind in ViewKind::TABS.into_iter().chain([ViewKind::Futures]) {
         let text = view_kind.view().text();
@@ -350,9 +413,16 @@ mod tests {
     #[test]
     fn bindings_are_unique_per_context() {
         for (index, binding) in BINDINGS.iter().enumerate() {
-            for other in BINDINGS.iter().skip(index + 1).filter(|other| other.context == binding.context) {
+            for other in
+                BINDINGS.iter().skip(index + 1).filter(|other| other.context == binding.context)
+            {
                 for key in binding.keys {
-                    assert!(!other.keys.contains(key), "{key:?} means `{}` and `{}`", binding.help, other.help);
+                    assert!(
+                        !other.keys.contains(key),
+                        "{key:?} means `{}` and `{}`",
+                        binding.help,
+                        other.help
+                    );
                 }
             }
         }
@@ -361,13 +431,19 @@ mod tests {
     #[test]
     fn letter_typed_at_prompt_does_not_trigger_its_shortcut() {
         assert_eq!(message(Char('q'), &ScreenOverlay::None), Some(ScreenMessage::Quit));
-        assert_eq!(message(Char('q'), &ScreenOverlay::GoTo(String::new())), Some(ScreenMessage::Typed('q')));
+        assert_eq!(
+            message(Char('q'), &ScreenOverlay::GoTo(String::new())),
+            Some(ScreenMessage::Typed('q'))
+        );
     }
 
     #[test]
     fn footer_has_separate_buttons_for_up_and_down_keys() {
-        let first =
-            |context| footer(context).first().map(|shortcut| shortcut.bindings.iter().map(|binding| binding.name).collect());
+        let first = |context| {
+            footer(context)
+                .first()
+                .map(|shortcut| shortcut.bindings.iter().map(|binding| binding.name).collect())
+        };
         assert_eq!(first(KeyContext::Menu), Some(vec!["↑ k", "↓ j"]));
         assert_eq!(first(KeyContext::Question), Some(vec!["↑", "↓"]));
     }

@@ -1,5 +1,5 @@
-//! The lines of the Story view, which lists all key events in order. Each stretch of setup or routine events is collapsed into one
-//! line until the user expands it.
+//! The lines of the Story view, which lists all key events in order. Each stretch of setup or
+//! routine events is collapsed into one line until the user expands it.
 
 use tribunal_core::ids::Step;
 use tribunal_core::trace::fold::{CollapsedEvents, Part};
@@ -25,7 +25,8 @@ impl NarrativeLine<'_> {
 }
 
 impl Recording {
-    /// Returns the index of the last [`Part`] that starts at or before `step`, or 0 if there is none.
+    /// Returns the index of the last [`Part`] that starts at or before `step`, or 0 if there is
+    /// none.
     fn part_at(&self, step: Step) -> usize {
         self.parts.partition_point(|part| first(part) <= step).saturating_sub(1)
     }
@@ -43,13 +44,21 @@ impl Model {
     #[must_use]
     pub fn line_at(&self, step: Step) -> Option<NarrativeLine<'_>> {
         match self.recording.parts.get(self.recording.part_at(step))? {
-            // While an unanswered guide question hides later events, the last visible step may not belong to any `Part`.
+            // While an unanswered guide question hides later events, the last visible step may not
+            // belong to any `Part`.
             Part::Shown(key_event) => Some(NarrativeLine::Beat(
-                self.recording.key_event_before(step.next()).map_or(*key_event, |current| current.max(*key_event)),
+                self.recording
+                    .key_event_before(step.next())
+                    .map_or(*key_event, |current| current.max(*key_event)),
             )),
-            Part::Folded(folded) if !self.is_expanded(folded) => Some(NarrativeLine::Folded(folded)),
+            Part::Folded(folded) if !self.is_expanded(folded) => {
+                Some(NarrativeLine::Folded(folded))
+            }
             Part::Folded(folded) => {
-                let current = self.recording.key_event_before(step.next()).filter(|key_event| *key_event >= folded.first);
+                let current = self
+                    .recording
+                    .key_event_before(step.next())
+                    .filter(|key_event| *key_event >= folded.first);
                 Some(NarrativeLine::Beat(current.unwrap_or(folded.first).min(folded.last)))
             }
         }

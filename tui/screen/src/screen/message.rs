@@ -1,4 +1,5 @@
-//! The messages that update the model of the terminal UI. Messages come from key presses, the clock and tests.
+//! The messages that update the model of the terminal UI. Messages come from key presses, the clock
+//! and tests.
 
 use tribunal_core::time::Duration;
 
@@ -15,7 +16,8 @@ pub enum ScreenMessage {
     /// Jumps to the next event of the selected kind.
     KindForward,
     KindBack,
-    /// Jumps to the next step at which a record is lost, a check is violated or a client receives an error.
+    /// Jumps to the next step at which a record is lost, a check is violated or a client receives
+    /// an error.
     VerdictForward,
     VerdictBack,
     PlayOrPause,

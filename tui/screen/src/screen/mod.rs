@@ -1,10 +1,12 @@
-//! The terminal UI for a recorded run. Messages update a model, and each frame is a pure function of the model and the screen size.
+//! The terminal UI for a recorded run. Messages update a model, and each frame is a pure function
+//! of the model and the screen size.
 //!
 //! ```text
 //! key ── keys::message ──▶ Message ── update ──▶ Model ── frame ──▶ Buffer ──▶ terminal · text · ANSI · SVG
 //! ```
 //!
-//! Invariant: the same recording, messages and size always produce the same buffer. Only [`terminal`] uses a terminal or a clock.
+//! Invariant: the same recording, messages and size always produce the same buffer. Only
+//! [`terminal`] uses a terminal or a clock.
 
 pub mod analysis;
 mod click;
@@ -82,4 +84,7 @@ pub(crate) mod tests;
 #[doc(hidden)]
 pub use self::picker as chooser;
 #[doc(hidden)]
-pub use self::{Appearance as Look, ExpectedPartition as Expected, analysis as prove, problems as trouble, shortcuts as offers};
+pub use self::{
+    Appearance as Look, ExpectedPartition as Expected, analysis as prove, problems as trouble,
+    shortcuts as offers,
+};

@@ -1,8 +1,10 @@
-//! The state of the terminal UI, which consists of the recording, the cursor and the display options.
+//! The state of the terminal UI, which consists of the recording, the cursor and the display
+//! options.
 //!
-//! Invariant: `view` and `story` describe the step at `cursor`, and `before` describes the previous key event. When the cursor is
-//! on a fault, the view already shows the link failures that the fault causes. `other` holds a second run if and only if `fork` is
-//! set, and that run is positioned at the same time.
+//! Invariant: `view` and `story` describe the step at `cursor`, and `before` describes the previous
+//! key event. When the cursor is on a fault, the view already shows the link failures that the
+//! fault causes. `other` holds a second run if and only if `fork` is set, and that run is
+//! positioned at the same time.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -50,9 +52,11 @@ pub struct Model {
     pub focus: Focus,
     /// No view uses this field anymore (see `selection`).
     pub server: usize,
-    /// The index of the partition that the user selected. If this is `None`, [`Model::partition`] chooses a default.
+    /// The index of the partition that the user selected. If this is `None`, [`Model::partition`]
+    /// chooses a default.
     pub chosen: Option<usize>,
-    /// The index of the group that the user selected. If this is `None`, [`Model::group`] chooses a default.
+    /// The index of the group that the user selected. If this is `None`, [`Model::group`] chooses a
+    /// default.
     pub chosen_group: Option<usize>,
     /// The index of the selected partition within the selected group.
     pub row: usize,
@@ -60,8 +64,8 @@ pub struct Model {
     pub unfolded: BTreeSet<Step>,
     /// Whether the arrow keys visit all steps, instead of only those that matter.
     pub unfolds_all: bool,
-    /// The zoom level of the ownership chart. Level 0 shows the whole run, and each further level shows a quarter of the previous
-    /// span.
+    /// The zoom level of the ownership chart. Level 0 shows the whole run, and each further level
+    /// shows a quarter of the previous span.
     pub span: u32,
     /// The event kind that the `[` and `]` keys jump to when no search is active.
     pub kind: Kind,
@@ -76,7 +80,8 @@ pub struct Model {
     pub with_routine: bool,
     /// The user's scroll position in the log, or `None` if the visible offsets follow the cursor.
     pub hand: Option<ManualWindow>,
-    /// The record that the user is following. The arrow keys step through the followed record's history.
+    /// The record that the user is following. The arrow keys step through the followed record's
+    /// history.
     pub followed: Option<FollowedRecord>,
     /// The user's what-if changes, together with the recording of the original run.
     pub fork: Option<Arc<Fork>>,
@@ -86,7 +91,8 @@ pub struct Model {
     pub compared: usize,
     /// The original run and its cursor position, if a shrunk run is being shown.
     pub(super) before_shrink: Option<(Arc<Recording>, Step)>,
-    /// The fraction of reruns that still fail when the random choices change, measured at several points in the run.
+    /// The fraction of reruns that still fail when the random choices change, measured at several
+    /// points in the run.
     pub doom: Option<Arc<PointOfNoReturn>>,
     /// A side effect that the terminal must perform on behalf of the model.
     pub effect: Option<ScreenEffect>,
@@ -115,10 +121,12 @@ pub struct Model {
     pub(super) initial_step: Step,
 }
 
-/// A range of offsets that the user has scrolled to. The range stays in place when the cursor moves.
+/// A range of offsets that the user has scrolled to. The range stays in place when the cursor
+/// moves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ManualWindow {
-    /// The offset that was visible before scrolling, or `None` if the range stays relative to the log end offset.
+    /// The offset that was visible before scrolling, or `None` if the range stays relative to the
+    /// log end offset.
     pub around: Option<Offset>,
     /// The scroll distance, in offsets.
     pub by: i64,
@@ -179,7 +187,8 @@ pub enum ScreenEffect {
     Copy(String),
     /// Shrinks the run ([`Model::shrink_run`]), which takes several seconds.
     Shrink,
-    /// Finds the step at which the failure became inevitable ([`Model::find_point_of_no_return`]), which takes several seconds.
+    /// Finds the step at which the failure became inevitable ([`Model::find_point_of_no_return`]),
+    /// which takes several seconds.
     Doom,
     /// Continues from the current step in the playground (see [`Model::playground_start`]).
     Playground,
@@ -281,9 +290,14 @@ impl Model {
     /// Returns the command that reproduces this frame.
     #[must_use]
     pub fn command(&self) -> String {
-        // A comparison opens at the first difference by default, which may be a step in the original run.
+        // A comparison opens at the first difference by default, which may be a step in the
+        // original run.
         let is_opening = self.fork.as_ref().is_some_and(|fork| {
-            if fork.comparison.has_difference() { fork.comparison.first == self.compared } else { fork.difference == self.cursor }
+            if fork.comparison.has_difference() {
+                fork.comparison.first == self.compared
+            } else {
+                fork.difference == self.cursor
+            }
         });
         let at = if is_opening { String::new() } else { format!(" --at {}", self.cursor.0) };
         let mut command = format!("{}{at}", self.recording.command);
@@ -292,37 +306,52 @@ impl Model {
         }
         if let Some(followed) = &self.followed {
             command += &format!(" --follow {}", followed.place);
-        } else if let Some(partition) = self.chosen.and_then(|index| self.recording.partitions.get(index)) {
+        } else if let Some(partition) =
+            self.chosen.and_then(|index| self.recording.partitions.get(index))
+        {
             command += &format!(" --partition {}", partition.name);
         }
         command
     }
 
-    /// Moves the cursor to the position at which the UI opens. The Flow view opens at its introduction.
+    /// Moves the cursor to the position at which the UI opens. The Flow view opens at its
+    /// introduction.
     ///
-    /// If the run has a guide, that position is the last key event before
-    /// the first record or fault, because everything earlier is setup. Without a guide, the position is the last key event before
-    /// the first problem, which may be thousands of events into the run. If the run has no record, fault or problem, the cursor
-    /// stays at the start.
+    /// If the run has a guide, that position is the last key event before the first record or
+    /// fault, because everything earlier is setup. Without a guide, the position is the last key
+    /// event before the first problem, which may be thousands of events into the run. If the run
+    /// has no record, fault or problem, the cursor stays at the start.
     pub fn move_to_initial_step(&mut self) {
-        let problem = self.recording.troubles.first().filter(|_| self.recording.guide.moments.is_empty());
+        let problem =
+            self.recording.troubles.first().filter(|_| self.recording.guide.moments.is_empty());
         let before_problem = problem.and_then(|problem| self.recording.key_event_before(*problem));
-        let flow_start = self.steps_through_flow().then(|| self.flow().steps().first().map(|first| first.step));
-        if let Some(step) = flow_start.flatten().or(before_problem).or_else(|| fold::before_first_activity(self.recording.events()))
+        let flow_start =
+            self.steps_through_flow().then(|| self.flow().steps().first().map(|first| first.step));
+        if let Some(step) = flow_start
+            .flatten()
+            .or(before_problem)
+            .or_else(|| fold::before_first_activity(self.recording.events()))
         {
             self.initial_step = step;
             self.move_to(step);
         }
     }
 
-    /// Advances the UI's opening position to the first appended record if the logs would otherwise be empty. This prevents the
-    /// first frame from showing only empty logs. The Flow view has its own first step.
+    /// Advances the UI's opening position to the first appended record if the logs would otherwise
+    /// be empty. This prevents the first frame from showing only empty logs. The Flow view has its
+    /// own first step.
     pub fn open_at_first_record(&mut self) {
-        let is_record = |event: &&Event| matches!(event.fact, Fact::Log(LogFact::RecordsAppended { .. })) && event.is_key_event();
+        let is_record = |event: &&Event| {
+            matches!(event.fact, Fact::Log(LogFact::RecordsAppended { .. })) && event.is_key_event()
+        };
         let events = self.recording.events();
-        let mut after_send = events.iter().skip_while(|event| !matches!(event.fact, Fact::Client(ClientFact::SendInvoked { .. })));
-        if let Some(step) =
-            after_send.find(is_record).map(|event| event.step).filter(|step| *step > self.cursor && !self.shows.is_flow())
+        let mut after_send = events.iter().skip_while(|event| {
+            !matches!(event.fact, Fact::Client(ClientFact::SendInvoked { .. }))
+        });
+        if let Some(step) = after_send
+            .find(is_record)
+            .map(|event| event.step)
+            .filter(|step| *step > self.cursor && !self.shows.is_flow())
         {
             self.initial_step = step;
             self.move_to(step);
@@ -335,15 +364,15 @@ impl Model {
         self.recording.last()
     }
 
-    /// Returns whether the cursor is at the start of the run or at the position where the UI opened. The UI shows the run's
-    /// introduction in either case.
+    /// Returns whether the cursor is at the start of the run or at the position where the UI
+    /// opened. The UI shows the run's introduction in either case.
     #[must_use]
     pub fn is_at_beginning(&self) -> bool {
         self.cursor == Step(0) || self.cursor == self.initial_step
     }
 
-    /// Returns the introduction that is shown when the UI opens. The introduction is the run's description, or the run's result if
-    /// there is no description.
+    /// Returns the introduction that is shown when the UI opens. The introduction is the run's
+    /// description, or the run's result if there is no description.
     #[must_use]
     pub fn introduction(&self) -> Option<String> {
         let recording = &self.recording;
@@ -367,16 +396,22 @@ impl Model {
     pub(super) fn set_cursor(&mut self, step: Step) {
         let recording = Arc::clone(&self.recording);
         let step = step.min(recording.last());
-        // Replaying from a checkpoint is the main cost, so continue from the closest view that is already computed.
+        // Replaying from a checkpoint is the main cost, so continue from the closest view that is
+        // already computed.
         let view_from = |cached: [&View; 2], step: Step| {
-            let from = cached.into_iter().filter(|view| view.step().is_some_and(|at| at <= step)).max_by_key(|view| view.step());
+            let from = cached
+                .into_iter()
+                .filter(|view| view.step().is_some_and(|at| at <= step))
+                .max_by_key(|view| view.step());
             match from {
                 Some(view) => recording.course.view_from(recording.events(), view, step),
                 None => recording.course.view_at(recording.events(), step),
             }
         };
         let before = match recording.key_event_before(step) {
-            Some(key_event) => view_from([&self.view, &self.before], recording.skip_link_changes(key_event)),
+            Some(key_event) => {
+                view_from([&self.view, &self.before], recording.skip_link_changes(key_event))
+            }
             None => View::new(),
         };
         self.view = view_from([&self.view, &before], recording.skip_link_changes(step));
@@ -389,7 +424,8 @@ impl Model {
         self.cursor = step;
     }
 
-    /// Moves to a step (`412`, `#412`) or a time (`1.284s`, `1284ms`). Returns `false` if the text is neither a step nor a time.
+    /// Moves to a step (`412`, `#412`) or a time (`1.284s`, `1284ms`). Returns `false` if the text
+    /// is neither a step nor a time.
     pub fn move_to_text(&mut self, text: &str) -> bool {
         match read_position(text) {
             Some(RunPosition::Step(step)) => self.move_to(step),
@@ -399,21 +435,26 @@ impl Model {
         true
     }
 
-    /// Returns the index of the selected partition. If the user has not chosen a partition and a check is violated at the cursor,
-    /// the default is the partition of that violation. Otherwise, the default is the first partition that a producer writes to.
+    /// Returns the index of the selected partition. If the user has not chosen a partition and a
+    /// check is violated at the cursor, the default is the partition of that violation. Otherwise,
+    /// the default is the first partition that a producer writes to.
     #[must_use]
     pub fn partition(&self) -> usize {
-        self.chosen.or_else(|| self.violation_position().map(|(index, _)| index)).unwrap_or(self.recording.first)
+        self.chosen
+            .or_else(|| self.violation_position().map(|(index, _)| index))
+            .unwrap_or(self.recording.first)
     }
 
-    /// Returns the index of the selected group. If the user has not chosen a group, the default is the group of the event at the
-    /// cursor.
+    /// Returns the index of the selected group. If the user has not chosen a group, the default is
+    /// the group of the event at the cursor.
     #[must_use]
     pub fn group(&self) -> usize {
         let event_group = || {
             let event = self.recording.trace.event(self.cursor)?;
             let is_match = |group: &GroupView| match &event.fact {
-                Fact::Group(fact) => fact.group().is_some_and(|group_id| group_id.as_str() == group.group.as_str()),
+                Fact::Group(fact) => {
+                    fact.group().is_some_and(|group_id| group_id.as_str() == group.group.as_str())
+                }
                 _ => group.consumers.iter().any(|consumer| consumer.process == event.process),
             };
             self.recording.groups.iter().position(is_match)
@@ -430,27 +471,39 @@ impl Model {
     fn violation_position(&self) -> Option<(usize, Offset)> {
         self.recording.violations_at(self.cursor).find_map(|finding| {
             let (partition, offset) = finding.place?;
-            let index = self.recording.partitions.iter().position(|recorded| recorded.id == Some(partition))?;
+            let index = self
+                .recording
+                .partitions
+                .iter()
+                .position(|recorded| recorded.id == Some(partition))?;
             Some((index, offset))
         })
     }
 
-    /// Returns the offset to keep visible when the user has not scrolled, or `None` to show the end of the log.
+    /// Returns the offset to keep visible when the user has not scrolled, or `None` to show the end
+    /// of the log.
     #[must_use]
     pub fn anchor_offset(&self) -> Option<Offset> {
         let followed = self.followed.as_ref().map(|followed| followed.record);
-        let followed =
-            followed.filter(|record| self.selected_partition().is_some_and(|recorded| recorded.id == Some(record.partition)));
-        let violation_offset =
-            || self.violation_position().filter(|(index, _)| *index == self.partition()).map(|(_, offset)| offset);
+        let followed = followed.filter(|record| {
+            self.selected_partition().is_some_and(|recorded| recorded.id == Some(record.partition))
+        });
+        let violation_offset = || {
+            self.violation_position()
+                .filter(|(index, _)| *index == self.partition())
+                .map(|(_, offset)| offset)
+        };
         followed.map(|record| record.offset).or_else(violation_offset)
     }
 
-    /// Returns the state of a partition at the cursor. The state is empty before the partition's first event.
+    /// Returns the state of a partition at the cursor. The state is empty before the partition's
+    /// first event.
     #[must_use]
     pub fn partition_view(&self, recorded: &RecordedPartition) -> PartitionView {
         let existing = recorded.id.and_then(|id| self.view.partition(id));
         let existing = existing.filter(|partition| !partition.replicas.is_empty());
-        existing.cloned().unwrap_or_else(|| PartitionView::empty(recorded.id.unwrap_or_default(), &recorded.replicas))
+        existing.cloned().unwrap_or_else(|| {
+            PartitionView::empty(recorded.id.unwrap_or_default(), &recorded.replicas)
+        })
     }
 }

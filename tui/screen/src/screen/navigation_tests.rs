@@ -10,11 +10,15 @@ use tribunal_core::Scenario;
 use super::keys::{self, PressedKey};
 use super::model::{ScreenEffect, ScreenOverlay};
 use super::theme::Colors;
-use super::{Appearance, Format, Model, Recording, ScreenMessage, ViewKind, frame, snapshot, update};
+use super::{
+    Appearance, Format, Model, Recording, ScreenMessage, ViewKind, frame, snapshot, update,
+};
 
 /// Returns the model of the lesson in which an acknowledged record is lost.
 pub(super) fn lost_ack() -> Model {
-    let scenario = Scenario::embedded("06-lost-ack").expect("a story of the program").expect("a good scenario");
+    let scenario = Scenario::embedded("06-lost-ack")
+        .expect("a story of the program")
+        .expect("a good scenario");
     Model::new(Arc::new(super::tests::record(scenario)))
 }
 
@@ -47,14 +51,34 @@ fn follows_record_history_in_every_view() {
         for view_kind in ViewKind::ALL {
             model.shows = view_kind;
             let rendered = text(&model);
-            let current = rendered.lines().find(|line| line.starts_with(" ▶") && line.contains(sentence));
-            assert!(current.is_some() && rendered.contains(&format!("{} of 4", index + 1)), "{rendered}");
+            let current =
+                rendered.lines().find(|line| line.starts_with(" ▶") && line.contains(sentence));
+            assert!(
+                current.is_some() && rendered.contains(&format!("{} of 4", index + 1)),
+                "{rendered}"
+            );
         }
         update(&mut model, ScreenMessage::BeatForward);
     }
-    assert!(model.notice.as_ref().is_some_and(|notice| notice.contains("history ends here")), "{:?}", model.notice);
-    press(&mut model, &[ScreenMessage::BeatBack, ScreenMessage::BeatBack, ScreenMessage::BeatBack, ScreenMessage::BeatBack]);
-    assert!(model.notice.as_ref().is_some_and(|notice| notice.contains("history starts here")), "{:?}", model.notice);
+    assert!(
+        model.notice.as_ref().is_some_and(|notice| notice.contains("history ends here")),
+        "{:?}",
+        model.notice
+    );
+    press(
+        &mut model,
+        &[
+            ScreenMessage::BeatBack,
+            ScreenMessage::BeatBack,
+            ScreenMessage::BeatBack,
+            ScreenMessage::BeatBack,
+        ],
+    );
+    assert!(
+        model.notice.as_ref().is_some_and(|notice| notice.contains("history starts here")),
+        "{:?}",
+        model.notice
+    );
     update(&mut model, ScreenMessage::ScrollLeft);
     assert!(text(&model).contains("History of orders-0@0"), "{}", text(&model));
     update(&mut model, ScreenMessage::Close);
@@ -65,11 +89,24 @@ fn follows_record_history_in_every_view() {
 fn follows_record_at_cursor() {
     let mut model = lost_ack();
     update(&mut model, ScreenMessage::Follow);
-    assert!(model.notice.as_ref().is_some_and(|notice| notice.contains("no record has been written yet")), "{:?}", model.notice);
-    for (time, position) in [("1.190s", "orders-0@1"), ("1.031s", "orders-0@0"), ("3.9s", "orders-0@1")] {
+    assert!(
+        model
+            .notice
+            .as_ref()
+            .is_some_and(|notice| notice.contains("no record has been written yet")),
+        "{:?}",
+        model.notice
+    );
+    for (time, position) in
+        [("1.190s", "orders-0@1"), ("1.031s", "orders-0@0"), ("3.9s", "orders-0@1")]
+    {
         go_to(&mut model, time);
         update(&mut model, ScreenMessage::Follow);
-        assert_eq!(model.followed.as_ref().map(|followed| followed.place.as_str()), Some(position), "at {time}");
+        assert_eq!(
+            model.followed.as_ref().map(|followed| followed.place.as_str()),
+            Some(position),
+            "at {time}"
+        );
         assert!(model.command().ends_with(&format!("--follow {position}")), "{}", model.command());
         update(&mut model, ScreenMessage::Follow);
     }
@@ -80,9 +117,15 @@ fn jump_to_nonexistent_record_shows_error_and_does_not_move_cursor() {
     let mut model = lost_ack();
     go_to(&mut model, "1.190s");
     let before = model.cursor();
-    for (text, answer) in [("orders-0@99", "no record"), ("key=Z", "no record"), ("orders", "not a step")] {
+    for (text, answer) in
+        [("orders-0@99", "no record"), ("key=Z", "no record"), ("orders", "not a step")]
+    {
         go_to(&mut model, text);
-        assert!(model.notice.as_ref().is_some_and(|notice| notice.contains(answer)), "{:?}", model.notice);
+        assert!(
+            model.notice.as_ref().is_some_and(|notice| notice.contains(answer)),
+            "{:?}",
+            model.notice
+        );
         assert!(model.followed.is_none() && model.cursor() == before);
     }
 }
@@ -101,8 +144,9 @@ fn list_of_steps_moves_the_cursor_and_opens_the_diagram() {
 /// Returns every fault entry of the menu at the cursor, formatted as `target … change`.
 fn menu(model: &Model) -> Vec<String> {
     let menu = model.what_if().expect("something can fail here");
-    let entries =
-        menu.targets.iter().flat_map(|(name, changes)| changes.iter().map(move |change| format!("{name} … {}", change.text)));
+    let entries = menu.targets.iter().flat_map(|(name, changes)| {
+        changes.iter().map(move |change| format!("{name} … {}", change.text))
+    });
     entries.collect()
 }
 
@@ -113,11 +157,13 @@ fn fork_with_fault_shows_both_runs() {
     update(&mut model, ScreenMessage::TryFault);
     insta::assert_snapshot!("what-if-80x24", text(&model));
     press(&mut model, &[ScreenMessage::Close]);
-    // The first record is on all replicas. Once the leader crashes, the second record is never written, so nothing is lost.
+    // The first record is on all replicas. Once the leader crashes, the second record is never
+    // written, so nothing is lost.
     go_to(&mut model, "1.100s");
     let (before, cursor) = (text(&model), model.cursor());
     let menu = model.what_if().expect("something can fail here");
-    let target = menu.targets.iter().position(|(name, _)| name == "b3").expect("the leader can crash");
+    let target =
+        menu.targets.iter().position(|(name, _)| name == "b3").expect("the leader can crash");
     update(&mut model, ScreenMessage::TryFault);
     // The first press of Tab moves the menu selection from the settings to the faults.
     (0..=target).for_each(|_| update(&mut model, ScreenMessage::NextPane));
@@ -129,7 +175,9 @@ fn fork_with_fault_shows_both_runs() {
     model.notice = None;
     assert_eq!((text(&model), model.cursor()), (before, cursor));
     press(&mut model, &[ScreenMessage::Undo]);
-    assert!(model.notice.as_ref().is_some_and(|notice| notice.contains("there is nothing to undo")));
+    assert!(
+        model.notice.as_ref().is_some_and(|notice| notice.contains("there is nothing to undo"))
+    );
 }
 
 #[test]
@@ -137,18 +185,38 @@ fn saved_fork_replays_same_run() {
     let mut model = lost_ack();
     go_to(&mut model, "1.190s");
     let entries = menu(&model);
-    for description in
-        ["shop … crashes and restarts", "is isolated", "pauses", "has its messages delayed", "has its clock jump", "stalls"]
-    {
-        assert!(entries.iter().any(|entry| entry.contains(description)), "{description}: {entries:?}");
+    for description in [
+        "shop … crashes and restarts",
+        "is isolated",
+        "pauses",
+        "has its messages delayed",
+        "has its clock jump",
+        "stalls",
+    ] {
+        assert!(
+            entries.iter().any(|entry| entry.contains(description)),
+            "{description}: {entries:?}"
+        );
     }
-    // The menu's second fault target is the Produce request, and the first fault offered for it drops the request.
-    assert!(entries.iter().any(|entry| entry.contains("Produce request") && entry.ends_with("is lost")), "{entries:?}");
+    // The menu's second fault target is the Produce request, and the first fault offered for it
+    // drops the request.
+    assert!(
+        entries.iter().any(|entry| entry.contains("Produce request") && entry.ends_with("is lost")),
+        "{entries:?}"
+    );
     press(
         &mut model,
-        &[ScreenMessage::TryFault, ScreenMessage::NextPane, ScreenMessage::NextPane, ScreenMessage::Accept, ScreenMessage::Save],
+        &[
+            ScreenMessage::TryFault,
+            ScreenMessage::NextPane,
+            ScreenMessage::NextPane,
+            ScreenMessage::Accept,
+            ScreenMessage::Save,
+        ],
     );
-    let Some(ScreenEffect::Save { name, text }) = model.effect.take() else { panic!("{:?}", model.notice) };
+    let Some(ScreenEffect::Save { name, text }) = model.effect.take() else {
+        panic!("{:?}", model.notice)
+    };
     assert_eq!(name, "lost-ack-fork");
     let saved = Scenario::read(&text, "lost-ack-fork.toml").expect("a good scenario");
     assert_eq!(tribunal_core::run(&saved, saved.seed).hash, model.recording.trace.hash);
@@ -158,7 +226,10 @@ fn saved_fork_replays_same_run() {
     let held = events.iter().find(|event| event.step == fork.difference).expect("the runs differ");
     assert!(held.text(&model.recording.names, events).words.contains("cannot deliver"), "{held:?}");
     let sent = model.recording.trace.event(held.trail.cause).expect("the message was sent");
-    assert!(sent.text(&model.recording.names, events).words.contains("Produce request to b3 (orders-0"), "{sent:?}");
+    assert!(
+        sent.text(&model.recording.names, events).words.contains("Produce request to b3 (orders-0"),
+        "{sent:?}"
+    );
 }
 
 #[test]
@@ -178,7 +249,9 @@ fn suggests_loss_preventing_setting_first() {
     insta::assert_snapshot!("settings-logs-80x24", text(&model));
     // The saved scenario reproduces the run without options.
     update(&mut model, ScreenMessage::Save);
-    let Some(ScreenEffect::Save { text: saved, .. }) = model.effect.take() else { panic!("{:?}", model.notice) };
+    let Some(ScreenEffect::Save { text: saved, .. }) = model.effect.take() else {
+        panic!("{:?}", model.notice)
+    };
     let saved = Scenario::read(&saved, "lost-ack-fork.toml").expect("a good scenario");
     let outcome = tribunal_core::run(&saved, saved.seed);
     assert_eq!(outcome.events().get(1..), model.recording.events().get(1..));
@@ -229,9 +302,19 @@ fn accepts_typed_setting_and_rejects_invalid_one() {
     ] {
         let before = (model.cursor(), model.command());
         write(&mut model, invalid);
-        let ScreenOverlay::Setting(prompt) = &model.overlay else { panic!("{invalid}: {:?}", model.notice) };
-        assert!(prompt.text == invalid && prompt.refused.as_ref().is_some_and(|refused| refused.contains(reason)), "{prompt:?}");
-        assert!(text(&model).contains(reason.split(' ').next().unwrap_or(reason)), "{}", text(&model));
+        let ScreenOverlay::Setting(prompt) = &model.overlay else {
+            panic!("{invalid}: {:?}", model.notice)
+        };
+        assert!(
+            prompt.text == invalid
+                && prompt.refused.as_ref().is_some_and(|refused| refused.contains(reason)),
+            "{prompt:?}"
+        );
+        assert!(
+            text(&model).contains(reason.split(' ').next().unwrap_or(reason)),
+            "{}",
+            text(&model)
+        );
         update(&mut model, ScreenMessage::Close);
         assert_eq!((model.cursor(), model.command()), before);
     }
@@ -262,13 +345,20 @@ fn searches_events_records_and_values() {
     update(&mut model, ScreenMessage::KindBack);
     assert_eq!(model.cursor(), first);
     search(&mut model, "nowhere");
-    assert!(model.cursor() == first && model.notice.as_ref().is_some_and(|notice| notice.contains("`nowhere`")));
+    assert!(
+        model.cursor() == first
+            && model.notice.as_ref().is_some_and(|notice| notice.contains("`nowhere`"))
+    );
     assert!(model.searched.is_none(), "[ and ] go back to the chosen kind");
     // A record key must not match inside other words.
     press(&mut model, &[ScreenMessage::Start]);
     search(&mut model, "Bob");
     for _ in 0..4 {
-        assert!(description(&model).contains("(Bob)") || description(&model).contains("key \"Bob\""), "{}", description(&model));
+        assert!(
+            description(&model).contains("(Bob)") || description(&model).contains("key \"Bob\""),
+            "{}",
+            description(&model)
+        );
         update(&mut model, ScreenMessage::KindForward);
     }
 }
@@ -291,9 +381,14 @@ fn views_are_readable_in_monochrome_ascii() {
         model.move_to(step);
         for view_kind in ViewKind::ALL {
             model.shows = view_kind;
-            let (full, ascii) = (text(&model), snapshot(&model, (80, 24).into(), Format::Text, plain));
+            let (full, ascii) =
+                (text(&model), snapshot(&model, (80, 24).into(), Format::Text, plain));
             assert!(ascii.is_ascii(), "{ascii}");
-            assert_eq!(unknown(&ascii), unknown(&full), "a glyph has no ASCII counterpart:\n{full}{ascii}");
+            assert_eq!(
+                unknown(&ascii),
+                unknown(&full),
+                "a glyph has no ASCII counterpart:\n{full}{ascii}"
+            );
         }
     }
 }
@@ -304,7 +399,12 @@ fn draws_network_partition_at_fault_step() {
     go_to(&mut model, "1.18s");
     let fault_step = model.recording.beats.iter().copied().find(|key_event| {
         let event = model.recording.trace.event(*key_event);
-        event.is_some_and(|event| matches!(event.fact, tribunal_core::Fact::Fault(tribunal_core::FaultFact::FaultStruck { .. })))
+        event.is_some_and(|event| {
+            matches!(
+                event.fact,
+                tribunal_core::Fact::Fault(tribunal_core::FaultFact::FaultStruck { .. })
+            )
+        })
     });
     model.move_to(fault_step.expect("the story has a cut"));
     let rendered = text(&model);
@@ -327,7 +427,10 @@ proptest! {
     #[test]
     fn random_keys_keep_compared_runs_in_sync(
         start in 0_u32..2_035,
-        inputs in proptest::collection::vec((proptest::sample::select(KEYS.to_vec()), 60_u16..=210, 16_u16..=62), 1..60),
+        inputs in proptest::collection::vec(
+            (proptest::sample::select(KEYS.to_vec()), 60_u16..=210, 16_u16..=62),
+            1..60
+        ),
     ) {
         let mut model = Model::new(Arc::clone(&RUN));
         model.move_to(tribunal_core::Step(start));
@@ -342,10 +445,19 @@ proptest! {
             let _ = frame(&model, Rect::new(0, 0, width, height));
             prop_assert_eq!(model.fork.is_some(), model.other.is_some());
             let seen = model.recording.skip_link_changes(model.cursor());
-            prop_assert_eq!(&model.view, &model.recording.course.view_at(model.recording.events(), seen));
+            prop_assert_eq!(
+                &model.view,
+                &model.recording.course.view_at(model.recording.events(), seen)
+            );
             if let Some(other) = &model.other {
-                // Matching steps of the two runs are aligned, even though their times may differ by a few milliseconds.
-                prop_assert!(other.now().0.abs_diff(model.now().0) < 150_000, "{} and {}", model.now(), other.now());
+                // Matching steps of the two runs are aligned, even though their times may differ by
+                // a few milliseconds.
+                prop_assert!(
+                    other.now().0.abs_diff(model.now().0) < 150_000,
+                    "{} and {}",
+                    model.now(),
+                    other.now()
+                );
             }
         }
     }
@@ -353,8 +465,8 @@ proptest! {
 
 /// The keyboard shortcuts for stepping, searching, forking and undoing. A newline stands for Enter.
 const KEYS: [char; 26] = [
-    'l', 'h', 'L', 'H', '}', '{', ']', '[', '/', 'e', 'f', 'u', 'S', '1', '2', '3', '4', '5', '6', 'v', 'z', 'r', 'g', 'G', 'j',
-    '\n',
+    'l', 'h', 'L', 'H', '}', '{', ']', '[', '/', 'e', 'f', 'u', 'S', '1', '2', '3', '4', '5', '6',
+    'v', 'z', 'r', 'g', 'G', 'j', '\n',
 ];
 
 static RUN: LazyLock<Arc<Recording>> = LazyLock::new(|| lost_ack().recording);

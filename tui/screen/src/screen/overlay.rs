@@ -12,7 +12,8 @@ use super::what_if::MenuEntry;
 
 /// The maximum length of a prompt's input, in characters.
 const PROMPT_CHARS: usize = 60;
-/// The maximum length of a setting, in characters. The limit must allow for a long configuration key with a list of topics.
+/// The maximum length of a setting, in characters. The limit must allow for a long configuration
+/// key with a list of topics.
 const SETTING_CHARS: usize = 300;
 
 /// Handles a message that opens, changes or closes an overlay. Other messages are ignored.
@@ -53,7 +54,8 @@ pub(super) fn update(model: &mut Model, message: &ScreenMessage) {
 fn choose(model: &mut Model, delta: isize) {
     match &mut model.overlay {
         ScreenOverlay::Kinds(selection) => {
-            *selection = (*selection + Kind::ALL.len()).saturating_add_signed(delta) % Kind::ALL.len();
+            *selection =
+                (*selection + Kind::ALL.len()).saturating_add_signed(delta) % Kind::ALL.len();
         }
         ScreenOverlay::WhatIf(menu) => menu.choose(delta),
         _ => {}
@@ -61,7 +63,11 @@ fn choose(model: &mut Model, delta: isize) {
 }
 
 fn handle_char(model: &mut Model, ch: char) {
-    let max = if matches!(model.overlay, ScreenOverlay::Setting(_)) { SETTING_CHARS } else { PROMPT_CHARS };
+    let max = if matches!(model.overlay, ScreenOverlay::Setting(_)) {
+        SETTING_CHARS
+    } else {
+        PROMPT_CHARS
+    };
     change_text(model, |text| {
         if text.chars().count() < max && !ch.is_control() {
             text.push(ch);
@@ -76,8 +82,11 @@ fn change_text(model: &mut Model, change: impl FnOnce(&mut String)) {
         ScreenOverlay::Setting(prompt) => {
             change(&mut prompt.text);
             prompt.refused = None;
-            prompt.keys =
-                model.recording.scenario.as_ref().map_or_else(Vec::new, |scenario| settings::keys(scenario, &prompt.text));
+            prompt.keys = model
+                .recording
+                .scenario
+                .as_ref()
+                .map_or_else(Vec::new, |scenario| settings::keys(scenario, &prompt.text));
         }
         _ => {}
     }
@@ -95,7 +104,8 @@ fn complete(model: &mut Model) {
 fn accept(model: &mut Model) {
     match std::mem::take(&mut model.overlay) {
         ScreenOverlay::Kinds(selection) => {
-            (model.kind, model.searched) = (Kind::ALL.get(selection).copied().unwrap_or(model.kind), None);
+            (model.kind, model.searched) =
+                (Kind::ALL.get(selection).copied().unwrap_or(model.kind), None);
             model.notice = Some(format!("[ and ] now jump to: {}", model.kind.name()));
         }
         ScreenOverlay::WhatIf(menu) => match menu.entry() {
@@ -112,15 +122,19 @@ fn accept(model: &mut Model) {
         },
         ScreenOverlay::Setting(prompt) => {
             let Some((key, value)) = prompt.text.split_once('=') else {
-                let rejection = Some("expected KEY=VALUE, such as min.insync.replicas=2".to_owned());
-                model.overlay = ScreenOverlay::Setting(SettingPrompt { refused: rejection, ..prompt });
+                let rejection =
+                    Some("expected KEY=VALUE, such as min.insync.replicas=2".to_owned());
+                model.overlay =
+                    ScreenOverlay::Setting(SettingPrompt { refused: rejection, ..prompt });
                 return;
             };
             let settings = vec![(key.trim().to_owned(), value.trim().to_owned())];
-            let change = Change { text: prompt.text.clone(), argument: Argument::Settings(settings) };
+            let change =
+                Change { text: prompt.text.clone(), argument: Argument::Settings(settings) };
             // Keep the input so that the user can correct it.
             if let Err(reason) = apply_change(model, &change) {
-                model.overlay = ScreenOverlay::Setting(SettingPrompt { refused: Some(reason), ..prompt });
+                model.overlay =
+                    ScreenOverlay::Setting(SettingPrompt { refused: Some(reason), ..prompt });
             }
         }
         ScreenOverlay::Search(text) if text.trim().is_empty() => {}
@@ -129,18 +143,25 @@ fn accept(model: &mut Model) {
             model.find(true);
         }
         ScreenOverlay::GoTo(text) => go_to(model, &text),
-        ScreenOverlay::None | ScreenOverlay::Help | ScreenOverlay::Shapes | ScreenOverlay::Question | ScreenOverlay::Answer => {}
+        ScreenOverlay::None
+        | ScreenOverlay::Help
+        | ScreenOverlay::Shapes
+        | ScreenOverlay::Question
+        | ScreenOverlay::Answer => {}
     }
 }
 
-/// Applies a change and shows the resulting run next to the original run. Returns the reason as an error if no different run can be
-/// produced.
+/// Applies a change and shows the resulting run next to the original run. Returns the reason as an
+/// error if no different run can be produced.
 fn apply_change(model: &mut Model, change: &Change) -> Result<(), String> {
     let is_second = model.fork.is_some();
     let (view, now) = (model.shows, model.now());
     model.fork(change)?;
     // An action on an object continues the run in the diagram.
-    if view.is_flow() && model.selection.object.is_some() && matches!(change.argument, Argument::Fault(_)) {
+    if view.is_flow()
+        && model.selection.object.is_some()
+        && matches!(change.argument, Argument::Fault(_))
+    {
         model.shows = view;
         let next = model.flow().steps().iter().find(|step| step.at > now).map(|step| step.step);
         next.into_iter().for_each(|step| model.move_to(step));
@@ -151,7 +172,8 @@ fn apply_change(model: &mut Model, change: &Change) -> Result<(), String> {
         (true, true) => "with all changes, the runs diverge",
         (false, _) => "only routine events differ, starting",
     };
-    model.notice = Some(format!("{description} at {} (u to undo, S to save)", model.model_with_event().now()));
+    model.notice =
+        Some(format!("{description} at {} (u to undo, S to save)", model.model_with_event().now()));
     Ok(())
 }
 
@@ -160,12 +182,16 @@ fn go_to(model: &mut Model, text: &str) {
     if model.move_to_text(text) {
         return;
     }
-    match super::position::find_records(&model.recording.trace, &model.recording.names, text.trim()) {
+    match super::position::find_records(&model.recording.trace, &model.recording.names, text.trim())
+    {
         Ok(records) => records.first().into_iter().for_each(|record| model.follow(*record)),
-        Err(RecordError::Missing) => model.notice = Some(format!("this run has no record that matches `{text}`")),
+        Err(RecordError::Missing) => {
+            model.notice = Some(format!("this run has no record that matches `{text}`"))
+        }
         Err(RecordError::Form) => {
             model.notice = Some(format!(
-                "`{text}` is not a step (412), a time (1.284s) or a record (orders-0@1, key=Bob); press / to search for text"
+                "`{text}` is not a step (412), a time (1.284s) or a record (orders-0@1, key=Bob); \
+                 press / to search for text"
             ));
         }
     }

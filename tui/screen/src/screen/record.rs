@@ -7,7 +7,8 @@ use tribunal_core::trace::Recorder;
 
 use super::Recording;
 
-/// The memory used per recorded event, including all indexes, in bytes. The value was measured with `benches/screen.rs`.
+/// The memory used per recorded event, including all indexes, in bytes. The value was measured with
+/// `benches/screen.rs`.
 const EVENT_BYTES: u64 = 600;
 /// The maximum number of events when the amount of free memory is unknown.
 const EVENTS_MAX: u64 = 10_000_000;
@@ -27,7 +28,8 @@ pub fn event_budget() -> u64 {
     if cfg!(target_family = "wasm") {
         return EVENTS_MAX_PAGE;
     }
-    // Use only half of the free memory, because some of a run's data is duplicated while the recording is built.
+    // Use only half of the free memory, because some of a run's data is duplicated while the
+    // recording is built.
     free_memory().map_or(EVENTS_MAX, |bytes| bytes / 2 / EVENT_BYTES)
 }
 
@@ -40,7 +42,11 @@ fn free_memory() -> Option<u64> {
 }
 
 /// Runs a scenario incrementally and aborts the run if it exceeds `max_events` events.
-pub fn record(scenario: Scenario, seed: u64, max_events: u64) -> Result<(Recording, RunSummary), TooLong> {
+pub fn record(
+    scenario: Scenario,
+    seed: u64,
+    max_events: u64,
+) -> Result<(Recording, RunSummary), TooLong> {
     let mut session = Session::new(&scenario, &RunOptions::from_seed(seed));
     let (mut recorder, mut checks) = (Recorder::new(true), scenario.for_seed(seed).checks());
     checks.enable_client_summary();

@@ -1,4 +1,5 @@
-//! A recorded run with the indexes needed for fast rendering: names, key events, cluster states and timeline markers.
+//! A recorded run with the indexes needed for fast rendering: names, key events, cluster states and
+//! timeline markers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -6,7 +7,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use tribunal_core::check::Status;
 use tribunal_core::event::{
-    ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, LogFact, TransactionFact, TransactionalId, WorldFact,
+    ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, LogFact, TransactionFact,
+    TransactionalId, WorldFact,
 };
 use tribunal_core::guide::Guide;
 use tribunal_core::ids::{BrokerId, Digest, Offset, ProcessId, Step, TopicPartition};
@@ -63,20 +65,21 @@ pub struct RecordedPartition {
     pub replicas: Vec<BrokerId>,
     /// The maximum space needed to draw the partition's consumers.
     pub readers: ConsumerSpace,
-    /// The common prefix of all record keys, up to its last punctuation character. For example, `bed-1` and `bed-2` have the prefix
-    /// `bed-`. The prefix is often empty.
+    /// The common prefix of all record keys, up to its last punctuation character. For example,
+    /// `bed-1` and `bed-2` have the prefix `bed-`. The prefix is often empty.
     pub key_prefix: String,
 }
 
-/// The maximum number of rows and columns needed to draw a partition's consumers at any point in the run.
+/// The maximum number of rows and columns needed to draw a partition's consumers at any point in
+/// the run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ConsumerSpace {
     pub rows: usize,
     pub columns: i32,
 }
 
-/// The kinds of timeline markers, in increasing priority. If several markers share a column, the marker with the highest priority
-/// is shown.
+/// The kinds of timeline markers, in increasing priority. If several markers share a column, the
+/// marker with the highest priority is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum MarkKind {
     /// Retention or compaction deleted records from a non-internal topic.
@@ -129,35 +132,43 @@ pub struct Recording {
     /// The settings that would have prevented the run's violation, if any.
     pub remedies: Fixes,
     pub marks: Vec<TimelineMark>,
-    /// An index that stores where each message was delivered or lost, and which messages are important.
+    /// An index that stores where each message was delivered or lost, and which messages are
+    /// important.
     pub messages: MessageIndex,
     /// The description of the run, which is shown at its first step.
     pub about: String,
-    /// The command that opens the run, such as `tribunal watch 06-lost-ack`. The command omits the options that select a frame.
+    /// The command that opens the run, such as `tribunal watch 06-lost-ack`. The command omits the
+    /// options that select a frame.
     pub command: String,
-    /// The scenario, which is needed to repeat the run with different faults, or `None` if only the events are available.
+    /// The scenario, which is needed to repeat the run with different faults, or `None` if only the
+    /// events are available.
     pub scenario: Option<Arc<Scenario>>,
     /// The run's guide, which may be empty.
     pub guide: Guide,
     /// The time at the right end of the timeline.
     pub end: Instant,
-    /// The precomputed explanation of the last event. Building this explanation searches every log for every acknowledged record,
-    /// which is too slow to do on a key press.
+    /// The precomputed explanation of the last event. Building this explanation searches every log
+    /// for every acknowledged record, which is too slow to do on a key press.
     pub ending: EventExplanation,
     pub flow: FlowCache,
 }
 
 impl Recording {
-    /// Builds the indexes for a run. `expected` lists the scenario's partitions, so that they are shown even if the run never
-    /// creates them.
+    /// Builds the indexes for a run. `expected` lists the scenario's partitions, so that they are
+    /// shown even if the run never creates them.
     #[must_use]
     pub fn new(trace: Trace, expected: &[ExpectedPartition], findings: Vec<CheckFinding>) -> Self {
         let names = trace.names();
         let cursor = Cursor::from_events(&trace.events);
         let mut key_events = find::key_events(&trace.events);
-        // A step that violates a check is always a key event. The steps of other problems, such as lost records, are already key
-        // events.
-        key_events.extend(findings.iter().filter(|finding| finding.is_violation()).filter_map(|finding| finding.step));
+        // A step that violates a check is always a key event. The steps of other problems, such as
+        // lost records, are already key events.
+        key_events.extend(
+            findings
+                .iter()
+                .filter(|finding| finding.is_violation())
+                .filter_map(|finding| finding.step),
+        );
         key_events.sort_unstable();
         key_events.dedup();
         let mut partitions = partitions(&trace, &names, expected);
@@ -166,7 +177,8 @@ impl Recording {
         let written = |is_match: fn(&str) -> bool| {
             trace.events.iter().find_map(|event| match &event.fact {
                 Fact::Log(LogFact::RecordsAppended { partition, .. })
-                    if *partition != TopicPartition::METADATA && is_match(&names.topic(partition.topic)) =>
+                    if *partition != TopicPartition::METADATA
+                        && is_match(&names.topic(partition.topic)) =>
                 {
                     Some(*partition)
                 }
@@ -174,19 +186,30 @@ impl Recording {
             })
         };
         let written = written(|topic| !is_internal(topic)).or_else(|| written(|_| true));
-        let first = partitions.iter().position(|recorded| recorded.id.is_some() && recorded.id == written).unwrap_or(0);
+        let first = partitions
+            .iter()
+            .position(|recorded| recorded.id.is_some() && recorded.id == written)
+            .unwrap_or(0);
         let end = cursor.view_at(&trace.events, trace.last().unwrap_or(Step(0)));
         // Reserve space for all consumers in the run so that the layout stays fixed between steps.
         for view in cursor.checkpoints().iter().chain([&end]) {
-            partitions.iter_mut().for_each(|recorded| recorded.reserve_consumer_space(view, &names));
+            partitions
+                .iter_mut()
+                .for_each(|recorded| recorded.reserve_consumer_space(view, &names));
         }
-        let violations: Vec<Step> =
-            findings.iter().filter(|finding| finding.is_violation()).filter_map(|finding| finding.step).collect();
+        let violations: Vec<Step> = findings
+            .iter()
+            .filter(|finding| finding.is_violation())
+            .filter_map(|finding| finding.step)
+            .collect();
         let parts = fold::fold(&trace.events, &names, &violations, fold::LINES);
         let groups = end.groups().cloned().collect();
         let end = trace.events.last().map_or(Instant::ZERO, |event| event.at);
         let ending = explain(&trace.events, &names, &cursor, trace.last().unwrap_or(Step(0)));
-        let command = trace.run().map_or_else(|| "tribunal watch".to_owned(), |run| format!("tribunal watch {}", run.scenario));
+        let command = trace.run().map_or_else(
+            || "tribunal watch".to_owned(),
+            |run| format!("tribunal watch {}", run.scenario),
+        );
         Self {
             messages: MessageIndex::from_events(&trace.events, &names),
             values: values(&trace),
@@ -242,9 +265,9 @@ impl Recording {
         self.end
     }
 
-    /// If a series of link failures or repairs directly follows `step`, returns the last step of that series. Otherwise, returns
-    /// `step`. The user sees a fault and its link changes as one event, so the view at the fault must already include those
-    /// changes.
+    /// If a series of link failures or repairs directly follows `step`, returns the last step of
+    /// that series. Otherwise, returns `step`. The user sees a fault and its link changes as one
+    /// event, so the view at the fault must already include those changes.
     #[must_use]
     pub fn skip_link_changes(&self, step: Step) -> Step {
         skip_link_changes(self.events(), step)
@@ -267,7 +290,10 @@ impl Recording {
     #[must_use]
     pub fn violation_by(&self, step: Step) -> Option<&CheckFinding> {
         self.violations_at(step).next().or_else(|| {
-            self.violated_checks().filter(|(found, _)| *found <= step).min_by_key(|(found, _)| *found).map(|(_, finding)| finding)
+            self.violated_checks()
+                .filter(|(found, _)| *found <= step)
+                .min_by_key(|(found, _)| *found)
+                .map(|(_, finding)| finding)
         })
     }
 
@@ -276,7 +302,8 @@ impl Recording {
         self.violated_checks().filter(move |(found, _)| *found == step).map(|(_, finding)| finding)
     }
 
-    /// Returns all violated checks with their steps. A check that applies to the whole run is reported at the last step.
+    /// Returns all violated checks with their steps. A check that applies to the whole run is
+    /// reported at the last step.
     pub fn violated_checks(&self) -> impl Iterator<Item = (Step, &CheckFinding)> {
         let violated_checks = self.findings.iter().filter(|finding| finding.is_violation());
         violated_checks.map(|finding| (finding.step.unwrap_or(self.last()), finding))
@@ -289,18 +316,33 @@ impl RecordedPartition {
         let Some(partition) = self.id.and_then(|id| view.partition(id)) else { return };
         let consumer_rows = consumers::all(partition);
         self.readers.rows = self.readers.rows.max(consumer_rows.len());
-        let longest = consumer_rows.iter().map(|consumer_row| width(&consumer_row.label_parts(names).join(" "))).max();
+        let longest = consumer_rows
+            .iter()
+            .map(|consumer_row| width(&consumer_row.label_parts(names).join(" ")))
+            .max();
         self.readers.columns = self.readers.columns.max(longest.unwrap_or(0));
     }
 }
 
 /// Implements [`Recording::skip_link_changes`].
 pub(crate) fn skip_link_changes(events: &[Event], step: Step) -> Step {
-    let is_link = |event: &&Event| matches!(event.fact, Fact::Fault(FaultFact::LinkCut { .. } | FaultFact::LinkHealed { .. }));
-    tribunal_core::event::split_at_step(events, step).1.iter().skip(1).take_while(is_link).last().map_or(step, |link| link.step)
+    let is_link = |event: &&Event| {
+        matches!(event.fact, Fact::Fault(FaultFact::LinkCut { .. } | FaultFact::LinkHealed { .. }))
+    };
+    tribunal_core::event::split_at_step(events, step)
+        .1
+        .iter()
+        .skip(1)
+        .take_while(is_link)
+        .last()
+        .map_or(step, |link| link.step)
 }
 
-fn partitions(trace: &Trace, names: &Names, expected: &[ExpectedPartition]) -> Vec<RecordedPartition> {
+fn partitions(
+    trace: &Trace,
+    names: &Names,
+    expected: &[ExpectedPartition],
+) -> Vec<RecordedPartition> {
     let mut created: BTreeMap<TopicPartition, Vec<BrokerId>> = BTreeMap::new();
     for event in &trace.events {
         if let Fact::Controller(ControllerFact::PartitionChanged { partition, now }) = &event.fact
@@ -342,7 +384,9 @@ fn partitions(trace: &Trace, names: &Names, expected: &[ExpectedPartition]) -> V
 /// Builds [`Recording::values`].
 fn values(trace: &Trace) -> BTreeMap<Digest, Bytes> {
     let sent = trace.events.iter().filter_map(|event| match &event.fact {
-        Fact::Client(ClientFact::SendInvoked { record, .. }) => Some((record.digest, record.value.clone()?)),
+        Fact::Client(ClientFact::SendInvoked { record, .. }) => {
+            Some((record.digest, record.value.clone()?))
+        }
         _ => None,
     });
     sent.collect()
@@ -362,12 +406,16 @@ fn key_prefixes(trace: &Trace) -> BTreeMap<TopicPartition, String> {
     let mut common: BTreeMap<TopicPartition, &[u8]> = BTreeMap::new();
     // Skip transaction markers, because their keys are numbers defined by Kafka.
     let markers = trace.events.iter().filter_map(|event| match &event.fact {
-        Fact::Log(LogFact::TransactionEnded { partition, marker, .. }) => Some((*partition, *marker)),
+        Fact::Log(LogFact::TransactionEnded { partition, marker, .. }) => {
+            Some((*partition, *marker))
+        }
         _ => None,
     });
     let markers: BTreeSet<(TopicPartition, Offset)> = markers.collect();
     for event in &trace.events {
-        let Fact::Log(LogFact::RecordsAppended { partition, batch }) = &event.fact else { continue };
+        let Fact::Log(LogFact::RecordsAppended { partition, batch }) = &event.fact else {
+            continue;
+        };
         if markers.contains(&(*partition, batch.base)) {
             continue;
         }
@@ -379,7 +427,8 @@ fn key_prefixes(trace: &Trace) -> BTreeMap<TopicPartition, String> {
     }
     let prefixes = common.into_iter().map(|(partition, prefix)| {
         let prefix = String::from_utf8_lossy(prefix);
-        let end = prefix.rfind(|ch: char| ch.is_ascii_punctuation() || ch == ' ').map_or(0, |at| at + 1);
+        let end =
+            prefix.rfind(|ch: char| ch.is_ascii_punctuation() || ch == ' ').map_or(0, |at| at + 1);
         (partition, prefix.get(..end).unwrap_or_default().to_owned())
     });
     prefixes.collect()
@@ -394,20 +443,36 @@ fn markers(trace: &Trace, names: &Names, findings: &[CheckFinding]) -> Vec<Timel
     let mut markers: Vec<TimelineMark> = Vec::new();
     for event in &trace.events {
         let marker_kind = match &event.fact {
-            Fact::World(WorldFact::ProcessCrashed { .. } | WorldFact::ProcessHalted { .. } | WorldFact::AssertionFailed { .. }) => {
-                MarkKind::Crash
+            Fact::World(
+                WorldFact::ProcessCrashed { .. }
+                | WorldFact::ProcessHalted { .. }
+                | WorldFact::AssertionFailed { .. },
+            ) => MarkKind::Crash,
+            Fact::World(WorldFact::ProcessStarted { incarnation }) if incarnation.0 > 1 => {
+                MarkKind::Recovery
             }
-            Fact::World(WorldFact::ProcessStarted { incarnation }) if incarnation.0 > 1 => MarkKind::Recovery,
-            Fact::World(WorldFact::ProcessResumed {}) | Fact::Fault(FaultFact::FaultHealed { .. }) => MarkKind::Recovery,
+            Fact::World(WorldFact::ProcessResumed {})
+            | Fact::Fault(FaultFact::FaultHealed { .. }) => MarkKind::Recovery,
             Fact::World(WorldFact::ClockJumped { .. }) => MarkKind::Clock,
-            Fact::World(WorldFact::ClockSet { offset_us, drift_ppm }) if *offset_us != 0 || *drift_ppm != 0 => MarkKind::Clock,
-            Fact::Fault(FaultFact::FaultStruck { .. }) | Fact::World(WorldFact::ProcessPaused {}) => MarkKind::Fault,
-            Fact::Controller(ControllerFact::LeaderElected { leader: Some(_), .. }) => MarkKind::Elected,
+            Fact::World(WorldFact::ClockSet { offset_us, drift_ppm })
+                if *offset_us != 0 || *drift_ppm != 0 =>
+            {
+                MarkKind::Clock
+            }
+            Fact::Fault(FaultFact::FaultStruck { .. })
+            | Fact::World(WorldFact::ProcessPaused {}) => MarkKind::Fault,
+            Fact::Controller(ControllerFact::LeaderElected { leader: Some(_), .. }) => {
+                MarkKind::Elected
+            }
             Fact::Group(GroupFact::AssignmentDecided { .. }) => MarkKind::Rebalance,
-            Fact::Log(LogFact::SegmentDeleted { segment }) if !is_internal(&names.partition(segment.partition)) => {
+            Fact::Log(LogFact::SegmentDeleted { segment })
+                if !is_internal(&names.partition(segment.partition)) =>
+            {
                 MarkKind::Deletion
             }
-            Fact::Log(LogFact::SegmentCleaned { cleaned }) if !is_internal(&names.partition(cleaned.partition)) => {
+            Fact::Log(LogFact::SegmentCleaned { cleaned })
+                if !is_internal(&names.partition(cleaned.partition)) =>
+            {
                 MarkKind::Deletion
             }
             _ if Kind::Truncation.matches(event) => MarkKind::Truncation,
@@ -415,7 +480,10 @@ fn markers(trace: &Trace, names: &Names, findings: &[CheckFinding]) -> Vec<Timel
         };
         markers.push(TimelineMark { at: event.at, sign: marker_kind });
     }
-    let violated = findings.iter().filter(|finding| finding.is_violation()).filter_map(|finding| trace.event(finding.step?));
+    let violated = findings
+        .iter()
+        .filter(|finding| finding.is_violation())
+        .filter_map(|finding| trace.event(finding.step?));
     markers.extend(violated.map(|event| TimelineMark { at: event.at, sign: MarkKind::Violation }));
     markers.sort_by_key(|marker| marker.at);
     markers

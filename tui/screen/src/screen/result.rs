@@ -24,16 +24,25 @@ pub struct Evaluation {
 }
 
 impl Evaluation {
-    /// Extracts the check results and the client summary from a run's outcome. The outcome does not need to have a trace.
+    /// Extracts the check results and the client summary from a run's outcome. The outcome does not
+    /// need to have a trace.
     #[must_use]
     pub fn from_outcome(outcome: Outcome) -> Self {
-        Self { checks: outcome.checks, account: outcome.account, stored_again: outcome.stored_again }
+        Self {
+            checks: outcome.checks,
+            account: outcome.account,
+            stored_again: outcome.stored_again,
+        }
     }
 }
 
 impl From<Checks> for Evaluation {
     fn from(checks: Checks) -> Self {
-        Self { account: checks.client_summary(), stored_again: checks.duplicate_records(), checks: checks.finish() }
+        Self {
+            account: checks.client_summary(),
+            stored_again: checks.duplicate_records(),
+            checks: checks.finish(),
+        }
     }
 }
 
@@ -42,7 +51,8 @@ impl From<Checks> for Evaluation {
 pub struct Fixes {
     /// The suggestions, with the most likely fix first.
     pub all: Vec<Suggestion>,
-    /// The step of the violation that the suggestions address, or `None` if they apply to the whole run.
+    /// The step of the violation that the suggestions address, or `None` if they apply to the whole
+    /// run.
     pub at: Option<Step>,
 }
 
@@ -58,20 +68,28 @@ pub struct RunResult {
     pub read_again: u64,
     /// The number of sends that failed or never received a response.
     pub failed_sends: u64,
-    /// The longest period in which a client made no progress, with a description that names the client.
+    /// The longest period in which a client made no progress, with a description that names the
+    /// client.
     pub wait: Option<(Duration, String)>,
 }
 
 impl RunResult {
     /// Computes the result of a recorded run.
     #[must_use]
-    pub fn new(recording: &Recording, client_summary: Option<&ClientSummary>, duplicates: u64) -> Self {
+    pub fn new(
+        recording: &Recording,
+        client_summary: Option<&ClientSummary>,
+        duplicates: u64,
+    ) -> Self {
         let (found, record_names) = lost_records(recording);
         Self {
             // Without a client summary, count the losses from the logs at the end of the run.
             lost: client_summary.map_or(found, ClientSummary::lost_records),
             named: record_names,
-            violated: recording.violated_checks().map(|(_, finding)| finding.name.clone()).collect(),
+            violated: recording
+                .violated_checks()
+                .map(|(_, finding)| finding.name.clone())
+                .collect(),
             stored_again: duplicates,
             read_again: client_summary.map_or(0, ClientSummary::reread_records),
             failed_sends: client_summary.map_or(0, ClientSummary::failed_sends),
@@ -85,10 +103,12 @@ impl RunResult {
         self.lost == 0 && self.violated.is_empty()
     }
 
-    /// Returns lines that summarize data loss, duplicates, reprocessing, failed sends and waits. Data loss comes first.
+    /// Returns lines that summarize data loss, duplicates, reprocessing, failed sends and waits.
+    /// Data loss comes first.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
-        // A lost record usually violates a check too, and reporting the loss is more informative than naming the check.
+        // A lost record usually violates a check too, and reporting the loss is more informative
+        // than naming the check.
         let violated = if self.violated.is_empty() || self.lost > 0 {
             String::new()
         } else {
@@ -102,8 +122,12 @@ impl RunResult {
             (stored, read) => Some(format!("{}, {read} reprocessed", counted(stored, "duplicate"))),
         };
         // Put the duration first, because a narrow screen truncates the end of the line.
-        let wait = self.wait.as_ref().map(|(length, wait)| format!("waited {} ({wait})", short_time(length.0)));
-        let failed = (self.failed_sends > 0).then(|| format!("{} failed or got no response", counted(self.failed_sends, "send")));
+        let wait = self
+            .wait
+            .as_ref()
+            .map(|(length, wait)| format!("waited {} ({wait})", short_time(length.0)));
+        let failed = (self.failed_sends > 0)
+            .then(|| format!("{} failed or got no response", counted(self.failed_sends, "send")));
         if duplicates_text.is_none() && wait.is_none() && failed.is_none() {
             lines.push("no duplicates or long waits".to_owned());
         }
@@ -125,7 +149,8 @@ impl RunResult {
     }
 }
 
-/// Returns the number of acknowledged records that no replica has at the end of the run, and the names of the first few.
+/// Returns the number of acknowledged records that no replica has at the end of the run, and the
+/// names of the first few.
 fn lost_records(recording: &Recording) -> (u64, Vec<String>) {
     let names = &recording.names;
     let end = recording.course.view_at(recording.events(), recording.last());
@@ -133,7 +158,9 @@ fn lost_records(recording: &Recording) -> (u64, Vec<String>) {
     for partition in end.partitions().filter(|partition| !partition.is_deleted) {
         let last = partition.acked.last().map_or(partition.start(), |(offset, _)| offset.next());
         let acked = partition.acked.range(partition.start(), last);
-        for (offset, record) in partition.overwritten.iter().map(|(offset, record)| (*offset, record)).chain(acked) {
+        for (offset, record) in
+            partition.overwritten.iter().map(|(offset, record)| (*offset, record)).chain(acked)
+        {
             if partition.replicas_with_record(offset, record.digest).next().is_some()
                 || partition.is_accounted_for(offset, record.digest)
             {
@@ -142,8 +169,12 @@ fn lost_records(recording: &Recording) -> (u64, Vec<String>) {
             count += 1;
             if record_names.len() < NAMES_MAX {
                 let kind = names.keys(partition.partition);
-                let key = record.key.as_ref().map_or_else(String::new, |key| format!(" ({})", kind.format_key(key, 12)));
-                record_names.push(format!("{}@{offset}{key}", names.partition(partition.partition)));
+                let key = record
+                    .key
+                    .as_ref()
+                    .map_or_else(String::new, |key| format!(" ({})", kind.format_key(key, 12)));
+                record_names
+                    .push(format!("{}@{offset}{key}", names.partition(partition.partition)));
             }
         }
     }

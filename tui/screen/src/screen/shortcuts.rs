@@ -1,5 +1,5 @@
-//! The keyboard shortcuts that are available in the current state. A terminal shows these shortcuts in the footer, and the web page
-//! shows them as buttons.
+//! The keyboard shortcuts that are available in the current state. A terminal shows these shortcuts
+//! in the footer, and the web page shows them as buttons.
 
 use super::keys::{self, BINDINGS, Binding, KeyContext};
 use super::{Model, ViewKind};
@@ -12,12 +12,13 @@ pub struct Shortcut {
     /// The keys as the footer displays them, such as `←→`.
     pub keys: &'static str,
     pub word: &'static str,
-    /// The priority of this footer entry. If the footer is too narrow, the entries with the largest `rank` are dropped first.
+    /// The priority of this footer entry. If the footer is too narrow, the entries with the largest
+    /// `rank` are dropped first.
     rank: u8,
 }
 
-/// An entry in the main footer. The fields are the binding names, the displayed keys, the label, the rank and the condition for
-/// offering the entry.
+/// An entry in the main footer. The fields are the binding names, the displayed keys, the label,
+/// the rank and the condition for offering the entry.
 type ShortcutRow = (&'static [&'static str], &'static str, &'static str, u8, fn(&Model) -> bool);
 
 const SCREEN: [ShortcutRow; 27] = [
@@ -28,14 +29,20 @@ const SCREEN: [ShortcutRow; 27] = [
     (&["Space"], "Space", "play", 3, |model| model.shows.is_flow()),
     (&["↑ k", "↓ j"], "↑↓", "select", 3, |model| model.shows.is_flow()),
     (&["Enter"], "Enter", "actions", 3, |model| model.shows == ViewKind::Flow),
-    (&["}"], "}", "next problem", 1, |model| !model.shows.is_flow() && model.next_problem().is_some()),
+    (&["}"], "}", "next problem", 1, |model| {
+        !model.shows.is_flow() && model.next_problem().is_some()
+    }),
     (&["u"], "u", "undo", 1, |model| model.fork.is_some()),
     (&["[", "]"], "[ ]", "other matches", 1, |model| model.searched.is_some()),
     (&[",", "."], ", .", "other records", 1, |model| model.followed.is_some()),
     (&["Esc"], "Esc", "close", 1, |model| model.shows_causes),
     (&["Esc"], "Esc", "stop following", 1, |model| !model.shows_causes && model.followed.is_some()),
-    (&["Esc"], "Esc", "exit guide", 1, |model| !model.shows_causes && model.followed.is_none() && model.guide.index.is_some()),
-    (&["n"], "n", "guide", 5, |model| !model.recording.guide.moments.is_empty() && model.fork.is_none()),
+    (&["Esc"], "Esc", "exit guide", 1, |model| {
+        !model.shows_causes && model.followed.is_none() && model.guide.index.is_some()
+    }),
+    (&["n"], "n", "guide", 5, |model| {
+        !model.recording.guide.moments.is_empty() && model.fork.is_none()
+    }),
     (&["f"], "f", "what if", 5, |model| model.recording.scenario.is_some()),
     (&["Tab"], "Tab", "arrange", 6, |model| model.shows == ViewKind::Flow),
     (&["w"], "w", "why", 4, |_| true),
@@ -76,9 +83,13 @@ pub fn shortcuts(model: &Model) -> Vec<Shortcut> {
 }
 
 impl Shortcut {
-    /// Creates a footer entry for an overlay. All of an overlay's entries have the same rank, so a narrow footer drops them
-    /// starting from the end.
-    pub(super) fn for_overlay(bindings: Vec<&'static Binding>, keys: &'static str, label: &'static str) -> Self {
+    /// Creates a footer entry for an overlay. All of an overlay's entries have the same rank, so a
+    /// narrow footer drops them starting from the end.
+    pub(super) fn for_overlay(
+        bindings: Vec<&'static Binding>,
+        keys: &'static str,
+        label: &'static str,
+    ) -> Self {
         Self { bindings, keys, word: label, rank: 0 }
     }
 
@@ -92,8 +103,11 @@ impl Shortcut {
 #[must_use]
 pub fn fit_to_width(mut shortcuts: Vec<Shortcut>, columns: usize) -> Vec<Shortcut> {
     while shortcuts.iter().map(Shortcut::columns).sum::<usize>() > columns + 2
-        && let Some(least_important) =
-            shortcuts.iter().enumerate().max_by_key(|(index, shortcut)| (shortcut.rank, *index)).map(|(index, _)| index)
+        && let Some(least_important) = shortcuts
+            .iter()
+            .enumerate()
+            .max_by_key(|(index, shortcut)| (shortcut.rank, *index))
+            .map(|(index, _)| index)
     {
         shortcuts.remove(least_important);
     }
@@ -122,11 +136,24 @@ mod tests {
     #[test]
     fn footer_lists_available_shortcuts_and_fits() {
         let mut model = crate::screen::navigation_tests::lost_ack();
-        let labels = |model: &Model| fit_to_width(shortcuts(model), 78).iter().map(|shortcut| shortcut.word).collect::<Vec<_>>();
-        assert!(labels(&model).contains(&"next problem") && !labels(&model).contains(&"undo"), "{:?}", labels(&model));
+        let labels = |model: &Model| {
+            fit_to_width(shortcuts(model), 78)
+                .iter()
+                .map(|shortcut| shortcut.word)
+                .collect::<Vec<_>>()
+        };
+        assert!(
+            labels(&model).contains(&"next problem") && !labels(&model).contains(&"undo"),
+            "{:?}",
+            labels(&model)
+        );
         update(&mut model, ScreenMessage::TryFault);
         update(&mut model, ScreenMessage::Accept);
-        assert!(labels(&model).contains(&"undo") && labels(&model).contains(&"help"), "{:?}", labels(&model));
+        assert!(
+            labels(&model).contains(&"undo") && labels(&model).contains(&"help"),
+            "{:?}",
+            labels(&model)
+        );
         update(&mut model, ScreenMessage::Undo);
         update(&mut model, ScreenMessage::End);
         assert!(!labels(&model).contains(&"next problem"), "{:?}", labels(&model));

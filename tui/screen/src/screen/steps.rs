@@ -1,6 +1,6 @@
-//! Determines the steps at which the arrow keys and playback stop. The cursor moves from one key event to the next, skipping the
-//! setup and routine events that `tribunal run` collapses into one line. `⇧→` still stops at every event, and `a` expands the
-//! collapsed lines.
+//! Determines the steps at which the arrow keys and playback stop. The cursor moves from one key
+//! event to the next, skipping the setup and routine events that `tribunal run` collapses into one
+//! line. `⇧→` still stops at every event, and `a` expands the collapsed lines.
 
 use tribunal_core::ids::Step;
 
@@ -8,11 +8,16 @@ use super::Model;
 use super::lines::NarrativeLine;
 
 impl Model {
-    /// Returns the next step to stop at after `step`, or `None` if the visible part of the run ends there.
+    /// Returns the next step to stop at after `step`, or `None` if the visible part of the run ends
+    /// there.
     #[must_use]
     pub fn step_after(&self, step: Step) -> Option<Step> {
         if self.steps_through_flow() {
-            return self.flow_step_after(step).into_iter().chain(self.guide_stops().filter(|stop| *stop > step)).min();
+            return self
+                .flow_step_after(step)
+                .into_iter()
+                .chain(self.guide_stops().filter(|stop| *stop > step))
+                .min();
         }
         let mut line = self.line_at(step);
         let mut folded = None;
@@ -21,9 +26,18 @@ impl Model {
             match line {
                 Some(NarrativeLine::Beat(key_event)) if key_event > step => break Some(key_event),
                 Some(NarrativeLine::Beat(_)) => {}
-                // The cursor must be able to reach the end of the run even if the final events are collapsed into one line.
+                // The cursor must be able to reach the end of the run even if the final events are
+                // collapsed into one line.
                 Some(NarrativeLine::Folded(part)) => folded = Some(part.last),
-                None => break self.recording.beats.last().copied().max(folded).filter(|last| *last > step),
+                None => {
+                    break self
+                        .recording
+                        .beats
+                        .last()
+                        .copied()
+                        .max(folded)
+                        .filter(|last| *last > step);
+                }
             }
         };
         let stops = self.stops(|stop| stop > step).min();
@@ -34,10 +48,15 @@ impl Model {
     #[must_use]
     pub fn step_before(&self, step: Step) -> Option<Step> {
         if self.steps_through_flow() {
-            return self.flow_step_before(step).into_iter().chain(self.guide_stops().filter(|stop| *stop < step)).max();
+            return self
+                .flow_step_before(step)
+                .into_iter()
+                .chain(self.guide_stops().filter(|stop| *stop < step))
+                .max();
         }
         let mut line = self.line_at(step);
-        // If the cursor is past the key event of its current line, that key event is the previous stop.
+        // If the cursor is past the key event of its current line, that key event is the previous
+        // stop.
         if let Some(NarrativeLine::Beat(key_event)) = line
             && key_event < step
         {
@@ -55,17 +74,22 @@ impl Model {
         visible.into_iter().chain(stops).max()
     }
 
-    /// Returns the steps that are never skipped: the step at which the UI opened, the steps at which a problem occurs and, if the
-    /// guide is active, the guide's stops.
+    /// Returns the steps that are never skipped: the step at which the UI opened, the steps at
+    /// which a problem occurs and, if the guide is active, the guide's stops.
     fn stops(&self, is_match: impl Fn(Step) -> bool) -> impl Iterator<Item = Step> {
         let problems = self.recording.troubles.iter().copied();
-        self.guide_stops().chain(problems).chain([self.initial_step]).filter(move |step| is_match(*step))
+        self.guide_stops()
+            .chain(problems)
+            .chain([self.initial_step])
+            .filter(move |step| is_match(*step))
     }
 
     /// Returns the steps of the guide's visible stops if the guide is active.
     fn guide_stops(&self) -> impl Iterator<Item = Step> {
         let guide_steps = self.recording.guide.moments.iter().map(|guide_step| guide_step.step);
-        guide_steps.filter(|_| self.guide.index.is_some()).filter(|step| *step <= self.recording.last())
+        guide_steps
+            .filter(|_| self.guide.index.is_some())
+            .filter(|step| *step <= self.recording.last())
     }
 
     /// Returns the step of the next problem after the cursor.
@@ -78,6 +102,8 @@ impl Model {
     #[must_use]
     pub fn previous_problem(&self) -> Option<Step> {
         let problems = &self.recording.troubles;
-        problems.get(problems.partition_point(|step| *step < self.cursor()).checked_sub(1)?).copied()
+        problems
+            .get(problems.partition_point(|step| *step < self.cursor()).checked_sub(1)?)
+            .copied()
     }
 }

@@ -1,7 +1,8 @@
 //! Sets up the terminal, runs the event loop and restores the terminal afterward.
 //!
-//! Invariant: the terminal is restored whether the loop ends because of a key press, an error, a panic or a signal. Restoring the
-//! terminal switches to the main screen, shows the cursor, and disables raw mode and mouse capture.
+//! Invariant: the terminal is restored whether the loop ends because of a key press, an error, a
+//! panic or a signal. Restoring the terminal switches to the main screen, shows the cursor, and
+//! disables raw mode and mouse capture.
 
 use std::io::{self, Write, stdout};
 use std::ops::ControlFlow;
@@ -11,8 +12,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration as RealDuration;
 
 use crossterm::clipboard::CopyToClipboard;
-use crossterm::event::{self, DisableBracketedPaste, DisableMouseCapture, EnableMouseCapture, Event};
-use crossterm::event::{KeyCode as TerminalCode, KeyEvent, KeyEventKind, KeyModifiers, MouseEvent, MouseEventKind};
+use crossterm::event::{
+    self, DisableBracketedPaste, DisableMouseCapture, EnableMouseCapture, Event,
+};
+use crossterm::event::{
+    KeyCode as TerminalCode, KeyEvent, KeyEventKind, KeyModifiers, MouseEvent, MouseEventKind,
+};
 use crossterm::terminal::{BeginSynchronizedUpdate, EndSynchronizedUpdate};
 use crossterm::{cursor, execute, queue, terminal};
 use ratatui_core::buffer::Buffer;
@@ -26,23 +31,34 @@ use super::model::{Exit, ScreenEffect};
 use super::theme::Appearance;
 use super::{Model, ScreenMessage, click, frame, keys, update};
 
-/// The minimum time between two frames during playback. Limiting playback to 30 frames per second lets slow connections keep up.
+/// The minimum time between two frames during playback. Limiting playback to 30 frames per second
+/// lets slow connections keep up.
 pub const FRAME: RealDuration = RealDuration::from_millis(33);
 
-/// Runs the playground from a model's current step on a terminal that is already set up. Returns a message for the user.
+/// Runs the playground from a model's current step on a terminal that is already set up. Returns a
+/// message for the user.
 pub type Playground = fn(&Model, Appearance) -> String;
 
 /// Shows a model on the terminal until the user quits. Returns an error if terminal I/O fails.
 pub fn run(model: Model, appearance: Appearance, with_mouse: bool) -> io::Result<()> {
-    run_with(model, appearance, with_mouse, |_, _| "this run cannot continue in the playground".to_owned())
+    run_with(model, appearance, with_mouse, |_, _| {
+        "this run cannot continue in the playground".to_owned()
+    })
 }
 
-/// Like [`run`], but the user can continue in `playground`. The program supplies that function, because it is in a separate crate.
-pub fn run_with(model: Model, appearance: Appearance, with_mouse: bool, playground: Playground) -> io::Result<()> {
+/// Like [`run`], but the user can continue in `playground`. The program supplies that function,
+/// because it is in a separate crate.
+pub fn run_with(
+    model: Model,
+    appearance: Appearance,
+    with_mouse: bool,
+    playground: Playground,
+) -> io::Result<()> {
     run_observed(model, appearance, with_mouse, playground, &mut |_| {}).map(drop)
 }
 
-/// Like [`run_with`], but calls `observe` after each change of the model, and returns where the user wants to go next.
+/// Like [`run_with`], but calls `observe` after each change of the model, and returns where the
+/// user wants to go next.
 pub fn run_observed(
     mut model: Model,
     appearance: Appearance,
@@ -51,23 +67,35 @@ pub fn run_observed(
     observe: &mut dyn FnMut(&Model),
 ) -> io::Result<Exit> {
     with_terminal(with_mouse, || {
-        event_loop(&mut model, &mut Terminal::new(CrosstermBackend::new(stdout()))?, appearance, playground, observe)?;
+        event_loop(
+            &mut model,
+            &mut Terminal::new(CrosstermBackend::new(stdout()))?,
+            appearance,
+            playground,
+            observe,
+        )?;
         Ok(model.exit)
     })
 }
 
-/// Switches the terminal to raw mode and the alternate screen, runs `body`, and restores the terminal. Returns an error if terminal
-/// I/O or `body` fails.
-pub fn with_raw_terminal(with_mouse: bool, body: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
+/// Switches the terminal to raw mode and the alternate screen, runs `body`, and restores the
+/// terminal. Returns an error if terminal I/O or `body` fails.
+pub fn with_raw_terminal(
+    with_mouse: bool,
+    body: impl FnOnce() -> io::Result<()>,
+) -> io::Result<()> {
     with_terminal(with_mouse, body)
 }
 
 /// Whether a [`TerminalGuard`] exists.
 static IS_HELD: AtomicBool = AtomicBool::new(false);
 
-/// Like [`with_raw_terminal`], but returns the result of `body`. A nested call only clears the screen, so that the shell does not
-/// appear between two screens.
-pub fn with_terminal<T, E: From<io::Error>>(with_mouse: bool, body: impl FnOnce() -> Result<T, E>) -> Result<T, E> {
+/// Like [`with_raw_terminal`], but returns the result of `body`. A nested call only clears the
+/// screen, so that the shell does not appear between two screens.
+pub fn with_terminal<T, E: From<io::Error>>(
+    with_mouse: bool,
+    body: impl FnOnce() -> Result<T, E>,
+) -> Result<T, E> {
     if IS_HELD.load(Ordering::Relaxed) {
         queue!(stdout(), terminal::Clear(terminal::ClearType::All))?;
         return body();
@@ -107,7 +135,8 @@ fn event_loop(
             // Playback time does not advance while playback is paused.
             last = std::time::Instant::now();
         }
-        // Handle all pending input before the next frame so that holding a key or dragging the mouse does not cause lag.
+        // Handle all pending input before the next frame so that holding a key or dragging the
+        // mouse does not cause lag.
         while !model.is_done && event::poll(RealDuration::ZERO)? {
             is_stale |= handle_event(model, terminal.size()?.into())?;
         }
@@ -136,8 +165,8 @@ fn perform_effect(
     let mut progress = |notice: String| {
         displayed.notice = Some(notice);
         let is_drawn = draw(&displayed, terminal, appearance).is_ok();
-        let is_ended =
-            event::poll(RealDuration::ZERO).is_ok_and(|has_event| has_event) && event::read().is_ok_and(|event| is_key(&event));
+        let is_ended = event::poll(RealDuration::ZERO).is_ok_and(|has_event| has_event)
+            && event::read().is_ok_and(|event| is_key(&event));
         if is_drawn && !is_ended { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     };
     match effect {
@@ -146,12 +175,15 @@ fn perform_effect(
             model.shrink_run(&mut progress)
         }
         ScreenEffect::Doom => {
-            let _ = progress("rerunning with different random choices (press any key to stop)".to_owned());
+            let _ = progress(
+                "rerunning with different random choices (press any key to stop)".to_owned(),
+            );
             model.find_point_of_no_return(&mut progress)
         }
         ScreenEffect::Playground => {
             let message = playground(model, appearance);
-            // The playground has drawn over the previous frame, so the next frame cannot be drawn as a difference.
+            // The playground has drawn over the previous frame, so the next frame cannot be drawn
+            // as a difference.
             let cleared = terminal.size().and_then(|size| terminal.resize(size.into()));
             cleared.map_or_else(|error| error.to_string(), |()| message)
         }
@@ -159,10 +191,12 @@ fn perform_effect(
             Ok(file) => format!("saved; use `tribunal run {file}` or `tribunal watch {file}`"),
             Err(error) => format!("cannot write {name}.toml: {error}"),
         },
-        ScreenEffect::Copy(text) => match execute!(stdout(), CopyToClipboard::to_clipboard_from(&text)) {
-            Ok(()) => format!("copied (if your terminal allows clipboard access): {text}"),
-            Err(error) => format!("cannot copy the command: {error}"),
-        },
+        ScreenEffect::Copy(text) => {
+            match execute!(stdout(), CopyToClipboard::to_clipboard_from(&text)) {
+                Ok(()) => format!("copied (if your terminal allows clipboard access): {text}"),
+                Err(error) => format!("cannot copy the command: {error}"),
+            }
+        }
     }
 }
 
@@ -211,10 +245,15 @@ pub fn key(event: KeyEvent) -> Option<PressedKey> {
         TerminalCode::Backspace => KeyCode::Backspace,
         _ => return None,
     };
-    Some(if event.modifiers.contains(KeyModifiers::SHIFT) { PressedKey::Shift(code) } else { PressedKey::Code(code) })
+    Some(if event.modifiers.contains(KeyModifiers::SHIFT) {
+        PressedKey::Shift(code)
+    } else {
+        PressedKey::Code(code)
+    })
 }
 
-/// Handles a mouse event. The mouse wheel steps through key events, and a click on the timeline jumps to that time.
+/// Handles a mouse event. The mouse wheel steps through key events, and a click on the timeline
+/// jumps to that time.
 fn handle_mouse(model: &mut Model, area: Rect, mouse: MouseEvent) -> bool {
     match mouse.kind {
         MouseEventKind::ScrollDown => update(model, ScreenMessage::BeatForward),
@@ -222,22 +261,31 @@ fn handle_mouse(model: &mut Model, area: Rect, mouse: MouseEvent) -> bool {
         MouseEventKind::Down(_) | MouseEventKind::Drag(_) => {
             return click(model, area, Position::new(mouse.column, mouse.row));
         }
-        MouseEventKind::Up(_) | MouseEventKind::Moved | MouseEventKind::ScrollLeft | MouseEventKind::ScrollRight => return false,
+        MouseEventKind::Up(_)
+        | MouseEventKind::Moved
+        | MouseEventKind::ScrollLeft
+        | MouseEventKind::ScrollRight => return false,
     }
     true
 }
 
-fn draw(model: &Model, terminal: &mut Terminal<CrosstermBackend<io::Stdout>>, appearance: Appearance) -> io::Result<()> {
+fn draw(
+    model: &Model,
+    terminal: &mut Terminal<CrosstermBackend<io::Stdout>>,
+    appearance: Appearance,
+) -> io::Result<()> {
     present(terminal, appearance, |area| frame(model, area))
 }
 
-/// Shows the buffer that `frame` returns for the terminal's area. Returns an error if terminal I/O fails.
+/// Shows the buffer that `frame` returns for the terminal's area. Returns an error if terminal I/O
+/// fails.
 pub fn present(
     terminal: &mut Terminal<CrosstermBackend<io::Stdout>>,
     appearance: Appearance,
     frame: impl FnOnce(Rect) -> Buffer,
 ) -> io::Result<()> {
-    // Use a synchronized update so that the terminal shows only complete frames and does not flicker.
+    // Use a synchronized update so that the terminal shows only complete frames and does not
+    // flicker.
     queue!(stdout(), BeginSynchronizedUpdate)?;
     terminal.draw(|screen| {
         let mut buffer = frame(screen.area());
@@ -266,7 +314,8 @@ impl TerminalGuard {
             signal_handle: watch_signals()?,
         };
         IS_HELD.store(true, Ordering::Relaxed);
-        // Restore the terminal first, or the panic message would disappear with the alternate screen.
+        // Restore the terminal first, or the panic message would disappear with the alternate
+        // screen.
         std::panic::set_hook(Box::new(move |panic| {
             restore_terminal();
             previous_hook(panic);
@@ -293,9 +342,9 @@ impl Drop for TerminalGuard {
     }
 }
 
-/// Starts a thread that restores the terminal when a signal terminates the program. SIGINT and SIGQUIT can come only from other
-/// processes, because a terminal in raw mode does not send them. Returns an error if the signal handlers or the thread cannot be
-/// created.
+/// Starts a thread that restores the terminal when a signal terminates the program. SIGINT and
+/// SIGQUIT can come only from other processes, because a terminal in raw mode does not send them.
+/// Returns an error if the signal handlers or the thread cannot be created.
 #[cfg(unix)]
 fn watch_signals() -> io::Result<signal_hook::iterator::Handle> {
     use signal_hook::consts::{SIGHUP, SIGINT, SIGQUIT, SIGTERM};
@@ -334,8 +383,17 @@ mod tests {
         let pressed = KeyEvent::new(TerminalCode::Char('q'), KeyModifiers::NONE);
         assert_eq!(message(pressed), Some(ScreenMessage::Quit));
         assert_eq!(message(KeyEvent { kind: KeyEventKind::Release, ..pressed }), None);
-        assert_eq!(message(KeyEvent::new(TerminalCode::Right, KeyModifiers::SHIFT)), Some(ScreenMessage::EventForward));
-        assert_eq!(message(KeyEvent::new(TerminalCode::Char('G'), KeyModifiers::SHIFT)), Some(ScreenMessage::End));
-        assert_eq!(message(KeyEvent::new(TerminalCode::Char('C'), KeyModifiers::CONTROL)), Some(ScreenMessage::Quit));
+        assert_eq!(
+            message(KeyEvent::new(TerminalCode::Right, KeyModifiers::SHIFT)),
+            Some(ScreenMessage::EventForward)
+        );
+        assert_eq!(
+            message(KeyEvent::new(TerminalCode::Char('G'), KeyModifiers::SHIFT)),
+            Some(ScreenMessage::End)
+        );
+        assert_eq!(
+            message(KeyEvent::new(TerminalCode::Char('C'), KeyModifiers::CONTROL)),
+            Some(ScreenMessage::Quit)
+        );
     }
 }

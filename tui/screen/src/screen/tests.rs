@@ -1,5 +1,5 @@
-//! Tests the whole terminal UI with many screen sizes, random key presses, and snapshots of a run that loses an acknowledged
-//! record.
+//! Tests the whole terminal UI with many screen sizes, random key presses, and snapshots of a run
+//! that loses an acknowledged record.
 #![allow(clippy::indexing_slicing, reason = "a test may panic")]
 
 use std::sync::{Arc, LazyLock};
@@ -20,10 +20,12 @@ use crate::panes::symbols;
 
 fn recording() -> Arc<Recording> {
     let trace = traces::LOST_RECORD.clone();
-    let lost = traces::first(
-        &trace.events,
-        |event| matches!(event.fact, Fact::Replica(ReplicaFact::BecameLeader { end, .. }) if end.0 > 0),
-    );
+    let lost = traces::first(&trace.events, |event| {
+        matches!(
+            event.fact,
+            Fact::Replica(ReplicaFact::BecameLeader { end, .. }) if end.0 > 0
+        )
+    });
     let findings = vec![
         CheckFinding {
             name: "any-ack-durable".to_owned(),
@@ -45,7 +47,11 @@ fn recording() -> Arc<Recording> {
 
 /// Runs a scenario with its own seed.
 pub(crate) fn record(scenario: tribunal_core::Scenario) -> Recording {
-    Recording::from_run(tribunal_core::run(&scenario, scenario.seed).trace.expect("the trace is kept"), scenario, None)
+    Recording::from_run(
+        tribunal_core::run(&scenario, scenario.seed).trace.expect("the trace is kept"),
+        scenario,
+        None,
+    )
 }
 
 /// Returns an empty trace.
@@ -90,13 +96,19 @@ fn log_states_are_distinct_in_monochrome_ascii() {
 
 #[test]
 fn crash_svg_matches_snapshot() {
-    insta::assert_snapshot!("crash-80x24-svg", snapshot(&crash(), (80, 24).into(), Format::Svg, Appearance::default()));
+    insta::assert_snapshot!(
+        "crash-80x24-svg",
+        snapshot(&crash(), (80, 24).into(), Format::Svg, Appearance::default())
+    );
 }
 
 #[test]
 fn draws_empty_replicas_before_topic_exists() {
     insta::assert_snapshot!("start-80x24", text(&Model::new(recording()), (80, 24)));
-    let uncreated = vec![ExpectedPartition { name: "orders-0".to_owned(), replicas: vec![BrokerId(1), BrokerId(2)] }];
+    let uncreated = vec![ExpectedPartition {
+        name: "orders-0".to_owned(),
+        replicas: vec![BrokerId(1), BrokerId(2)],
+    }];
     let empty = Recording::new(empty_trace(), &uncreated, Vec::new());
     let frame = text(&Model::new(Arc::new(empty)), (80, 24));
     assert!(frame.contains("orders-0") && frame.contains("b2 replica"), "{frame}");
@@ -113,18 +125,28 @@ fn marks_diverged_record_and_reports_violation() {
 }
 
 fn diverged() -> Model {
-    model_at(|event| matches!(&event.fact, Fact::Log(LogFact::LogRecovered { recovery }) if recovery.partition == ORDERS))
+    model_at(|event| {
+        matches!(
+            &event.fact,
+            Fact::Log(LogFact::LogRecovered { recovery }) if recovery.partition == ORDERS
+        )
+    })
 }
 
-/// Returns a sample of terminal sizes whose widths and heights cover every remainder modulo a few small numbers. Testing every size
-/// is unnecessary, because the layout changes only at certain widths and heights.
+/// Returns a sample of terminal sizes whose widths and heights cover every remainder modulo a few
+/// small numbers. Testing every size is unnecessary, because the layout changes only at certain
+/// widths and heights.
 pub(crate) fn sizes() -> impl Iterator<Item = (u16, u16)> {
     (0..=210).flat_map(|width| (0..=62).map(move |height| (width, height))).step_by(13)
 }
 
 #[test]
 fn renders_at_any_size_and_warns_if_too_small() {
-    let mut models = vec![crash(), Model::new(recording()), Model::new(Arc::new(Recording::new(empty_trace(), &[], vec![])))];
+    let mut models = vec![
+        crash(),
+        Model::new(recording()),
+        Model::new(Arc::new(Recording::new(empty_trace(), &[], vec![]))),
+    ];
     for (overlay, zoom) in [
         (ScreenOverlay::Help, Zoom::Dense),
         (ScreenOverlay::Kinds(3), Zoom::Whole),
@@ -137,7 +159,8 @@ fn renders_at_any_size_and_warns_if_too_small() {
     for (width, height) in sizes() {
         // Test only two models at each terminal size, and vary the pair from one size to the next.
         let rotation = usize::from(width) * 63 + usize::from(height);
-        for model in [&models[rotation % models.len()], &models[(rotation / 2 + 3) % models.len()]] {
+        for model in [&models[rotation % models.len()], &models[(rotation / 2 + 3) % models.len()]]
+        {
             let frame = frame(model, Rect::new(0, 0, width, height));
             assert_eq!((frame.area.width, frame.area.height), (width, height));
         }
@@ -187,9 +210,16 @@ fn playback_visits_key_events_and_stops_at_end() {
 fn jumps_to_event_kind_step_or_time() {
     let mut model = Model::new(recording());
     update(&mut model, ScreenMessage::KindForward);
-    assert_eq!(model.recording.trace.event(model.cursor()).map(|event| event.fact.name()), Some("LeaderElected"));
+    assert_eq!(
+        model.recording.trace.event(model.cursor()).map(|event| event.fact.name()),
+        Some("LeaderElected")
+    );
     update(&mut model, ScreenMessage::KindForward);
-    assert!(model.notice.as_ref().is_some_and(|notice| notice.contains("no election after")), "{:?}", model.notice);
+    assert!(
+        model.notice.as_ref().is_some_and(|notice| notice.contains("no election after")),
+        "{:?}",
+        model.notice
+    );
     for (typed, time) in [("1.284s", 1_284_000), ("0", 0), ("99999", 4_000_000)] {
         update(&mut model, ScreenMessage::AskPosition);
         typed.chars().for_each(|ch| update(&mut model, ScreenMessage::Typed(ch)));
@@ -200,12 +230,15 @@ fn jumps_to_event_kind_step_or_time() {
 
 /// Generates an arbitrary key press, favoring keys that have bindings.
 fn any_key() -> impl Strategy<Value = PressedKey> {
-    let bound: Vec<PressedKey> = keys::BINDINGS.iter().flat_map(|binding| binding.keys).copied().collect();
+    let bound: Vec<PressedKey> =
+        keys::BINDINGS.iter().flat_map(|binding| binding.keys).copied().collect();
     prop_oneof![
         8 => proptest::sample::select(bound),
         2 => proptest::char::any().prop_map(PressedKey::Char),
         1 => proptest::char::any().prop_map(PressedKey::Control),
-        1 => proptest::sample::select(vec![KeyCode::Up, KeyCode::Enter, KeyCode::Tab, KeyCode::Backspace]).prop_map(PressedKey::Shift),
+        1 => proptest::sample::select(
+            vec![KeyCode::Up, KeyCode::Enter, KeyCode::Tab, KeyCode::Backspace]
+        ).prop_map(PressedKey::Shift),
     ]
 }
 
@@ -246,7 +279,8 @@ proptest! {
 /// A set of recordings that together cover replication, groups, the quorum and a long log.
 static RUNS: LazyLock<[Arc<Recording>; 4]> = LazyLock::new(|| {
     let others = [&traces::GROUPS, &traces::NETWORK_SPLIT, &traces::LONG_LOG];
-    let [groups, quorum, long] = others.map(|trace| Arc::new(Recording::new(Trace::clone(trace), &[], Vec::new())));
+    let [groups, quorum, long] =
+        others.map(|trace| Arc::new(Recording::new(Trace::clone(trace), &[], Vec::new())));
     [recording(), groups, quorum, long]
 });
 
@@ -255,14 +289,23 @@ fn clicking_tab_selects_view() {
     let mut model = crash();
     let area = Rect::new(0, 0, 120, 30);
     for view_kind in ViewKind::TABS {
-        let title: Vec<char> = text(&model, (120, 30)).lines().next().expect("a title").chars().collect();
+        let title: Vec<char> =
+            text(&model, (120, 30)).lines().next().expect("a title").chars().collect();
         let number = view_kind.name().chars().next();
-        let column = title.iter().rposition(|ch| Some(*ch) == number).expect("the title has every view");
-        assert!(click(&mut model, area, Position::new(u16::try_from(column).expect("it is small"), 0)));
+        let column =
+            title.iter().rposition(|ch| Some(*ch) == number).expect("the title has every view");
+        assert!(click(
+            &mut model,
+            area,
+            Position::new(u16::try_from(column).expect("it is small"), 0)
+        ));
         assert_eq!(model.shows, view_kind);
     }
     assert!(!click(&mut model, area, Position::new(3, 0)), "the command is no view");
-    let names = text(&model, (80, 24)).lines().next().is_some_and(|title| title.contains("Flow  Logs  Messages [Groups]"));
+    let names = text(&model, (80, 24))
+        .lines()
+        .next()
+        .is_some_and(|title| title.contains("Flow  Logs  Messages [Groups]"));
     assert!(names, "{}", text(&model, (80, 24)));
 }
 
@@ -272,11 +315,16 @@ fn help_lists_all_keys_and_symbols_on_small_screen() {
     update(&mut model, ScreenMessage::Help);
     let rendered = text(&model, (80, 24));
     insta::assert_snapshot!("help-80x24", rendered);
-    assert!(!rendered.contains("guide") && !rendered.contains("undo"), "the run has no guide and no change:\n{rendered}");
+    assert!(
+        !rendered.contains("guide") && !rendered.contains("undo"),
+        "the run has no guide and no change:\n{rendered}"
+    );
     let mut buffer = Buffer::empty(Rect::new(0, 0, 80, 24));
     panes::help::keys_page((buffer.area, None), &mut buffer, |_| true);
     let rendered = Format::Text.print(&buffer);
-    for binding in keys::BINDINGS.iter().filter(|binding| binding.context == keys::KeyContext::Screen) {
+    for binding in
+        keys::BINDINGS.iter().filter(|binding| binding.context == keys::KeyContext::Screen)
+    {
         assert!(rendered.contains(binding.help), "`{}` is cut:\n{rendered}", binding.help);
     }
     update(&mut model, ScreenMessage::Help);
@@ -285,7 +333,10 @@ fn help_lists_all_keys_and_symbols_on_small_screen() {
         let rendered = text(&model, (80, 24));
         insta::assert_snapshot!(format!("shapes-{view_kind:?}-80x24"), rendered);
         for (shape, meaning) in symbols::for_view(view_kind) {
-            assert!(rendered.contains(shape) && rendered.contains(meaning), "`{shape}` `{meaning}` is cut:\n{rendered}");
+            assert!(
+                rendered.contains(shape) && rendered.contains(meaning),
+                "`{shape}` `{meaning}` is cut:\n{rendered}"
+            );
         }
     }
     update(&mut model, ScreenMessage::Help);
@@ -302,11 +353,16 @@ fn help_documents_every_drawn_glyph() {
             model.move_to(step);
             for view_kind in ViewKind::ALL {
                 model.shows = view_kind;
-                let documented: String = symbols::for_view(view_kind).into_iter().map(|(shape, _)| shape).collect();
+                let documented: String =
+                    symbols::for_view(view_kind).into_iter().map(|(shape, _)| shape).collect();
                 let area = Rect::new(0, 0, 80, 24);
-                let rows = usize::from(panes::areas(&model, area).expect("it is large enough").logs.height);
-                for glyph in text(&model, (80, 24)).lines().skip(1).take(rows).flat_map(str::chars) {
-                    let is_documented = glyph.is_ascii() || plain.contains(glyph) || documented.contains(glyph);
+                let rows = usize::from(
+                    panes::areas(&model, area).expect("it is large enough").logs.height,
+                );
+                for glyph in text(&model, (80, 24)).lines().skip(1).take(rows).flat_map(str::chars)
+                {
+                    let is_documented =
+                        glyph.is_ascii() || plain.contains(glyph) || documented.contains(glyph);
                     assert!(
                         is_documented,
                         "{view_kind:?} draws {glyph} and its help does not know it:\n{}",
@@ -318,13 +374,16 @@ fn help_documents_every_drawn_glyph() {
     }
 }
 
-/// Returns a long run with two violations at early offsets, which are found only after many more records have been written. Each
-/// violation is found at a step where the producer receives a response, and such a step is not normally a key event.
+/// Returns a long run with two violations at early offsets, which are found only after many more
+/// records have been written. Each violation is found at a step where the producer receives a
+/// response, and such a step is not normally a key event.
 fn early_violations() -> Model {
     let trace = traces::LONG_LOG.clone();
     let finding = |written, offset| {
         let is_written = |event: &Event| match &event.fact {
-            Fact::Client(ClientFact::SendAcknowledged { offset, .. }) => *offset == Some(Offset(written)),
+            Fact::Client(ClientFact::SendAcknowledged { offset, .. }) => {
+                *offset == Some(Offset(written))
+            }
             _ => false,
         };
         CheckFinding {
@@ -353,14 +412,21 @@ fn logs_scroll_to_violation_offset() {
     assert!(model.recording.beats.contains(&first), "one stops there on the way, too");
     let rendered = text(&model, (80, 24));
     insta::assert_snapshot!("violated-80x24", rendered);
-    assert!(rendered.contains("✗7") && rendered.contains("✗ log-matching is violated: b1 and b2 differ"), "{rendered}");
+    assert!(
+        rendered.contains("✗7")
+            && rendered.contains("✗ log-matching is violated: b1 and b2 differ"),
+        "{rendered}"
+    );
     update(&mut model, ScreenMessage::VerdictForward);
     assert!(text(&model, (80, 24)).contains("✗30"), "{}", text(&model, (80, 24)));
     update(&mut model, ScreenMessage::VerdictForward);
     assert!(model.notice.is_some());
     update(&mut model, ScreenMessage::EventForward);
     let after = text(&model, (80, 24));
-    assert!(!after.contains("✗30") && !after.contains("is violated:"), "the window follows the end again:\n{after}");
+    assert!(
+        !after.contains("✗30") && !after.contains("is violated:"),
+        "the window follows the end again:\n{after}"
+    );
     update(&mut model, ScreenMessage::VerdictBack);
     update(&mut model, ScreenMessage::VerdictBack);
     assert_eq!(text(&model, (80, 24)), rendered);

@@ -1,7 +1,7 @@
 //! The color theme, and filters for terminals that support fewer colors or glyphs.
 //!
-//! Panes always draw with Unicode and RGB colors, and the filters convert the finished buffer. The theme uses the colorblind-safe
-//! Okabe-Ito palette, lightened for a dark background.
+//! Panes always draw with Unicode and RGB colors, and the filters convert the finished buffer. The
+//! theme uses the colorblind-safe Okabe-Ito palette, lightened for a dark background.
 //!
 //! Invariant: states that differ in color also differ in glyph.
 
@@ -29,9 +29,11 @@ pub const CLIENT: Color = Color::Rgb(0xCC, 0x79, 0xA7);
 /// The color of successful outcomes.
 pub const GOOD: Color = Color::Rgb(0x2B, 0xB7, 0x8E);
 /// The colors that successive epochs cycle through.
-pub const EPOCHS: [Color; 3] = [Color::Rgb(0x56, 0xB4, 0xE9), Color::Rgb(0xE6, 0x9F, 0x00), Color::Rgb(0x2B, 0xB7, 0x8E)];
+pub const EPOCHS: [Color; 3] =
+    [Color::Rgb(0x56, 0xB4, 0xE9), Color::Rgb(0xE6, 0x9F, 0x00), Color::Rgb(0x2B, 0xB7, 0x8E)];
 
-/// The names of the colors, for front ends that have their own palette, such as the web page with a light background.
+/// The names of the colors, for front ends that have their own palette, such as the web page with a
+/// light background.
 pub const ROLES: [(&str, Color); 12] = [
     ("text", TEXT),
     ("dim", DIM),
@@ -151,7 +153,10 @@ impl Appearance {
             Colors::Mono
         } else if matches!(environment.colorterm, Some("truecolor" | "24bit")) {
             Colors::True
-        } else if environment.term.is_some_and(|term| term.contains("256") || term.starts_with("xterm")) {
+        } else if environment
+            .term
+            .is_some_and(|term| term.contains("256") || term.starts_with("xterm"))
+        {
             Colors::Ansi256
         } else {
             Colors::Ansi16
@@ -173,11 +178,14 @@ impl Appearance {
             match self.colours {
                 Colors::True => {}
                 Colors::Light => (cell.fg, cell.bg) = (light(cell.fg), light(cell.bg)),
-                Colors::Contrast => (cell.fg, cell.bg) = (contrasting(cell.fg), contrasting_background(cell.bg)),
+                Colors::Contrast => {
+                    (cell.fg, cell.bg) = (contrasting(cell.fg), contrasting_background(cell.bg))
+                }
                 Colors::Ansi256 => (cell.fg, cell.bg) = (ansi256(cell.fg), ansi256(cell.bg)),
                 Colors::Ansi16 => (cell.fg, cell.bg) = (ansi16(cell.fg), ansi16(cell.bg)),
                 Colors::Mono => {
-                    // Committed records are distinguished by their background, which must remain visible without color.
+                    // Committed records are distinguished by their background, which must remain
+                    // visible without color.
                     if EPOCHS.contains(&cell.bg) || cell.bg == CLIENT {
                         cell.modifier |= Modifier::REVERSED;
                     }
@@ -197,8 +205,8 @@ impl Appearance {
     }
 }
 
-/// Returns a text color with a contrast ratio of at least 7:1 on black, as WCAG 2.2 requires for level AAA. Text on filled cells
-/// stays black.
+/// Returns a text color with a contrast ratio of at least 7:1 on black, as WCAG 2.2 requires for
+/// level AAA. Text on filled cells stays black.
 fn contrasting(color: Color) -> Color {
     match color {
         TEXT => Color::Rgb(0xFF, 0xFF, 0xFF),
@@ -239,7 +247,8 @@ fn contrasting_background(color: Color) -> Color {
     }
 }
 
-/// Replaces the arrows, symbols and lines in a string with ASCII characters. Non-ASCII letters are kept unless `ascii` is set.
+/// Replaces the arrows, symbols and lines in a string with ASCII characters. Non-ASCII letters are
+/// kept unless `ascii` is set.
 #[must_use]
 pub fn plain_symbols(text: &str, ascii: bool) -> String {
     let mut plain_text = String::with_capacity(text.len());
@@ -342,7 +351,10 @@ fn ansi16(color: Color) -> Color {
 /// Returns the WCAG contrast ratio of two colors.
 #[doc(hidden)]
 #[must_use]
-#[allow(clippy::float_arithmetic, reason = "luminance is a real number, and only tests use this function")]
+#[allow(
+    clippy::float_arithmetic,
+    reason = "luminance is a real number, and only tests use this function"
+)]
 pub fn contrast(a: Color, b: Color) -> f64 {
     let luminance = |color: Color| {
         let Color::Rgb(red, green, blue) = color else { return 0.0 };
@@ -358,7 +370,10 @@ pub fn contrast(a: Color, b: Color) -> f64 {
 
 // These former names remain available for existing programs.
 #[doc(hidden)]
-pub use self::{Appearance as Look, BACKGROUND as INK, Colors as Colours, HIGHLIGHT as HERE, plain_symbols as plain_signs};
+pub use self::{
+    Appearance as Look, BACKGROUND as INK, Colors as Colours, HIGHLIGHT as HERE,
+    plain_symbols as plain_signs,
+};
 
 #[cfg(test)]
 mod tests {
@@ -368,7 +383,11 @@ mod tests {
     fn every_color_has_enough_contrast() {
         for background in [BACKGROUND, BAR, HIGHLIGHT] {
             for role in [TEXT, LEADER, FAULT, CLIENT, GOOD] {
-                assert!(contrast(role, background) >= 4.2, "{role:?} on {background:?}: {}", contrast(role, background));
+                assert!(
+                    contrast(role, background) >= 4.2,
+                    "{role:?} on {background:?}: {}",
+                    contrast(role, background)
+                );
             }
             assert!(contrast(DIM, background) >= 4.0, "{background:?}");
         }
@@ -389,11 +408,27 @@ mod tests {
 
     #[test]
     fn environment_variables_select_color_mode_and_ascii() {
-        let full =
-            TerminalEnvironment { colorterm: Some("truecolor"), locale: Some("de_DE.UTF-8"), ..TerminalEnvironment::default() };
-        assert_eq!(Appearance::from_environment(full), Appearance { colours: Colors::True, ascii: false });
-        assert_eq!(Appearance::from_environment(TerminalEnvironment { no_color: Some("1"), ..full }).colours, Colors::Mono);
-        assert_eq!(Appearance::from_environment(TerminalEnvironment { no_color: Some(""), ..full }).colours, Colors::True);
-        assert!(Appearance::from_environment(TerminalEnvironment { locale: Some("C"), ..full }).ascii);
+        let full = TerminalEnvironment {
+            colorterm: Some("truecolor"),
+            locale: Some("de_DE.UTF-8"),
+            ..TerminalEnvironment::default()
+        };
+        assert_eq!(
+            Appearance::from_environment(full),
+            Appearance { colours: Colors::True, ascii: false }
+        );
+        assert_eq!(
+            Appearance::from_environment(TerminalEnvironment { no_color: Some("1"), ..full })
+                .colours,
+            Colors::Mono
+        );
+        assert_eq!(
+            Appearance::from_environment(TerminalEnvironment { no_color: Some(""), ..full })
+                .colours,
+            Colors::True
+        );
+        assert!(
+            Appearance::from_environment(TerminalEnvironment { locale: Some("C"), ..full }).ascii
+        );
     }
 }

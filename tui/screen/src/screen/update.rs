@@ -21,19 +21,36 @@ pub fn update(model: &mut Model, message: ScreenMessage) {
         model.notice = None;
         model.pending = None;
     }
-    let has_no_dialog = matches!(model.overlay, ScreenOverlay::None | ScreenOverlay::Question | ScreenOverlay::Answer);
+    let has_no_dialog = matches!(
+        model.overlay,
+        ScreenOverlay::None | ScreenOverlay::Question | ScreenOverlay::Answer
+    );
     match message {
         ScreenMessage::BeatForward => match &model.followed {
-            Some(followed) => move_in_record_history(model, followed.after(model.cursor()), "the record's history ends here"),
-            None if model.fork.is_some() && !model.steps_through_flow() => step_comparison(model, 1),
+            Some(followed) => move_in_record_history(
+                model,
+                followed.after(model.cursor()),
+                "the record's history ends here",
+            ),
+            None if model.fork.is_some() && !model.steps_through_flow() => {
+                step_comparison(model, 1)
+            }
             None => forward(model, model.step_after(model.cursor())),
         },
         ScreenMessage::BeatBack => match &model.followed {
-            Some(followed) => move_in_record_history(model, followed.before(model.cursor()), "the record's history starts here"),
-            None if model.fork.is_some() && !model.steps_through_flow() => step_comparison(model, -1),
+            Some(followed) => move_in_record_history(
+                model,
+                followed.before(model.cursor()),
+                "the record's history starts here",
+            ),
+            None if model.fork.is_some() && !model.steps_through_flow() => {
+                step_comparison(model, -1)
+            }
             None => back(model, model.step_before(model.cursor())),
         },
-        ScreenMessage::EventForward => forward(model, Some(Step(model.cursor().0.saturating_add(1)))),
+        ScreenMessage::EventForward => {
+            forward(model, Some(Step(model.cursor().0.saturating_add(1))))
+        }
         ScreenMessage::EventBack => back(model, model.cursor().0.checked_sub(1).map(Step)),
         ScreenMessage::Command(command) => model.execute(command),
         ScreenMessage::Start => pause_and_move(model, bounds(model).0),
@@ -41,10 +58,18 @@ pub fn update(model: &mut Model, message: ScreenMessage) {
         ScreenMessage::KindForward if model.searched.is_some() => model.find(true),
         ScreenMessage::KindBack if model.searched.is_some() => model.find(false),
         ScreenMessage::KindForward => {
-            jump_to_kind(model, find::next(model.recording.events(), model.cursor(), is_kind(model.kind)), "after");
+            jump_to_kind(
+                model,
+                find::next(model.recording.events(), model.cursor(), is_kind(model.kind)),
+                "after",
+            );
         }
         ScreenMessage::KindBack => {
-            jump_to_kind(model, find::previous(model.recording.events(), model.cursor(), is_kind(model.kind)), "before");
+            jump_to_kind(
+                model,
+                find::previous(model.recording.events(), model.cursor(), is_kind(model.kind)),
+                "before",
+            );
         }
         ScreenMessage::VerdictForward => jump_to_problem(model, model.next_problem(), "after"),
         ScreenMessage::VerdictBack => jump_to_problem(model, model.previous_problem(), "before"),
@@ -54,7 +79,9 @@ pub fn update(model: &mut Model, message: ScreenMessage) {
         ScreenMessage::Passed(span) => advance_playback(model, span),
         ScreenMessage::Show(view) => show(model, view),
         ScreenMessage::NextView => model.shows = next_view(model),
-        ScreenMessage::NextPane if matches!(model.overlay, ScreenOverlay::WhatIf(_)) => overlay::update(model, &message),
+        ScreenMessage::NextPane if matches!(model.overlay, ScreenOverlay::WhatIf(_)) => {
+            overlay::update(model, &message)
+        }
         ScreenMessage::NextPane => model.shows.view().next_pane(model, 1),
         ScreenMessage::PreviousPane => model.shows.view().next_pane(model, -1),
         ScreenMessage::SelectNext => model.shows.view().select(model, 1),
@@ -77,8 +104,15 @@ pub fn update(model: &mut Model, message: ScreenMessage) {
         ScreenMessage::MomentForward => model.next_guide_step(),
         ScreenMessage::MomentBack => model.previous_guide_step(),
         ScreenMessage::Close if model.shows_causes && has_no_dialog => model.shows_causes = false,
-        ScreenMessage::Close if model.overlay == ScreenOverlay::None && model.followed.is_some() => model.followed = None,
-        ScreenMessage::Close if model.overlay == ScreenOverlay::None && (model.shows.is_flow() || model.guide.index.is_none()) => {
+        ScreenMessage::Close
+            if model.overlay == ScreenOverlay::None && model.followed.is_some() =>
+        {
+            model.followed = None
+        }
+        ScreenMessage::Close
+            if model.overlay == ScreenOverlay::None
+                && (model.shows.is_flow() || model.guide.index.is_none()) =>
+        {
             model.go_back();
         }
         ScreenMessage::Up
@@ -102,19 +136,27 @@ pub fn update(model: &mut Model, message: ScreenMessage) {
         | ScreenMessage::Accept
         | ScreenMessage::Close => overlay::update(model, &message),
         ScreenMessage::Quit => model.is_done = true,
-        ScreenMessage::Unknown(ch) => model.notice = Some(format!("{ch} does nothing here; press ? to see the keys")),
+        ScreenMessage::Unknown(ch) => {
+            model.notice = Some(format!("{ch} does nothing here; press ? to see the keys"))
+        }
     }
     model.sync_guide_with_cursor();
 }
 
 /// Returns the first and the last step of the current view.
 fn bounds(model: &Model) -> (Step, Step) {
-    let steps = model.steps_through_flow().then(|| model.flow_step_after(Step(0)).zip(model.flow_step_before(Step(u32::MAX))));
+    let steps = model
+        .steps_through_flow()
+        .then(|| model.flow_step_after(Step(0)).zip(model.flow_step_before(Step(u32::MAX))));
     steps.flatten().unwrap_or((Step(0), model.recording.last()))
 }
 
 fn next_view(model: &Model) -> ViewKind {
-    if model.shows == ViewKind::Groups && model.fork.is_some() { ViewKind::Futures } else { model.shows.next() }
+    if model.shows == ViewKind::Groups && model.fork.is_some() {
+        ViewKind::Futures
+    } else {
+        model.shows.next()
+    }
 }
 
 fn show(model: &mut Model, view: ViewKind) {
@@ -124,7 +166,10 @@ fn show(model: &mut Model, view: ViewKind) {
 
 fn undo(model: &mut Model) {
     let is_undone = model.undo_fork() || model.restore_unshrunk();
-    model.notice = Some(if is_undone { "the last change was undone" } else { "there is nothing to undo" }.to_owned());
+    model.notice = Some(
+        if is_undone { "the last change was undone" } else { "there is nothing to undo" }
+            .to_owned(),
+    );
 }
 
 fn is_kind(kind: Kind) -> impl Fn(&tribunal_core::event::Event) -> bool {
@@ -140,7 +185,9 @@ fn forward(model: &mut Model, step: Option<Step>) {
     model.is_playing = false;
     match step.filter(|step| *step <= model.recording.last()) {
         Some(step) => model.move_to(step),
-        None if model.is_future_hidden() => model.notice = Some("press n to answer the next question first".to_owned()),
+        None if model.is_future_hidden() => {
+            model.notice = Some("press n to answer the next question first".to_owned())
+        }
         None => model.notice = Some("this is the end of the run".to_owned()),
     }
 }
@@ -170,8 +217,8 @@ fn follow(model: &mut Model) {
         Some(record) => model.follow(record),
         None => {
             model.notice = Some(
-                "no record has been written yet; press → to continue, or press : and enter a record such as orders-0@1 or \
-                 key=Bob"
+                "no record has been written yet; press → to continue, or press : and enter a \
+                 record such as orders-0@1 or key=Bob"
                     .to_owned(),
             );
         }
@@ -190,7 +237,10 @@ fn jump_to_kind(model: &mut Model, step: Option<Step>, direction: &str) {
     match step {
         Some(step) => model.move_to(step),
         None => {
-            model.notice = Some(format!("no {} {direction} this step (press e to choose another event type)", model.kind.name()));
+            model.notice = Some(format!(
+                "no {} {direction} this step (press e to choose another event type)",
+                model.kind.name()
+            ));
         }
     }
 }
@@ -199,7 +249,10 @@ fn jump_to_problem(model: &mut Model, step: Option<Step>, direction: &str) {
     model.is_playing = false;
     match step {
         Some(step) => model.move_to(step),
-        None => model.notice = Some(format!("no data loss, violated check or client error {direction} this step")),
+        None => {
+            model.notice =
+                Some(format!("no data loss, violated check or client error {direction} this step"))
+        }
     }
 }
 
@@ -208,19 +261,23 @@ fn step_comparison(model: &mut Model, delta: isize) {
     model.is_playing = false;
     let is_moved = model.next_row(delta).is_some_and(|row| model.move_to_row(row));
     if !is_moved {
-        model.notice = Some(if delta > 0 { "both runs end here" } else { "both runs start here" }.to_owned());
+        model.notice =
+            Some(if delta > 0 { "both runs end here" } else { "both runs start here" }.to_owned());
     }
 }
 
 /// Scrolls the visible offsets, stopping at the ends of the log.
 fn scroll(model: &mut Model, delta: i64) {
-    let (anchor, moved) =
-        model.hand.map_or_else(|| (model.anchor_offset(), 0), |manual_scroll| (manual_scroll.around, manual_scroll.by));
+    let (anchor, moved) = model.hand.map_or_else(
+        || (model.anchor_offset(), 0),
+        |manual_scroll| (manual_scroll.around, manual_scroll.by),
+    );
     let Some(recorded) = model.selected_partition() else { return };
     let max = i64::try_from(model.partition_view(recorded).end().0).unwrap_or(i64::MAX);
     // If the view is following the end of the log, the user can only scroll backward.
     let delta = moved.saturating_add(delta).clamp(-max, if anchor.is_some() { max } else { 0 });
-    model.hand = (anchor.is_some() || delta != 0).then_some(ManualWindow { around: anchor, by: delta });
+    model.hand =
+        (anchor.is_some() || delta != 0).then_some(ManualWindow { around: anchor, by: delta });
 }
 
 fn play_or_pause(model: &mut Model) {
@@ -239,7 +296,8 @@ fn advance_playback(model: &mut Model, span: Duration) {
     let due = model.waited.0 / step_time.0;
     model.waited = Duration(model.waited.0 % step_time.0);
     let mut step = model.cursor();
-    // If a frame was slow to draw, playback may need to advance several steps to catch up. The intermediate steps are not drawn.
+    // If a frame was slow to draw, playback may need to advance several steps to catch up. The
+    // intermediate steps are not drawn.
     for _ in 0..due {
         match model.step_after(step) {
             Some(next) => step = next,
@@ -254,7 +312,8 @@ fn advance_playback(model: &mut Model, span: Duration) {
     }
 }
 
-/// Returns the time for which playback shows each key event at the given speed (see [`Model::speed`]).
+/// Returns the time for which playback shows each key event at the given speed (see
+/// [`Model::speed`]).
 #[must_use]
 pub fn step_duration(speed: i8) -> Duration {
     let shift = u32::from(speed.unsigned_abs());
@@ -272,28 +331,45 @@ pub fn speed_label(speed: i8) -> String {
 pub(crate) fn try_change(model: &mut Model) {
     model.is_playing = false;
     if model.is_future_hidden() {
-        // Later events are hidden until the user answers the guide's question, and a second run would reveal most of them.
-        model.notice = Some("answer the guide's question first, or press Esc to skip it".to_owned());
+        // Later events are hidden until the user answers the guide's question, and a second run
+        // would reveal most of them.
+        model.notice =
+            Some("answer the guide's question first, or press Esc to skip it".to_owned());
         return;
     }
     match model.what_if() {
         Some(menu) => model.overlay = ScreenOverlay::WhatIf(menu),
-        None => model.notice = Some("this run cannot be repeated because its scenario is not available".to_owned()),
+        None => {
+            model.notice =
+                Some("this run cannot be repeated because its scenario is not available".to_owned())
+        }
     }
 }
 
 fn save(model: &mut Model) {
-    if let (Some(scenario), true, None) = (&model.recording.scenario, model.is_shrunk(), &model.fork) {
-        model.effect = Some(ScreenEffect::Save { name: scenario.name.clone(), text: scenario.text.clone() });
+    if let (Some(scenario), true, None) =
+        (&model.recording.scenario, model.is_shrunk(), &model.fork)
+    {
+        model.effect =
+            Some(ScreenEffect::Save { name: scenario.name.clone(), text: scenario.text.clone() });
         return;
     }
     let (Some(scenario), true) = (&model.recording.scenario, model.fork.is_some()) else {
-        model.notice = Some("there are no changes to save; press f to try a setting or a fault".to_owned());
+        model.notice =
+            Some("there are no changes to save; press f to try a setting or a fault".to_owned());
         return;
     };
     match scenario.with_settings_in_text() {
-        Ok(saved) => model.effect = Some(ScreenEffect::Save { name: format!("{}-fork", scenario.name), text: saved.text }),
-        Err(error) => model.notice = Some(format!("cannot write the settings to the scenario: {}", error.message)),
+        Ok(saved) => {
+            model.effect = Some(ScreenEffect::Save {
+                name: format!("{}-fork", scenario.name),
+                text: saved.text,
+            })
+        }
+        Err(error) => {
+            model.notice =
+                Some(format!("cannot write the settings to the scenario: {}", error.message))
+        }
     }
 }
 

@@ -19,10 +19,13 @@ impl Recording {
         Some(self.flow.0.diagnosis.get_or_init(|| Diagnosis::from_trace(scenario, &self.trace)))
     }
 
-    /// Returns the incident behind the violation that fails the run or, without a violation, the most severe incident.
+    /// Returns the incident behind the violation that fails the run or, without a violation, the
+    /// most severe incident.
     fn incident(&self) -> Option<&Incident> {
-        let scenario =
-            self.scenario.as_deref().filter(|_| self.events().len() <= DIAGNOSED_EVENTS_MAX || !self.result.is_good())?;
+        let scenario = self
+            .scenario
+            .as_deref()
+            .filter(|_| self.events().len() <= DIAGNOSED_EVENTS_MAX || !self.result.is_good())?;
         let diagnosis = self.diagnosis()?;
         let violations = self.violated_checks().filter_map(|(_, check)| {
             Some((
@@ -30,10 +33,15 @@ impl Recording {
                 for_check(diagnosis, &check.name)?,
             ))
         });
-        let rank = |incident| diagnosis.incidents.iter().position(|other| std::ptr::eq(other, incident));
+        let rank =
+            |incident| diagnosis.incidents.iter().position(|other| std::ptr::eq(other, incident));
         violations
             .min_by_key(|(is_allowed, incident)| {
-                (*is_allowed, incident.mechanism.is_none() && incident.kind != IncidentKind::Violation, rank(*incident))
+                (
+                    *is_allowed,
+                    incident.mechanism.is_none() && incident.kind != IncidentKind::Violation,
+                    rank(*incident),
+                )
             })
             .map(|(_, incident)| incident)
             .or(diagnosis.incidents.first())
@@ -42,9 +50,13 @@ impl Recording {
     pub(super) fn walkthrough(&self) -> Option<Walkthrough> {
         self.scenario.as_deref().filter(|scenario| scenario.guide.is_empty())?;
         let incident = self.incident()?;
-        let violation = self.violated_checks().find(|(_, check)| incident.check == Some(check.name.as_str()));
-        let mut walkthrough = Walkthrough::new(incident, self.events(), violation.and_then(|(_, check)| check.place));
-        walkthrough.events.extend(violation.filter(|_| incident.kind == IncidentKind::Violation).map(|(step, _)| step));
+        let violation =
+            self.violated_checks().find(|(_, check)| incident.check == Some(check.name.as_str()));
+        let mut walkthrough =
+            Walkthrough::new(incident, self.events(), violation.and_then(|(_, check)| check.place));
+        walkthrough.events.extend(
+            violation.filter(|_| incident.kind == IncidentKind::Violation).map(|(step, _)| step),
+        );
         // The last event belongs to the ending.
         walkthrough.events.remove(&self.last());
         Some(walkthrough)
@@ -62,18 +74,27 @@ impl Model {
         let tested = || {
             let mut incident = recording.incident()?.clone();
             if incident.has_hypothesis() {
-                Experiments::new(recording.scenario.as_deref()?, recording.diagnosis()?, EXPERIMENT_BUDGET).test(&mut incident);
+                Experiments::new(
+                    recording.scenario.as_deref()?,
+                    recording.diagnosis()?,
+                    EXPERIMENT_BUDGET,
+                )
+                .test(&mut incident);
             }
             Some(incident)
         };
         recording.flow.0.incident.get_or_init(tested).as_ref()
     }
 
-    /// Returns the settings that the `x` key tries. An alternative that the scenario expects to pass comes before an untested fix.
+    /// Returns the settings that the `x` key tries. An alternative that the scenario expects to
+    /// pass comes before an untested fix.
     #[must_use]
     pub fn fix(&self) -> Option<Vec<String>> {
         let (suggested, fixes) = (self.main_incident()?.fix.as_ref(), &self.recording.remedies);
-        let alternative = fixes.all.first().filter(|_| fixes.at.is_none() && suggested.is_none_or(|fix| fix.seeds == 0));
+        let alternative = fixes
+            .all
+            .first()
+            .filter(|_| fixes.at.is_none() && suggested.is_none_or(|fix| fix.seeds == 0));
         alternative.map(|it| &it.settings).or(suggested.map(|fix| &fix.settings)).cloned()
     }
 
@@ -107,22 +128,37 @@ impl Model {
             .map(|(step, caption)| (step, if hides_future { "…" } else { caption }));
         StepList {
             past: (0..split).rev().filter_map(at).filter(is_shown).take(LISTED_STEPS).collect(),
-            future: future.take_while(|(step, _)| step.step <= self.recording.last()).take(LISTED_STEPS).collect(),
-            note: if shown < all.len() { format!("{shown} of {} matter", all.len()) } else { String::new() },
+            future: future
+                .take_while(|(step, _)| step.step <= self.recording.last())
+                .take(LISTED_STEPS)
+                .collect(),
+            note: if shown < all.len() {
+                format!("{shown} of {} matter", all.len())
+            } else {
+                String::new()
+            },
         }
     }
 
     pub(crate) fn is_at_ending(&self) -> bool {
-        self.shows.is_flow() && self.flow().steps().last().is_some_and(|last| last.step == self.cursor())
+        self.shows.is_flow()
+            && self.flow().steps().last().is_some_and(|last| last.step == self.cursor())
     }
 
-    /// Returns the labeled paragraphs of the ending, if the cursor is there. The key point of a lesson already states its cause.
+    /// Returns the labeled paragraphs of the ending, if the cursor is there. The key point of a
+    /// lesson already states its cause.
     #[must_use]
     pub fn ending(&self) -> Vec<(&'static str, String)> {
-        let Some(incident) = self.is_at_ending().then(|| self.main_incident()).flatten() else { return Vec::new() };
+        let Some(incident) = self.is_at_ending().then(|| self.main_incident()).flatten() else {
+            return Vec::new();
+        };
         let fix = self.fix().map(|settings| {
             let text = if settings.len() > 3 {
-                format!("{}, and {} similar settings", advice(settings.get(..1).unwrap_or_default()), settings.len() - 1)
+                format!(
+                    "{}, and {} similar settings",
+                    advice(settings.get(..1).unwrap_or_default()),
+                    settings.len() - 1
+                )
             } else {
                 advice(&settings)
             };

@@ -1,15 +1,17 @@
-//! The what-if menu, which the `f` key opens. The menu offers two kinds of changes: settings that apply to the whole run, and
-//! faults to inject after the cursor.
+//! The what-if menu, which the `f` key opens. The menu offers two kinds of changes: settings that
+//! apply to the whole run, and faults to inject after the cursor.
 
 use tribunal_core::trial::what_if::{self, Change, Target};
 
 use super::Model;
 
-/// The what-if menu. The menu always lists the same settings, but it lists the faults of only one target at a time.
+/// The what-if menu. The menu always lists the same settings, but it lists the faults of only one
+/// target at a time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Menu {
     pub settings: Vec<Change>,
-    /// The processes and messages that can fail, each with its possible faults. The list may be empty.
+    /// The processes and messages that can fail, each with its possible faults. The list may be
+    /// empty.
     pub targets: Vec<(String, Vec<Change>)>,
     pub target: usize,
     /// The index of the selected entry (see [`Menu::entry`]).
@@ -62,15 +64,17 @@ impl Menu {
 }
 
 impl Model {
-    /// Builds the what-if menu for the cursor position. Returns `None` if the scenario is not available, because the run then
-    /// cannot be repeated.
+    /// Builds the what-if menu for the cursor position. Returns `None` if the scenario is not
+    /// available, because the run then cannot be repeated.
     #[must_use]
     pub fn what_if(&self) -> Option<Menu> {
         let scenario = self.recording.scenario.as_ref()?;
         let (events, names) = (self.recording.events(), &self.recording.names);
         let mut targets = what_if::targets(events, self.cursor());
-        // A selected process has a dedicated menu. Otherwise, also offer the leader of the selected partition.
-        let selected = crate::panes::cluster::selected_server(self).filter(|_| self.shows.is_flow());
+        // A selected process has a dedicated menu. Otherwise, also offer the leader of the selected
+        // partition.
+        let selected =
+            crate::panes::cluster::selected_server(self).filter(|_| self.shows.is_flow());
         if selected.is_some() {
             targets.clear();
         }
@@ -86,9 +90,15 @@ impl Model {
         let named = targets.into_iter().map(|target| {
             let name = match target {
                 Target::Process(process) => names.process(process).into_owned(),
-                Target::Message(sent) => self.recording.trace.event(sent).map_or_else(String::new, |event| {
-                    format!("{} {}", names.process(event.process), event.text(names, events).words)
-                }),
+                Target::Message(sent) => {
+                    self.recording.trace.event(sent).map_or_else(String::new, |event| {
+                        format!(
+                            "{} {}",
+                            names.process(event.process),
+                            event.text(names, events).words
+                        )
+                    })
+                }
             };
             (name, what_if::changes(scenario, events, names, &self.view, target))
         });

@@ -1,7 +1,8 @@
 //! Formats the contents of a disk as text, using the field names of `kafka-dump-log.sh`.
 //!
-//! The records of internal topics are always decoded. In contrast, Kafka's tool needs `--cluster-metadata-decoder` for the metadata
-//! log, `--offsets-decoder` for `__consumer_offsets` and `--transaction-log-decoder` for `__transaction_state`.
+//! The records of internal topics are always decoded. In contrast, Kafka's tool needs
+//! `--cluster-metadata-decoder` for the metadata log, `--offsets-decoder` for `__consumer_offsets`
+//! and `--transaction-log-decoder` for `__transaction_state`.
 
 mod debug_format;
 mod transaction;
@@ -15,7 +16,9 @@ use tribunal_core::coordinator::transaction::records as transaction_records;
 use tribunal_core::error::StorageError;
 use tribunal_core::files::FileName;
 use tribunal_core::ids::{ProcessId, TopicPartition};
-use tribunal_core::log::dump::{self, BatchDump, Checkpoint, DirectoryDump, FileDump, LogDump, SegmentDump};
+use tribunal_core::log::dump::{
+    self, BatchDump, Checkpoint, DirectoryDump, FileDump, LogDump, SegmentDump,
+};
 use tribunal_core::record::control::ControlRecord;
 use tribunal_core::record::{Compression, Record};
 use tribunal_core::trace::keys::{escaped, one_line};
@@ -23,7 +26,8 @@ use tribunal_core::trace::{KeyEncoding, Names};
 
 use debug_format::strip_type_names;
 
-/// Formats a log, including its segments, indexes, leader epochs and entries in the log directory's checkpoint files.
+/// Formats a log, including its segments, indexes, leader epochs and entries in the log directory's
+/// checkpoint files.
 #[must_use]
 pub fn log(heading: &str, log: &LogDump, directories: &[DirectoryDump], names: &Names) -> String {
     let name = names.partition(log.partition);
@@ -33,10 +37,16 @@ pub fn log(heading: &str, log: &LogDump, directories: &[DirectoryDump], names: &
         text += &format_segment(&name, segment, &record_format);
     }
     if let Some(epochs) = &log.epochs {
-        text += &file_header(&name, "leader-epoch-checkpoint", find(log, FileName::LeaderEpochCheckpoint));
+        text += &file_header(
+            &name,
+            "leader-epoch-checkpoint",
+            find(log, FileName::LeaderEpochCheckpoint),
+        );
         match epochs {
             Ok(epochs) => {
-                epochs.iter().for_each(|entry| text += &format!("epoch: {} startOffset: {}\n", entry.epoch.0, entry.start.0));
+                epochs.iter().for_each(|entry| {
+                    text += &format!("epoch: {} startOffset: {}\n", entry.epoch.0, entry.start.0)
+                });
             }
             Err(fault) => text += &format!("cannot read the file: {fault}\n"),
         }
@@ -46,10 +56,12 @@ pub fn log(heading: &str, log: &LogDump, directories: &[DirectoryDump], names: &
         for (record_format, checkpoint) in checkpoints(directory) {
             let entry = match checkpoint {
                 Err(fault) => format!("cannot read the file: {fault}"),
-                Ok(entries) => match entries.iter().find(|(partition, _)| *partition == log.partition) {
-                    Some((_, offset)) => format!("{name} {}", offset.0),
-                    None => format!("no entry for {name}"),
-                },
+                Ok(entries) => {
+                    match entries.iter().find(|(partition, _)| *partition == log.partition) {
+                        Some((_, offset)) => format!("{name} {}", offset.0),
+                        None => format!("no entry for {name}"),
+                    }
+                }
             };
             text += &format!("Dumping {record_format}\n{entry}\n");
         }
@@ -81,7 +93,11 @@ pub fn disk(heading: &str, server: ProcessId, disk: &dyn DiskView, names: &Names
             text += &format!("Dumping {label}\n");
             match checkpoint {
                 Err(fault) => text += &format!("cannot read the file: {fault}\n"),
-                Ok(entries) => text.extend(entries.iter().map(|(at, offset)| format!("{} {}\n", names.partition(*at), offset.0))),
+                Ok(entries) => text.extend(
+                    entries
+                        .iter()
+                        .map(|(at, offset)| format!("{} {}\n", names.partition(*at), offset.0)),
+                ),
             }
         }
     }
@@ -101,7 +117,9 @@ fn file_line(name: &impl Display, file: &FileDump) -> String {
     format!(
         "  {name} {} bytes{}\n",
         file.bytes,
-        describe_unsynced(file).map(|record_format| format!(" · {record_format}")).unwrap_or_default()
+        describe_unsynced(file)
+            .map(|record_format| format!(" · {record_format}"))
+            .unwrap_or_default()
     )
 }
 
@@ -117,29 +135,41 @@ fn format_segment(log: &str, segment: &SegmentDump, record_format: &RecordFormat
         text += &batch(found, Some(record_format));
     }
     if let Some(rest) = &segment.rest {
-        text += &format!("position: {} {} bytes that are not a valid batch: {}\n", rest.position, rest.bytes, rest.why);
+        text += &format!(
+            "position: {} {} bytes that are not a valid batch: {}\n",
+            rest.position, rest.bytes, rest.why
+        );
     }
     if let Some(entries) = &segment.offset_index {
         text += &file_header(log, &FileName::OffsetIndex(segment.base).to_string(), None);
-        entries.iter().for_each(|entry| text += &format!("offset: {} position: {}\n", entry.offset.0, entry.position));
+        entries.iter().for_each(|entry| {
+            text += &format!("offset: {} position: {}\n", entry.offset.0, entry.position)
+        });
     }
     if let Some(entries) = &segment.time_index {
         text += &file_header(log, &FileName::TimeIndex(segment.base).to_string(), None);
-        entries.iter().for_each(|entry| text += &format!("timestamp: {} offset: {}\n", entry.timestamp.0, entry.offset.0));
+        entries.iter().for_each(|entry| {
+            text += &format!("timestamp: {} offset: {}\n", entry.timestamp.0, entry.offset.0)
+        });
     }
     text
 }
 
 /// Formats the header line of a file, with a note about any unsynced data.
 fn file_header(log: &str, name: &str, file: Option<&FileDump>) -> String {
-    let unsynced = file.and_then(describe_unsynced).map(|note| format!("  ({note})")).unwrap_or_default();
+    let unsynced =
+        file.and_then(describe_unsynced).map(|note| format!("  ({note})")).unwrap_or_default();
     format!("Dumping {log}/{name}{unsynced}\n")
 }
 
-/// Describes the data that a power failure could remove from a file. Returns `None` if the file is fully synced.
+/// Describes the data that a power failure could remove from a file. Returns `None` if the file is
+/// fully synced.
 fn describe_unsynced(file: &FileDump) -> Option<String> {
     if !file.is_entry_durable {
-        return Some("the directory entry is not synced yet, so a power failure could remove the file".to_owned());
+        return Some(
+            "the directory entry is not synced yet, so a power failure could remove the file"
+                .to_owned(),
+        );
     }
     let ranges: Vec<_> = file
         .not_durable
@@ -150,10 +180,12 @@ fn describe_unsynced(file: &FileDump) -> Option<String> {
     if ranges.is_empty() { None } else { Some(format!("not synced yet: {}", ranges.join(", "))) }
 }
 
-/// Formats a batch as one line. If a record format is given, each record follows on a separate line.
+/// Formats a batch as one line. If a record format is given, each record follows on a separate
+/// line.
 pub(crate) fn batch(batch: &BatchDump, record_format: Option<&RecordFormat<'_>>) -> String {
     let header = &batch.header;
-    let or_minus_one = |number: Option<u64>| number.map_or("-1".to_owned(), |number| number.to_string());
+    let or_minus_one =
+        |number: Option<u64>| number.map_or("-1".to_owned(), |number| number.to_string());
     let sequence = header.base_sequence.map(|sequence| u64::from(sequence.0));
     let codec = match header.attributes.compression() {
         Compression::None => "none",
@@ -164,9 +196,10 @@ pub(crate) fn batch(batch: &BatchDump, record_format: Option<&RecordFormat<'_>>)
     };
     let timestamp_type = header.attributes.timestamp_type().word();
     let mut text = format!(
-        "baseOffset: {} lastOffset: {} count: {} baseSequence: {} lastSequence: {} producerId: {} producerEpoch: {} partitionLeaderEpoch: {} \
-         isTransactional: {} isControl: {} deleteHorizonMs: {} position: {} {timestamp_type}: {} size: {} magic: 2 \
-         compresscodec: {codec} crc: {} isvalid: {}{}\n",
+        "baseOffset: {} lastOffset: {} count: {} baseSequence: {} lastSequence: {} producerId: {} \
+         producerEpoch: {} partitionLeaderEpoch: {} isTransactional: {} isControl: {} \
+         deleteHorizonMs: {} position: {} {timestamp_type}: {} size: {} magic: 2 compresscodec: \
+         {codec} crc: {} isvalid: {}{}\n",
         header.base_offset.0,
         header.last_offset().0,
         header.count,
@@ -177,7 +210,10 @@ pub(crate) fn batch(batch: &BatchDump, record_format: Option<&RecordFormat<'_>>)
         or_minus_one(header.leader_epoch.map(|epoch| u64::from(epoch.0))),
         header.attributes.is_transactional(),
         header.attributes.is_control(),
-        header.delete_horizon().map_or_else(|| "OptionalLong.empty".to_owned(), |horizon| format!("OptionalLong[{}]", horizon.0)),
+        header.delete_horizon().map_or_else(
+            || "OptionalLong.empty".to_owned(),
+            |horizon| format!("OptionalLong[{}]", horizon.0)
+        ),
         batch.position,
         header.max_timestamp.0,
         header.size,
@@ -196,7 +232,13 @@ pub(crate) fn batch(batch: &BatchDump, record_format: Option<&RecordFormat<'_>>)
     {
         let index = record.offset.0.saturating_sub(header.base_offset.0);
         let sequence = or_minus_one(sequence.map(|first| first.saturating_add(index)));
-        text += &format_record(record, timestamp_type, &sequence, header.attributes.is_control(), record_format);
+        text += &format_record(
+            record,
+            timestamp_type,
+            &sequence,
+            header.attributes.is_control(),
+            record_format,
+        );
     }
     text
 }
@@ -206,7 +248,8 @@ pub(crate) fn batch(batch: &BatchDump, record_format: Option<&RecordFormat<'_>>)
 pub(crate) enum RecordFormat<'n> {
     /// The controller's metadata records.
     Metadata,
-    /// Records with keys and values. The `Names` table is needed to print the partitions in a transaction by name.
+    /// Records with keys and values. The `Names` table is needed to print the partitions in a
+    /// transaction by name.
     Records(KeyEncoding, &'n Names),
 }
 
@@ -229,8 +272,12 @@ fn format_record(
 ) -> String {
     let record_format = match record_format {
         _ if is_control => match ControlRecord::decode(record) {
-            Ok(ControlRecord::Commit { coordinator_epoch }) => marker(record, sequence, "COMMIT", coordinator_epoch),
-            Ok(ControlRecord::Abort { coordinator_epoch }) => marker(record, sequence, "ABORT", coordinator_epoch),
+            Ok(ControlRecord::Commit { coordinator_epoch }) => {
+                marker(record, sequence, "COMMIT", coordinator_epoch)
+            }
+            Ok(ControlRecord::Abort { coordinator_epoch }) => {
+                marker(record, sequence, "ABORT", coordinator_epoch)
+            }
             other => decoded(other.map(|control| format!("{control:?}"))),
         },
         RecordFormat::Metadata => {
@@ -239,12 +286,20 @@ fn format_record(
         }
         RecordFormat::Records(keys, names) => key_and_value(record, sequence, *keys, names),
     };
-    format!("| offset: {} {timestamp_type}: {} {}\n", record.offset.0, record.timestamp.0, one_line(record_format))
+    format!(
+        "| offset: {} {timestamp_type}: {} {}\n",
+        record.offset.0,
+        record.timestamp.0,
+        one_line(record_format)
+    )
 }
 
 /// Formats a transaction marker.
 fn marker(record: &Record, sequence: &str, decision: &str, coordinator_epoch: i32) -> String {
-    format!("{} endTxnMarker: {decision} coordinatorEpoch: {coordinator_epoch}", sizes(record, sequence))
+    format!(
+        "{} endTxnMarker: {decision} coordinatorEpoch: {coordinator_epoch}",
+        sizes(record, sequence)
+    )
 }
 
 fn sizes(record: &Record, sequence: &str) -> String {
@@ -260,14 +315,23 @@ fn sizes(record: &Record, sequence: &str) -> String {
 
 fn key_and_value(record: &Record, sequence: &str, keys: KeyEncoding, names: &Names) -> String {
     if keys == KeyEncoding::Transactions
-        && let Some(Ok((id, state))) = record.key.as_ref().map(|key| transaction_records::decode(key, record.value.as_ref()))
+        && let Some(Ok((id, state))) =
+            record.key.as_ref().map(|key| transaction_records::decode(key, record.value.as_ref()))
     {
-        let payload = state.map_or_else(|| "null".to_owned(), |state| transaction::value(&state, names));
-        return format!("{} key: {} payload: {payload}", sizes(record, sequence), transaction::key(&id));
+        let payload =
+            state.map_or_else(|| "null".to_owned(), |state| transaction::value(&state, names));
+        return format!(
+            "{} key: {} payload: {payload}",
+            sizes(record, sequence),
+            transaction::key(&id)
+        );
     }
     let group = record.key.as_ref().filter(|_| keys == KeyEncoding::Groups);
     let group = group.and_then(|key| GroupRecord::decode(key, record.value.as_ref()).ok());
-    let key = record.key.as_ref().map(|key| if group.is_some() { keys.format_key(key, usize::MAX) } else { escaped(key) });
+    let key = record
+        .key
+        .as_ref()
+        .map(|key| if group.is_some() { keys.format_key(key, usize::MAX) } else { escaped(key) });
     let payload = match &group {
         Some(group) => group.format_value().map(|debug| strip_type_names(&debug)),
         None => record.value.as_ref().map(|value| escaped(value)),

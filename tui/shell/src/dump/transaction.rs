@@ -1,7 +1,8 @@
-//! Formats a `__transaction_state` record as JSON, in the same way as `kafka-dump-log.sh --transaction-log-decoder`.
+//! Formats a `__transaction_state` record as JSON, in the same way as
+//! `kafka-dump-log.sh --transaction-log-decoder`.
 //!
-//! Kafka differs: Kafka also prints `clientTransactionVersion` in the records that are written before the first transaction is
-//! committed or aborted.
+//! Kafka differs: Kafka also prints `clientTransactionVersion` in the records that are written
+//! before the first transaction is committed or aborted.
 
 use std::collections::BTreeMap;
 
@@ -18,10 +19,14 @@ pub(super) fn value(state: &Transaction, names: &Names) -> String {
     let metadata = &state.facts;
     let mut topics: BTreeMap<String, Vec<u32>> = BTreeMap::new();
     for partition in &metadata.partitions {
-        topics.entry(names.topic(partition.topic).into_owned()).or_default().push(partition.partition.0);
+        topics
+            .entry(names.topic(partition.topic).into_owned())
+            .or_default()
+            .push(partition.partition.0);
     }
-    let topic_json =
-        |(topic, ids): (String, Vec<u32>)| format!("{{\"topic\":{},\"partitionIds\":{}}}", Value::from(topic), Value::from(ids));
+    let topic_json = |(topic, ids): (String, Vec<u32>)| {
+        format!("{{\"topic\":{},\"partitionIds\":{}}}", Value::from(topic), Value::from(ids))
+    };
     let partitions = match metadata.state {
         TransactionState::Empty => "null".to_owned(),
         _ => format!("[{}]", topics.into_iter().map(topic_json).collect::<Vec<_>>().join(",")),
@@ -35,10 +40,17 @@ pub(super) fn value(state: &Transaction, names: &Names) -> String {
         ("transactionStatus", status(metadata.state).to_string()),
         ("transactionPartitions", partitions),
         ("transactionLastUpdateTimestampMs", state.updated.0.to_string()),
-        ("transactionStartTimestampMs", metadata.started.map_or(-1, |started| started.0).to_string()),
+        (
+            "transactionStartTimestampMs",
+            metadata.started.map_or(-1, |started| started.0).to_string(),
+        ),
     ];
     let version = state.has_newer_markers.then(|| ("clientTransactionVersion", "2".to_owned()));
-    let fields: Vec<String> = fields.into_iter().chain(version).map(|(name, value)| format!("\"{name}\":{value}")).collect();
+    let fields: Vec<String> = fields
+        .into_iter()
+        .chain(version)
+        .map(|(name, value)| format!("\"{name}\":{value}"))
+        .collect();
     format!("{{\"version\":\"1\",\"data\":{{{}}}}}", fields.join(","))
 }
 

@@ -5,10 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use tribunal_core::error::ErrorCode;
 use tribunal_core::event::TransactionFacts;
 use tribunal_core::event::keys::one_line;
-use tribunal_core::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, ProducerIdentity, TopicId};
+use tribunal_core::ids::{
+    BrokerId, LeaderEpoch, Offset, PartitionIndex, ProducerIdentity, TopicId,
+};
 use tribunal_core::live::{AdminResult, Live};
 use tribunal_core::protocol::{
-    DescribedConfig, DescribedGroup, DescribedProducer, FetchedOffset, MetadataTopic, NamedPartition, Response,
+    DescribedConfig, DescribedGroup, DescribedProducer, FetchedOffset, MetadataTopic,
+    NamedPartition, Response,
 };
 use tribunal_core::time::Timestamp;
 
@@ -29,11 +32,17 @@ pub(super) struct TopicBounds {
     pub(super) partitions: BTreeMap<PartitionIndex, LogBounds>,
 }
 
-/// Runs an admin command. If the response contains an error, the error message names `subject`. If the command cannot be parsed, it
-/// fails with the error code in `invalid`.
-pub(super) fn request(live: &mut Live, command: &str, subject: &str, invalid: ErrorCode) -> Result<Vec<Response>, CommandError> {
-    let AdminResult { code, responses } =
-        live.run_admin_command(command).map_err(|error| CommandError::from_scenario_error(invalid, &error))?;
+/// Runs an admin command. If the response contains an error, the error message names `subject`. If
+/// the command cannot be parsed, it fails with the error code in `invalid`.
+pub(super) fn request(
+    live: &mut Live,
+    command: &str,
+    subject: &str,
+    invalid: ErrorCode,
+) -> Result<Vec<Response>, CommandError> {
+    let AdminResult { code, responses } = live
+        .run_admin_command(command)
+        .map_err(|error| CommandError::from_scenario_error(invalid, &error))?;
     match code {
         None => Ok(responses),
         Some(code) => Err(CommandError::from_code(code, subject)),
@@ -43,10 +52,14 @@ pub(super) fn request(live: &mut Live, command: &str, subject: &str, invalid: Er
 /// Describes a topic.
 pub(super) fn topic(live: &mut Live, name: &str) -> Result<MetadataTopic, CommandError> {
     check_topic_name(name)?;
-    let responses = request(live, &format!("describe-topic {name}"), name, ErrorCode::InvalidTopicException)?;
-    // Search backward from the last response, because the client resends a request after a retriable error.
+    let responses =
+        request(live, &format!("describe-topic {name}"), name, ErrorCode::InvalidTopicException)?;
+    // Search backward from the last response, because the client resends a request after a
+    // retriable error.
     let described = responses.into_iter().rev().find_map(|response| match response {
-        Response::Metadata(metadata) => metadata.topics.into_iter().find(|topic| topic.name == name && topic.error.is_none()),
+        Response::Metadata(metadata) => {
+            metadata.topics.into_iter().find(|topic| topic.name == name && topic.error.is_none())
+        }
         _ => None,
     });
     described.ok_or_else(|| CommandError::from_code(ErrorCode::UnknownTopicOrPartition, name))
@@ -68,13 +81,19 @@ pub(super) fn topics(live: &mut Live) -> Result<Vec<MetadataTopic>, CommandError
 /// Returns the start and end offsets of a topic's partitions.
 pub(super) fn bounds(live: &mut Live, topic: &str) -> Result<TopicBounds, CommandError> {
     check_topic_name(topic)?;
-    let responses = request(live, &format!("list-offsets {topic}"), topic, ErrorCode::InvalidTopicException)?;
+    let responses =
+        request(live, &format!("list-offsets {topic}"), topic, ErrorCode::InvalidTopicException)?;
     let mut id = None;
     let mut offsets: BTreeMap<PartitionIndex, Vec<Offset>> = BTreeMap::new();
     for response in responses {
         match response {
             Response::Metadata(metadata) => {
-                id = metadata.topics.iter().find(|described| described.name == topic).map(|described| described.id).or(id);
+                id = metadata
+                    .topics
+                    .iter()
+                    .find(|described| described.name == topic)
+                    .map(|described| described.id)
+                    .or(id);
             }
             Response::ListOffsets(listed) => {
                 for listed in listed.partitions {
@@ -89,51 +108,77 @@ pub(super) fn bounds(live: &mut Live, topic: &str) -> Result<TopicBounds, Comman
         [.., start, end] => LogBounds { start, end },
         [] | [_] => LogBounds { start: Offset::ZERO, end: Offset::ZERO },
     };
-    let topic = id.ok_or_else(|| CommandError::from_code(ErrorCode::UnknownTopicOrPartition, topic))?;
-    Ok(TopicBounds { topic, partitions: offsets.into_iter().map(|(partition, offsets)| (partition, bounds(offsets))).collect() })
+    let topic =
+        id.ok_or_else(|| CommandError::from_code(ErrorCode::UnknownTopicOrPartition, topic))?;
+    Ok(TopicBounds {
+        topic,
+        partitions: offsets
+            .into_iter()
+            .map(|(partition, offsets)| (partition, bounds(offsets)))
+            .collect(),
+    })
 }
 
-/// For each partition, returns the offset of the first record with a timestamp of `at` or later. Partitions without such a record
-/// are omitted.
+/// For each partition, returns the offset of the first record with a timestamp of `at` or later.
+/// Partitions without such a record are omitted.
 pub(super) fn offsets_for_time(
     live: &mut Live,
     topic: &str,
     at: Timestamp,
 ) -> Result<BTreeMap<PartitionIndex, Offset>, CommandError> {
     check_topic_name(topic)?;
-    // ListOffsets has special meanings for negative timestamps: -1 is the latest offset, -2 the earliest.
+    // ListOffsets has special meanings for negative timestamps: -1 is the latest offset, -2 the
+    // earliest.
     let ms = at.0.max(0);
-    let responses = request(live, &format!("list-offsets {topic} {ms}"), topic, ErrorCode::InvalidTopicException)?;
+    let responses = request(
+        live,
+        &format!("list-offsets {topic} {ms}"),
+        topic,
+        ErrorCode::InvalidTopicException,
+    )?;
     let listed = responses.into_iter().filter_map(|response| match response {
         Response::ListOffsets(listed) => Some(listed.partitions),
         _ => None,
     });
-    // The client requests the earliest and latest offsets first, so the last response for a partition contains the result of the
-    // timestamp lookup.
-    let last: BTreeMap<_, _> = listed.flatten().map(|listed| (listed.partition.partition, listed.offset)).collect();
+    // The client requests the earliest and latest offsets first, so the last response for a
+    // partition contains the result of the timestamp lookup.
+    let last: BTreeMap<_, _> =
+        listed.flatten().map(|listed| (listed.partition.partition, listed.offset)).collect();
     Ok(last.into_iter().filter_map(|(partition, offset)| Some((partition, offset?))).collect())
 }
 
 /// Returns a consumer group's coordinator and its description.
-pub(super) fn group(live: &mut Live, group: &str) -> Result<(Option<BrokerId>, DescribedGroup), CommandError> {
+pub(super) fn group(
+    live: &mut Live,
+    group: &str,
+) -> Result<(Option<BrokerId>, DescribedGroup), CommandError> {
     check_group_id(group)?;
-    let responses = request(live, &format!("describe-group {group}"), group, ErrorCode::InvalidGroupId)?;
+    let responses =
+        request(live, &format!("describe-group {group}"), group, ErrorCode::InvalidGroupId)?;
     let coordinator = responses.iter().rev().find_map(|response| match response {
-        Response::FindCoordinator(found) => found.coordinators.first().and_then(|(_, result)| result.ok()),
+        Response::FindCoordinator(found) => {
+            found.coordinators.first().and_then(|(_, result)| result.ok())
+        }
         _ => None,
     });
     let described = responses.into_iter().rev().find_map(|response| match response {
-        Response::DescribeGroups(described) => described.groups.into_iter().find_map(|(_, result)| result.ok()),
-        Response::ConsumerGroupDescribe(described) => described.groups.into_iter().find_map(|(_, result)| result.ok()),
+        Response::DescribeGroups(described) => {
+            described.groups.into_iter().find_map(|(_, result)| result.ok())
+        }
+        Response::ConsumerGroupDescribe(described) => {
+            described.groups.into_iter().find_map(|(_, result)| result.ok())
+        }
         _ => None,
     });
-    let described = described.ok_or_else(|| CommandError::from_code(ErrorCode::GroupIdNotFound, group))?;
+    let described =
+        described.ok_or_else(|| CommandError::from_code(ErrorCode::GroupIdNotFound, group))?;
     Ok((coordinator, described))
 }
 
 /// Returns all transactional IDs in the cluster, in sorted order.
 pub(super) fn transactional_ids(live: &mut Live) -> Result<Vec<String>, CommandError> {
-    let responses = request(live, "list-transactions", "the transactions", ErrorCode::InvalidRequest)?;
+    let responses =
+        request(live, "list-transactions", "the transactions", ErrorCode::InvalidRequest)?;
     // Every broker lists the transactions that it coordinates.
     let listed = responses.iter().filter_map(|response| match response {
         Response::ListTransactions(listed) => Some(&listed.transactions),
@@ -144,12 +189,19 @@ pub(super) fn transactional_ids(live: &mut Live) -> Result<Vec<String>, CommandE
 }
 
 /// Returns the coordinator and the transaction state for a transactional ID.
-pub(super) fn transaction(live: &mut Live, id: &str) -> Result<(Option<BrokerId>, TransactionFacts), CommandError> {
+pub(super) fn transaction(
+    live: &mut Live,
+    id: &str,
+) -> Result<(Option<BrokerId>, TransactionFacts), CommandError> {
     check_transactional_id(id)?;
-    let responses = request(live, &format!("describe-transaction {id}"), id, ErrorCode::InvalidRequest);
+    let responses =
+        request(live, &format!("describe-transaction {id}"), id, ErrorCode::InvalidRequest);
     let error_message = || {
         let failed = format!("Failed to describe transaction state of transactional-id `{id}`");
-        let reason = format!("DescribeTransactions request for transactionalId `{id}` failed because the ID could not be found");
+        let reason = format!(
+            "DescribeTransactions request for transactionalId `{id}` failed because the ID could \
+             not be found"
+        );
         CommandError::new(ErrorCode::TransactionalIdNotFound, format!("{failed}: {reason}"))
     };
     let responses = match responses {
@@ -157,11 +209,15 @@ pub(super) fn transaction(live: &mut Live, id: &str) -> Result<(Option<BrokerId>
         responses => responses?,
     };
     let coordinator = responses.iter().rev().find_map(|response| match response {
-        Response::FindCoordinator(found) => found.coordinators.first().and_then(|(_, result)| result.ok()),
+        Response::FindCoordinator(found) => {
+            found.coordinators.first().and_then(|(_, result)| result.ok())
+        }
         _ => None,
     });
     let described = responses.into_iter().rev().find_map(|response| match response {
-        Response::DescribeTransactions(described) => described.transactions.into_iter().find_map(|(_, result)| result.ok()),
+        Response::DescribeTransactions(described) => {
+            described.transactions.into_iter().find_map(|(_, result)| result.ok())
+        }
         _ => None,
     });
     described.map(|metadata| (coordinator, metadata)).ok_or_else(error_message)
@@ -173,7 +229,8 @@ pub(super) fn terminate_transaction(live: &mut Live, id: &str) -> Result<(), Com
     request(live, &format!("terminate-transaction {id}"), id, ErrorCode::InvalidRequest).map(drop)
 }
 
-/// Returns the producer state of a partition's replica on `broker`, or of the leader if `broker` is `None`.
+/// Returns the producer state of a partition's replica on `broker`, or of the leader if `broker` is
+/// `None`.
 pub(super) fn producers(
     live: &mut Live,
     partition: &str,
@@ -183,7 +240,9 @@ pub(super) fn producers(
     let command = format!("describe-producers {partition}{broker}");
     let responses = request(live, &command, partition, ErrorCode::InvalidTopicException)?;
     let described = responses.into_iter().rev().find_map(|response| match response {
-        Response::DescribeProducers(described) => described.partitions.into_iter().find_map(|(_, result)| result.ok()),
+        Response::DescribeProducers(described) => {
+            described.partitions.into_iter().find_map(|(_, result)| result.ok())
+        }
         _ => None,
     });
     Ok(described.unwrap_or_default())
@@ -197,7 +256,10 @@ pub(super) fn abort_transaction(
     coordinator_epoch: i32,
 ) -> Result<(), CommandError> {
     let ProducerIdentity { id, epoch } = producer;
-    let command = format!("abort-transaction {partition} producer={id} epoch={epoch} coordinator-epoch={coordinator_epoch}");
+    let command = format!(
+        "abort-transaction {partition} producer={id} epoch={epoch} \
+         coordinator-epoch={coordinator_epoch}"
+    );
     request(live, &command, partition, ErrorCode::InvalidTopicException).map(drop)
 }
 
@@ -205,26 +267,36 @@ pub(super) fn abort_transaction(
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct CommittedOffset {
     pub(super) offset: Offset,
-    /// The leader epoch of the last record before the offset, if the group has consumed such a record.
+    /// The leader epoch of the last record before the offset, if the group has consumed such a
+    /// record.
     pub(super) leader_epoch: Option<LeaderEpoch>,
 }
 
 /// Returns a consumer group's committed offsets, keyed by topic and partition.
-pub(super) fn committed(live: &mut Live, group: &str) -> Result<BTreeMap<(String, PartitionIndex), CommittedOffset>, CommandError> {
-    let responses = request(live, &format!("group-offsets {group}"), group, ErrorCode::InvalidGroupId)?;
+pub(super) fn committed(
+    live: &mut Live,
+    group: &str,
+) -> Result<BTreeMap<(String, PartitionIndex), CommittedOffset>, CommandError> {
+    let responses =
+        request(live, &format!("group-offsets {group}"), group, ErrorCode::InvalidGroupId)?;
     let fetched = responses.into_iter().rev().find_map(|response| match response {
         Response::OffsetFetch(fetched) => Some(fetched.partitions),
         _ => None,
     });
     let committed = |fetched: FetchedOffset| {
         let NamedPartition { topic, partition } = fetched.partition;
-        fetched.offset.map(|offset| ((topic, partition), CommittedOffset { offset, leader_epoch: fetched.leader_epoch }))
+        fetched.offset.map(|offset| {
+            ((topic, partition), CommittedOffset { offset, leader_epoch: fetched.leader_epoch })
+        })
     };
     Ok(fetched.unwrap_or_default().into_iter().filter_map(committed).collect())
 }
 
 /// Describes the configuration of a topic, a broker or the cluster.
-pub(super) fn configs(live: &mut Live, resource: &ConfigEntity) -> Result<Vec<DescribedConfig>, CommandError> {
+pub(super) fn configs(
+    live: &mut Live,
+    resource: &ConfigEntity,
+) -> Result<Vec<DescribedConfig>, CommandError> {
     let command = format!("describe-configs {resource}");
     let responses = request(live, &command, &resource.subject(), ErrorCode::InvalidRequest)?;
     let described = responses.into_iter().rev().find_map(|response| match response {
@@ -237,25 +309,35 @@ pub(super) fn configs(live: &mut Live, resource: &ConfigEntity) -> Result<Vec<De
 /// Validates a topic name by the rules of Kafka's `Topic.validate`.
 pub(super) fn check_topic_name(topic: &str) -> Result<(), CommandError> {
     let is_legal = |ch: char| ch.is_ascii_alphanumeric() || matches!(ch, '.' | '_' | '-');
-    if !topic.is_empty() && topic != "." && topic != ".." && topic.len() <= 249 && topic.chars().all(is_legal) {
+    if !topic.is_empty()
+        && topic != "."
+        && topic != ".."
+        && topic.len() <= 249
+        && topic.chars().all(is_legal)
+    {
         return Ok(());
     }
     let rule = "use 1 to 249 characters from a-z, A-Z, 0-9, `.`, `_` and `-`";
-    Err(CommandError::new(ErrorCode::InvalidTopicException, format!("`{topic}` is not a valid topic name: {rule}")))
+    Err(CommandError::new(
+        ErrorCode::InvalidTopicException,
+        format!("`{topic}` is not a valid topic name: {rule}"),
+    ))
 }
 
-/// Kafka differs: Kafka accepts any non-empty transactional ID. The shell rejects whitespace, because the ID must be a single word
-/// in an admin command.
+/// Kafka differs: Kafka accepts any non-empty transactional ID. The shell rejects whitespace,
+/// because the ID must be a single word in an admin command.
 pub(super) fn check_transactional_id(id: &str) -> Result<(), CommandError> {
     if !id.is_empty() && !id.contains(char::is_whitespace) {
         return Ok(());
     }
     let id = one_line(id);
-    Err(CommandError::invalid(format!("invalid transactional ID `{id}`: the ID must be non-empty and contain no whitespace")))
+    Err(CommandError::invalid(format!(
+        "invalid transactional ID `{id}`: the ID must be non-empty and contain no whitespace"
+    )))
 }
 
-/// Kafka differs: Kafka accepts any non-empty group ID. The shell rejects whitespace, because the ID must be a single word in an
-/// admin command.
+/// Kafka differs: Kafka accepts any non-empty group ID. The shell rejects whitespace, because the
+/// ID must be a single word in an admin command.
 pub(super) fn check_group_id(group: &str) -> Result<(), CommandError> {
     if !group.is_empty() && !group.contains(char::is_whitespace) {
         return Ok(());

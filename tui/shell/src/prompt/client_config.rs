@@ -1,9 +1,11 @@
-//! Parses `--property NAME=VALUE` options and properties files, which configure the clients and formatters of Kafka's console
-//! tools.
+//! Parses `--property NAME=VALUE` options and properties files, which configure the clients and
+//! formatters of Kafka's console tools.
 
 use std::fs::File;
 
-use tribunal_core::config::{ConfigError, ConsumerConfig, Hint, Lookup, Owner, ProducerConfig, Profile};
+use tribunal_core::config::{
+    ConfigError, ConsumerConfig, Hint, Lookup, Owner, ProducerConfig, Profile,
+};
 use tribunal_core::encoding::read_text;
 
 use super::error::CommandError;
@@ -18,11 +20,13 @@ pub(super) struct Properties {
 }
 
 impl Properties {
-    /// Collects the properties from the options in `names`. Returns an error if a value is not of the form NAME=VALUE.
+    /// Collects the properties from the options in `names`. Returns an error if a value is not of
+    /// the form NAME=VALUE.
     pub(super) fn read(options: &Options, names: &[&str]) -> Result<Self, CommandError> {
         let mut entries = Vec::new();
         for pair in names.iter().flat_map(|name| options.all(name)) {
-            let error_message = || CommandError::invalid(format!("`{pair}` is not of the form NAME=VALUE"));
+            let error_message =
+                || CommandError::invalid(format!("`{pair}` is not of the form NAME=VALUE"));
             let (name, value) = pair.split_once('=').ok_or_else(error_message)?;
             entries.push((name.to_owned(), value.to_owned()));
         }
@@ -36,7 +40,8 @@ impl Properties {
 
     /// Removes a property and returns its value. If the property is repeated, the last value wins.
     pub(super) fn take(&mut self, name: &str) -> Option<String> {
-        let value = self.entries.iter().rfind(|(key, _)| key == name).map(|(_, value)| value.clone());
+        let value =
+            self.entries.iter().rfind(|(key, _)| key == name).map(|(_, value)| value.clone());
         self.entries.retain(|(key, _)| key != name);
         value
     }
@@ -45,14 +50,19 @@ impl Properties {
         self.take(name).unwrap_or_else(|| default.to_owned())
     }
 
-    /// Removes a boolean property and returns its value. As in Kafka, any value other than `true` is false.
+    /// Removes a boolean property and returns its value. As in Kafka, any value other than `true`
+    /// is false.
     pub(super) fn take_bool(&mut self, name: &str, default: bool) -> bool {
         self.take(name).map_or(default, |value| value.trim().eq_ignore_ascii_case("true"))
     }
 
     /// Adds a note for each property that was not used.
     pub(super) fn note_unused(self, options: &mut Options) {
-        options.notes.extend(self.entries.into_iter().map(|(name, _)| format!("{name} has no effect in the simulator")));
+        options.notes.extend(
+            self.entries
+                .into_iter()
+                .map(|(name, _)| format!("{name} has no effect in the simulator")),
+        );
     }
 }
 
@@ -63,13 +73,20 @@ pub(super) struct ClientConfig {
 }
 
 impl ClientConfig {
-    /// Reads `--command-config FILE` and `--command-property KEY=VALUE`, with the latter taking precedence. `old_names` contains
-    /// the deprecated names of these two options.
-    pub(super) fn read(owner: Owner, options: &mut Options, old_names: [&str; 2]) -> Result<Self, CommandError> {
+    /// Reads `--command-config FILE` and `--command-property KEY=VALUE`, with the latter taking
+    /// precedence. `old_names` contains the deprecated names of these two options.
+    pub(super) fn read(
+        owner: Owner,
+        options: &mut Options,
+        old_names: [&str; 2],
+    ) -> Result<Self, CommandError> {
         let [old_file, old_property] = old_names;
         for (old, new) in [(old_file, "command-config"), (old_property, "command-property")] {
             if options.has(old) {
-                let note = format!("--{old} is deprecated and will be removed in a future version. Use --{new} instead.");
+                let note = format!(
+                    "--{old} is deprecated and will be removed in a future version. Use --{new} \
+                     instead."
+                );
                 options.notes.push(note);
             }
         }
@@ -78,7 +95,8 @@ impl ClientConfig {
         for file in [old_file, "command-config"].into_iter().filter_map(|name| options.get(name)) {
             properties_file(file)?.iter().for_each(|(key, value)| config.set(key, value));
         }
-        for (key, value) in Properties::read(options, &[old_property, "command-property"])?.entries {
+        for (key, value) in Properties::read(options, &[old_property, "command-property"])?.entries
+        {
             config.set(&key, &value);
         }
         Ok(config)
@@ -98,9 +116,12 @@ impl ClientConfig {
         Some(self.pairs.remove(index).1)
     }
 
-    /// Returns the settings that the simulator models, and adds a note for every other setting. Returns an error if a value is
-    /// invalid.
-    pub(super) fn validated(self, options: &mut Options) -> Result<Vec<(String, String)>, CommandError> {
+    /// Returns the settings that the simulator models, and adds a note for every other setting.
+    /// Returns an error if a value is invalid.
+    pub(super) fn validated(
+        self,
+        options: &mut Options,
+    ) -> Result<Vec<(String, String)>, CommandError> {
         let mut validated = Vec::new();
         for (key, value) in self.pairs {
             match self.owner.lookup(&key) {
@@ -109,17 +130,30 @@ impl ClientConfig {
                     validated.push((key, value));
                 }
                 Lookup::Known | Lookup::TopicDefault(_) => {
-                    // The shell sends records uncompressed, but it rejects an unknown codec as Kafka's tool does.
-                    if key == "compression.type" && !["none", "gzip", "snappy", "lz4", "zstd"].contains(&value.as_str()) {
-                        return Err(invalid(&key, &value, "String must be one of: none, gzip, snappy, lz4, zstd"));
+                    // The shell sends records uncompressed, but it rejects an unknown codec as
+                    // Kafka's tool does.
+                    if key == "compression.type"
+                        && !["none", "gzip", "snappy", "lz4", "zstd"].contains(&value.as_str())
+                    {
+                        return Err(invalid(
+                            &key,
+                            &value,
+                            "String must be one of: none, gzip, snappy, lz4, zstd",
+                        ));
                     }
                     options.notes.push(format!("{key} has no effect in the simulator"));
                 }
                 // Kafka's clients also accept unknown configuration keys and only log a warning.
                 Lookup::Unknown(hint) => {
-                    let hint =
-                        if let Hint::Nearest(suggestion) = hint { format!("; did you mean {suggestion}?") } else { String::new() };
-                    options.notes.push(format!("ignoring unknown {} configuration key {key}{hint}", self.owner.as_str()));
+                    let hint = if let Hint::Nearest(suggestion) = hint {
+                        format!("; did you mean {suggestion}?")
+                    } else {
+                        String::new()
+                    };
+                    options.notes.push(format!(
+                        "ignoring unknown {} configuration key {key}{hint}",
+                        self.owner.as_str()
+                    ));
                 }
             }
         }
@@ -144,11 +178,16 @@ fn invalid(key: &str, value: &str, reason: &str) -> CommandError {
     CommandError::invalid(format!("Invalid value {value} for configuration {key}: {reason}"))
 }
 
-/// Reads a Java properties file. Each line is `key=value`, `key: value`, or a comment that starts with `#` or `!`.
+/// Reads a Java properties file. Each line is `key=value`, `key: value`, or a comment that starts
+/// with `#` or `!`.
 pub(super) fn properties_file(name: &str) -> Result<Vec<(String, String)>, CommandError> {
     let text = File::open(name).and_then(|file| read_text(file, FILE_MAX));
-    let text = text.map_err(|error| CommandError::invalid(format!("cannot read {name}: {error}")))?;
-    let lines = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with(['#', '!']));
+    let text =
+        text.map_err(|error| CommandError::invalid(format!("cannot read {name}: {error}")))?;
+    let lines = text
+        .lines()
+        .map(str::trim)
+        .filter(|line| !line.is_empty() && !line.starts_with(['#', '!']));
     let pair = |line: &str| {
         let (key, value) = line.split_once(['=', ':']).unwrap_or((line, ""));
         (key.trim().to_owned(), value.trim().to_owned())
@@ -159,9 +198,9 @@ pub(super) fn properties_file(name: &str) -> Result<Vec<(String, String)>, Comma
 /// Rejects a command that uses both the old name and the new name of an option.
 pub(super) fn reject_both(options: &Options, renamed: &[[&str; 2]]) -> Result<(), CommandError> {
     match renamed.iter().find(|[option, other]| options.has(option) && options.has(other)) {
-        Some([option, other]) => {
-            Err(CommandError::invalid(format!("Options --{option} and --{other} cannot be specified together.")))
-        }
+        Some([option, other]) => Err(CommandError::invalid(format!(
+            "Options --{option} and --{other} cannot be specified together."
+        ))),
         None => Ok(()),
     }
 }

@@ -1,4 +1,5 @@
-//! The simulated cluster that commands operate on, together with the shell's state for that cluster.
+//! The simulated cluster that commands operate on, together with the shell's state for that
+//! cluster.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,7 +24,8 @@ pub(super) struct PromptCluster {
     pub(super) topics: Vec<String>,
     /// The consumer groups in which the shell has started consumers.
     pub(super) groups: Vec<String>,
-    /// The topics that have a producer. Like an application's producer, each producer keeps running after its command finishes.
+    /// The topics that have a producer. Like an application's producer, each producer keeps running
+    /// after its command finishes.
     pub(super) producer_topics: Vec<String>,
     /// The background consumers, which keep running between commands.
     pub(super) consumers: Vec<BackgroundConsumer>,
@@ -87,15 +89,19 @@ impl PromptCluster {
 
     /// Converts the commands that the session has run so far into a scenario.
     pub(super) fn scenario(&self) -> Result<Scenario, CommandError> {
-        self.live.scenario().map_err(|error| CommandError::from_scenario_error(ErrorCode::UnknownServerError, &error))
+        self.live.scenario().map_err(|error| {
+            CommandError::from_scenario_error(ErrorCode::UnknownServerError, &error)
+        })
     }
 
-    /// Returns a message about the simulator assertion that ended the simulation, or an empty string if no assertion has failed.
+    /// Returns a message about the simulator assertion that ended the simulation, or an empty
+    /// string if no assertion has failed.
     pub(super) fn failure(&self) -> String {
         let report = |reason: &str| {
             format!(
-                "\nthe simulation stopped because an internal assertion failed ({reason}); use `save` to write the session to a \
-                 file for a bug report"
+                "\n\
+                 the simulation stopped because an internal assertion failed ({reason}); use \
+                 `save` to write the session to a file for a bug report"
             )
         };
         self.live.failed_assertion().map(report).unwrap_or_default()
@@ -106,7 +112,14 @@ impl PromptCluster {
         let halts = self.live.take_halts();
         halts
             .iter()
-            .map(|halt| format!("note: {} halted at {}: {}\n", self.live.name_of(halt.process), halt.at, halt.reason))
+            .map(|halt| {
+                format!(
+                    "note: {} halted at {}: {}\n",
+                    self.live.name_of(halt.process),
+                    halt.at,
+                    halt.reason
+                )
+            })
             .collect()
     }
 
@@ -116,12 +129,16 @@ impl PromptCluster {
         for (process, is_up) in self.live.servers() {
             let state = match (is_up, process) {
                 (false, _) => "down",
-                (true, ProcessId::Broker(broker)) if self.live.is_paused(process) && !self.live.is_unfenced(broker) => {
+                (true, ProcessId::Broker(broker))
+                    if self.live.is_paused(process) && !self.live.is_unfenced(broker) =>
+                {
                     "paused, and fenced by the controller"
                 }
                 (true, _) if self.live.is_paused(process) => "paused",
                 // The controller may still consider the broker's previous incarnation unfenced.
-                (true, ProcessId::Broker(broker)) if !self.live.is_registered(broker) => "up, not registered",
+                (true, ProcessId::Broker(broker)) if !self.live.is_registered(broker) => {
+                    "up, not registered"
+                }
                 (true, ProcessId::Broker(broker)) if self.live.is_unfenced(broker) => "in service",
                 (true, ProcessId::Broker(_)) => "up, but fenced by the controller",
                 (true, _) if self.live.controller() == Some(process) => "active controller",
@@ -130,7 +147,8 @@ impl PromptCluster {
             text += &format!("{process}  {state}\n");
         }
         for member in &self.consumers {
-            let state = if self.live.is_named_up(&member.name) == Some(true) { "up" } else { "down" };
+            let state =
+                if self.live.is_named_up(&member.name) == Some(true) { "up" } else { "down" };
             text += &format!("{}  {state}, {member}\n", member.name);
         }
         self.faults.iter().fold(text, |text, fault| format!("{text}{fault}\n"))

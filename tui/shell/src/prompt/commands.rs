@@ -1,4 +1,5 @@
-//! The table of shell commands, and the line parser and tab completion that use it. The `help` command prints this table.
+//! The table of shell commands, and the line parser and tab completion that use it. The `help`
+//! command prints this table.
 
 use std::path::PathBuf;
 
@@ -10,18 +11,19 @@ use super::error::CommandError;
 use super::options::{AllowedOptions, Options};
 use super::record_lines::LineProducer;
 use super::{
-    configs, consume, dump_log, explain, faults, group_offsets, groups, help, log_offsets, members, produce, save, times,
-    tokenizer, topics, transactions,
+    configs, consume, dump_log, explain, faults, group_offsets, groups, help, log_offsets, members,
+    produce, save, times, tokenizer, topics, transactions,
 };
 
 /// A shell command or a Kafka tool.
 pub(super) struct CommandSpec {
     /// The command's name, which is the first word on the line.
     pub(super) name: &'static str,
-    /// The entries for `help`. This list is empty for aliases and for Kafka's tools, which have `--help` instead.
+    /// The entries for `help`. This list is empty for aliases and for Kafka's tools, which have
+    /// `--help` instead.
     pub(super) usages: &'static [Usage],
-    /// The words that tab completion offers after the command name, in addition to options and the names of topics, groups and
-    /// servers.
+    /// The words that tab completion offers after the command name, in addition to options and the
+    /// names of topics, groups and servers.
     completions: &'static [&'static str],
     pub(super) options: AllowedOptions,
     parse: OptionsParser,
@@ -47,7 +49,8 @@ pub(super) enum LineAction {
 }
 
 impl LineAction {
-    /// Wraps a function as an action. Always returns `Ok`, so that a command parser can return the result directly.
+    /// Wraps a function as an action. Always returns `Ok`, so that a command parser can return the
+    /// result directly.
     pub(super) fn run(
         run: impl FnOnce(&mut PromptCluster) -> Result<String, CommandError> + 'static,
     ) -> Result<Self, CommandError> {
@@ -61,7 +64,11 @@ const fn usage(form: &'static str, effect: &'static str) -> Usage {
     Usage { form, effect }
 }
 
-const fn command(name: &'static str, parse: OptionsParser, usages: &'static [Usage]) -> CommandSpec {
+const fn command(
+    name: &'static str,
+    parse: OptionsParser,
+    usages: &'static [Usage],
+) -> CommandSpec {
     CommandSpec { name, usages, completions: &[], options: AllowedOptions::NONE, parse }
 }
 
@@ -111,9 +118,18 @@ pub(super) static COMMANDS: [CommandSpec; 40] = [
                 "produce TOPIC [--key KEY] [--partition N] [--header KEY=VALUE] [--acks all] VALUE",
                 "sends a record, creating the topic if it does not exist",
             ),
-            usage("produce TOPIC --key KEY --tombstone", "sends a tombstone (a record with a null value)"),
-            usage("produce TOPIC --transactional-id ID VALUE", "sends a record in a transaction, starting one if none is open"),
-            usage("produce TOPIC", "sends each line as a record, up to a blank line (EOF with <<EOF)"),
+            usage(
+                "produce TOPIC --key KEY --tombstone",
+                "sends a tombstone (a record with a null value)",
+            ),
+            usage(
+                "produce TOPIC --transactional-id ID VALUE",
+                "sends a record in a transaction, starting one if none is open",
+            ),
+            usage(
+                "produce TOPIC",
+                "sends each line as a record, up to a blank line (EOF with <<EOF)",
+            ),
         ],
     )
     .options(produce::OPTIONS),
@@ -125,8 +141,14 @@ pub(super) static COMMANDS: [CommandSpec; 40] = [
                 "consume TOPIC [--from-beginning] [--group G]",
                 "reads to the end of the topic; a group resumes from committed offsets",
             ),
-            usage("consume TOPIC --partition N [--offset N] [--max-messages N]", "reads one partition"),
-            usage("consume TOPIC --isolation-level read_committed", "skips records from open and aborted transactions"),
+            usage(
+                "consume TOPIC --partition N [--offset N] [--max-messages N]",
+                "reads one partition",
+            ),
+            usage(
+                "consume TOPIC --isolation-level read_committed",
+                "skips records from open and aborted transactions",
+            ),
         ],
     )
     .options(consume::OPTIONS),
@@ -134,8 +156,14 @@ pub(super) static COMMANDS: [CommandSpec; 40] = [
         "start",
         members::read_start,
         &[
-            usage("start consumer [NAME] TOPIC --group G", "starts a background consumer that prints records (or: consume … &)"),
-            usage("start consumer TOPIC --share-group G", "starts a share consumer; --fails-on TEXT makes it release records"),
+            usage(
+                "start consumer [NAME] TOPIC --group G",
+                "starts a background consumer that prints records (or: consume … &)",
+            ),
+            usage(
+                "start consumer TOPIC --share-group G",
+                "starts a share consumer; --fails-on TEXT makes it release records",
+            ),
         ],
     )
     .options(members::OPTIONS)
@@ -167,14 +195,18 @@ pub(super) static COMMANDS: [CommandSpec; 40] = [
         group_offsets::read,
         &[
             usage(
-                "offsets reset GROUP TOPIC --to-earliest | --to-latest | --to-offset N | --shift-by N",
+                "offsets reset GROUP TOPIC --to-earliest | --to-latest | --to-offset N | \
+                 --shift-by N",
                 "resets a group's committed offsets (--dry-run only prints them)",
             ),
             usage(
                 "offsets reset GROUP TOPIC --to-datetime 2026-01-01T00:00:05 | --by-duration PT1H",
                 "resets the offsets to the first record at or after that time",
             ),
-            usage("offsets delete GROUP TOPIC", "deletes a group's offsets for a topic or its partitions (TOPIC:0,2)"),
+            usage(
+                "offsets delete GROUP TOPIC",
+                "deletes a group's offsets for a topic or its partitions (TOPIC:0,2)",
+            ),
         ],
     )
     .options(group_offsets::OPTIONS)
@@ -183,9 +215,15 @@ pub(super) static COMMANDS: [CommandSpec; 40] = [
         "transactions",
         transactions::read,
         &[
-            usage("transactions commit ID", "commits the open transaction (`transactions abort ID` aborts it)"),
+            usage(
+                "transactions commit ID",
+                "commits the open transaction (`transactions abort ID` aborts it)",
+            ),
             usage("transactions list", "lists all transactional IDs and their states"),
-            usage("transactions describe ID", "shows a transaction's partitions, timeout and duration"),
+            usage(
+                "transactions describe ID",
+                "shows a transaction's partitions, timeout and duration",
+            ),
         ],
     )
     .completions(&["commit", "abort", "list", "describe"]),
@@ -193,8 +231,14 @@ pub(super) static COMMANDS: [CommandSpec; 40] = [
         "configs",
         configs::read,
         &[
-            usage("configs set (topic NAME | broker b1 | cluster) KEY=VALUE", "sets configuration keys"),
-            usage("configs unset (topic NAME | broker b1 | cluster) KEY", "resets configuration keys to their defaults"),
+            usage(
+                "configs set (topic NAME | broker b1 | cluster) KEY=VALUE",
+                "sets configuration keys",
+            ),
+            usage(
+                "configs unset (topic NAME | broker b1 | cluster) KEY",
+                "resets configuration keys to their defaults",
+            ),
             usage(
                 "configs describe (topic NAME | broker b1 | cluster) [--all]",
                 "shows the overridden keys, or all keys with --all",
@@ -229,11 +273,18 @@ pub(super) static COMMANDS: [CommandSpec; 40] = [
         )],
     )
     .options(faults::CUT_OPTIONS),
-    command("loss", faults::loss, &[usage("loss b1 b2 10%", "drops a percentage of messages from b1 to b2")]),
+    command(
+        "loss",
+        faults::loss,
+        &[usage("loss b1 b2 10%", "drops a percentage of messages from b1 to b2")],
+    ),
     command(
         "delay",
         faults::delay,
-        &[usage("delay b1 b2 50ms [200ms]", "delays messages from b1 to b2 by a fixed time, or a time in a range")],
+        &[usage(
+            "delay b1 b2 50ms [200ms]",
+            "delays messages from b1 to b2 by a fixed time, or a time in a range",
+        )],
     ),
     command("answer", faults::response_fault, &[]),
     command(
@@ -241,7 +292,8 @@ pub(super) static COMMANDS: [CommandSpec; 40] = [
         faults::response_fault,
         &[usage(
             "response Produce=drop[,client=ID]",
-            "drops the next response; Produce=2s delays it, and Produce=NOT_ENOUGH_REPLICAS returns that error",
+            "drops the next response; Produce=2s delays it, and Produce=NOT_ENOUGH_REPLICAS \
+             returns that error",
         )],
     )
     .completions(&[
@@ -251,16 +303,33 @@ pub(super) static COMMANDS: [CommandSpec; 40] = [
         "Heartbeat=drop,times=always",
         "EndTxn=drop",
     ]),
-    command("heal", faults::heal, &[usage("heal [b1 b2]", "ends all active faults, or those between two servers")])
-        .completions(&["all"]),
+    command(
+        "heal",
+        faults::heal,
+        &[usage("heal [b1 b2]", "ends all active faults, or those between two servers")],
+    )
+    .completions(&["all"]),
     command("skew", faults::skew, &[usage("skew b3 +2h", "shifts a process's wall clock")]),
-    command("drift", faults::drift, &[usage("drift b3 20000", "makes a process's clocks run 20,000 ppm fast")]),
-    command("wait", wait, &[usage("wait 1m30s (or step 500ms)", "advances simulated time, which is paused between commands")])
-        .completions(&["100ms", "500ms", "5s"]),
+    command(
+        "drift",
+        faults::drift,
+        &[usage("drift b3 20000", "makes a process's clocks run 20,000 ppm fast")],
+    ),
+    command(
+        "wait",
+        wait,
+        &[usage(
+            "wait 1m30s (or step 500ms)",
+            "advances simulated time, which is paused between commands",
+        )],
+    )
+    .completions(&["100ms", "500ms", "5s"]),
     command("step", wait, &[]),
     command(
         "status",
-        |options| without_arguments("status", options, LineAction::run(|cluster| Ok(cluster.status()))),
+        |options| {
+            without_arguments("status", options, LineAction::run(|cluster| Ok(cluster.status())))
+        },
         &[usage("status", "shows each server's state and the active faults")],
     ),
     command(
@@ -273,8 +342,16 @@ pub(super) static COMMANDS: [CommandSpec; 40] = [
         |options| without_arguments("watch", options, Ok(LineAction::Watch)),
         &[usage("watch", "shows the current session in the terminal UI")],
     ),
-    command("save", read_save, &[usage("save FILE", "saves the session for tribunal run or tribunal watch")]),
-    command("help", read_help, &[usage("help [COMMAND]", "shows this list, or the help for one command")]),
+    command(
+        "save",
+        read_save,
+        &[usage("save FILE", "saves the session for tribunal run or tribunal watch")],
+    ),
+    command(
+        "help",
+        read_help,
+        &[usage("help [COMMAND]", "shows this list, or the help for one command")],
+    ),
     command("quit", quit, &[usage("quit", "ends the session (same as Ctrl-D)")]),
     command("exit", quit, &[]),
     tool("kafka-topics.sh", topics::parse_tool, topics::TOOL_OPTIONS),
@@ -285,18 +362,23 @@ pub(super) static COMMANDS: [CommandSpec; 40] = [
     tool("kafka-delete-records.sh", log_offsets::read_delete_tool, log_offsets::DELETE_OPTIONS),
     tool("kafka-configs.sh", configs::parse_tool, configs::TOOL_OPTIONS),
     tool("kafka-dump-log.sh", dump_log::parse_tool, dump_log::TOOL_OPTIONS),
-    tool("kafka-transactions.sh", transactions::parse_tool, transactions::TOOL_OPTIONS).completions(&[
-        "list",
-        "describe",
-        "describe-producers",
-        "abort",
-        "find-hanging",
-        "forceTerminateTransaction",
-    ]),
+    tool("kafka-transactions.sh", transactions::parse_tool, transactions::TOOL_OPTIONS)
+        .completions(&[
+            "list",
+            "describe",
+            "describe-producers",
+            "abort",
+            "find-hanging",
+            "forceTerminateTransaction",
+        ]),
 ];
 
 /// Rejects arguments for a command that takes none.
-fn without_arguments(name: &str, options: &Options, action: Result<LineAction, CommandError>) -> Result<LineAction, CommandError> {
+fn without_arguments(
+    name: &str,
+    options: &Options,
+    action: Result<LineAction, CommandError>,
+) -> Result<LineAction, CommandError> {
     if options.words.is_empty() { action } else { Err(usage_error(name)) }
 }
 
@@ -326,8 +408,12 @@ fn read_help(options: &mut Options) -> Result<LineAction, CommandError> {
 
 /// Returns an error that lists the valid forms of a command.
 pub(super) fn usage_error(name: &str) -> CommandError {
-    let usages = COMMANDS.iter().filter(|command| command.name == name).flat_map(|command| command.usages);
-    CommandError::invalid(format!("usage: {}", usages.map(|usage| usage.form).collect::<Vec<_>>().join(", or ")))
+    let usages =
+        COMMANDS.iter().filter(|command| command.name == name).flat_map(|command| command.usages);
+    CommandError::invalid(format!(
+        "usage: {}",
+        usages.map(|usage| usage.form).collect::<Vec<_>>().join(", or ")
+    ))
 }
 
 /// A successfully parsed line.
@@ -344,16 +430,27 @@ pub(super) fn parse(line: &str) -> Result<Option<ParsedLine>, CommandError> {
     }
     let words = tokenizer::split(line)?;
     // A command that is copied from a tutorial often starts with a shell prompt.
-    let words = words.strip_prefix(&["$".to_owned()]).or_else(|| words.strip_prefix(&[">".to_owned()])).unwrap_or(&words);
+    let words = words
+        .strip_prefix(&["$".to_owned()])
+        .or_else(|| words.strip_prefix(&[">".to_owned()]))
+        .unwrap_or(&words);
     let Some((name, rest)) = words.split_first() else { return Ok(None) };
     if is_server_setup(words) {
-        let text = "this command is not needed, because three brokers are already running in this process (`status` lists them)";
-        return Ok(Some(ParsedLine { action: LineAction::run(move |_| Ok(text.to_owned()))?, notes: Vec::new() }));
+        let text = "this command is not needed, because three brokers are already running in this \
+                    process (`status` lists them)";
+        return Ok(Some(ParsedLine {
+            action: LineAction::run(move |_| Ok(text.to_owned()))?,
+            notes: Vec::new(),
+        }));
     }
     let Some(command) = COMMANDS.iter().find(|command| command.name == name) else {
         if is_missing_tool(line) {
-            let tools: Vec<_> = COMMANDS.iter().filter(|command| command.is_tool()).map(|tool| tool.name).collect();
-            return Err(CommandError::invalid(format!("`{name}` is not supported; the available tools are {}", tools.join(", "))));
+            let tools: Vec<_> =
+                COMMANDS.iter().filter(|command| command.is_tool()).map(|tool| tool.name).collect();
+            return Err(CommandError::invalid(format!(
+                "`{name}` is not supported; the available tools are {}",
+                tools.join(", ")
+            )));
         }
         let hint = match nearest(name, COMMANDS.iter().map(|command| command.name)) {
             Some(suggestion) => format!("did you mean `{suggestion}`?"),
@@ -367,16 +464,21 @@ pub(super) fn parse(line: &str) -> Result<Option<ParsedLine>, CommandError> {
     Ok(Some(ParsedLine { action, notes: options.notes }))
 }
 
-/// Rejects `&` for any command other than a consumer, because only consumers can run in the background.
+/// Rejects `&` for any command other than a consumer, because only consumers can run in the
+/// background.
 fn check_background(command: &CommandSpec, options: &Options) -> Result<(), CommandError> {
     let supports_background = ["consume", "kafka-console-consumer.sh"].contains(&command.name);
     if options.in_background && !supports_background {
-        return Err(CommandError::invalid(format!("`{}` cannot run in the background; only consumers accept &", command.name)));
+        return Err(CommandError::invalid(format!(
+            "`{}` cannot run in the background; only consumers accept &",
+            command.name
+        )));
     }
     Ok(())
 }
 
-/// Returns whether a line is one of the steps in Kafka's quickstart that download Kafka, format its storage or start a server.
+/// Returns whether a line is one of the steps in Kafka's quickstart that download Kafka, format its
+/// storage or start a server.
 fn is_server_setup(words: &[String]) -> bool {
     let Some(first) = words.first() else { return false };
     let program = split_call(first).0;
@@ -387,18 +489,25 @@ fn is_server_setup(words: &[String]) -> bool {
         || (["tar", "cd", "docker"].contains(&program) && names_kafka())
 }
 
-/// Returns the Kafka tool that a line invokes, and the rest of the line. The tool can have any path and extension. The path is not
-/// parsed as a shell word, because a backslash in a Windows path is not an escape character.
+/// Returns the Kafka tool that a line invokes, and the rest of the line. The tool can have any path
+/// and extension. The path is not parsed as a shell word, because a backslash in a Windows path is
+/// not an escape character.
 pub(super) fn find_tool(line: &str) -> Option<(&'static CommandSpec, &str)> {
     let (name, rest) = split_call(line);
-    let tool = COMMANDS.iter().find(|command| command.is_tool() && command.name.trim_end_matches(".sh") == name)?;
+    let tool = COMMANDS
+        .iter()
+        .find(|command| command.is_tool() && command.name.trim_end_matches(".sh") == name)?;
     Some((tool, rest))
 }
 
 /// Splits a line into the program name, without its path and extension, and the rest of the line.
 fn split_call(line: &str) -> (&str, &str) {
     let line = line.trim_start();
-    let line = line.strip_prefix(['$', '>']).filter(|rest| rest.starts_with(char::is_whitespace)).unwrap_or(line).trim_start();
+    let line = line
+        .strip_prefix(['$', '>'])
+        .filter(|rest| rest.starts_with(char::is_whitespace))
+        .unwrap_or(line)
+        .trim_start();
     let (call, rest) = line.split_once(char::is_whitespace).unwrap_or((line, ""));
     let name = call.rsplit(['/', '\\']).next().unwrap_or(call);
     (name.trim_end_matches(".sh").trim_end_matches(".bat"), rest)
@@ -406,12 +515,14 @@ fn split_call(line: &str) -> (&str, &str) {
 
 /// The other programs in the `bin` directory of Kafka 4.
 const MISSING_TOOLS: &str = "connect-distributed connect-mirror-maker connect-plugin-path connect-standalone kafka-acls \
-    kafka-broker-api-versions kafka-client-metrics kafka-cluster kafka-console-share-consumer kafka-consumer-perf-test \
-    kafka-delegation-tokens kafka-e2e-latency kafka-features kafka-groups kafka-jmx kafka-leader-election \
-    kafka-log-dirs kafka-metadata-quorum kafka-metadata-shell kafka-producer-perf-test kafka-reassign-partitions \
-    kafka-replica-verification kafka-run-class kafka-server-start kafka-server-stop kafka-share-consumer-perf-test \
-    kafka-share-groups kafka-storage kafka-streams-application-reset kafka-streams-groups \
-    kafka-verifiable-consumer kafka-verifiable-producer kafka-verifiable-share-consumer";
+     kafka-broker-api-versions kafka-client-metrics kafka-cluster kafka-console-share-consumer \
+     kafka-consumer-perf-test kafka-delegation-tokens kafka-e2e-latency kafka-features \
+     kafka-groups kafka-jmx kafka-leader-election kafka-log-dirs kafka-metadata-quorum \
+     kafka-metadata-shell kafka-producer-perf-test kafka-reassign-partitions \
+     kafka-replica-verification kafka-run-class kafka-server-start kafka-server-stop \
+     kafka-share-consumer-perf-test kafka-share-groups kafka-storage \
+     kafka-streams-application-reset kafka-streams-groups kafka-verifiable-consumer \
+     kafka-verifiable-producer kafka-verifiable-share-consumer";
 
 /// Returns whether a line invokes a Kafka tool that the shell does not implement.
 fn is_missing_tool(line: &str) -> bool {
@@ -420,7 +531,8 @@ fn is_missing_tool(line: &str) -> bool {
 }
 
 fn parse_tool(tool: &'static CommandSpec, words: &[String]) -> Result<ParsedLine, CommandError> {
-    // Check for `--help` before parsing the options, so that it also works on a line with an invalid option.
+    // Check for `--help` before parsing the options, so that it also works on a line with an
+    // invalid option.
     let information = if words.iter().any(|word| word == "--help") {
         Some(help::tool(tool))
     } else {
@@ -433,40 +545,56 @@ fn parse_tool(tool: &'static CommandSpec, words: &[String]) -> Result<ParsedLine
     check_background(tool, &options)?;
     // A tool that has subcommands parses its own positional argument.
     if let Some(word) = options.words.first().filter(|_| tool.completions.is_empty()) {
-        return Err(CommandError::invalid(format!("unexpected argument `{word}` for {}", tool.name)));
+        return Err(CommandError::invalid(format!(
+            "unexpected argument `{word}` for {}",
+            tool.name
+        )));
     }
-    // Kafka's console tools configure their clients from the `--command-config` file. Kafka's other tools read only connection
-    // settings from that file.
+    // Kafka's console tools configure their clients from the `--command-config` file. Kafka's other
+    // tools read only connection settings from that file.
     if !tool.name.starts_with("kafka-console-")
         && let Some(file) = options.get("command-config")
     {
         properties_file(file)?;
-        options.notes.push("--command-config has no effect because the cluster runs in this process".to_owned());
+        options.notes.push(
+            "--command-config has no effect because the cluster runs in this process".to_owned(),
+        );
     }
     let action = (tool.parse)(&mut options)?;
     Ok(ParsedLine { action, notes: options.notes })
 }
 
-/// Returns the action option on a tool's command line, such as `--create`. Exactly one action must be present.
-pub(super) fn tool_action(options: &Options, actions: &[&'static str]) -> Result<&'static str, CommandError> {
+/// Returns the action option on a tool's command line, such as `--create`. Exactly one action must
+/// be present.
+pub(super) fn tool_action(
+    options: &Options,
+    actions: &[&'static str],
+) -> Result<&'static str, CommandError> {
     let mut given = actions.iter().copied().filter(|action| options.has(action));
     match (given.next(), given.next()) {
         (Some(action), None) => Ok(action),
         _ => {
-            let all = actions.iter().map(|action| format!("--{action}")).collect::<Vec<_>>().join(", ");
+            let all =
+                actions.iter().map(|action| format!("--{action}")).collect::<Vec<_>>().join(", ");
             Err(CommandError::invalid(format!("Command must include exactly one action: {all}")))
         }
     }
 }
 
-/// Rejects options that are not valid with a tool's action. `rules` pairs each option with the actions that accept it.
-pub(super) fn reject_misplaced(options: &Options, action: &str, rules: &[(&str, &[&str])]) -> Result<(), CommandError> {
-    let misplaced = rules.iter().filter(|(_, actions)| !actions.contains(&action)).map(|(option, _)| *option);
+/// Rejects options that are not valid with a tool's action. `rules` pairs each option with the
+/// actions that accept it.
+pub(super) fn reject_misplaced(
+    options: &Options,
+    action: &str,
+    rules: &[(&str, &[&str])],
+) -> Result<(), CommandError> {
+    let misplaced =
+        rules.iter().filter(|(_, actions)| !actions.contains(&action)).map(|(option, _)| *option);
     options.reject_with(action, &misplaced.collect::<Vec<_>>())
 }
 
-/// Adds a note for each option that the user passed but the action does not use. `names` is a space-separated list of the options
-/// to check. Kafka's tool ignores these options silently.
+/// Adds a note for each option that the user passed but the action does not use. `names` is a
+/// space-separated list of the options to check. Kafka's tool ignores these options silently.
 pub(super) fn note_unused(options: &mut Options, action: &str, names: &str) {
     for name in names.split_whitespace().filter(|name| options.has(name)).collect::<Vec<_>>() {
         options.notes.push(format!("--{name} has no effect with --{action}"));
@@ -483,19 +611,26 @@ pub struct Completer {
 }
 
 impl Completer {
-    /// Creates a completer for several clusters, which handles lines such as `crash west/b1` and `west topics list`.
+    /// Creates a completer for several clusters, which handles lines such as `crash west/b1` and
+    /// `west topics list`.
     pub fn from_clusters(clusters: impl Iterator<Item = (String, Self)>) -> Self {
         let clusters: Vec<(String, Self)> = clusters.collect();
-        let qualified =
-            clusters.iter().flat_map(|(cluster, completer)| completer.names.iter().map(move |name| format!("{cluster}/{name}")));
-        Self { names: clusters.iter().map(|(cluster, _)| cluster.clone()).chain(qualified).collect(), clusters }
+        let qualified = clusters.iter().flat_map(|(cluster, completer)| {
+            completer.names.iter().map(move |name| format!("{cluster}/{name}"))
+        });
+        Self {
+            names: clusters.iter().map(|(cluster, _)| cluster.clone()).chain(qualified).collect(),
+            clusters,
+        }
     }
 
     /// Returns the byte offset at which the last word starts, and that word's completions.
     #[must_use]
     pub fn complete(&self, line: &str) -> (usize, Vec<String>) {
         for (cluster, completer) in &self.clusters {
-            if let Some(rest) = line.strip_prefix(cluster.as_str()).and_then(|rest| rest.strip_prefix(' ')) {
+            if let Some(rest) =
+                line.strip_prefix(cluster.as_str()).and_then(|rest| rest.strip_prefix(' '))
+            {
                 let (start, words) = completer.complete(rest);
                 return (line.len() - rest.len() + start, words);
             }
@@ -506,12 +641,26 @@ impl Completer {
         let all: Vec<String> = match first {
             None | Some("help") => COMMANDS.iter().map(|command| command.name.to_owned()).collect(),
             Some(first) => {
-                let Some(command) = COMMANDS.iter().find(|command| command.name == first) else { return (start, Vec::new()) };
+                let Some(command) = COMMANDS.iter().find(|command| command.name == first) else {
+                    return (start, Vec::new());
+                };
                 let options = command.options.effective().map(|option| format!("--{option}"));
-                command.completions.iter().map(|word| (*word).to_owned()).chain(options).chain(self.names.iter().cloned()).collect()
+                command
+                    .completions
+                    .iter()
+                    .map(|word| (*word).to_owned())
+                    .chain(options)
+                    .chain(self.names.iter().cloned())
+                    .collect()
             }
         };
-        (start, all.into_iter().filter(|word| word.starts_with(prefix)).map(|word| word + " ").collect())
+        (
+            start,
+            all.into_iter()
+                .filter(|word| word.starts_with(prefix))
+                .map(|word| word + " ")
+                .collect(),
+        )
     }
 }
 
@@ -539,12 +688,14 @@ mod tests {
 
     #[test]
     fn rejects_invalid_tool_arguments_before_running() {
-        let quickstart = "bin/kafka-topics.sh --create --topic quickstart-events --bootstrap-server localhost:9092";
+        let quickstart = "bin/kafka-topics.sh --create --topic quickstart-events \
+                          --bootstrap-server localhost:9092";
         assert_eq!(parse(quickstart).ok().flatten().map(|line| line.notes.len()), Some(1));
         for invalid in [
             "kafka-topics.sh --create --describe --topic t",
             "kafka-topics.sh --create t",
-            "kafka-consumer-groups.sh --group g --reset-offsets --to-earliest --all-topics --execute --dry-run",
+            "kafka-consumer-groups.sh --group g --reset-offsets --to-earliest --all-topics \
+             --execute --dry-run",
             "kafka-get-offsets.sh --time soon --topic t",
             "kafka-configs.sh --alter --entity-type topics --add-config a=b",
         ] {
@@ -554,8 +705,11 @@ mod tests {
 
     #[test]
     fn completes_arguments_for_command() {
-        let completer = Completer { names: vec!["payments".to_owned(), "b1".to_owned()], clusters: Vec::new() };
-        let two = Completer::from_clusters(["west", "east"].into_iter().map(|name| (name.to_owned(), completer.clone())));
+        let completer =
+            Completer { names: vec!["payments".to_owned(), "b1".to_owned()], clusters: Vec::new() };
+        let two = Completer::from_clusters(
+            ["west", "east"].into_iter().map(|name| (name.to_owned(), completer.clone())),
+        );
         assert_eq!(two.complete("crash east/b"), (6, vec!["east/b1 ".to_owned()]));
         assert_eq!(two.complete("west consume pay"), (13, vec!["payments ".to_owned()]));
         assert_eq!(completer.complete("topi").1, ["topics "]);

@@ -46,7 +46,8 @@ impl ConfigEntity {
         if let Self::Topic(_) = self { Owner::Topic } else { Owner::Broker }
     }
 
-    /// Returns the configuration source that Kafka reports for values that were set directly on this resource.
+    /// Returns the configuration source that Kafka reports for values that were set directly on
+    /// this resource.
     fn dynamic_source(&self) -> ConfigSource {
         match self {
             Self::Topic(_) => ConfigSource::Topic,
@@ -94,12 +95,14 @@ pub(super) const TOOL_OPTIONS: AllowedOptions = AllowedOptions {
     valued: "entity-type entity-name topic broker add-config command-config",
     repeated: "delete-config",
     flags: "alter describe all entity-default broker-defaults",
-    unsupported: "add-config-file broker-logger client client-defaults client-metrics group ip ip-defaults user user-defaults",
+    unsupported: "add-config-file broker-logger client client-defaults client-metrics group ip \
+                  ip-defaults user user-defaults",
     ..AllowedOptions::NONE
 };
 
 /// The Kafka entity types that the simulated cluster does not support.
-const OTHER_TYPES: [&str; 6] = ["clients", "users", "ips", "client-metrics", "groups", "broker-loggers"];
+const OTHER_TYPES: [&str; 6] =
+    ["clients", "users", "ips", "client-metrics", "groups", "broker-loggers"];
 
 /// The entities that a command selects.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -121,61 +124,96 @@ pub(super) fn parse_tool(options: &mut Options) -> Result<LineAction, CommandErr
     let error_message = match entities {
         Entities::One(resource) => {
             let set = options.all("add-config").map(pairs).collect::<Result<Vec<_>, _>>()?.concat();
-            let deleted: Vec<_> = options.all("delete-config").flat_map(split_list).map(str::to_owned).collect();
+            let deleted: Vec<_> =
+                options.all("delete-config").flat_map(split_list).map(str::to_owned).collect();
             if !set.is_empty() || !deleted.is_empty() {
-                return LineAction::run(move |cluster| alter(&mut cluster.live, &resource, &set, &deleted));
+                return LineAction::run(move |cluster| {
+                    alter(&mut cluster.live, &resource, &set, &deleted)
+                });
             }
-            "At least one of --add-config, --add-config-file, or --delete-config must be specified with --alter"
+            "At least one of --add-config, --add-config-file, or --delete-config must be specified \
+             with --alter"
         }
         Entities::AllTopics => "An entity name must be specified with --alter of topics",
-        Entities::AllBrokers => "An entity-name or default entity must be specified with --alter of users, clients, brokers or ips",
+        Entities::AllBrokers => {
+            "An entity-name or default entity must be specified with --alter of users, clients, \
+             brokers or ips"
+        }
     };
     Err(CommandError::invalid(error_message))
 }
 
 impl Entities {
-    /// Reads the selected entities from either a shorthand option (`--topic orders`), or `--entity-type` with `--entity-name` or
-    /// `--entity-default`.
+    /// Reads the selected entities from either a shorthand option (`--topic orders`), or
+    /// `--entity-type` with `--entity-name` or `--entity-default`.
     fn read(options: &Options) -> Result<Self, CommandError> {
         let flags = [("topic", "topics"), ("broker", "brokers"), ("broker-defaults", "brokers")];
         let mut flags = flags.into_iter().filter(|(flag, _)| options.has(flag));
         let kind = options.get("entity-type");
         if let Some(kind) = kind.filter(|kind| !["topics", "brokers"].contains(kind)) {
             let error_message = if OTHER_TYPES.contains(&kind) {
-                format!("the simulator does not support the entity type {kind}; use topics or brokers")
+                format!(
+                    "the simulator does not support the entity type {kind}; use topics or brokers"
+                )
             } else {
-                format!("Invalid entity type {kind}, the entity type must be one of topics, brokers, {}", OTHER_TYPES.join(", "))
+                format!(
+                    "Invalid entity type {kind}, the entity type must be one of topics, brokers, \
+                     {}",
+                    OTHER_TYPES.join(", ")
+                )
             };
             return Err(CommandError::invalid(error_message));
         }
         let (name, is_default) = (options.get("entity-name"), options.has("entity-default"));
-        let Some((flag, flag_kind)) = flags.next() else { return Self::from_type(kind, name, is_default) };
+        let Some((flag, flag_kind)) = flags.next() else {
+            return Self::from_type(kind, name, is_default);
+        };
         let error_message = match flags.next().map(|(_, other)| other).or(kind) {
-            Some(other) if other == flag_kind => format!("Duplicate entity type(s) specified: {other}"),
-            Some(_) => "Only 'users' and 'clients' entity types may be specified together".to_owned(),
-            None if name.is_some() || is_default => {
-                "--entity-{type,name,default} should not be used in conjunction with specific entity flags".to_owned()
+            Some(other) if other == flag_kind => {
+                format!("Duplicate entity type(s) specified: {other}")
             }
-            None if flag == "broker-defaults" => return Self::from_type(Some(flag_kind), None, true),
+            Some(_) => {
+                "Only 'users' and 'clients' entity types may be specified together".to_owned()
+            }
+            None if name.is_some() || is_default => "--entity-{type,name,default} should not be \
+                                                     used in conjunction with specific entity \
+                                                     flags"
+                .to_owned(),
+            None if flag == "broker-defaults" => {
+                return Self::from_type(Some(flag_kind), None, true);
+            }
             None => return Self::from_type(Some(flag_kind), options.get(flag), false),
         };
         Err(CommandError::invalid(error_message))
     }
 
-    fn from_type(kind: Option<&str>, name: Option<&str>, is_default: bool) -> Result<Self, CommandError> {
+    fn from_type(
+        kind: Option<&str>,
+        name: Option<&str>,
+        is_default: bool,
+    ) -> Result<Self, CommandError> {
         let error_message = match (kind, name, is_default) {
             (None, ..) => "At least one entity type must be specified".to_owned(),
-            (Some(_), Some(_), true) => "--entity-name and --entity-default cannot be specified together".to_owned(),
-            (Some("topics"), None, true) => {
-                "topics have no default entity. An entity name must be specified with --alter of topics".to_owned()
+            (Some(_), Some(_), true) => {
+                "--entity-name and --entity-default cannot be specified together".to_owned()
             }
+            (Some("topics"), None, true) => "topics have no default entity. An entity name must \
+                                             be specified with --alter of topics"
+                .to_owned(),
             (Some("topics"), None, false) => return Ok(Self::AllTopics),
-            (Some("topics"), Some(topic), false) => return Ok(Self::One(ConfigEntity::Topic(topic.to_owned()))),
+            (Some("topics"), Some(topic), false) => {
+                return Ok(Self::One(ConfigEntity::Topic(topic.to_owned())));
+            }
             (Some(_), None, true) => return Ok(Self::One(ConfigEntity::Cluster)),
             (Some(_), None, false) => return Ok(Self::AllBrokers),
-            (Some(_), Some(id), false) if id.parse::<u32>().is_ok() => return Ok(Self::One(ConfigEntity::Broker(id.to_owned()))),
+            (Some(_), Some(id), false) if id.parse::<u32>().is_ok() => {
+                return Ok(Self::One(ConfigEntity::Broker(id.to_owned())));
+            }
             (Some(_), Some(id), false) => {
-                format!("The entity name for brokers must be a valid integer broker id, but it is: {id}")
+                format!(
+                    "The entity name for brokers must be a valid integer broker id, but it is: \
+                     {id}"
+                )
             }
         };
         Err(CommandError::invalid(error_message))
@@ -183,16 +221,25 @@ impl Entities {
 }
 
 /// Sets and deletes configuration keys. As in Kafka, nothing changes if any key is invalid.
-fn alter(live: &mut Live, resource: &ConfigEntity, set: &[(String, String)], deleted: &[String]) -> Result<String, CommandError> {
+fn alter(
+    live: &mut Live,
+    resource: &ConfigEntity,
+    set: &[(String, String)],
+    deleted: &[String],
+) -> Result<String, CommandError> {
     if set.is_empty() && deleted.is_empty() {
         return Err(CommandError::invalid("specify at least one key to set or delete"));
     }
     resource.check_name()?;
     // Hide the passwords first, so that no error message can quote them.
-    let stored = |(key, value): &(String, String)| (key.clone(), storable(resource.owner(), key, value).to_owned());
+    let stored = |(key, value): &(String, String)| {
+        (key.clone(), storable(resource.owner(), key, value).to_owned())
+    };
     let set: &[(String, String)] = &set.iter().map(stored).collect::<Vec<_>>();
     if set.iter().any(|(key, _)| deleted.contains(key)) {
-        return Err(CommandError::invalid("Error due to duplicate config keys: the same key cannot be both set and deleted"));
+        return Err(CommandError::invalid(
+            "Error due to duplicate config keys: the same key cannot be both set and deleted",
+        ));
     }
     if let ConfigEntity::Topic(_) = resource {
         check_topic(set)?;
@@ -200,18 +247,28 @@ fn alter(live: &mut Live, resource: &ConfigEntity, set: &[(String, String)], del
         check_whitespace(set)?;
         check_dynamic(set.iter().map(|(key, _)| key).chain(deleted))?;
     }
-    // Validate the deletions before sending anything. Kafka sets and deletes keys in a single request (KIP-339), but the shell
-    // sends two requests.
+    // Validate the deletions before sending anything. Kafka sets and deletes keys in a single
+    // request (KIP-339), but the shell sends two requests.
     check_deleted(resource, deleted)?;
     if !set.is_empty() {
         let pairs: String = set.iter().map(|(key, value)| format!(" {key}={value}")).collect();
-        admin::request(live, &format!("set {resource}{pairs}"), &resource.subject(), ErrorCode::InvalidConfig)
-            .map_err(|error| explain_rejection(error, resource, set))?;
+        admin::request(
+            live,
+            &format!("set {resource}{pairs}"),
+            &resource.subject(),
+            ErrorCode::InvalidConfig,
+        )
+        .map_err(|error| explain_rejection(error, resource, set))?;
     }
     if !deleted.is_empty() {
         let keys: String = deleted.iter().map(|key| format!(" {key}")).collect();
-        admin::request(live, &format!("unset {resource}{keys}"), &resource.subject(), ErrorCode::InvalidConfig)
-            .map_err(|error| missing_broker(error, resource, "incrementalAlterConfigs"))?;
+        admin::request(
+            live,
+            &format!("unset {resource}{keys}"),
+            &resource.subject(),
+            ErrorCode::InvalidConfig,
+        )
+        .map_err(|error| missing_broker(error, resource, "incrementalAlterConfigs"))?;
     }
     let updated = match resource {
         ConfigEntity::Cluster => "default config for brokers in the cluster".to_owned(),
@@ -220,32 +277,43 @@ fn alter(live: &mut Live, resource: &ConfigEntity, set: &[(String, String)], del
     Ok(format!("{}Completed updating {updated}.", notes_without_effect(resource.owner(), set)))
 }
 
-/// Returns a note for each configuration key that the simulator does not model. The cluster still stores these keys and reports
-/// their values.
+/// Returns a note for each configuration key that the simulator does not model. The cluster still
+/// stores these keys and reports their values.
 pub(super) fn notes_without_effect(owner: Owner, set: &[(String, String)]) -> String {
     let keys = set.iter().map(|(key, _)| key).filter(|key| owner.lookup(key) == Lookup::Known);
     keys.map(|key| format!("note: {key} has no effect in the simulator\n")).collect()
 }
 
-/// Rejects broker keys that Kafka reads only at startup. Keys that the simulator models are validated by the controller instead.
+/// Rejects broker keys that Kafka reads only at startup. Keys that the simulator models are
+/// validated by the controller instead.
 fn check_dynamic<'k>(keys: impl Iterator<Item = &'k String>) -> Result<(), CommandError> {
-    let is_static =
-        |key: &&String| matches!(Owner::Broker.lookup(key), Lookup::Known | Lookup::TopicDefault(_)) && !is_dynamic_broker_key(key);
+    let is_static = |key: &&String| {
+        matches!(Owner::Broker.lookup(key), Lookup::Known | Lookup::TopicDefault(_))
+            && !is_dynamic_broker_key(key)
+    };
     let keys: Vec<_> = keys.filter(is_static).map(String::as_str).collect();
     if keys.is_empty() {
         return Ok(());
     }
-    Err(CommandError::invalid(format!("Cannot update these configs dynamically: [{}]", keys.join(", "))))
+    Err(CommandError::invalid(format!(
+        "Cannot update these configs dynamically: [{}]",
+        keys.join(", ")
+    )))
 }
 
 fn describe_all(live: &mut Live, entities: &Entities, all: bool) -> Result<String, CommandError> {
     let resources: Vec<ConfigEntity> = match entities {
         Entities::One(resource) => vec![resource.clone()],
-        Entities::AllTopics => admin::topics(live)?.into_iter().map(|topic| ConfigEntity::Topic(topic.name)).collect(),
+        Entities::AllTopics => {
+            admin::topics(live)?.into_iter().map(|topic| ConfigEntity::Topic(topic.name)).collect()
+        }
         Entities::AllBrokers => {
-            // Skip fenced brokers, because a request to a fenced broker would block until that broker returns.
+            // Skip fenced brokers, because a request to a fenced broker would block until that
+            // broker returns.
             let brokers = live.servers().filter_map(|(process, _)| match process {
-                ProcessId::Broker(broker) if live.is_unfenced(broker) => Some(ConfigEntity::Broker(broker.0.to_string())),
+                ProcessId::Broker(broker) if live.is_unfenced(broker) => {
+                    Some(ConfigEntity::Broker(broker.0.to_string()))
+                }
                 _ => None,
             });
             // Kafka's tool prints the cluster-wide broker defaults last.
@@ -258,23 +326,29 @@ fn describe_all(live: &mut Live, entities: &Entities, all: bool) -> Result<Strin
 /// Formats the configuration keys that were set on a resource, or every key if `all` is true.
 fn describe(live: &mut Live, resource: &ConfigEntity, all: bool) -> Result<String, CommandError> {
     resource.check_name()?;
-    let mut configs = admin::configs(live, resource).map_err(|error| missing_broker(error, resource, "describeConfigs"))?;
+    let mut configs = admin::configs(live, resource)
+        .map_err(|error| missing_broker(error, resource, "describeConfigs"))?;
     configs.sort_by(|a, b| a.key.cmp(&b.key));
     let kind = if all { "All" } else { "Dynamic" };
     let mut text = match resource {
         ConfigEntity::Cluster => "Default configs for brokers in the cluster are:\n".to_owned(),
         _ => format!("{kind} configs for {resource} are:\n"),
     };
-    for DescribedConfig { key, value, source } in configs.iter().filter(|config| all || config.source == resource.dynamic_source())
+    for DescribedConfig { key, value, source } in
+        configs.iter().filter(|config| all || config.source == resource.dynamic_source())
     {
-        // By default, Kafka has no selector class and reads from the leader. `LeaderSelector` is only the name that scenarios use
-        // for this default.
-        let is_null = value.is_empty() || (key == "replica.selector.class" && value == "LeaderSelector");
+        // By default, Kafka has no selector class and reads from the leader. `LeaderSelector` is
+        // only the name that scenarios use for this default.
+        let is_null =
+            value.is_empty() || (key == "replica.selector.class" && value == "LeaderSelector");
         if is_null && *source == ConfigSource::Default {
             text += &format!("  {key}=null sensitive=false synonyms={{}}\n");
             continue;
         }
-        text += &format!("  {key}={value} sensitive=false synonyms={{{}:{key}={value}}}\n", source_name(*source));
+        text += &format!(
+            "  {key}={value} sensitive=false synonyms={{{}:{key}={value}}}\n",
+            source_name(*source)
+        );
     }
     if all && *resource != ConfigEntity::Cluster {
         let hidden = resource
@@ -283,26 +357,36 @@ fn describe(live: &mut Live, resource: &ConfigEntity, all: bool) -> Result<Strin
             .iter()
             .filter(|candidate| configs.iter().all(|config| config.key != **candidate))
             .count();
-        text += &format!("note: {hidden} other Kafka keys are not shown because they have no effect in the simulator\n");
+        text += &format!(
+            "note: {hidden} other Kafka keys are not shown because they have no effect in the \
+             simulator\n"
+        );
     }
     Ok(text)
 }
 
-/// Rejects topic configurations that are not supported: values that contain whitespace, and tiered storage.
+/// Rejects topic configurations that are not supported: values that contain whitespace, and tiered
+/// storage.
 pub(super) fn check_topic(set: &[(String, String)]) -> Result<(), CommandError> {
     check_whitespace(set)?;
-    if set.iter().any(|(key, value)| key == "remote.storage.enable" && value.eq_ignore_ascii_case("true")) {
-        let error_message =
-            "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage.";
+    if set
+        .iter()
+        .any(|(key, value)| key == "remote.storage.enable" && value.eq_ignore_ascii_case("true"))
+    {
+        let error_message = "Tiered Storage functionality is disabled in the broker. Topic cannot \
+                             be configured with remote log storage.";
         return Err(CommandError::new(ErrorCode::InvalidConfig, error_message));
     }
     Ok(())
 }
 
 fn check_whitespace(set: &[(String, String)]) -> Result<(), CommandError> {
-    match set.iter().find(|(key, value)| key.contains(char::is_whitespace) || value.contains(char::is_whitespace)) {
+    match set.iter().find(|(key, value)| {
+        key.contains(char::is_whitespace) || value.contains(char::is_whitespace)
+    }) {
         Some((key, value)) => Err(CommandError::invalid(format!(
-            "`{key}={value}` contains whitespace, which the simulator does not accept in keys or values"
+            "`{key}={value}` contains whitespace, which the simulator does not accept in keys or \
+             values"
         ))),
         None => Ok(()),
     }
@@ -325,25 +409,37 @@ fn check_deleted(resource: &ConfigEntity, deleted: &[String]) -> Result<(), Comm
 }
 
 fn static_key_error(key: &str) -> CommandError {
-    let qualifier = if is_dynamic_broker_key(key) { " in the simulator (Kafka allows this change)" } else { "" };
-    CommandError::invalid(format!("`{key}` is read at startup and cannot be changed on a running broker{qualifier}"))
+    let qualifier = if is_dynamic_broker_key(key) {
+        " in the simulator (Kafka allows this change)"
+    } else {
+        ""
+    };
+    CommandError::invalid(format!(
+        "`{key}` is read at startup and cannot be changed on a running broker{qualifier}"
+    ))
 }
 
-/// Converts a timeout for an unavailable broker into Kafka's error message. Kafka's tool waits for such a broker until the request
-/// times out.
+/// Converts a timeout for an unavailable broker into Kafka's error message. Kafka's tool waits for
+/// such a broker until the request times out.
 fn missing_broker(error: CommandError, resource: &ConfigEntity, call: &str) -> CommandError {
     // A request for one broker's configuration must go to that broker, not to any live broker.
     if error.is(ErrorCode::RequestTimedOut) && matches!(resource, ConfigEntity::Broker(_)) {
-        let error_message =
-            format!("Timed out waiting for a node assignment. Call: {call} ({resource} does not exist, or is down)");
+        let error_message = format!(
+            "Timed out waiting for a node assignment. Call: {call} ({resource} does not exist, or \
+             is down)"
+        );
         return CommandError::new(ErrorCode::RequestTimedOut, error_message);
     }
     error
 }
 
-/// Replaces an error's message with the reason why the first invalid configuration entry was rejected. The original message is kept
-/// if the reason cannot be determined from the entry alone.
-fn explain_rejection(error: CommandError, resource: &ConfigEntity, set: &[(String, String)]) -> CommandError {
+/// Replaces an error's message with the reason why the first invalid configuration entry was
+/// rejected. The original message is kept if the reason cannot be determined from the entry alone.
+fn explain_rejection(
+    error: CommandError,
+    resource: &ConfigEntity,
+    set: &[(String, String)],
+) -> CommandError {
     let error = missing_broker(error, resource, "incrementalAlterConfigs");
     let owner = resource.owner();
     if error.is(ErrorCode::InvalidRequest) && owner == Owner::Broker {
@@ -353,20 +449,24 @@ fn explain_rejection(error: CommandError, resource: &ConfigEntity, set: &[(Strin
     if !error.is(ErrorCode::InvalidConfig) {
         return error;
     }
-    // The controller uses `min.insync.replicas` to determine the eligible leader replicas (KIP-966), so the value must not depend
-    // on which broker is the leader.
-    if matches!(resource, ConfigEntity::Broker(_)) && set.iter().any(|(key, _)| key == "min.insync.replicas") {
-        let error_message = "Broker-level min.insync.replicas cannot be altered while ELR is enabled.";
+    // The controller uses `min.insync.replicas` to determine the eligible leader replicas
+    // (KIP-966), so the value must not depend on which broker is the leader.
+    if matches!(resource, ConfigEntity::Broker(_))
+        && set.iter().any(|(key, _)| key == "min.insync.replicas")
+    {
+        let error_message =
+            "Broker-level min.insync.replicas cannot be altered while ELR is enabled.";
         return CommandError::new(ErrorCode::InvalidConfig, error_message);
     }
     let error_message = set.iter().find_map(|(key, value)| invalid_value(owner, key, value));
-    error_message.map_or(error, |error_message| CommandError::new(ErrorCode::InvalidConfig, error_message))
+    error_message
+        .map_or(error, |error_message| CommandError::new(ErrorCode::InvalidConfig, error_message))
 }
 
 /// Explains why a value is invalid. Returns `None` if the value is valid or the key is unknown.
 fn invalid_value(owner: Owner, key: &str, value: &str) -> Option<String> {
-    // A broker setting that provides the default for a topic setting, such as `log.retention.ms`, is validated like that topic
-    // setting.
+    // A broker setting that provides the default for a topic setting, such as `log.retention.ms`,
+    // is validated like that topic setting.
     if let (Owner::Broker, Lookup::TopicDefault(synonym)) = (owner, owner.lookup(key)) {
         return invalid_value(Owner::Topic, synonym.topic, value);
     }
@@ -378,7 +478,10 @@ fn invalid_value(owner: Owner, key: &str, value: &str) -> Option<String> {
     match set {
         Err(error @ ConfigError::BadValue { .. }) => Some(error.to_string()),
         Err(ConfigError::UnknownKey(_)) => None,
-        Ok(()) => owner.check_range(key, value).err().map(|reason| format!("invalid value `{value}` for `{key}`: {reason}")),
+        Ok(()) => owner
+            .check_range(key, value)
+            .err()
+            .map(|reason| format!("invalid value `{value}` for `{key}`: {reason}")),
     }
 }
 
@@ -401,32 +504,43 @@ fn is_dynamic_broker_key(key: &str) -> bool {
 
 /// The dynamic broker keys, as listed by `kafka-configs.sh --help` in Kafka 4.3.0.
 const DYNAMIC_BROKER_KEYS: &str = "\
-    background.threads compression.gzip.level compression.lz4.level compression.type compression.zstd.level config.providers \
-    cordoned.log.dirs follower.fetch.last.tiered.offset.enable follower.replication.throttled.rate \
-    group.consumer.assignment.interval.ms group.coordinator.cached.buffer.max.bytes group.share.assignment.interval.ms \
-    group.streams.assignment.interval.ms leader.replication.throttled.rate listener.security.protocol.map listeners \
-    log.cleaner.backoff.ms log.cleaner.dedupe.buffer.size log.cleaner.delete.retention.ms log.cleaner.io.buffer.load.factor \
-    log.cleaner.io.buffer.size log.cleaner.io.max.bytes.per.second log.cleaner.max.compaction.lag.ms \
-    log.cleaner.min.cleanable.ratio log.cleaner.min.compaction.lag.ms log.cleaner.threads log.cleanup.policy \
-    log.flush.interval.messages log.flush.interval.ms log.index.interval.bytes log.index.size.max.bytes \
-    log.local.retention.bytes log.local.retention.ms log.message.timestamp.after.max.ms log.message.timestamp.before.max.ms \
-    log.message.timestamp.type log.preallocate log.retention.bytes log.retention.ms log.roll.jitter.ms log.roll.ms \
-    log.segment.bytes log.segment.delete.delay.ms max.connection.creation.rate max.connections max.connections.per.ip \
-    max.connections.per.ip.overrides message.max.bytes metric.reporters min.insync.replicas num.io.threads num.network.threads \
-    num.recovery.threads.per.data.dir num.replica.fetchers principal.builder.class producer.id.expiration.ms \
-    remote.fetch.max.wait.ms remote.list.offsets.request.timeout.ms remote.log.index.file.cache.total.size.bytes \
-    remote.log.manager.copier.thread.pool.size remote.log.manager.copy.max.bytes.per.second \
-    remote.log.manager.expiration.thread.pool.size remote.log.manager.fetch.max.bytes.per.second \
-    remote.log.manager.follower.thread.pool.size remote.log.reader.threads replica.alter.log.dirs.io.max.bytes.per.second \
-    sasl.enabled.mechanisms sasl.jaas.config sasl.kerberos.kinit.cmd sasl.kerberos.min.time.before.relogin \
-    sasl.kerberos.principal.to.local.rules sasl.kerberos.service.name sasl.kerberos.ticket.renew.jitter \
-    sasl.kerberos.ticket.renew.window.factor sasl.login.refresh.buffer.seconds sasl.login.refresh.min.period.seconds \
-    sasl.login.refresh.window.factor sasl.login.refresh.window.jitter sasl.mechanism.inter.broker.protocol \
-    share.coordinator.cached.buffer.max.bytes ssl.cipher.suites ssl.client.auth ssl.enabled.protocols \
-    ssl.endpoint.identification.algorithm ssl.engine.factory.class ssl.key.password ssl.keymanager.algorithm \
-    ssl.keystore.certificate.chain ssl.keystore.key ssl.keystore.location ssl.keystore.password ssl.keystore.type ssl.protocol \
-    ssl.provider ssl.secure.random.implementation ssl.trustmanager.algorithm ssl.truststore.certificates ssl.truststore.location \
-    ssl.truststore.password ssl.truststore.type transaction.partition.verification.enable unclean.leader.election.enable";
+    background.threads compression.gzip.level compression.lz4.level compression.type \
+     compression.zstd.level config.providers cordoned.log.dirs \
+     follower.fetch.last.tiered.offset.enable follower.replication.throttled.rate \
+     group.consumer.assignment.interval.ms group.coordinator.cached.buffer.max.bytes \
+     group.share.assignment.interval.ms group.streams.assignment.interval.ms \
+     leader.replication.throttled.rate listener.security.protocol.map listeners \
+     log.cleaner.backoff.ms log.cleaner.dedupe.buffer.size log.cleaner.delete.retention.ms \
+     log.cleaner.io.buffer.load.factor log.cleaner.io.buffer.size \
+     log.cleaner.io.max.bytes.per.second log.cleaner.max.compaction.lag.ms \
+     log.cleaner.min.cleanable.ratio log.cleaner.min.compaction.lag.ms log.cleaner.threads \
+     log.cleanup.policy log.flush.interval.messages log.flush.interval.ms \
+     log.index.interval.bytes log.index.size.max.bytes log.local.retention.bytes \
+     log.local.retention.ms log.message.timestamp.after.max.ms \
+     log.message.timestamp.before.max.ms log.message.timestamp.type log.preallocate \
+     log.retention.bytes log.retention.ms log.roll.jitter.ms log.roll.ms log.segment.bytes \
+     log.segment.delete.delay.ms max.connection.creation.rate max.connections \
+     max.connections.per.ip max.connections.per.ip.overrides message.max.bytes metric.reporters \
+     min.insync.replicas num.io.threads num.network.threads num.recovery.threads.per.data.dir \
+     num.replica.fetchers principal.builder.class producer.id.expiration.ms \
+     remote.fetch.max.wait.ms remote.list.offsets.request.timeout.ms \
+     remote.log.index.file.cache.total.size.bytes remote.log.manager.copier.thread.pool.size \
+     remote.log.manager.copy.max.bytes.per.second remote.log.manager.expiration.thread.pool.size \
+     remote.log.manager.fetch.max.bytes.per.second remote.log.manager.follower.thread.pool.size \
+     remote.log.reader.threads replica.alter.log.dirs.io.max.bytes.per.second \
+     sasl.enabled.mechanisms sasl.jaas.config sasl.kerberos.kinit.cmd \
+     sasl.kerberos.min.time.before.relogin sasl.kerberos.principal.to.local.rules \
+     sasl.kerberos.service.name sasl.kerberos.ticket.renew.jitter \
+     sasl.kerberos.ticket.renew.window.factor sasl.login.refresh.buffer.seconds \
+     sasl.login.refresh.min.period.seconds sasl.login.refresh.window.factor \
+     sasl.login.refresh.window.jitter sasl.mechanism.inter.broker.protocol \
+     share.coordinator.cached.buffer.max.bytes ssl.cipher.suites ssl.client.auth \
+     ssl.enabled.protocols ssl.endpoint.identification.algorithm ssl.engine.factory.class \
+     ssl.key.password ssl.keymanager.algorithm ssl.keystore.certificate.chain ssl.keystore.key \
+     ssl.keystore.location ssl.keystore.password ssl.keystore.type ssl.protocol ssl.provider \
+     ssl.secure.random.implementation ssl.trustmanager.algorithm ssl.truststore.certificates \
+     ssl.truststore.location ssl.truststore.password ssl.truststore.type \
+     transaction.partition.verification.enable unclean.leader.election.enable";
 
 #[cfg(test)]
 mod tests {
@@ -436,13 +550,17 @@ mod tests {
     fn parses_entities_by_type_or_flag() {
         let entities = |line: &str| {
             let words = super::super::tokenizer::split(line).expect("valid words");
-            Entities::read(&Options::read(&words, &TOOL_OPTIONS).expect("valid options")).expect("valid entities")
+            Entities::read(&Options::read(&words, &TOOL_OPTIONS).expect("valid options"))
+                .expect("valid entities")
         };
         let topic = || Entities::One(ConfigEntity::Topic("t".to_owned()));
         assert_eq!(entities("--entity-type topics --entity-name t"), topic());
         assert_eq!(entities("--topic t"), topic());
         assert_eq!(entities("--entity-type topics"), Entities::AllTopics);
         assert_eq!(entities("--entity-type brokers"), Entities::AllBrokers);
-        assert_eq!(entities("--entity-type brokers --entity-default"), Entities::One(ConfigEntity::Cluster));
+        assert_eq!(
+            entities("--entity-type brokers --entity-default"),
+            Entities::One(ConfigEntity::Cluster)
+        );
     }
 }

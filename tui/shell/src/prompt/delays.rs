@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use tribunal_core::event::{Acks, ClientFact, ControllerFact, Event, Fact, GroupFact, LeaveReason, ReplicaFact};
+use tribunal_core::event::{
+    Acks, ClientFact, ControllerFact, Event, Fact, GroupFact, LeaveReason, ReplicaFact,
+};
 use tribunal_core::ids::{BrokerSet, ProcessId, TopicPartition};
 use tribunal_core::live::Live;
 use tribunal_core::time::{Duration, Instant};
@@ -13,9 +15,15 @@ const SLOW_COMMAND: Duration = Duration::from_secs(3);
 /// The last known ISR of each partition.
 pub(super) type IsrByPartition = BTreeMap<TopicPartition, BrokerSet>;
 
-/// Explains a delay, for example `44.9 s: b1 waited for b2 until the ISR shrank to {1,3}`. Returns an empty string if the command
-/// was fast or no relevant event occurred. `isr` holds each partition's ISR from before the command and is updated in place.
-pub(super) fn reason(live: &Live, isr: &mut IsrByPartition, (line, started): (&str, Instant), new_events: &[Event]) -> String {
+/// Explains a delay, for example `44.9 s: b1 waited for b2 until the ISR shrank to {1,3}`. Returns
+/// an empty string if the command was fast or no relevant event occurred. `isr` holds each
+/// partition's ISR from before the command and is updated in place.
+pub(super) fn reason(
+    live: &Live,
+    isr: &mut IsrByPartition,
+    (line, started): (&str, Instant),
+    new_events: &[Event],
+) -> String {
     let length = live.now().since(started);
     let is_named = |name: &str| line.split([' ', '\t', '=', '"', '\'']).any(|word| word == name);
     // A failed broker changes many partitions, but a send waits only for its own partition.
@@ -42,14 +50,23 @@ pub(super) fn reason(live: &Live, isr: &mut IsrByPartition, (line, started): (&s
                 let is_relevant = !removed.is_empty() && sends.get(partition) == Some(&Acks::All);
                 is_relevant.then(|| {
                     let leader = live.name_of(event.process);
-                    format!("{leader} waited for {} until the ISR shrank to {now}", removed.join(" and "))
+                    format!(
+                        "{leader} waited for {} until the ISR shrank to {now}",
+                        removed.join(" and ")
+                    )
                 })
             }
-            Fact::Controller(ControllerFact::LeaderElected { partition, leader: Some(leader), epoch, .. }) if epoch.0 > 0 => {
+            Fact::Controller(ControllerFact::LeaderElected {
+                partition,
+                leader: Some(leader),
+                epoch,
+                ..
+            }) if epoch.0 > 0 => {
                 let leader = live.name_of(ProcessId::Broker(*leader));
                 let name = live.names().partition(*partition);
-                (sends.contains_key(partition) || (sends.is_empty() && is_named(&live.names().topic(partition.topic))))
-                    .then(|| format!("{name} had no reachable leader until {leader} was elected"))
+                (sends.contains_key(partition)
+                    || (sends.is_empty() && is_named(&live.names().topic(partition.topic))))
+                .then(|| format!("{name} had no reachable leader until {leader} was elected"))
             }
             // A member that leaves the group voluntarily causes no delay.
             Fact::Group(GroupFact::MemberLeft { group, why: reason, .. })
@@ -63,7 +80,7 @@ pub(super) fn reason(live: &Live, isr: &mut IsrByPartition, (line, started): (&s
         last_reason = reason.filter(|_| event.at >= started).or(last_reason);
     }
     // Report the last change in the cluster, because that change ended the wait.
-    last_reason
-        .filter(|_| length >= SLOW_COMMAND)
-        .map_or_else(String::new, |reason| format!("{}.{} s: {reason}", length.0 / 1_000_000, length.0 / 100_000 % 10))
+    last_reason.filter(|_| length >= SLOW_COMMAND).map_or_else(String::new, |reason| {
+        format!("{}.{} s: {reason}", length.0 / 1_000_000, length.0 / 100_000 % 10)
+    })
 }

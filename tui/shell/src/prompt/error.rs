@@ -54,51 +54,90 @@ impl CommandError {
         self.code == code
     }
 
-    /// Creates an error from an error response. `subject` is the topic, partition, group or broker that the request referred to.
+    /// Creates an error from an error response. `subject` is the topic, partition, group or broker
+    /// that the request referred to.
     pub(super) fn from_code(code: ErrorCode, subject: &str) -> Self {
         let subject = tribunal_core::event::keys::one_line(subject);
         let message = match code {
-            ErrorCode::UnknownTopicOrPartition => format!("the topic or partition {subject} does not exist"),
+            ErrorCode::UnknownTopicOrPartition => {
+                format!("the topic or partition {subject} does not exist")
+            }
             ErrorCode::TopicAlreadyExists => format!("{subject} already exists"),
             ErrorCode::InvalidTopicException => format!("{subject} is not a valid topic name"),
             ErrorCode::InvalidReplicationFactor => {
                 format!("the replication factor of {subject} exceeds the number of live brokers")
             }
             ErrorCode::InvalidPartitions => {
-                format!("{subject} already has at least that many partitions, and the partition count can only be increased")
+                format!(
+                    "{subject} already has at least that many partitions, and the partition count \
+                     can only be increased"
+                )
             }
             ErrorCode::InvalidConfig => format!("the configuration is not valid for {subject}"),
             ErrorCode::GroupIdNotFound => format!("Group {subject} not found."),
             ErrorCode::InvalidGroupId => format!("{subject} is not a valid group ID"),
-            ErrorCode::NonEmptyGroup => format!("{subject} still has active members; stop them first"),
+            ErrorCode::NonEmptyGroup => {
+                format!("{subject} still has active members; stop them first")
+            }
             ErrorCode::UnknownMemberId => {
-                format!("{subject} has active members, and the client that sent the request is not one of them")
+                format!(
+                    "{subject} has active members, and the client that sent the request is not \
+                     one of them"
+                )
             }
             ErrorCode::LeaderNotAvailable => format!("{subject} currently has no leader"),
-            ErrorCode::NotLeaderOrFollower => format!("the broker that received the request is not the leader for {subject}"),
-            ErrorCode::CoordinatorNotAvailable => format!("{subject} currently has no coordinator"),
-            ErrorCode::NotCoordinator => format!("the broker that received the request is not the coordinator for {subject}"),
-            ErrorCode::CoordinatorLoadInProgress => format!("the coordinator for {subject} is still loading its log"),
-            ErrorCode::RequestTimedOut => {
-                format!("the request for {subject} timed out; brokers may be down or unreachable, or too few may be available")
+            ErrorCode::NotLeaderOrFollower => {
+                format!("the broker that received the request is not the leader for {subject}")
             }
-            ErrorCode::NetworkException => format!("the connection closed before the response for {subject} arrived"),
+            ErrorCode::CoordinatorNotAvailable => format!("{subject} currently has no coordinator"),
+            ErrorCode::NotCoordinator => {
+                format!("the broker that received the request is not the coordinator for {subject}")
+            }
+            ErrorCode::CoordinatorLoadInProgress => {
+                format!("the coordinator for {subject} is still loading its log")
+            }
+            ErrorCode::RequestTimedOut => {
+                format!(
+                    "the request for {subject} timed out; brokers may be down or unreachable, or \
+                     too few may be available"
+                )
+            }
+            ErrorCode::NetworkException => {
+                format!("the connection closed before the response for {subject} arrived")
+            }
             ErrorCode::NotEnoughReplicas => {
-                format!("{subject} has fewer in-sync replicas than min.insync.replicas, so the record was not appended")
+                format!(
+                    "{subject} has fewer in-sync replicas than min.insync.replicas, so the record \
+                     was not appended"
+                )
             }
             ErrorCode::NotEnoughReplicasAfterAppend => {
-                format!("the ISR of {subject} shrank during the append, so fewer than min.insync.replicas replicas have the record")
+                format!(
+                    "the ISR of {subject} shrank during the append, so fewer than \
+                     min.insync.replicas replicas have the record"
+                )
             }
             ErrorCode::MessageTooLarge => {
-                format!("the record exceeds the producer's max.request.size or the max.message.bytes of {subject}")
+                format!(
+                    "the record exceeds the producer's max.request.size or the max.message.bytes \
+                     of {subject}"
+                )
             }
             ErrorCode::InvalidTimestamp => {
-                format!("the record's timestamp differs too much from the clock of the leader for {subject}")
+                format!(
+                    "the record's timestamp differs too much from the clock of the leader for \
+                     {subject}"
+                )
             }
             ErrorCode::InvalidRecord => {
-                format!("the broker rejected a record for {subject}; if the topic is compacted, every record must have a key")
+                format!(
+                    "the broker rejected a record for {subject}; if the topic is compacted, every \
+                     record must have a key"
+                )
             }
-            ErrorCode::OffsetOutOfRange => format!("the offset is out of range for the log of {subject}"),
+            ErrorCode::OffsetOutOfRange => {
+                format!("the offset is out of range for the log of {subject}")
+            }
             ErrorCode::KafkaStorageError => format!("the disk that stores {subject} failed"),
             ErrorCode::PolicyViolation => {
                 format!("Request parameters do not satisfy the configured policy (for {subject})")

@@ -16,7 +16,11 @@ pub(super) fn explain(cluster: &mut PromptCluster) -> Result<String, CommandErro
         let scenario = cluster.scenario()?;
         Diagnosis::from_seed(&scenario, scenario.seed).tested(&scenario, BUDGET)
     };
-    Ok(if diagnosis.incidents.is_empty() { "No incident of a known kind has occurred.".to_owned() } else { diagnosis.to_string() })
+    Ok(if diagnosis.incidents.is_empty() {
+        "No incident of a known kind has occurred.".to_owned()
+    } else {
+        diagnosis.to_string()
+    })
 }
 
 #[cfg(test)]

@@ -1,7 +1,8 @@
-//! The fault commands: `crash`, `power-off`, `restart`, `pause`, `resume`, `cut`, `loss`, `delay`, `response_fault`, `skew`, `drift` and
-//! `heal`.
+//! The fault commands: `crash`, `power-off`, `restart`, `pause`, `resume`, `cut`, `loss`, `delay`,
+//! `response_fault`, `skew`, `drift` and `heal`.
 //!
-//! Each command is translated into a scenario fault, which targets processes (`b1`) or roles (`leader(orders-0)`).
+//! Each command is translated into a scenario fault, which targets processes (`b1`) or roles
+//! (`leader(orders-0)`).
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -23,7 +24,8 @@ use super::times::in_one_unit;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct ActiveFault {
     number: usize,
-    /// The fault's targets: either the paused processes or the processes at each end of a failed link.
+    /// The fault's targets: either the paused processes or the processes at each end of a failed
+    /// link.
     sides: Vec<Side>,
     description: String,
     /// The command that ends the fault, either `resume` or `heal`.
@@ -63,7 +65,10 @@ impl fmt::Display for ActiveFault {
 }
 
 /// Parses the `crash`, `power-off` and `restart` commands.
-pub(super) fn process_fault(kind: &'static str, options: &Options) -> Result<LineAction, CommandError> {
+pub(super) fn process_fault(
+    kind: &'static str,
+    options: &Options,
+) -> Result<LineAction, CommandError> {
     let targets = targets(kind, options)?;
     LineAction::run(move |cluster| {
         let (live, names) = (&mut cluster.live, targets.join(", "));
@@ -78,10 +83,14 @@ pub(super) fn process_fault(kind: &'static str, options: &Options) -> Result<Lin
         if is_restart {
             restart_after_shutdown(live, &injected)?;
         }
-        let is_client = |processes: &[ProcessId]| processes.iter().all(|process| matches!(process, ProcessId::Client(_)));
+        let is_client = |processes: &[ProcessId]| {
+            processes.iter().all(|process| matches!(process, ProcessId::Client(_)))
+        };
         // Skip any role that matched no process. The fault still fires if another target matched.
-        let affected = targets.iter().zip(&injected.matched).filter(|(_, processes)| !processes.is_empty());
-        let (clients, servers): (Vec<_>, Vec<_>) = affected.partition(|(_, processes)| is_client(processes));
+        let affected =
+            targets.iter().zip(&injected.matched).filter(|(_, processes)| !processes.is_empty());
+        let (clients, servers): (Vec<_>, Vec<_>) =
+            affected.partition(|(_, processes)| is_client(processes));
         // Clients store no files, so the output for a client does not mention its data.
         let (server_result, client_result) = match kind {
             "crash" => ("down (killed; files are intact)", "down (killed)"),
@@ -91,7 +100,10 @@ pub(super) fn process_fault(kind: &'static str, options: &Options) -> Result<Lin
         };
         let mut text = String::new();
         for (group, result) in [(servers, server_result), (clients, client_result)] {
-            let names: Vec<_> = group.into_iter().map(|(target, processes)| with_processes(live, target, processes)).collect();
+            let names: Vec<_> = group
+                .into_iter()
+                .map(|(target, processes)| with_processes(live, target, processes))
+                .collect();
             if !names.is_empty() {
                 text += &format!("{}  {}: {result}\n", live.now(), names.join(", "));
             }
@@ -106,11 +118,13 @@ pub(super) const SERVER_TIME_MAX: Duration = Duration::from_secs(60);
 /// Returns whether a name can refer only to a server or a server role.
 pub(super) fn is_server(name: &str) -> bool {
     let name = server_names(name);
-    let is_numbered = name.strip_prefix(['b', 'k']).is_some_and(|number| number.parse::<u16>().is_ok());
+    let is_numbered =
+        name.strip_prefix(['b', 'k']).is_some_and(|number| number.parse::<u16>().is_ok());
     is_numbered || name.contains('(')
 }
 
-/// Parses `stop b1`, which performs a controlled shutdown of servers. The command returns once the servers have stopped.
+/// Parses `stop b1`, which performs a controlled shutdown of servers. The command returns once the
+/// servers have stopped.
 pub(super) fn stop_servers(options: &Options) -> Result<LineAction, CommandError> {
     let targets = targets("stop", options)?;
     LineAction::run(move |cluster| {
@@ -120,11 +134,12 @@ pub(super) fn stop_servers(options: &Options) -> Result<LineAction, CommandError
         if all_in_state(live, &matched.concat(), false) {
             return Ok(format!("{names}: already down"));
         }
-        // A broker needs the controller's permission to shut down, so the dedicated controllers stop last, after the combined
-        // servers.
+        // A broker needs the controller's permission to shut down, so the dedicated controllers
+        // stop last, after the combined servers.
         let mut stages: BTreeMap<_, Vec<ProcessId>> = BTreeMap::new();
         for process in matched.concat() {
-            let stage = (live.world().is_controller(process), matches!(process, ProcessId::Controller(_)));
+            let stage =
+                (live.world().is_controller(process), matches!(process, ProcessId::Controller(_)));
             stages.entry(stage).or_default().push(process);
         }
         if stages.len() > 1 {
@@ -136,12 +151,20 @@ pub(super) fn stop_servers(options: &Options) -> Result<LineAction, CommandError
             matched = start(live, fault, None)?.matched;
             wait_for_shutdown(live, &matched.concat())?;
         }
-        let labels = targets.iter().zip(&matched).map(|(target, processes)| with_processes(live, target, processes));
-        Ok(format!("{}  {}: down (controlled shutdown complete)", live.now(), labels.collect::<Vec<_>>().join(", ")))
+        let labels = targets
+            .iter()
+            .zip(&matched)
+            .map(|(target, processes)| with_processes(live, target, processes));
+        Ok(format!(
+            "{}  {}: down (controlled shutdown complete)",
+            live.now(),
+            labels.collect::<Vec<_>>().join(", ")
+        ))
     })
 }
 
-/// Waits until the processes have terminated. Returns an error that names the processes that are still running.
+/// Waits until the processes have terminated. Returns an error that names the processes that are
+/// still running.
 fn wait_for_shutdown(live: &mut Live, processes: &[ProcessId]) -> Result<(), CommandError> {
     if live.wait_for_end(processes, SERVER_TIME_MAX) {
         return Ok(());
@@ -150,8 +173,8 @@ fn wait_for_shutdown(live: &mut Live, processes: &[ProcessId]) -> Result<(), Com
     Err(CommandError::new(ErrorCode::RequestTimedOut, format!("{names}: still shutting down")))
 }
 
-/// Restarts the targets that a `restart` skipped because they were still shutting down. Otherwise, those targets would terminate
-/// after the restart and stay down.
+/// Restarts the targets that a `restart` skipped because they were still shutting down. Otherwise,
+/// those targets would terminate after the restart and stay down.
 fn restart_after_shutdown(live: &mut Live, injected: &InjectionResult) -> Result<(), CommandError> {
     let stopping = shutting_down(live, &injected.matched.concat());
     if !stopping.is_empty() {
@@ -161,10 +184,12 @@ fn restart_after_shutdown(live: &mut Live, injected: &InjectionResult) -> Result
     Ok(())
 }
 
-/// Returns whether there are processes and all of them are up, or all of them are down. A process that is shutting down is neither.
+/// Returns whether there are processes and all of them are up, or all of them are down. A process
+/// that is shutting down is neither.
 fn all_in_state(live: &Live, processes: &[ProcessId], up: bool) -> bool {
     let mut states = live.world().processes().filter(|(process, _)| processes.contains(process));
-    !processes.is_empty() && states.all(|(process, is_up)| is_up == up && !live.world().is_shutting_down(process))
+    !processes.is_empty()
+        && states.all(|(process, is_up)| is_up == up && !live.world().is_shutting_down(process))
 }
 
 fn shutting_down(live: &Live, processes: &[ProcessId]) -> Vec<ProcessId> {
@@ -177,7 +202,8 @@ fn names_of(live: &Live, processes: &[ProcessId]) -> Vec<String> {
 
 pub(super) fn pause(options: &mut Options) -> Result<LineAction, CommandError> {
     let targets = targets("pause", options)?;
-    let (fault, description) = (Document::from_entry("pause", list(&targets)), format!("pause {}", targets.join(", ")));
+    let (fault, description) =
+        (Document::from_entry("pause", list(&targets)), format!("pause {}", targets.join(", ")));
     let sides = vec![Side { targets, processes: Vec::new() }];
     start_open_ended(fault, sides, description)
 }
@@ -185,19 +211,24 @@ pub(super) fn pause(options: &mut Options) -> Result<LineAction, CommandError> {
 pub(super) fn resume(options: &mut Options) -> Result<LineAction, CommandError> {
     let targets = targets("resume", options)?;
     LineAction::run(move |cluster| {
-        end(cluster, |fault| fault.ended_by == "resume" && fault.sides.iter().all(|side| side.is_within(&targets)))
+        end(cluster, |fault| {
+            fault.ended_by == "resume" && fault.sides.iter().all(|side| side.is_within(&targets))
+        })
     })
 }
 
-pub(super) const CUT_OPTIONS: AllowedOptions = AllowedOptions { flags: "one-way", valued: "flap-every", ..AllowedOptions::NONE };
+pub(super) const CUT_OPTIONS: AllowedOptions =
+    AllowedOptions { flags: "one-way", valued: "flap-every", ..AllowedOptions::NONE };
 
 pub(super) fn partition_link(options: &mut Options) -> Result<LineAction, CommandError> {
     let [a, b] = options.words()[..] else { return Err(usage_error("cut")) };
     let (a, b) = (server_names(a), server_names(b));
     let (one_way, every) = (options.has("one-way"), options.get("flap-every"));
     let arrow = if one_way { "->" } else { "|" };
-    let interval_text = every.map_or_else(String::new, |every| format!(", on and off every {every}"));
-    let fault = Document::from_entry("cut", vec![side(&a), side(&b)]).with_some("one-way", one_way.then_some(true));
+    let interval_text =
+        every.map_or_else(String::new, |every| format!(", on and off every {every}"));
+    let fault = Document::from_entry("cut", vec![side(&a), side(&b)])
+        .with_some("one-way", one_way.then_some(true));
     let fault = fault.with_some("flap-every", every.map(in_one_unit));
     let description = format!("cut {a} {arrow} {b}{interval_text}");
     start_open_ended(fault, vec![Side::new(&a), Side::new(&b)], description)
@@ -209,7 +240,9 @@ pub(super) fn loss(options: &mut Options) -> Result<LineAction, CommandError> {
     // TOML also accepts `inf` and `1e9`, which are not valid percentages in a scenario.
     let is_decimal = percent.chars().all(|ch| ch.is_ascii_digit() || ch == '.');
     let Some(number) = Literal::parse(percent, "loss").ok().filter(|_| is_decimal) else {
-        return Err(CommandError::invalid(format!("invalid percentage `{percent}`: expected a value such as 10%")));
+        return Err(CommandError::invalid(format!(
+            "invalid percentage `{percent}`: expected a value such as 10%"
+        )));
     };
     let fault = Document::from_entry("loss", link(&from, &to).with("percent", number));
     let description = format!("loss {from} -> {to} {percent}%");
@@ -223,9 +256,14 @@ pub(super) fn delay(options: &mut Options) -> Result<LineAction, CommandError> {
         _ => return Err(usage_error("delay")),
     };
     let (from, to) = (server_names(from), server_names(to));
-    let fault =
-        Document::from_entry("delay", link(&from, &to).with("by", in_one_unit(by)).with_some("up-to", max.map(in_one_unit)));
-    let description = format!("delay {from} -> {to} {by}{}", max.map_or_else(String::new, |max| format!(" to {max}")));
+    let fault = Document::from_entry(
+        "delay",
+        link(&from, &to).with("by", in_one_unit(by)).with_some("up-to", max.map(in_one_unit)),
+    );
+    let description = format!(
+        "delay {from} -> {to} {by}{}",
+        max.map_or_else(String::new, |max| format!(" to {max}"))
+    );
     start_open_ended(fault, vec![Side::new(&from), Side::new(&to)], description)
 }
 
@@ -245,7 +283,10 @@ pub(super) fn response_fault(options: &mut Options) -> Result<LineAction, Comman
 pub(super) fn skew(options: &mut Options) -> Result<LineAction, CommandError> {
     let [process, by] = options.words()[..] else { return Err(usage_error("skew")) };
     let (process, by) = (server_names(process), by.to_owned());
-    let fault = Document::from_entry("clock-jump", Document::from_entry("process", &process).with("by", in_one_unit(&by)));
+    let fault = Document::from_entry(
+        "clock-jump",
+        Document::from_entry("process", &process).with("by", in_one_unit(&by)),
+    );
     LineAction::run(move |cluster| {
         let injected = start(&mut cluster.live, fault, None)?;
         let matched: Vec<ProcessId> = injected.matched.concat();
@@ -258,9 +299,14 @@ pub(super) fn drift(options: &mut Options) -> Result<LineAction, CommandError> {
     let [process, ppm] = options.words()[..] else { return Err(usage_error("drift")) };
     let process = server_names(process);
     let ppm: i64 = ppm.parse().map_err(|_| {
-        CommandError::invalid(format!("invalid drift rate `{ppm}`: expected an integer in ppm, such as 20000 for 2%"))
+        CommandError::invalid(format!(
+            "invalid drift rate `{ppm}`: expected an integer in ppm, such as 20000 for 2%"
+        ))
     })?;
-    let fault = Document::from_entry("clock-drift", Document::from_entry("process", &process).with("ppm", ppm));
+    let fault = Document::from_entry(
+        "clock-drift",
+        Document::from_entry("process", &process).with("ppm", ppm),
+    );
     let description = format!("drift {process} {ppm} ppm");
     start_open_ended(fault, vec![Side::new(&process)], description)
 }
@@ -272,7 +318,9 @@ pub(super) fn heal(options: &mut Options) -> Result<LineAction, CommandError> {
             let (a, b) = (split_side(&server_names(a)), split_side(&server_names(b)));
             let is_between = move |fault: &ActiveFault| match fault.sides.as_slice() {
                 // `heal b1 b2` also ends `cut b2 b1` and the whole of `cut b1,b3 b2`.
-                [from, to] => (from.has_any(&a) && to.has_any(&b)) || (from.has_any(&b) && to.has_any(&a)),
+                [from, to] => {
+                    (from.has_any(&a) && to.has_any(&b)) || (from.has_any(&b) && to.has_any(&a))
+                }
                 _ => false,
             };
             LineAction::run(move |cluster| end(cluster, is_between))
@@ -295,9 +343,15 @@ pub(super) fn server_names(text: &str) -> String {
     text.split(',').map(name).collect::<Vec<_>>().join(",")
 }
 
-/// Starts a fault that stays active until a command ends it. The cluster assigns a number that identifies the fault.
-fn start_open_ended(fault: Document, sides: Vec<Side>, description: String) -> Result<LineAction, CommandError> {
-    let ending = FaultKind::from_document(&fault).expect("the command is in the table of faults").ending;
+/// Starts a fault that stays active until a command ends it. The cluster assigns a number that
+/// identifies the fault.
+fn start_open_ended(
+    fault: Document,
+    sides: Vec<Side>,
+    description: String,
+) -> Result<LineAction, CommandError> {
+    let ending =
+        FaultKind::from_document(&fault).expect("the command is in the table of faults").ending;
     let active = ActiveFault { number: 0, sides, description, ended_by: ending.verb() };
     LineAction::run(move |cluster| {
         let live = &mut cluster.live;
@@ -314,34 +368,39 @@ fn start_open_ended(fault: Document, sides: Vec<Side>, description: String) -> R
 }
 
 impl ActiveFault {
-    /// Stores the details that are known once the fault has fired: its number and the processes that its roles matched.
+    /// Stores the details that are known once the fault has fired: its number and the processes
+    /// that its roles matched.
     fn mark_injected(mut self, live: &Live, injected: &InjectionResult) -> Self {
         self.number = injected.number;
         let mut matched = injected.matched.iter();
         for side in &mut self.sides {
             for (target, processes) in side.targets.iter().zip(matched.by_ref()) {
                 side.processes.extend(processes.iter().map(|process| live.name_of(*process)));
-                self.description = self.description.replacen(target, &in_brackets(live, target, processes), 1);
+                self.description =
+                    self.description.replacen(target, &in_brackets(live, target, processes), 1);
             }
         }
         self
     }
 }
 
-/// Waits until the restarted brokers are back in service, so that a script can continue with the next broker. This wait applies
-/// only if the cluster serves external clients. Without external clients, no time passes between commands, and waiting would hide
-/// the events during the restart.
+/// Waits until the restarted brokers are back in service, so that a script can continue with the
+/// next broker. This wait applies only if the cluster serves external clients. Without external
+/// clients, no time passes between commands, and waiting would hide the events during the restart.
 fn wait_until_serving(live: &mut Live, injected: &InjectionResult) -> bool {
     let brokers = injected.matched.iter().flatten().filter_map(|process| match process {
         ProcessId::Broker(broker) => Some(*broker),
         _ => None,
     });
     let brokers: Vec<BrokerId> = brokers.collect();
-    let is_back = |live: &Live| brokers.iter().all(|broker| live.is_registered(*broker) && live.is_unfenced(*broker));
+    let is_back = |live: &Live| {
+        brokers.iter().all(|broker| live.is_registered(*broker) && live.is_unfenced(*broker))
+    };
     live.is_served() && !brokers.is_empty() && live.wait_until(SERVER_TIME_MAX, is_back)
 }
 
-/// Formats a target. A role is followed by the processes that it matched, as in `leader(t-0) is b1`.
+/// Formats a target. A role is followed by the processes that it matched, as in
+/// `leader(t-0) is b1`.
 fn with_processes(live: &Live, target: &str, processes: &[ProcessId]) -> String {
     let names = names_of(live, processes);
     match names.as_slice() {
@@ -354,22 +413,38 @@ fn with_processes(live: &Live, target: &str, processes: &[ProcessId]) -> String 
 /// Formats a target in the style of fault events, such as `leader(t-0) [b1]`.
 fn in_brackets(live: &Live, target: &str, processes: &[ProcessId]) -> String {
     let names = names_of(live, processes);
-    if names.is_empty() || names == [target] { target.to_owned() } else { format!("{target} [{}]", names.join(", ")) }
+    if names.is_empty() || names == [target] {
+        target.to_owned()
+    } else {
+        format!("{target} [{}]", names.join(", "))
+    }
 }
 
-/// Starts a fault. `duration_key` is the scenario key for the fault's duration, if the fault has a duration.
-fn start(live: &mut Live, fault: Document, duration_key: Option<&'static str>) -> Result<InjectionResult, CommandError> {
-    let started =
-        live.inject(fault, duration_key).map_err(|error| CommandError::from_scenario_error(ErrorCode::InvalidRequest, &error))?;
+/// Starts a fault. `duration_key` is the scenario key for the fault's duration, if the fault has a
+/// duration.
+fn start(
+    live: &mut Live,
+    fault: Document,
+    duration_key: Option<&'static str>,
+) -> Result<InjectionResult, CommandError> {
+    let started = live
+        .inject(fault, duration_key)
+        .map_err(|error| CommandError::from_scenario_error(ErrorCode::InvalidRequest, &error))?;
     // A role can match no process, for example when a partition has no leader.
     if started.was_missed {
-        return Err(CommandError::invalid("the fault's target matches no process, so nothing happened"));
+        return Err(CommandError::invalid(
+            "the fault's target matches no process, so nothing happened",
+        ));
     }
     Ok(started)
 }
 
-fn end(cluster: &mut PromptCluster, is_selected: impl Fn(&ActiveFault) -> bool) -> Result<String, CommandError> {
-    let ended: Vec<ActiveFault> = cluster.faults.extract_if(.., |fault| is_selected(fault)).collect();
+fn end(
+    cluster: &mut PromptCluster,
+    is_selected: impl Fn(&ActiveFault) -> bool,
+) -> Result<String, CommandError> {
+    let ended: Vec<ActiveFault> =
+        cluster.faults.extract_if(.., |fault| is_selected(fault)).collect();
     if ended.is_empty() {
         let active: Vec<_> = cluster.faults.iter().map(ToString::to_string).collect();
         let active = if active.is_empty() {
@@ -391,13 +466,18 @@ fn link(from: &str, to: &str) -> Document {
     Document::from_entry("from", side(from)).with("to", side(to))
 }
 
-/// Returns one side of a link, such as `b1` or `b1,b2`. A role is not split, because it can contain a comma.
+/// Returns one side of a link, such as `b1` or `b1,b2`. A role is not split, because it can contain
+/// a comma.
 fn side(text: &str) -> Literal {
     list(&split_side(text))
 }
 
 fn split_side(text: &str) -> Vec<String> {
-    if text.contains('(') { vec![text.to_owned()] } else { text.split(',').map(str::to_owned).collect() }
+    if text.contains('(') {
+        vec![text.to_owned()]
+    } else {
+        text.split(',').map(str::to_owned).collect()
+    }
 }
 
 /// Returns a single name as a string, and several names as a list.

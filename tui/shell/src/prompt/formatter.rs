@@ -1,4 +1,5 @@
-//! Formats consumed records, either in the shell's own format or like one of the formatters of Kafka's console consumer.
+//! Formats consumed records, either in the shell's own format or like one of the formatters of
+//! Kafka's console consumer.
 
 use tribunal_core::coordinator::records::GroupRecord;
 use tribunal_core::event::ReadRecord;
@@ -22,7 +23,8 @@ pub(super) enum Formatter {
     Default(DefaultFormat),
     /// Kafka's `NoOpMessageFormatter`.
     NoOp,
-    /// Kafka's `OffsetsMessageFormatter`, which prints the committed offsets in `__consumer_offsets` as JSON.
+    /// Kafka's `OffsetsMessageFormatter`, which prints the committed offsets in
+    /// `__consumer_offsets` as JSON.
     Offsets,
 }
 
@@ -47,8 +49,8 @@ enum PrintedPart {
     Value,
 }
 
-/// The parts of a record, in the order in which Kafka prints them. Each part is listed with the property that enables it and the
-/// property's default value.
+/// The parts of a record, in the order in which Kafka prints them. Each part is listed with the
+/// property that enables it and the property's default value.
 const PARTS: [(PrintedPart, &str, bool); 7] = [
     (PrintedPart::Timestamp, "print.timestamp", false),
     (PrintedPart::Partition, "print.partition", false),
@@ -70,7 +72,9 @@ impl Formatter {
         }
         let formatter = match options.get("formatter").unwrap_or(DEFAULT_FORMATTER) {
             DEFAULT_FORMATTER => {
-                let parts = PARTS.into_iter().filter(|(_, name, default)| properties.take_bool(name, *default));
+                let parts = PARTS
+                    .into_iter()
+                    .filter(|(_, name, default)| properties.take_bool(name, *default));
                 Self::Default(DefaultFormat {
                     parts: parts.map(|(part, ..)| part).collect(),
                     separator: properties.take_or("key.separator", "\t"),
@@ -82,7 +86,9 @@ impl Formatter {
             "org.apache.kafka.tools.consumer.NoOpMessageFormatter" => Self::NoOp,
             "org.apache.kafka.tools.consumer.OffsetsMessageFormatter" => Self::Offsets,
             class if class.starts_with("org.apache.kafka.tools.consumer.") => {
-                return Err(CommandError::invalid(format!("the simulator does not support the formatter {class}")));
+                return Err(CommandError::invalid(format!(
+                    "the simulator does not support the formatter {class}"
+                )));
             }
             // Kafka's tool prints only the class name.
             class => return Err(CommandError::invalid(format!("ClassNotFoundException: {class}"))),
@@ -91,9 +97,15 @@ impl Formatter {
         Ok(formatter)
     }
 
-    /// Returns the topic's timestamp type as Kafka prints it, or an empty string if this format prints no timestamps.
-    pub(super) fn timestamp_type(&self, live: &mut Live, topic: &str) -> Result<String, CommandError> {
-        if !matches!(self, Self::Default(format) if format.parts.contains(&PrintedPart::Timestamp)) {
+    /// Returns the topic's timestamp type as Kafka prints it, or an empty string if this format
+    /// prints no timestamps.
+    pub(super) fn timestamp_type(
+        &self,
+        live: &mut Live,
+        topic: &str,
+    ) -> Result<String, CommandError> {
+        if !matches!(self, Self::Default(format) if format.parts.contains(&PrintedPart::Timestamp))
+        {
             return Ok(String::new());
         }
         let configs = admin::configs(live, &ConfigEntity::Topic(topic.to_owned()))?;
@@ -101,8 +113,14 @@ impl Formatter {
         Ok(config.map_or_else(|| "CreateTime".to_owned(), |config| config.value))
     }
 
-    /// Formats a record from the data that the broker sent, because the consumer's event contains only part of the value.
-    pub(super) fn format(&self, live: &mut Live, source: &RecordSource<'_>, record: &ReadRecord) -> String {
+    /// Formats a record from the data that the broker sent, because the consumer's event contains
+    /// only part of the value.
+    pub(super) fn format(
+        &self,
+        live: &mut Live,
+        source: &RecordSource<'_>,
+        record: &ReadRecord,
+    ) -> String {
         let RecordSource { topic, partition, timestamp_type } = *source;
         let Some(fetched) = live.fetched(partition, record.offset).cloned() else {
             return with_location(live, topic, partition, record.offset);
@@ -124,8 +142,9 @@ impl Formatter {
             PrintedPart::Epoch => "Epoch:NOT_PRESENT".to_owned(),
             PrintedPart::Headers if fetched.headers.is_empty() => "NO_HEADERS".to_owned(),
             PrintedPart::Headers => {
-                let headers =
-                    fetched.headers.iter().map(|(key, value)| format!("{}:{}", text(key), or_null(value.as_deref().map(text))));
+                let headers = fetched.headers.iter().map(|(key, value)| {
+                    format!("{}:{}", text(key), or_null(value.as_deref().map(text)))
+                });
                 headers.collect::<Vec<_>>().join(&format.headers_separator)
             }
             PrintedPart::Key => or_null(key.clone()),
@@ -144,22 +163,35 @@ pub(super) struct RecordSource<'t> {
 }
 
 /// Formats a record as a line with its partition, offset, key and value.
-pub(super) fn with_location(live: &Live, topic: &str, partition: TopicPartition, offset: tribunal_core::ids::Offset) -> String {
+pub(super) fn with_location(
+    live: &Live,
+    topic: &str,
+    partition: TopicPartition,
+    offset: tribunal_core::ids::Offset,
+) -> String {
     let text = |bytes: &[u8]| printable(&String::from_utf8_lossy(bytes));
     let content = live.fetched(partition, offset).map(|record| {
         let key = record.key.as_deref().map(|key| format!("{}: ", text(key))).unwrap_or_default();
         key + &record.value.as_deref().map_or_else(|| "null".to_owned(), text)
     });
-    format!("{topic}-{} @{offset}  {}\n", partition.partition.0, content.as_deref().unwrap_or("(cannot read the record's batch)"))
+    format!(
+        "{topic}-{} @{offset}  {}\n",
+        partition.partition.0,
+        content.as_deref().unwrap_or("(cannot read the record's batch)")
+    )
 }
 
-/// Escapes all control characters except tabs, so that a record cannot send commands to the terminal.
+/// Escapes all control characters except tabs, so that a record cannot send commands to the
+/// terminal.
 fn printable(text: &str) -> String {
     let is_plain = |ch: char| !ch.is_control() || ch == '\t';
-    text.chars().map(|ch| if is_plain(ch) { ch.to_string() } else { ch.escape_default().to_string() }).collect()
+    text.chars()
+        .map(|ch| if is_plain(ch) { ch.to_string() } else { ch.escape_default().to_string() })
+        .collect()
 }
 
-/// Formats a committed offset or its tombstone as JSON. Returns `None` for any other kind of record in `__consumer_offsets`.
+/// Formats a committed offset or its tombstone as JSON. Returns `None` for any other kind of record
+/// in `__consumer_offsets`.
 fn committed_offset(live: &mut Live, record: &Record) -> Option<String> {
     let GroupRecord::Offset(group, NamedPartition { topic, partition }, value) =
         GroupRecord::decode(record.key.as_ref()?, record.value.as_ref()).ok()?
@@ -171,15 +203,24 @@ fn committed_offset(live: &mut Live, record: &Record) -> Option<String> {
         let id = admin::topic(live, &topic).map(|topic| topic.id.to_string()).unwrap_or_default();
         let epoch = stored.leader_epoch.map_or(-1, |epoch| i64::from(epoch.0));
         format!(
-            "{{\"version\":4,\"data\":{{\"offset\":{},\"leaderEpoch\":{epoch},\"metadata\":{},\"commitTimestamp\":{},\"topicId\":{}}}}}",
+            "{{\"version\":4,\"data\":{{\"offset\":{},\"leaderEpoch\":{epoch},\"metadata\":{},\"\
+             commitTimestamp\":{},\"topicId\":{}}}}}",
             stored.offset,
             text(&stored.metadata),
             stored.committed_at.0,
             text(&id)
         )
     });
-    let key = format!("{{\"group\":{},\"topic\":{},\"partition\":{}}}", text(&group), text(&topic), partition.0);
-    Some(format!("{{\"key\":{{\"type\":1,\"data\":{key}}},\"value\":{}}}\n", value.unwrap_or_else(|| "null".to_owned())))
+    let key = format!(
+        "{{\"group\":{},\"topic\":{},\"partition\":{}}}",
+        text(&group),
+        text(&topic),
+        partition.0
+    );
+    Some(format!(
+        "{{\"key\":{{\"type\":1,\"data\":{key}}},\"value\":{}}}\n",
+        value.unwrap_or_else(|| "null".to_owned())
+    ))
 }
 
 #[cfg(test)]
@@ -190,15 +231,20 @@ mod tests {
     fn properties_select_printed_fields() {
         let parts = |line: &str| {
             let words = super::super::tokenizer::split(line).expect("valid words");
-            let mut options = Options::read(&words, &super::super::consume::TOOL_OPTIONS).expect("valid options");
+            let mut options =
+                Options::read(&words, &super::super::consume::TOOL_OPTIONS).expect("valid options");
             match Formatter::read(&mut options).expect("valid properties") {
                 Formatter::Default(format) => format.parts,
                 other => panic!("the default formatter is expected, not {other:?}"),
             }
         };
         assert_eq!(parts(""), [PrintedPart::Value]);
-        let line = "--property print.value=false --property print.key=true --property print.offset=TRUE";
+        let line =
+            "--property print.value=false --property print.key=true --property print.offset=TRUE";
         assert_eq!(parts(line), [PrintedPart::Offset, PrintedPart::Key]);
-        assert_eq!(parts("--property print.headers=true"), [PrintedPart::Headers, PrintedPart::Value]);
+        assert_eq!(
+            parts("--property print.headers=true"),
+            [PrintedPart::Headers, PrintedPart::Value]
+        );
     }
 }

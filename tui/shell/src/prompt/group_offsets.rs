@@ -1,5 +1,5 @@
-//! `offsets`: resets and deletes a consumer group's committed offsets. This module also implements `--reset-offsets` and
-//! `--delete-offsets` for `kafka-consumer-groups.sh`.
+//! `offsets`: resets and deletes a consumer group's committed offsets. This module also implements
+//! `--reset-offsets` and `--delete-offsets` for `kafka-consumer-groups.sh`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::UNIX_EPOCH;
@@ -54,7 +54,10 @@ pub(super) struct TopicPartitions {
 impl TopicPartitions {
     pub(super) fn read(text: &str) -> Result<Self, CommandError> {
         let (topic, list) = text.split_once(':').unwrap_or((text, ""));
-        let number = |part: &str| part.parse().map_err(|_| CommandError::invalid(format!("`{part}` is not a partition number")));
+        let number = |part: &str| {
+            part.parse()
+                .map_err(|_| CommandError::invalid(format!("`{part}` is not a partition number")))
+        };
         let partitions = split_list(list).into_iter().map(number).collect::<Result<_, _>>()?;
         Ok(Self { topic: topic.to_owned(), partitions })
     }
@@ -63,7 +66,8 @@ impl TopicPartitions {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Reset {
     group: String,
-    /// The topics to reset. An empty list selects every topic for which the group has a committed offset.
+    /// The topics to reset. An empty list selects every topic for which the group has a committed
+    /// offset.
     topics: Vec<TopicPartitions>,
     to: ResetTarget,
     mode: ResetMode,
@@ -73,7 +77,8 @@ pub(super) struct Reset {
 enum ResetMode {
     Execute,
     DryRun,
-    /// Neither `--execute` nor `--dry-run` was given, so the tool performs a dry run and prints a warning.
+    /// Neither `--execute` nor `--dry-run` was given, so the tool performs a dry run and prints a
+    /// warning.
     Unspecified,
 }
 
@@ -104,8 +109,8 @@ impl ResetTarget {
         let given: Vec<Self> = given.into_iter().flatten().collect();
         let [target] = <[Self; 1]>::try_from(given).map_err(|_| {
             CommandError::invalid(
-                "specify exactly one of --to-earliest, --to-latest, --to-current, --to-offset N, --shift-by N, --to-datetime \
-                 TIME or --by-duration PT1H",
+                "specify exactly one of --to-earliest, --to-latest, --to-current, --to-offset N, \
+                 --shift-by N, --to-datetime TIME or --by-duration PT1H",
             )
         })?;
         Ok(target)
@@ -116,34 +121,48 @@ impl Reset {
     /// Reads the options of `kafka-consumer-groups.sh --reset-offsets`.
     pub(super) fn parse_tool(options: &Options, group: String) -> Result<Self, CommandError> {
         let mode = match (options.has("execute"), options.has("dry-run")) {
-            (true, true) => return Err(CommandError::invalid("--reset-offsets accepts only one of --dry-run and --execute")),
+            (true, true) => {
+                return Err(CommandError::invalid(
+                    "--reset-offsets accepts only one of --dry-run and --execute",
+                ));
+            }
             (true, false) => ResetMode::Execute,
             (false, true) => ResetMode::DryRun,
             (false, false) => ResetMode::Unspecified,
         };
-        let mut topics = options.all("topic").map(TopicPartitions::read).collect::<Result<Vec<_>, _>>()?;
+        let mut topics =
+            options.all("topic").map(TopicPartitions::read).collect::<Result<Vec<_>, _>>()?;
         if options.has("all-topics") {
             topics.clear();
         } else if topics.is_empty() {
-            return Err(CommandError::invalid("One of the reset scopes should be defined: --all-topics, --topic."));
+            return Err(CommandError::invalid(
+                "One of the reset scopes should be defined: --all-topics, --topic.",
+            ));
         }
         options.get("to-datetime").map_or(Ok(()), check_tool_datetime)?;
         Ok(Self { group, topics, to: ResetTarget::read(options)?, mode })
     }
 }
 
-/// Parses a timestamp such as `2026-01-01T00:00:01.500`. The timestamp may end with `Z` or with an offset such as `+02:00`, and it
-/// defaults to UTC. The time of day, the seconds and the fractional seconds are optional.
+/// Parses a timestamp such as `2026-01-01T00:00:01.500`. The timestamp may end with `Z` or with an
+/// offset such as `+02:00`, and it defaults to UTC. The time of day, the seconds and the fractional
+/// seconds are optional.
 fn datetime(text: &str) -> Result<Timestamp, CommandError> {
-    let error_message =
-        || CommandError::invalid(format!("invalid timestamp `{text}`: expected a value such as 2026-01-01T00:00:01.500 (UTC)"));
+    let error_message = || {
+        CommandError::invalid(format!(
+            "invalid timestamp `{text}`: expected a value such as 2026-01-01T00:00:01.500 (UTC)"
+        ))
+    };
     let read = text.parse::<Datetime>().map_err(|_| error_message())?;
     let date = read.date.ok_or_else(error_message)?;
     let time = read.time.unwrap_or(Time { hour: 0, minute: 0, second: None, nanosecond: None });
     let time = Time { second: Some(time.second.unwrap_or(0)), ..time };
-    let in_utc = Datetime { date: Some(date), time: Some(time), offset: Some(ZoneOffset::Z) }.to_string();
-    let since_1970 =
-        humantime::parse_rfc3339(&in_utc).ok().and_then(|at| at.duration_since(UNIX_EPOCH).ok()).ok_or_else(error_message)?;
+    let in_utc =
+        Datetime { date: Some(date), time: Some(time), offset: Some(ZoneOffset::Z) }.to_string();
+    let since_1970 = humantime::parse_rfc3339(&in_utc)
+        .ok()
+        .and_then(|at| at.duration_since(UNIX_EPOCH).ok())
+        .ok_or_else(error_message)?;
     let offset_minutes = match read.offset {
         Some(ZoneOffset::Custom { minutes }) => i64::from(minutes),
         Some(ZoneOffset::Z) | None => 0,
@@ -155,20 +174,24 @@ fn datetime(text: &str) -> Result<Timestamp, CommandError> {
 /// Rejects a timestamp without milliseconds, as Kafka's tool does.
 fn check_tool_datetime(text: &str) -> Result<(), CommandError> {
     let Some((_, time)) = text.split_once('T') else {
-        let error_message = "Error parsing timestamp. It does not contain a 'T' according to ISO8601 format";
+        let error_message =
+            "Error parsing timestamp. It does not contain a 'T' according to ISO8601 format";
         return Err(CommandError::invalid(format!("{error_message}: `{text}`")));
     };
     if time.contains('.') {
         return Ok(());
     }
     let zone = if time.contains(['+', '-', 'Z']) { "" } else { "Z" };
-    Err(CommandError::invalid(format!("Unparseable date: \"{text}{zone}\" (include milliseconds, as in 2026-01-01T00:00:01.500)")))
+    Err(CommandError::invalid(format!(
+        "Unparseable date: \"{text}{zone}\" (include milliseconds, as in 2026-01-01T00:00:01.500)"
+    )))
 }
 
 fn duration(text: &str) -> Result<Duration, CommandError> {
     iso_duration(text).ok_or_else(|| {
         CommandError::invalid(format!(
-            "invalid or out-of-range duration `{text}`: expected an ISO 8601 duration such as P1DT2H or PT0.5S"
+            "invalid or out-of-range duration `{text}`: expected an ISO 8601 duration such as \
+             P1DT2H or PT0.5S"
         ))
     })
 }
@@ -186,8 +209,12 @@ pub(super) fn reset(live: &mut Live, reset: &Reset) -> Result<String, CommandErr
     admin::check_group_id(group)?;
     let mut topics = reset.topics.clone();
     if topics.is_empty() {
-        let committed: BTreeSet<String> = admin::committed(live, group)?.into_keys().map(|(topic, _)| topic).collect();
-        topics = committed.into_iter().map(|topic| TopicPartitions { topic, partitions: Vec::new() }).collect();
+        let committed: BTreeSet<String> =
+            admin::committed(live, group)?.into_keys().map(|(topic, _)| topic).collect();
+        topics = committed
+            .into_iter()
+            .map(|topic| TopicPartitions { topic, partitions: Vec::new() })
+            .collect();
     }
     // Compute all offsets before committing any, so that an error changes nothing.
     let mut text = String::new();
@@ -196,10 +223,11 @@ pub(super) fn reset(live: &mut Live, reset: &Reset) -> Result<String, CommandErr
         new.extend(new_offsets(live, reset, topic, &mut text)?);
     }
     if reset.mode == ResetMode::Execute {
-        // The coordinator rejects this request while the group has members, because they would continue from their own positions
-        // and overwrite the new offsets.
+        // The coordinator rejects this request while the group has members, because they would
+        // continue from their own positions and overwrite the new offsets.
         for NewOffset { topic, partition, offset } in &new {
-            let command = format!("reset-offsets {group} {topic}-{} to-offset {offset}", partition.0);
+            let command =
+                format!("reset-offsets {group} {topic}-{} to-offset {offset}", partition.0);
             admin::request(live, &command, group, ErrorCode::InvalidRequest)?;
         }
     }
@@ -213,8 +241,8 @@ pub(super) fn reset(live: &mut Live, reset: &Reset) -> Result<String, CommandErr
     Ok(text)
 }
 
-/// Computes the new offsets for a topic. As in Kafka, an offset outside the log is clamped to the log's start or end, with a
-/// warning.
+/// Computes the new offsets for a topic. As in Kafka, an offset outside the log is clamped to the
+/// log's start or end, with a warning.
 fn new_offsets(
     live: &mut Live,
     reset: &Reset,
@@ -223,15 +251,24 @@ fn new_offsets(
 ) -> Result<Vec<NewOffset>, CommandError> {
     let (Reset { group, to, .. }, TopicPartitions { topic, partitions }) = (reset, topic);
     let mut bounds = admin::bounds(live, topic)?;
-    if let Some(missing) = partitions.iter().find(|number| !bounds.partitions.contains_key(&PartitionIndex(**number))) {
-        return Err(CommandError::from_code(ErrorCode::UnknownTopicOrPartition, &format!("{topic}-{missing}")));
+    if let Some(missing) =
+        partitions.iter().find(|number| !bounds.partitions.contains_key(&PartitionIndex(**number)))
+    {
+        return Err(CommandError::from_code(
+            ErrorCode::UnknownTopicOrPartition,
+            &format!("{topic}-{missing}"),
+        ));
     }
-    bounds.partitions.retain(|partition, _| partitions.is_empty() || partitions.contains(&partition.0));
+    bounds
+        .partitions
+        .retain(|partition, _| partitions.is_empty() || partitions.contains(&partition.0));
     let committed = admin::committed(live, group)?;
     let now = live.wall_time();
     let at_time = match to {
         ResetTarget::Time(at) => admin::offsets_for_time(live, topic, *at)?,
-        ResetTarget::Before(duration) => admin::offsets_for_time(live, topic, now.minus(*duration))?,
+        ResetTarget::Before(duration) => {
+            admin::offsets_for_time(live, topic, now.minus(*duration))?
+        }
         _ => BTreeMap::new(),
     };
     // Use signed offsets, because a shift can produce a negative value.
@@ -247,12 +284,15 @@ fn new_offsets(
             ResetTarget::Current => signed(current.unwrap_or(log.end)),
             ResetTarget::Offset(offset) => *offset,
             // If no record is at or after the timestamp, Kafka's tool uses the end of the log.
-            ResetTarget::Time(_) | ResetTarget::Before(_) => signed(at_time.get(partition).copied().unwrap_or(log.end)),
+            ResetTarget::Time(_) | ResetTarget::Before(_) => {
+                signed(at_time.get(partition).copied().unwrap_or(log.end))
+            }
             ResetTarget::Shift(by) => match current {
                 Some(current) => signed(current).saturating_add(*by),
                 None => {
                     return Err(CommandError::invalid(format!(
-                        "cannot shift the offset: {group} has no committed offset for {partition_name}"
+                        "cannot shift the offset: {group} has no committed offset for \
+                         {partition_name}"
                     )));
                 }
             },
@@ -265,7 +305,10 @@ fn new_offsets(
             (Offset(u64::try_from(target).unwrap_or(0)), None)
         };
         if let Some(side) = side {
-            *warnings += &format!("WARN offset {target} is {side} offset of {partition_name}; using {offset} instead\n");
+            *warnings += &format!(
+                "WARN offset {target} is {side} offset of {partition_name}; using {offset} \
+                 instead\n"
+            );
         }
         new.push(NewOffset { topic: topic.clone(), partition: *partition, offset });
     }
@@ -273,14 +316,19 @@ fn new_offsets(
 }
 
 /// Deletes a group's offsets for the given topics, and prints the result for each partition.
-pub(super) fn delete(live: &mut Live, group: &str, topics: &[TopicPartitions]) -> Result<String, CommandError> {
+pub(super) fn delete(
+    live: &mut Live,
+    group: &str,
+    topics: &[TopicPartitions],
+) -> Result<String, CommandError> {
     admin::check_group_id(group)?;
     let mut table = format!("{:<15} {:<10} STATUS\n", "TOPIC", "PARTITION");
     let mut last_error = None;
     for TopicPartitions { topic, partitions } in topics {
         admin::check_topic_name(topic)?;
         let partitions = if partitions.is_empty() {
-            admin::topic(live, topic).map(|topic| topic.partitions.iter().map(|it| it.partition.0).collect())
+            admin::topic(live, topic)
+                .map(|topic| topic.partitions.iter().map(|it| it.partition.0).collect())
         } else {
             Ok(partitions.clone())
         };
@@ -312,7 +360,9 @@ pub(super) fn delete(live: &mut Live, group: &str, topics: &[TopicPartitions]) -
         }
     }
     match last_error {
-        None => Ok(format!("Request succeeded for deleting offsets from group {group}.\n\n{table}")),
+        None => {
+            Ok(format!("Request succeeded for deleting offsets from group {group}.\n\n{table}"))
+        }
         Some(error) => Err(error.with_output(&table)),
     }
 }

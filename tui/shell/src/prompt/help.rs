@@ -23,14 +23,34 @@ pub(super) fn about(name: &str) -> String {
         return self::tool(tool);
     }
     let has_name = |usage: &&Usage| usage.form.split(['(', ' ']).any(|word| word == name);
-    let text: String = COMMANDS.iter().flat_map(|command| command.usages).filter(has_name).map(long_entry).collect();
-    if text.is_empty() { format!("unknown command `{name}`; run `help` to list all commands\n") } else { text }
+    let text: String = COMMANDS
+        .iter()
+        .flat_map(|command| command.usages)
+        .filter(has_name)
+        .map(long_entry)
+        .collect();
+    if text.is_empty() {
+        format!("unknown command `{name}`; run `help` to list all commands\n")
+    } else {
+        text
+    }
 }
 
 /// Returns the help for a Kafka tool, which lists the supported options.
 pub(super) fn tool(tool: &CommandSpec) -> String {
-    let options = tool.options.usages().iter().map(|option| format!("[{option}]")).collect::<Vec<_>>().join(" ");
-    let without_effect = tool.options.without_effect().map(|name| format!("--{name}")).collect::<Vec<_>>().join(", ");
+    let options = tool
+        .options
+        .usages()
+        .iter()
+        .map(|option| format!("[{option}]"))
+        .collect::<Vec<_>>()
+        .join(" ");
+    let without_effect = tool
+        .options
+        .without_effect()
+        .map(|name| format!("--{name}"))
+        .collect::<Vec<_>>()
+        .join(", ");
     format!(
         "Supported options of {}:\n{}Accepted but ignored:\n{}",
         tool.name,
@@ -57,8 +77,8 @@ fn long_entry(usage: &Usage) -> String {
     wrapped(usage.form, 2, 6) + &wrapped(usage.effect, 10, 10)
 }
 
-/// Wraps text to at most [`WIDTH`] columns, without breaking inside brackets. The first line can be indented differently from the
-/// remaining lines.
+/// Wraps text to at most [`WIDTH`] columns, without breaking inside brackets. The first line can be
+/// indented differently from the remaining lines.
 fn wrapped(text: &str, first_indent: usize, indent: usize) -> String {
     let mut depth = 0_i32;
     let is_gap = |ch: char| {

@@ -4,7 +4,8 @@ use tribunal_core::config::nearest;
 
 use super::error::CommandError;
 
-/// The options that specify a cluster's address. These options have no effect, because the shell always uses the simulated cluster.
+/// The options that specify a cluster's address. These options have no effect, because the shell
+/// always uses the simulated cluster.
 const ADDRESSES: [&str; 2] = ["bootstrap-server", "bootstrap-controller"];
 
 /// The options that a command accepts. Each field is a space-separated list of option names.
@@ -32,18 +33,29 @@ enum ValueRule {
 }
 
 impl AllowedOptions {
-    pub(super) const NONE: Self = Self { valued: "", repeated: "", optional: "", flags: "", ignored: "", unsupported: "" };
+    pub(super) const NONE: Self =
+        Self { valued: "", repeated: "", optional: "", flags: "", ignored: "", unsupported: "" };
 
     /// Returns the usage string of each option, for `--help`.
     pub(super) fn usages(&self) -> Vec<String> {
-        let usages = |names: &str, value: &str| names.split_whitespace().map(|name| format!("--{name}{value}")).collect::<Vec<_>>();
+        let usages = |names: &str, value: &str| {
+            names.split_whitespace().map(|name| format!("--{name}{value}")).collect::<Vec<_>>()
+        };
         let Self { flags, valued, repeated, optional, .. } = self;
-        [usages(flags, ""), usages(valued, " VALUE"), usages(repeated, " VALUE"), usages(optional, " [VALUE]")].concat()
+        [
+            usages(flags, ""),
+            usages(valued, " VALUE"),
+            usages(repeated, " VALUE"),
+            usages(optional, " [VALUE]"),
+        ]
+        .concat()
     }
 
     /// Returns the options that have an effect.
     pub(super) fn effective(&self) -> impl Iterator<Item = &'static str> + use<> {
-        [self.flags, self.valued, self.repeated, self.optional].into_iter().flat_map(str::split_whitespace)
+        [self.flags, self.valued, self.repeated, self.optional]
+            .into_iter()
+            .flat_map(str::split_whitespace)
     }
 
     /// Returns the options that are accepted but ignored.
@@ -53,23 +65,32 @@ impl AllowedOptions {
 
     /// Finds an option by its name or by an unambiguous prefix, as Kafka's tools do.
     fn find(&self, name: &str) -> Result<&'static str, CommandError> {
-        let all = || self.effective().chain(self.without_effect()).chain(self.unsupported.split_whitespace());
-        // Try an exact match first, because one name can be a prefix of another, as with `--topic` and `--topic-partitions`.
+        let all = || {
+            self.effective().chain(self.without_effect()).chain(self.unsupported.split_whitespace())
+        };
+        // Try an exact match first, because one name can be a prefix of another, as with `--topic`
+        // and `--topic-partitions`.
         if let Some(exact) = all().find(|candidate| *candidate == name) {
             return Ok(exact);
         }
-        let matches: Vec<_> = all().filter(|candidate| !name.is_empty() && candidate.starts_with(name)).collect();
+        let matches: Vec<_> =
+            all().filter(|candidate| !name.is_empty() && candidate.starts_with(name)).collect();
         match matches[..] {
             [only] => Ok(only),
             [] => Err(self.unknown(name)),
-            _ => Err(CommandError::invalid(format!("{name} is ambiguous: it matches {}", dashed(matches.into_iter())))),
+            _ => Err(CommandError::invalid(format!(
+                "{name} is ambiguous: it matches {}",
+                dashed(matches.into_iter())
+            ))),
         }
     }
 
     fn unknown(&self, name: &str) -> CommandError {
         let hint = match nearest(name, self.effective()) {
             // Tutorials for older Kafka releases use these options.
-            _ if ["zookeeper", "broker-list"].contains(&name) => "since Kafka 4.0, use --bootstrap-server instead".to_owned(),
+            _ if ["zookeeper", "broker-list"].contains(&name) => {
+                "since Kafka 4.0, use --bootstrap-server instead".to_owned()
+            }
             Some(suggestion) => format!("did you mean --{suggestion}?"),
             None if self.effective().next().is_none() => "this command has no options".to_owned(),
             None => format!("the options are {}", dashed(self.effective())),
@@ -101,8 +122,8 @@ pub(super) struct Options {
 }
 
 impl Options {
-    /// Parses the arguments. Returns an error if an option is unknown, is unsupported or lacks its value, or if a single-use option
-    /// is repeated.
+    /// Parses the arguments. Returns an error if an option is unknown, is unsupported or lacks its
+    /// value, or if a single-use option is repeated.
     pub(super) fn read(words: &[String], allowed: &AllowedOptions) -> Result<Self, CommandError> {
         let background = words.strip_suffix(&["&".to_owned()]);
         let mut options = Self { in_background: background.is_some(), ..Self::default() };
@@ -118,24 +139,37 @@ impl Options {
             };
             let name = allowed.find(name)?;
             if has_name(allowed.unsupported, name) {
-                return Err(CommandError::invalid(format!("Kafka's option --{name} is not supported by the simulator")));
+                return Err(CommandError::invalid(format!(
+                    "Kafka's option --{name} is not supported by the simulator"
+                )));
             }
             let value = match allowed.value_rule(name) {
                 ValueRule::None => Some(String::new()),
                 ValueRule::Optional => {
-                    // A word that starts with a dash is the next option and not a value. Kafka's tools use the joptsimple parser,
-                    // which has the same rule.
-                    Some(inline.or_else(|| rest.next_if(|next| !next.starts_with('-')).cloned()).unwrap_or_default())
+                    // A word that starts with a dash is the next option and not a value. Kafka's
+                    // tools use the joptsimple parser, which has the same rule.
+                    Some(
+                        inline
+                            .or_else(|| rest.next_if(|next| !next.starts_with('-')).cloned())
+                            .unwrap_or_default(),
+                    )
                 }
                 ValueRule::Required => inline.or_else(|| rest.next().cloned()),
             };
-            let value = value.ok_or_else(|| CommandError::invalid(format!("Option {name} requires an argument")))?;
+            let value = value.ok_or_else(|| {
+                CommandError::invalid(format!("Option {name} requires an argument"))
+            })?;
             options.add(name, value, allowed)?;
         }
         Ok(options)
     }
 
-    fn add(&mut self, name: &'static str, value: String, allowed: &AllowedOptions) -> Result<(), CommandError> {
+    fn add(
+        &mut self,
+        name: &'static str,
+        value: String,
+        allowed: &AllowedOptions,
+    ) -> Result<(), CommandError> {
         if ADDRESSES.contains(&name) {
             let note = format!("--{name} has no effect because the cluster runs in this process");
             if !self.notes.contains(&note) {
@@ -143,8 +177,12 @@ impl Options {
             }
         } else if has_name(allowed.ignored, name) {
             self.notes.push(format!("--{name} has no effect in the simulator"));
-        } else if self.has(name) && allowed.value_rule(name) != ValueRule::None && !has_name(allowed.repeated, name) {
-            let error_message = format!("Found multiple arguments for option {name}, but you asked for only one");
+        } else if self.has(name)
+            && allowed.value_rule(name) != ValueRule::None
+            && !has_name(allowed.repeated, name)
+        {
+            let error_message =
+                format!("Found multiple arguments for option {name}, but you asked for only one");
             return Err(CommandError::invalid(error_message));
         } else {
             self.values.push((name.to_owned(), value));
@@ -157,20 +195,27 @@ impl Options {
         self.words.iter().map(String::as_str).collect()
     }
 
-    /// Rejects every option that is not in `accepted`. Subcommands use this method because they share one list of options.
+    /// Rejects every option that is not in `accepted`. Subcommands use this method because they
+    /// share one list of options.
     pub(super) fn accept_only(&self, command: &str, accepted: &[&str]) -> Result<(), CommandError> {
         match self.values.iter().find(|(name, _)| !accepted.contains(&name.as_str())) {
-            Some((name, _)) => Err(CommandError::invalid(format!("`{command}` does not accept --{name}"))),
+            Some((name, _)) => {
+                Err(CommandError::invalid(format!("`{command}` does not accept --{name}")))
+            }
             None => Ok(()),
         }
     }
 
     /// Rejects the options in `others` if the option `option_name` is present.
-    pub(super) fn reject_with(&self, option_name: &str, others: &[&str]) -> Result<(), CommandError> {
+    pub(super) fn reject_with(
+        &self,
+        option_name: &str,
+        others: &[&str],
+    ) -> Result<(), CommandError> {
         match others.iter().find(|other| self.has(other)) {
-            Some(other) if self.has(option_name) => {
-                Err(CommandError::invalid(format!("Option \"[{other}]\" can't be used with option \"[{option_name}]\"")))
-            }
+            Some(other) if self.has(option_name) => Err(CommandError::invalid(format!(
+                "Option \"[{other}]\" can't be used with option \"[{option_name}]\""
+            ))),
             _ => Ok(()),
         }
     }
@@ -181,25 +226,40 @@ impl Options {
 
     /// Returns an option's value. If the option is repeated, the last value wins.
     pub(super) fn get(&self, name: &str) -> Option<&str> {
-        self.values.iter().rfind(|(option_name, _)| option_name == name).map(|(_, value)| value.as_str())
+        self.values
+            .iter()
+            .rfind(|(option_name, _)| option_name == name)
+            .map(|(_, value)| value.as_str())
     }
 
     /// Returns all values of an option.
     pub(super) fn all(&self, name: &str) -> impl Iterator<Item = &str> {
-        self.values.iter().filter(move |(option_name, _)| option_name == name).map(|(_, value)| value.as_str())
+        self.values
+            .iter()
+            .filter(move |(option_name, _)| option_name == name)
+            .map(|(_, value)| value.as_str())
     }
 
     pub(super) fn required(&self, name: &str) -> Result<&str, CommandError> {
-        self.get(name).ok_or_else(|| CommandError::invalid(format!("Missing required argument \"[{name}]\"")))
+        self.get(name)
+            .ok_or_else(|| CommandError::invalid(format!("Missing required argument \"[{name}]\"")))
     }
 
-    /// Parses an option's value as an integer. Returns an error if the value is not an integer or is out of range for `T`.
-    pub(super) fn number<T: std::str::FromStr>(&self, name: &str) -> Result<Option<T>, CommandError> {
+    /// Parses an option's value as an integer. Returns an error if the value is not an integer or
+    /// is out of range for `T`.
+    pub(super) fn number<T: std::str::FromStr>(
+        &self,
+        name: &str,
+    ) -> Result<Option<T>, CommandError> {
         let Some(value) = self.get(name) else { return Ok(None) };
         let digits = value.trim_start_matches('-');
         let is_number = !digits.is_empty() && digits.chars().all(|digit| digit.is_ascii_digit());
         let reason = if is_number { "the value is out of range" } else { "expected an integer" };
-        let error_message = |_| CommandError::invalid(format!("Cannot parse argument '{value}' of option {name}: {reason}"));
+        let error_message = |_| {
+            CommandError::invalid(format!(
+                "Cannot parse argument '{value}' of option {name}: {reason}"
+            ))
+        };
         value.parse().map(Some).map_err(error_message)
     }
 }
@@ -216,7 +276,8 @@ fn dashed(names: impl Iterator<Item = &'static str>) -> String {
 pub(super) fn pairs(text: &str) -> Result<Vec<(String, String)>, CommandError> {
     let pair = |part: &str| {
         let (key, value) = part.split_once('=').ok_or_else(|| {
-            let hint = "write KEY=VALUE, or KEY=[VALUE1,VALUE2] to group values which contain commas";
+            let hint =
+                "write KEY=VALUE, or KEY=[VALUE1,VALUE2] to group values which contain commas";
             CommandError::invalid(format!("`{part}` is not of the form KEY=VALUE: {hint}"))
         })?;
         Ok((key.trim().to_owned(), without_brackets(value.trim()).to_owned()))
@@ -232,10 +293,12 @@ fn without_brackets(value: &str) -> &str {
 pub(super) fn one_pair(text: &str) -> Result<(String, String), CommandError> {
     let pair = text.split_once('=').filter(|(key, _)| !key.trim().is_empty());
     let error_message = || CommandError::invalid(format!("`{text}` is not of the form KEY=VALUE"));
-    pair.map(|(key, value)| (key.trim().to_owned(), value.trim().to_owned())).ok_or_else(error_message)
+    pair.map(|(key, value)| (key.trim().to_owned(), value.trim().to_owned()))
+        .ok_or_else(error_message)
 }
 
-/// Parses `a=b,c=d`. A list item without `=` is appended to the previous value, as in `cleanup.policy=compact,delete`.
+/// Parses `a=b,c=d`. A list item without `=` is appended to the previous value, as in
+/// `cleanup.policy=compact,delete`.
 pub(super) fn loose_pairs(text: &str) -> Result<Vec<(String, String)>, CommandError> {
     let mut joined: Vec<String> = Vec::new();
     for part in split_list(text) {
@@ -277,7 +340,9 @@ mod tests {
 
     #[test]
     fn accepts_options_anywhere_and_with_equals() {
-        let options = read(&["a", "--topic=orders", "--create", "--bootstrap-server", "x:9092", "b"]).expect("valid options");
+        let options =
+            read(&["a", "--topic=orders", "--create", "--bootstrap-server", "x:9092", "b"])
+                .expect("valid options");
         assert_eq!((options.get("topic"), options.has("create")), (Some("orders"), true));
         assert_eq!(options.words, ["a", "b"]);
         assert_eq!(options.notes.len(), 1);
@@ -287,19 +352,35 @@ mod tests {
     fn unknown_option_error_suggests_name() {
         assert!(read(&["--topik", "x"]).is_err_and(|error| error.to_string().contains("--topic")));
         assert!(read(&["--topic"]).is_err());
-        assert!(read(&["--zookeeper", "x"]).is_err_and(|error| error.to_string().contains("not a recognized option")));
-        assert!(read(&["--include", "x"]).is_err_and(|error| error.to_string().contains("not supported by the simulator")));
+        assert!(
+            read(&["--zookeeper", "x"])
+                .is_err_and(|error| error.to_string().contains("not a recognized option"))
+        );
+        assert!(
+            read(&["--include", "x"])
+                .is_err_and(|error| error.to_string().contains("not supported by the simulator"))
+        );
     }
 
     #[test]
     fn rejects_duplicate_unless_repeatable() {
-        assert!(read(&["--topic", "a", "--topic", "b"]).is_err_and(|error| error.to_string().contains("multiple arguments")));
-        assert_eq!(read(&["--config", "a=1", "--config", "b=2"]).expect("valid options").all("config").count(), 2);
+        assert!(
+            read(&["--topic", "a", "--topic", "b"])
+                .is_err_and(|error| error.to_string().contains("multiple arguments"))
+        );
+        assert_eq!(
+            read(&["--config", "a=1", "--config", "b=2"])
+                .expect("valid options")
+                .all("config")
+                .count(),
+            2
+        );
     }
 
     #[test]
     fn accepts_optional_values() {
-        let state = |words: &[&str]| read(words).expect("valid options").get("state").map(str::to_owned);
+        let state =
+            |words: &[&str]| read(words).expect("valid options").get("state").map(str::to_owned);
         assert_eq!(state(&["--state", "Stable"]).as_deref(), Some("Stable"));
         assert_eq!(state(&["--state", "--create"]).as_deref(), Some(""));
         assert_eq!(state(&["--sta"]).as_deref(), Some(""), "the beginning of a name is enough");
@@ -307,11 +388,16 @@ mod tests {
 
     #[test]
     fn bracketed_config_value_may_contain_commas() {
-        let pairs = pairs("cleanup.policy=[compact,delete],retention.ms=1000").expect("valid pairs");
+        let pairs =
+            pairs("cleanup.policy=[compact,delete],retention.ms=1000").expect("valid pairs");
         assert_eq!(pairs.first().map(|(_, value)| value.as_str()), Some("compact,delete"));
         assert_eq!(pairs.len(), 2);
-        assert!(super::pairs("cleanup.policy=compact,delete").is_err_and(|error| error.to_string().contains("=[")));
-        let loose = loose_pairs("cleanup.policy=compact,delete,retention.ms=1000").expect("valid pairs");
+        assert!(
+            super::pairs("cleanup.policy=compact,delete")
+                .is_err_and(|error| error.to_string().contains("=["))
+        );
+        let loose =
+            loose_pairs("cleanup.policy=compact,delete,retention.ms=1000").expect("valid pairs");
         assert_eq!(loose, pairs);
     }
 }

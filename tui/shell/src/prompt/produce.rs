@@ -1,7 +1,8 @@
-//! `produce` and `kafka-console-producer.sh`: sends either a single record or each subsequent input line as a record.
+//! `produce` and `kafka-console-producer.sh`: sends either a single record or each subsequent input
+//! line as a record.
 //!
-//! Kafka differs: the shell's console producer waits for each record's result, so it does not batch. Kafka's console producer
-//! batches records, with a default `linger.ms` of one second.
+//! Kafka differs: the shell's console producer waits for each record's result, so it does not
+//! batch. Kafka's console producer batches records, with a default `linger.ms` of one second.
 
 use tribunal_core::config::Owner;
 use tribunal_core::error::ErrorCode;
@@ -30,24 +31,42 @@ pub(super) fn read(options: &mut Options) -> Result<LineAction, CommandError> {
     options.reject_with("transactional-id", &["acks"])?;
     let config = match options.get("transactional-id") {
         Some(id) => transactions::producer_config(id),
-        None => options.get("acks").map(|acks| ("acks".to_owned(), acks.to_owned())).into_iter().collect(),
+        None => options
+            .get("acks")
+            .map(|acks| ("acks".to_owned(), acks.to_owned()))
+            .into_iter()
+            .collect(),
     };
     let partition = options.number("partition")?;
     let (topic, value) = match (options.words().as_slice(), options.has("tombstone")) {
         ([topic], true) => ((*topic).to_owned(), None),
         // An unquoted value can consist of several words.
-        ([topic, value @ ..], false) if !value.is_empty() => ((*topic).to_owned(), Some(value.join(" "))),
+        ([topic, value @ ..], false) if !value.is_empty() => {
+            ((*topic).to_owned(), Some(value.join(" ")))
+        }
         ([topic], false) => {
-            if let Some(option) = ["key", "partition", "header"].into_iter().find(|option| options.has(option)) {
+            if let Some(option) =
+                ["key", "partition", "header"].into_iter().find(|option| options.has(option))
+            {
                 return Err(CommandError::invalid(format!(
                     "--{option} applies to a single record, so you must specify the record's value"
                 )));
             }
-            return Ok(LineAction::SendLines(LineProducer { topic: (*topic).to_owned(), config, ..LineProducer::default() }));
+            return Ok(LineAction::SendLines(LineProducer {
+                topic: (*topic).to_owned(),
+                config,
+                ..LineProducer::default()
+            }));
         }
         _ => return Err(usage_error("produce")),
     };
-    let record = ProducerRecord { topic, key: options.get("key").map(str::to_owned), value, partition, headers };
+    let record = ProducerRecord {
+        topic,
+        key: options.get("key").map(str::to_owned),
+        value,
+        partition,
+        headers,
+    };
     LineAction::run(move |cluster| {
         let sent = send(cluster, &record, &config)?;
         Ok(sent.note.map(|note| note + "\n").unwrap_or_default() + &sent.location)
@@ -56,9 +75,9 @@ pub(super) fn read(options: &mut Options) -> Result<LineAction, CommandError> {
 
 pub(super) const TOOL_OPTIONS: AllowedOptions = AllowedOptions {
     valued: "\
-        topic producer.config command-config request-required-acks request-timeout-ms message-send-max-retries \
-        retry-backoff-ms metadata-expiry-ms max-block-ms max-memory-bytes max-partition-memory-bytes batch-size timeout \
-        line-reader",
+        topic producer.config command-config request-required-acks request-timeout-ms \
+             message-send-max-retries retry-backoff-ms metadata-expiry-ms max-block-ms \
+             max-memory-bytes max-partition-memory-bytes batch-size timeout line-reader",
     repeated: "property reader-property producer-property command-property",
     optional: "compression-codec",
     flags: "sync",
@@ -66,8 +85,8 @@ pub(super) const TOOL_OPTIONS: AllowedOptions = AllowedOptions {
     unsupported: "reader-config",
 };
 
-/// The options that set a producer configuration key. The third field of each tuple is the tool's default, if it differs from the
-/// producer's default.
+/// The options that set a producer configuration key. The third field of each tuple is the tool's
+/// default, if it differs from the producer's default.
 const OPTION_KEYS: [(&str, &str, Option<&str>); 10] = [
     ("request-required-acks", "acks", None),
     ("request-timeout-ms", "request.timeout.ms", Some("1500")),
@@ -81,9 +100,13 @@ const OPTION_KEYS: [(&str, &str, Option<&str>); 10] = [
     ("timeout", "linger.ms", None),
 ];
 
-/// The renamed options. A command can use either the old name or the new name, but not both. Kafka 5 removes the old names.
-const RENAMED: [[&str; 2]; 3] =
-    [["reader-property", "property"], ["command-property", "producer-property"], ["command-config", "producer.config"]];
+/// The renamed options. A command can use either the old name or the new name, but not both. Kafka
+/// 5 removes the old names.
+const RENAMED: [[&str; 2]; 3] = [
+    ["reader-property", "property"],
+    ["command-property", "producer-property"],
+    ["command-config", "producer.config"],
+];
 
 pub(super) fn parse_tool(options: &mut Options) -> Result<LineAction, CommandError> {
     line_producer(options).map(LineAction::SendLines)
@@ -106,13 +129,20 @@ fn line_producer(options: &mut Options) -> Result<LineProducer, CommandError> {
     };
     properties.note_unused(options);
     if options.has("sync") {
-        options.notes.push("--sync has no effect because the shell's producer already sends records synchronously".to_owned());
+        options.notes.push(
+            "--sync has no effect because the shell's producer already sends records synchronously"
+                .to_owned(),
+        );
     }
-    if let Some(class) = options.get("line-reader").filter(|class| *class != "org.apache.kafka.tools.LineMessageReader") {
+    if let Some(class) = options
+        .get("line-reader")
+        .filter(|class| *class != "org.apache.kafka.tools.LineMessageReader")
+    {
         return Err(CommandError::invalid(format!("ClassNotFoundException: {class}")));
     }
     let topic = options.required("topic")?.to_owned();
-    let mut config = ClientConfig::read(Owner::Producer, options, ["producer.config", "producer-property"])?;
+    let mut config =
+        ClientConfig::read(Owner::Producer, options, ["producer.config", "producer-property"])?;
     for (option, key, default) in OPTION_KEYS {
         match (options.get(option), default) {
             (Some(value), _) => config.set(key, value),
@@ -126,9 +156,11 @@ fn line_producer(options: &mut Options) -> Result<LineProducer, CommandError> {
     }
     let config = config.validated(options)?;
     if config.iter().any(|(key, _)| key == "transactional.id") {
-        let error_message = "Cannot perform a 'send' before completing a call to initTransactions when transactions are enabled.";
+        let error_message = "Cannot perform a 'send' before completing a call to initTransactions \
+                             when transactions are enabled.";
         return Err(CommandError::invalid(format!(
-            "{error_message} (use `produce TOPIC --transactional-id ID`, which calls initTransactions)"
+            "{error_message} (use `produce TOPIC --transactional-id ID`, which calls \
+             initTransactions)"
         )));
     }
     Ok(LineProducer { topic, format, config, stops_at_error: true })
@@ -156,10 +188,14 @@ pub(super) fn send(
     let live = &mut cluster.live;
     let exists = is_known || topic_exists(live, topic)?;
     if let Some(partition) = record.partition {
-        // An automatically created topic has one partition, because `num.partitions` is 1 in this cluster.
+        // An automatically created topic has one partition, because `num.partitions` is 1 in this
+        // cluster.
         let count = if exists { admin::topic(live, topic)?.partitions.len() } else { 1 };
         if usize::try_from(partition).is_ok_and(|partition| partition >= count) {
-            return Err(CommandError::from_code(ErrorCode::UnknownTopicOrPartition, &format!("{topic}-{partition}")));
+            return Err(CommandError::from_code(
+                ErrorCode::UnknownTopicOrPartition,
+                &format!("{topic}-{partition}"),
+            ));
         }
     }
     if let Some((_, id)) = config.iter().find(|(key, _)| key == "transactional.id") {
@@ -173,20 +209,31 @@ pub(super) fn send(
         headers: record.headers.clone(),
     };
     let sent = live.send_with(topic, config, &text);
-    let location = match sent.map_err(|error| CommandError::from_scenario_error(ErrorCode::InvalidRequest, &error))? {
-        SendOutcome::Acknowledged(at, Some(offset)) => format!("{topic}-{} at offset {offset}", at.partition.0),
-        SendOutcome::Acknowledged(at, None) => {
-            format!("{topic}-{} at an unknown offset (with acks=0, the broker sends no response)", at.partition.0)
+    let location = match sent
+        .map_err(|error| CommandError::from_scenario_error(ErrorCode::InvalidRequest, &error))?
+    {
+        SendOutcome::Acknowledged(at, Some(offset)) => {
+            format!("{topic}-{} at offset {offset}", at.partition.0)
         }
-        // The request was sent but no response arrived, so a broker may still have stored the record.
+        SendOutcome::Acknowledged(at, None) => {
+            format!(
+                "{topic}-{} at an unknown offset (with acks=0, the broker sends no response)",
+                at.partition.0
+            )
+        }
+        // The request was sent but no response arrived, so a broker may still have stored the
+        // record.
         SendOutcome::Unknown(code) => {
             let reason = CommandError::from_code(code, topic).summary();
-            return Err(CommandError::new(code, format!("the record may or may not have been stored ({reason})")));
+            return Err(CommandError::new(
+                code,
+                format!("the record may or may not have been stored ({reason})"),
+            ));
         }
         SendOutcome::Refused(code @ ErrorCode::RequestTimedOut) => {
             let error_message = format!(
-                "the record timed out before it was sent: either {topic} has no reachable leader, or earlier records are \
-                 still waiting for in-sync replicas"
+                "the record timed out before it was sent: either {topic} has no reachable leader, \
+                 or earlier records are still waiting for in-sync replicas"
             );
             return Err(CommandError::new(code, error_message));
         }
@@ -202,10 +249,11 @@ pub(super) fn send(
     Ok(StoredRecord { location, note })
 }
 
-/// Returns whether a topic exists. Returns an error if the topic does not exist and its name looks like a partition (`orders-0`),
-/// which is probably a user error.
+/// Returns whether a topic exists. Returns an error if the topic does not exist and its name looks
+/// like a partition (`orders-0`), which is probably a user error.
 pub(super) fn topic_exists(live: &mut Live, topic: &str) -> Result<bool, CommandError> {
-    let is_partition = topic.rsplit_once('-').is_some_and(|(_, number)| number.parse::<u32>().is_ok());
+    let is_partition =
+        topic.rsplit_once('-').is_some_and(|(_, number)| number.parse::<u32>().is_ok());
     match admin::topic(live, topic) {
         Ok(_) => Ok(true),
         Err(error) if error.is(ErrorCode::UnknownTopicOrPartition) && !is_partition => Ok(false),
@@ -216,9 +264,17 @@ pub(super) fn topic_exists(live: &mut Live, topic: &str) -> Result<bool, Command
 fn creation_note(live: &mut Live, topic: &str) -> String {
     let size = admin::topic(live, topic).map(|created| {
         let replicas = created.partitions.first().map_or(0, |partition| partition.replicas.len());
-        format!(" with {} and {}", counted(created.partitions.len(), "partition"), counted(replicas, "replica"))
+        format!(
+            " with {} and {}",
+            counted(created.partitions.len(), "partition"),
+            counted(replicas, "replica")
+        )
     });
-    format!("note: topic {topic} did not exist, so the brokers created it{} (auto.create.topics.enable)", size.unwrap_or_default())
+    format!(
+        "note: topic {topic} did not exist, so the brokers created it{} \
+         (auto.create.topics.enable)",
+        size.unwrap_or_default()
+    )
 }
 
 #[cfg(test)]
@@ -236,13 +292,28 @@ mod tests {
         assert_eq!(format(""), LineFormat::default());
         let keyed = LineFormat { key_separator: Some(":".to_owned()), ..LineFormat::default() };
         assert_eq!(format("--property parse.key=true --property key.separator=:"), keyed);
-        assert_eq!(format("--reader-property parse.key=true --reader-property key.separator=:"), keyed);
-        assert_eq!(format("--property key.separator=:"), LineFormat::default(), "without parse.key there is no key");
-        let headers = HeaderFormat { delimiter: "|".to_owned(), separator: ",".to_owned(), key_separator: ":".to_owned() };
-        let all =
-            LineFormat { headers: Some(headers), null_marker: Some("NIL".to_owned()), ignore_error: true, key_separator: None };
-        let line =
-            "--property parse.headers=true --property headers.delimiter=| --property null.marker=NIL --property ignore.error=true";
+        assert_eq!(
+            format("--reader-property parse.key=true --reader-property key.separator=:"),
+            keyed
+        );
+        assert_eq!(
+            format("--property key.separator=:"),
+            LineFormat::default(),
+            "without parse.key there is no key"
+        );
+        let headers = HeaderFormat {
+            delimiter: "|".to_owned(),
+            separator: ",".to_owned(),
+            key_separator: ":".to_owned(),
+        };
+        let all = LineFormat {
+            headers: Some(headers),
+            null_marker: Some("NIL".to_owned()),
+            ignore_error: true,
+            key_separator: None,
+        };
+        let line = "--property parse.headers=true --property headers.delimiter=| --property \
+                    null.marker=NIL --property ignore.error=true";
         assert_eq!(format(line), all);
     }
 
@@ -254,9 +325,14 @@ mod tests {
         };
         assert_eq!(value("", "retries").as_deref(), Some("3"), "the tool's own default");
         assert_eq!(value("--producer-property retries=7", "retries").as_deref(), Some("7"));
-        assert_eq!(value("--request-required-acks 1 --command-property acks=all", "acks").as_deref(), Some("1"));
+        assert_eq!(
+            value("--request-required-acks 1 --command-property acks=all", "acks").as_deref(),
+            Some("1")
+        );
         let error = |line: &str| producer(line).expect_err("an invalid option").to_string();
-        assert!(error("--command-property acks=2").contains("Invalid value 2 for configuration acks"));
+        assert!(
+            error("--command-property acks=2").contains("Invalid value 2 for configuration acks")
+        );
         assert!(error("--producer.config no/such/file").contains("no/such/file"));
     }
 }

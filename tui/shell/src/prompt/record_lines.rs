@@ -1,8 +1,8 @@
-//! Parses the lines after a producer command as records. The input ends at an empty line, at a line that invokes a Kafka tool, or
-//! at the delimiter of a here-document (`<<EOF`).
+//! Parses the lines after a producer command as records. The input ends at an empty line, at a line
+//! that invokes a Kafka tool, or at the delimiter of a here-document (`<<EOF`).
 //!
-//! Invariant: a producer's input is never executed as commands. If the producer command was rejected or stopped at an invalid line,
-//! the rest of its input is skipped.
+//! Invariant: a producer's input is never executed as commands. If the producer command was
+//! rejected or stopped at an invalid line, the rest of its input is skipped.
 
 use tribunal_core::event::counted;
 
@@ -20,7 +20,8 @@ pub(super) struct ProducerRecord {
     pub(super) headers: Vec<(String, String)>,
 }
 
-/// The rules for splitting a line into headers, a key and a value, based on Kafka's `LineMessageReader`.
+/// The rules for splitting a line into headers, a key and a value, based on Kafka's
+/// `LineMessageReader`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct LineFormat {
     /// The header format, or `None` if lines have no headers.
@@ -44,17 +45,22 @@ pub(super) struct HeaderFormat {
 }
 
 impl LineFormat {
-    /// Parses a line as a record. `number` is the 1-based line number for error messages. Returns an error if a separator is
-    /// missing.
+    /// Parses a line as a record. `number` is the 1-based line number for error messages. Returns
+    /// an error if a separator is missing.
     fn read(&self, topic: &str, line: &str, number: usize) -> Result<ProducerRecord, CommandError> {
         let missing = |name: &str, separator: &str| {
             let separator = separator.escape_debug();
-            CommandError::invalid(format!("No {name} found on line number {number}: '{line}' (expected `{separator}`)"))
+            CommandError::invalid(format!(
+                "No {name} found on line number {number}: '{line}' (expected `{separator}`)"
+            ))
         };
         let delimiter = self.headers.as_ref().map(|format| format.delimiter.as_str());
-        let (headers, rest) = self.split(line, delimiter).map_err(|delimiter| missing("headers delimiter", delimiter))?;
-        let (key, value) =
-            self.split(rest, self.key_separator.as_deref()).map_err(|separator| missing("key separator", separator))?;
+        let (headers, rest) = self
+            .split(line, delimiter)
+            .map_err(|delimiter| missing("headers delimiter", delimiter))?;
+        let (key, value) = self
+            .split(rest, self.key_separator.as_deref())
+            .map_err(|separator| missing("key separator", separator))?;
         let is_null = |text: &str| self.null_marker.as_deref() == Some(text);
         let headers = match (&self.headers, headers.filter(|headers| !is_null(headers))) {
             (Some(format), Some(headers)) => format.read(headers)?,
@@ -69,9 +75,14 @@ impl LineFormat {
         })
     }
 
-    /// Splits a line at `separator`, or leaves the line whole if `separator` is `None`. If the line does not contain the separator,
-    /// returns the separator as the error unless `ignore_error` is set.
-    fn split<'l, 's>(&self, line: &'l str, separator: Option<&'s str>) -> Result<(Option<&'l str>, &'l str), &'s str> {
+    /// Splits a line at `separator`, or leaves the line whole if `separator` is `None`. If the line
+    /// does not contain the separator, returns the separator as the error unless `ignore_error` is
+    /// set.
+    fn split<'l, 's>(
+        &self,
+        line: &'l str,
+        separator: Option<&'s str>,
+    ) -> Result<(Option<&'l str>, &'l str), &'s str> {
         let Some(separator) = separator else { return Ok((None, line)) };
         match line.split_once(separator) {
             Some((part, rest)) => Ok((Some(part), rest)),
@@ -85,7 +96,10 @@ impl HeaderFormat {
     fn read(&self, headers: &str) -> Result<Vec<(String, String)>, CommandError> {
         let header = |pair: &str| match pair.split_once(self.key_separator.as_str()) {
             Some((key, value)) => Ok((key.to_owned(), value.to_owned())),
-            None => Err(CommandError::invalid(format!("missing `{}` in the header `{pair}`", self.key_separator))),
+            None => Err(CommandError::invalid(format!(
+                "missing `{}` in the header `{pair}`",
+                self.key_separator
+            ))),
         };
         headers.split(self.separator.as_str()).map(header).collect()
     }
@@ -127,7 +141,8 @@ pub(super) enum InputLine {
 }
 
 impl ProducerInput {
-    /// Creates the input state for a producer. If `producer` is `None`, every input line is discarded.
+    /// Creates the input state for a producer. If `producer` is `None`, every input line is
+    /// discarded.
     pub(super) fn new(producer: Option<LineProducer>, delimiter: Option<String>) -> Self {
         Self { is_skipping: producer.is_none(), producer, delimiter, lines: 0, sent: 0, skipped: 0 }
     }
@@ -145,11 +160,12 @@ impl ProducerInput {
         match &self.delimiter {
             // `<<-` removes leading tabs.
             Some(delimiter) if line.trim_start_matches('\t') == delimiter => return InputLine::End,
-            // Kafka's console producer sends an empty line as a record and exits on Ctrl-D. A script cannot contain Ctrl-D, so an
-            // empty line ends the input instead.
+            // Kafka's console producer sends an empty line as a record and exits on Ctrl-D. A
+            // script cannot contain Ctrl-D, so an empty line ends the input instead.
             None if line.is_empty() => return InputLine::End,
-            // Tutorials stop the producer with Ctrl-C or Ctrl-D before they run the next tool. A script cannot contain Ctrl-C or
-            // Ctrl-D, so a line that invokes a Kafka tool ends the producer's input.
+            // Tutorials stop the producer with Ctrl-C or Ctrl-D before they run the next tool. A
+            // script cannot contain Ctrl-C or Ctrl-D, so a line that invokes a Kafka tool ends the
+            // producer's input.
             None if commands::find_tool(line).is_some() => return InputLine::Command,
             _ => {}
         }
@@ -159,7 +175,8 @@ impl ProducerInput {
             return InputLine::Skipped;
         };
         // Lines that are copied from tutorials often start with the console producer's prompt.
-        let text = if self.delimiter.is_none() { line.strip_prefix('>').unwrap_or(line) } else { line };
+        let text =
+            if self.delimiter.is_none() { line.strip_prefix('>').unwrap_or(line) } else { line };
         match producer.format.read(&producer.topic, text, self.lines) {
             Ok(record) => InputLine::Record(record),
             Err(error) => {
@@ -188,8 +205,12 @@ impl ProducerInput {
 
     /// Returns a summary such as `2 records sent to orders, 1 line not sent`.
     pub(super) fn summary(&self) -> String {
-        let sent = self.producer.as_ref().map(|to| format!("{} sent to {}", counted(self.sent, "record"), to.topic));
-        let skipped = (self.skipped > 0).then(|| format!("{} not sent", counted(self.skipped, "line")));
+        let sent = self
+            .producer
+            .as_ref()
+            .map(|to| format!("{} sent to {}", counted(self.sent, "record"), to.topic));
+        let skipped =
+            (self.skipped > 0).then(|| format!("{} not sent", counted(self.skipped, "line")));
         sent.into_iter().chain(skipped).collect::<Vec<_>>().join(", ")
     }
 }
@@ -199,7 +220,11 @@ mod tests {
     use super::*;
 
     fn format() -> LineFormat {
-        let headers = HeaderFormat { delimiter: "\t".to_owned(), separator: ",".to_owned(), key_separator: ":".to_owned() };
+        let headers = HeaderFormat {
+            delimiter: "\t".to_owned(),
+            separator: ",".to_owned(),
+            key_separator: ":".to_owned(),
+        };
         let (key_separator, null_marker) = (Some("=".to_owned()), Some("NIL".to_owned()));
         LineFormat { headers: Some(headers), key_separator, null_marker, ignore_error: false }
     }
@@ -220,10 +245,14 @@ mod tests {
 
     #[test]
     fn missing_separator_fails_unless_ignored() {
-        let error = |line: &str, number: usize| format().read("t", line, number).expect_err("an invalid line").to_string();
+        let error = |line: &str, number: usize| {
+            format().read("t", line, number).expect_err("an invalid line").to_string()
+        };
         assert!(error("k=v", 3).contains("No headers delimiter found on line number 3: 'k=v'"));
         assert!(error("a\tk=v", 1).contains("in the header `a`"));
-        let record = LineFormat { ignore_error: true, ..format() }.read("t", "plain", 1).expect("the line is the value");
+        let record = LineFormat { ignore_error: true, ..format() }
+            .read("t", "plain", 1)
+            .expect("the line is the value");
         assert_eq!((record.key, record.value.as_deref()), (None, Some("plain")));
     }
 }

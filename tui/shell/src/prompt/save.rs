@@ -12,27 +12,38 @@ use super::error::CommandError;
 /// Saves the session and reports whether its run would fail.
 pub(super) fn save(cluster: &mut PromptCluster, file: &Path) -> Result<String, CommandError> {
     let name = file.display();
-    cluster.paths.check_unused("`save`", file).map_err(|error| CommandError::invalid(error.to_string()))?;
+    cluster
+        .paths
+        .check_unused("`save`", file)
+        .map_err(|error| CommandError::invalid(error.to_string()))?;
     if let Some(saved) = cluster.live.save_trace(file) {
         let is_complete = saved.map_err(CommandError::invalid)?;
         let note = if is_complete {
             ""
         } else {
-            "\nnote: only the beginning of the session was saved, because a longer trace would be too large to open"
+            "\n\
+             note: only the beginning of the session was saved, because a longer trace would be \
+             too large to open"
         };
         return Ok(format!(
-            "Saved the session and its external clients to {name}. Open it with `tribunal watch {name}` or `tribunal \
-             check {name}`.{note}"
+            "Saved the session and its external clients to {name}. Open it with `tribunal watch \
+             {name}` or `tribunal check {name}`.{note}"
         ));
     }
     // Parse the scenario before writing it, so that the saved file is always valid.
     let scenario = cluster.scenario()?;
-    let error_message = |error: io::Error| CommandError::invalid(format!("cannot write {name}, so the file is unchanged: {error}"));
+    let error_message = |error: io::Error| {
+        CommandError::invalid(format!("cannot write {name}, so the file is unchanged: {error}"))
+    };
     replace(file, &cluster.live.save()).map_err(error_message)?;
     let outcome = Trial::new(&scenario).keep_trace(false).run(scenario.seed);
-    // The file has already been written, so an interrupt during the checks must not be reported as a failure.
+    // The file has already been written, so an interrupt during the checks must not be reported as
+    // a failure.
     cluster.take_interrupt();
-    let saved = format!("Saved the session to {name}. Replay it with `tribunal run {name}` or `tribunal watch {name}`.");
+    let saved = format!(
+        "Saved the session to {name}. Replay it with `tribunal run {name}` or `tribunal watch \
+         {name}`."
+    );
     if outcome.verdict.failures.is_empty() {
         return Ok(saved);
     }

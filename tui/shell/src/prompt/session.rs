@@ -36,7 +36,8 @@ pub struct LineReply {
 /// The action that the caller must take after the shell has executed a line.
 pub enum NextAction {
     Continue,
-    /// Open the terminal UI with this scenario, which reproduces the commands that the session has run so far.
+    /// Open the terminal UI with this scenario, which reproduces the commands that the session has
+    /// run so far.
     Watch(Box<Scenario>),
     Quit,
 }
@@ -60,13 +61,15 @@ impl PromptSession {
         Self { cluster: PromptCluster::from_live(live), input: None, continued: String::new() }
     }
 
-    /// Prevents `save` from overwriting the inputs and outputs of the command that runs this session.
+    /// Prevents `save` from overwriting the inputs and outputs of the command that runs this
+    /// session.
     #[doc(hidden)]
     pub fn protect(&mut self, paths: tribunal_console::files::CommandPaths) {
         self.cluster.paths = paths;
     }
 
-    /// Serves external clients until the I/O layer asks the simulation to return (see [`Live::serve`]).
+    /// Serves external clients until the I/O layer asks the simulation to return (see
+    /// [`Live::serve`]).
     pub fn serve(&mut self) {
         self.cluster.live.serve();
     }
@@ -76,7 +79,8 @@ impl PromptSession {
         &mut self.cluster.live
     }
 
-    /// Returns whether the next line is a producer's input or continues a line that ended with a backslash.
+    /// Returns whether the next line is a producer's input or continues a line that ended with a
+    /// backslash.
     #[must_use]
     pub fn is_within_command(&self) -> bool {
         self.input.is_some() || !self.continued.is_empty()
@@ -103,23 +107,30 @@ impl PromptSession {
     pub fn stop_reason(&self) -> String {
         let failure = self.cluster.failure();
         if failure.is_empty() {
-            "the session has reached the maximum duration or the maximum number of events for a run".to_owned()
+            "the session has reached the maximum duration or the maximum number of events for a run"
+                .to_owned()
         } else {
             failure.trim().to_owned()
         }
     }
 
-    /// Injects a fault immediately. `keys` contains the lines of a scenario's `[[faults]]` table, without `at`. Unless the fault
-    /// has `after`, returns after it has fired or, for a `shutdown`, after the processes have stopped.
+    /// Injects a fault immediately. `keys` contains the lines of a scenario's `[[faults]]` table,
+    /// without `at`. Unless the fault has `after`, returns after it has fired or, for a `shutdown`,
+    /// after the processes have stopped.
     pub fn inject(&mut self, keys: &str) -> LineReply {
         match self.cluster.live.fault(keys, None) {
-            Ok(injected) if injected.was_missed => {
-                LineReply { is_error: true, ..LineReply::new(&format!("the fault's target matches no process: {keys}")) }
-            }
+            Ok(injected) if injected.was_missed => LineReply {
+                is_error: true,
+                ..LineReply::new(&format!("the fault's target matches no process: {keys}"))
+            },
             Ok(injected) => {
-                // A shutdown takes time, and a script must not continue with the next server until the shutdown is complete.
+                // A shutdown takes time, and a script must not continue with the next server until
+                // the shutdown is complete.
                 let faults = self.cluster.live.fault_specs();
-                if faults.get(injected.number).is_some_and(|fault| matches!(fault.action, FaultAction::ShutDown { .. })) {
+                if faults
+                    .get(injected.number)
+                    .is_some_and(|fault| matches!(fault.action, FaultAction::ShutDown { .. }))
+                {
                     self.cluster.live.wait_for_end(&injected.matched.concat(), SERVER_TIME_MAX);
                 }
                 LineReply::new("")
@@ -137,9 +148,13 @@ impl PromptSession {
         let delay = delays::reason(live, isr, (line, started), &new_events);
         // Do not add explanations to the output of Kafka's tools, which must match the real tools.
         let delay = if is_wait(line) || find_tool(line).is_some() { String::new() } else { delay };
-        // Do not run the background consumers while a producer is reading input, because that would add a delay to every line.
-        let background_output =
-            if self.input.is_none() { members::run_background(&mut self.cluster, new_events) } else { String::new() };
+        // Do not run the background consumers while a producer is reading input, because that would
+        // add a delay to every line.
+        let background_output = if self.input.is_none() {
+            members::run_background(&mut self.cluster, new_events)
+        } else {
+            String::new()
+        };
         let halts = self.cluster.take_halts();
         let parts = [halts.as_str(), &reply.text, &delay, &background_output].map(str::trim_end);
         let parts: Vec<&str> = parts.into_iter().filter(|part| !part.is_empty()).collect();
@@ -164,7 +179,8 @@ impl PromptSession {
                 self.run(action, &notes, delimiter)
             }
             Err(error) => {
-                // Skip the input of a rejected producer, so that its records are not executed as commands.
+                // Skip the input of a rejected producer, so that its records are not executed as
+                // commands.
                 if delimiter.is_some() || expects_records(&line) {
                     self.input = Some(ProducerInput::new(None, delimiter));
                 }
@@ -173,7 +189,8 @@ impl PromptSession {
         }
     }
 
-    /// Rejects a line that is too long or is not valid text. If the line was input for a producer, it is counted as unsent.
+    /// Rejects a line that is too long or is not valid text. If the line was input for a producer,
+    /// it is counted as unsent.
     pub fn reject_line(&mut self, reason: &str) -> LineReply {
         if let Some(input) = &mut self.input {
             input.skip_line();
@@ -182,23 +199,29 @@ impl PromptSession {
         self.fail(&CommandError::invalid(reason))
     }
 
-    /// Ends a producer's input or discards a continued line. Returns `None` if there is no producer input or continued line.
+    /// Ends a producer's input or discards a continued line. Returns `None` if there is no producer
+    /// input or continued line.
     pub fn end_input(&mut self) -> Option<String> {
         let is_continued = !std::mem::take(&mut self.continued).is_empty();
         let summary = self.input.take().map(|input| input.summary());
         summary.or_else(|| is_continued.then(String::new))
     }
 
-    /// Stops discarding the input lines of a rejected producer command. Call this method after reading all the lines that were
-    /// pasted with the command.
+    /// Stops discarding the input lines of a rejected producer command. Call this method after
+    /// reading all the lines that were pasted with the command.
     pub fn end_skipped_input(&mut self) -> Option<String> {
         self.input.take_if(|input| input.skips_to_end()).map(|input| input.summary())
     }
 
-    /// Returns the terminal prompt. The prompt shows the simulated time, or `>` if the next line continues a command.
+    /// Returns the terminal prompt. The prompt shows the simulated time, or `>` if the next line
+    /// continues a command.
     #[must_use]
     pub fn prompt(&self) -> String {
-        if self.is_within_command() { ">".to_owned() } else { format!("{}> ", self.cluster.live.now()) }
+        if self.is_within_command() {
+            ">".to_owned()
+        } else {
+            format!("{}> ", self.cluster.live.now())
+        }
     }
 
     /// Returns a tab completer for the next line.
@@ -213,8 +236,9 @@ impl PromptSession {
         self.cluster.interrupt_flag()
     }
 
-    /// Clears any interrupt that arrived after the last command finished. Call this method before reading the next line. Any
-    /// interrupt after this call applies to the next command, even if that command has not started yet.
+    /// Clears any interrupt that arrived after the last command finished. Call this method before
+    /// reading the next line. Any interrupt after this call applies to the next command, even if
+    /// that command has not started yet.
     pub fn clear_interrupt(&self) {
         self.cluster.take_interrupt();
     }
@@ -222,7 +246,10 @@ impl PromptSession {
     fn run(&mut self, action: LineAction, notes: &str, delimiter: Option<String>) -> LineReply {
         let result = match action {
             LineAction::Quit => return LineReply { next: NextAction::Quit, ..LineReply::new("") },
-            LineAction::Watch => self.cluster.scenario().map(|scenario| (NextAction::Watch(Box::new(scenario)), String::new())),
+            LineAction::Watch => self
+                .cluster
+                .scenario()
+                .map(|scenario| (NextAction::Watch(Box::new(scenario)), String::new())),
             LineAction::SendLines(producer) => {
                 let exists = produce::topic_exists(&mut self.cluster.live, &producer.topic);
                 if let Ok(true) = exists {
@@ -230,7 +257,8 @@ impl PromptSession {
                 }
                 let exists = self.unless_interrupted(exists);
                 // If the producer fails to start, skip its input lines.
-                self.input = Some(ProducerInput::new(exists.is_ok().then_some(producer), delimiter));
+                self.input =
+                    Some(ProducerInput::new(exists.is_ok().then_some(producer), delimiter));
                 exists.map(|_| (NextAction::Continue, String::new()))
             }
             LineAction::Run(run) => {
@@ -272,9 +300,12 @@ impl PromptSession {
         }
     }
 
-    /// If the command was interrupted, stops any producer and replaces the command's result with an interruption error. The
-    /// command's own error would only be a side effect of the interrupt.
-    fn unless_interrupted<T>(&mut self, result: Result<T, CommandError>) -> Result<T, CommandError> {
+    /// If the command was interrupted, stops any producer and replaces the command's result with an
+    /// interruption error. The command's own error would only be a side effect of the interrupt.
+    fn unless_interrupted<T>(
+        &mut self,
+        result: Result<T, CommandError>,
+    ) -> Result<T, CommandError> {
         if !self.cluster.take_interrupt() {
             return result;
         }
@@ -282,11 +313,16 @@ impl PromptSession {
             input.stop_producer();
         }
         let now = self.cluster.live.now();
-        Err(CommandError::partial(format!("interrupted at {now}; requests that were already sent can still take effect")))
+        Err(CommandError::partial(format!(
+            "interrupted at {now}; requests that were already sent can still take effect"
+        )))
     }
 
     fn fail(&self, error: &CommandError) -> LineReply {
-        LineReply { is_error: true, ..LineReply::new(&format!("{error}{}", self.cluster.failure())) }
+        LineReply {
+            is_error: true,
+            ..LineReply::new(&format!("{error}{}", self.cluster.failure()))
+        }
     }
 }
 
@@ -295,18 +331,26 @@ fn is_wait(line: &str) -> bool {
     ["wait", "step"].contains(&line.split_whitespace().next().unwrap_or_default())
 }
 
-/// Parses a line that may end with a here-document operator, and also returns the here-document's delimiter.
-fn read_with_here_document(line: &str) -> (Result<Option<ParsedLine>, CommandError>, Option<String>) {
+/// Parses a line that may end with a here-document operator, and also returns the here-document's
+/// delimiter.
+fn read_with_here_document(
+    line: &str,
+) -> (Result<Option<ParsedLine>, CommandError>, Option<String>) {
     let (before, delimiter) = tokenizer::here_document(line);
     let read = commands::parse(before);
     // For a command that reads no input, `<<` is ordinary text.
     let has_input =
-        matches!(&read, Ok(Some(ParsedLine { action: LineAction::SendLines(_), .. })) | Err(_)) || find_tool(line).is_some();
-    if delimiter.is_some() && !has_input { (commands::parse(line), None) } else { (read, delimiter) }
+        matches!(&read, Ok(Some(ParsedLine { action: LineAction::SendLines(_), .. })) | Err(_))
+            || find_tool(line).is_some();
+    if delimiter.is_some() && !has_input {
+        (commands::parse(line), None)
+    } else {
+        (read, delimiter)
+    }
 }
 
-/// Returns whether the lines after a rejected command are probably records. Records are expected if the command starts a producer
-/// that has no inline record and does not read from a file or a pipe.
+/// Returns whether the lines after a rejected command are probably records. Records are expected if
+/// the command starts a producer that has no inline record and does not read from a file or a pipe.
 fn expects_records(line: &str) -> bool {
     let Ok(words) = tokenizer::split(line) else { return false };
     if words.iter().any(|word| word == "|" || word.starts_with('<')) {
@@ -318,12 +362,17 @@ fn expects_records(line: &str) -> bool {
     if words.iter().any(|word| word == "--tombstone") {
         return false;
     }
-    // Match `produce TOPIC` with any options. The topic is the only positional argument, unless it is given as an option.
+    // Match `produce TOPIC` with any options. The topic is the only positional argument, unless it
+    // is given as an option.
     let is_option = |word: &String| word.starts_with("--");
     let takes_next = |word: &String| is_option(word) && !word.contains('=');
-    let values = words.iter().zip(words.iter().skip(1)).filter(|(before, word)| !is_option(word) && !takes_next(before));
+    let values = words
+        .iter()
+        .zip(words.iter().skip(1))
+        .filter(|(before, word)| !is_option(word) && !takes_next(before));
     let names_topic = words.iter().any(|word| word == "--topic" || word.starts_with("--topic="));
-    words.first().is_some_and(|word| word == "produce") && values.count() == usize::from(!names_topic)
+    words.first().is_some_and(|word| word == "produce")
+        && values.count() == usize::from(!names_topic)
 }
 
 #[cfg(test)]
@@ -332,10 +381,14 @@ mod tests {
 
     #[test]
     fn produce_command_reads_input_only_if_it_has_no_record_argument() {
-        for line in ["produce t", "produce --topic t", "produce t --foo", "produce --topic=t --foo=1"] {
+        for line in
+            ["produce t", "produce --topic t", "produce t --foo", "produce --topic=t --foo=1"]
+        {
             assert!(expects_records(line), "{line}");
         }
-        for line in ["produce t hello", "produce --topic t hello", "produce t --foo=1 hello", "consume t"] {
+        for line in
+            ["produce t hello", "produce --topic t hello", "produce t --foo=1 hello", "consume t"]
+        {
             assert!(!expects_records(line), "{line}");
         }
     }

@@ -1,8 +1,10 @@
-//! Splits a line into words like a POSIX shell. Whitespace separates words unless it is quoted or escaped with a backslash.
+//! Splits a line into words like a POSIX shell. Whitespace separates words unless it is quoted or
+//! escaped with a backslash.
 
 use super::error::CommandError;
 
-/// Splits a line into words and drops any trailing comment. Returns an error if a quote is not closed.
+/// Splits a line into words and drops any trailing comment. Returns an error if a quote is not
+/// closed.
 pub(super) fn split(line: &str) -> Result<Vec<String>, CommandError> {
     let line = line.trim_end_matches('\r');
     // A backslash at the end of a line is a continuation that nothing follows.
@@ -19,14 +21,19 @@ pub fn split_words(line: &str) -> Option<Vec<String>> {
     split(line).ok()
 }
 
-/// Removes a trailing here-document operator (`<<EOF`, `<<-EOF` or `<< 'EOF'`) from a line. Returns the rest of the line and the
-/// delimiter.
+/// Removes a trailing here-document operator (`<<EOF`, `<<-EOF` or `<< 'EOF'`) from a line. Returns
+/// the rest of the line and the delimiter.
 pub(super) fn here_document(line: &str) -> (&str, Option<String>) {
     // `<<<` is a different operator, and `<<` inside quotes is not an operator at all.
-    let operator = line.rsplit_once("<<").filter(|(before, _)| !before.ends_with('<') && split(before).is_ok());
+    let operator = line
+        .rsplit_once("<<")
+        .filter(|(before, _)| !before.ends_with('<') && split(before).is_ok());
     let Some((before, word)) = operator else { return (line, None) };
     let word = word.strip_prefix('-').unwrap_or(word).trim();
-    let word = ['\'', '"'].iter().find_map(|quote| word.strip_prefix(*quote)?.strip_suffix(*quote)).unwrap_or(word);
+    let word = ['\'', '"']
+        .iter()
+        .find_map(|quote| word.strip_prefix(*quote)?.strip_suffix(*quote))
+        .unwrap_or(word);
     let is_delimiter = !word.is_empty() && word.chars().all(|ch| ch.is_alphanumeric() || ch == '_');
     if is_delimiter { (before, Some(word.to_owned())) } else { (line, None) }
 }
@@ -52,7 +59,10 @@ mod tests {
 
     #[test]
     fn quotes_keep_words_together() {
-        assert_eq!(words("produce payments --key Alice \"Made a payment of $200 to Bob\"").len(), 5);
+        assert_eq!(
+            words("produce payments --key Alice \"Made a payment of $200 to Bob\"").len(),
+            5
+        );
         assert_eq!(words(r#"a'b c'd "" "x\"y" z\ w # no more"#), ["ab cd", "", "x\"y", "z w"]);
         assert_eq!(words("it#is one"), ["it#is", "one"]);
         assert_eq!(words("a b \\\r"), ["a", "b"]);

@@ -1,13 +1,17 @@
-//! `transactions` and `kafka-transactions.sh`: lists, describes and ends transactions, and finds hanging transactions.
+//! `transactions` and `kafka-transactions.sh`: lists, describes and ends transactions, and finds
+//! hanging transactions.
 //!
-//! Kafka differs: Kafka's tool waits a minute for a topic that does not exist and then reports a timeout.
+//! Kafka differs: Kafka's tool waits a minute for a topic that does not exist and then reports a
+//! timeout.
 
 use std::collections::BTreeMap;
 
 use tribunal_core::error::ErrorCode;
 use tribunal_core::event::keys::one_line;
 use tribunal_core::event::{TransactionCall, TransactionFacts, TransactionState};
-use tribunal_core::ids::{BrokerId, Offset, PartitionIndex, ProducerEpoch, ProducerId, ProducerIdentity, TopicPartition};
+use tribunal_core::ids::{
+    BrokerId, Offset, PartitionIndex, ProducerEpoch, ProducerId, ProducerIdentity, TopicPartition,
+};
 use tribunal_core::live::{Live, TransactionCallOutcome};
 use tribunal_core::pattern::Pattern;
 use tribunal_core::protocol::{DescribedProducer, MetadataTopic};
@@ -21,7 +25,9 @@ use super::options::{AllowedOptions, Options};
 
 pub(super) fn read(options: &mut Options) -> Result<LineAction, CommandError> {
     match options.words()[..] {
-        ["list"] => LineAction::run(|cluster| list(&mut cluster.live, &TransactionFilter::default())),
+        ["list"] => {
+            LineAction::run(|cluster| list(&mut cluster.live, &TransactionFilter::default()))
+        }
         ["describe", id] => {
             let id = id.to_owned();
             LineAction::run(move |cluster| describe(&mut cluster.live, &id))
@@ -32,16 +38,21 @@ pub(super) fn read(options: &mut Options) -> Result<LineAction, CommandError> {
     }
 }
 
-/// Returns the action that commits or aborts a transaction. `id` is the transactional ID of one of this session's producers.
+/// Returns the action that commits or aborts a transaction. `id` is the transactional ID of one of
+/// this session's producers.
 fn end(id: &str, call: TransactionCall) -> Result<LineAction, CommandError> {
     let id = id.to_owned();
     LineAction::run(move |cluster| {
         let Some(producer) = cluster.transactional.get(&id).cloned() else {
-            let error_message = format!("no producer in this session has the transactional ID {id}");
+            let error_message =
+                format!("no producer in this session has the transactional ID {id}");
             return Err(CommandError::new(ErrorCode::TransactionalIdNotFound, error_message));
         };
         transact(cluster, &id, &producer, call)?;
-        Ok(format!("{id} {}\n", if call == TransactionCall::Commit { "committed" } else { "aborted" }))
+        Ok(format!(
+            "{id} {}\n",
+            if call == TransactionCall::Commit { "committed" } else { "aborted" }
+        ))
     })
 }
 
@@ -50,15 +61,27 @@ pub(super) fn producer_config(id: &str) -> Vec<(String, String)> {
     vec![("transactional.id".to_owned(), id.to_owned())]
 }
 
-/// Ensures that the producer with the transactional ID `id` has an open transaction in which it can send records to `topic`.
-pub(super) fn begin(cluster: &mut PromptCluster, id: &str, topic: &str) -> Result<(), CommandError> {
+/// Ensures that the producer with the transactional ID `id` has an open transaction in which it can
+/// send records to `topic`.
+pub(super) fn begin(
+    cluster: &mut PromptCluster,
+    id: &str,
+    topic: &str,
+) -> Result<(), CommandError> {
     admin::check_transactional_id(id)?;
     let existing = cluster.transactional.get(id).cloned();
     if let Some(existing) = existing.as_ref().filter(|existing| existing.topic != topic) {
-        let error_message = format!("the producer with transactional ID {id} already sends to {}", existing.topic);
-        return Err(CommandError::invalid(format!("{error_message}, and a producer in the shell can use only one topic")));
+        let error_message =
+            format!("the producer with transactional ID {id} already sends to {}", existing.topic);
+        return Err(CommandError::invalid(format!(
+            "{error_message}, and a producer in the shell can use only one topic"
+        )));
     }
-    let mut producer = existing.unwrap_or_else(|| OpenProducer { topic: topic.to_owned(), is_ready: false, is_open: false });
+    let mut producer = existing.unwrap_or_else(|| OpenProducer {
+        topic: topic.to_owned(),
+        is_ready: false,
+        is_open: false,
+    });
     if !producer.is_ready {
         transact(cluster, id, &producer, TransactionCall::Init)?;
         producer.is_ready = true;
@@ -66,22 +89,36 @@ pub(super) fn begin(cluster: &mut PromptCluster, id: &str, topic: &str) -> Resul
     if producer.is_open { Ok(()) } else { transact(cluster, id, &producer, TransactionCall::Begin) }
 }
 
-fn transact(cluster: &mut PromptCluster, id: &str, producer: &OpenProducer, call: TransactionCall) -> Result<(), CommandError> {
+fn transact(
+    cluster: &mut PromptCluster,
+    id: &str,
+    producer: &OpenProducer,
+    call: TransactionCall,
+) -> Result<(), CommandError> {
     let result = cluster.live.transact(&producer.topic, &producer_config(id), call);
-    let result = result.map_err(|error| CommandError::from_scenario_error(ErrorCode::InvalidRequest, &error))?;
+    let result = result
+        .map_err(|error| CommandError::from_scenario_error(ErrorCode::InvalidRequest, &error))?;
     let is_ended = matches!(call, TransactionCall::Commit | TransactionCall::Abort);
     let mut now = producer.clone();
     now.is_ready |= call == TransactionCall::Init && result == TransactionCallOutcome::Done;
     // A failed commit leaves the transaction open, so the application has to abort it.
-    now.is_open =
-        if result == TransactionCallOutcome::Done { !is_ended && call != TransactionCall::Init } else { producer.is_open };
+    now.is_open = if result == TransactionCallOutcome::Done {
+        !is_ended && call != TransactionCall::Init
+    } else {
+        producer.is_open
+    };
     cluster.transactional.insert(id.to_owned(), now);
     match result {
         TransactionCallOutcome::Done => Ok(()),
-        TransactionCallOutcome::Failed(code) => Err(CommandError::new(code, format!("{} failed for {id}", call.text()))),
+        TransactionCallOutcome::Failed(code) => {
+            Err(CommandError::new(code, format!("{} failed for {id}", call.text())))
+        }
         TransactionCallOutcome::Refused(state) => {
-            let error_message =
-                format!("cannot call {} now: the producer with transactional ID {id} {}", call.text(), state.text());
+            let error_message = format!(
+                "cannot call {} now: the producer with transactional ID {id} {}",
+                call.text(),
+                state.text()
+            );
             Err(CommandError::new(ErrorCode::InvalidTxnState, error_message))
         }
     }
@@ -89,8 +126,9 @@ fn transact(cluster: &mut PromptCluster, id: &str, producer: &OpenProducer, call
 
 pub(super) const TOOL_OPTIONS: AllowedOptions = AllowedOptions {
     valued: "\
-        transactional-id transactionalId topic partition broker-id max-transaction-timeout start-offset producer-id \
-        producer-epoch coordinator-epoch duration-filter transactional-id-pattern command-config",
+        transactional-id transactionalId topic partition broker-id max-transaction-timeout \
+             start-offset producer-id producer-epoch coordinator-epoch duration-filter \
+             transactional-id-pattern command-config",
     ..AllowedOptions::NONE
 };
 
@@ -111,12 +149,21 @@ pub(super) fn parse_tool(options: &mut Options) -> Result<LineAction, CommandErr
             Some(word) => format!("unrecognized arguments: '{word}'"),
         }));
     };
-    let Some((command, accepted)) = TOOL_COMMANDS.iter().copied().find(|(name, _)| *name == command) else {
+    let Some((command, accepted)) =
+        TOOL_COMMANDS.iter().copied().find(|(name, _)| *name == command)
+    else {
         let names = TOOL_COMMANDS.map(|(name, _)| format!("'{name}'")).join(", ");
-        return Err(CommandError::invalid(format!("invalid choice: '{command}' (choose from {names})")));
+        return Err(CommandError::invalid(format!(
+            "invalid choice: '{command}' (choose from {names})"
+        )));
     };
     let (required, others) = accepted.split_once('|').unwrap_or((accepted, ""));
-    let is_known = |name: &str| required.split_whitespace().chain(others.split_whitespace()).any(|accepted| accepted == name);
+    let is_known = |name: &str| {
+        required
+            .split_whitespace()
+            .chain(others.split_whitespace())
+            .any(|accepted| accepted == name)
+    };
     let names = TOOL_OPTIONS.effective().filter(|name| *name != "command-config");
     if let Some(name) = names.filter(|name| !is_known(name)).find(|name| options.has(name)) {
         return Err(CommandError::invalid(format!("unrecognized arguments: '--{name}'")));
@@ -134,11 +181,15 @@ pub(super) fn parse_tool(options: &mut Options) -> Result<LineAction, CommandErr
             LineAction::run(move |cluster| describe(&mut cluster.live, &id))
         }
         "describe-producers" => {
-            let (partition_name, broker) = (TopicAndIndex::read(options)?, options.number("broker-id")?.map(BrokerId));
-            LineAction::run(move |cluster| describe_producers(&mut cluster.live, &partition_name, broker))
+            let (partition_name, broker) =
+                (TopicAndIndex::read(options)?, options.number("broker-id")?.map(BrokerId));
+            LineAction::run(move |cluster| {
+                describe_producers(&mut cluster.live, &partition_name, broker)
+            })
         }
         "abort" => {
-            let (partition_name, target) = (TopicAndIndex::read(options)?, AbortTarget::read(options)?);
+            let (partition_name, target) =
+                (TopicAndIndex::read(options)?, AbortTarget::read(options)?);
             LineAction::run(move |cluster| abort(&mut cluster.live, &partition_name, &target))
         }
         "find-hanging" => {
@@ -147,7 +198,9 @@ pub(super) fn parse_tool(options: &mut Options) -> Result<LineAction, CommandErr
         }
         _ => {
             let id = options.required("transactionalId")?.to_owned();
-            LineAction::run(move |cluster| admin::terminate_transaction(&mut cluster.live, &id).map(|()| String::new()))
+            LineAction::run(move |cluster| {
+                admin::terminate_transaction(&mut cluster.live, &id).map(|()| String::new())
+            })
         }
     }
 }
@@ -162,7 +215,10 @@ struct TopicAndIndex {
 impl TopicAndIndex {
     fn read(options: &Options) -> Result<Self, CommandError> {
         let partition = options.number("partition")?.unwrap_or(0);
-        Ok(Self { topic: options.required("topic")?.to_owned(), partition: PartitionIndex(partition) })
+        Ok(Self {
+            topic: options.required("topic")?.to_owned(),
+            partition: PartitionIndex(partition),
+        })
     }
 }
 
@@ -175,7 +231,8 @@ impl std::fmt::Display for TopicAndIndex {
 /// The filter for the transactions that `list` prints.
 #[derive(Default)]
 struct TransactionFilter {
-    /// If set, only transactions that have been open for longer than this many milliseconds are listed.
+    /// If set, only transactions that have been open for longer than this many milliseconds are
+    /// listed.
     duration: Option<i64>,
     pattern: Option<Pattern>,
 }
@@ -183,15 +240,21 @@ struct TransactionFilter {
 impl TransactionFilter {
     fn read(options: &Options) -> Result<Self, CommandError> {
         let pattern = options.get("transactional-id-pattern").filter(|pattern| !pattern.is_empty());
-        let error_message =
-            |text: &str| CommandError::invalid(format!("the transactional ID pattern `{text}` is not a regular expression"));
-        let pattern = pattern.map(|text| Pattern::compile(text).map_err(|_| error_message(text))).transpose()?;
+        let error_message = |text: &str| {
+            CommandError::invalid(format!(
+                "the transactional ID pattern `{text}` is not a regular expression"
+            ))
+        };
+        let pattern = pattern
+            .map(|text| Pattern::compile(text).map_err(|_| error_message(text)))
+            .transpose()?;
         Ok(Self { duration: options.number("duration-filter")?.filter(|ms| *ms >= 0), pattern })
     }
 }
 
 fn list(live: &mut Live, filter: &TransactionFilter) -> Result<String, CommandError> {
-    let mut table = AlignedTable::new(&["TransactionalId", "Coordinator", "ProducerId", "TransactionState"]);
+    let mut table =
+        AlignedTable::new(&["TransactionalId", "Coordinator", "ProducerId", "TransactionState"]);
     let now = live.wall_time();
     for id in admin::transactional_ids(live)? {
         if filter.pattern.as_ref().is_some_and(|pattern| !pattern.matches(&id)) {
@@ -199,12 +262,17 @@ fn list(live: &mut Live, filter: &TransactionFilter) -> Result<String, CommandEr
         }
         // A transactional ID can expire after it is listed and before it is described.
         let Ok((coordinator, metadata)) = admin::transaction(live, &id) else { continue };
-        // Kafka measures the duration from the start of this transactional ID's last transaction, even if that transaction has
-        // ended. If the ID has never been used for a transaction, the start time is -1.
-        if filter.duration.is_some_and(|min| now.0 - metadata.started.unwrap_or(Timestamp::NONE).0 <= min) {
+        // Kafka measures the duration from the start of this transactional ID's last transaction,
+        // even if that transaction has ended. If the ID has never been used for a transaction, the
+        // start time is -1.
+        if filter
+            .duration
+            .is_some_and(|min| now.0 - metadata.started.unwrap_or(Timestamp::NONE).0 <= min)
+        {
             continue;
         }
-        let (coordinator, producer) = (or_none(coordinator.map(|broker| broker.0)), metadata.producer.id.to_string());
+        let (coordinator, producer) =
+            (or_none(coordinator.map(|broker| broker.0)), metadata.producer.id.to_string());
         table.row([id, coordinator, producer, metadata.state.text().to_owned()]);
     }
     Ok(table.text())
@@ -224,7 +292,8 @@ fn describe(live: &mut Live, id: &str) -> Result<String, CommandError> {
         "TransactionDurationMs",
         "TopicPartitions",
     ]);
-    let partitions: Vec<_> = metadata.partitions.iter().map(|partition| name_of(*partition, &topics)).collect();
+    let partitions: Vec<_> =
+        metadata.partitions.iter().map(|partition| name_of(*partition, &topics)).collect();
     table.row([
         or_none(coordinator.map(|broker| broker.0)),
         id.to_owned(),
@@ -239,11 +308,19 @@ fn describe(live: &mut Live, id: &str) -> Result<String, CommandError> {
     Ok(table.text())
 }
 
-fn describe_producers(live: &mut Live, partition_name: &TopicAndIndex, broker: Option<BrokerId>) -> Result<String, CommandError> {
-    let active_producers = admin::producers(live, &partition_name.to_string(), broker).map_err(|error| {
-        let replica_name = broker.map_or_else(|| "leader".to_owned(), |broker| format!("broker {}", broker.0));
-        error.with_context(&format!("Failed to describe producers for partition {partition_name} on {replica_name}"))
-    })?;
+fn describe_producers(
+    live: &mut Live,
+    partition_name: &TopicAndIndex,
+    broker: Option<BrokerId>,
+) -> Result<String, CommandError> {
+    let active_producers =
+        admin::producers(live, &partition_name.to_string(), broker).map_err(|error| {
+            let replica_name =
+                broker.map_or_else(|| "leader".to_owned(), |broker| format!("broker {}", broker.0));
+            error.with_context(&format!(
+                "Failed to describe producers for partition {partition_name} on {replica_name}"
+            ))
+        })?;
     let mut table = AlignedTable::new(&[
         "ProducerId",
         "ProducerEpoch",
@@ -257,7 +334,9 @@ fn describe_producers(live: &mut Live, partition_name: &TopicAndIndex, broker: O
             active_producers.producer.id.to_string(),
             active_producers.producer.epoch.to_string(),
             active_producers.coordinator_epoch.to_string(),
-            active_producers.last_sequence.map_or_else(|| "-1".to_owned(), |sequence| sequence.0.to_string()),
+            active_producers
+                .last_sequence
+                .map_or_else(|| "-1".to_owned(), |sequence| sequence.0.to_string()),
             active_producers.last_timestamp.0.to_string(),
             or_none(active_producers.open_since),
         ]);
@@ -279,32 +358,48 @@ impl AbortTarget {
         }
         let Some(id) = options.number("producer-id")? else {
             return Err(CommandError::invalid(
-                "The transaction to abort must be identified either with --start-offset (for brokers on 3.0 or above) or with \
-                 --producer-id, --producer-epoch, and --coordinator-epoch (for older brokers)",
+                "The transaction to abort must be identified either with --start-offset (for \
+                 brokers on 3.0 or above) or with --producer-id, --producer-epoch, and \
+                 --coordinator-epoch (for older brokers)",
             ));
         };
-        let missing = |name: &str| CommandError::invalid(format!("Missing required argument --{name}"));
+        let missing =
+            |name: &str| CommandError::invalid(format!("Missing required argument --{name}"));
         let epoch = options.number("producer-epoch")?.ok_or_else(|| missing("producer-epoch"))?;
-        let coordinator_epoch = options.number("coordinator-epoch")?.ok_or_else(|| missing("coordinator-epoch"))?;
-        Ok(Self::Producer { producer: ProducerIdentity { id: ProducerId(id), epoch: ProducerEpoch(epoch) }, coordinator_epoch })
+        let coordinator_epoch =
+            options.number("coordinator-epoch")?.ok_or_else(|| missing("coordinator-epoch"))?;
+        Ok(Self::Producer {
+            producer: ProducerIdentity { id: ProducerId(id), epoch: ProducerEpoch(epoch) },
+            coordinator_epoch,
+        })
     }
 }
 
-fn abort(live: &mut Live, partition_name: &TopicAndIndex, target: &AbortTarget) -> Result<String, CommandError> {
+fn abort(
+    live: &mut Live,
+    partition_name: &TopicAndIndex,
+    target: &AbortTarget,
+) -> Result<String, CommandError> {
     let (producer, coordinator_epoch) = match *target {
         AbortTarget::Producer { producer, coordinator_epoch } => (producer, coordinator_epoch),
         AbortTarget::StartOffset(offset) => {
             let active_producers = admin::producers(live, &partition_name.to_string(), None)?;
-            let Some(found) = active_producers.iter().find(|active_producers| active_producers.open_since == Some(offset)) else {
-                let error_message =
-                    format!("Could not find any open transactions starting at offset {offset} on partition {partition_name}");
+            let Some(found) = active_producers
+                .iter()
+                .find(|active_producers| active_producers.open_since == Some(offset))
+            else {
+                let error_message = format!(
+                    "Could not find any open transactions starting at offset {offset} on \
+                     partition {partition_name}"
+                );
                 return Err(CommandError::invalid(error_message));
             };
             (found.producer, found.coordinator_epoch)
         }
     };
     // The coordinator epoch is -1 until the first transaction marker is written for the producer.
-    admin::abort_transaction(live, &partition_name.to_string(), producer, coordinator_epoch.max(0)).map(|()| String::new())
+    admin::abort_transaction(live, &partition_name.to_string(), producer, coordinator_epoch.max(0))
+        .map(|()| String::new())
 }
 
 /// The partitions that `find-hanging` searches.
@@ -313,21 +408,27 @@ struct SearchScope {
     broker: Option<BrokerId>,
     topic: Option<String>,
     partition: Option<PartitionIndex>,
-    /// The maximum transaction timeout in milliseconds. A transaction that stays open beyond this timeout may be hanging.
+    /// The maximum transaction timeout in milliseconds. A transaction that stays open beyond this
+    /// timeout may be hanging.
     max_timeout_ms: i64,
 }
 
 impl SearchScope {
     fn read(options: &Options) -> Result<Self, CommandError> {
-        let (broker, partition) = (options.number("broker-id")?.map(BrokerId), options.number("partition")?.map(PartitionIndex));
+        let (broker, partition) = (
+            options.number("broker-id")?.map(BrokerId),
+            options.number("partition")?.map(PartitionIndex),
+        );
         let topic = options.get("topic").map(str::to_owned);
         if topic.is_none() && broker.is_none() {
-            let error_message =
-                "The `find-hanging` command requires either --topic or --broker-id to limit the scope of the search";
+            let error_message = "The `find-hanging` command requires either --topic or \
+                                 --broker-id to limit the scope of the search";
             return Err(CommandError::invalid(error_message));
         }
         if topic.is_none() && partition.is_some() {
-            return Err(CommandError::invalid("The --partition argument requires --topic to be provided"));
+            return Err(CommandError::invalid(
+                "The --partition argument requires --topic to be provided",
+            ));
         }
         let minutes: i64 = options.number("max-transaction-timeout")?.unwrap_or(15);
         Ok(Self { broker, topic, partition, max_timeout_ms: minutes.saturating_mul(60_000) })
@@ -335,12 +436,23 @@ impl SearchScope {
 
     fn partitions(&self, topics: &[MetadataTopic]) -> Vec<(TopicAndIndex, TopicPartition)> {
         let mut found = Vec::new();
-        for topic in topics.iter().filter(|topic| self.topic.as_ref().is_none_or(|name| *name == topic.name)) {
+        for topic in
+            topics.iter().filter(|topic| self.topic.as_ref().is_none_or(|name| *name == topic.name))
+        {
             for partition_info in &topic.partitions {
-                let is_on_broker = self.broker.is_none_or(|broker| partition_info.replicas.contains(&broker));
-                if is_on_broker && self.partition.is_none_or(|partition| partition == partition_info.partition) {
-                    let partition_name = TopicAndIndex { topic: topic.name.clone(), partition: partition_info.partition };
-                    found.push((partition_name, TopicPartition::new(topic.id, partition_info.partition)));
+                let is_on_broker =
+                    self.broker.is_none_or(|broker| partition_info.replicas.contains(&broker));
+                if is_on_broker
+                    && self.partition.is_none_or(|partition| partition == partition_info.partition)
+                {
+                    let partition_name = TopicAndIndex {
+                        topic: topic.name.clone(),
+                        partition: partition_info.partition,
+                    };
+                    found.push((
+                        partition_name,
+                        TopicPartition::new(topic.id, partition_info.partition),
+                    ));
                 }
             }
         }
@@ -348,8 +460,8 @@ impl SearchScope {
     }
 }
 
-/// Prints the hanging transactions. A transaction is hanging if it has been open in a partition for longer than the maximum timeout
-/// and is unknown to its coordinator.
+/// Prints the hanging transactions. A transaction is hanging if it has been open in a partition for
+/// longer than the maximum timeout and is unknown to its coordinator.
 fn find_hanging(live: &mut Live, scope: &SearchScope) -> Result<String, CommandError> {
     let mut table = AlignedTable::new(&[
         "Topic",
@@ -367,7 +479,8 @@ fn find_hanging(live: &mut Live, scope: &SearchScope) -> Result<String, CommandE
         let now = live.wall_time();
         let active_producers = admin::producers(live, &partition_name.to_string(), scope.broker)?;
         let is_old = |active_producers: &DescribedProducer| {
-            active_producers.open_since.is_some() && now.0 - active_producers.last_timestamp.0 > scope.max_timeout_ms
+            active_producers.open_since.is_some()
+                && now.0 - active_producers.last_timestamp.0 > scope.max_timeout_ms
         };
         open.extend(
             active_producers
@@ -385,7 +498,9 @@ fn find_hanging(live: &mut Live, scope: &SearchScope) -> Result<String, CommandE
         }
     }
     for (partition_name, _, active_producers) in
-        open.iter().filter(|(_, partition, active_producers)| is_hanging(active_producers, *partition, &transactions))
+        open.iter().filter(|(_, partition, active_producers)| {
+            is_hanging(active_producers, *partition, &transactions)
+        })
     {
         table.row([
             partition_name.topic.clone(),
@@ -401,26 +516,34 @@ fn find_hanging(live: &mut Live, scope: &SearchScope) -> Result<String, CommandE
     Ok(table.text())
 }
 
-/// Returns whether a transaction that is open in a partition will never be ended by a coordinator. The logic follows Kafka's
-/// `TransactionsCommand`.
-fn is_hanging(open: &DescribedProducer, partition: TopicPartition, transactions: &BTreeMap<ProducerId, TransactionFacts>) -> bool {
-    let is_ended =
-        |metadata: &TransactionFacts| !metadata.partitions.contains(&partition) || metadata.state == TransactionState::Empty;
+/// Returns whether a transaction that is open in a partition will never be ended by a coordinator.
+/// The logic follows Kafka's `TransactionsCommand`.
+fn is_hanging(
+    open: &DescribedProducer,
+    partition: TopicPartition,
+    transactions: &BTreeMap<ProducerId, TransactionFacts>,
+) -> bool {
+    let is_ended = |metadata: &TransactionFacts| {
+        !metadata.partitions.contains(&partition) || metadata.state == TransactionState::Empty
+    };
     transactions.get(&open.producer.id).is_none_or(is_ended)
 }
 
 /// Returns a partition's name, such as `orders-0`, even if its topic has been deleted.
 fn name_of(partition: TopicPartition, topics: &[MetadataTopic]) -> String {
     let topic = topics.iter().find(|topic| topic.id == partition.topic);
-    topic.map_or_else(|| partition.to_string(), |topic| format!("{}-{}", topic.name, partition.partition))
+    topic.map_or_else(
+        || partition.to_string(),
+        |topic| format!("{}-{}", topic.name, partition.partition),
+    )
 }
 
 fn or_none(value: Option<impl ToString>) -> String {
     value.map_or_else(|| "None".to_owned(), |value| value.to_string())
 }
 
-/// A table in the format of Kafka's `ToolsUtils.prettyPrintTable`. Each column is as wide as its longest value and is followed by a
-/// tab.
+/// A table in the format of Kafka's `ToolsUtils.prettyPrintTable`. Each column is as wide as its
+/// longest value and is followed by a tab.
 struct AlignedTable {
     rows: Vec<Vec<String>>,
 }
@@ -435,9 +558,14 @@ impl AlignedTable {
     }
 
     fn text(&self) -> String {
-        let width = |column: usize| self.rows.iter().filter_map(|row| row.get(column)).map(String::len).max().unwrap_or(0);
+        let width = |column: usize| {
+            self.rows.iter().filter_map(|row| row.get(column)).map(String::len).max().unwrap_or(0)
+        };
         let line = |row: &Vec<String>| {
-            let cells = row.iter().enumerate().map(|(column, value)| format!("{value:<0$}\t", width(column)));
+            let cells = row
+                .iter()
+                .enumerate()
+                .map(|(column, value)| format!("{value:<0$}\t", width(column)));
             cells.collect::<String>() + "\n"
         };
         self.rows.iter().map(line).collect()
@@ -454,7 +582,8 @@ mod tests {
     #[test]
     fn detects_hanging_transactions() {
         let producer = ProducerIdentity { id: ProducerId(7), epoch: ProducerEpoch(3) };
-        let [first, other] = [0, 1].map(|index| TopicPartition::new(TopicId(1), PartitionIndex(index)));
+        let [first, other] =
+            [0, 1].map(|index| TopicPartition::new(TopicId(1), PartitionIndex(index)));
         let open = DescribedProducer {
             producer,
             last_sequence: Some(Sequence(0)),
@@ -464,9 +593,16 @@ mod tests {
         };
         let transactions = |state, partitions: &[TopicPartition]| {
             let (partitions, timeout) = (partitions.to_vec(), Duration::from_secs(60));
-            BTreeMap::from([(producer.id, TransactionFacts { producer, state, partitions, timeout, started: None })])
+            BTreeMap::from([(
+                producer.id,
+                TransactionFacts { producer, state, partitions, timeout, started: None },
+            )])
         };
-        assert!(!is_hanging(&open, first, &transactions(TransactionState::Ongoing, &[first, other])));
+        assert!(!is_hanging(
+            &open,
+            first,
+            &transactions(TransactionState::Ongoing, &[first, other])
+        ));
         assert!(!is_hanging(&open, first, &transactions(TransactionState::PrepareAbort, &[first])));
         assert!(is_hanging(&open, first, &transactions(TransactionState::Ongoing, &[other])));
         assert!(is_hanging(&open, first, &transactions(TransactionState::CompleteAbort, &[])));
@@ -484,14 +620,24 @@ mod tests {
             ("describe-producers --topic t", "argument --partition is required"),
             ("describe-producers --topic t --partition x", "Cannot parse argument 'x'"),
             ("abort --topic t --partition 0", "must be identified either with --start-offset"),
-            ("abort --topic t --partition 0 --producer-id 1", "Missing required argument --producer-epoch"),
-            ("abort --topic t --partition 0 --producer-id 1 --producer-epoch 70000", "out of range"),
+            (
+                "abort --topic t --partition 0 --producer-id 1",
+                "Missing required argument --producer-epoch",
+            ),
+            (
+                "abort --topic t --partition 0 --producer-id 1 --producer-epoch 70000",
+                "out of range",
+            ),
             ("find-hanging --partition 0", "requires either --topic or --broker-id"),
-            ("find-hanging --broker-id 1 --partition 0", "The --partition argument requires --topic"),
+            (
+                "find-hanging --broker-id 1 --partition 0",
+                "The --partition argument requires --topic",
+            ),
             ("list --transactional-id-pattern (", "not a regular expression"),
         ] {
             let words = super::super::tokenizer::split(line).expect("valid quotation marks");
-            let read = Options::read(&words, &TOOL_OPTIONS).and_then(|mut options| parse_tool(&mut options));
+            let read = Options::read(&words, &TOOL_OPTIONS)
+                .and_then(|mut options| parse_tool(&mut options));
             let error = read.err().expect("a wrong line").to_string();
             assert!(error.contains(phrase), "{line}: {error}");
         }

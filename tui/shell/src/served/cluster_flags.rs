@@ -18,15 +18,16 @@ pub(super) struct ClusterFlags {
     /// Create a topic at startup, as in orders, orders:6 or orders:6:3. You can repeat this option.
     #[arg(long, value_name = "NAME[:PARTITIONS[:REPLICAS]]", value_parser = topic)]
     topic: Vec<TopicOptions>,
-    /// Use the defaults for a test fixture: --port 0, --control 0, --no-prompt, --exit-with-parent, internal topics that exist from
-    /// the start, and a broker session timeout of one second.
+    /// Use the defaults for a test fixture: --port 0, --control 0, --no-prompt, --exit-with-parent,
+    /// internal topics that exist from the start, and a broker session timeout of one second.
     #[arg(long)]
     pub(super) fixture: bool,
 }
 
 impl ClusterFlags {
     pub(super) fn options(&self) -> ClusterOptions {
-        let mut options = if self.fixture { ClusterOptions::fixture() } else { ClusterOptions::default() };
+        let mut options =
+            if self.fixture { ClusterOptions::fixture() } else { ClusterOptions::default() };
         (options.brokers, options.first_broker_id) = (self.brokers, self.first_broker_id);
         (options.config, options.topics) = (self.config.clone(), self.topic.clone());
         options
@@ -34,16 +35,24 @@ impl ClusterFlags {
 }
 
 pub(crate) fn setting(text: &str) -> Result<(String, String), &'static str> {
-    let (key, value) =
-        text.split_once('=').filter(|(key, _)| !key.is_empty()).ok_or("expected KEY=VALUE, such as num.partitions=3")?;
+    let (key, value) = text
+        .split_once('=')
+        .filter(|(key, _)| !key.is_empty())
+        .ok_or("expected KEY=VALUE, such as num.partitions=3")?;
     Ok((key.to_owned(), value.to_owned()))
 }
 
 pub(crate) fn topic(text: &str) -> Result<TopicOptions, &'static str> {
-    const EXPECTED: &str = "expected NAME, NAME:PARTITIONS or NAME:PARTITIONS:REPLICAS, such as orders:6:3";
+    const EXPECTED: &str =
+        "expected NAME, NAME:PARTITIONS or NAME:PARTITIONS:REPLICAS, such as orders:6:3";
     let mut parts = text.splitn(3, ':');
     let mut topic = TopicOptions::new(parts.next().unwrap_or_default());
-    topic.partitions = parts.next().filter(|part| !part.is_empty()).map(str::parse).transpose().map_err(|_| EXPECTED)?;
+    topic.partitions = parts
+        .next()
+        .filter(|part| !part.is_empty())
+        .map(str::parse)
+        .transpose()
+        .map_err(|_| EXPECTED)?;
     topic.replication_factor = parts.next().map(str::parse).transpose().map_err(|_| EXPECTED)?;
     Ok(topic)
 }

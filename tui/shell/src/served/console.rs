@@ -17,7 +17,8 @@ pub trait Console {
     fn execute(&mut self, line: &str) -> LineReply;
     /// Injects a fault, given as the keys of a `[[faults]]` table.
     fn strike(&mut self, keys: &str) -> LineReply;
-    /// Executes an operation of the control API. With two clusters, `cluster` must name one of them.
+    /// Executes an operation of the control API. With two clusters, `cluster` must name one of
+    /// them.
     fn request(&mut self, cluster: Option<&str>, request: ApiRequest) -> ApiResult;
     fn reject_line(&mut self, reason: &str) -> LineReply;
     /// Returns the next terminal prompt and its tab completer.
@@ -46,9 +47,13 @@ impl Console for ServedSession {
 
     fn request(&mut self, cluster: Option<&str>, request: ApiRequest) -> ApiResult {
         match (cluster, &mut self.control) {
-            (Some(_), _) => Err(ControlErrorKind::InvalidRequest.error("there is only one cluster, so remove the key `cluster`")),
+            (Some(_), _) => Err(ControlErrorKind::InvalidRequest
+                .error("there is only one cluster, so remove the key `cluster`")),
             (None, Some(control)) => request.execute(control, self.prompt.live_mut()),
-            (None, None) => Err(ControlErrorKind::Unavailable.error("the cluster was started without --control")),
+            (None, None) => {
+                Err(ControlErrorKind::Unavailable
+                    .error("the cluster was started without --control"))
+            }
         }
     }
 

@@ -27,8 +27,13 @@ impl From<port::Control> for Control {
 }
 
 impl Control {
-    /// Listens on a port of 127.0.0.1 or on a new Unix socket. If `token` is set, every request must contain that token.
-    pub fn open(address: &str, token: Option<ControlToken>, caller: &WakeHandle) -> Result<Self, Problem> {
+    /// Listens on a port of 127.0.0.1 or on a new Unix socket. If `token` is set, every request
+    /// must contain that token.
+    pub fn open(
+        address: &str,
+        token: Option<ControlToken>,
+        caller: &WakeHandle,
+    ) -> Result<Self, Problem> {
         Ok(port::Control::open(address, token, caller)?.into())
     }
 
@@ -43,7 +48,11 @@ struct ShellHandler<'a>(&'a mut dyn Console);
 impl ControlHandler for ShellHandler<'_> {
     fn run_command(&mut self, line: &str) -> (ApiResult, ControlFlow<()>) {
         let reply = self.0.execute(line);
-        let next = if matches!(reply.next, NextAction::Quit) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) };
+        let next = if matches!(reply.next, NextAction::Quit) {
+            ControlFlow::Break(())
+        } else {
+            ControlFlow::Continue(())
+        };
         (to_api_result(reply, ControlErrorKind::Rejected), next)
     }
 
@@ -56,9 +65,14 @@ impl ControlHandler for ShellHandler<'_> {
     }
 }
 
-fn to_api_result(LineReply { text, is_error, next }: LineReply, kind: ControlErrorKind) -> ApiResult {
+fn to_api_result(
+    LineReply { text, is_error, next }: LineReply,
+    kind: ControlErrorKind,
+) -> ApiResult {
     match next {
-        NextAction::Watch(_) => Err(kind.error("`watch` requires a terminal; use `save FILE` to save the run instead")),
+        NextAction::Watch(_) => {
+            Err(kind.error("`watch` requires a terminal; use `save FILE` to save the run instead"))
+        }
         NextAction::Continue | NextAction::Quit if is_error => Err(kind.error(text)),
         NextAction::Continue | NextAction::Quit => Ok(json!({ "text": text })),
     }

@@ -1,4 +1,5 @@
-//! Reads shell commands for a served cluster. A background thread waits for input and wakes the cluster for each line.
+//! Reads shell commands for a served cluster. A background thread waits for input and wakes the
+//! cluster for each line.
 
 use std::io::IsTerminal as _;
 use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
@@ -20,21 +21,25 @@ pub enum ConsoleLine {
 
 pub struct ConsoleLines {
     lines: Option<Receiver<ConsoleLine>>,
-    /// The channel that carries the next prompt and its tab completer, if the input is a terminal. The prompt is sent after the
-    /// reply to the previous line has been printed.
+    /// The channel that carries the next prompt and its tab completer, if the input is a terminal.
+    /// The prompt is sent after the reply to the previous line has been printed.
     prompts: Option<SyncSender<(String, Completer)>>,
     /// The terminal settings from before the first prompt.
     #[cfg(unix)]
     terminal: Option<rustix::termios::Termios>,
 }
 
-/// Restores the terminal settings. Otherwise, terminating the program while the user edits a line would leave terminal echo turned
-/// off.
+/// Restores the terminal settings. Otherwise, terminating the program while the user edits a line
+/// would leave terminal echo turned off.
 #[cfg(unix)]
 impl Drop for ConsoleLines {
     fn drop(&mut self) {
         if let Some(before) = &self.terminal {
-            let _ = rustix::termios::tcsetattr(std::io::stdin(), rustix::termios::OptionalActions::Now, before);
+            let _ = rustix::termios::tcsetattr(
+                std::io::stdin(),
+                rustix::termios::OptionalActions::Now,
+                before,
+            );
         }
     }
 }
@@ -50,7 +55,10 @@ impl ConsoleLines {
     }
 
     /// Starts reading standard input.
-    #[allow(clippy::disallowed_methods, reason = "the thread only waits for input, so runs stay deterministic")]
+    #[allow(
+        clippy::disallowed_methods,
+        reason = "the thread only waits for input, so runs stay deterministic"
+    )]
     pub fn read(caller: &WakeHandle, session: &dyn Console) -> Self {
         let (sender, lines) = channel();
         let caller = caller.clone();
@@ -108,7 +116,9 @@ fn read_pipe(lines: &Sender<ConsoleLine>, caller: &WakeHandle) {
     loop {
         let line = match piped.read() {
             Ok(NextLine::Line(line)) => ConsoleLine::Text(line),
-            Ok(line @ (NextLine::NotText(_) | NextLine::TooLong)) => ConsoleLine::Refused(line.error_message()),
+            Ok(line @ (NextLine::NotText(_) | NextLine::TooLong)) => {
+                ConsoleLine::Refused(line.error_message())
+            }
             Ok(NextLine::End | NextLine::Cancelled) => break,
             Err(problem) => {
                 problem.print();
@@ -125,7 +135,11 @@ fn read_pipe(lines: &Sender<ConsoleLine>, caller: &WakeHandle) {
     caller.wake();
 }
 
-fn edit_lines(lines: &Sender<ConsoleLine>, prompts: &Receiver<(String, Completer)>, caller: &WakeHandle) {
+fn edit_lines(
+    lines: &Sender<ConsoleLine>,
+    prompts: &Receiver<(String, Completer)>,
+    caller: &WakeHandle,
+) {
     let Ok(mut editor) = LineEditor::open() else { return };
     while let Ok((prompt, completer)) = prompts.recv() {
         let line = match editor.read(&prompt, completer) {

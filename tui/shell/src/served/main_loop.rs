@@ -1,4 +1,5 @@
-//! The main loop of `tribunal serve`, which alternates between clients, control requests and shell commands.
+//! The main loop of `tribunal serve`, which alternates between clients, control requests and shell
+//! commands.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,11 +15,12 @@ use super::lines::{ConsoleLine, ConsoleLines};
 use super::{print_notes, print_rejections};
 use crate::prompt::NextAction;
 
-/// Shows a run for the shell's `watch` command. The program supplies this function, because the terminal UI is a separate crate.
+/// Shows a run for the shell's `watch` command. The program supplies this function, because the
+/// terminal UI is a separate crate.
 pub type Viewer = fn(RecordedRun) -> Result<(), Problem>;
 
-/// Serves clients until the program is asked to exit. Returns an error if the cluster cannot continue or if standard output is
-/// closed.
+/// Serves clients until the program is asked to exit. Returns an error if the cluster cannot
+/// continue or if standard output is closed.
 pub(super) fn run(
     session: &mut dyn Console,
     caller: &WakeHandle,
@@ -45,7 +47,12 @@ pub(super) fn run(
 }
 
 /// Executes a line of shell input. Returns `false` if the program should exit.
-fn execute_line(line: ConsoleLine, session: &mut dyn Console, lines: &mut ConsoleLines, viewer: Viewer) -> Result<bool, Problem> {
+fn execute_line(
+    line: ConsoleLine,
+    session: &mut dyn Console,
+    lines: &mut ConsoleLines,
+    viewer: Viewer,
+) -> Result<bool, Problem> {
     let reply = match line {
         ConsoleLine::Text(line) => session.execute(&line),
         ConsoleLine::Refused(reason) => session.reject_line(&reason),
@@ -72,9 +79,12 @@ fn execute_line(line: ConsoleLine, session: &mut dyn Console, lines: &mut Consol
     Ok(true)
 }
 
-/// Opens the terminal UI to show the events that the session has recorded so far. The UI runs on a separate thread so that clients
-/// are still served. The next prompt appears when the UI is closed.
-#[allow(clippy::disallowed_methods, reason = "the cluster must keep running while the terminal UI waits for keyboard input")]
+/// Opens the terminal UI to show the events that the session has recorded so far. The UI runs on a
+/// separate thread so that clients are still served. The next prompt appears when the UI is closed.
+#[allow(
+    clippy::disallowed_methods,
+    reason = "the cluster must keep running while the terminal UI waits for keyboard input"
+)]
 fn watch(session: &mut dyn Console, lines: &ConsoleLines, viewer: Viewer) -> Result<(), Problem> {
     let file = std::env::temp_dir().join(format!("tribunal-{}.trace", std::process::id()));
     let saved = session.save_trace(&file);
@@ -91,7 +101,8 @@ fn watch(session: &mut dyn Console, lines: &ConsoleLines, viewer: Viewer) -> Res
     Ok(())
 }
 
-/// Returns a flag that is set on Ctrl-C, on SIGTERM or when the terminal is closed. A second signal exits the program immediately.
+/// Returns a flag that is set on Ctrl-C, on SIGTERM or when the terminal is closed. A second signal
+/// exits the program immediately.
 #[cfg(unix)]
 #[allow(clippy::disallowed_methods, reason = "the thread waits for signals")]
 pub(super) fn end_on_signal(caller: &WakeHandle) -> Result<Arc<AtomicBool>, Problem> {

@@ -22,10 +22,14 @@ pub use tribunal_serve::{control::api, runner::without_effect};
 
 /// Prints the pending notes to standard error. With two clusters, `label` identifies the cluster.
 pub fn print_notes(caller: &WakeHandle, label: &str) {
-    caller.take_diagnostics().iter().for_each(|note| output::note(&format!("{label}note: {}", output::escape_line(note))));
+    caller
+        .take_diagnostics()
+        .iter()
+        .for_each(|note| output::note(&format!("{label}note: {}", output::escape_line(note))));
 }
 
-/// Prints the rejected client requests to standard error, because the clients' own error messages rarely explain the rejection.
+/// Prints the rejected client requests to standard error, because the clients' own error messages
+/// rarely explain the rejection.
 pub fn print_rejections(caller: &WakeHandle) {
     for rejection in caller.take_rejections() {
         // The cluster keeps running even if standard error is closed.

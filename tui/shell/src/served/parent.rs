@@ -1,14 +1,17 @@
 //! Detects the death of the parent process, so that a killed test runner leaves no cluster behind.
 
-#![allow(clippy::disallowed_methods, reason = "the thread waits for the operating system, outside the simulation")]
+#![allow(
+    clippy::disallowed_methods,
+    reason = "the thread waits for the operating system, outside the simulation"
+)]
 
 use std::time::Duration;
 
 /// The time that the program gets to finish its files after the parent's death.
 const GRACE: Duration = Duration::from_secs(3);
 
-/// Calls `on_exit` from another thread when the parent process has exited. If the program does not end soon afterward, for example
-/// because a command is waiting, that thread ends the program.
+/// Calls `on_exit` from another thread when the parent process has exited. If the program does not
+/// end soon afterward, for example because a command is waiting, that thread ends the program.
 pub(super) fn watch(on_exit: impl FnOnce() + Send + 'static) {
     let wait = waiter();
     std::thread::spawn(move || {
@@ -21,8 +24,8 @@ pub(super) fn watch(on_exit: impl FnOnce() + Send + 'static) {
 
 /// Returns a function that blocks until the parent has exited.
 ///
-/// Linux can send a signal instead (`PR_SET_PDEATHSIG`), but it does so when the parent's spawning *thread* ends, which happens in
-/// the thread pools of test runners.
+/// Linux can send a signal instead (`PR_SET_PDEATHSIG`), but it does so when the parent's spawning
+/// *thread* ends, which happens in the thread pools of test runners.
 #[cfg(unix)]
 fn waiter() -> impl FnOnce() + Send {
     let parent = std::os::unix::process::parent_id();
@@ -34,7 +37,8 @@ fn waiter() -> impl FnOnce() + Send {
     }
 }
 
-/// Returns a function that blocks until the end of standard input, which the parent must keep open as a pipe.
+/// Returns a function that blocks until the end of standard input, which the parent must keep open
+/// as a pipe.
 #[cfg(not(unix))]
 fn waiter() -> impl FnOnce() + Send {
     || drop(std::io::copy(&mut std::io::stdin(), &mut std::io::sink()))

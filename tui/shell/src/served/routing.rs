@@ -1,4 +1,5 @@
-//! Routes each shell command to the cluster or clusters that it affects, and rewrites the command for each recipient.
+//! Routes each shell command to the cluster or clusters that it affects, and rewrites the command
+//! for each recipient.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -37,14 +38,16 @@ pub struct Router {
 pub enum Route {
     /// The index of one cluster and the line to send to it. The reply is shown unchanged.
     One(usize, String),
-    /// The index of each affected cluster and the line to send to it. Each reply is labeled with its cluster's name.
+    /// The index of each affected cluster and the line to send to it. Each reply is labeled with
+    /// its cluster's name.
     Each(Vec<(usize, String)>),
 }
 
 impl Router {
     /// Routes a line. Returns an error if the line does not identify a cluster.
     pub fn route(&self, line: &str) -> Result<Route, String> {
-        let (first, rest) = line.trim_start().split_once(char::is_whitespace).unwrap_or((line.trim(), ""));
+        let (first, rest) =
+            line.trim_start().split_once(char::is_whitespace).unwrap_or((line.trim(), ""));
         if let Some(index) = self.index_of(first) {
             return Ok(Route::One(index, rest.to_owned()));
         }
@@ -53,20 +56,34 @@ impl Router {
         let words: Vec<&str> = words.iter().map(String::as_str).collect();
         let to_both = || Ok(Route::Each(vec![(0, line.to_owned()), (1, line.to_owned())]));
         let kind = words.first().copied().and_then(fault_kind);
-        let (syntax, is_link) = (kind.map(|kind| kind.targets), kind.is_some_and(FaultKind::is_link));
+        let (syntax, is_link) =
+            (kind.map(|kind| kind.targets), kind.is_some_and(FaultKind::is_link));
         match words[..] {
             [] => Ok(Route::One(0, line.to_owned())),
-            [command, ..] if GLOBAL_COMMANDS.contains(&command) => Ok(Route::One(0, line.to_owned())),
+            [command, ..] if GLOBAL_COMMANDS.contains(&command) => {
+                Ok(Route::One(0, line.to_owned()))
+            }
             ["status"] | ["heal"] | ["heal", "all"] => to_both(),
             ["save", file] => {
-                let line = |name: &String| format!("save {}", quoted(&file_for_cluster(Path::new(file), name).to_string_lossy()));
+                let line = |name: &String| {
+                    format!(
+                        "save {}",
+                        quoted(&file_for_cluster(Path::new(file), name).to_string_lossy())
+                    )
+                };
                 Ok(Route::Each(self.names.iter().map(line).enumerate().collect()))
             }
-            [command, ref targets @ ..] if syntax == Some(TargetSyntax::Value) && !targets.is_empty() => {
+            [command, ref targets @ ..]
+                if syntax == Some(TargetSyntax::Value) && !targets.is_empty() =>
+            {
                 self.route_to_processes(command, targets)
             }
-            [_, a, b, ..] if is_link && self.index_of(a).and(self.index_of(b)).is_some() => to_both(),
-            _ if is_link || matches!(syntax, Some(TargetSyntax::Field(_))) => self.route_to_one_cluster(line, &words),
+            [_, a, b, ..] if is_link && self.index_of(a).and(self.index_of(b)).is_some() => {
+                to_both()
+            }
+            _ if is_link || matches!(syntax, Some(TargetSyntax::Field(_))) => {
+                self.route_to_one_cluster(line, &words)
+            }
             _ => self
                 .by_address(&words)
                 .map(|index| Route::One(index, line.to_owned()))
@@ -79,7 +96,8 @@ impl Router {
         let [west, east] = &self.names;
         let mut fault = Document::parse(keys, "fault").map_err(|error| error.message)?;
         let is_link = FaultKind::from_document(&fault).is_some_and(FaultKind::is_link);
-        // Any string can name the cluster, because some faults have no targets, as in `response = "west/Produce=drop"`.
+        // Any string can name the cluster, because some faults have no targets, as in
+        // `response = "west/Produce=drop"`.
         let (mut prefixes, mut clusters) = (BTreeSet::new(), BTreeSet::new());
         fault.change_strings(|_, text| {
             clusters.extend(self.index_of(text));
@@ -91,8 +109,8 @@ impl Router {
             ([index], _) | ([], [index]) => Ok(vec![(*index, fault.text().to_owned())]),
             ([], [_, _]) if is_link => Ok(vec![(0, keys.to_owned()), (1, keys.to_owned())]),
             _ => Err(format!(
-                "a fault must target one cluster or the link between the clusters, as in crash = \"{west}/b1\" or cut = \
-                 [\"{west}\", \"{east}\"]"
+                "a fault must target one cluster or the link between the clusters, as in crash = \
+                 \"{west}/b1\" or cut = [\"{west}\", \"{east}\"]"
             )),
         }
     }
@@ -111,14 +129,18 @@ impl Router {
         Some((self.index_of(cluster)?, rest))
     }
 
-    /// Routes a command that targets processes, such as `crash west/b1 east/b2` or `power-off west`.
+    /// Routes a command that targets processes, such as `crash west/b1 east/b2` or
+    /// `power-off west`.
     fn route_to_processes(&self, command: &str, targets: &[&str]) -> Result<Route, String> {
         let mut lines: Vec<(usize, String)> = Vec::new();
         for target in targets {
             // Wrap the name in `region(…)`, because `stop` interprets a bare name as a consumer.
-            let all_servers = if command == "stop" { format!("region({target})") } else { (*target).to_owned() };
-            let found = self.split(target).or_else(|| Some((self.index_of(target)?, all_servers.as_str())));
-            let (index, target) = found.ok_or_else(|| self.ambiguous_process_error(command, target))?;
+            let all_servers =
+                if command == "stop" { format!("region({target})") } else { (*target).to_owned() };
+            let found =
+                self.split(target).or_else(|| Some((self.index_of(target)?, all_servers.as_str())));
+            let (index, target) =
+                found.ok_or_else(|| self.ambiguous_process_error(command, target))?;
             match lines.iter_mut().find(|(other, _)| *other == index) {
                 Some((_, line)) => *line += &format!(" {}", quoted(target)),
                 None => lines.push((index, format!("{command} {}", quoted(target)))),
@@ -127,8 +149,8 @@ impl Router {
         Ok(Route::Each(lines))
     }
 
-    /// Routes a command whose processes are all in one cluster, such as `cut west/b1 west/b2,west/b3`, `cut west/b1 east` or
-    /// `skew west/b1 2h`.
+    /// Routes a command whose processes are all in one cluster, such as
+    /// `cut west/b1 west/b2,west/b3`, `cut west/b1 east` or `skew west/b1 2h`.
     fn route_to_one_cluster(&self, line: &str, words: &[&str]) -> Result<Route, String> {
         let mut clusters = Vec::new();
         let mut unqualified = |name: &str| {
@@ -136,18 +158,21 @@ impl Router {
             clusters.extend(found.map(|(index, _)| index));
             found.map_or(name, |(_, rest)| rest).to_owned()
         };
-        let words: Vec<String> =
-            words.iter().map(|word| word.split(',').map(&mut unqualified).collect::<Vec<_>>().join(",")).collect();
+        let words: Vec<String> = words
+            .iter()
+            .map(|word| word.split(',').map(&mut unqualified).collect::<Vec<_>>().join(","))
+            .collect();
         let [west, east] = &self.names;
         match clusters.first() {
             None => Err(self.ambiguous_cluster_error(line)),
-            Some(index) if clusters.iter().all(|other| other == index) => {
-                Ok(Route::Each(vec![(*index, words.iter().map(|word| quoted(word).to_string()).collect::<Vec<_>>().join(" "))]))
-            }
+            Some(index) if clusters.iter().all(|other| other == index) => Ok(Route::Each(vec![(
+                *index,
+                words.iter().map(|word| quoted(word).to_string()).collect::<Vec<_>>().join(" "),
+            )])),
             Some(_) => Err(format!(
-                "servers in different clusters do not communicate directly. Use `cut {west} {east}` to disconnect all \
-                 applications that use the link between the clusters, or `cut {west}/b1 {east}` to disconnect those \
-                 applications from one broker"
+                "servers in different clusters do not communicate directly. Use `cut {west} \
+                 {east}` to disconnect all applications that use the link between the clusters, \
+                 or `cut {west}/b1 {east}` to disconnect those applications from one broker"
             )),
         }
     }
@@ -155,21 +180,33 @@ impl Router {
     /// Returns the cluster that listens on the port given in `--bootstrap-server`.
     fn by_address(&self, words: &[&str]) -> Option<usize> {
         let at = words.iter().position(|word| word.starts_with("--bootstrap-server"))?;
-        let value = words.get(at)?.split_once('=').map(|(_, value)| value).or_else(|| words.get(at + 1).copied())?;
+        let value = words
+            .get(at)?
+            .split_once('=')
+            .map(|(_, value)| value)
+            .or_else(|| words.get(at + 1).copied())?;
         let port = |address: &str| address.rsplit_once(':').map(|(_, port)| port.to_owned());
         let requested = port(value.split(',').next()?)?;
-        self.bootstraps.iter().position(|brokers| brokers.split(',').filter_map(port).any(|candidate| candidate == requested))
+        self.bootstraps.iter().position(|brokers| {
+            brokers.split(',').filter_map(port).any(|candidate| candidate == requested)
+        })
     }
 
     fn ambiguous_cluster_error(&self, line: &str) -> String {
         let ([west, east], line) = (&self.names, line.trim());
-        format!("specify one of the two clusters, as in `{west} {line}` or `{east} {line}`; `help` lists all commands")
+        format!(
+            "specify one of the two clusters, as in `{west} {line}` or `{east} {line}`; `help` \
+             lists all commands"
+        )
     }
 
     fn ambiguous_process_error(&self, command: &str, target: &str) -> String {
         let [west, east] = &self.names;
         let unqualified = target.split_once('/').map_or(target, |(_, unqualified)| unqualified);
-        format!("`{target}` does not identify a cluster: use `{command} {west}/{unqualified}` or `{command} {east}/{unqualified}`")
+        format!(
+            "`{target}` does not identify a cluster: use `{command} {west}/{unqualified}` or \
+             `{command} {east}/{unqualified}`"
+        )
     }
 
     /// Returns the section that is appended to the output of `help`.
@@ -183,7 +220,9 @@ impl Router {
             ("status, heal, save FILE".to_owned(), "apply to both clusters"),
         ]
         .iter()
-        .fold("With two clusters:".to_owned(), |text, (form, effect)| format!("{text}\n  {form:<25} {effect}"))
+        .fold("With two clusters:".to_owned(), |text, (form, effect)| {
+            format!("{text}\n  {form:<25} {effect}")
+        })
     }
 }
 
@@ -192,7 +231,10 @@ mod tests {
     use super::*;
 
     fn router() -> Router {
-        Router { names: ["west", "east"].map(str::to_owned), bootstraps: ["h:9092,h:9093", "h:9192,h:9193"].map(str::to_owned) }
+        Router {
+            names: ["west", "east"].map(str::to_owned),
+            bootstraps: ["h:9092,h:9093", "h:9192,h:9193"].map(str::to_owned),
+        }
     }
 
     /// Returns the command that each cluster receives.
@@ -201,7 +243,12 @@ mod tests {
             Route::One(index, line) => vec![(index, line)],
             Route::Each(lines) => lines,
         };
-        Ok(lines.iter().map(|(index, line)| format!("{index} {}", split_words(line).unwrap_or_default().join(" "))).collect())
+        Ok(lines
+            .iter()
+            .map(|(index, line)| {
+                format!("{index} {}", split_words(line).unwrap_or_default().join(" "))
+            })
+            .collect())
     }
 
     #[test]
@@ -211,12 +258,18 @@ mod tests {
             ("crash west/b1 east/leader(t-0) west/b2", &["0 crash b1 b2", "1 crash leader(t-0)"]),
             ("power-off west", &["0 power-off west"]),
             ("stop east", &["1 stop region(east)"]),
-            ("cut west east --one-way", &["0 cut west east --one-way", "1 cut west east --one-way"]),
+            (
+                "cut west east --one-way",
+                &["0 cut west east --one-way", "1 cut west east --one-way"],
+            ),
             ("cut west/b1,west/b2 east", &["0 cut b1,b2 east"]),
             ("skew east/b1 +2h", &["1 skew b1 +2h"]),
             ("heal", &["0 heal", "1 heal"]),
             ("save 'my run.trace'", &["0 save my run-west.trace", "1 save my run-east.trace"]),
-            ("kafka-topics.sh --bootstrap-server localhost:9193", &["1 kafka-topics.sh --bootstrap-server localhost:9193"]),
+            (
+                "kafka-topics.sh --bootstrap-server localhost:9193",
+                &["1 kafka-topics.sh --bootstrap-server localhost:9193"],
+            ),
         ];
         for (line, expected) in cases {
             assert_eq!(routed(line).expect(line), expected);
@@ -239,8 +292,14 @@ mod tests {
     #[test]
     fn routes_fault_to_its_cluster_and_link_fault_to_both() {
         let router = router();
-        assert_eq!(router.route_fault("crash = 'east/b1'"), Ok(vec![(1, "crash = \"b1\"".to_owned())]));
+        assert_eq!(
+            router.route_fault("crash = 'east/b1'"),
+            Ok(vec![(1, "crash = \"b1\"".to_owned())])
+        );
         assert_eq!(router.route_fault("cut = [\"west\", \"east\"]").map(|each| each.len()), Ok(2));
-        assert!(router.route_fault("crash = \"b1\"").is_err() && router.route_fault("crash = [\"west\", \"east\"]").is_err());
+        assert!(
+            router.route_fault("crash = \"b1\"").is_err()
+                && router.route_fault("crash = [\"west\", \"east\"]").is_err()
+        );
     }
 }

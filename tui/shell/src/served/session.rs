@@ -7,8 +7,9 @@ use crate::prompt::PromptSession;
 
 pub struct ServedSession {
     pub prompt: PromptSession,
-    /// The state behind the control API, or `None` if there is no control port. Tracking the applications for a verdict costs time
-    /// and memory, so a cluster without a control port does not do it.
+    /// The state behind the control API, or `None` if there is no control port. Tracking the
+    /// applications for a verdict costs time and memory, so a cluster without a control port does
+    /// not do it.
     pub control: Option<ClusterControl>,
 }
 

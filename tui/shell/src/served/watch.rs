@@ -1,4 +1,5 @@
-//! `tribunal serve --watch`: passes the cluster's events to a view on another thread, and executes that view's faults.
+//! `tribunal serve --watch`: passes the cluster's events to a view on another thread, and executes
+//! that view's faults.
 
 use std::panic::Location;
 use std::path::Path;
@@ -21,7 +22,8 @@ use super::control::Control;
 /// The simulated time between two batches of events.
 const BATCH: Duration = Duration::from_millis(100);
 
-/// Shows a served cluster until the user quits. The program supplies this function, because the view is a separate crate.
+/// Shows a served cluster until the user quits. The program supplies this function, because the
+/// view is a separate crate.
 pub type LiveViewer = fn(Remote) -> Result<(), Problem>;
 
 /// A [`Gateway`] that also sends all events to the view.
@@ -46,8 +48,8 @@ impl<G: Gateway> Gateway for Tap<G> {
             self.sent_until = Instant(world.now().0 - 1);
             let events = RemoteUpdate::Events(std::mem::take(&mut self.batch), self.sent_until);
             if let Some(view) = self.view.take_if(|view| !view.send(events)) {
-                let text =
-                    "The view has stopped, because the applications are faster than it can follow. The cluster keeps running.";
+                let text = "The view has stopped, because the applications are faster than it can \
+                            follow. The cluster keeps running.";
                 view.send(RemoteUpdate::Message(text.to_owned()));
             }
         }
@@ -55,7 +57,9 @@ impl<G: Gateway> Gateway for Tap<G> {
     }
 
     fn admit(&mut self, name: &str, process: ProcessId) {
-        self.view.iter().for_each(|view| _ = view.send(RemoteUpdate::Client(process, name.to_owned())));
+        self.view
+            .iter()
+            .for_each(|view| _ = view.send(RemoteUpdate::Client(process, name.to_owned())));
         self.gate.admit(name, process);
     }
 
@@ -82,7 +86,10 @@ pub(super) struct LiveView {
 
 impl LiveView {
     /// Serves clients until the user closes the view or the program is asked to exit.
-    #[allow(clippy::disallowed_methods, reason = "the cluster must keep running while the view waits for keyboard input")]
+    #[allow(
+        clippy::disallowed_methods,
+        reason = "the cluster must keep running while the view waits for keyboard input"
+    )]
     pub fn run(
         self,
         session: &mut dyn Console,
@@ -90,7 +97,8 @@ impl LiveView {
         stop: &AtomicBool,
         control: Option<&Control>,
     ) -> Result<(), Problem> {
-        let (Self { viewer, channel: (view, updates), started }, (sender, commands), caller) = (self, channel(), &opened.caller);
+        let (Self { viewer, channel: (view, updates), started }, (sender, commands), caller) =
+            (self, channel(), &opened.caller);
         let (closer, waker) = (sender.clone(), caller.clone());
         let remote = Remote::new(updates, opened.bootstrap.clone(), started, move |command| {
             drop(sender.send(Some(command)));
@@ -103,7 +111,10 @@ impl LiveView {
             waker.wake();
             view_result
         });
-        'serving: while !stop.load(Ordering::Relaxed) && session.ending().is_none() && session.serve().is_ok() {
+        'serving: while !stop.load(Ordering::Relaxed)
+            && session.ending().is_none()
+            && session.serve().is_ok()
+        {
             caller.clear_wakeup();
             // Text on standard output or standard error would damage the view.
             let mut messages = [caller.take_diagnostics(), caller.take_rejections()].concat();
@@ -118,7 +129,9 @@ impl LiveView {
                 };
                 messages.extend(reply.is_error.then_some(reply.text));
             }
-            messages.into_iter().for_each(|text| _ = view.send(RemoteUpdate::Message(text.replace('\n', " "))));
+            messages
+                .into_iter()
+                .for_each(|text| _ = view.send(RemoteUpdate::Message(text.replace('\n', " "))));
         }
         view.send(RemoteUpdate::Ended);
         thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;

@@ -1,5 +1,5 @@
-//! The command line of `tribunal test`. This module parses the options, connects `tribunal_serve::runner` to the shell and the
-//! terminal, and prints the results.
+//! The command line of `tribunal test`. This module parses the options, connects
+//! `tribunal_serve::runner` to the shell and the terminal, and prints the results.
 
 mod foreground;
 mod outputs;
@@ -23,8 +23,8 @@ use tribunal_core::time::{Duration, Timestamp};
 use tribunal_core::trial::verdict::Allowance;
 use tribunal_serve::control::ClusterControl;
 use tribunal_serve::runner::{
-    self, ApplicationExit, ApplicationProcess, ClusterVerdict, ExpectedCount, ExpectedPairs, ExpectedValues, InputElsewhere,
-    Interrupt, LastValues, TestCluster, TestPlan, head_start,
+    self, ApplicationExit, ApplicationProcess, ClusterVerdict, ExpectedCount, ExpectedPairs,
+    ExpectedValues, InputElsewhere, Interrupt, LastValues, TestCluster, TestPlan, head_start,
 };
 use tribunal_serve::{Advertised, Host, Listen, OpenCluster, WakeHandle};
 
@@ -38,71 +38,84 @@ use crate::served::session::ServedSession;
 use foreground::Foreground;
 use two_clusters::TwoClusterTest;
 
-/// Run your application against a simulated cluster, inject the faults of a scenario, and check what happened to the application's
-/// records.
+/// Run your application against a simulated cluster, inject the faults of a scenario, and check
+/// what happened to the application's records.
 ///
-/// The application receives the broker addresses in KAFKA_BOOTSTRAP_SERVERS and BOOTSTRAP_SERVERS, and the address of the control
-/// API in TRIBUNAL_CONTROL. The exit status is 0 if the
-/// application succeeded, no record was lost, duplicated, reordered, skipped or left unread, no transaction was left open, and
-/// every fault fired.
+/// The application receives the broker addresses in KAFKA_BOOTSTRAP_SERVERS and BOOTSTRAP_SERVERS,
+/// and the address of the control API in TRIBUNAL_CONTROL. The exit status is 0 if the application
+/// succeeded, no record was lost, duplicated, reordered, skipped or left unread, no transaction was
+/// left open, and every fault fired.
 #[derive(Args, Clone, Debug)]
-#[command(after_help = "Examples:\n  tribunal test outage.toml -- python3 packer.py\n  \
-    tribunal test --simulated-time --instances 2 --outages all --each orders=parcels -- python3 packer.py")]
+#[command(after_help = "Examples:\n  tribunal test outage.toml -- python3 packer.py\n  tribunal \
+                        test --simulated-time --instances 2 --outages all --each orders=parcels \
+                        -- python3 packer.py")]
 pub struct Test {
-    /// The scenario that defines the cluster, its topics and its faults. The scenario's clients are not started. Defaults to three
-    /// brokers and no faults.
+    /// The scenario that defines the cluster, its topics and its faults. The scenario's clients are
+    /// not started. Defaults to three brokers and no faults.
     scenario: Option<String>,
-    /// The scenario for a second cluster. The application receives each cluster's addresses in a variable such as
-    /// WEST_BOOTSTRAP_SERVERS. Options must then specify a cluster, as in --each west/orders=east/west.orders.
+    /// The scenario for a second cluster. The application receives each cluster's addresses in a
+    /// variable such as WEST_BOOTSTRAP_SERVERS. Options must then specify a cluster, as in --each
+    /// west/orders=east/west.orders.
     second: Option<String>,
     /// Allow this kind of problem without failing the test.
     #[arg(long, value_name = "WHAT", value_parser = allowances())]
     allow: Vec<Allowance>,
-    /// Expect a topic to contain this many records at the end, as in orders=400. Without this option, records that were never sent
-    /// cannot be detected.
+    /// Expect a topic to contain this many records at the end, as in orders=400. Without this
+    /// option, records that were never sent cannot be detected.
     #[arg(long, value_name = "TOPIC=RECORDS", value_parser = ExpectedCount::read)]
     count: Vec<ExpectedCount>,
-    /// Expect each record in the first topic to produce one record in the second topic, as in orders=parcels. Records are matched
-    /// by key, or by value if they have no key.
+    /// Expect each record in the first topic to produce one record in the second topic, as in
+    /// orders=parcels. Records are matched by key, or by value if they have no key.
     #[arg(long, value_name = "TOPIC=TOPIC", value_parser = ExpectedPairs::read)]
     each: Vec<ExpectedPairs>,
-    /// Expect the last value of each key in a topic to match a file of KEY=VALUE lines, as in stock=stock.txt. Use `-` to read
-    /// standard input. This option suits applications that compute counts or other aggregates.
+    /// Expect the last value of each key in a topic to match a file of KEY=VALUE lines, as in
+    /// stock=stock.txt. Use `-` to read standard input. This option suits applications that compute
+    /// counts or other aggregates.
     #[arg(long, value_name = "TOPIC=FILE", value_parser = LastValues::read)]
     expect: Vec<LastValues>,
-    /// Fail if a write waits longer than this for its response, or if a record waits longer than this for a consumer group to
-    /// commit it, as in 10s.
+    /// Fail if a write waits longer than this for its response, or if a record waits longer than
+    /// this for a consumer group to commit it, as in 10s.
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     within: Option<Wait>,
-    /// Inject a fault into the responses of one API. OffsetCommit=drop processes the request and then closes the connection,
-    /// Produce=2s delays the response, and Produce=NOT_ENOUGH_REPLICAS rejects the request. You can append these options, separated
-    /// by commas: times=3 or always, from=2 (start at the second request), client=ID, topic=orders or orders-0, and group=ID.
-    #[arg(long = "response-fault", alias = "answer", value_name = "API=FAULT", value_parser = response_faults::read)]
+    /// Inject a fault into the responses of one API. OffsetCommit=drop processes the request and
+    /// then closes the connection, Produce=2s delays the response, and Produce=NOT_ENOUGH_REPLICAS
+    /// rejects the request. You can append these options, separated by commas: times=3 or always,
+    /// from=2 (start at the second request), client=ID, topic=orders or orders-0, and group=ID.
+    #[arg(
+        long = "response-fault",
+        alias = "answer",
+        value_name = "API=FAULT",
+        value_parser = response_faults::read
+    )]
     answer: Vec<String>,
     #[command(flatten)]
     user: response_faults::UserOptions,
-    /// The port of the first broker. The other brokers use consecutive ports. If you specify 0, each broker gets a free port. For
-    /// two clusters, specify two ports, as in 9092,9192.
+    /// The port of the first broker. The other brokers use consecutive ports. If you specify 0,
+    /// each broker gets a free port. For two clusters, specify two ports, as in 9092,9192.
     #[arg(long, default_value = "0", value_delimiter = ',')]
     port: Vec<u16>,
-    /// The address to advertise to the application, such as the address of a proxy. The syntax is the same as for `tribunal serve`.
+    /// The address to advertise to the application, such as the address of a proxy. The syntax is
+    /// the same as for `tribunal serve`.
     #[arg(long, value_name = "HOST:PORT")]
     advertise: Vec<Advertised>,
-    /// Save the run as a trace for `tribunal watch`. With --repeat, the first failed run is saved, or the last run if all runs
-    /// pass.
+    /// Save the run as a trace for `tribunal watch`. With --repeat, the first failed run is saved,
+    /// or the last run if all runs pass.
     #[arg(long, value_name = "FILE")]
     record: Option<PathBuf>,
-    /// Record the session, so that `tribunal replay` can rerun it without the application. With --repeat, the first failed run is
-    /// recorded, or the last run if all runs pass.
+    /// Record the session, so that `tribunal replay` can rerun it without the application. With
+    /// --repeat, the first failed run is recorded, or the last run if all runs pass.
     #[arg(long, value_name = "FILE")]
     session: Option<PathBuf>,
-    /// Print the verdict of each run as a JSON object on one line. The application's output is redirected to standard error.
+    /// Print the verdict of each run as a JSON object on one line. The application's output is
+    /// redirected to standard error.
     #[arg(long)]
     json: bool,
-    /// Run the test this many times, each time with the next seed and different fault timing, and report how many runs failed.
+    /// Run the test this many times, each time with the next seed and different fault timing, and
+    /// report how many runs failed.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=10_000))]
     repeat: u32,
-    /// Kill the application after this many seconds of real time. Defaults to 60, or to 600 if Tribunal stops the application.
+    /// Kill the application after this many seconds of real time. Defaults to 60, or to 600 if
+    /// Tribunal stops the application.
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     timeout: Option<u64>,
     /// The seed of the simulation, such as 0x2a17 or 10775. Defaults to 1.
@@ -117,7 +130,9 @@ pub struct Test {
 
 /// Returns the parser for `--allow`, which lists the kinds of problems in `--help`.
 fn allowances() -> impl TypedValueParser<Value = Allowance> {
-    let value = |kind: Allowance| PossibleValue::new(kind.name()).help(kind.description()).aliases(kind.former_name());
+    let value = |kind: Allowance| {
+        PossibleValue::new(kind.name()).help(kind.description()).aliases(kind.former_name())
+    };
     PossibleValuesParser::new(Allowance::ALL.map(value))
         .try_map(|name| Allowance::from_name(&name).ok_or("unknown kind of problem"))
 }
@@ -172,12 +187,19 @@ impl Test {
         let scenario = self.scenario.as_deref().map(source::find).transpose()?;
         let address = pair::single_address(&self.port, &self.advertise)?;
         self.check_paths(std::slice::from_ref(self))?;
-        let expected_values = self.expect.iter().map(LastValues::open).collect::<Result<Vec<_>, _>>()?;
-        self.repeat(|repetition, interrupt| self.run((scenario.as_ref(), &expected_values), &address, repetition, interrupt))
+        let expected_values =
+            self.expect.iter().map(LastValues::open).collect::<Result<Vec<_>, _>>()?;
+        self.repeat(|repetition, interrupt| {
+            self.run((scenario.as_ref(), &expected_values), &address, repetition, interrupt)
+        })
     }
 
-    /// Calls `run` for each repetition. `run` executes the application once and returns whether the test passed.
-    fn repeat(&self, run: impl Fn(Repetition, &Interrupt) -> Result<bool, Problem>) -> Result<ExitVerdict, Problem> {
+    /// Calls `run` for each repetition. `run` executes the application once and returns whether the
+    /// test passed.
+    fn repeat(
+        &self,
+        run: impl Fn(Repetition, &Interrupt) -> Result<bool, Problem>,
+    ) -> Result<ExitVerdict, Problem> {
         let interrupt = catch_signals()?;
         let mut failed = Vec::new();
         let mut runs = 0;
@@ -197,8 +219,16 @@ impl Test {
         }
         if self.repeat > 1 && !self.json {
             let seeds: Vec<String> = failed.iter().take(10).map(u64::to_string).collect();
-            let failed_seeds = if failed.is_empty() { String::new() } else { format!(" (--seed {})", seeds.join(", ")) };
-            output::line(&format!("\n{} of {} failed{failed_seeds}", failed.len(), counted(runs, "run")))?;
+            let failed_seeds = if failed.is_empty() {
+                String::new()
+            } else {
+                format!(" (--seed {})", seeds.join(", "))
+            };
+            output::line(&format!(
+                "\n{} of {} failed{failed_seeds}",
+                failed.len(),
+                counted(runs, "run")
+            ))?;
         }
         Ok(if failed.is_empty() { ExitVerdict::Met } else { ExitVerdict::NotMet })
     }
@@ -211,10 +241,14 @@ impl Test {
         repetition: Repetition,
         interrupt: &Interrupt,
     ) -> Result<bool, Problem> {
-        let start = (repetition, tribunal_serve::now(), head_start(scenario.into_iter(), repetition.seed));
-        let (mut tested, OpenCluster { caller, bootstrap, .. }) = self.begin(scenario, address, start, None)?;
-        let (variables, is_secured) = (tested.cluster.variables_as("kafka"), tested.cluster.is_secured());
-        let (mut application, control) = self.start_command((&bootstrap, is_secured), variables, &caller, interrupt)?;
+        let start =
+            (repetition, tribunal_serve::now(), head_start(scenario.into_iter(), repetition.seed));
+        let (mut tested, OpenCluster { caller, bootstrap, .. }) =
+            self.begin(scenario, address, start, None)?;
+        let (variables, is_secured) =
+            (tested.cluster.variables_as("kafka"), tested.cluster.is_secured());
+        let (mut application, control) =
+            self.start_command((&bootstrap, is_secured), variables, &caller, interrupt)?;
         let (end, elapsed) = loop {
             tested.session.serve_clients();
             caller.clear_wakeup();
@@ -225,14 +259,25 @@ impl Test {
                 break end;
             }
             if tested.session.live().is_over() {
-                return Err(Problem::new("the simulated cluster reached the maximum duration of a run"));
+                return Err(Problem::new(
+                    "the simulated cluster reached the maximum duration of a run",
+                ));
             }
         };
         tested.end_of_command();
         tested.settle(&end);
-        let cluster_verdict = self.evaluate(&mut tested, (scenario, expected_values), Vec::new(), (repetition.seed, end, elapsed));
+        let cluster_verdict = self.evaluate(
+            &mut tested,
+            (scenario, expected_values),
+            Vec::new(),
+            (repetition.seed, end, elapsed),
+        );
         self.print(&cluster_verdict)?;
-        self.save_outputs(tested.session.live(), repetition, cluster_verdict.verdict.failures.is_empty())?;
+        self.save_outputs(
+            tested.session.live(),
+            repetition,
+            cluster_verdict.verdict.failures.is_empty(),
+        )?;
         Ok(cluster_verdict.verdict.failures.is_empty())
     }
 
@@ -253,7 +298,8 @@ impl Test {
         plan
     }
 
-    /// Starts a cluster with a shell. `link` is the link to the other cluster, if there are two clusters.
+    /// Starts a cluster with a shell. `link` is the link to the other cluster, if there are two
+    /// clusters.
     fn begin(
         &self,
         scenario: Option<&Scenario>,
@@ -264,10 +310,16 @@ impl Test {
         self.user.user.as_deref().map_or(Ok(()), check_name)?;
         let mut plan = self.plan();
         plan.session = self.session.clone().filter(|_| repetition.may_record);
-        let listen = Listen { host: "127.0.0.1", port: address.port, advertised: address.advertised.as_ref() };
+        let listen = Listen {
+            host: "127.0.0.1",
+            port: address.port,
+            advertised: address.advertised.as_ref(),
+        };
         let connect = link.map(|link| move |host: &mut Host, started| link.connect(host, started));
-        let (cluster, live, control, opened) = plan.begin(scenario, listen, (repetition.seed, now, warmup), connect)?;
-        let session = ServedSession { prompt: PromptSession::from_live(live), control: Some(control) };
+        let (cluster, live, control, opened) =
+            plan.begin(scenario, listen, (repetition.seed, now, warmup), connect)?;
+        let session =
+            ServedSession { prompt: PromptSession::from_live(live), control: Some(control) };
         Ok((ClusterUnderTest { session, cluster }, opened))
     }
 
@@ -279,8 +331,12 @@ impl Test {
         caller: &WakeHandle,
         interrupt: &Interrupt,
     ) -> Result<(ForegroundApplication, Control), Problem> {
-        let (process, port) = self.plan().start_command((bootstrap, is_secured), variables, caller, interrupt)?;
-        Ok((ForegroundApplication { _foreground: Foreground::give_to(process.id()), process }, port.into()))
+        let (process, port) =
+            self.plan().start_command((bootstrap, is_secured), variables, caller, interrupt)?;
+        Ok((
+            ForegroundApplication { _foreground: Foreground::give_to(process.id()), process },
+            port.into(),
+        ))
     }
 
     fn evaluate(
@@ -290,15 +346,31 @@ impl Test {
         cross_cluster: Vec<InputElsewhere>,
         run: (u64, ApplicationExit, Wait),
     ) -> ClusterVerdict {
-        self.plan().judge(&mut tested.cluster, split_session(&mut tested.session), expected, cross_cluster, run)
+        self.plan().judge(
+            &mut tested.cluster,
+            split_session(&mut tested.session),
+            expected,
+            cross_cluster,
+            run,
+        )
     }
 
     fn print(&self, result: &ClusterVerdict) -> Result<(), Problem> {
-        output::line(&if self.json { result.json.to_string() } else { format!("{}\n{}", result.rows, result.verdict.conclusion()) })
+        output::line(&if self.json {
+            result.json.to_string()
+        } else {
+            format!("{}\n{}", result.rows, result.verdict.conclusion())
+        })
     }
 
-    /// Writes the `--record` and `--session` files if this repetition of the test is the one that should be saved.
-    fn save_outputs(&self, live: &mut Live, repetition: Repetition, has_passed: bool) -> Result<(), Problem> {
+    /// Writes the `--record` and `--session` files if this repetition of the test is the one that
+    /// should be saved.
+    fn save_outputs(
+        &self,
+        live: &mut Live,
+        repetition: Repetition,
+        has_passed: bool,
+    ) -> Result<(), Problem> {
         if !repetition.may_record || (has_passed && !repetition.is_last) {
             return Ok(());
         }
@@ -307,7 +379,10 @@ impl Test {
             let part = if is_complete { "" } else { "the beginning of " };
             if !self.json {
                 let file = file.display().to_string();
-                output::line(&format!("Saved {part}the run to {}. View it with `tribunal watch`.", output::shown(&file)))?;
+                output::line(&format!(
+                    "Saved {part}the run to {}. View it with `tribunal watch`.",
+                    output::shown(&file)
+                ))?;
             }
         }
         if let (Some(file), Some(recorded)) = (&self.session, live.finish_recording()) {
@@ -321,16 +396,22 @@ impl Test {
 }
 
 fn split_session(session: &mut ServedSession) -> (&mut Live, &ClusterControl) {
-    (session.prompt.live_mut(), session.control.as_ref().expect("a tested cluster always has a control API"))
+    (
+        session.prompt.live_mut(),
+        session.control.as_ref().expect("a tested cluster always has a control API"),
+    )
 }
 
-/// Installs the signal handlers and returns the flag that they set. A second signal exits the program immediately.
+/// Installs the signal handlers and returns the flag that they set. A second signal exits the
+/// program immediately.
 fn catch_signals() -> Result<Interrupt, Problem> {
     let flag = Interrupt::default();
     #[cfg(unix)]
-    for signal in [signal_hook::consts::SIGINT, signal_hook::consts::SIGTERM, signal_hook::consts::SIGHUP] {
-        // Register the conditional handler first, because it must check the flag before the other handler sets it on the first
-        // signal.
+    for signal in
+        [signal_hook::consts::SIGINT, signal_hook::consts::SIGTERM, signal_hook::consts::SIGHUP]
+    {
+        // Register the conditional handler first, because it must check the flag before the other
+        // handler sets it on the first signal.
         signal_hook::flag::register_conditional_shutdown(signal, 130, Interrupt::clone(&flag))?;
         signal_hook::flag::register(signal, Interrupt::clone(&flag))?;
     }

@@ -10,16 +10,30 @@ use super::Test;
 impl Test {
     /// Checks the output paths in `clusters`, which holds the options of each cluster in this test.
     pub(super) fn check_paths(&self, clusters: &[Self]) -> Result<(), Problem> {
-        // Any argument of the application may name a file that the application reads, also in the form `--config=FILE`.
-        let values = self.command.iter().filter_map(|word| word.split_once('=')).map(|(_, value)| Path::new(value));
+        // Any argument of the application may name a file that the application reads, also in the
+        // form `--config=FILE`.
+        let values = self
+            .command
+            .iter()
+            .filter_map(|word| word.split_once('='))
+            .map(|(_, value)| Path::new(value));
         let words = self.command.iter().chain(&self.scenario).chain(&self.second).map(Path::new);
         let expected = self.expect.iter().map(|expect| expect.file.as_path());
-        let inputs = self.supervision.input.iter().filter_map(|input| input.split_once('=')).map(|(_, file)| Path::new(file));
+        let inputs = self
+            .supervision
+            .input
+            .iter()
+            .filter_map(|input| input.split_once('='))
+            .map(|(_, file)| Path::new(file));
         let paths = CommandPaths::reading(words.chain(values).chain(expected).chain(inputs));
-        let mut paths = paths.writing("--results", &self.supervision.results, OutputKind::Appended)?;
+        let mut paths =
+            paths.writing("--results", &self.supervision.results, OutputKind::Appended)?;
         for Self { record, session, .. } in clusters {
-            paths =
-                paths.writing("--record", record, OutputKind::Recording)?.writing("--session", session, OutputKind::Recording)?;
+            paths = paths.writing("--record", record, OutputKind::Recording)?.writing(
+                "--session",
+                session,
+                OutputKind::Recording,
+            )?;
         }
         Ok(())
     }

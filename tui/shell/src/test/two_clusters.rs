@@ -1,4 +1,5 @@
-//! Tests an application that uses two clusters. Each cluster is checked like a single cluster, using the options that refer to it.
+//! Tests an application that uses two clusters. Each cluster is checked like a single cluster,
+//! using the options that refer to it.
 
 use std::sync::Arc;
 
@@ -6,7 +7,8 @@ use tribunal_console::problem::Problem;
 use tribunal_core::scenario::Scenario;
 use tribunal_serve::WakeHandle;
 use tribunal_serve::runner::{
-    ApplicationExit, ExpectedPairs, ExpectedValues, InputElsewhere, Interrupt, LastValues, combine_verdicts, head_start, topic_of,
+    ApplicationExit, ExpectedPairs, ExpectedValues, InputElsewhere, Interrupt, LastValues,
+    combine_verdicts, head_start, topic_of,
 };
 
 use super::{ClusterUnderTest, Repetition, Test};
@@ -27,7 +29,8 @@ pub(super) struct TwoClusterTest {
     options: Test,
     pair: [Scenario; 2],
     parts: [Arc<ClusterTest>; 2],
-    /// The `--each` expectations that span both clusters, each with the index of its source cluster.
+    /// The `--each` expectations that span both clusters, each with the index of its source
+    /// cluster.
     cross_cluster: Vec<(usize, ExpectedPairs)>,
 }
 
@@ -40,20 +43,36 @@ struct ClusterTest {
 }
 
 impl TwoClusterTest {
-    /// Prepares the test. Returns an error if a scenario is invalid or if an option does not identify a cluster.
+    /// Prepares the test. Returns an error if a scenario is invalid or if an option does not
+    /// identify a cluster.
     pub(super) fn new(options: &Test, first: &str, second: &str) -> Result<Self, Problem> {
         let pair = pair::read(first, second)?;
         let [west, east] = pair::addresses(&pair, &options.port, &options.advertise)?;
-        let base = Test { count: Vec::new(), each: Vec::new(), expect: Vec::new(), answer: Vec::new(), ..options.clone() };
+        let base = Test {
+            count: Vec::new(),
+            each: Vec::new(),
+            expect: Vec::new(),
+            answer: Vec::new(),
+            ..options.clone()
+        };
         let mut tests = pair.each_ref().map(|scenario| {
-            let cluster_file =
-                |file: &Option<std::path::PathBuf>| file.as_deref().map(|file| file_for_cluster(file, &scenario.name));
-            Test { record: cluster_file(&options.record), session: cluster_file(&options.session), ..base.clone() }
+            let cluster_file = |file: &Option<std::path::PathBuf>| {
+                file.as_deref().map(|file| file_for_cluster(file, &scenario.name))
+            };
+            Test {
+                record: cluster_file(&options.record),
+                session: cluster_file(&options.session),
+                ..base.clone()
+            }
         });
         let cross_cluster = distribute_options(options, &pair, &mut tests)?;
         options.check_paths(&tests)?;
-        let part = |test: Test, scenario: &Scenario, address| -> Result<Arc<ClusterTest>, Problem> {
-            let expected_values = test.expect.iter().map(LastValues::open).collect::<Result<_, _>>()?;
+        let part = |test: Test,
+                    scenario: &Scenario,
+                    address|
+         -> Result<Arc<ClusterTest>, Problem> {
+            let expected_values =
+                test.expect.iter().map(LastValues::open).collect::<Result<_, _>>()?;
             Ok(Arc::new(ClusterTest { test, scenario: scenario.clone(), address, expected_values }))
         };
         let ([west_test, east_test], [west_scenario, east_scenario]) = (tests, &pair);
@@ -62,11 +81,23 @@ impl TwoClusterTest {
     }
 
     /// Runs the application once. Returns whether the test passed.
-    pub(super) fn run(&self, repetition: Repetition, interrupt: &Interrupt) -> Result<bool, Problem> {
-        // Both clusters use the same start time, so that a fault at 2s fires simultaneously in both.
+    pub(super) fn run(
+        &self,
+        repetition: Repetition,
+        interrupt: &Interrupt,
+    ) -> Result<bool, Problem> {
+        // Both clusters use the same start time, so that a fault at 2s fires simultaneously in
+        // both.
         let (now, warmup) = (tribunal_serve::now(), head_start(self.pair.iter(), repetition.seed));
         let starts = self.parts.clone().map(|part| {
-            move |end: LinkEnd| part.test.begin(Some(&part.scenario), &part.address, (repetition, now, warmup), Some(end))
+            move |end: LinkEnd| {
+                part.test.begin(
+                    Some(&part.scenario),
+                    &part.address,
+                    (repetition, now, warmup),
+                    Some(end),
+                )
+            }
         });
         let mut two = TwoClusters::new(start_both(&self.pair, starts)?);
         let (end, elapsed) = self.run_command(&mut two, interrupt)?;
@@ -91,11 +122,19 @@ impl TwoClusterTest {
             })?);
         }
         let is_link_used = clusters.iter().any(ClusterThread::was_link_used);
-        let combined = combine_verdicts(&self.pair, &verdicts, is_link_used, &self.options.allow, repetition.seed);
+        let combined = combine_verdicts(
+            &self.pair,
+            &verdicts,
+            is_link_used,
+            &self.options.allow,
+            repetition.seed,
+        );
         self.options.print(&combined)?;
         let has_passed = combined.verdict.failures.is_empty();
         for (cluster, part) in clusters.iter().zip(self.parts.clone()) {
-            cluster.call(move |tested| part.test.save_outputs(tested.session.live(), repetition, has_passed))??;
+            cluster.call(move |tested| {
+                part.test.save_outputs(tested.session.live(), repetition, has_passed)
+            })??;
         }
         Ok(has_passed)
     }
@@ -106,11 +145,13 @@ impl TwoClusterTest {
         interrupt: &Interrupt,
     ) -> Result<(ApplicationExit, std::time::Duration), Problem> {
         let [first, _] = &two.clusters;
-        let (mut default_variables, mut is_secured) = (first.call(|tested| tested.cluster.variables_as("kafka"))?, false);
+        let (mut default_variables, mut is_secured) =
+            (first.call(|tested| tested.cluster.variables_as("kafka"))?, false);
         for cluster in &two.clusters {
             is_secured |= cluster.call(|tested| tested.cluster.is_secured())?;
             let name = cluster.name.clone();
-            default_variables.extend(cluster.call(move |tested| tested.cluster.variables_as(&name))?);
+            default_variables
+                .extend(cluster.call(move |tested| tested.cluster.variables_as(&name))?);
         }
         let (mut application, control) = self.options.start_command(
             (&first.opened.bootstrap, is_secured),
@@ -127,13 +168,16 @@ impl TwoClusterTest {
                 return Ok(end);
             }
             if let Some(cluster) = clusters.iter().find(|cluster| cluster.is_stopped()) {
-                return Err(Problem::new(format!("the simulated cluster {} has stopped", cluster.name)));
+                return Err(Problem::new(format!(
+                    "the simulated cluster {} has stopped",
+                    cluster.name
+                )));
             }
         }
     }
 
-    /// Returns the input records of each `--each` whose output topic is in the cluster `index` and whose input topic is in the
-    /// other cluster.
+    /// Returns the input records of each `--each` whose output topic is in the cluster `index` and
+    /// whose input topic is in the other cluster.
     fn inputs_for(
         &self,
         [west, east]: &[ClusterThread<ClusterUnderTest>; 2],
@@ -148,24 +192,36 @@ impl TwoClusterTest {
             });
             Ok((records?, each.clone()))
         };
-        self.cross_cluster.iter().filter(|(source, _)| *source != index).map(|(_, each)| input(each)).collect()
+        self.cross_cluster
+            .iter()
+            .filter(|(source, _)| *source != index)
+            .map(|(_, each)| input(each))
+            .collect()
     }
 }
 
-/// Assigns each option to the cluster that it refers to. Returns the `--each` expectations that span both clusters.
-fn distribute_options(options: &Test, pair: &[Scenario; 2], tests: &mut [Test; 2]) -> Result<Vec<(usize, ExpectedPairs)>, Problem> {
+/// Assigns each option to the cluster that it refers to. Returns the `--each` expectations that
+/// span both clusters.
+fn distribute_options(
+    options: &Test,
+    pair: &[Scenario; 2],
+    tests: &mut [Test; 2],
+) -> Result<Vec<(usize, ExpectedPairs)>, Problem> {
     let split = |option: &str, text: &str| -> Result<(usize, String), Problem> {
-        let found = text
-            .split_once('/')
-            .and_then(|(name, rest)| Some((pair.iter().position(|scenario| scenario.name == name)?, rest.to_owned())));
+        let found = text.split_once('/').and_then(|(name, rest)| {
+            Some((pair.iter().position(|scenario| scenario.name == name)?, rest.to_owned()))
+        });
         found.ok_or_else(|| {
-            let ([west, east], unqualified) = (pair, text.split_once('/').map_or(text, |(_, unqualified)| unqualified));
+            let ([west, east], unqualified) =
+                (pair, text.split_once('/').map_or(text, |(_, unqualified)| unqualified));
             let help = format!("use {}/{unqualified} or {}/{unqualified}", west.name, east.name);
             Problem::with_help(format!("{option}: `{text}` does not identify a cluster"), help)
         })
     };
     let [west, east] = tests;
-    let mut assign = |index: usize, option: &mut dyn FnMut(&mut Test)| option(if index == 0 { &mut *west } else { &mut *east });
+    let mut assign = |index: usize, option: &mut dyn FnMut(&mut Test)| {
+        option(if index == 0 { &mut *west } else { &mut *east })
+    };
     for mut count in options.count.clone() {
         let index;
         (index, count.topic) = split("--count", &count.topic)?;
@@ -182,7 +238,8 @@ fn distribute_options(options: &Test, pair: &[Scenario; 2], tests: &mut [Test; 2
     }
     let mut cross_cluster = Vec::new();
     for each in &options.each {
-        let ((source, from), (target, to)) = (split("--each", &each.from)?, split("--each", &each.to)?);
+        let ((source, from), (target, to)) =
+            (split("--each", &each.from)?, split("--each", &each.to)?);
         if source == target {
             assign(source, &mut |test| test.each.push(ExpectedPairs::new(&from, &to)));
         } else {

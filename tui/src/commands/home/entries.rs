@@ -12,8 +12,9 @@ use super::progress::Progress;
 use tribunal_course::lessons::{LESSONS, Lesson};
 
 static APPLICATIONS: LazyLock<Vec<Entry>> = LazyLock::new(|| scenarios("Use cases", USE_CASES));
-static EXHIBITS: LazyLock<Vec<Entry>> =
-    LazyLock::new(|| [scenarios("Known failures", MUSEUM), scenarios("Random faults", CHAOS)].concat());
+static EXHIBITS: LazyLock<Vec<Entry>> = LazyLock::new(|| {
+    [scenarios("Known failures", MUSEUM), scenarios("Random faults", CHAOS)].concat()
+});
 
 pub(super) fn menu(progress: &Progress, course: &CourseProgress) -> Vec<Entry> {
     let mut lessons: Vec<Entry> = LESSONS.iter().map(|it| lesson(it, progress)).collect();
@@ -23,25 +24,43 @@ pub(super) fn menu(progress: &Progress, course: &CourseProgress) -> Vec<Entry> {
     let mut playground = Entry::new(
         "Playground",
         "Playground",
-        "Change a running cluster by hand. Send records, add consumers and crash brokers, and then rewind and try something else.",
+        "Change a running cluster by hand. Send records, add consumers and crash brokers, and \
+         then rewind and try something else.",
     );
-    (playground.destination, playground.diagram) = (Destination::Playground, Some(Destination::Playground));
+    (playground.destination, playground.diagram) =
+        (Destination::Playground, Some(Destination::Playground));
     (playground.command, playground.page) = ("tribunal play".to_owned(), page("playground"));
-    let exercises = Pack::built_in().exercises(course.salt()).iter().flatten().map(|it| exercise(it, course)).collect();
+    let exercises = Pack::built_in()
+        .exercises(course.salt())
+        .iter()
+        .flatten()
+        .map(|it| exercise(it, course))
+        .collect();
     vec![
         continuation(progress).unwrap_or_default(),
         tour,
         playground,
-        list("Lessons", "Each lesson shows one idea of Kafka step by step, and asks you to predict what happens next.", lessons),
+        list(
+            "Lessons",
+            "Each lesson shows one idea of Kafka step by step, and asks you to predict what \
+             happens next.",
+            lessons,
+        ),
         list(
             "Exercises",
-            "Solve a task in your editor, and the simulator grades it. Your answers are stored in the current directory.",
+            "Solve a task in your editor, and the simulator grades it. Your answers are stored in \
+             the current directory.",
             exercises,
         ),
-        list("Museum", "Each exhibit reproduces a well-known Kafka failure, and shows its cause and its fix.", EXHIBITS.clone()),
+        list(
+            "Museum",
+            "Each exhibit reproduces a well-known Kafka failure, and shows its cause and its fix.",
+            EXHIBITS.clone(),
+        ),
         list(
             "Book",
-            "The book explains Kafka from the first record to multiple regions. It is also the manual of this program.",
+            "The book explains Kafka from the first record to multiple regions. It is also the \
+             manual of this program.",
             pages(),
         ),
     ]
@@ -77,21 +96,33 @@ fn lesson(lesson: &Lesson, progress: &Progress) -> Entry {
     entry
 }
 
-/// Returns the entry for the lesson that the user has left midway, or else for the next unfinished lesson.
+/// Returns the entry for the lesson that the user has left midway, or else for the next unfinished
+/// lesson.
 fn continuation(progress: &Progress) -> Option<Entry> {
-    let latest = progress.latest.as_ref().and_then(|(name, step)| Some((LESSONS.iter().position(|it| it.name == name)?, *step)));
+    let latest = progress
+        .latest
+        .as_ref()
+        .and_then(|(name, step)| Some((LESSONS.iter().position(|it| it.name == name)?, *step)));
     let (index, step) = latest.unwrap_or_default();
-    let next =
-        LESSONS.iter().cycle().skip(index).take(LESSONS.len()).find(|it| step.is_some() || !progress.finished.contains(it.name));
+    let next = LESSONS
+        .iter()
+        .cycle()
+        .skip(index)
+        .take(LESSONS.len())
+        .find(|it| step.is_some() || !progress.finished.contains(it.name));
     let introduction = match (latest, next) {
-        (_, None) => "You have finished every lesson. Take the tour again, or try the exercises and the museum.",
+        (_, None) => {
+            "You have finished every lesson. Take the tour again, or try the exercises and the \
+             museum."
+        }
         (None, _) => "New to Kafka? Press Enter to start the tour.",
         (Some((_, Some(_))), _) => "Continue this lesson where you left it.",
         (Some((_, None)), _) => "This is your next lesson.",
     };
     let next = next.or(LESSONS.first())?;
     let mut entry = lesson(next, progress);
-    (entry.label, entry.text, entry.is_done) = ("Continue".to_owned(), format!("{introduction}\n{}", entry.text), None);
+    (entry.label, entry.text, entry.is_done) =
+        ("Continue".to_owned(), format!("{introduction}\n{}", entry.text), None);
     entry.destination = Destination::Run(next.name.to_owned(), step);
     entry.diagram = Some(entry.destination.clone());
     Some(entry)
@@ -112,11 +143,14 @@ fn scenarios(group: &'static str, files: &[(&str, &str)]) -> Vec<Entry> {
 fn exercise(exercise: &Exercise, course: &CourseProgress) -> Entry {
     let Exercise { id, title, chapter, minutes, task, .. } = exercise;
     let text = format!(
-        "{}\n\nThis exercise takes about {minutes} minutes. Your answer goes in {} in the current directory.",
+        "{}\n\n\
+         This exercise takes about {minutes} minutes. Your answer goes in {} in the current \
+         directory.",
         task.trim(),
         exercise.file()
     );
-    let label = if exercise.is_lab() { format!("   {title}") } else { format!("{chapter:>2} {title}") };
+    let label =
+        if exercise.is_lab() { format!("   {title}") } else { format!("{chapter:>2} {title}") };
     let mut entry = Entry::new(&label, title, &text);
     entry.group = match exercise {
         Exercise { shop: Some(_), .. } => "Build your own shop",
@@ -126,7 +160,8 @@ fn exercise(exercise: &Exercise, course: &CourseProgress) -> Entry {
         _ => "",
     };
     entry.destination = Destination::Exercise((*id).to_owned());
-    (entry.command, entry.page) = (format!("tribunal learn next {id}"), page(exercise.page().unwrap_or("exercises")));
+    (entry.command, entry.page) =
+        (format!("tribunal learn next {id}"), page(exercise.page().unwrap_or("exercises")));
     entry.is_done = Some(course.is_passed(id));
     entry
 }

@@ -1,4 +1,5 @@
-//! Moves between the home screen, the runs and the playground, and records the user's progress on the way.
+//! Moves between the home screen, the runs and the playground, and records the user's progress on
+//! the way.
 
 mod entries;
 mod progress;
@@ -35,12 +36,15 @@ pub(super) struct Application {
 
 impl Application {
     pub fn new(appearance: Appearance, has_mouse: bool) -> Self {
-        let home = Home::new("Tribunal: a deterministic simulator of Apache Kafka", tribunal_site::plain::plain_within);
+        let home = Home::new(
+            "Tribunal: a deterministic simulator of Apache Kafka",
+            tribunal_site::plain::plain_within,
+        );
         Self { appearance, has_mouse, home, progress: Progress::default(), notes: Vec::new() }
     }
 
-    /// Runs until the user quits or starts an exercise. `first` is a run to show instead of the home screen, and whether that run
-    /// counts toward the user's progress.
+    /// Runs until the user quits or starts an exercise. `first` is a run to show instead of the
+    /// home screen, and whether that run counts toward the user's progress.
     pub fn run(mut self, first: Option<(Model, bool)>) -> Result<ExitVerdict, Problem> {
         let exercise = with_terminal(self.has_mouse, || self.navigate(first));
         self.notes.iter().for_each(|note| output::note(note));
@@ -60,7 +64,11 @@ impl Application {
                 Destination::Exercise(id) => return Ok(Some(id)),
                 Destination::Run(name, step) => self.watch(builtin_model(&name, step)?, true)?,
                 Destination::Playground => {
-                    let saved = tribunal_play::terminal::run(Playground::default(), self.appearance, self.has_mouse)?;
+                    let saved = tribunal_play::terminal::run(
+                        Playground::default(),
+                        self.appearance,
+                        self.has_mouse,
+                    )?;
                     saved.into_iter().for_each(|message| self.note(message));
                     Some(Destination::Contents)
                 }
@@ -91,7 +99,9 @@ impl Application {
             Err(error) => self.note(progress::warning(&error)),
         }
         let course = CourseProgress::read(Path::new("")).unwrap_or_else(|error| {
-            self.note(output::shown(&format!("Solved exercises are not shown: {error}")).into_owned());
+            self.note(
+                output::shown(&format!("Solved exercises are not shown: {error}")).into_owned(),
+            );
             CourseProgress::default()
         });
         self.home.menu = entries::menu(&self.progress, &course);
@@ -112,17 +122,25 @@ impl Application {
             let steps = model.flow().steps();
             steps.iter().rfind(|it| it.stop.is_some()).or(steps.last()).map(|it| it.step)
         });
-        // The start and the end are saved immediately, because closing the terminal ends the program with a signal.
+        // The start and the end are saved immediately, because closing the terminal ends the
+        // program with a signal.
         let mut position = Some(model.cursor());
         self.record(lesson, position);
-        let exit = run_observed(model, self.appearance, self.has_mouse, tribunal_play::terminal::continue_run, &mut |model| {
-            // The steps of a "what if" belong to another run.
-            if position.is_some() && model.fork.is_none() {
-                position =
-                    Some(model.cursor()).filter(|step| ending.is_none_or(|ending| *step < ending) || model.is_future_hidden());
-                self.record(lesson.filter(|_| position.is_none()), None);
-            }
-        })?;
+        let exit = run_observed(
+            model,
+            self.appearance,
+            self.has_mouse,
+            tribunal_play::terminal::continue_run,
+            &mut |model| {
+                // The steps of a "what if" belong to another run.
+                if position.is_some() && model.fork.is_none() {
+                    position = Some(model.cursor()).filter(|step| {
+                        ending.is_none_or(|ending| *step < ending) || model.is_future_hidden()
+                    });
+                    self.record(lesson.filter(|_| position.is_none()), None);
+                }
+            },
+        )?;
         let goes_on = matches!(exit, Exit::NextLesson | Exit::Exercise);
         self.record(lesson, position.filter(|_| !goes_on));
         if !goes_on {
@@ -134,7 +152,12 @@ impl Application {
 }
 
 /// Returns the destination that follows a lesson, and prepares the home screen for it.
-fn after_lesson(home: &mut Home, scenario: Option<&Scenario>, exit: Exit, course: &CourseProgress) -> Destination {
+fn after_lesson(
+    home: &mut Home,
+    scenario: Option<&Scenario>,
+    exit: Exit,
+    course: &CourseProgress,
+) -> Destination {
     let run = |name: &str| Destination::Run(name.to_owned(), None);
     let lesson = scenario.and_then(lessons::name_of);
     home.select(&run(lesson.unwrap_or("00-tour")));
@@ -148,7 +171,8 @@ fn after_lesson(home: &mut Home, scenario: Option<&Scenario>, exit: Exit, course
         home.select(&Destination::Exercise(id.to_owned()));
         home.read();
     } else {
-        let mut destinations = home.menu.iter().flat_map(|list| &list.children).map(|entry| &entry.destination);
+        let mut destinations =
+            home.menu.iter().flat_map(|list| &list.children).map(|entry| &entry.destination);
         let first = destinations.find(|it| matches!(it, Destination::Exercise(_))).cloned();
         home.select(&first.unwrap_or_default());
         home.notice = Some("This lesson has no exercise. Choose one from the list.".to_owned());
@@ -158,8 +182,8 @@ fn after_lesson(home: &mut Home, scenario: Option<&Scenario>, exit: Exit, course
 
 /// Runs a built-in scenario, even if the current directory has a file with the same name.
 fn builtin_model(name: &str, step: Option<Step>) -> Result<Model, Problem> {
-    let scenario =
-        Scenario::embedded(name).ok_or_else(|| Problem::new(format!("there is no built-in scenario named `{name}`")))??;
+    let scenario = Scenario::embedded(name)
+        .ok_or_else(|| Problem::new(format!("there is no built-in scenario named `{name}`")))??;
     let seed = scenario.seed;
     let recording = launch::recording(source::record_scenario(scenario, seed));
     let mut model = Model::new(Arc::new(recording.with_command(format!("tribunal watch {name}"))));
@@ -184,17 +208,28 @@ mod tests {
     use super::*;
 
     fn after(name: &str, exit: Exit) -> (Destination, Option<String>) {
-        let (mut home, course) = (Home::new("", tribunal_site::plain::plain_within), CourseProgress::default());
+        let (mut home, course) =
+            (Home::new("", tribunal_site::plain::plain_within), CourseProgress::default());
         home.menu = entries::menu(&Progress::default(), &course);
         (after_lesson(&mut home, source::find(name).ok().as_ref(), exit, &course), home.notice)
     }
 
     #[test]
     fn lesson_leads_to_its_successor_and_exercise() {
-        assert_eq!(after("10-rebalance", Exit::NextLesson), (Destination::Run("10-join-storm".to_owned(), None), None));
+        assert_eq!(
+            after("10-rebalance", Exit::NextLesson),
+            (Destination::Run("10-join-storm".to_owned(), None), None)
+        );
         assert_eq!(after("06-lost-ack", Exit::Exercise), (Destination::Contents, None));
-        assert!(lessons::exercise("06-lost-ack", &CourseProgress::default()).is_some_and(|id| id.starts_with("06-")));
-        for (name, exit) in [("22-share-groups", Exit::NextLesson), ("14-lag", Exit::Exercise), ("r1", Exit::Exercise)] {
+        assert!(
+            lessons::exercise("06-lost-ack", &CourseProgress::default())
+                .is_some_and(|id| id.starts_with("06-"))
+        );
+        for (name, exit) in [
+            ("22-share-groups", Exit::NextLesson),
+            ("14-lag", Exit::Exercise),
+            ("r1", Exit::Exercise),
+        ] {
             assert!(matches!(after(name, exit), (Destination::Contents, Some(_))), "{name}");
         }
     }
@@ -202,7 +237,8 @@ mod tests {
     #[test]
     fn lessons_are_in_teaching_order() {
         assert_eq!(lessons::LESSONS.len(), tribunal_core::scenario::LESSONS.len());
-        let names: Vec<_> = lessons::LESSONS.iter().filter(|it| it.chapter == 11).map(|it| it.name).collect();
+        let names: Vec<_> =
+            lessons::LESSONS.iter().filter(|it| it.chapter == 11).map(|it| it.name).collect();
         assert_eq!(names, ["11-retention", "11-retention-skew", "11-clock-skew", "11-clock-jump"]);
     }
 }

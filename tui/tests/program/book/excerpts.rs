@@ -1,5 +1,5 @@
-//! Defines the outputs that the book shows: the command for each output and the lines to keep. Each part of the book has its own
-//! file, and the museum's outputs are in `museum`.
+//! Defines the outputs that the book shows: the command for each output and the lines to keep. Each
+//! part of the book has its own file, and the museum's outputs are in `museum`.
 
 use std::borrow::Cow;
 
@@ -16,9 +16,9 @@ mod time_and_keys;
 mod transactions;
 mod use_cases;
 
-/// The ranges of output lines to keep, each given as a pair of patterns. A range starts at the line that contains the first pattern
-/// and ends at the next line that contains the second pattern. If the list is empty, the whole output is kept. Within a pattern,
-/// ` … ` matches any text.
+/// The ranges of output lines to keep, each given as a pair of patterns. A range starts at the line
+/// that contains the first pattern and ends at the next line that contains the second pattern. If
+/// the list is empty, the whole output is kept. Within a pattern, ` … ` matches any text.
 pub type LineRanges = &'static [(&'static str, &'static str)];
 
 /// An excerpt of program output that the book shows.
@@ -49,7 +49,11 @@ pub const CHAPTERS: &[&[Excerpt]] = &[
 ];
 
 pub const fn excerpt(file: &'static str, command: &'static str, keep: LineRanges) -> Excerpt {
-    Excerpt { file: Cow::Borrowed(file), command: Cow::Borrowed(command), keep: Cow::Borrowed(keep) }
+    Excerpt {
+        file: Cow::Borrowed(file),
+        command: Cow::Borrowed(command),
+        keep: Cow::Borrowed(keep),
+    }
 }
 
 /// Keeps the line that contains this text.

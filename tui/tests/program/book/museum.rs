@@ -1,4 +1,5 @@
-//! The outputs that each museum page shows: the exhibit's timeline, and its results with and without the fix.
+//! The outputs that each museum page shows: the exhibit's timeline, and its results with and
+//! without the fix.
 
 use std::borrow::Cow;
 
@@ -24,8 +25,11 @@ struct Exhibit {
 
 /// Returns the excerpt that lists the exhibits, followed by the excerpts for each exhibit's page.
 pub fn museum() -> Vec<Excerpt> {
-    let list = excerpt("museum.txt", "museum", &[("The museum reproduces", "with truncation=kip-279")]);
-    std::iter::once(list).chain(SERVERS.iter().chain(TRANSACTIONS).chain(CONSUMERS).flat_map(Exhibit::excerpts)).collect()
+    let list =
+        excerpt("museum.txt", "museum", &[("The museum reproduces", "with truncation=kip-279")]);
+    std::iter::once(list)
+        .chain(SERVERS.iter().chain(TRANSACTIONS).chain(CONSUMERS).flat_map(Exhibit::excerpts))
+        .collect()
 }
 
 impl Exhibit {
@@ -38,7 +42,11 @@ impl Exhibit {
         };
         [
             make_excerpt("steps", format!("run {} --steps", self.run), Cow::Borrowed(self.steps)),
-            make_excerpt("sides", format!("museum {name}"), Cow::Owned(vec![("  original", self.comparison_end)])),
+            make_excerpt(
+                "sides",
+                format!("museum {name}"),
+                Cow::Owned(vec![("  original", self.comparison_end)]),
+            ),
         ]
     }
 }

@@ -1,4 +1,5 @@
-//! Tests that the reference pages are complete: their lists match the program, and everything that they name exists.
+//! Tests that the reference pages are complete: their lists match the program, and everything that
+//! they name exists.
 
 use std::fs;
 use std::process::Command;
@@ -20,8 +21,12 @@ fn checks_page_lists_every_check() {
 
 #[test]
 fn commands_page_lists_every_command_and_option() {
-    let table = format!("| command | description | options |\n|---|---|---|\n{}", subcommand_rows(&[]));
-    assert!(table.contains("| `learn next` |") && table.contains("`--seed`"), "the help was not understood:\n{table}");
+    let table =
+        format!("| command | description | options |\n|---|---|---|\n{}", subcommand_rows(&[]));
+    assert!(
+        table.contains("| `learn next` |") && table.contains("`--seed`"),
+        "the help was not understood:\n{table}"
+    );
     compare_table("commands.md", &table);
 }
 
@@ -29,8 +34,11 @@ fn commands_page_lists_every_command_and_option() {
 fn subcommand_rows(command: &[&str]) -> String {
     let mut rows = String::new();
     let list = help(command);
-    // The top-level help lists the commands in several groups, whereas a command's own help has at most one list of subcommands.
-    let is_list = |part: &&str| if command.is_empty() { part.contains(":\n  ") } else { part.starts_with("Commands:") };
+    // The top-level help lists the commands in several groups, whereas a command's own help has at
+    // most one list of subcommands.
+    let is_list = |part: &&str| {
+        if command.is_empty() { part.contains(":\n  ") } else { part.starts_with("Commands:") }
+    };
     let lists = list.split("\n\n").take_while(|part| !part.starts_with("Options:")).filter(is_list);
     for line in lists.flat_map(|part| part.lines().skip(1)) {
         let (name, sentence) = line.trim().split_once(' ').expect("a command has a sentence");
@@ -38,21 +46,40 @@ fn subcommand_rows(command: &[&str]) -> String {
             continue;
         }
         let subcommand = [command, &[name]].concat();
-        let options: Vec<String> = help(&subcommand).lines().filter_map(parse_option).map(|option| format!("`{option}`")).collect();
-        rows += &format!("| `{}` | {} | {} |\n", subcommand.join(" "), sentence.trim(), options.join(" "));
+        let options: Vec<String> = help(&subcommand)
+            .lines()
+            .filter_map(parse_option)
+            .map(|option| format!("`{option}`"))
+            .collect();
+        rows += &format!(
+            "| `{}` | {} | {} |\n",
+            subcommand.join(" "),
+            sentence.trim(),
+            options.join(" ")
+        );
         rows += &subcommand_rows(&subcommand);
     }
     rows
 }
 
-/// Returns the option that a help line describes, such as `--output` for `  -o, --output <FILE>  The output file`.
+/// Returns the option that a help line describes, such as `--output` for
+/// `  -o, --output <FILE>  The output file`.
 fn parse_option(line: &str) -> Option<&str> {
     let is_option = line.starts_with("  -") || line.starts_with("      --");
-    line.split_whitespace().take(2).find(|word| is_option && word.starts_with("--") && *word != "--help")
+    line.split_whitespace()
+        .take(2)
+        .find(|word| is_option && word.starts_with("--") && *word != "--help")
 }
 
 fn help(command: &[&str]) -> String {
-    text(&Command::new(env!("CARGO_BIN_EXE_tribunal")).args(command).arg("-h").env("NO_COLOR", "1").output().expect("it was built"))
+    text(
+        &Command::new(env!("CARGO_BIN_EXE_tribunal"))
+            .args(command)
+            .arg("-h")
+            .env("NO_COLOR", "1")
+            .output()
+            .expect("it was built"),
+    )
 }
 
 /// Compares the text between `<!-- table -->` and `<!-- /table -->` with `table`.
@@ -62,7 +89,11 @@ fn compare_table(page: &str, table: &str) {
     let (before, rest) = existing.split_once("<!-- table -->").expect("the page has a table");
     let (_, after) = rest.split_once("<!-- /table -->").expect("the table ends");
     let mut problems = Vec::new();
-    compare(&path, &format!("{before}<!-- table -->\n{table}\n<!-- /table -->{after}"), &mut problems);
+    compare(
+        &path,
+        &format!("{before}<!-- table -->\n{table}\n<!-- /table -->{after}"),
+        &mut problems,
+    );
     report(&problems);
 }
 
@@ -81,22 +112,34 @@ fn files_used_in_book_are_available_without_source_checkout() {
     let directory = Directory::empty();
     let base_dir = directory.0.path();
     let run = |command: &str| {
-        let output = program(command.split(' ')).current_dir(base_dir).output().expect("the program starts");
-        assert!(matches!(output.status.code(), Some(0 | 1)), "{command}: {}", String::from_utf8_lossy(&output.stderr));
+        let output =
+            program(command.split(' ')).current_dir(base_dir).output().expect("the program starts");
+        assert!(
+            matches!(output.status.code(), Some(0 | 1)),
+            "{command}: {}",
+            String::from_utf8_lossy(&output.stderr)
+        );
         text(&output)
     };
     assert!(
-        run("watch book/src/traces/word-count.trace.gz --at 9.1s --view groups --snapshot 96x30").contains("streams-wordcount")
+        run("watch book/src/traces/word-count.trace.gz --at 9.1s --view groups --snapshot 96x30")
+            .contains("streams-wordcount")
     );
     assert!(run("check book/scenarios/lost-write.edn").contains("lost-write"));
 
     run("book --files .");
     let page = fs::read_to_string(book().join("test-your-app.md")).expect("a page");
-    for program in page.split("python3 ").skip(1).filter_map(|rest| rest.split([' ', '`', '\n']).next()) {
-        assert!(base_dir.join("examples/application").join(program).is_file(), "the book runs {program}, which is not written");
+    for program in
+        page.split("python3 ").skip(1).filter_map(|rest| rest.split([' ', '`', '\n']).next())
+    {
+        assert!(
+            base_dir.join("examples/application").join(program).is_file(),
+            "the book runs {program}, which is not written"
+        );
     }
     for entry in fs::read_dir(book().join("../../examples/found")).expect("the directory exists") {
-        let program = std::path::Path::new("examples/found").join(entry.expect("the entry is readable").file_name());
+        let program = std::path::Path::new("examples/found")
+            .join(entry.expect("the entry is readable").file_name());
         assert!(base_dir.join(&program).is_file(), "{} is not written", program.display());
     }
     let shop = base_dir.join("examples/application/shop.py");
@@ -107,7 +150,9 @@ fn files_used_in_book_are_available_without_source_checkout() {
 
 #[test]
 fn links_outside_book_resolve() {
-    for page in ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "scenarios/README.md", "tests/README.md"] {
+    for page in
+        ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "scenarios/README.md", "tests/README.md"]
+    {
         let path = root().join(page);
         let directory = path.parent().expect("a file has a folder");
         for target in links(&fs::read_to_string(&path).expect("a page")) {
@@ -124,11 +169,22 @@ fn links_outside_book_resolve() {
 fn kafka_modules_reference_existing_tests() {
     for file in files_below(&root().join("src/kafka"), "rs") {
         let source = fs::read_to_string(&file).expect("a source file is text");
-        assert!(!file.ends_with("mod.rs") || source.contains("//! Tests: "), "the head of {} has no `Tests:`", file.display());
-        let comments: Vec<&str> = source.lines().filter(|line| line.trim_start().starts_with("//")).collect();
+        assert!(
+            !file.ends_with("mod.rs") || source.contains("//! Tests: "),
+            "the head of {} has no `Tests:`",
+            file.display()
+        );
+        let comments: Vec<&str> =
+            source.lines().filter(|line| line.trim_start().starts_with("//")).collect();
         for code in code_spans(&comments.join("\n")) {
-            let is_path = ["tests/", "scenarios/", "rdkafka/"].iter().any(|directory| code.starts_with(directory));
-            assert!(!is_path || root().join(&code).exists(), "{} names {code}, which is not there", file.display());
+            let is_path = ["tests/", "scenarios/", "rdkafka/"]
+                .iter()
+                .any(|directory| code.starts_with(directory));
+            assert!(
+                !is_path || root().join(&code).exists(),
+                "{} names {code}, which is not there",
+                file.display()
+            );
         }
     }
 }

@@ -1,4 +1,5 @@
-//! Generates the book's list of Kafka settings (`settings.md`) from the declarations of the configuration keys.
+//! Generates the book's list of Kafka settings (`settings.md`) from the declarations of the
+//! configuration keys.
 
 use std::collections::BTreeMap;
 
@@ -8,9 +9,12 @@ use tribunal_serve::limits::HOST_KEYS;
 const INTRODUCTION: &str = "# Kafka settings: which ones are simulated
 <!-- keywords: supported configuration keys, default values, config reference, ignored settings -->
 
-This generated page lists every broker, topic, producer, consumer and group setting of Apache Kafka 4.3.0. A [scenario](scenario-format.md) \
-accepts all of them, and its report names those that have no effect. The tables give each default in the profile `kafka`, followed by \
-that of the profile `fast` if it differs. A real client applies its own producer and consumer settings.
+This generated page lists every broker, topic, producer, consumer and group setting of Apache \
+                            Kafka 4.3.0. A [scenario](scenario-format.md) accepts all of them, \
+                            and its report names those that have no effect. The tables give each \
+                            default in the profile `kafka`, followed by that of the profile \
+                            `fast` if it differs. A real client applies its own producer and \
+                            consumer settings.
 ";
 /// The keys that are parsed for compatibility, although the simulated cluster never reads them.
 const UNUSED: [&str; 1] = ["leader.imbalance.per.broker.percentage"];
@@ -27,10 +31,12 @@ fn list<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
 fn table<'a>(keys: impl Iterator<Item = &'a Key>) -> String {
     let value = |text: &str| if text.is_empty() { "none".to_owned() } else { text.to_owned() };
     let row = |key: &Key| {
-        let fast = if key.fast == key.kafka { String::new() } else { format!("; {}", value(key.fast)) };
+        let fast =
+            if key.fast == key.kafka { String::new() } else { format!("; {}", value(key.fast)) };
         (key.name, format!("|`{}`|{}{fast}|\n", key.name, value(key.kafka)))
     };
-    let rows: BTreeMap<&str, String> = keys.filter(|key| !UNUSED.contains(&key.name)).map(row).collect();
+    let rows: BTreeMap<&str, String> =
+        keys.filter(|key| !UNUSED.contains(&key.name)).map(row).collect();
     format!("|setting|default|\n|---|---|\n{}", rows.into_values().collect::<String>())
 }
 
@@ -41,7 +47,10 @@ pub fn settings() -> String {
     for owner in Owner::ALL {
         let (name, is_broker) = (owner.as_str(), owner == Owner::Broker);
         let extra = if is_broker { ExtraBrokerConfig::KEYS } else { &[] };
-        page += &format!("\n## Simulated {name} settings\n\n{}", table(owner.keys().iter().chain(extra)));
+        page += &format!(
+            "\n## Simulated {name} settings\n\n{}",
+            table(owner.keys().iter().chain(extra))
+        );
         let mut ignored: Vec<&str> = owner.ignored_keys().to_vec();
         if is_broker {
             page += &format!(
@@ -52,16 +61,20 @@ pub fn settings() -> String {
                 list(extra.iter().map(|key| key.name)),
                 list(for_real_clients()),
             );
-            ignored.retain(|key| !ExtraBrokerConfig::has_key(key) && !for_real_clients().any(|other| other == *key));
+            ignored.retain(|key| {
+                !ExtraBrokerConfig::has_key(key) && !for_real_clients().any(|other| other == *key)
+            });
             ignored.extend(UNUSED);
         }
         page += &format!("\n## Settings of a {name} that are not simulated\n\n{}\n", list(ignored));
     }
-    let (simulated, ignored): (Vec<&str>, Vec<&str>) =
-        known::GROUP.iter().partition(|key| key.starts_with("share.") && !UNUSED_SHARE.contains(key));
+    let (simulated, ignored): (Vec<&str>, Vec<&str>) = known::GROUP
+        .iter()
+        .partition(|key| key.starts_with("share.") && !UNUSED_SHARE.contains(key));
     let simulated = list(simulated.into_iter().chain(GroupTimings::KEYS));
     page + &format!(
-        "\n## Simulated group settings\n\n{simulated}\n\n## Settings of a group that are not simulated\n\n{}\n",
+        "\n## Simulated group settings\n\n{simulated}\n\n\
+         ## Settings of a group that are not simulated\n\n{}\n",
         list(ignored)
     )
 }

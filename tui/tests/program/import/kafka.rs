@@ -1,4 +1,5 @@
-//! Tests the import of Kafka's own files. In an input, `;` ends a line and ` | ` separates two files.
+//! Tests the import of Kafka's own files. In an input, `;` ends a line and ` | ` separates two
+//! files.
 
 use tribunal_audit::import::{ImportOptions, Notes};
 use tribunal_core::config::Release;
@@ -8,7 +9,8 @@ use super::SECRET;
 use crate::files::Directory;
 
 const BROKER: &str = "node.id=1;process.roles=broker;controller.quorum.voters=7@a:1,8@b:1,9@c:1";
-const CONTROLLER: &str = "node.id=7;process.roles=controller;controller.quorum.voters=7@a:1,8@b:1,9@c:1";
+const CONTROLLER: &str =
+    "node.id=7;process.roles=controller;controller.quorum.voters=7@a:1,8@b:1,9@c:1";
 const SAFE: &str = "default.replication.factor=3;min.insync.replicas=2";
 
 fn try_import(input: &str, options: &ImportOptions) -> Result<(Scenario, Notes), String> {
@@ -19,7 +21,8 @@ fn try_import(input: &str, options: &ImportOptions) -> Result<(Scenario, Notes),
         directory.write(&name, text.replace(';', "\n"));
         paths.push(directory.path(&name));
     }
-    let imported = tribunal_audit::import::import(&paths, options).map_err(|problem| format!("{problem:?}"))?;
+    let imported = tribunal_audit::import::import(&paths, options)
+        .map_err(|problem| format!("{problem:?}"))?;
     Ok((Scenario::read(&imported.text, "imported").expect("the scenario is valid"), imported.notes))
 }
 
@@ -33,8 +36,12 @@ fn gaps(notes: &Notes) -> String {
 
 /// Returns a setting of the cluster, the first producer or the first consumer.
 fn value(scenario: &Scenario, key: &str) -> String {
-    let client = scenario.producers[0].setup.config.get(key).or(scenario.consumers[0].setup.config.get(key));
-    client.or(scenario.cluster.config.get(key)).or(scenario.cluster.topic_defaults.get(key)).expect("the key is simulated")
+    let client =
+        scenario.producers[0].setup.config.get(key).or(scenario.consumers[0].setup.config.get(key));
+    client
+        .or(scenario.cluster.config.get(key))
+        .or(scenario.cluster.topic_defaults.get(key))
+        .expect("the key is simulated")
 }
 
 #[test]
@@ -44,14 +51,20 @@ fn agrees_with_real_loaders() {
         let columns: Vec<&str> = row.split('\t').collect();
         let (input, answer) = (columns[1], columns[2]);
         let result = try_import(input, &ImportOptions::default());
-        let clean = result.as_ref().ok().filter(|(_, notes)| notes.defects().count() + notes.gaps().count() == 0);
+        let clean = result
+            .as_ref()
+            .ok()
+            .filter(|(_, notes)| notes.defects().count() + notes.gaps().count() == 0);
         if clean.is_none() != (answer == "rejected") {
             differences.push(format!("{input}: {:?}, expected {answer}", result.as_ref().err()));
         }
         let Some((scenario, _)) = clean else { continue };
         for (key, expected) in answer.split(' ').filter_map(|pair| pair.split_once('=')) {
             if value(scenario, key) != expected {
-                differences.push(format!("{input}: {key} is {}, expected {expected}", value(scenario, key)));
+                differences.push(format!(
+                    "{input}: {key} is {}, expected {expected}",
+                    value(scenario, key)
+                ));
             }
         }
     }
@@ -68,26 +81,45 @@ fn controllers_decide_their_settings() {
         ("unclean.leader.election.enable", "false", "true", "4.3", "true"),
         ("broker.session.timeout.ms", "3000", "9000", "4.3", "9000"),
     ] {
-        let options = ImportOptions { kafka: Release::from_name(release), ..ImportOptions::default() };
-        let (scenario, _) =
-            try_import(&format!("{BROKER};{key}={on_broker} | {CONTROLLER};{key}={on_controller}"), &options).expect(key);
+        let options =
+            ImportOptions { kafka: Release::from_name(release), ..ImportOptions::default() };
+        let (scenario, _) = try_import(
+            &format!("{BROKER};{key}={on_broker} | {CONTROLLER};{key}={on_controller}"),
+            &options,
+        )
+        .expect(key);
         assert_eq!(value(&scenario, key), expected, "{key} in {release}");
     }
     let (scenario, notes) = import(&format!("{BROKER} | {CONTROLLER};{SAFE}"));
     assert_eq!((scenario.topics[0].replication_factor, gaps(&notes).as_str()), (3, ""));
     let (scenario, _) = import(&format!("{CONTROLLER};{SAFE} | {CONTROLLER};node.id=8"));
-    assert_eq!((scenario.topics[0].replication_factor, scenario.cluster.topic_defaults.min_insync_replicas), (1, 1));
+    assert_eq!(
+        (
+            scenario.topics[0].replication_factor,
+            scenario.cluster.topic_defaults.min_insync_replicas
+        ),
+        (1, 1)
+    );
 }
 
 #[test]
 fn dynamic_settings_override_static_settings() {
-    let all = "Default configs for brokers in the cluster are:;min.insync.replicas=2 sensitive=false";
-    let one = |count| format!("Dynamic configs for broker 2 are:;min.insync.replicas={count} sensitive=false");
+    let all =
+        "Default configs for brokers in the cluster are:;min.insync.replicas=2 sensitive=false";
+    let one = |count| {
+        format!("Dynamic configs for broker 2 are:;min.insync.replicas={count} sensitive=false")
+    };
     for (input, expected) in [
         (format!("{BROKER} | {CONTROLLER} | {all}"), "2"),
         (format!("broker.id=1 | {all};{}", one(1)), "1"),
         (format!("broker.id=2 | {}", one(2)), "1"),
-        (format!("broker.id=1;{SAFE} | Dynamic configs for broker 2 are:;log.retention.ms=5 sensitive=false"), "2"),
+        (
+            format!(
+                "broker.id=1;{SAFE} | Dynamic configs for broker 2 are:;log.retention.ms=5 \
+                 sensitive=false"
+            ),
+            "2",
+        ),
     ] {
         assert_eq!(value(&import(&input).0, "min.insync.replicas"), expected, "{input}");
     }
@@ -95,8 +127,13 @@ fn dynamic_settings_override_static_settings() {
 
 #[test]
 fn reads_dynamic_quorum() {
-    for (roles, is_combined) in [("broker,controller", true), ("broker", false), ("controller", false)] {
-        let input = format!("node.id=2;process.roles={roles};controller.quorum.bootstrap.servers=a.x:1,\\;b.x:1,\\;c.x:1,d:1,e:1");
+    for (roles, is_combined) in
+        [("broker,controller", true), ("broker", false), ("controller", false)]
+    {
+        let input = format!(
+            "node.id=2;process.roles={roles};controller.quorum.bootstrap.servers=a.x:1,\\;b.x:1,\\\
+             ;c.x:1,d:1,e:1"
+        );
         let cluster = import(&input).0.cluster;
         assert_eq!((cluster.voters, cluster.is_combined), (5, is_combined));
     }
@@ -104,10 +141,12 @@ fn reads_dynamic_quorum() {
 
 #[test]
 fn reports_gaps() {
-    let topic = |name, config| format!("Topic: {name} PartitionCount: 1 ReplicationFactor: 3 Configs: {config}");
+    let topic = |name, config| {
+        format!("Topic: {name} PartitionCount: 1 ReplicationFactor: 3 Configs: {config}")
+    };
     let racks = "node.id=1;broker.rack=a | node.id=2;broker.rack=a | node.id=3;broker.rack=b";
-    let offsets =
-        "Topic: __consumer_offsets PartitionCount: 1 ReplicationFactor: 2 Configs:;Topic: __consumer_offsets Partition: 0";
+    let offsets = "Topic: __consumer_offsets PartitionCount: 1 ReplicationFactor: 2 \
+                   Configs:;Topic: __consumer_offsets Partition: 0";
     for (input, expected) in [
         ("node.id=1;controlled.shutdown.enable=false;connections.max.idle.ms=1000", ""),
         ("node.id=1;max.connections=1", "max.connections"),
@@ -118,13 +157,19 @@ fn reports_gaps() {
         ("group.id=g;consumer.auto.offset.reset=earliest", "consumer.auto.offset.reset"),
         ("linger.ms=1;orders.acks=1", "orders.acks"),
         ("buffer.memory=1000000;request.required.acks=1", "request.required.acks"),
-        ("group.id=g;partition.assignment.strategy=com.example.Assignor", "partition.assignment.strategy"),
+        (
+            "group.id=g;partition.assignment.strategy=com.example.Assignor",
+            "partition.assignment.strategy",
+        ),
         ("group.id=g;offset.store.method=file", "offset.store.method"),
         (&format!("{BROKER};{SAFE}"), ""),
         (&format!("{BROKER};{SAFE} | {}", topic("t", "min.insync.replicas=2")), ""),
         (&format!("{BROKER};{SAFE} | {CONTROLLER}"), "default.replication.factor"),
         (&topic("t", "remote.storage.enable=true"), "remote.storage.enable"),
-        (&format!("node.id=1;{SAFE} | {}", topic("__consumer_offsets", "min.insync.replicas=1")), "__consumer_offsets"),
+        (
+            &format!("node.id=1;{SAFE} | {}", topic("__consumer_offsets", "min.insync.replicas=1")),
+            "__consumer_offsets",
+        ),
         (&format!("{racks} | {offsets} Replicas: 1,2 Isr: 1,2"), "__consumer_offsets"),
         (&format!("{racks} | {offsets} Replicas: 1,3 Isr: 1,3"), ""),
     ] {
@@ -136,7 +181,10 @@ fn reports_gaps() {
 fn reports_defects() {
     let options = ImportOptions { brokers: Some(1), ..ImportOptions::default() };
     let (scenario, notes) = try_import("node.id=1", &options).expect("the file is valid");
-    assert_eq!((scenario.cluster.config.offsets_topic_replication, notes.defects().count()), (3, 1));
+    assert_eq!(
+        (scenario.cluster.config.offsets_topic_replication, notes.defects().count()),
+        (3, 1)
+    );
     for (rest, expected) in [
         (";default.replication.factor=2", "`default.replication.factor` is 2"),
         (";min.insync.replicas=2", "can never be met"),
@@ -144,7 +192,9 @@ fn reports_defects() {
         (" | session.timeout.ms=4000", "INVALID_SESSION_TIMEOUT"),
         (" | offset.storage.topic=o", "Topic o cannot be created"),
     ] {
-        let (_, notes) = try_import(&format!("node.id=1;offsets.topic.replication.factor=1{rest}"), &options).expect(rest);
+        let (_, notes) =
+            try_import(&format!("node.id=1;offsets.topic.replication.factor=1{rest}"), &options)
+                .expect(rest);
         let defects: Vec<_> = notes.defects().collect();
         assert!(defects.len() == 1 && defects[0].description.contains(expected), "{defects:?}");
     }
@@ -152,10 +202,16 @@ fn reports_defects() {
 
 #[test]
 fn librdkafka_commits_in_background() {
-    let options = ImportOptions { variables: vec![("client.library".into(), "librdkafka".into())], ..ImportOptions::default() };
-    for (rest, expected) in
-        [("", true), ("enable.auto.offset.store=false", false), ("enable.auto.commit=0", false), ("key.deserializer=x", false)]
-    {
+    let options = ImportOptions {
+        variables: vec![("client.library".into(), "librdkafka".into())],
+        ..ImportOptions::default()
+    };
+    for (rest, expected) in [
+        ("", true),
+        ("enable.auto.offset.store=false", false),
+        ("enable.auto.commit=0", false),
+        ("key.deserializer=x", false),
+    ] {
         let (scenario, _) = try_import(&format!("group.id=g;{rest}"), &options).expect(rest);
         assert_eq!(scenario.consumers[0].setup.application.hands_over, expected, "{rest}");
     }
@@ -165,12 +221,17 @@ fn librdkafka_commits_in_background() {
 #[test]
 fn shared_librdkafka_file_configures_both_clients() {
     let (scenario, _) = import("sasl.mechanisms=PLAIN;session.timeout.ms=30000");
-    assert_eq!(["enable.idempotence", "session.timeout.ms"].map(|key| value(&scenario, key)), ["false", "30000"]);
+    assert_eq!(
+        ["enable.idempotence", "session.timeout.ms"].map(|key| value(&scenario, key)),
+        ["false", "30000"]
+    );
 }
 
 #[test]
 fn records_sources() {
-    let (_, notes) = import("node.id=1;min.insync.replicas=1 | application.id=a;replication.factor=2;producer.acks=1");
+    let (_, notes) = import(
+        "node.id=1;min.insync.replicas=1 | application.id=a;replication.factor=2;producer.acks=1",
+    );
     for (key, source) in [
         ("min.insync.replicas", "0.properties:2"),
         ("topic.a-changelog.replication-factor", "1.properties:2"),
@@ -178,7 +239,10 @@ fn records_sources() {
         ("consumer.consumer.auto.offset.reset", "Kafka Streams"),
         ("kafka", "assumed"),
     ] {
-        assert!(notes.sources().any(|found| found.key == key && found.source.ends_with(source)), "{key}");
+        assert!(
+            notes.sources().any(|found| found.key == key && found.source.ends_with(source)),
+            "{key}"
+        );
     }
 }
 
@@ -187,7 +251,8 @@ fn reduction_keeps_weakest_settings() {
     let topic = |number: u32| {
         let (min_isr, retention) = (if number == 2_500 { 1 } else { 2 }, 9_000 - number);
         format!(
-            "Topic: t{number} PartitionCount: 12 ReplicationFactor: 3 Configs: min.insync.replicas={min_isr},retention.ms={retention},flush.ms={number};"
+            "Topic: t{number} PartitionCount: 12 ReplicationFactor: 3 Configs: \
+             min.insync.replicas={min_isr},retention.ms={retention},flush.ms={number};"
         )
     };
     let topics = import(&(1..=5_000).map(topic).collect::<String>()).0.topics;
@@ -200,13 +265,25 @@ fn reduction_keeps_weakest_settings() {
 
 #[test]
 fn hides_joined_password() {
-    let starts = "group.id=g client.id=c transactional.id=t application.id=a offset.storage.topic=o linger.ms=5 acks=${A \
-                  node.id=1;broker.rack=a node.id=1;group.consumer.assignors=range, node.id=1;broker.rack=b;node.id=1 acks=1;a.b";
+    let starts = "group.id=g client.id=c transactional.id=t application.id=a \
+                  offset.storage.topic=o linger.ms=5 acks=${A node.id=1;broker.rack=a \
+                  node.id=1;group.consumer.assignors=range, node.id=1;broker.rack=b;node.id=1 \
+                  acks=1;a.b";
     for start in starts.split(' ') {
-        for joined in ["\\;ssl.key.password=", "\\;  sasl.password: ", "\\;db.pw ", "\\;#old=", "\\;a=\\;", "\\nssl.key.password="]
-        {
-            let result = try_import(&format!("{start}{joined}{SECRET};"), &ImportOptions::default());
-            let output = result.map_or_else(|error| error, |(scenario, notes)| format!("{} {notes:?}", scenario.text));
+        for joined in [
+            "\\;ssl.key.password=",
+            "\\;  sasl.password: ",
+            "\\;db.pw ",
+            "\\;#old=",
+            "\\;a=\\;",
+            "\\nssl.key.password=",
+        ] {
+            let result =
+                try_import(&format!("{start}{joined}{SECRET};"), &ImportOptions::default());
+            let output = result.map_or_else(
+                |error| error,
+                |(scenario, notes)| format!("{} {notes:?}", scenario.text),
+            );
             assert!(!output.contains(SECRET), "{output}");
         }
     }

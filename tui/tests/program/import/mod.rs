@@ -32,19 +32,23 @@ plugin.secret=hunter2
 hunter2
 "#;
 
-const PRODUCER: &str = "acks=1\nclient.id=shop\nretry.backoff.ms=0\nsasl.jaas.config=x password=\"hunter2\";\n";
+const PRODUCER: &str =
+    "acks=1\nclient.id=shop\nretry.backoff.ms=0\nsasl.jaas.config=x password=\"hunter2\";\n";
 
 const TOPICS: &str = "$ kafka-topics.sh --describe
-Topic: orders\tTopicId: x\tPartitionCount: 2\tReplicationFactor: 2\tConfigs: cleanup.policy=compact,delete,min.insync.replicas=2
+Topic: orders\tTopicId: x\tPartitionCount: 2\tReplicationFactor: 2\tConfigs: \
+                      cleanup.policy=compact,delete,min.insync.replicas=2
 \tTopic: orders\tPartition: 0\tLeader: none\tReplicas: 10,12\tIsr: \tElr: N/A\tLastKnownElr: N/A
-\tTopic: orders\tPartition: 1\tLeader: 12\tReplicas: 12,15,10\tIsr: 12,10\tAdding Replicas: 15\tRemoving Replicas:
+\tTopic: orders\tPartition: 1\tLeader: 12\tReplicas: 12,15,10\tIsr: 12,10\tAdding Replicas: \
+                      15\tRemoving Replicas:
 Topic:__consumer_offsets\tPartitionCount:50\tReplicationFactor:1\tConfigs:
 ";
 
 const CONFIGS: &str = "Dynamic configs for topic orders are:
   retention.ms=5000 sensitive=false synonyms={DYNAMIC_TOPIC_CONFIG:retention.ms=5000}
 Default configs for brokers in the cluster are:
-  min.insync.replicas=2 sensitive=false synonyms={DYNAMIC_DEFAULT_BROKER_CONFIG:min.insync.replicas=2}
+  min.insync.replicas=2 sensitive=false \
+                       synonyms={DYNAMIC_DEFAULT_BROKER_CONFIG:min.insync.replicas=2}
 All configs for broker 1 are:
   min.insync.replicas=1 sensitive=false synonyms={DEFAULT_CONFIG:min.insync.replicas=1}
   plugin.secret=hunter2 sensitive=true synonyms={DYNAMIC_BROKER_CONFIG:plugin.secret=hunter2}
@@ -106,7 +110,8 @@ stringData: { password: hunter2 }
 ---
 kind: KafkaTopic
 metadata: { name: resource }
-spec: { topicName: Orders, partitions: 100, replicas: 3, config: { cleanup.policy: [compact, delete] } }
+spec: { topicName: Orders, partitions: 100, replicas: 3, config: { cleanup.policy: [compact, \
+                       delete] } }
 ";
 
 const SPRING: &str = r#"spring:
@@ -129,7 +134,10 @@ spring.config.activate.on-profile: prod
 spring.kafka.producer.acks: all
 "#;
 
-const SPRING_PROPERTIES: &str = "spring.kafka.producer.acks=1\nspring.kafka.ssl.key-password=hunter2\n#---\nspring.config.activate.on-profile=prod\nspring.kafka.producer.acks=all\n";
+const SPRING_PROPERTIES: &str = "spring.kafka.producer.acks=1\n\
+                                 spring.kafka.ssl.key-password=hunter2\n#---\n\
+                                 spring.config.activate.on-profile=prod\n\
+                                 spring.kafka.producer.acks=all\n";
 
 const SAMPLES: [(&str, &str); 8] = [
     ("server.properties", SERVER),
@@ -153,7 +161,12 @@ fn import(directory: &Directory, arguments: &str) -> (Scenario, String) {
     let (status, text) = directory.run(&format!("import {arguments}"));
     assert_eq!(status, 0, "{text}");
     assert!(!text.contains(SECRET), "{text}");
-    let notes = text.lines().map_while(|line| line.strip_prefix('#')).flat_map(str::split_whitespace).collect::<Vec<_>>().join(" ");
+    let notes = text
+        .lines()
+        .map_while(|line| line.strip_prefix('#'))
+        .flat_map(str::split_whitespace)
+        .collect::<Vec<_>>()
+        .join(" ");
     (Scenario::read(&text, "imported").expect("the scenario is valid"), notes)
 }
 
@@ -167,9 +180,18 @@ fn server_and_client_properties_become_scenario_that_runs() {
     let (scenario, notes) = import(&directory, "server.properties producer.properties");
     let (cluster, producer) = (&scenario.cluster, &scenario.producers[0].setup);
     assert_eq!((ids(&scenario), cluster.racks[0].as_str()), (vec![1001, 1002, 1003], "-eu-a"));
-    assert_eq!((cluster.topic_defaults.min_insync_replicas, scenario.topics[0].replication_factor), (2, 3));
-    assert_eq!(cluster.topic_defaults.get("retention.ms"), Some(i64::MAX.to_string()), "-1 means no limit");
-    assert!(!cluster.config.auto_leader_rebalance && !cluster.topic_defaults.unclean_leader_election);
+    assert_eq!(
+        (cluster.topic_defaults.min_insync_replicas, scenario.topics[0].replication_factor),
+        (2, 3)
+    );
+    assert_eq!(
+        cluster.topic_defaults.get("retention.ms"),
+        Some(i64::MAX.to_string()),
+        "-1 means no limit"
+    );
+    assert!(
+        !cluster.config.auto_leader_rebalance && !cluster.topic_defaults.unclean_leader_election
+    );
     assert_eq!((producer.name.as_str(), producer.config.acks), ("shop", Acks::Leader));
     for expected in [
         "server.properties (server configuration): auto.leader.rebalance.enable, broker.id",
@@ -181,7 +203,10 @@ fn server_and_client_properties_become_scenario_that_runs() {
     ] {
         assert!(notes.contains(expected), "{expected}: {notes}");
     }
-    assert_eq!(directory.run("import server.properties producer.properties --output cluster.toml").0, 0);
+    assert_eq!(
+        directory.run("import server.properties producer.properties --output cluster.toml").0,
+        0
+    );
     let (status, printed) = directory.run("run cluster.toml --long");
     assert!(status == 0 && printed.contains("b1001") && !printed.contains("skipped"), "{printed}");
 }
@@ -190,16 +215,30 @@ fn server_and_client_properties_become_scenario_that_runs() {
 fn imports_kafka_tool_output() {
     let (scenario, notes) = import(&samples(), "topics.txt");
     let topic = &scenario.topics[0];
-    let assignment: Vec<Vec<u16>> =
-        topic.assignment.iter().map(|replicas| replicas.iter().map(|broker| broker.0).collect()).collect();
+    let assignment: Vec<Vec<u16>> = topic
+        .assignment
+        .iter()
+        .map(|replicas| replicas.iter().map(|broker| broker.0).collect())
+        .collect();
     assert_eq!((ids(&scenario), assignment), (vec![10, 12], vec![vec![10, 12], vec![12, 10]]));
-    assert_eq!(format!("{:?}", topic.config), r#"[("cleanup.policy", "compact,delete"), ("min.insync.replicas", "2")]"#);
+    assert_eq!(
+        format!("{:?}", topic.config),
+        r#"[("cleanup.policy", "compact,delete"), ("min.insync.replicas", "2")]"#
+    );
     assert_eq!(scenario.cluster.config.offsets_topic_replication, 1);
-    assert!(notes.contains("2 under-replicated partitions") && notes.contains("topics.txt:1: the import skips 1 line"), "{notes}");
+    assert!(
+        notes.contains("2 under-replicated partitions")
+            && notes.contains("topics.txt:1: the import skips 1 line"),
+        "{notes}"
+    );
 
     let (scenario, _) = import(&samples(), "configs.txt");
-    let configs: Vec<String> = scenario.topics.iter().map(|topic| format!("{} {:?}", topic.name, topic.config)).collect();
-    assert_eq!(configs, [r#"old [("flush.messages", "1")]"#, r#"orders [("retention.ms", "5000")]"#]);
+    let configs: Vec<String> =
+        scenario.topics.iter().map(|topic| format!("{} {:?}", topic.name, topic.config)).collect();
+    assert_eq!(
+        configs,
+        [r#"old [("flush.messages", "1")]"#, r#"orders [("retention.ms", "5000")]"#]
+    );
     assert_eq!(scenario.cluster.topic_defaults.min_insync_replicas, 2);
     assert!(scenario.text.contains("set client producer producer_byte_rate=10000000"));
 }
@@ -209,13 +248,30 @@ fn imports_compose_brokers_releases_and_topics() {
     let (scenario, notes) = import(&samples(), "compose.yaml");
     let cluster = &scenario.cluster;
     assert_eq!((ids(&scenario), cluster.voters, cluster.is_combined), (vec![1, 2, 3], 3, true));
-    assert_eq!((cluster.release, scenario.releases.servers[0].1.to_string()), (Release::from_name("3.9"), "4.0".to_owned()));
     assert_eq!(
-        (cluster.topic_defaults.min_insync_replicas, scenario.topics[0].replication_factor, scenario.topics[0].config.len()),
+        (cluster.release, scenario.releases.servers[0].1.to_string()),
+        (Release::from_name("3.9"), "4.0".to_owned())
+    );
+    assert_eq!(
+        (
+            cluster.topic_defaults.min_insync_replicas,
+            scenario.topics[0].replication_factor,
+            scenario.topics[0].config.len()
+        ),
         (2, 3, 1)
     );
-    assert!(notes.contains("has the default of ${MIN_ISR}") && notes.contains("the service `ui`"), "{notes}");
-    assert_eq!(import(&samples(), "compose.yaml --var MIN_ISR=1").0.cluster.topic_defaults.min_insync_replicas, 1);
+    assert!(
+        notes.contains("has the default of ${MIN_ISR}") && notes.contains("the service `ui`"),
+        "{notes}"
+    );
+    assert_eq!(
+        import(&samples(), "compose.yaml --var MIN_ISR=1")
+            .0
+            .cluster
+            .topic_defaults
+            .min_insync_replicas,
+        1
+    );
 }
 
 #[test]
@@ -223,16 +279,26 @@ fn imports_strimzi_pools_zones_and_topics() {
     let (scenario, _) = import(&samples(), "kafka.yaml");
     let (cluster, topic) = (&scenario.cluster, &scenario.topics[0]);
     assert_eq!((ids(&scenario), cluster.voters, cluster.is_combined), (vec![0, 1, 2, 3], 3, false));
-    assert_eq!((cluster.racks.join(" "), cluster.release), ("zone-1 zone-2 zone-3 zone-1".to_owned(), Release::from_name("4.0")));
-    assert_eq!((topic.name.as_str(), topic.partitions, topic.config[0].1.as_str()), ("Orders", 12, "compact,delete"));
+    assert_eq!(
+        (cluster.racks.join(" "), cluster.release),
+        ("zone-1 zone-2 zone-3 zone-1".to_owned(), Release::from_name("4.0"))
+    );
+    assert_eq!(
+        (topic.name.as_str(), topic.partitions, topic.config[0].1.as_str()),
+        ("Orders", 12, "compact,delete")
+    );
 }
 
 #[test]
 fn imports_spring_properties_with_relaxed_names_units_and_profiles() {
     let directory = samples();
     let (scenario, _) = import(&directory, "application.yml");
-    let (producer, consumer) = (&scenario.producers[0].setup.config, &scenario.consumers[0].setup.config);
-    assert_eq!((producer.acks, producer.batch_size, producer.request_timeout.as_millis()), (Acks::Leader, 32_768, 9_000));
+    let (producer, consumer) =
+        (&scenario.producers[0].setup.config, &scenario.consumers[0].setup.config);
+    assert_eq!(
+        (producer.acks, producer.batch_size, producer.request_timeout.as_millis()),
+        (Acks::Leader, 32_768, 9_000)
+    );
     let values = ["group.id", "isolation.level", "heartbeat.interval.ms", "enable.auto.commit"]
         .map(|key| consumer.get(key).unwrap_or_default());
     assert_eq!(values, ["billing", "read_committed", "2000", "false"]);
@@ -245,7 +311,11 @@ fn imports_spring_properties_with_relaxed_names_units_and_profiles() {
         ("application-test.yml", Acks::None),
     ] {
         let producers = import(&directory, arguments).0.producers;
-        assert_eq!(producers.iter().map(|it| it.setup.config.acks).collect::<Vec<_>>(), [acks], "{arguments}");
+        assert_eq!(
+            producers.iter().map(|it| it.setup.config.acks).collect::<Vec<_>>(),
+            [acks],
+            "{arguments}"
+        );
     }
 }
 
@@ -254,10 +324,17 @@ fn file_encoding_does_not_change_scenario() {
     let directory = samples();
     for (name, text) in SAMPLES {
         let expected = import(&directory, name).0;
-        let utf16: Vec<u8> = format!("\u{feff}{}", text.replace('\n', "\r\n")).encode_utf16().flat_map(u16::to_le_bytes).collect();
+        let utf16: Vec<u8> = format!("\u{feff}{}", text.replace('\n', "\r\n"))
+            .encode_utf16()
+            .flat_map(u16::to_le_bytes)
+            .collect();
         let spaced = text
             .lines()
-            .map(|line| if line.ends_with('\\') { format!("{line}\n") } else { format!("{line}  \n") })
+            .map(
+                |line| {
+                    if line.ends_with('\\') { format!("{line}\n") } else { format!("{line}  \n") }
+                },
+            )
             .collect::<String>();
         let latin1 = [b"# caf\xe9\n", text.as_bytes()].concat();
         let texts = [
@@ -271,7 +348,11 @@ fn file_encoding_does_not_change_scenario() {
         ];
         for variant in texts.map(String::into_bytes).into_iter().chain([utf16, latin1]) {
             directory.write(name, &variant);
-            assert!(import(&directory, name).0.behaves_like(&expected), "{name}: {}", String::from_utf8_lossy(&variant));
+            assert!(
+                import(&directory, name).0.behaves_like(&expected),
+                "{name}: {}",
+                String::from_utf8_lossy(&variant)
+            );
         }
     }
 }
@@ -288,33 +369,56 @@ fn topics_with_same_config_and_rack_placement_are_reduced_to_one() {
             if number == 498 { "1,2" } else { "1,3" },
         );
         format!(
-            "Topic: t{number:03} PartitionCount: 1 ReplicationFactor: 2 Configs: {config}\n Topic: t{number:03} Partition: 0 Leader: 1 Replicas: {replicas} Isr: {replicas}\n"
+            "Topic: t{number:03} PartitionCount: 1 ReplicationFactor: 2 Configs: {config}\n \
+             Topic: t{number:03} Partition: 0 Leader: 1 Replicas: {replicas} Isr: {replicas}\n"
         )
     };
     directory.write("topics.txt", (0..500).map(topic).collect::<String>());
     let (scenario, notes) = import(&directory, "1.properties 2.properties 3.properties topics.txt");
-    assert_eq!(scenario.topics.iter().map(|topic| topic.name.as_str()).collect::<Vec<_>>(), ["t000", "t001", "t498"]);
+    assert_eq!(
+        scenario.topics.iter().map(|topic| topic.name.as_str()).collect::<Vec<_>>(),
+        ["t000", "t001", "t498"]
+    );
     assert!(notes.contains("The 500 topics are reduced to 3"), "{notes}");
 }
 
 #[test]
 fn error_gives_location_and_fix_without_quoting_input() {
     let directory = samples();
-    let aliases: String = (1..30).map(|level| format!("a{level}: &a{level} [*a{0}, *a{0}, *a{0}]\n", level - 1)).collect();
+    let aliases: String = (1..30)
+        .map(|level| format!("a{level}: &a{level} [*a{0}, *a{0}, *a{0}]\n", level - 1))
+        .collect();
     for (name, text, message) in [
         (
             "a.properties",
             "broker.id=1\nmin.insync.replicas=${MIN_ISR}".to_owned(),
-            "a.properties:2: `min.insync.replicas` has the unresolved placeholder ${MIN_ISR} | = help: pass its value with --var MIN_ISR=VALUE",
+            "a.properties:2: `min.insync.replicas` has the unresolved placeholder ${MIN_ISR} | = \
+             help: pass its value with --var MIN_ISR=VALUE",
         ),
-        ("a.properties", "acks={{ acks }}".to_owned(), "a.properties:1: `acks` has a placeholder instead of a value"),
+        (
+            "a.properties",
+            "acks={{ acks }}".to_owned(),
+            "a.properties:1: `acks` has a placeholder instead of a value",
+        ),
         ("a.properties", "acks=all # hunter2".to_owned(), "move the comment to a separate line"),
         ("a.properties", "acks=1\nenable.idempotence=true".to_owned(), "a.properties:"),
-        ("a.properties", "broker.id=1\nmin.insync.replicas=0".to_owned(), "a.properties:2: `min.insync.replicas` is invalid"),
-        ("a.properties", "password=hunter2".to_owned(), "a.properties: the kind of this file is unknown"),
+        (
+            "a.properties",
+            "broker.id=1\nmin.insync.replicas=0".to_owned(),
+            "a.properties:2: `min.insync.replicas` is invalid",
+        ),
+        (
+            "a.properties",
+            "password=hunter2".to_owned(),
+            "a.properties: the kind of this file is unknown",
+        ),
         ("a.properties", "\0\0".to_owned(), "this is not a text file"),
         ("a.properties", "#".repeat(17 << 20), "larger than 16 MiB"),
-        ("a.yaml", "services:\n  db: { image: postgres }".to_owned(), "this Compose file has no Kafka broker"),
+        (
+            "a.yaml",
+            "services:\n  db: { image: postgres }".to_owned(),
+            "this Compose file has no Kafka broker",
+        ),
         (
             "a.yaml",
             "services:\n  k: { image: apache/kafka, env_file: k.env }".to_owned(),
@@ -334,7 +438,10 @@ fn error_gives_location_and_fix_without_quoting_input() {
         "import server.properties other.properties",
         "other.properties:2: `min.insync.replicas` is 1 for broker 1001, but server.properties:6",
     );
-    directory.rejects("import compose.yaml topics.txt", "topics.txt:2: the topic has a replica on broker 10");
+    directory.rejects(
+        "import compose.yaml topics.txt",
+        "topics.txt:2: the topic has a replica on broker 10",
+    );
     directory.rejects("import server.properties --output server.properties", "would overwrite");
 }
 
@@ -344,7 +451,11 @@ fn damaged_file_causes_no_panic_and_reveals_no_secret() {
     let directory = Directory::empty();
     for (name, text) in SAMPLES {
         let without = |skipped: usize| {
-            text.lines().enumerate().filter(|(index, _)| *index != skipped).map(|(_, line)| format!("{line}\n")).collect()
+            text.lines()
+                .enumerate()
+                .filter(|(index, _)| *index != skipped)
+                .map(|(_, line)| format!("{line}\n"))
+                .collect()
         };
         let truncated = (0..text.len()).step_by(37).map(|length| text[..length].to_owned());
         for damaged in (0..text.lines().count()).map(without).chain(truncated) {

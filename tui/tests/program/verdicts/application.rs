@@ -5,19 +5,25 @@ use std::time::Duration;
 
 use tribunal_tests::verdict_rules::{Rule, Workload};
 use tribunal_wire::Uuid;
-use tribunal_wire::messages::consumer_group_heartbeat::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
+use tribunal_wire::messages::consumer_group_heartbeat::{
+    ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse,
+};
 use tribunal_wire::messages::create_topics::{
     CreatableReplicaAssignment, CreatableTopic, CreateTopicsRequest, CreateTopicsResponse,
 };
 use tribunal_wire::messages::delete_topics::{DeleteTopicsRequest, DeleteTopicsResponse};
-use tribunal_wire::messages::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic, PartitionData};
+use tribunal_wire::messages::fetch::{
+    FetchPartition, FetchRequest, FetchResponse, FetchTopic, PartitionData,
+};
 use tribunal_wire::messages::find_coordinator::{FindCoordinatorRequest, FindCoordinatorResponse};
 use tribunal_wire::messages::incremental_alter_configs::{
-    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
+    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
+    IncrementalAlterConfigsResponse,
 };
 use tribunal_wire::messages::metadata::{MetadataRequest, MetadataResponse};
 use tribunal_wire::messages::offset_commit::{
-    OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic, OffsetCommitResponse,
+    OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+    OffsetCommitResponse,
 };
 
 use crate::serve::Client;
@@ -27,11 +33,13 @@ const MEMBER: &str = "packer";
 
 /// Calls `attempt` until it returns a value, for at most a minute.
 fn retry<T>(mut attempt: impl FnMut() -> Option<T>) -> T {
-    let mut attempts = (0..3_000).map(|_| attempt().or_else(|| (sleep(Duration::from_millis(20)), None).1));
+    let mut attempts =
+        (0..3_000).map(|_| attempt().or_else(|| (sleep(Duration::from_millis(20)), None).1));
     attempts.find_map(|result| result).expect("the cluster responds within a minute")
 }
 
-/// An application with one producer and one group member. Broker 1 leads the only partition of `orders`.
+/// An application with one producer and one group member. Broker 1 leads the only partition of
+/// `orders`.
 struct Application<'a> {
     addresses: Vec<&'a str>,
     broker: Client,
@@ -86,46 +94,81 @@ impl Application<'_> {
         }
     }
 
-    /// Joins the group, writes one record at `offset`, reads and commits that record, and leaves the group.
+    /// Joins the group, writes one record at `offset`, reads and commits that record, and leaves
+    /// the group.
     fn write_and_read(&mut self, offset: i64) {
         let (mut coordinator, epoch) = self.join();
         self.write(1);
         retry(|| self.fetch(offset).records.filter(|records| !records.is_empty()));
-        let partitions = vec![OffsetCommitRequestPartition { committed_offset: offset + 1, ..Default::default() }];
-        let topics = vec![OffsetCommitRequestTopic { name: "orders".to_owned(), partitions, ..Default::default() }];
+        let partitions = vec![OffsetCommitRequestPartition {
+            committed_offset: offset + 1,
+            ..Default::default()
+        }];
+        let topics = vec![OffsetCommitRequestTopic {
+            name: "orders".to_owned(),
+            partitions,
+            ..Default::default()
+        }];
         let (group_id, member_id) = (GROUP.to_owned(), MEMBER.to_owned());
-        let request =
-            OffsetCommitRequest { group_id, member_id, generation_id_or_member_epoch: epoch, topics, ..Default::default() };
+        let request = OffsetCommitRequest {
+            group_id,
+            member_id,
+            generation_id_or_member_epoch: epoch,
+            topics,
+            ..Default::default()
+        };
         retry(|| {
-            coordinator.call::<OffsetCommitResponse>(8, 9, 8, &request).filter(|it| it.topics[0].partitions[0].error_code == 0)
+            coordinator
+                .call::<OffsetCommitResponse>(8, 9, 8, &request)
+                .filter(|it| it.topics[0].partitions[0].error_code == 0)
         });
-        coordinator.call::<ConsumerGroupHeartbeatResponse>(68, 1, 0, &heartbeat(-1)).expect("the coordinator responds");
+        coordinator
+            .call::<ConsumerGroupHeartbeatResponse>(68, 1, 0, &heartbeat(-1))
+            .expect("the coordinator responds");
     }
 
-    /// Joins the group and waits for the assignment. Returns the connection to the coordinator and the member epoch.
+    /// Joins the group and waits for the assignment. Returns the connection to the coordinator and
+    /// the member epoch.
     fn join(&mut self) -> (Client, i32) {
         retry(|| {
             let request = FindCoordinatorRequest { key: GROUP.to_owned(), ..Default::default() };
-            let found = self.broker.call::<FindCoordinatorResponse>(10, 3, 3, &request).filter(|found| found.error_code == 0)?;
-            let mut coordinator = Client::connect(self.addresses[usize::try_from(found.node_id).ok()? - 1]);
-            let joined: ConsumerGroupHeartbeatResponse = coordinator.call(68, 1, 0, &heartbeat(0))?;
-            let is_assigned = joined.assignment?.topic_partitions.iter().any(|assigned| assigned.topic_id == self.topic);
+            let found = self
+                .broker
+                .call::<FindCoordinatorResponse>(10, 3, 3, &request)
+                .filter(|found| found.error_code == 0)?;
+            let mut coordinator =
+                Client::connect(self.addresses[usize::try_from(found.node_id).ok()? - 1]);
+            let joined: ConsumerGroupHeartbeatResponse =
+                coordinator.call(68, 1, 0, &heartbeat(0))?;
+            let is_assigned = joined
+                .assignment?
+                .topic_partitions
+                .iter()
+                .any(|assigned| assigned.topic_id == self.topic);
             is_assigned.then_some((coordinator, joined.member_epoch))
         })
     }
 
     fn fetch(&mut self, fetch_offset: i64) -> PartitionData {
-        let partitions = vec![FetchPartition { fetch_offset, partition_max_bytes: 1_000, ..Default::default() }];
+        let partitions =
+            vec![FetchPartition { fetch_offset, partition_max_bytes: 1_000, ..Default::default() }];
         let topics = vec![FetchTopic { topic_id: self.topic, partitions, ..Default::default() }];
-        let fetched: FetchResponse =
-            self.broker.call(1, 17, 12, &FetchRequest { topics, ..Default::default() }).expect("the broker responds");
+        let fetched: FetchResponse = self
+            .broker
+            .call(1, 17, 12, &FetchRequest { topics, ..Default::default() })
+            .expect("the broker responds");
         fetched.responses[0].partitions[0].clone()
     }
 
     fn recreate_topic(&mut self) {
-        let request = DeleteTopicsRequest { topic_names: vec!["orders".to_owned()], timeout_ms: 10_000, ..Default::default() };
+        let request = DeleteTopicsRequest {
+            topic_names: vec!["orders".to_owned()],
+            timeout_ms: 10_000,
+            ..Default::default()
+        };
         self.broker.call::<DeleteTopicsResponse>(20, 5, 4, &request).expect("the broker responds");
-        let assignments = vec![CreatableReplicaAssignment { broker_ids: vec![1], ..Default::default() }];
+        let assignments =
+            vec![CreatableReplicaAssignment { broker_ids: vec![1], ..Default::default() }];
         let topic = CreatableTopic {
             name: "orders".to_owned(),
             num_partitions: -1,
@@ -133,25 +176,34 @@ impl Application<'_> {
             assignments,
             ..Default::default()
         };
-        let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 10_000, ..Default::default() };
+        let request =
+            CreateTopicsRequest { topics: vec![topic], timeout_ms: 10_000, ..Default::default() };
         self.broker.call::<CreateTopicsResponse>(19, 5, 5, &request).expect("the broker responds");
-        self.topic = retry(|| Some(self.broker.leader("orders").0).filter(|topic| *topic != self.topic));
+        self.topic =
+            retry(|| Some(self.broker.leader("orders").0).filter(|topic| *topic != self.topic));
     }
 
-    /// Performs the admin command of the `leaderless` row while both replicas of `stock` are down. The first record in `orders`
-    /// then triggers their restart.
+    /// Performs the admin command of the `leaderless` row while both replicas of `stock` are down.
+    /// The first record in `orders` then triggers their restart.
     fn lower_min_isr(&mut self) {
         self.wait_for_brokers(1);
-        let setting = AlterableConfig { name: "min.insync.replicas".to_owned(), value: Some("1".to_owned()), ..Default::default() };
+        let setting = AlterableConfig {
+            name: "min.insync.replicas".to_owned(),
+            value: Some("1".to_owned()),
+            ..Default::default()
+        };
         let topic = AlterConfigsResource {
             resource_type: 2,
             resource_name: "stock".to_owned(),
             configs: vec![setting],
             ..Default::default()
         };
-        let request = IncrementalAlterConfigsRequest { resources: vec![topic], ..Default::default() };
+        let request =
+            IncrementalAlterConfigsRequest { resources: vec![topic], ..Default::default() };
         retry(|| {
-            self.broker.call::<IncrementalAlterConfigsResponse>(44, 1, 1, &request).filter(|it| it.responses[0].error_code == 0)
+            self.broker
+                .call::<IncrementalAlterConfigsResponse>(44, 1, 1, &request)
+                .filter(|it| it.responses[0].error_code == 0)
         });
         self.write(1);
         self.wait_for_brokers(3);
@@ -160,7 +212,11 @@ impl Application<'_> {
     /// Waits until the given number of brokers is unfenced.
     fn wait_for_brokers(&mut self, count: usize) {
         let request = MetadataRequest::default();
-        retry(|| self.broker.call::<MetadataResponse>(3, 12, 9, &request).filter(|metadata| metadata.brokers.len() == count));
+        retry(|| {
+            self.broker
+                .call::<MetadataResponse>(3, 12, 9, &request)
+                .filter(|metadata| metadata.brokers.len() == count)
+        });
     }
 }
 

@@ -1,4 +1,5 @@
-//! Describes a frame in sentences. The web page passes the description to screen readers at each step.
+//! Describes a frame in sentences. The web page passes the description to screen readers at each
+//! step.
 
 use tribunal_core::guide::Question;
 use tribunal_core::ids::ProcessId;
@@ -10,19 +11,25 @@ use tribunal_screen::screen::what_if::MenuEntry;
 
 #[must_use]
 pub fn narration(model: &Model) -> String {
-    let mut sentences: Vec<String> = model.notice.iter().map(|notice| format!("{notice}.")).collect();
+    let mut sentences: Vec<String> =
+        model.notice.iter().map(|notice| format!("{notice}.")).collect();
     match &model.overlay {
         ScreenOverlay::WhatIf(menu) => {
             let target = menu.targets.get(menu.target).map_or("", |(name, _)| name.as_str());
             return match menu.entry() {
-                Some(MenuEntry::Setting(change)) => format!("What if the run starts with {}?", change.text),
+                Some(MenuEntry::Setting(change)) => {
+                    format!("What if the run starts with {}?", change.text)
+                }
                 Some(MenuEntry::AnySetting) => "What if you change any other setting?".to_owned(),
-                Some(MenuEntry::Fault(change)) => format!("What if, after {}, {target} {}?", model.now(), change.text),
+                Some(MenuEntry::Fault(change)) => {
+                    format!("What if, after {}, {target} {}?", model.now(), change.text)
+                }
                 None => String::new(),
             };
         }
         ScreenOverlay::Setting(prompt) => {
-            let rejection = prompt.refused.as_ref().map_or_else(String::new, |why| format!(" {why}."));
+            let rejection =
+                prompt.refused.as_ref().map_or_else(String::new, |why| format!(" {why}."));
             return format!("Enter a setting as KEY=VALUE: {}.{rejection}", prompt.text);
         }
         ScreenOverlay::None
@@ -55,19 +62,27 @@ pub fn narration(model: &Model) -> String {
         sentences.push(format!("{}{process}: {}", event.at, model.story.what));
     }
     let violations = recording.violations_at(model.cursor());
-    sentences.extend(violations.map(|finding| format!("The check {} is violated: {}", finding.name, finding.detail)));
+    sentences.extend(
+        violations
+            .map(|finding| format!("The check {} is violated: {}", finding.name, finding.detail)),
+    );
     sentences.extend(model.introduction());
     sentences.join(" ")
 }
 
-/// Returns the text and the question that the lesson's guide currently shows, or the answer to that question.
+/// Returns the text and the question that the lesson's guide currently shows, or the answer to that
+/// question.
 fn guide(model: &Model) -> Vec<String> {
     let Some(guide_step) = model.guide_step() else { return Vec::new() };
     let result = model.guide.index.and_then(|index| model.guide.results.get(&index));
     match (&guide_step.question, result) {
         (Some(question), Some(QuestionResult::Answered(reply))) => {
             let verdict = if reply.is_right { "Correct." } else { "Incorrect." };
-            vec![verdict.to_owned(), question.answer.statement.clone(), question.answer.reason.clone()]
+            vec![
+                verdict.to_owned(),
+                question.answer.statement.clone(),
+                question.answer.reason.clone(),
+            ]
         }
         (Some(question), None) => vec![guide_step.text.clone(), question_text(question)],
         (_, _) => vec![guide_step.text.clone()],
@@ -75,6 +90,7 @@ fn guide(model: &Model) -> Vec<String> {
 }
 
 fn question_text(question: &Question) -> String {
-    let choices: Vec<String> = question.lettered_choices().map(|(letter, choice)| format!("{letter}: {choice}")).collect();
+    let choices: Vec<String> =
+        question.lettered_choices().map(|(letter, choice)| format!("{letter}: {choice}")).collect();
     format!("{} {}", question.text, choices.join("; "))
 }

@@ -1,7 +1,8 @@
 //! Shows the values of a student's answer as the fields of a form, and writes an edited field back.
 //!
-//! The answer stays a TOML text, as in a terminal, and an edit replaces only the edited value. Comments and stored answers therefore
-//! survive, and the student can switch to the text at any time.
+//! The answer stays a TOML text, as in a terminal, and an edit replaces only the edited value.
+//! Comments and stored answers therefore survive, and the student can switch to the text at any
+//! time.
 
 use std::ops::Range;
 
@@ -10,17 +11,22 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 use tribunal_course::learn::Exercise;
 
-/// The values that a list offers for the settings whose names end in the given text. Every other field is typed.
+/// The values that a list offers for the settings whose names end in the given text. Every other
+/// field is typed.
 const OPTIONS: [(&str, &[&str]); 7] = [
     (".acks", &["0", "1", "all"]),
-    (".processing.commit", &["auto", "before", "after", "after-async", "each", "never", "transaction"]),
+    (
+        ".processing.commit",
+        &["auto", "before", "after", "after-async", "each", "never", "transaction"],
+    ),
     (".isolation.level", &["read_uncommitted", "read_committed"]),
     (".group.protocol", &["classic", "consumer"]),
     (".partition.assignment.strategy", &["range", "roundrobin", "sticky", "cooperative-sticky"]),
     (".share.acquire.mode", &["batch_optimized", "record_limit"]),
     (".processing.on-failure", &["release", "reject", "restart"]),
 ];
-/// The keys of a fault in the order of the form, each with its label. The form offers a key that the fault lacks if `true` follows.
+/// The keys of a fault in the order of the form, each with its label. The form offers a key that
+/// the fault lacks if `true` follows.
 const FAULT_KEYS: [(&str, &str, bool); 6] = [
     ("at", "at the time", false),
     ("after", "after the event", false),
@@ -50,7 +56,8 @@ pub(crate) struct Field {
     key: String,
     #[serde(skip)]
     kind: ValueKind,
-    /// The position of the value in the text, and of the whole entry. Both are empty if the entry does not exist yet.
+    /// The position of the value in the text, and of the whole entry. Both are empty if the entry
+    /// does not exist yet.
     #[serde(skip)]
     spans: (Range<usize>, Range<usize>),
 }
@@ -85,29 +92,49 @@ fn in_order<'a>(table: &'a DeTable<'a>) -> Vec<Entry<'a>> {
 fn field(text: &str, (key, value): Entry<'_>) -> Option<Field> {
     let (shown, kind) = match value.get_ref() {
         DeValue::String(string) => (string.to_string(), ValueKind::Text),
-        DeValue::Array(items) => {
-            (items.iter().map(|item| item.get_ref().as_str()).collect::<Option<Vec<_>>>()?.join(", "), ValueKind::List)
-        }
+        DeValue::Array(items) => (
+            items
+                .iter()
+                .map(|item| item.get_ref().as_str())
+                .collect::<Option<Vec<_>>>()?
+                .join(", "),
+            ValueKind::List,
+        ),
         DeValue::Table(_) => return None,
         _ => (text.get(value.span())?.to_owned(), ValueKind::Bare),
     };
-    let listed = OPTIONS.iter().find(|(suffix, _)| key.get_ref().ends_with(suffix)).map(|(_, options)| *options);
-    let options = if value.get_ref().as_bool().is_some() { &["false", "true"] } else { listed.unwrap_or_default() };
+    let listed = OPTIONS
+        .iter()
+        .find(|(suffix, _)| key.get_ref().ends_with(suffix))
+        .map(|(_, options)| *options);
+    let options = if value.get_ref().as_bool().is_some() {
+        &["false", "true"]
+    } else {
+        listed.unwrap_or_default()
+    };
     let options = if options.contains(&shown.as_str()) { options.to_vec() } else { Vec::new() };
-    let (name, spans) = (key.get_ref().to_string(), (value.span(), key.span().start..value.span().end));
+    let (name, spans) =
+        (key.get_ref().to_string(), (value.span(), key.span().start..value.span().end));
     Some(Field { fault: None, label: name.clone(), value: shown, options, key: name, kind, spans })
 }
 
 /// Returns the position after the line that contains `position`.
 fn end_of_line(text: &str, position: usize) -> usize {
-    text.get(position..).and_then(|rest| rest.find('\n')).map_or(text.len(), |length| position + length + 1)
+    text.get(position..)
+        .and_then(|rest| rest.find('\n'))
+        .map_or(text.len(), |length| position + length + 1)
 }
 
 /// Returns the fields of a `[[faults]]` table, and the position of the whole table.
-fn fault_fields(text: &str, index: usize, fault: &Spanned<DeValue<'_>>) -> Option<(Vec<Field>, Range<usize>)> {
+fn fault_fields(
+    text: &str,
+    index: usize,
+    fault: &Spanned<DeValue<'_>>,
+) -> Option<(Vec<Field>, Range<usize>)> {
     text.get(fault.span()).filter(|header| header.starts_with("[["))?;
     let entries = in_order(fault.get_ref().as_table()?);
-    let mut fields: Vec<Field> = entries.into_iter().map(|entry| field(text, entry)).collect::<Option<_>>()?;
+    let mut fields: Vec<Field> =
+        entries.into_iter().map(|entry| field(text, entry)).collect::<Option<_>>()?;
     let end = end_of_line(text, fields.last().map_or(fault.span().end, |last| last.spans.0.end));
     for (kind, key) in [("crash", "restart-after"), ("cut", "heal-after")] {
         if fields.iter().any(|it| it.key == kind) && fields.iter().all(|it| it.key != key) {
@@ -125,22 +152,30 @@ fn fault_fields(text: &str, index: usize, fault: &Spanned<DeValue<'_>>) -> Optio
     }
     for field in &mut fields {
         field.fault = Some(index);
-        if let Some((_, label, is_optional)) = FAULT_KEYS.iter().find(|(key, ..)| *key == field.key) {
-            field.label = if *is_optional { format!("{label} (optional)") } else { (*label).to_owned() };
+        if let Some((_, label, is_optional)) = FAULT_KEYS.iter().find(|(key, ..)| *key == field.key)
+        {
+            field.label =
+                if *is_optional { format!("{label} (optional)") } else { (*label).to_owned() };
             field.kind = if *is_optional { ValueKind::Optional } else { field.kind };
         }
     }
     Some((fields, fault.span().start..end))
 }
 
-/// Returns the fields and the position of each fault, or `None` if the form cannot show every value of the answer.
+/// Returns the fields and the position of each fault, or `None` if the form cannot show every value
+/// of the answer.
 fn read(exercise: &Exercise, text: &str) -> Option<(Vec<Field>, Vec<Range<usize>>)> {
     let document = DeTable::parse(text).ok().filter(|_| exercise.shop.is_none())?;
     let (mut fields, mut faults) = (Vec::new(), Vec::new());
     for entry @ (key, value) in in_order(document.get_ref()) {
         match (key.get_ref().as_ref(), value.get_ref()) {
             ("set", DeValue::Table(settings)) => {
-                fields.extend(in_order(settings).into_iter().map(|entry| field(text, entry)).collect::<Option<Vec<_>>>()?);
+                fields.extend(
+                    in_order(settings)
+                        .into_iter()
+                        .map(|entry| field(text, entry))
+                        .collect::<Option<Vec<_>>>()?,
+                );
             }
             ("faults", DeValue::Array(tables)) => {
                 for (index, table) in tables.iter().enumerate() {
@@ -150,7 +185,11 @@ fn read(exercise: &Exercise, text: &str) -> Option<(Vec<Field>, Vec<Range<usize>
                 }
             }
             (name, _) if exercise.may.say.as_deref() == Some(name) => {
-                fields.push(Field { label: format!("{name} (your prediction)"), kind: ValueKind::Bare, ..field(text, entry)? });
+                fields.push(Field {
+                    label: format!("{name} (your prediction)"),
+                    kind: ValueKind::Bare,
+                    ..field(text, entry)?
+                });
             }
             ("seed", _) => fields.push(Field { kind: ValueKind::Bare, ..field(text, entry)? }),
             _ => fields.push(field(text, entry)?),
@@ -162,12 +201,20 @@ fn read(exercise: &Exercise, text: &str) -> Option<(Vec<Field>, Vec<Range<usize>
 fn literal(value: &str, kind: ValueKind) -> String {
     let quote = |text: &str| toml::Value::from(text.trim()).to_string();
     match kind {
-        ValueKind::Bare if DeValue::parse(value.trim()).is_ok_and(|it| it.get_ref().is_integer() || it.get_ref().is_bool()) => {
+        ValueKind::Bare
+            if DeValue::parse(value.trim())
+                .is_ok_and(|it| it.get_ref().is_integer() || it.get_ref().is_bool()) =>
+        {
             value.trim().to_owned()
         }
         ValueKind::List => format!(
             "[{}]",
-            value.split([',', ' ']).filter(|it| !["", "and"].contains(it)).map(quote).collect::<Vec<_>>().join(", ")
+            value
+                .split([',', ' '])
+                .filter(|it| !["", "and"].contains(it))
+                .map(quote)
+                .collect::<Vec<_>>()
+                .join(", ")
         ),
         _ => quote(value),
     }
@@ -183,25 +230,51 @@ impl AnswerForm {
 
     /// Returns the form after an edit. An edit that does not apply to the text changes nothing.
     pub fn edited(exercise: &Exercise, mut text: String, edit: &FormEdit) -> Self {
-        let Some((fields, faults)) = read(exercise, &text) else { return Self::new(exercise, text) };
+        let Some((fields, faults)) = read(exercise, &text) else {
+            return Self::new(exercise, text);
+        };
         match edit {
             FormEdit::Set(index, value) => match fields.get(*index) {
-                Some(Field { kind: ValueKind::Optional, spans: (_, entry), .. }) if value.trim().is_empty() => {
-                    text.replace_range(entry.start..if entry.is_empty() { entry.end } else { end_of_line(&text, entry.end) }, "");
+                Some(Field { kind: ValueKind::Optional, spans: (_, entry), .. })
+                    if value.trim().is_empty() =>
+                {
+                    text.replace_range(
+                        entry.start..if entry.is_empty() {
+                            entry.end
+                        } else {
+                            end_of_line(&text, entry.end)
+                        },
+                        "",
+                    );
                 }
                 Some(Field { key, kind, spans: (span, _), .. }) if span.is_empty() => {
-                    let separator = if text.get(..span.start).is_some_and(|before| before.ends_with('\n')) { "" } else { "\n" };
-                    text.insert_str(span.start, &format!("{separator}{key} = {}\n", literal(value, *kind)));
+                    let separator =
+                        if text.get(..span.start).is_some_and(|before| before.ends_with('\n')) {
+                            ""
+                        } else {
+                            "\n"
+                        };
+                    text.insert_str(
+                        span.start,
+                        &format!("{separator}{key} = {}\n", literal(value, *kind)),
+                    );
                 }
-                Some(Field { kind, spans: (span, _), .. }) => text.replace_range(span.clone(), &literal(value, *kind)),
+                Some(Field { kind, spans: (span, _), .. }) => {
+                    text.replace_range(span.clone(), &literal(value, *kind))
+                }
                 None => {}
             },
             FormEdit::AddFault(kind) if exercise.may.faults.contains(kind) => {
                 let target = if kind == "cut" { "[\"b1\", \"b2\"]" } else { "\"b1\"" };
-                text = format!("{}\n\n[[faults]]\nat = \"1s\"\n{kind} = {target}\n", text.trim_end()).trim_start().to_owned();
+                text =
+                    format!("{}\n\n[[faults]]\nat = \"1s\"\n{kind} = {target}\n", text.trim_end())
+                        .trim_start()
+                        .to_owned();
             }
             FormEdit::AddFault(_) => {}
-            FormEdit::RemoveFault(index) => faults.get(*index).into_iter().for_each(|span| text.replace_range(span.clone(), "")),
+            FormEdit::RemoveFault(index) => {
+                faults.get(*index).into_iter().for_each(|span| text.replace_range(span.clone(), ""))
+            }
         }
         Self::new(exercise, text)
     }

@@ -1,4 +1,5 @@
-//! The requests of the site's lessons, playground and exercises. The emulated terminal uses [`PageRequest`](super::PageRequest).
+//! The requests of the site's lessons, playground and exercises. The emulated terminal uses
+//! [`PageRequest`](super::PageRequest).
 
 use serde::{Deserialize, Serialize};
 use tribunal_core::ids::Step;
@@ -41,7 +42,8 @@ pub(super) enum SiteRequest {
         name: String,
         data: String,
     },
-    /// Runs a scenario that the user has edited, with the seed and the settings of the run that `link` describes.
+    /// Runs a scenario that the user has edited, with the seed and the settings of the run that
+    /// `link` describes.
     Edit {
         text: String,
         link: String,
@@ -85,7 +87,11 @@ pub(crate) struct ExercisePage {
 
 /// Parses a link, which may be in the format of the former animation page.
 fn parse(text: &str) -> Result<FrameLink, PageError> {
-    if text.split(['/', '?']).next() == Some(ANIMATION) { animation::link(text) } else { Ok(FrameLink::parse(text)?) }
+    if text.split(['/', '?']).next() == Some(ANIMATION) {
+        animation::link(text)
+    } else {
+        Ok(FrameLink::parse(text)?)
+    }
 }
 
 impl Page {
@@ -94,11 +100,19 @@ impl Page {
             SiteRequest::Catalog => SiteReply::Catalog(catalog::catalog()),
             SiteRequest::Walkthrough { link, viewport } => {
                 let link = parse(&link)?;
-                SiteReply::Walkthrough(Box::new(self.open_run(&link)?.walkthrough(&link, viewport, &self.files)?))
+                SiteReply::Walkthrough(Box::new(self.open_run(&link)?.walkthrough(
+                    &link,
+                    viewport,
+                    &self.files,
+                )?))
             }
             SiteRequest::Actions { link, at, subject } => {
                 let run = self.open_run(&parse(&link)?)?;
-                SiteReply::Actions(run.actions(Step(at).min(run.model().recording.last()), &subject, &self.files))
+                SiteReply::Actions(run.actions(
+                    Step(at).min(run.model().recording.last()),
+                    &subject,
+                    &self.files,
+                ))
             }
             SiteRequest::Export { link } => {
                 let run = self.open_run(&parse(&link)?)?;
@@ -107,8 +121,14 @@ impl Page {
             }
             SiteRequest::Source { link } => {
                 let run = self.open_run(&parse(&link)?)?;
-                let is_toml = std::path::Path::new(&run.link.story).extension().is_some_and(|extension| extension == "toml");
-                let name = if is_toml { run.link.story.clone() } else { format!("{}.toml", run.base.name) };
+                let is_toml = std::path::Path::new(&run.link.story)
+                    .extension()
+                    .is_some_and(|extension| extension == "toml");
+                let name = if is_toml {
+                    run.link.story.clone()
+                } else {
+                    format!("{}.toml", run.base.name)
+                };
                 SiteReply::Save(PageDownload { name, text: run.base.text.clone() })
             }
             SiteRequest::Upload { name, data } => {
@@ -117,13 +137,24 @@ impl Page {
                 SiteReply::Link(FrameLink { story, options: Vec::new() }.to_string())
             }
             SiteRequest::Edit { text, link } => {
-                let before =
-                    parse(&link).unwrap_or_default().without(&["at", "moment", "view", "toml", "follow", "partition", "compare"]);
+                let before = parse(&link).unwrap_or_default().without(&[
+                    "at",
+                    "moment",
+                    "view",
+                    "toml",
+                    "follow",
+                    "partition",
+                    "compare",
+                ]);
                 let mut files = self.files.clone();
-                let link = FrameLink { story: super::run::add_source(text, &mut files.scenarios)?, ..before };
+                let link = FrameLink {
+                    story: super::run::add_source(text, &mut files.scenarios)?,
+                    ..before
+                };
                 // The faults and settings of the previous run may not fit the new text.
-                let run = OpenRun::new(&link, &mut files)
-                    .or_else(|_| OpenRun::new(&link.without(&["set", "fault", "choose"]), &mut files))?;
+                let run = OpenRun::new(&link, &mut files).or_else(|_| {
+                    OpenRun::new(&link.without(&["set", "fault", "choose"]), &mut files)
+                })?;
                 let (link, _) = files.shareable(&run.link);
                 (self.files, self.run) = (files, Some(run.into()));
                 SiteReply::Link(link.to_string())
@@ -136,20 +167,33 @@ impl Page {
                     None => AnswerForm::new(&exercise, task.text.clone()),
                 };
                 let (related, next) = catalog::related_to_exercise(&exercise);
-                SiteReply::Exercise(Box::new(ExercisePage { task, form, scenario: exercise.story, related, next }))
+                SiteReply::Exercise(Box::new(ExercisePage {
+                    task,
+                    form,
+                    scenario: exercise.story,
+                    related,
+                    next,
+                }))
             }
-            SiteRequest::Playground { request, viewport, arrangement } => {
-                play::handle_site(request, (viewport.bounded(), arrangement), &mut self.playground, &mut self.files.scenarios)?
-            }
+            SiteRequest::Playground { request, viewport, arrangement } => play::handle_site(
+                request,
+                (viewport.bounded(), arrangement),
+                &mut self.playground,
+                &mut self.files.scenarios,
+            )?,
         })
     }
 
-    /// Returns the run of a link. The latest run is kept, because a menu or a resized window needs it again.
+    /// Returns the run of a link. The latest run is kept, because a menu or a resized window needs
+    /// it again.
     fn open_run(&mut self, link: &FrameLink) -> Result<std::sync::Arc<OpenRun>, PageError> {
         let text = link.get("toml").map(super::link::decompress).transpose()?;
         let is_current = |run: &&std::sync::Arc<OpenRun>| {
             run.link == OpenRun::identity(link)
-                && text.as_ref().or(self.files.scenarios.get(&link.story)).is_none_or(|text| *text == run.base.text)
+                && text
+                    .as_ref()
+                    .or(self.files.scenarios.get(&link.story))
+                    .is_none_or(|text| *text == run.base.text)
         };
         if let Some(run) = self.run.as_ref().filter(is_current) {
             return Ok(run.clone());

@@ -12,7 +12,8 @@ use super::menu::Anchor;
 use crate::site::path_of;
 
 /// The exercises that the browser can grade, which are those that need no compiler.
-static EXERCISES: LazyLock<Vec<Exercise>> = LazyLock::new(|| Exercise::all().into_iter().filter(|it| it.rust.is_none()).collect());
+static EXERCISES: LazyLock<Vec<Exercise>> =
+    LazyLock::new(|| Exercise::all().into_iter().filter(|it| it.rust.is_none()).collect());
 
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct CatalogGroup {
@@ -30,9 +31,12 @@ struct CatalogEntry {
     description: String,
 }
 
-/// Returns the name and the title of each page. `tribunal_book::page` would add the text of the whole book to the WebAssembly module.
+/// Returns the name and the title of each page. `tribunal_book::page` would add the text of the
+/// whole book to the WebAssembly module.
 fn pages() -> impl Iterator<Item = (&'static str, &'static str)> {
-    contents().filter_map(|entry| if let Entry::Page(name, title) = entry { Some((name, title)) } else { None })
+    contents().filter_map(|entry| {
+        if let Entry::Page(name, title) = entry { Some((name, title)) } else { None }
+    })
 }
 
 fn page_title(page: &str) -> Option<&'static str> {
@@ -46,8 +50,10 @@ fn chapter_page(chapter: u8) -> Option<&'static str> {
 /// Returns the page of the book that explains a built-in scenario.
 fn page_of(name: &str) -> Option<&'static str> {
     let own = pages().map(|(page, _)| page).find(|page| tribunal_book::short_name(page) == name);
-    let renamed = || tribunal_book::redirects().find(|moved| moved.old == name).map(|moved| moved.new);
-    own.or_else(renamed).or_else(|| chapter_page(LESSONS.iter().find(|lesson| lesson.name == name)?.chapter))
+    let renamed =
+        || tribunal_book::redirects().find(|moved| moved.old == name).map(|moved| moved.new);
+    own.or_else(renamed)
+        .or_else(|| chapter_page(LESSONS.iter().find(|lesson| lesson.name == name)?.chapter))
 }
 
 pub(super) fn catalog() -> Vec<CatalogGroup> {
@@ -57,20 +63,36 @@ pub(super) fn catalog() -> Vec<CatalogGroup> {
         description: first_sentence(&it.description).to_owned(),
     };
     let lessons = LESSONS.iter().map(lesson).collect();
-    let about = "Each lesson is a short run of a simulated Kafka cluster, with a few questions. Take the lessons in this order.";
-    let mut all = vec![CatalogGroup { section: "lessons", title: "Lessons", about, entries: lessons }];
+    let about = "Each lesson is a short run of a simulated Kafka cluster, with a few questions. \
+                 Take the lessons in this order.";
+    let mut all =
+        vec![CatalogGroup { section: "lessons", title: "Lessons", about, entries: lessons }];
     let others = [
         ("lessons", "Use cases", "These runs show how Kafka is used and operated."),
-        ("museum", "Museum", "Each exhibit reproduces a well-known Kafka failure, and ends with its cause and its fix."),
+        (
+            "museum",
+            "Museum",
+            "Each exhibit reproduces a well-known Kafka failure, and ends with its cause and its \
+             fix.",
+        ),
         ("museum", "Random faults", "These scenarios choose their faults from a seed."),
     ];
-    for (ScenarioCategory { choices, .. }, (section, title, about)) in groups().into_iter().skip(1).zip(others) {
+    for (ScenarioCategory { choices, .. }, (section, title, about)) in
+        groups().into_iter().skip(1).zip(others)
+    {
         let entry = |choice: tribunal_console::catalog::Choice| CatalogEntry {
-            title: page_of(&choice.name).and_then(page_title).map_or_else(|| choice.name.clone(), str::to_owned),
+            title: page_of(&choice.name)
+                .and_then(page_title)
+                .map_or_else(|| choice.name.clone(), str::to_owned),
             description: first_sentence(&choice.story).to_owned(),
             name: choice.name,
         };
-        all.push(CatalogGroup { section, title, about, entries: choices.into_iter().map(entry).collect() });
+        all.push(CatalogGroup {
+            section,
+            title,
+            about,
+            entries: choices.into_iter().map(entry).collect(),
+        });
     }
     all
 }
@@ -78,7 +100,10 @@ pub(super) fn catalog() -> Vec<CatalogGroup> {
 fn chapter_anchor(page: &str) -> Option<Anchor> {
     // The chapters and the lessons are numbered differently.
     let title = page_title(page)?;
-    let title = title.split_once(". ").filter(|(number, _)| number.len() <= 3).map_or(title, |(_, rest)| rest);
+    let title = title
+        .split_once(". ")
+        .filter(|(number, _)| number.len() <= 3)
+        .map_or(title, |(_, rest)| rest);
     Some(Anchor { label: format!("Read: {title}"), href: format!("book/{}", path_of(page)) })
 }
 
@@ -90,7 +115,8 @@ fn lesson_anchor(label: &str, lesson: &Lesson) -> Anchor {
     Anchor::new(format!("{label}: {}", lesson.title), lesson.name)
 }
 
-/// Returns the link to the exercise that is about a lesson's own scenario, or else to the first exercise of its chapter.
+/// Returns the link to the exercise that is about a lesson's own scenario, or else to the first
+/// exercise of its chapter.
 fn exercise_of(lesson: &Lesson) -> Option<Anchor> {
     let of_chapter = EXERCISES.iter().filter(|exercise| exercise.chapter == lesson.chapter);
     of_chapter
@@ -98,34 +124,49 @@ fn exercise_of(lesson: &Lesson) -> Option<Anchor> {
         .map(|it| exercise_anchor("Exercise", it))
 }
 
-/// Returns the links from a built-in scenario to its chapter, to its exercise and to the next lesson.
+/// Returns the links from a built-in scenario to its chapter, to its exercise and to the next
+/// lesson.
 pub(super) fn related_to_run(name: &str) -> (Option<Anchor>, Option<Anchor>, Option<Anchor>) {
     let mut onward = LESSONS.iter().skip_while(|lesson| lesson.name != name);
     let exercise = onward.next().and_then(exercise_of);
-    (page_of(name).and_then(chapter_anchor), exercise, onward.next().map(|lesson| lesson_anchor("Next lesson", lesson)))
+    (
+        page_of(name).and_then(chapter_anchor),
+        exercise,
+        onward.next().map(|lesson| lesson_anchor("Next lesson", lesson)),
+    )
 }
 
 /// Returns the links from an exercise to its lesson and chapter, and the links to what follows it.
 pub(super) fn related_to_exercise(exercise: &Exercise) -> (Vec<Anchor>, Vec<Anchor>) {
-    let lesson =
-        LESSONS.iter().filter(|lesson| lesson.chapter == exercise.chapter).min_by_key(|lesson| lesson.name != exercise.story);
+    let lesson = LESSONS
+        .iter()
+        .filter(|lesson| lesson.chapter == exercise.chapter)
+        .min_by_key(|lesson| lesson.name != exercise.story);
     let chapter = chapter_page(exercise.chapter).and_then(chapter_anchor);
     let is_similar = |other: &&Exercise| other.shop.is_some() == exercise.shop.is_some();
-    let following = EXERCISES.iter().skip_while(|other| other.id != exercise.id).skip(1).find(is_similar);
-    let following = following.filter(|other| other.chapter == exercise.chapter || exercise.shop.is_some());
+    let following =
+        EXERCISES.iter().skip_while(|other| other.id != exercise.id).skip(1).find(is_similar);
+    let following =
+        following.filter(|other| other.chapter == exercise.chapter || exercise.shop.is_some());
     let next_lesson = LESSONS.iter().find(|lesson| lesson.chapter > exercise.chapter);
     let next = following
         .map(|it| exercise_anchor("Next exercise", it))
         .into_iter()
         .chain(next_lesson.map(|it| lesson_anchor("Next lesson", it)));
-    (lesson.map(|it| lesson_anchor("Lesson", it)).into_iter().chain(chapter).collect(), next.collect())
+    (
+        lesson.map(|it| lesson_anchor("Lesson", it)).into_iter().chain(chapter).collect(),
+        next.collect(),
+    )
 }
 
 /// Returns the links from a page of the book to the runs that it explains, and to its exercise.
 pub(crate) fn related_to_page(page: &str) -> Vec<Anchor> {
-    let lessons: Vec<&Lesson> = LESSONS.iter().filter(|lesson| page_of(lesson.name) == Some(page)).collect();
+    let lessons: Vec<&Lesson> =
+        LESSONS.iter().filter(|lesson| page_of(lesson.name) == Some(page)).collect();
     let name = tribunal_book::short_name(page);
-    if lessons.is_empty() && tribunal_core::scenario::MUSEUM.iter().any(|(exhibit, _)| *exhibit == name) {
+    if lessons.is_empty()
+        && tribunal_core::scenario::MUSEUM.iter().any(|(exhibit, _)| *exhibit == name)
+    {
         return vec![Anchor::new("Walk through this exhibit", name)];
     }
     let exercise = lessons.first().and_then(|lesson| exercise_of(lesson));

@@ -1,4 +1,5 @@
-//! The course on the web page, including tasks, grading, hints and the submission file. The student's answers stay in the browser.
+//! The course on the web page, including tasks, grading, hints and the submission file. The
+//! student's answers stay in the browser.
 //!
 //! The Rust exercises are omitted, because the web page has no compiler.
 
@@ -21,8 +22,8 @@ use super::{PageDownload, PageError};
 pub enum CourseRequest {
     /// Lists the exercises.
     List,
-    /// Fetches one exercise. `text` is the student's saved answer, if any. `name` is the student's name, which personalizes the
-    /// numbers and seeds.
+    /// Fetches one exercise. `text` is the student's saved answer, if any. `name` is the student's
+    /// name, which personalizes the numbers and seeds.
     Task {
         id: String,
         text: Option<String>,
@@ -82,7 +83,8 @@ pub struct ExerciseTask {
     /// The student's current answer.
     pub text: String,
     pub hints: usize,
-    /// The link to the exercise's scenario. A shop exercise has no link, because the student writes the scenario.
+    /// The link to the exercise's scenario. A shop exercise has no link, because the student writes
+    /// the scenario.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub story: Option<String>,
 }
@@ -92,7 +94,8 @@ pub struct GradeReply {
     pub is_passed: bool,
     /// The goals, each with a flag that says whether the answer meets it.
     pub goals: Vec<(String, bool)>,
-    /// The explanation of the first failed goal: the observed result, the rule and the relevant steps.
+    /// The explanation of the first failed goal: the observed result, the rule and the relevant
+    /// steps.
     pub miss: Vec<(&'static str, String)>,
     /// A note that is shown after the student passes the exercise.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -102,15 +105,23 @@ pub struct GradeReply {
     pub link: Option<String>,
 }
 
-/// Handles a course request. If a graded run's scenario is not embedded, its text is added to `texts` so that a link can refer to
-/// it.
-pub(super) fn handle(request: CourseRequest, texts: &mut ScenarioSources) -> Result<CourseReply, PageError> {
+/// Handles a course request. If a graded run's scenario is not embedded, its text is added to
+/// `texts` so that a link can refer to it.
+pub(super) fn handle(
+    request: CourseRequest,
+    texts: &mut ScenarioSources,
+) -> Result<CourseReply, PageError> {
     match request {
-        CourseRequest::List => Ok(CourseReply::List(exercises(None).iter().map(list_entry).collect())),
-        CourseRequest::Task { id, text, name } => find(&id, &name).map(|exercise| CourseReply::Task(task(&exercise, text))),
+        CourseRequest::List => {
+            Ok(CourseReply::List(exercises(None).iter().map(list_entry).collect()))
+        }
+        CourseRequest::Task { id, text, name } => {
+            find(&id, &name).map(|exercise| CourseReply::Task(task(&exercise, text)))
+        }
         CourseRequest::Grade { id, text, name } => {
             let exercise = find(&id, &name)?;
-            let parsed = StudentAnswer::read(&exercise, &exercise.scenario()?, &exercise.file(), &text)?;
+            let parsed =
+                StudentAnswer::read(&exercise, &exercise.scenario()?, &exercise.file(), &text)?;
             let report = grade(&exercise, &parsed, first_seed(salt(&name)))?;
             let mut reply = grade_reply(&exercise, &report, texts);
             reply.link.get_or_insert_with(|| answer_link(&exercise, parsed, texts));
@@ -119,7 +130,9 @@ pub(super) fn handle(request: CourseRequest, texts: &mut ScenarioSources) -> Res
         CourseRequest::Hint { id, number, name } => {
             let exercise = find(&id, &name)?;
             let hint = number.checked_sub(1).and_then(|index| exercise.hints.get(index));
-            hint.cloned().map(CourseReply::Words).ok_or_else(|| PageError::new("there is no such hint"))
+            hint.cloned()
+                .map(CourseReply::Words)
+                .ok_or_else(|| PageError::new("there is no such hint"))
         }
         CourseRequest::Solution { id, name } => find(&id, &name).map(|exercise| {
             let shop_solution = exercise.shop.as_ref().map(shop::ShopStage::solution);
@@ -127,10 +140,15 @@ pub(super) fn handle(request: CourseRequest, texts: &mut ScenarioSources) -> Res
         }),
         CourseRequest::Receipt { name, answers } => {
             if !is_name(&name) {
-                return Err(PageError::new("a name may contain only letters, digits, `-`, `_` and `.`"));
+                return Err(PageError::new(
+                    "a name may contain only letters, digits, `-`, `_` and `.`",
+                ));
             }
             let submission = Submission::new(Some(name.clone()), answers);
-            Ok(CourseReply::Receipt(PageDownload { name: format!("{name}{SUFFIX}"), text: submission.text() }))
+            Ok(CourseReply::Receipt(PageDownload {
+                name: format!("{name}{SUFFIX}"),
+                text: submission.text(),
+            }))
         }
     }
 }
@@ -157,10 +175,19 @@ fn list_entry(exercise: &Exercise) -> ListedExercise {
 
 pub(super) fn task(exercise: &Exercise, saved_text: Option<String>) -> ExerciseTask {
     // If the student already has a `shop.toml`, add the sections that it still lacks.
-    let extend =
-        |text: String| exercise.shop.as_ref().and_then(|stage| shop::append_missing_sections(&text, stage)).unwrap_or(text);
-    let initial_text =
-        || exercise.shop.as_ref().map_or_else(|| format!("{}\n", exercise.starter.trim()), shop::ShopStage::initial_file);
+    let extend = |text: String| {
+        exercise
+            .shop
+            .as_ref()
+            .and_then(|stage| shop::append_missing_sections(&text, stage))
+            .unwrap_or(text)
+    };
+    let initial_text = || {
+        exercise
+            .shop
+            .as_ref()
+            .map_or_else(|| format!("{}\n", exercise.starter.trim()), shop::ShopStage::initial_file)
+    };
     ExerciseTask {
         id: exercise.id,
         title: exercise.title.clone(),
@@ -183,24 +210,36 @@ fn grade_reply(exercise: &Exercise, report: &Report, texts: &mut ScenarioSources
     }
 }
 
-/// Returns the link to the exercise's scenario with an answer's changes, for a result that no single run demonstrates.
+/// Returns the link to the exercise's scenario with an answer's changes, for a result that no
+/// single run demonstrates.
 fn answer_link(exercise: &Exercise, answer: StudentAnswer, texts: &mut ScenarioSources) -> String {
     let story = if answer.scenario.is_some() { exercise.file() } else { exercise.story.clone() };
     texts.extend(answer.scenario.map(|text| (story.clone(), text)));
-    let settings = exercise.settings().chain(answer.settings).map(|(key, value)| ("set", format!("{key}={value}")));
+    let settings = exercise
+        .settings()
+        .chain(answer.settings)
+        .map(|(key, value)| ("set", format!("{key}={value}")));
     let options = answer.seed.map(|seed| ("seed", seed.to_string())).into_iter().chain(settings);
     let options = options.chain(answer.faults.into_iter().map(|fault| ("fault", fault)));
-    options.fold(FrameLink { story, options: Vec::new() }, |link, (name, value)| link.with(name, value)).to_string()
+    options
+        .fold(FrameLink { story, options: Vec::new() }, |link, (name, value)| {
+            link.with(name, value)
+        })
+        .to_string()
 }
 
 /// Returns the link to a run that the grader performed.
 fn link(run: &RunSpec, texts: &mut ScenarioSources) -> String {
     let run_info = run.recorded.as_ref().and_then(|recorded| recorded.0.run());
-    let Some(run_info) = run_info else { return FrameLink::from_command(&run.command()).to_string() };
-    // No embedded scenario produces this run, so use the recorded text, which includes the grader's settings and faults.
+    let Some(run_info) = run_info else {
+        return FrameLink::from_command(&run.command()).to_string();
+    };
+    // No embedded scenario produces this run, so use the recorded text, which includes the grader's
+    // settings and faults.
     let file = run.story.replace(".trace", ".toml");
     texts.insert(file.clone(), run_info.text.clone());
-    let link = FrameLink { story: file, options: vec![("seed".to_owned(), run_info.seed.to_string())] };
+    let link =
+        FrameLink { story: file, options: vec![("seed".to_owned(), run_info.seed.to_string())] };
     run.at.map_or(link.clone(), |Step(at)| link.with("at", at.to_string())).to_string()
 }
 

@@ -19,13 +19,15 @@ use super::{LINK_MAX, PageError};
 
 /// The maximum size of a file, before and after decompression.
 const FILE_BYTES_MAX: usize = 32 << 20;
-/// The maximum number of traces that are kept in memory. The browser stores the files and sends one again when it is needed.
+/// The maximum number of traces that are kept in memory. The browser stores the files and sends one
+/// again when it is needed.
 const TRACES_MAX: usize = 3;
 const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Files {
-    /// The text of each scenario that is not built in. A trace has the scenario that it was recorded from.
+    /// The text of each scenario that is not built in. A trace has the scenario that it was
+    /// recorded from.
     pub scenarios: ScenarioSources,
     traces: BTreeMap<String, OpenTrace>,
 }
@@ -40,21 +42,27 @@ struct OpenTrace {
 fn too_large(name: &str) -> PageError {
     PageError {
         help: Some(
-            "Open it in a terminal with `tribunal watch`, or write its walkthrough with `tribunal export --html`.".to_owned(),
+            "Open it in a terminal with `tribunal watch`, or write its walkthrough with `tribunal \
+             export --html`."
+                .to_owned(),
         ),
         ..PageError::new(format!(
-            "{name} is too large for the browser, which opens up to {} MiB and {EVENTS_MAX} events.",
+            "{name} is too large for the browser, which opens up to {} MiB and {EVENTS_MAX} \
+             events.",
             FILE_BYTES_MAX >> 20
         ))
     }
 }
 
 fn decode(name: &str, base64: &str) -> Result<Vec<u8>, PageError> {
-    let mut bytes =
-        STANDARD.decode(base64).map_err(|_| format!("{name} was damaged on its way to the simulator. Open it again."))?;
+    let mut bytes = STANDARD
+        .decode(base64)
+        .map_err(|_| format!("{name} was damaged on its way to the simulator. Open it again."))?;
     if bytes.starts_with(&GZIP_MAGIC) {
         let mut decompressed = Vec::new();
-        let read = flate2::read::GzDecoder::new(bytes.as_slice()).take(FILE_BYTES_MAX as u64 + 1).read_to_end(&mut decompressed);
+        let read = flate2::read::GzDecoder::new(bytes.as_slice())
+            .take(FILE_BYTES_MAX as u64 + 1)
+            .read_to_end(&mut decompressed);
         read.map_err(|error| format!("{name} is damaged: decompression failed: {error}"))?;
         bytes = decompressed;
     }
@@ -64,47 +72,66 @@ fn decode(name: &str, base64: &str) -> Result<Vec<u8>, PageError> {
 /// Returns the trace of a trace file or a session file, or `None` if the bytes are neither.
 fn read_trace(name: &str, bytes: &[u8]) -> Result<Option<OpenTrace>, PageError> {
     let failed = |error: SessionError| PageError::new(format!("{name}: {error}"));
-    let (trace, is_session) = match (Trace::from_bytes(bytes, name), SessionFile::from_bytes(bytes.to_vec())) {
-        (Ok(trace), _) => (trace, false),
-        (Err(TraceError::NotATrace { .. }), Err(SessionError::OtherKind)) => return Ok(None),
-        (Err(TraceError::NotATrace { .. }), session) => {
-            let session = session.map_err(failed)?;
-            if session.recorded_events() > EVENTS_MAX {
-                return Err(too_large(name));
+    let (trace, is_session) =
+        match (Trace::from_bytes(bytes, name), SessionFile::from_bytes(bytes.to_vec())) {
+            (Ok(trace), _) => (trace, false),
+            (Err(TraceError::NotATrace { .. }), Err(SessionError::OtherKind)) => return Ok(None),
+            (Err(TraceError::NotATrace { .. }), session) => {
+                let session = session.map_err(failed)?;
+                if session.recorded_events() > EVENTS_MAX {
+                    return Err(too_large(name));
+                }
+                let stored = session.stored_trace().map_err(failed)?;
+                (
+                    stored
+                        .map_or_else(|| session.replay().map(|replay| replay.trace), Ok)
+                        .map_err(failed)?,
+                    true,
+                )
             }
-            let stored = session.stored_trace().map_err(failed)?;
-            (stored.map_or_else(|| session.replay().map(|replay| replay.trace), Ok).map_err(failed)?, true)
-        }
-        (Err(error), _) => return Err(error.to_string().into()),
-    };
+            (Err(error), _) => return Err(error.to_string().into()),
+        };
     if trace.events.len() as u64 > EVENTS_MAX {
         return Err(too_large(name));
     }
     let scenario = scenario_of(&trace)?;
-    let declared = scenario.producers.iter().map(|it| it.setup.process).chain(scenario.consumers.iter().map(|it| it.setup.process));
+    let declared = scenario
+        .producers
+        .iter()
+        .map(|it| it.setup.process)
+        .chain(scenario.consumers.iter().map(|it| it.setup.process));
     let declared: Vec<_> = declared.collect();
     let is_undeclared = |event: &Event| {
-        matches!(event.fact, Fact::Client(ClientFact::SendInvoked { .. } | ClientFact::RecordsFetched { .. }))
-            && !declared.contains(&event.process)
+        matches!(
+            event.fact,
+            Fact::Client(ClientFact::SendInvoked { .. } | ClientFact::RecordsFetched { .. })
+        ) && !declared.contains(&event.process)
     };
     let is_external = is_session || trace.events.iter().any(is_undeclared);
     Ok(Some(OpenTrace { trace: Arc::new(trace), is_external }))
 }
 
 fn scenario_of(trace: &Trace) -> Result<Scenario, PageError> {
-    Ok(Scenario::from_run(
-        trace.run().ok_or_else(|| PageError::new("The trace is damaged: it does not begin with the start of a run."))?,
-    )?)
+    Ok(Scenario::from_run(trace.run().ok_or_else(|| {
+        PageError::new("The trace is damaged: it does not begin with the start of a run.")
+    })?)?)
 }
 
 impl Files {
-    /// Adds a file and returns the name under which a link refers to it. An invalid file changes nothing.
+    /// Adds a file and returns the name under which a link refers to it. An invalid file changes
+    /// nothing.
     pub fn add(&mut self, name: &str, base64: &str) -> Result<String, PageError> {
-        let name: String =
-            one_line(name).chars().take(100).map(|letter| if "/?".contains(letter) { '_' } else { letter }).collect();
+        let name: String = one_line(name)
+            .chars()
+            .take(100)
+            .map(|letter| if "/?".contains(letter) { '_' } else { letter })
+            .collect();
         let bytes = decode(&name, base64)?;
-        // The extension keeps the name apart from those of the built-in scenarios and of the site's sections.
-        let with_extension = |extension: &str| if name.contains('.') { name.clone() } else { format!("{name}.{extension}") };
+        // The extension keeps the name apart from those of the built-in scenarios and of the site's
+        // sections.
+        let with_extension = |extension: &str| {
+            if name.contains('.') { name.clone() } else { format!("{name}.{extension}") }
+        };
         if let Some(open) = read_trace(&name, &bytes)? {
             let name = with_extension("trace");
             while self.traces.len() >= TRACES_MAX
@@ -112,16 +139,25 @@ impl Files {
             {
                 self.scenarios.remove(&evicted);
             }
-            self.scenarios.insert(name.clone(), open.trace.run().map(|run| run.text.clone()).unwrap_or_default());
+            self.scenarios.insert(
+                name.clone(),
+                open.trace.run().map(|run| run.text.clone()).unwrap_or_default(),
+            );
             self.traces.insert(name.clone(), open);
             return Ok(name);
         }
         let neither = || {
-            format!("{name} is neither a scenario nor a trace. Expected a TOML file, or a file written with --trace or --session.")
+            format!(
+                "{name} is neither a scenario nor a trace. Expected a TOML file, or a file \
+                 written with --trace or --session."
+            )
         };
-        let text = tribunal_core::encoding::read_text(bytes.as_slice(), tribunal_core::scenario::BYTES_MAX)
-            .ok()
-            .filter(|text| !text.contains('\0') && !text.trim().is_empty());
+        let text = tribunal_core::encoding::read_text(
+            bytes.as_slice(),
+            tribunal_core::scenario::BYTES_MAX,
+        )
+        .ok()
+        .filter(|text| !text.contains('\0') && !text.trim().is_empty());
         let (text, name) = (text.ok_or_else(neither)?, with_extension("toml"));
         // The page marks the position of an error only in the text of its editor.
         Scenario::read(&text, &name).map_err(|error| PageError { span: None, ..error.into() })?;
@@ -132,8 +168,12 @@ impl Files {
 
     /// Returns the recorded run if a link refers to a trace and does not change it.
     pub fn recording(&self, link: &FrameLink) -> Result<Option<Recording>, PageError> {
-        let is_changed = link.options.iter().any(|(option, _)| RUN_OPTIONS.contains(&option.as_str()));
-        let Some(OpenTrace { trace, .. }) = self.traces.get(&link.story).filter(|_| !is_changed) else { return Ok(None) };
+        let is_changed =
+            link.options.iter().any(|(option, _)| RUN_OPTIONS.contains(&option.as_str()));
+        let Some(OpenTrace { trace, .. }) = self.traces.get(&link.story).filter(|_| !is_changed)
+        else {
+            return Ok(None);
+        };
         Ok(Some(Recording::from_run(Trace::clone(trace), scenario_of(trace)?, None)))
     }
 
@@ -143,17 +183,23 @@ impl Files {
 
     /// Adds the seed of a trace to a link that refers to that trace and has no seed.
     pub fn with_seed(&self, link: &FrameLink) -> FrameLink {
-        let seed = self.traces.get(&link.story).and_then(|open| open.trace.run()).filter(|_| link.get("seed").is_none());
+        let seed = self
+            .traces
+            .get(&link.story)
+            .and_then(|open| open.trace.run())
+            .filter(|_| link.get("seed").is_none());
         seed.map_or_else(|| link.clone(), |run| link.clone().with("seed", run.seed.to_string()))
     }
 
-    /// Adds the scenario's text to a link if it is not built in and fits. Also returns the name of the file that the link refers to,
-    /// and whether the link contains that file.
+    /// Adds the scenario's text to a link if it is not built in and fits. Also returns the name of
+    /// the file that the link refers to, and whether the link contains that file.
     pub fn shareable(&self, link: &FrameLink) -> (FrameLink, Option<(String, bool)>) {
         let Some(text) = self.scenarios.get(&link.story) else { return (link.clone(), None) };
         // A scenario above this size cannot fit in a link even when compressed.
         let may_fit = text.len() <= 10 * LINK_MAX && !self.traces.contains_key(&link.story);
-        let complete = may_fit.then(|| link.clone().with("toml", compress(text))).filter(|it| it.to_string().len() <= LINK_MAX);
+        let complete = may_fit
+            .then(|| link.clone().with("toml", compress(text)))
+            .filter(|it| it.to_string().len() <= LINK_MAX);
         let file = Some((link.story.clone(), complete.is_some()));
         (complete.unwrap_or_else(|| link.clone()), file)
     }

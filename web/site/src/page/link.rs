@@ -4,10 +4,11 @@
 //! 06-lost-ack?seed=7&set=producer.p1.acks=all&fault=at=2s,crash=b1&at=431&view=messages
 //! ```
 //!
-//! A link contains only characters that browsers and chat applications leave unchanged. `+` encodes a space. Quotes and spaces are
-//! omitted from a fault if the parser can restore them.
+//! A link contains only characters that browsers and chat applications leave unchanged. `+` encodes
+//! a space. Quotes and spaces are omitted from a fault if the parser can restore them.
 //!
-//! Invariant: [`FrameLink::parse`] reads everything that `Display` writes, and the round trip reproduces the command exactly.
+//! Invariant: [`FrameLink::parse`] reads everything that `Display` writes, and the round trip
+//! reproduces the command exactly.
 
 use std::fmt::{self, Display, Write as _};
 use std::io::Read as _;
@@ -17,10 +18,24 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use flate2::Compression;
 use flate2::read::{DeflateDecoder, DeflateEncoder};
 
-/// The options that may follow the scenario name in a link. All but the last three entries are also options of `tribunal watch`.
-const OPTIONS: [&str; 12] =
-    ["seed", "set", "fault", "choose", "randomness", "at", "view", "partition", "follow", "moment", "compare", "toml"];
-/// The maximum decompressed size of a scenario in a link, in bytes. Without a limit, a few kilobytes could expand to gigabytes.
+/// The options that may follow the scenario name in a link. All but the last three entries are also
+/// options of `tribunal watch`.
+const OPTIONS: [&str; 12] = [
+    "seed",
+    "set",
+    "fault",
+    "choose",
+    "randomness",
+    "at",
+    "view",
+    "partition",
+    "follow",
+    "moment",
+    "compare",
+    "toml",
+];
+/// The maximum decompressed size of a scenario in a link, in bytes. Without a limit, a few
+/// kilobytes could expand to gigabytes.
 const TEXT_MAX: u64 = 1 << 20;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -32,7 +47,8 @@ pub struct FrameLink {
 }
 
 impl FrameLink {
-    /// Parses a URL fragment, with or without the leading `#`. Returns an error message if the fragment has an unknown option.
+    /// Parses a URL fragment, with or without the leading `#`. Returns an error message if the
+    /// fragment has an unknown option.
     pub fn parse(text: &str) -> Result<Self, String> {
         let text = text.trim().trim_start_matches('#');
         let (scenario_name, options) = text.split_once('?').unwrap_or((text, ""));
@@ -42,10 +58,14 @@ impl FrameLink {
             // Links from earlier releases use the former name of this option.
             let name = if name == "luck" { "randomness" } else { name };
             if !OPTIONS.contains(&name) {
-                return Err(format!("unknown option `{name}` in the link; expected one of: {}", OPTIONS.join(", ")));
+                return Err(format!(
+                    "unknown option `{name}` in the link; expected one of: {}",
+                    OPTIONS.join(", ")
+                ));
             }
             let value = percent_decode(value);
-            link.options.push((name.to_owned(), if name == "fault" { long_fault(&value) } else { value }));
+            link.options
+                .push((name.to_owned(), if name == "fault" { long_fault(&value) } else { value }));
         }
         Ok(link)
     }
@@ -62,10 +82,15 @@ impl FrameLink {
         Self { story: scenario_name, options }
     }
 
-    /// Returns the value of an option. If the option is repeated, the last value wins, as on the command line.
+    /// Returns the value of an option. If the option is repeated, the last value wins, as on the
+    /// command line.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<&str> {
-        self.options.iter().rev().find(|(candidate, _)| candidate == name).map(|(_, value)| value.as_str())
+        self.options
+            .iter()
+            .rev()
+            .find(|(candidate, _)| candidate == name)
+            .map(|(_, value)| value.as_str())
     }
 
     #[must_use]
@@ -75,7 +100,12 @@ impl FrameLink {
     }
 
     pub(crate) fn without(&self, names: &[&str]) -> Self {
-        let options = self.options.iter().filter(|(name, _)| !names.contains(&name.as_str())).cloned().collect();
+        let options = self
+            .options
+            .iter()
+            .filter(|(name, _)| !names.contains(&name.as_str()))
+            .cloned()
+            .collect();
         Self { story: self.story.clone(), options }
     }
 
@@ -83,7 +113,10 @@ impl FrameLink {
     pub(crate) fn without_last(&self, name: &str, count: usize) -> Self {
         let mut link = self.clone();
         for _ in 0..count.min(self.options.len()) {
-            link.options.iter().rposition(|(own, _)| own == name).map(|index| link.options.remove(index));
+            link.options
+                .iter()
+                .rposition(|(own, _)| own == name)
+                .map(|index| link.options.remove(index));
         }
         link
     }
@@ -105,20 +138,25 @@ fn percent_encode(text: &str) -> String {
     for byte in text.bytes() {
         match byte {
             b' ' => out.push('+'),
-            _ if byte.is_ascii_alphanumeric() || b"-._~:,/=@()".contains(&byte) => out.push(char::from(byte)),
+            _ if byte.is_ascii_alphanumeric() || b"-._~:,/=@()".contains(&byte) => {
+                out.push(char::from(byte))
+            }
             _ => write!(out, "%{byte:02X}").expect("writing to a String cannot fail"),
         }
     }
     out
 }
 
-/// Decodes percent-encoded text. A `%` that is not followed by two hex digits is kept, because people also write links by hand.
+/// Decodes percent-encoded text. A `%` that is not followed by two hex digits is kept, because
+/// people also write links by hand.
 fn percent_decode(text: &str) -> String {
     let mut bytes = Vec::with_capacity(text.len());
     let mut rest = text.as_bytes();
     while let Some((first, after)) = rest.split_first() {
         rest = after;
-        let code = after.get(..2).and_then(|digits| u8::from_str_radix(std::str::from_utf8(digits).ok()?, 16).ok());
+        let code = after
+            .get(..2)
+            .and_then(|digits| u8::from_str_radix(std::str::from_utf8(digits).ok()?, 16).ok());
         match (first, code) {
             (b'%', Some(code)) => {
                 bytes.push(code);
@@ -131,14 +169,20 @@ fn percent_decode(text: &str) -> String {
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
-/// Shortens `at = "2s", crash = "b1"` to `at=2s,crash=b1`, provided that [`long_fault`] can restore the original.
+/// Shortens `at = "2s", crash = "b1"` to `at=2s,crash=b1`, provided that [`long_fault`] can restore
+/// the original.
 fn short_fault(fault: &str) -> String {
-    let short = fault.replace(" = ", "=").replace(", ", ",").replace("{ ", "{").replace(" }", "}").replace('"', "");
+    let short = fault
+        .replace(" = ", "=")
+        .replace(", ", ",")
+        .replace("{ ", "{")
+        .replace(" }", "}")
+        .replace('"', "");
     if long_fault(&short) == fault { short } else { fault.to_owned() }
 }
 
-/// Restores the spaces and quotes of a shortened fault, leaving numbers unquoted. A fault that already contains quotes is returned
-/// unchanged.
+/// Restores the spaces and quotes of a shortened fault, leaving numbers unquoted. A fault that
+/// already contains quotes is returned unchanged.
 fn long_fault(short: &str) -> String {
     if short.contains(['"', '\'']) {
         return short.to_owned();
@@ -160,8 +204,14 @@ fn long_fault(short: &str) -> String {
         }
         rest = rest.get(token.len()..).unwrap_or_default();
         let token = token.trim();
-        let is_bare = rest.starts_with('=') || token.parse::<i64>().is_ok() || matches!(token, "true" | "false");
-        if is_bare { out.push_str(token) } else { write!(out, "\"{token}\"").expect("writing to a String cannot fail") }
+        let is_bare = rest.starts_with('=')
+            || token.parse::<i64>().is_ok()
+            || matches!(token, "true" | "false");
+        if is_bare {
+            out.push_str(token)
+        } else {
+            write!(out, "\"{token}\"").expect("writing to a String cannot fail")
+        }
     }
     out
 }
@@ -175,12 +225,17 @@ pub fn compress(text: &str) -> String {
     URL_SAFE_NO_PAD.encode(bytes)
 }
 
-/// Decodes a text that [`compress`] produced. Returns an error if the input is corrupt or the text is too long.
+/// Decodes a text that [`compress`] produced. Returns an error if the input is corrupt or the text
+/// is too long.
 pub fn decompress(compressed: &str) -> Result<String, String> {
-    let corrupt = || "the scenario in the link is corrupt; check that you copied the whole link".to_owned();
+    let corrupt =
+        || "the scenario in the link is corrupt; check that you copied the whole link".to_owned();
     let bytes = URL_SAFE_NO_PAD.decode(compressed).map_err(|_| corrupt())?;
     let mut text = Vec::new();
-    DeflateDecoder::new(bytes.as_slice()).take(TEXT_MAX + 1).read_to_end(&mut text).map_err(|_| corrupt())?;
+    DeflateDecoder::new(bytes.as_slice())
+        .take(TEXT_MAX + 1)
+        .read_to_end(&mut text)
+        .map_err(|_| corrupt())?;
     if u64::try_from(text.len()).unwrap_or(u64::MAX) > TEXT_MAX {
         return Err("the scenario in the link is larger than 1 MiB".to_owned());
     }
@@ -197,14 +252,15 @@ mod tests {
 
     #[test]
     fn link_preserves_command_options() {
-        let command = "tribunal watch 06-lost-ack --seed 0x7 --set producer.p1.acks=all --fault 'at = \"2s\", crash = \"b1\"' \
-                       --choose 'loss b2->b3 fetch-response #17 = drop' --at 431 --view messages";
+        let command = "tribunal watch 06-lost-ack --seed 0x7 --set producer.p1.acks=all --fault \
+                       'at = \"2s\", crash = \"b1\"' --choose 'loss b2->b3 fetch-response #17 = \
+                       drop' --at 431 --view messages";
         let link = FrameLink::from_command(command);
         let text = link.to_string();
         assert_eq!(
             text,
-            "06-lost-ack?seed=0x7&set=producer.p1.acks=all&fault=at=2s,crash=b1\
-             &choose=loss+b2-%3Eb3+fetch-response+%2317+=+drop&at=431&view=messages"
+            "06-lost-ack?seed=0x7&set=producer.p1.acks=all&fault=at=2s,crash=b1&choose=loss+b2-%\
+             3Eb3+fetch-response+%2317+=+drop&at=431&view=messages"
         );
         assert_eq!(FrameLink::parse(&format!("#{text}")), Ok(link));
     }
@@ -229,7 +285,10 @@ mod tests {
             "at = \"\", crash = \"a, b = c\"",
             "",
         ] {
-            let link = FrameLink { story: "x".to_owned(), options: vec![("fault".to_owned(), fault.to_owned())] };
+            let link = FrameLink {
+                story: "x".to_owned(),
+                options: vec![("fault".to_owned(), fault.to_owned())],
+            };
             assert_eq!(FrameLink::parse(&link.to_string()), Ok(link), "{fault}");
         }
     }
@@ -237,7 +296,19 @@ mod tests {
     #[test]
     fn rejects_invalid_links_without_panic() {
         assert!(FrameLink::parse("a?colour=red").is_err_and(|error| error.contains("`colour`")));
-        for text in ["", "#", "?", "a?&&", "a?at", "%", "%4", "%zz", "a?set=%C3", "a?fault==,,{[", "a?fault=%F0%9F%A6%80="] {
+        for text in [
+            "",
+            "#",
+            "?",
+            "a?&&",
+            "a?at",
+            "%",
+            "%4",
+            "%zz",
+            "a?set=%C3",
+            "a?fault==,,{[",
+            "a?fault=%F0%9F%A6%80=",
+        ] {
             let _ = FrameLink::parse(text);
         }
     }
@@ -250,6 +321,8 @@ mod tests {
         assert_eq!(decompress(&compressed), Ok(text));
         assert!(decompress(&compressed[..20]).is_err());
         assert!(decompress("%").is_err());
-        assert!(decompress(&compress(&" ".repeat(2 << 20))).is_err_and(|error| error.contains("1 MiB")));
+        assert!(
+            decompress(&compress(&" ".repeat(2 << 20))).is_err_and(|error| error.contains("1 MiB"))
+        );
     }
 }

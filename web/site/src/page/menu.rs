@@ -44,6 +44,12 @@ pub(crate) struct MenuEntry {
 
 impl MenuEntry {
     pub fn new(label: impl Into<String>, action: MenuAction) -> Self {
-        Self { label: label.into(), note: String::new(), command: String::new(), is_current: false, action }
+        Self {
+            label: label.into(),
+            note: String::new(),
+            command: String::new(),
+            is_current: false,
+            action,
+        }
     }
 }

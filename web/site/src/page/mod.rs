@@ -1,12 +1,16 @@
-//! The back end of the web page. The browser sends JSON requests and draws the replies, so it decides nothing itself.
+//! The back end of the web page. The browser sends JSON requests and draws the replies, so it
+//! decides nothing itself.
 //!
-//! The [`Page`] that handles the requests runs either in a WebAssembly module (`web/`) or in the `tribunal open` process, which
-//! serves it over HTTP.
+//! The [`Page`] that handles the requests runs either in a WebAssembly module (`web/`) or in the
+//! `tribunal open` process, which serves it over HTTP.
 //!
-//! * `api` dispatches the site's requests: `walkthrough` for a run, [`play`] for the playground, `answer_form` and [`course`] for the
-//!   exercises, `catalog` for the lists, and `files` for the user's own files.
-//! * [`link`] encodes a run and one of its steps as a URL fragment, and [`run`](mod@run) executes the run that a link describes.
-//! * `terminal` emulates the terminal UI. [`rows`](mod@rows) converts its frames to styled text, and [`alt_text`] describes them.
+//! * `api` dispatches the site's requests: `walkthrough` for a run, [`play`] for the playground,
+//!   `answer_form` and [`course`] for the exercises, `catalog` for the lists, and `files` for the
+//!   user's own files.
+//! * [`link`] encodes a run and one of its steps as a URL fragment, and [`run`](mod@run) executes
+//!   the run that a link describes.
+//! * `terminal` emulates the terminal UI. [`rows`](mod@rows) converts its frames to styled text,
+//!   and [`alt_text`] describes them.
 //! * [`animation`] reads the links that begin with `picture`.
 //!
 //! Invariant: every request gets a reply, and no request leaves the web page unusable.
@@ -62,7 +66,8 @@ pub enum PageRequest {
     Open { link: String },
     /// Runs a scenario that the user has written, using the seed and settings of the previous run.
     Run { text: String },
-    /// Fetches the text of the current scenario for editing, or the text of the introductory tour scenario if no run is open.
+    /// Fetches the text of the current scenario for editing, or the text of the introductory tour
+    /// scenario if no run is open.
     Text,
     /// Fetches the scenario file that the current command needs.
     File,
@@ -147,7 +152,8 @@ pub struct Button {
     pub name: String,
     /// The text on the button.
     pub text: String,
-    /// A short label for the keyboard shortcut's action. The label is empty for a self-explanatory key, such as an arrow key.
+    /// A short label for the keyboard shortcut's action. The label is empty for a self-explanatory
+    /// key, such as an arrow key.
     pub word: String,
     pub help: String,
 }
@@ -186,8 +192,8 @@ pub struct PageError {
     /// A suggestion for fixing the error.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub help: Option<String>,
-    /// The location of the error in the scenario text. The fields are the 1-based line number, the start offset and the end offset.
-    /// Offsets are in UTF-16 code units.
+    /// The location of the error in the scenario text. The fields are the 1-based line number, the
+    /// start offset and the end offset. Offsets are in UTF-16 code units.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[serde(rename = "place")]
     pub span: Option<(u32, usize, usize)>,
@@ -208,9 +214,15 @@ impl From<String> for PageError {
 
 impl From<ScenarioError> for PageError {
     fn from(mistake: ScenarioError) -> Self {
-        let units = |end: usize| mistake.source_text.get(..end).unwrap_or_default().encode_utf16().count();
-        let span = (!mistake.source_text.is_empty()).then(|| (mistake.line, units(mistake.span.0), units(mistake.span.1)));
-        let at = if span.is_some() { format!("{}:{}:{}", mistake.file, mistake.line, mistake.column) } else { mistake.file };
+        let units =
+            |end: usize| mistake.source_text.get(..end).unwrap_or_default().encode_utf16().count();
+        let span = (!mistake.source_text.is_empty())
+            .then(|| (mistake.line, units(mistake.span.0), units(mistake.span.1)));
+        let at = if span.is_some() {
+            format!("{}:{}:{}", mistake.file, mistake.line, mistake.column)
+        } else {
+            mistake.file
+        };
         Self { message: format!("{at}: {}", mistake.message), help: mistake.help, span }
     }
 }
@@ -228,7 +240,13 @@ pub struct Page {
 
 impl Default for Page {
     fn default() -> Self {
-        Self { model: None, playground: None, files: Files::default(), run: None, size: Size::new(100, 30) }
+        Self {
+            model: None,
+            playground: None,
+            files: Files::default(),
+            run: None,
+            size: Size::new(100, 30),
+        }
     }
 }
 
@@ -243,10 +261,13 @@ impl Page {
 
     /// Handles a JSON request and returns a JSON reply.
     pub fn handle_json(&mut self, request: &str) -> String {
-        let invalid = |error: serde_json::Error| PageError::new(format!("invalid request: {error}"));
+        let invalid =
+            |error: serde_json::Error| PageError::new(format!("invalid request: {error}"));
         let json = match serde_json::from_str::<serde_json::Value>(request) {
             Ok(request) if request.get("site").is_some() => {
-                let reply = serde_json::from_value(request).map_err(invalid).and_then(|request| self.handle_site(request));
+                let reply = serde_json::from_value(request)
+                    .map_err(invalid)
+                    .and_then(|request| self.handle_site(request));
                 serde_json::to_string(&reply.unwrap_or_else(api::SiteReply::Error))
             }
             request => serde_json::to_string(&match request.and_then(serde_json::from_value) {
@@ -265,14 +286,19 @@ impl Page {
                 return reply;
             }
             PageRequest::Text => {
-                let scenario = self.model.as_ref().and_then(|model| model.recording.scenario.as_ref());
-                let tour = || embedded("00-tour").map(|(_, text)| text.to_owned()).unwrap_or_default();
+                let scenario =
+                    self.model.as_ref().and_then(|model| model.recording.scenario.as_ref());
+                let tour =
+                    || embedded("00-tour").map(|(_, text)| text.to_owned()).unwrap_or_default();
                 reply.text = Some(scenario.map_or_else(tour, |scenario| scenario.text.clone()));
                 return reply;
             }
             PageRequest::File => {
                 let file = self.model.as_ref().and_then(|model| self.file(model));
-                reply.save = file.map(|(name, text)| PageDownload { name: name.to_owned(), text: text.to_owned() });
+                reply.save = file.map(|(name, text)| PageDownload {
+                    name: name.to_owned(),
+                    text: text.to_owned(),
+                });
                 return reply;
             }
             PageRequest::Course { about } => {
@@ -290,27 +316,36 @@ impl Page {
                 return reply;
             }
             // A scenario without a thumbnail is still listed, so a failure is not reported.
-            PageRequest::Thumbnail { name } => return PageReply { text: animation::thumbnail(&name).ok(), ..reply },
+            PageRequest::Thumbnail { name } => {
+                return PageReply { text: animation::thumbnail(&name).ok(), ..reply };
+            }
             PageRequest::Play { about, narrow } => {
-                let response = play::handle(about, narrow, &mut self.playground, &mut self.files.scenarios);
+                let response =
+                    play::handle(about, narrow, &mut self.playground, &mut self.files.scenarios);
                 return response.unwrap_or_else(|error| PageReply { error: Some(error), ..reply });
             }
             PageRequest::Open { link } => self.open(&link),
             PageRequest::Run { text } => self.run(text),
             PageRequest::Size { columns, rows } => {
-                self.size = Size::new(columns.clamp(SIZE_MIN.0, SIZE_MAX.0), rows.clamp(SIZE_MIN.1, SIZE_MAX.1));
+                self.size = Size::new(
+                    columns.clamp(SIZE_MIN.0, SIZE_MAX.0),
+                    rows.clamp(SIZE_MIN.1, SIZE_MAX.1),
+                );
                 Ok(())
             }
-            PageRequest::Key { key, shift } => {
-                self.update(|model| parse_key(&key, shift).and_then(|key| keys::message(key, &model.overlay)))
-            }
+            PageRequest::Key { key, shift } => self.update(|model| {
+                parse_key(&key, shift).and_then(|key| keys::message(key, &model.overlay))
+            }),
             PageRequest::Button { name } => self.update(|model| {
                 let button = buttons(model).into_iter().find(|(binding, _)| binding.name == name);
-                // In a multiple-choice question, the name of each button is the letter of its choice.
+                // In a multiple-choice question, the name of each button is the letter of its
+                // choice.
                 let letter = || keys::message(parse_key(&name, false)?, &model.overlay);
                 button.map(|(binding, _)| (binding.action)()).or_else(letter)
             }),
-            PageRequest::Passed { ms } => self.update(|_| Some(ScreenMessage::Passed(Duration::from_millis(ms)))),
+            PageRequest::Passed { ms } => {
+                self.update(|_| Some(ScreenMessage::Passed(Duration::from_millis(ms))))
+            }
             PageRequest::Click { column, row } => {
                 let area = self.area();
                 if let Some(model) = &mut self.model {
@@ -336,21 +371,34 @@ fn scenario_lists() -> Vec<ScenarioList> {
 }
 
 fn list_entry(choice: Choice) -> ListedScenario {
-    let list_entry =
-        ListedScenario { story: first_sentence(&choice.story).to_owned(), name: choice.name, ..ListedScenario::default() };
+    let list_entry = ListedScenario {
+        story: first_sentence(&choice.story).to_owned(),
+        name: choice.name,
+        ..ListedScenario::default()
+    };
     let Some(Ok(scenario)) = Scenario::embedded(&list_entry.name) else { return list_entry };
     let label = |fault: &FaultSpec| match fault.action {
         FaultAction::Crash { .. } => Some("crash"),
-        FaultAction::ShutDown { .. } | FaultAction::RollingRestart { .. } | FaultAction::Upgrade { .. } => Some("restart"),
+        FaultAction::ShutDown { .. }
+        | FaultAction::RollingRestart { .. }
+        | FaultAction::Upgrade { .. } => Some("restart"),
         FaultAction::Pause { .. } => Some("pause"),
-        FaultAction::Disk { .. } | FaultAction::DiskCapacity { .. } | FaultAction::LoseFile { .. } => Some("disk"),
-        FaultAction::Cut { .. } | FaultAction::Flap { .. } | FaultAction::Loss { .. } => Some("cut"),
+        FaultAction::Disk { .. }
+        | FaultAction::DiskCapacity { .. }
+        | FaultAction::LoseFile { .. } => Some("disk"),
+        FaultAction::Cut { .. } | FaultAction::Flap { .. } | FaultAction::Loss { .. } => {
+            Some("cut")
+        }
         FaultAction::Delay { .. } | FaultAction::Jitter { .. } => Some("delay"),
         FaultAction::ClockJump { .. } => Some("clock"),
         _ => None,
     };
-    let others = [(!scenario.clocks.is_empty()).then_some("clock"), scenario.chaos.as_ref().map(|_| "chaos")];
-    let faults: BTreeSet<&str> = scenario.faults.iter().map(label).chain(others).flatten().collect();
+    let others = [
+        (!scenario.clocks.is_empty()).then_some("clock"),
+        scenario.chaos.as_ref().map(|_| "chaos"),
+    ];
+    let faults: BTreeSet<&str> =
+        scenario.faults.iter().map(label).chain(others).flatten().collect();
     let (producers, consumers) = (scenario.producers.len(), scenario.consumers.len());
     ListedScenario {
         title: scenario.lesson().title,
@@ -370,5 +418,6 @@ mod tests;
 // These former names remain available for existing programs.
 #[doc(hidden)]
 pub use self::{
-    ListedScenario as ListedStory, RenderedFrame as ShownFrame, ScenarioList as StoryList, alt_text as words, animation as picture,
+    ListedScenario as ListedStory, RenderedFrame as ShownFrame, ScenarioList as StoryList,
+    alt_text as words, animation as picture,
 };

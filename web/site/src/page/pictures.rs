@@ -1,4 +1,5 @@
-//! Sends drawings to the browser. Consecutive drawings share most of their parts, so each distinct part is sent once.
+//! Sends drawings to the browser. Consecutive drawings share most of their parts, so each distinct
+//! part is sent once.
 
 use std::collections::BTreeMap;
 
@@ -43,11 +44,15 @@ impl PictureTable {
         }
         for hotspot in &drawing.hotspots {
             let known = self.hotspot_indexes.entry(hotspot.label.clone()).or_default();
-            let index = known.iter().copied().find(|index| self.hotspots.get(*index) == Some(hotspot)).unwrap_or_else(|| {
-                known.push(self.hotspots.len());
-                self.hotspots.push(hotspot.clone());
-                self.hotspots.len() - 1
-            });
+            let index = known
+                .iter()
+                .copied()
+                .find(|index| self.hotspots.get(*index) == Some(hotspot))
+                .unwrap_or_else(|| {
+                    known.push(self.hotspots.len());
+                    self.hotspots.push(hotspot.clone());
+                    self.hotspots.len() - 1
+                });
             hotspots.push(index);
         }
         Picture {

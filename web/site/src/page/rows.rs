@@ -1,4 +1,5 @@
-//! Converts a frame to rows of styled text. The web page draws each piece of a row as one HTML element.
+//! Converts a frame to rows of styled text. The web page draws each piece of a row as one HTML
+//! element.
 
 use ratatui_core::buffer::{Buffer, Cell};
 use ratatui_core::style::Modifier;
@@ -23,9 +24,12 @@ fn row(cells: &[Cell]) -> Vec<RowSpan> {
     let mut is_open = false;
     for cell in cells {
         let class = class(cell);
-        // The browser takes these symbols from a fallback font, where they may be wider than one column. Each symbol therefore gets
-        // its own fixed-width element.
-        let is_symbol = !cell.symbol().chars().all(|ch| matches!(ch, ' '..='~' | '\u{a0}'..='\u{24f}' | '\u{2500}'..='\u{259f}'));
+        // The browser takes these symbols from a fallback font, where they may be wider than one
+        // column. Each symbol therefore gets its own fixed-width element.
+        let is_symbol = !cell
+            .symbol()
+            .chars()
+            .all(|ch| matches!(ch, ' '..='~' | '\u{a0}'..='\u{24f}' | '\u{2500}'..='\u{259f}'));
         match spans.last_mut().filter(|span| is_open && !is_symbol && span.class == class) {
             Some(span) => span.text.push_str(cell.symbol()),
             None => {
@@ -44,7 +48,11 @@ fn class(cell: &Cell) -> String {
     if let Some(background) = theme::role(cell.bg).filter(|background| *background != "ink") {
         class += &format!(" b-{background}");
     }
-    for (modifier, name) in [(Modifier::BOLD, "strong"), (Modifier::UNDERLINED, "underlined"), (Modifier::CROSSED_OUT, "crossed")] {
+    for (modifier, name) in [
+        (Modifier::BOLD, "strong"),
+        (Modifier::UNDERLINED, "underlined"),
+        (Modifier::CROSSED_OUT, "crossed"),
+    ] {
         if cell.modifier.contains(modifier) {
             class += &format!(" {name}");
         }
@@ -70,7 +78,8 @@ mod tests {
         buffer.set_string(2, 0, "─→c", theme::text().bg(theme::BAR));
         buffer.set_string(5, 0, "d", Style::new());
         let spans = rows(&buffer).remove(0);
-        let spans: Vec<_> = spans.iter().map(|span| (span.text.as_str(), span.class.as_str())).collect();
+        let spans: Vec<_> =
+            spans.iter().map(|span| (span.text.as_str(), span.class.as_str())).collect();
         assert_eq!(
             spans,
             [

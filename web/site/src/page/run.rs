@@ -15,11 +15,13 @@ use tribunal_screen::screen::{Model, Recording, ViewKind};
 use super::PageError;
 use super::link::{FrameLink, decompress};
 
-/// The maximum number of events in a run. Each event takes about 400 bytes, including all indexes. The web page has at most 2 GiB
-/// of memory, which must hold both a modified run and the original run.
+/// The maximum number of events in a run. Each event takes about 400 bytes, including all indexes.
+/// The web page has at most 2 GiB of memory, which must hold both a modified run and the original
+/// run.
 pub(super) const EVENTS_MAX: u64 = 500_000;
 
-/// The options in a link that affect the simulation. All other options only select the frame to display.
+/// The options in a link that affect the simulation. All other options only select the frame to
+/// display.
 pub(super) const RUN_OPTIONS: [&str; 5] = ["seed", "set", "fault", "choose", "randomness"];
 
 /// The source text of each scenario that is not embedded, keyed by the name used in its link.
@@ -33,7 +35,9 @@ pub fn open(link: &FrameLink, sources: &mut ScenarioSources) -> Result<Model, Pa
     let mut original_command = command.clone();
     let (mut changed, mut original) = (base.clone(), base);
     let mut is_forked = false;
-    for (option, value) in link.options.iter().filter(|(option, _)| RUN_OPTIONS.contains(&option.as_str())) {
+    for (option, value) in
+        link.options.iter().filter(|(option, _)| RUN_OPTIONS.contains(&option.as_str()))
+    {
         let argument = format!(" --{option} {}", quoted(value));
         command += &argument;
         changed = apply_option(&changed, option, value)?;
@@ -47,21 +51,33 @@ pub fn open(link: &FrameLink, sources: &mut ScenarioSources) -> Result<Model, Pa
     }
     let mut model = Model::new(Arc::new(record(changed, seed)?.with_command(command)));
     if is_forked {
-        model = model.compared_with(Arc::new(record(original, seed)?.with_command(original_command)));
+        model =
+            model.compared_with(Arc::new(record(original, seed)?.with_command(original_command)));
     }
     show(&mut model, link)?;
     Ok(model)
 }
 
 /// Returns the scenario of a link with all of the link's changes, and the seed.
-pub(super) fn modified_scenario(link: &FrameLink, sources: &mut ScenarioSources) -> Result<(Scenario, u64), PageError> {
+pub(super) fn modified_scenario(
+    link: &FrameLink,
+    sources: &mut ScenarioSources,
+) -> Result<(Scenario, u64), PageError> {
     let (_, base) = scenario(link, sources)?;
     let seed = link.get("seed").map_or(Ok(base.seed), seed)?;
-    Ok((link.options.iter().try_fold(base, |scenario, (option, value)| apply_option(&scenario, option, value))?, seed))
+    Ok((
+        link.options
+            .iter()
+            .try_fold(base, |scenario, (option, value)| apply_option(&scenario, option, value))?,
+        seed,
+    ))
 }
 
 /// Returns the full name and contents of a link's scenario.
-pub(super) fn scenario(link: &FrameLink, sources: &mut ScenarioSources) -> Result<(String, Scenario), PageError> {
+pub(super) fn scenario(
+    link: &FrameLink,
+    sources: &mut ScenarioSources,
+) -> Result<(String, Scenario), PageError> {
     if let Some(compressed) = link.get("toml") {
         sources.insert(link.story.clone(), decompress(compressed)?);
     }
@@ -75,19 +91,28 @@ pub(super) fn scenario(link: &FrameLink, sources: &mut ScenarioSources) -> Resul
             help: Some("drop the file on this page".to_owned()),
             ..PageError::new(format!("the link refers to the file {name} but does not contain it"))
         }),
-        None => Err(PageError { help: Some(suggestion(name)), ..PageError::new(format!("there is no scenario `{name}`")) }),
+        None => Err(PageError {
+            help: Some(suggestion(name)),
+            ..PageError::new(format!("there is no scenario `{name}`"))
+        }),
     }
 }
 
 fn apply_option(scenario: &Scenario, option: &str, value: &str) -> Result<Scenario, PageError> {
     let changed: Result<Scenario, ScenarioError> = match option {
         "set" => {
-            let (key, value) = value.split_once('=').ok_or_else(|| format!("invalid setting `{value}`: expected KEY=VALUE"))?;
+            let (key, value) = value
+                .split_once('=')
+                .ok_or_else(|| format!("invalid setting `{value}`: expected KEY=VALUE"))?;
             scenario.with_settings(&[(key.trim().to_owned(), value.trim().to_owned())])
         }
         "fault" => scenario.with_fault(value),
         "choose" => scenario.with_pin(value),
-        "randomness" => scenario.with_randomness(if value == "none" { Randomness::None } else { Randomness::Seeded }),
+        "randomness" => scenario.with_randomness(if value == "none" {
+            Randomness::None
+        } else {
+            Randomness::Seeded
+        }),
         _ => return Ok(scenario.clone()),
     };
     Ok(changed?)
@@ -105,8 +130,13 @@ pub(super) fn record(scenario: Scenario, seed: Option<u64>) -> Result<Recording,
     let seed = seed.unwrap_or(scenario.seed);
     let recorded = record_run(scenario, seed, EVENTS_MAX);
     recorded.map(|(recording, _)| recording).map_err(|TooLong { most }| PageError {
-        help: Some("shorten the `duration`, lower a `rate`, or use `tribunal run`, which has no limit".to_owned()),
-        ..PageError::new(format!("the run has more than {most} events, which is too many for a browser"))
+        help: Some(
+            "shorten the `duration`, lower a `rate`, or use `tribunal run`, which has no limit"
+                .to_owned(),
+        ),
+        ..PageError::new(format!(
+            "the run has more than {most} events, which is too many for a browser"
+        ))
     })
 }
 
@@ -115,12 +145,14 @@ pub(super) fn show(model: &mut Model, link: &FrameLink) -> Result<(), PageError>
     if let Some(name) = link.get("view") {
         let view = ViewKind::ALL.into_iter().find(|view| view.option() == name);
         let names = || ViewKind::ALL.map(ViewKind::option).join(", ");
-        model.shows = view.ok_or_else(|| format!("there is no view `{name}`; expected one of: {}", names()))?;
+        model.shows =
+            view.ok_or_else(|| format!("there is no view `{name}`; expected one of: {}", names()))?;
     } else if model.fork.is_none() {
         model.shows = ViewKind::default();
     }
-    // Compute the default start position even if the link selects another step, because the UI needs to know that position. A
-    // comparison of two runs is already at its default start position, which is the first difference.
+    // Compute the default start position even if the link selects another step, because the UI
+    // needs to know that position. A comparison of two runs is already at its default start
+    // position, which is the first difference.
     if model.fork.is_none() {
         model.move_to_initial_step();
     }
@@ -143,7 +175,8 @@ pub(super) fn show(model: &mut Model, link: &FrameLink) -> Result<(), PageError>
 pub(super) fn choose_partition(model: &mut Model, link: &FrameLink) -> Result<(), PageError> {
     if let Some(name) = link.get("partition") {
         let index = model.recording.partitions.iter().position(|partition| partition.name == name);
-        model.chosen = Some(index.ok_or_else(|| format!("there is no partition `{name}` in this run"))?);
+        model.chosen =
+            Some(index.ok_or_else(|| format!("there is no partition `{name}` in this run"))?);
     }
     Ok(())
 }
@@ -151,11 +184,17 @@ pub(super) fn choose_partition(model: &mut Model, link: &FrameLink) -> Result<()
 /// Returns the index of the guide stop with the 1-based number `text`.
 pub(super) fn guide_stop(model: &Model, text: &str) -> Result<usize, PageError> {
     let stops = model.recording.guide.moments.len();
-    let index = text.parse::<usize>().ok().and_then(|number| number.checked_sub(1)).filter(|index| *index < stops);
-    Ok(index.ok_or_else(|| format!("the guide has no stop `{text}`; the number of stops is {stops}"))?)
+    let index = text
+        .parse::<usize>()
+        .ok()
+        .and_then(|number| number.checked_sub(1))
+        .filter(|index| *index < stops);
+    Ok(index
+        .ok_or_else(|| format!("the guide has no stop `{text}`; the number of stops is {stops}"))?)
 }
 
-/// Adds the text of a scenario to `sources`, unless it is that of a built-in scenario. Returns the name for a link.
+/// Adds the text of a scenario to `sources`, unless it is that of a built-in scenario. Returns the
+/// name for a link.
 pub(super) fn add_source(text: String, sources: &mut ScenarioSources) -> Result<String, PageError> {
     let scenario = Scenario::read(&text, "scenario.toml")?;
     if let Some((name, _)) = embedded(&scenario.name).filter(|(_, built_in)| *built_in == text) {

@@ -1,4 +1,5 @@
-//! Emulates the terminal UI in the browser, which is the expert view of a run. JSON takes the place of terminal input and output.
+//! Emulates the terminal UI in the browser, which is the expert view of a run. JSON takes the place
+//! of terminal input and output.
 
 use std::sync::Arc;
 
@@ -10,7 +11,9 @@ use tribunal_screen::screen::shortcuts::shortcuts;
 use tribunal_screen::screen::{self, Model, ScreenMessage};
 
 use super::link::FrameLink;
-use super::{Button, Page, PageDownload, PageError, PageReply, RenderedFrame, alt_text, play, rows, run};
+use super::{
+    Button, Page, PageDownload, PageError, PageReply, RenderedFrame, alt_text, play, rows, run,
+};
 
 impl Page {
     pub(super) fn area(&self) -> Rect {
@@ -22,7 +25,8 @@ impl Page {
         let link = super::walkthrough::source_link(&FrameLink::parse(link)?);
         let mut model = match self.files.recording(&link)? {
             Some(recording) => {
-                let command = format!("tribunal watch {}", tribunal_console::files::quoted(&link.story));
+                let command =
+                    format!("tribunal watch {}", tribunal_console::files::quoted(&link.story));
                 let mut model = Model::new(Arc::new(recording.with_command(command)));
                 run::show(&mut model, &link)?;
                 model
@@ -37,16 +41,32 @@ impl Page {
     }
 
     pub(super) fn run(&mut self, text: String) -> Result<(), PageError> {
-        let before = self.model.as_ref().map(|model| FrameLink::from_command(&model.command())).unwrap_or_default();
+        let before = self
+            .model
+            .as_ref()
+            .map(|model| FrameLink::from_command(&model.command()))
+            .unwrap_or_default();
         // The scenario text already contains the faults and choices of the previous run.
-        let options = before.options.into_iter().filter(|(option, _)| matches!(option.as_str(), "seed" | "set")).collect();
+        let options = before
+            .options
+            .into_iter()
+            .filter(|(option, _)| matches!(option.as_str(), "seed" | "set"))
+            .collect();
         let scenario_name = run::add_source(text, &mut self.files.scenarios)?;
-        self.model = Some(run::open(&FrameLink { story: scenario_name, options }, &mut self.files.scenarios)?);
+        self.model = Some(run::open(
+            &FrameLink { story: scenario_name, options },
+            &mut self.files.scenarios,
+        )?);
         Ok(())
     }
 
-    pub(super) fn update(&mut self, message: impl FnOnce(&Model) -> Option<ScreenMessage>) -> Result<(), PageError> {
-        let Some(model) = &mut self.model else { return Err(PageError::new("no run is open; choose a scenario first")) };
+    pub(super) fn update(
+        &mut self,
+        message: impl FnOnce(&Model) -> Option<ScreenMessage>,
+    ) -> Result<(), PageError> {
+        let Some(model) = &mut self.model else {
+            return Err(PageError::new("no run is open; choose a scenario first"));
+        };
         if let Some(message) = message(model) {
             screen::update(model, message);
         }
@@ -60,7 +80,9 @@ impl Page {
         match model.effect.take() {
             Some(ScreenEffect::Save { name, text }) => {
                 let name = format!("{name}.toml");
-                model.notice = Some(format!("downloaded; use `tribunal run {name}` or `tribunal watch {name}`"));
+                model.notice = Some(format!(
+                    "downloaded; use `tribunal run {name}` or `tribunal watch {name}`"
+                ));
                 reply.save = Some(PageDownload { name, text });
             }
             Some(ScreenEffect::Copy(text)) => {
@@ -68,10 +90,15 @@ impl Page {
                 reply.copy = Some(text);
             }
             // The web page has only one thread, so a long analysis would freeze it.
-            Some(ScreenEffect::Shrink) => model.notice = Some(terminal_hint(model, "tribunal shrink", "")),
-            Some(ScreenEffect::Doom) => model.notice = Some(terminal_hint(model, "tribunal explain", " --doom")),
+            Some(ScreenEffect::Shrink) => {
+                model.notice = Some(terminal_hint(model, "tribunal shrink", ""))
+            }
+            Some(ScreenEffect::Doom) => {
+                model.notice = Some(terminal_hint(model, "tribunal explain", " --doom"))
+            }
             Some(ScreenEffect::Playground) => {
-                let link = FrameLink::from_command(&model.recording.command).with("at", format!("{}us", model.view.at().0));
+                let link = FrameLink::from_command(&model.recording.command)
+                    .with("at", format!("{}us", model.view.at().0));
                 reply.go_to = Some(format!("{}/{link}", play::PLAY));
             }
             None => {}
@@ -88,12 +115,15 @@ impl Page {
             help: binding.help.to_owned(),
         };
         let question = model.open_question().filter(|_| model.overlay == ScreenOverlay::Question);
-        let choices = question.into_iter().flat_map(Question::lettered_choices).map(|(letter, choice)| Button {
-            name: letter.to_string(),
-            text: letter.to_string(),
-            word: choice.to_owned(),
-            help: format!("{letter}: {choice}"),
-        });
+        let choices =
+            question.into_iter().flat_map(Question::lettered_choices).map(|(letter, choice)| {
+                Button {
+                    name: letter.to_string(),
+                    text: letter.to_string(),
+                    word: choice.to_owned(),
+                    help: format!("{letter}: {choice}"),
+                }
+            });
         Some(RenderedFrame {
             title: model.recording.scenario_name().to_owned(),
             rows: rows::rows(&screen::frame(model, self.area())),
@@ -112,7 +142,10 @@ impl Page {
     /// Returns the file name and text of the current scenario if the scenario is not embedded.
     pub(super) fn file(&self, model: &Model) -> Option<(&str, &str)> {
         let scenario_name = FrameLink::from_command(&model.recording.command).story;
-        self.files.scenarios.get_key_value(&scenario_name).map(|(name, text)| (name.as_str(), text.as_str()))
+        self.files
+            .scenarios
+            .get_key_value(&scenario_name)
+            .map(|(name, text)| (name.as_str(), text.as_str()))
     }
 
     /// Returns the link to the frame, and a warning if the link cannot include the scenario.
@@ -123,7 +156,12 @@ impl Page {
         }
         let (link, file) = self.files.shareable(&link);
         let missing = file.filter(|(_, is_included)| !is_included).map(|(name, _)| name);
-        let warning = |name| format!("{name} is too long to include in a link. Share the file together with the command instead.");
+        let warning = |name| {
+            format!(
+                "{name} is too long to include in a link. Share the file together with the \
+                 command instead."
+            )
+        };
         (link.to_string(), missing.map(warning))
     }
 }
@@ -131,28 +169,38 @@ impl Page {
 /// Describes the input that the open prompt expects. Returns an empty string if no prompt is open.
 fn prompt_of(overlay: &ScreenOverlay) -> &'static str {
     match overlay {
-        ScreenOverlay::GoTo(_) => "Enter a step, time or record, such as 412, 1.284s, orders-0@1 or key=Bob",
+        ScreenOverlay::GoTo(_) => {
+            "Enter a step, time or record, such as 412, 1.284s, orders-0@1 or key=Bob"
+        }
         ScreenOverlay::Search(_) => "Enter text to find in events and records",
-        ScreenOverlay::Setting(_) => "Enter a setting for the whole run, such as producer.p1.acks=all",
+        ScreenOverlay::Setting(_) => {
+            "Enter a setting for the whole run, such as producer.p1.acks=all"
+        }
         _ => "",
     }
 }
 
-/// Extra buttons, with labels, for users who have no keyboard. `Tab` needs a button in any case, because a browser uses that key to
-/// move the focus.
-const EXTRA_BUTTONS: [(&str, &str); 4] = [("Tab", "pane"), ("z", "zoom"), ("p", "playground"), ("S", "save")];
+/// Extra buttons, with labels, for users who have no keyboard. `Tab` needs a button in any case,
+/// because a browser uses that key to move the focus.
+const EXTRA_BUTTONS: [(&str, &str); 4] =
+    [("Tab", "pane"), ("z", "zoom"), ("p", "playground"), ("S", "save")];
 
 /// Returns all keyboard shortcuts that are currently available, each with its label.
 pub(super) fn buttons(model: &Model) -> Vec<(&'static Binding, &'static str)> {
     let available = shortcuts(model);
-    let mut buttons: Vec<_> =
-        available.iter().flat_map(|shortcut| shortcut.bindings.iter().map(|binding| (*binding, shortcut.word))).collect();
+    let mut buttons: Vec<_> = available
+        .iter()
+        .flat_map(|shortcut| shortcut.bindings.iter().map(|binding| (*binding, shortcut.word)))
+        .collect();
     let is_extra = |name: &str| name != "S" || model.fork.is_some();
     if keys::context(&model.overlay) == KeyContext::Screen {
-        let extra = EXTRA_BUTTONS.iter().filter(|(name, _)| is_extra(name)).filter_map(|(name, label)| {
-            let binding = BINDINGS.iter().find(|binding| binding.context == KeyContext::Screen && binding.name == *name)?;
-            Some((binding, *label))
-        });
+        let extra =
+            EXTRA_BUTTONS.iter().filter(|(name, _)| is_extra(name)).filter_map(|(name, label)| {
+                let binding = BINDINGS.iter().find(|binding| {
+                    binding.context == KeyContext::Screen && binding.name == *name
+                })?;
+                Some((binding, *label))
+            });
         // Insert the extra buttons before the help and quit buttons.
         let end = buttons.len().saturating_sub(2);
         buttons.splice(end..end, extra.collect::<Vec<_>>());

@@ -1,4 +1,5 @@
-//! Tests the web page's back end without a browser, by sending requests and checking the returned frames and links.
+//! Tests the web page's back end without a browser, by sending requests and checking the returned
+//! frames and links.
 #![allow(clippy::indexing_slicing, reason = "a test may panic")]
 
 use super::*;
@@ -14,7 +15,8 @@ fn open(page: &mut Page, link: &str) -> RenderedFrame {
 }
 
 fn press(page: &mut Page, keys: &[&str]) -> RenderedFrame {
-    let press = |key: &&str| send(page, PageRequest::Key { key: (*key).to_owned(), shift: false }).shown;
+    let press =
+        |key: &&str| send(page, PageRequest::Key { key: (*key).to_owned(), shift: false }).shown;
     keys.iter().map(press).last().flatten().expect("a run is shown")
 }
 
@@ -23,7 +25,11 @@ fn expect_error(page: &mut Page, request: PageRequest) -> PageError {
 }
 
 fn text(frame: &RenderedFrame) -> String {
-    frame.rows.iter().map(|row| row.iter().map(|span| span.text.as_str()).collect::<String>() + "\n").collect()
+    frame
+        .rows
+        .iter()
+        .map(|row| row.iter().map(|span| span.text.as_str()).collect::<String>() + "\n")
+        .collect()
 }
 
 /// Opens a frame's link in a new `Page`, as another browser would, and returns the resulting frame.
@@ -36,7 +42,11 @@ fn opening_shared_link_restores_same_screen() {
     let mut page = Page::default();
     open(&mut page, "06-lost-ack?seed=3&set=producer.p1.acks=all");
     let frame = press(&mut page, &["ArrowRight", "ArrowRight", "3"]);
-    assert!(frame.link.starts_with("06-lost-ack?seed=3&set=producer.p1.acks=all&at="), "{}", frame.link);
+    assert!(
+        frame.link.starts_with("06-lost-ack?seed=3&set=producer.p1.acks=all&at="),
+        "{}",
+        frame.link
+    );
     assert_eq!(text(&open_in_new_page(&frame)), text(&frame));
     let followed = press(&mut page, &["r", "ArrowRight"]);
     assert_eq!(text(&open_in_new_page(&followed)), text(&followed));
@@ -47,7 +57,11 @@ fn link_includes_injected_fault() {
     let mut page = Page::default();
     open(&mut page, "00-tour?view=logs");
     let forked = press(&mut page, &["ArrowRight", "f", "Enter"]);
-    assert!(forked.link.starts_with("00-tour?fault=at=") && forked.link.ends_with("&view=futures"), "{}", forked.link);
+    assert!(
+        forked.link.starts_with("00-tour?fault=at=") && forked.link.ends_with("&view=futures"),
+        "{}",
+        forked.link
+    );
     assert_eq!(open_in_new_page(&forked).command, forked.command);
     // A notice about the new fault stays visible until the next key press.
     let forked = press(&mut page, &["ArrowRight"]);
@@ -63,8 +77,14 @@ fn link_to_question_reopens_it_and_alt_text_lists_its_choices() {
     assert!(question.says.contains("? a: "), "{}", question.says);
     assert_eq!(text(&open_in_new_page(&question)), text(&question));
     assert_eq!((question.buttons[0].name.as_str(), question.buttons[0].word.as_str()), ("a", "0"));
-    let answered = send(&mut page, PageRequest::Button { name: "a".to_owned() }).shown.expect("a run is shown");
-    assert!(answered.says.starts_with("Correct.") || answered.says.starts_with("Incorrect."), "{}", answered.says);
+    let answered = send(&mut page, PageRequest::Button { name: "a".to_owned() })
+        .shown
+        .expect("a run is shown");
+    assert!(
+        answered.says.starts_with("Correct.") || answered.says.starts_with("Incorrect."),
+        "{}",
+        answered.says
+    );
 }
 
 #[test]
@@ -75,25 +95,40 @@ fn edited_scenario_runs_and_is_encoded_in_shared_link() {
     let edited = source.replace("1.284s", "1.3s");
     assert_ne!(edited, source);
     let frame = send(&mut page, PageRequest::Run { text: edited }).shown.expect("it runs");
-    assert!(frame.command.starts_with("tribunal watch lost-ack.toml --set producer.p1.acks=all"), "{}", frame.command);
+    assert!(
+        frame.command.starts_with("tribunal watch lost-ack.toml --set producer.p1.acks=all"),
+        "{}",
+        frame.command
+    );
     assert!(frame.link.len() < 3_000, "{}", frame.link.len());
     assert_eq!(text(&open_in_new_page(&frame)), text(&frame));
     let file = send(&mut page, PageRequest::File).save.expect("the command needs it");
     assert_eq!(Some(&file.name), frame.file.as_ref());
     assert!(file.text.contains("1.3s"));
     let back = send(&mut page, PageRequest::Run { text: source }).shown.expect("it runs");
-    assert!(back.link.starts_with("06-lost-ack?set="), "it is the story of the program again: {}", back.link);
+    assert!(
+        back.link.starts_with("06-lost-ack?set="),
+        "it is the story of the program again: {}",
+        back.link
+    );
 }
 
 #[test]
 fn oversized_scenario_is_offered_as_file() {
     let mut page = Page::default();
     // Use pseudorandom numbers so that the text does not compress well.
-    let numbers =
-        |count: u64| (1..count).map(|number| format!("# {:x}\n", number.wrapping_mul(0x9E37_79B9_7F4A_7C15))).collect::<String>();
+    let numbers = |count: u64| {
+        (1..count)
+            .map(|number| format!("# {:x}\n", number.wrapping_mul(0x9E37_79B9_7F4A_7C15)))
+            .collect::<String>()
+    };
     for count in [1_000, 10_000] {
-        let text = format!("name = \"long\"\nduration = \"1s\"\n{}[cluster]\nbrokers = 1\n", numbers(count));
-        let frame = send(&mut page, PageRequest::Run { text: text.clone() }).shown.expect("it runs");
+        let text = format!(
+            "name = \"long\"\nduration = \"1s\"\n{}[cluster]\nbrokers = 1\n",
+            numbers(count)
+        );
+        let frame =
+            send(&mut page, PageRequest::Run { text: text.clone() }).shown.expect("it runs");
         assert!(frame.link.len() < 100 && frame.link_lacks.is_some(), "{}", frame.link);
         assert_eq!(send(&mut page, PageRequest::File).save.map(|file| file.text), Some(text));
     }
@@ -107,7 +142,10 @@ fn error_reports_line_and_keeps_previous_run() {
     let invalid = source.replace("crash = ", "crush = ");
     let reply = page.handle(PageRequest::Run { text: invalid.clone() });
     let (line, from, to) = reply.error.and_then(|error| error.span).expect("a place in the text");
-    assert_eq!(invalid.lines().nth(line as usize - 1).map(|line| line.starts_with("crush")), Some(true));
+    assert_eq!(
+        invalid.lines().nth(line as usize - 1).map(|line| line.starts_with("crush")),
+        Some(true)
+    );
     let units: Vec<u16> = invalid.encode_utf16().collect();
     assert_eq!(String::from_utf16_lossy(&units[from..to]), "crush");
     assert_eq!(reply.shown.map(|frame| frame.link), Some(before.link));
@@ -132,8 +170,9 @@ fn reports_invalid_links() {
 
 #[test]
 fn aborts_oversized_run() {
-    let text = "name = \"flood\"\nduration = \"10000s\"\n[cluster]\nbrokers = 1\n[[topics]]\nname = \"orders\"\n\
-                [[producers]]\nid = \"p1\"\ntopic = \"orders\"\nload = { rate = 900, from = \"1s\", until = \"9000s\" }\n";
+    let text = "name = \"flood\"\nduration = \"10000s\"\n[cluster]\nbrokers = 1\n[[topics]]\n\
+                name = \"orders\"\n[[producers]]\nid = \"p1\"\ntopic = \"orders\"\n\
+                load = { rate = 900, from = \"1s\", until = \"9000s\" }\n";
     let problem = expect_error(&mut Page::default(), PageRequest::Run { text: text.to_owned() });
     assert!(problem.message.contains("more than 500000 events"), "{}", problem.message);
 }
@@ -146,23 +185,36 @@ fn course_request(page: &mut Page, request: CourseRequest) -> CourseReply {
 #[test]
 fn grades_exercise_and_opens_its_run() {
     let mut page = Page::default();
-    let CourseReply::List(exercises) = course_request(&mut page, CourseRequest::List) else { panic!("it is a list") };
-    assert!(exercises.iter().any(|exercise| exercise.is_shop) && exercises.iter().all(|exercise| exercise.id != "06-kept"));
+    let CourseReply::List(exercises) = course_request(&mut page, CourseRequest::List) else {
+        panic!("it is a list")
+    };
+    assert!(
+        exercises.iter().any(|exercise| exercise.is_shop)
+            && exercises.iter().all(|exercise| exercise.id != "06-kept")
+    );
     let mut grade = |id: &str, text: Option<String>| {
-        let CourseReply::Task(task) =
-            course_request(&mut page, CourseRequest::Task { id: id.to_owned(), text, name: String::new() })
-        else {
+        let CourseReply::Task(task) = course_request(
+            &mut page,
+            CourseRequest::Task { id: id.to_owned(), text, name: String::new() },
+        ) else {
             panic!("it is a task")
         };
-        let request = CourseRequest::Grade { id: id.to_owned(), text: task.text, name: String::new() };
-        let CourseReply::Graded(graded) = course_request(&mut page, request) else { panic!("it is a grade") };
-        // The link must work both for a built-in scenario with the student's settings and for the student's own `shop.toml`.
+        let request =
+            CourseRequest::Grade { id: id.to_owned(), text: task.text, name: String::new() };
+        let CourseReply::Graded(graded) = course_request(&mut page, request) else {
+            panic!("it is a grade")
+        };
+        // The link must work both for a built-in scenario with the student's settings and for the
+        // student's own `shop.toml`.
         let link = graded.link.clone().expect("a run shows it");
         assert!(send(&mut page, PageRequest::Open { link }).shown.is_some(), "{id}");
         graded
     };
     let failed = grade("00-who-leads", None);
-    assert!(!failed.is_passed && failed.miss.iter().any(|(label, _)| *label == "why"), "{failed:?}");
+    assert!(
+        !failed.is_passed && failed.miss.iter().any(|(label, _)| *label == "why"),
+        "{failed:?}"
+    );
     assert!(!grade("01-shop-office", None).is_passed);
     let answer = "faults = [{ at = \"6s\", crash = \"b2\" }, { at = \"8s\", crash = \"b1\" }]";
     let passed = grade("00-who-leads", Some(answer.to_owned()));
@@ -173,10 +225,19 @@ fn grades_exercise_and_opens_its_run() {
 fn web_page_creates_same_submission_file_as_cli() {
     let answers = std::collections::BTreeMap::from([("06-durable".to_owned(), "[set]".to_owned())]);
     let request = CourseRequest::Receipt { name: "alice".to_owned(), answers: answers.clone() };
-    let CourseReply::Receipt(file) = course_request(&mut Page::default(), request) else { panic!("it is a file") };
+    let CourseReply::Receipt(file) = course_request(&mut Page::default(), request) else {
+        panic!("it is a file")
+    };
     assert_eq!(file.name, "alice.receipt.toml");
-    let submission: tribunal_course::learn::submission::Submission = toml::from_str(&file.text).expect("it is a receipt");
-    assert_eq!(submission, tribunal_course::learn::submission::Submission::new(Some("alice".to_owned()), answers.clone()));
+    let submission: tribunal_course::learn::submission::Submission =
+        toml::from_str(&file.text).expect("it is a receipt");
+    assert_eq!(
+        submission,
+        tribunal_course::learn::submission::Submission::new(
+            Some("alice".to_owned()),
+            answers.clone()
+        )
+    );
     let problem = expect_error(
         &mut Page::default(),
         PageRequest::Course { about: CourseRequest::Receipt { name: "../x".to_owned(), answers } },
@@ -209,7 +270,9 @@ fn clicking_button_has_same_effect_as_pressing_its_key() {
     let frame = open(&mut page, "06-lost-ack");
     let names: Vec<&str> = frame.buttons.iter().map(|button| button.name.as_str()).collect();
     assert!(names.contains(&"n") && names.contains(&"Tab"), "{names:?}");
-    let next = send(&mut page, PageRequest::Button { name: "→ l".to_owned() }).shown.expect("a run is shown");
+    let next = send(&mut page, PageRequest::Button { name: "→ l".to_owned() })
+        .shown
+        .expect("a run is shown");
     assert_ne!(next.link, frame.link);
     assert_eq!(press(&mut page, &["ArrowLeft"]).link, frame.link);
 }
@@ -217,7 +280,9 @@ fn clicking_button_has_same_effect_as_pressing_its_key() {
 /// Returns the colors in the style sheet, with the dark theme first and the light theme second.
 fn colours() -> Vec<(&'static str, ratatui_core::style::Color)> {
     let style = include_str!("../../page/terminal.css");
-    let declared = style.lines().filter_map(|line| line.trim().strip_prefix("--")?.strip_suffix(';')?.split_once(": #"));
+    let declared = style
+        .lines()
+        .filter_map(|line| line.trim().strip_prefix("--")?.strip_suffix(';')?.split_once(": #"));
     let colour = |(name, digits)| {
         let value = u32::from_str_radix(digits, 16).expect("six digits");
         (name, ratatui_core::style::Color::from_u32(value))
@@ -232,8 +297,13 @@ fn style_sheet_matches_theme_with_enough_contrast() {
     let colours = colours();
     let (dark, light) = colours.split_at(ROLES.len());
     assert_eq!(dark, ROLES);
-    assert_eq!(light.iter().map(|(name, _)| *name).collect::<Vec<_>>(), ROLES.map(|(name, _)| name));
-    let colour = |wanted: &str| light.iter().find(|(name, _)| *name == wanted).expect("every role has a colour").1;
+    assert_eq!(
+        light.iter().map(|(name, _)| *name).collect::<Vec<_>>(),
+        ROLES.map(|(name, _)| name)
+    );
+    let colour = |wanted: &str| {
+        light.iter().find(|(name, _)| *name == wanted).expect("every role has a colour").1
+    };
     for role in ["text", "dim", "leader", "fault", "client", "good", "epoch-0", "epoch-1"] {
         for background in ["ink", "bar", "here"] {
             assert!(contrast(colour(role), colour(background)) >= 4.5, "{role} on {background}");

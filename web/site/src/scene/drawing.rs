@@ -1,4 +1,5 @@
-//! One picture of the cluster: SVG elements, the areas that the user can click, and the records that travel.
+//! One picture of the cluster: SVG elements, the areas that the user can click, and the records
+//! that travel.
 
 use serde::{Deserialize, Serialize};
 use tribunal_console::markup;
@@ -8,8 +9,8 @@ use tribunal_screen::flow::diagram::Label;
 use super::font::Font;
 use super::geometry::{Area, Point};
 
-/// The space that is available for a drawing, in CSS pixels. A drawing never exceeds the width. It exceeds the height only if
-/// leaders and offsets would not fit otherwise.
+/// The space that is available for a drawing, in CSS pixels. A drawing never exceeds the width. It
+/// exceeds the height only if leaders and offsets would not fit otherwise.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 pub(crate) struct Viewport {
     pub width: i64,
@@ -76,7 +77,8 @@ pub(crate) enum Control {
 pub(crate) struct Hotspot {
     pub subject: Subject,
     pub label: String,
-    /// What is known about the subject at this step, including the details that the drawing has no room for.
+    /// What is known about the subject at this step, including the details that the drawing has no
+    /// room for.
     pub facts: Vec<String>,
     pub area: Area,
     /// The whole course of a link, in SVG syntax.
@@ -138,7 +140,8 @@ pub(crate) enum Align {
     Right,
 }
 
-/// The position and the look of a text. `at` is the point on the baseline to which the text is aligned.
+/// The position and the look of a text. `at` is the point on the baseline to which the text is
+/// aligned.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Pen {
     pub at: Point,
@@ -167,17 +170,29 @@ impl Pen {
             Align::Right => " text-anchor=\"end\"",
         };
         let weight = if is_bold { " bold" } else { "" };
-        format!("<text x=\"{x}\" y=\"{y}\" font-size=\"{size}\" class=\"{class}{weight}\"{anchor}>{}</text>", markup::content(text))
+        format!(
+            "<text x=\"{x}\" y=\"{y}\" font-size=\"{size}\" \
+             class=\"{class}{weight}\"{anchor}>{}</text>",
+            markup::content(text)
+        )
     }
 }
 
 pub(crate) fn rect_svg(class: &str, Area { x, y, width, height }: Area, radius: i64) -> String {
-    format!("<rect class=\"{class}\" x=\"{x}\" y=\"{y}\" width=\"{}\" height=\"{}\" rx=\"{radius}\"/>", width.max(0), height.max(0))
+    format!(
+        "<rect class=\"{class}\" x=\"{x}\" y=\"{y}\" width=\"{}\" height=\"{}\" rx=\"{radius}\"/>",
+        width.max(0),
+        height.max(0)
+    )
 }
 
-/// Returns the font for a tone. Color never carries a meaning alone, so the tones that demand attention are also bold.
+/// Returns the font for a tone. Color never carries a meaning alone, so the tones that demand
+/// attention are also bold.
 pub(crate) fn font_for(tone: Tone, font: Font) -> Font {
-    Font { is_bold: font.is_bold || matches!(tone, Tone::Bad | Tone::Leader | Tone::Strong), ..font }
+    Font {
+        is_bold: font.is_bold || matches!(tone, Tone::Bad | Tone::Leader | Tone::Strong),
+        ..font
+    }
 }
 
 impl Drawing {
@@ -206,14 +221,20 @@ impl Drawing {
                 Align::Center => width / 2,
                 Align::Right => width,
             };
-            let area = Area::new(pen.at.0 - before, pen.at.1 - pen.font.size * 4 / 5, width, pen.font.size);
+            let area = Area::new(
+                pen.at.0 - before,
+                pen.at.1 - pen.font.size * 4 / 5,
+                width,
+                pen.font.size,
+            );
             self.texts.push((area, text.to_owned()));
         }
         self.add(Layer::Text, pen.svg(class, text));
         width
     }
 
-    /// Draws the longest wording of a label that fits in `room`, and returns its width. Returns `None` if no wording fits.
+    /// Draws the longest wording of a label that fits in `room`, and returns its width. Returns
+    /// `None` if no wording fits.
     pub fn label(&mut self, pen: Pen, label: &Label, room: i64) -> Option<i64> {
         let font = font_for(label.tone, pen.font);
         let text = font.wording(label, room)?;

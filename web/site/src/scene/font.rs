@@ -1,4 +1,5 @@
-//! Estimates the width of a text. The reader's font is unknown, so the estimate assumes DejaVu Sans, the widest common system font.
+//! Estimates the width of a text. The reader's font is unknown, so the estimate assumes DejaVu
+//! Sans, the widest common system font.
 
 use tribunal_screen::flow::diagram::Label;
 use unicode_width::UnicodeWidthChar as _;
@@ -52,17 +53,25 @@ impl Font {
         label.texts.iter().map(String::as_str).find(|text| self.width(text) <= room)
     }
 
-    /// Returns a text that fits in `room`. A longer text loses its middle, because names often differ only at their end.
+    /// Returns a text that fits in `room`. A longer text loses its middle, because names often
+    /// differ only at their end.
     pub fn shorten(self, text: &str, room: i64) -> String {
         if self.width(text) <= room {
             return text.to_owned();
         }
         let letters: Vec<char> = text.chars().collect();
         let keep = |kept: usize| {
-            let (head, tail) = (letters.iter().take(kept - kept / 3), letters.iter().skip(letters.len() - kept / 3));
+            let (head, tail) = (
+                letters.iter().take(kept - kept / 3),
+                letters.iter().skip(letters.len() - kept / 3),
+            );
             head.chain(&['…']).chain(tail).collect::<String>()
         };
-        (0..letters.len()).map(keep).take_while(|shorter| self.width(shorter) <= room).last().unwrap_or_default()
+        (0..letters.len())
+            .map(keep)
+            .take_while(|shorter| self.width(shorter) <= room)
+            .last()
+            .unwrap_or_default()
     }
 
     /// Breaks a text into lines that fit in `room`.

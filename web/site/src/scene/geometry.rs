@@ -53,7 +53,10 @@ impl Area {
     }
 
     pub(crate) fn overlaps(self, other: Self) -> bool {
-        self.x < other.right() && other.x < self.right() && self.y < other.bottom() && other.y < self.bottom()
+        self.x < other.right()
+            && other.x < self.right()
+            && self.y < other.bottom()
+            && other.y < self.bottom()
     }
 
     /// Returns the point at which the line from the center to `target` leaves the area.
@@ -92,14 +95,24 @@ impl Path {
     /// Adds a cubic Bézier curve.
     pub fn curve_to(mut self, first: Point, second: Point, end: Point) -> Self {
         let start = self.points.last().copied().unwrap_or(end);
-        let _ = write!(self.data, "C{} {} {} {} {} {}", first.0, first.1, second.0, second.1, end.0, end.1);
+        let _ = write!(
+            self.data,
+            "C{} {} {} {} {} {}",
+            first.0, first.1, second.0, second.1, end.0, end.1
+        );
         for done in 1..=CURVE_SEGMENTS {
             let left = CURVE_SEGMENTS - done;
             let mix = |a: i64, b: i64, c: i64, d: i64| {
-                (a * left.pow(3) + 3 * b * left.pow(2) * done + 3 * c * left * done.pow(2) + d * done.pow(3))
+                (a * left.pow(3)
+                    + 3 * b * left.pow(2) * done
+                    + 3 * c * left * done.pow(2)
+                    + d * done.pow(3))
                     / CURVE_SEGMENTS.pow(3)
             };
-            self.points.push((mix(start.0, first.0, second.0, end.0), mix(start.1, first.1, second.1, end.1)));
+            self.points.push((
+                mix(start.0, first.0, second.0, end.0),
+                mix(start.1, first.1, second.1, end.1),
+            ));
         }
         self
     }

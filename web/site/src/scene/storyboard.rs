@@ -1,4 +1,5 @@
-//! Draws each step of a run's walkthrough, and lines up the steps of runs that are shown side by side.
+//! Draws each step of a run's walkthrough, and lines up the steps of runs that are shown side by
+//! side.
 
 use tribunal_console::text::reading_time;
 use tribunal_core::ids::Step;
@@ -11,12 +12,14 @@ use super::drawing::{Drawing, Viewport};
 use super::geometry::count;
 use super::layout::{self, Purpose};
 
-/// The time that a record takes to travel, and the time between two records of one step, in milliseconds.
+/// The time that a record takes to travel, and the time between two records of one step, in
+/// milliseconds.
 pub(crate) const MOVE_MS: i64 = 1_100;
 pub(crate) const MOVE_GAP_MS: i64 = 120;
 /// The time for which a step stays after its records have arrived.
 const REST_MS: i64 = 900;
-/// Steps of the same kind in two compared runs start together if they are at most this far apart in simulated time.
+/// Steps of the same kind in two compared runs start together if they are at most this far apart in
+/// simulated time.
 const SYNC_TOLERANCE: Duration = Duration::from_millis(100);
 
 /// One step of a run with its picture.
@@ -33,7 +36,8 @@ pub(crate) struct Shot {
 impl Shot {
     /// Returns the time for which playback shows the step, in milliseconds.
     pub fn length(&self) -> i64 {
-        reading_time(&self.caption).max(MOVE_MS + count(self.drawing.moves.len()) * MOVE_GAP_MS + REST_MS)
+        reading_time(&self.caption)
+            .max(MOVE_MS + count(self.drawing.moves.len()) * MOVE_GAP_MS + REST_MS)
     }
 
     /// Returns the word that marks the step on a timeline, or an empty string.
@@ -52,7 +56,11 @@ impl Shot {
 
 /// Replaces the backticks with which a text for a terminal quotes a name.
 pub(crate) fn with_quotes(text: &str) -> String {
-    if text.matches('`').count().is_multiple_of(2) { text.replace('`', "\"") } else { text.to_owned() }
+    if text.matches('`').count().is_multiple_of(2) {
+        text.replace('`', "\"")
+    } else {
+        text.to_owned()
+    }
 }
 
 pub(crate) struct Storyboard {
@@ -64,9 +72,15 @@ impl Storyboard {
     /// Draws the steps that matter, and `extra` if it is not one of them.
     pub fn new(model: &Model, viewport: Viewport, extra: Option<Step>) -> Self {
         let (flow, recording) = (model.flow(), &model.recording);
-        let is_introduction = recording.scenario.as_ref().is_some_and(|scenario| scenario.lesson().follows_record);
-        let purpose = if is_introduction && flow.followed_name().is_some() { Purpose::Introduction } else { Purpose::Walkthrough };
-        let mut steps: Vec<Step> = model.shown_steps().map(|(step, _)| step.step).chain(extra).collect();
+        let is_introduction =
+            recording.scenario.as_ref().is_some_and(|scenario| scenario.lesson().follows_record);
+        let purpose = if is_introduction && flow.followed_name().is_some() {
+            Purpose::Introduction
+        } else {
+            Purpose::Walkthrough
+        };
+        let mut steps: Vec<Step> =
+            model.shown_steps().map(|(step, _)| step.step).chain(extra).collect();
         steps.sort_unstable();
         steps.dedup();
         if steps.is_empty() {
@@ -76,13 +90,27 @@ impl Storyboard {
         let shot = |step: Step| {
             cursor.move_to(step);
             let options = layout::flow_options(viewport, cursor.flow_options((0, 0)));
-            let drawing = layout::draw(&cursor.snapshot().diagram(&options, Selection::default()), viewport, purpose);
+            let drawing = layout::draw(
+                &cursor.snapshot().diagram(&options, Selection::default()),
+                viewport,
+                purpose,
+            );
             let index = flow.index_of(step);
-            let caption =
-                index.map_or_else(|| cursor.story.what.clone(), |index| flow.caption(recording.events(), &cursor.view, index));
+            let caption = index.map_or_else(
+                || cursor.story.what.clone(),
+                |index| flow.caption(recording.events(), &cursor.view, index),
+            );
             let own = index.and_then(|index| flow.steps().get(index));
-            let (kind, is_guide_stop) = own.map_or((StepKind::Guide, false), |own| (own.kind, own.stop.is_some()));
-            Shot { step, at: own.map_or(cursor.now(), |own| own.at), kind, is_guide_stop, caption: with_quotes(&caption), drawing }
+            let (kind, is_guide_stop) =
+                own.map_or((StepKind::Guide, false), |own| (own.kind, own.stop.is_some()));
+            Shot {
+                step,
+                at: own.map_or(cursor.now(), |own| own.at),
+                kind,
+                is_guide_stop,
+                caption: with_quotes(&caption),
+                drawing,
+            }
         };
         let title = match (flow.followed_name(), flow.title()) {
             (Some(record), _) => format!("Where did {record} go?"),
@@ -100,20 +128,28 @@ pub(crate) struct Row<'a> {
     pub length: i64,
 }
 
-/// Lines up the steps of runs. The run whose next step is earliest in simulated time advances, and another run waits unless its next
-/// step is the same.
+/// Lines up the steps of runs. The run whose next step is earliest in simulated time advances, and
+/// another run waits unless its next step is the same.
 pub(crate) fn synchronize(boards: &[Storyboard]) -> Vec<Row<'_>> {
     let (mut rows, mut next) = (Vec::new(), vec![0; boards.len()]);
-    // The election that loses a record in one run corresponds to the harmless election in the other.
-    let kind_of = |shot: &Shot| if shot.kind == StepKind::Loss { StepKind::Election } else { shot.kind };
+    // The election that loses a record in one run corresponds to the harmless election in the
+    // other.
+    let kind_of =
+        |shot: &Shot| if shot.kind == StepKind::Loss { StepKind::Election } else { shot.kind };
     loop {
-        let upcoming = boards.iter().zip(&next).filter_map(|(board, index)| board.shots.get(*index));
-        let Some((_, at, kind)) = upcoming.map(|shot| (shot.kind == StepKind::Result, shot.at, kind_of(shot))).min() else {
+        let upcoming =
+            boards.iter().zip(&next).filter_map(|(board, index)| board.shots.get(*index));
+        let Some((_, at, kind)) =
+            upcoming.map(|shot| (shot.kind == StepKind::Result, shot.at, kind_of(shot))).min()
+        else {
             return rows;
         };
         let mut row = Row { shots: Vec::new(), length: 0 };
         for (board, index) in boards.iter().zip(&mut next) {
-            let is_due = |shot: &Shot| kind_of(shot) == kind && (shot.at.since(at) <= SYNC_TOLERANCE || kind == StepKind::Result);
+            let is_due = |shot: &Shot| {
+                kind_of(shot) == kind
+                    && (shot.at.since(at) <= SYNC_TOLERANCE || kind == StepKind::Result)
+            };
             let advances = board.shots.get(*index).is_some_and(|shot| *index == 0 || is_due(shot));
             *index += usize::from(advances);
             let Some(shot) = board.shots.get(index.saturating_sub(1)) else { continue };

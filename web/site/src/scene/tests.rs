@@ -10,8 +10,12 @@ fn trace(scenario: &Scenario) -> Trace {
 }
 
 fn scene(trace: &Trace, selector: RecordSelector<'_>) -> Scene {
-    Scene::from_trace(trace, &Focus::from_trace(trace, selector).expect("a record is written"), SceneForm::File)
-        .expect("it has a picture")
+    Scene::from_trace(
+        trace,
+        &Focus::from_trace(trace, selector).expect("a record is written"),
+        SceneForm::File,
+    )
+    .expect("it has a picture")
 }
 
 fn lesson(name: &str) -> Trace {
@@ -41,13 +45,23 @@ fn animation_reports_record_outcome() {
         ]
     );
     let state = lost.sentences.get(6).map(|elected| elected.state.as_str()).unwrap_or_default();
-    assert!(state.contains("b3: crashed.") && state.ends_with("b1 has Alice. b2 has Alice. b3 has Alice and Bob."), "{state}");
-    assert!(lost.left_out.is_empty() && lost.svg.len() < 100_000 && !lost.svg.contains("<script"), "{} bytes", lost.svg.len());
+    assert!(
+        state.contains("b3: crashed.")
+            && state.ends_with("b1 has Alice. b2 has Alice. b3 has Alice and Bob."),
+        "{state}"
+    );
+    assert!(
+        lost.left_out.is_empty() && lost.svg.len() < 100_000 && !lost.svg.contains("<script"),
+        "{} bytes",
+        lost.svg.len()
+    );
 }
 
 #[test]
 fn caption_does_not_call_deleted_record_lost_or_uncommitted_record_safe() {
-    let end = |name| captions(&scene(&lesson(name), RecordSelector::Any)).pop().unwrap_or_default().to_owned();
+    let end = |name| {
+        captions(&scene(&lesson(name), RecordSelector::Any)).pop().unwrap_or_default().to_owned()
+    };
     assert!(!end("k12").contains("lost"), "its topic was deleted: {}", end("k12"));
     assert_eq!(end("t1"), "Bob’s order is in the log, but its transaction is still open.");
 }
@@ -61,7 +75,10 @@ fn escapes_record_keys() {
         topics = [{ name = "orders" }]
         producers = [{ id = "p1", topic = "orders", send = [{ at = "1s", key = "<b>&\"", value = "1" }] }]
     "#;
-    let scene = scene(&trace(&Scenario::read(text, "keys.toml").expect("it is well formed")), RecordSelector::Any);
+    let scene = scene(
+        &trace(&Scenario::read(text, "keys.toml").expect("it is well formed")),
+        RecordSelector::Any,
+    );
     assert!(scene.svg.contains("&lt;b&gt;&amp;&quot;") && !scene.svg.contains("<b>"));
 }
 
@@ -69,9 +86,14 @@ fn escapes_record_keys() {
 fn animation_of_one_topic_notes_that_it_shows_only_part_of_run() {
     let run = lesson("01-one-log");
     assert!(
-        scene(&run, RecordSelector::Topic("payments")).left_out.starts_with("The animation shows only part of the run (payments-")
+        scene(&run, RecordSelector::Topic("payments"))
+            .left_out
+            .starts_with("The animation shows only part of the run (payments-")
     );
-    assert_eq!(Focus::from_trace(&run, RecordSelector::Topic("nothing")), Err(SceneError::NoRecord));
+    assert_eq!(
+        Focus::from_trace(&run, RecordSelector::Topic("nothing")),
+        Err(SceneError::NoRecord)
+    );
 }
 
 #[test]
@@ -98,10 +120,20 @@ lesson = { title = "<i>\u001b[31m", layers = ["keys", "group"] }
 "#;
     let scenario = &Scenario::read(hostile, "text.toml").expect("the scenario is valid");
     let trace = &trace(scenario);
-    let svg =
-        &Scene::from_flows(&[FlowRun { trace, scenario, is_as_written: true, selected: None }], SceneForm::File).remove(0).svg;
+    let svg = &Scene::from_flows(
+        &[FlowRun { trace, scenario, is_as_written: true, selected: None }],
+        SceneForm::File,
+    )
+    .remove(0)
+    .svg;
     assert!(
-        svg.contains("&lt;b&gt;&amp;") && !svg.contains("<b>") && !svg.contains("<i>") && !svg.contains(['\u{1b}', '\u{202e}'])
+        svg.contains("&lt;b&gt;&amp;")
+            && !svg.contains("<b>")
+            && !svg.contains("<i>")
+            && !svg.contains(['\u{1b}', '\u{202e}'])
     );
-    assert_eq!((svg.matches("</svg>").count(), svg.matches("<text").count()), (1, svg.matches("</text>").count()));
+    assert_eq!(
+        (svg.matches("</svg>").count(), svg.matches("<text").count()),
+        (1, svg.matches("</text>").count())
+    );
 }

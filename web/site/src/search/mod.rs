@@ -1,9 +1,11 @@
 //! Searches the book, for `tribunal book WORDS` and for the search box of the site.
 //!
-//! The index gives each section a weight for each term and for each pair of adjacent terms. The weight is BM25 over the section's
-//! prose, plus a bonus for a term in the page's title, the heading or the keywords.
+//! The index gives each section a weight for each term and for each pair of adjacent terms. The
+//! weight is BM25 over the section's prose, plus a bonus for a term in the page's title, the
+//! heading or the keywords.
 //!
-//! The site gets the same weights in [`Index::script`], and `web/site/page/book-search.js` repeats [`Index::search`] on them.
+//! The site gets the same weights in [`Index::script`], and `web/site/page/book-search.js` repeats
+//! [`Index::search`] on them.
 
 #![allow(clippy::float_arithmetic, reason = "the weights of a search are not part of a run")]
 
@@ -62,7 +64,8 @@ fn real(count: usize) -> f64 {
     count as f64
 }
 
-/// Returns how likely a reader is to want a page, compared with other pages that have the same words.
+/// Returns how likely a reader is to want a page, compared with other pages that have the same
+/// words.
 fn prominence(page: &str) -> f64 {
     match page {
         // These pages mention every subject of the book.
@@ -77,26 +80,45 @@ impl Index {
     /// Indexes all pages of the book.
     #[must_use]
     pub fn of_book() -> Self {
-        let sections: Vec<Section> = PAGES.iter().flat_map(|(name, markdown)| sections::sections(name, markdown)).collect();
-        let (mut vocabulary, mut occurrences, mut total) = (Vocabulary::new(), Vec::<Vec<Occurrence>>::new(), 0);
+        let sections: Vec<Section> =
+            PAGES.iter().flat_map(|(name, markdown)| sections::sections(name, markdown)).collect();
+        let (mut vocabulary, mut occurrences, mut total) =
+            (Vocabulary::new(), Vec::<Vec<Occurrence>>::new(), 0);
         let synonyms = SYNONYMS.iter().map(|words| vocabulary.add(words)).collect();
-        let titles: BTreeMap<&str, &str> = PAGES.iter().map(|(name, _)| (*name, title_of(name))).collect();
-        for (section, Section { page, heading, text, keywords, row_names, .. }) in sections.iter().enumerate() {
+        let titles: BTreeMap<&str, &str> =
+            PAGES.iter().map(|(name, _)| (*name, title_of(name))).collect();
+        for (section, Section { page, heading, text, keywords, row_names, .. }) in
+            sections.iter().enumerate()
+        {
             let title = titles.get(page).copied().unwrap_or_default();
-            let fields = [(Field::Text, &**text), (Field::Heading, heading), (Field::Title, title)].into_iter();
+            let fields = [(Field::Text, &**text), (Field::Heading, heading), (Field::Title, title)]
+                .into_iter();
             let rows = row_names.split(',').map(|name| (Field::RowName, name));
-            for (field, text) in fields.chain(rows).chain(keywords.split(',').map(|words| (Field::Keyword, words))) {
+            for (field, text) in
+                fields.chain(rows).chain(keywords.split(',').map(|words| (Field::Keyword, words)))
+            {
                 let terms = vocabulary.add(text);
                 occurrences.resize_with(vocabulary.len(), Vec::new);
                 total += terms.len();
                 for (position, term) in terms.iter().enumerate() {
                     if let Some(list) = occurrences.get_mut(*term) {
-                        list.push(Occurrence { section, field, length: terms.len(), next: terms.get(position + 1).copied() });
+                        list.push(Occurrence {
+                            section,
+                            field,
+                            length: terms.len(),
+                            next: terms.get(position + 1).copied(),
+                        });
                     }
                 }
             }
         }
-        Self { mean_length: real(total) / real(sections.len()), sections, vocabulary, occurrences, synonyms }
+        Self {
+            mean_length: real(total) / real(sections.len()),
+            sections,
+            vocabulary,
+            occurrences,
+            synonyms,
+        }
     }
 
     fn occurrences(&self, term: Term) -> &[Occurrence] {
@@ -110,21 +132,31 @@ impl Index {
             let section = self.sections.get(index)?;
             let (mut count, mut row, mut heading, mut title) = (0.0, 0.0_f64, 0.0_f64, 0.0);
             for Occurrence { field, length, .. } in found {
-                // A word counts for more in a short title, and the title of a page counts most at its top.
+                // A word counts for more in a short title, and the title of a page counts most at
+                // its top.
                 let brevity = 0.5 + 1.0 / real(*length);
                 match field {
                     Field::Text => count += 1.0 / (0.6 + 0.4 * real(*length) / self.mean_length),
                     Field::RowName => row = row.max(0.5 * brevity),
                     Field::Keyword => heading = heading.max(1.5),
                     Field::Heading => heading = heading.max(1.4 * brevity),
-                    Field::Title => title = brevity * if section.heading.is_empty() { 2.2 } else { 1.2 },
+                    Field::Title => {
+                        title = brevity * if section.heading.is_empty() { 2.2 } else { 1.2 }
+                    }
                 }
             }
             let weight = 2.2 * count / (count + 1.2) + row + heading + title;
-            #[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a weight is small and positive")]
+            #[allow(
+                clippy::cast_possible_truncation,
+                clippy::cast_sign_loss,
+                reason = "a weight is small and positive"
+            )]
             Some((index, (10.0 * weight * share * rarity * prominence(section.page)).ceil() as u64))
         };
-        occurrences.chunk_by(|one, other| one.section == other.section).filter_map(weigh_section).collect()
+        occurrences
+            .chunk_by(|one, other| one.section == other.section)
+            .filter_map(weigh_section)
+            .collect()
     }
 
     fn rarity(&self, occurrences: &[Occurrence]) -> f64 {
@@ -137,14 +169,20 @@ impl Index {
         let mut weights = self.weigh(self.occurrences(term), 1.0, rarity);
         for synonym in self.synonyms.iter().filter(|group| group.contains(&term)).flatten() {
             let occurrences = self.occurrences(*synonym);
-            for (section, weight) in self.weigh(occurrences, SYNONYM_SHARE, rarity.min(1.5 * self.rarity(occurrences))) {
-                weights.entry(section).and_modify(|known| *known = weight.max(*known)).or_insert(weight);
+            for (section, weight) in
+                self.weigh(occurrences, SYNONYM_SHARE, rarity.min(1.5 * self.rarity(occurrences)))
+            {
+                weights
+                    .entry(section)
+                    .and_modify(|known| *known = weight.max(*known))
+                    .or_insert(weight);
             }
         }
         weights
     }
 
-    /// Weighs the occurrences of a pair. A pair that occurs only once, in the prose, is a coincidence and is left out.
+    /// Weighs the occurrences of a pair. A pair that occurs only once, in the prose, is a
+    /// coincidence and is left out.
     fn pair_weights(&self, found: &[Occurrence]) -> Weights {
         match found {
             [Occurrence { field: Field::Text, .. }] => Weights::new(),
@@ -159,12 +197,20 @@ impl Index {
         let terms: BTreeSet<Term> = asked.iter().copied().collect();
         let pairs: BTreeSet<(&Term, &Term)> = asked.iter().zip(asked.iter().skip(1)).collect();
         let pair_weights = pairs.into_iter().map(|(first, second)| {
-            let found: Vec<_> = self.occurrences(*first).iter().filter(|it| it.next == Some(*second)).copied().collect();
+            let found: Vec<_> = self
+                .occurrences(*first)
+                .iter()
+                .filter(|it| it.next == Some(*second))
+                .copied()
+                .collect();
             (0, self.pair_weights(&found))
         });
         // The sum of the weights and the number of terms, for each section and for each whole page.
-        let (mut sections, mut pages) = (BTreeMap::<usize, (u64, u64)>::new(), BTreeMap::<&str, (u64, u64)>::new());
-        for (count, weights) in terms.iter().map(|term| (1, self.term_weights(*term))).chain(pair_weights) {
+        let (mut sections, mut pages) =
+            (BTreeMap::<usize, (u64, u64)>::new(), BTreeMap::<&str, (u64, u64)>::new());
+        for (count, weights) in
+            terms.iter().map(|term| (1, self.term_weights(*term))).chain(pair_weights)
+        {
             let mut best = BTreeMap::<&str, u64>::new();
             for (index, weight) in weights {
                 let (sum, terms) = sections.entry(index).or_default();
@@ -182,7 +228,8 @@ impl Index {
             let of_page = pages.get(self.page_of(index)).copied().unwrap_or_default();
             (std::cmp::Reverse(2 * points(found) + points(of_page)), index)
         };
-        let (ranked, mut seen): (BTreeSet<_>, _) = (sections.into_iter().map(score).collect(), BTreeSet::new());
+        let (ranked, mut seen): (BTreeSet<_>, _) =
+            (sections.into_iter().map(score).collect(), BTreeSet::new());
         let ranked = ranked.into_iter().filter_map(|(_, index)| self.sections.get(index));
         ranked.filter(|section| seen.insert(section.page)).take(RESULTS_MAX).collect()
     }
@@ -201,41 +248,67 @@ impl Index {
     #[must_use]
     pub fn is_title(&self, page: &str, query: &str) -> bool {
         let title = self.vocabulary.look_up(title_of(page));
-        self.has_words(query) && self.vocabulary.look_up(query).iter().all(|term| title.contains(term))
+        self.has_words(query)
+            && self.vocabulary.look_up(query).iter().all(|term| title.contains(term))
     }
 
     /// Returns the first of a section's sentences that have the most words of a query.
     #[must_use]
     pub fn excerpt(&self, section: &Section, query: &str) -> String {
         let asked: BTreeSet<Term> = self.vocabulary.look_up(query).into_iter().collect();
-        let missing = |sentence: &&str| asked.difference(&self.vocabulary.look_up(sentence).into_iter().collect()).count();
-        let best = section.text.split_inclusive(". ").min_by_key(missing).unwrap_or_default().trim();
-        match best.char_indices().nth(EXCERPT_MAX).and_then(|(end, _)| best.get(..end)?.rsplit_once(' ')) {
+        let missing = |sentence: &&str| {
+            asked.difference(&self.vocabulary.look_up(sentence).into_iter().collect()).count()
+        };
+        let best =
+            section.text.split_inclusive(". ").min_by_key(missing).unwrap_or_default().trim();
+        match best
+            .char_indices()
+            .nth(EXCERPT_MAX)
+            .and_then(|(end, _)| best.get(..end)?.rsplit_once(' '))
+        {
             Some((start, _)) => format!("{start} …"),
             None => best.to_owned(),
         }
     }
 
-    /// Returns the script that defines `window.searchBook`. A page opened from a local file can load scripts but no other data.
+    /// Returns the script that defines `window.searchBook`. A page opened from a local file can
+    /// load scripts but no other data.
     pub(crate) fn script(&self) -> String {
-        let flat = |weights: Weights| weights.into_iter().flat_map(|(index, weight)| [index as u64, weight]).collect::<Vec<u64>>();
+        let flat = |weights: Weights| {
+            weights
+                .into_iter()
+                .flat_map(|(index, weight)| [index as u64, weight])
+                .collect::<Vec<u64>>()
+        };
         let mut weights = BTreeMap::new();
         for (term, occurrences) in self.occurrences.iter().enumerate() {
             weights.insert(term.to_string(), flat(self.term_weights(term)));
             let mut by_next = occurrences.clone();
             by_next.sort_by_key(|occurrence| occurrence.next);
             for found in by_next.chunk_by(|one, other| one.next == other.next) {
-                let (next, pair) = (found.first().and_then(|it| it.next), flat(self.pair_weights(found)));
-                weights.extend(next.filter(|_| !pair.is_empty()).map(|next| (format!("{term} {next}"), pair)));
+                let (next, pair) =
+                    (found.first().and_then(|it| it.next), flat(self.pair_weights(found)));
+                weights.extend(
+                    next.filter(|_| !pair.is_empty()).map(|next| (format!("{term} {next}"), pair)),
+                );
             }
         }
         let section = |it: &Section| {
             let link = format!("{}{}", path_of(it.page), it.fragment());
-            json!({ "link": link, "page": title_of(it.page), "heading": it.heading, "text": it.text })
+            json!({
+                "link": link,
+                "page": title_of(it.page),
+                "heading": it.heading,
+                "text": it.text
+            })
         };
         let sections: Vec<_> = self.sections.iter().map(section).collect();
-        let index = json!({ "sections": sections, "terms": self.vocabulary.terms, "weights": weights });
-        format!("{{\n{}\nwindow.searchBook = bookSearch({index});\n}}\n", include_str!("../../page/book-search.js"))
+        let index =
+            json!({ "sections": sections, "terms": self.vocabulary.terms, "weights": weights });
+        format!(
+            "{{\n{}\nwindow.searchBook = bookSearch({index});\n}}\n",
+            include_str!("../../page/book-search.js")
+        )
     }
 }
 
@@ -254,7 +327,8 @@ mod tests {
             ("tombstones", "12-compaction"),
             ("pytest fixtures", "kit-python"),
         ] {
-            let found: Vec<&str> = index.search(query).iter().take(3).map(|section| section.page).collect();
+            let found: Vec<&str> =
+                index.search(query).iter().take(3).map(|section| section.page).collect();
             assert!(found.contains(&page), "{query}: {found:?}");
         }
         for query in ["", "how do I", "qqqq", "\u{1b}[2J", "ßİ 日本語"] {

@@ -34,12 +34,18 @@ impl Section {
 
 pub(super) fn sections(page: &'static str, markdown: &str) -> Vec<Section> {
     let (mut done, mut open) = (Vec::new(), Section { page, ..Section::default() });
-    let (mut is_heading, mut is_hidden, mut is_block, mut is_row_name) = (false, false, false, false);
+    let (mut is_heading, mut is_hidden, mut is_block, mut is_row_name) =
+        (false, false, false, false);
     for (event, range) in Parser::new_ext(markdown, Options::ENABLE_TABLES).into_offset_iter() {
         match event {
             Event::Start(Tag::Heading { level, .. }) => {
                 if level != HeadingLevel::H1 {
-                    let next = Section { page, level: Some(level), start: range.start, ..Section::default() };
+                    let next = Section {
+                        page,
+                        level: Some(level),
+                        start: range.start,
+                        ..Section::default()
+                    };
                     done.push(std::mem::replace(&mut open, next));
                 }
                 is_heading = true;
@@ -49,11 +55,17 @@ pub(super) fn sections(page: &'static str, markdown: &str) -> Vec<Section> {
             Event::Start(Tag::CodeBlock(_) | Tag::Image { .. }) => is_block = true,
             Event::End(TagEnd::CodeBlock | TagEnd::Image) => is_block = false,
             Event::Html(line) => {
-                is_hidden = line.starts_with("<details>") || (is_hidden && !line.starts_with("</details>"));
-                open.keywords += line.trim_end().strip_prefix(KEYWORDS).map_or("", |words| words.trim_end_matches("-->"));
+                is_hidden =
+                    line.starts_with("<details>") || (is_hidden && !line.starts_with("</details>"));
+                open.keywords += line
+                    .trim_end()
+                    .strip_prefix(KEYWORDS)
+                    .map_or("", |words| words.trim_end_matches("-->"));
             }
             Event::Start(Tag::TableRow) => is_row_name = true,
-            Event::Text(text) | Event::Code(text) if is_heading => open.heading.extend(open.level.map(|_| &*text)),
+            Event::Text(text) | Event::Code(text) if is_heading => {
+                open.heading.extend(open.level.map(|_| &*text))
+            }
             _ if is_block || is_hidden => {}
             Event::Text(text) | Event::Code(text) => {
                 open.text += &text;
@@ -67,7 +79,9 @@ pub(super) fn sections(page: &'static str, markdown: &str) -> Vec<Section> {
             Event::End(TagEnd::TableRow | TagEnd::TableHead) if !open.text.ends_with(". ") => {
                 open.text = format!("{}. ", open.text.trim_end());
             }
-            Event::SoftBreak | Event::HardBreak | Event::End(TagEnd::Paragraph | TagEnd::Item | TagEnd::TableCell) => {
+            Event::SoftBreak
+            | Event::HardBreak
+            | Event::End(TagEnd::Paragraph | TagEnd::Item | TagEnd::TableCell) => {
                 open.text.push(' ');
             }
             _ => {}
@@ -77,13 +91,20 @@ pub(super) fn sections(page: &'static str, markdown: &str) -> Vec<Section> {
     done
 }
 
-/// Returns the position of the section with this anchor in a page. The range includes the subsections.
+/// Returns the position of the section with this anchor in a page. The range includes the
+/// subsections.
 #[must_use]
 pub fn section_range(markdown: &str, anchor: &str) -> Option<Range<usize>> {
     let all = sections("", markdown);
-    let mut rest = all.iter().skip_while(|section| section.fragment().strip_prefix('#') != Some(anchor));
+    let mut rest =
+        all.iter().skip_while(|section| section.fragment().strip_prefix('#') != Some(anchor));
     let first = rest.next()?;
-    Some(first.start..rest.find(|section| section.level <= first.level).map_or(markdown.len(), |section| section.start))
+    Some(
+        first.start
+            ..rest
+                .find(|section| section.level <= first.level)
+                .map_or(markdown.len(), |section| section.start),
+    )
 }
 
 #[cfg(test)]
@@ -92,17 +113,25 @@ mod tests {
 
     #[test]
     fn sections_omit_run_output_and_hidden_answers() {
-        let page = "# Title\n\nOne\nline.\n\n<details><summary>Answer</summary>\n\nSecret.\n\n</details>\n\n\
-            ## The `why`\n<!-- keywords: reason -->\n\n```text\nrun\n```\n\nTwo.\n";
+        let page = "# Title\n\nOne\nline.\n\n<details><summary>Answer</summary>\n\nSecret.\n\n\
+                    </details>\n\n## The `why`\n<!-- keywords: reason -->\n\n```text\nrun\n```\n\
+                    \nTwo.\n";
         let found = sections("page", page);
-        let found: Vec<_> = found.iter().map(|it| (it.fragment(), it.keywords.trim(), it.text.trim())).collect();
-        assert_eq!(found, [(String::new(), "", "One line."), ("#the-why".to_owned(), "reason", "Two.")]);
+        let found: Vec<_> =
+            found.iter().map(|it| (it.fragment(), it.keywords.trim(), it.text.trim())).collect();
+        assert_eq!(
+            found,
+            [(String::new(), "", "One line."), ("#the-why".to_owned(), "reason", "Two.")]
+        );
     }
 
     #[test]
     fn range_of_section_ends_at_next_heading_of_its_level() {
         let page = "# Title\n\n## One\n\n### Detail\n\n## Two\n\nEnd.\n";
         let text = |anchor| section_range(page, anchor).and_then(|range| page.get(range));
-        assert_eq!([text("one"), text("two"), text("three")], [Some("## One\n\n### Detail\n\n"), Some("## Two\n\nEnd.\n"), None]);
+        assert_eq!(
+            [text("one"), text("two"), text("three")],
+            [Some("## One\n\n### Detail\n\n"), Some("## Two\n\nEnd.\n"), None]
+        );
     }
 }

@@ -6,11 +6,12 @@ use rust_stemmers::{Algorithm, Stemmer};
 
 /// The words of a question that say nothing about its subject.
 pub(super) const STOP_WORDS: &str = "a about after an and are as at be by can could did do does don doesn for from get gets \
-    getting got happen happens has have how i if in into is isn it its keep keeps make me mean meaning means my need of on or our s \
-    should so t that the their there this to use using versus vs was way we what when where which while who why will with work \
-    works would you your";
+     getting got happen happens has have how i if in into is isn it its keep keeps make me mean \
+     meaning means my need of on or our s should so t that the their there this to use using \
+     versus vs was way we what when where which while who why will with work works would you your";
 
-/// Words that readers use for the same thing. A synonym counts for less than the word that the reader typed.
+/// Words that readers use for the same thing. A synonym counts for less than the word that the
+/// reader typed.
 pub(super) const SYNONYMS: &[&str] = &[
     "duplicate twice double repeated redelivered",
     "setting config configuration property",
@@ -57,12 +58,19 @@ pub(super) fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split(|letter: char| !letter.is_alphanumeric()).filter(|word| !word.is_empty())
 }
 
-/// Splits a name such as `CommitFailedException` before each capital letter that follows a lowercase letter.
+/// Splits a name such as `CommitFailedException` before each capital letter that follows a
+/// lowercase letter.
 fn parts(word: &str) -> Vec<&str> {
     let pairs = word.char_indices().skip(1).zip(word.chars());
-    let starts = pairs.filter(|((_, letter), before)| letter.is_uppercase() && before.is_lowercase()).map(|((at, _), _)| at);
+    let starts = pairs
+        .filter(|((_, letter), before)| letter.is_uppercase() && before.is_lowercase())
+        .map(|((at, _), _)| at);
     let bounds: Vec<usize> = [0].into_iter().chain(starts).chain([word.len()]).collect();
-    bounds.iter().zip(bounds.iter().skip(1)).filter_map(|(start, end)| word.get(*start..*end)).collect()
+    bounds
+        .iter()
+        .zip(bounds.iter().skip(1))
+        .filter_map(|(start, end)| word.get(*start..*end))
+        .collect()
 }
 
 pub(super) struct Vocabulary {
@@ -70,17 +78,24 @@ pub(super) struct Vocabulary {
     /// The term of each lowercase word and of each stem, or `None` for a stop word.
     pub terms: BTreeMap<String, Option<Term>>,
     stems: BTreeMap<String, Term>,
-    /// The terms of each word as the book spells it, which saves most of the work for a word that occurs again.
+    /// The terms of each word as the book spells it, which saves most of the work for a word that
+    /// occurs again.
     spellings: BTreeMap<String, Vec<Term>>,
 }
 
 impl Vocabulary {
     pub fn new() -> Self {
         let terms = words(STOP_WORDS).map(|word| (word.to_owned(), None)).collect();
-        Self { stemmer: Stemmer::create(Algorithm::English), terms, stems: BTreeMap::new(), spellings: BTreeMap::new() }
+        Self {
+            stemmer: Stemmer::create(Algorithm::English),
+            terms,
+            stems: BTreeMap::new(),
+            spellings: BTreeMap::new(),
+        }
     }
 
-    /// Adds the words of a text, and returns their terms. A name in camel case also yields the terms of its parts.
+    /// Adds the words of a text, and returns their terms. A name in camel case also yields the
+    /// terms of its parts.
     pub fn add(&mut self, text: &str) -> Vec<Term> {
         let mut found = Vec::new();
         for word in words(text) {
@@ -89,7 +104,11 @@ impl Vocabulary {
                 continue;
             }
             let parts = Some(parts(word)).filter(|parts| parts.len() > 1).unwrap_or_default();
-            let terms: Vec<Term> = [word].into_iter().chain(parts).filter_map(|word| self.add_word(word.to_lowercase())).collect();
+            let terms: Vec<Term> = [word]
+                .into_iter()
+                .chain(parts)
+                .filter_map(|word| self.add_word(word.to_lowercase()))
+                .collect();
             found.extend_from_slice(&terms);
             self.spellings.insert(word.to_owned(), terms);
         }
@@ -116,14 +135,19 @@ impl Vocabulary {
         words(text).all(|word| self.terms.contains_key(&word.to_lowercase()))
     }
 
-    /// Returns the terms of a query. A word that the book lacks is split at its capital letters and shortened until it is known.
+    /// Returns the terms of a query. A word that the book lacks is split at its capital letters and
+    /// shortened until it is known.
     pub fn look_up(&self, query: &str) -> Vec<Term> {
         let split = |word| if self.has_all(word) { vec![word] } else { parts(word) };
-        words(query).flat_map(split).filter_map(|word| self.look_up_word(word.to_lowercase())).collect()
+        words(query)
+            .flat_map(split)
+            .filter_map(|word| self.look_up_word(word.to_lowercase()))
+            .collect()
     }
 
     fn look_up_word(&self, mut word: String) -> Option<Term> {
-        // Only an ending such as "-s" or "-ing" is dropped, because a short prefix is a different word.
+        // Only an ending such as "-s" or "-ing" is dropped, because a short prefix is a different
+        // word.
         for _ in 0..=3 {
             if let Some(term) = self.terms.get(&word) {
                 return *term;

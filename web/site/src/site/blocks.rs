@@ -1,5 +1,5 @@
-//! Renders the code blocks of a book page. A terminal UI frame becomes a color image, code is highlighted, and long code is
-//! collapsed after its first lines.
+//! Renders the code blocks of a book page. A terminal UI frame becomes a color image, code is
+//! highlighted, and long code is collapsed after its first lines.
 
 use std::fmt::Write;
 
@@ -15,16 +15,26 @@ use crate::page::run;
 
 /// The number of lines that stay visible in a collapsed code block.
 const COLLAPSED_LINES: usize = 5;
-/// The maximum number of lines in a code block that is not collapsed. Collapsing a shorter block would save no space.
+/// The maximum number of lines in a code block that is not collapsed. Collapsing a shorter block
+/// would save no space.
 const UNCOLLAPSED_LINES_MAX: usize = 10;
 
-/// Renders a fenced code block as HTML. If the block shows a terminal UI frame, `frame` is the link that reproduces the frame. A long
-/// listing is collapsed only if `may_fold` is set.
-pub(super) fn block(language: &str, text: &str, frame: Option<&FrameLink>, may_fold: bool) -> String {
+/// Renders a fenced code block as HTML. If the block shows a terminal UI frame, `frame` is the link
+/// that reproduces the frame. A long listing is collapsed only if `may_fold` is set.
+pub(super) fn block(
+    language: &str,
+    text: &str,
+    frame: Option<&FrameLink>,
+    may_fold: bool,
+) -> String {
     if let Some(picture) = frame.and_then(|link| render_frame(link, text)) {
         return picture;
     }
-    let class = if language.is_empty() { String::new() } else { format!(" class=\"language-{}\"", markup::attribute(language)) };
+    let class = if language.is_empty() {
+        String::new()
+    } else {
+        format!(" class=\"language-{}\"", markup::attribute(language))
+    };
     let html = highlight::html(language, text);
     let lines: Vec<&str> = html.split_inclusive('\n').collect();
     if !may_fold || !matches!(language, "rust" | "toml") || lines.len() <= UNCOLLAPSED_LINES_MAX {
@@ -36,17 +46,22 @@ pub(super) fn block(language: &str, text: &str, frame: Option<&FrameLink>, may_f
         .find(|count| lines.get(count - 1).is_some_and(|line| !line.trim().is_empty()))
         .unwrap_or(COLLAPSED_LINES);
     let (visible, rest) = lines.split_at(visible);
-    let mut folded = format!("<pre class=\"folded\" tabindex=\"0\"><code{class}>{}</code></pre>\n", visible.concat());
+    let mut folded = format!(
+        "<pre class=\"folded\" tabindex=\"0\"><code{class}>{}</code></pre>\n",
+        visible.concat()
+    );
     let _ = write!(
         folded,
-        "<details class=\"rest\"><summary>{} more lines</summary>\n<pre tabindex=\"0\"><code{class}>{}</code></pre>\n</details>\n",
+        "<details class=\"rest\"><summary>{} more lines</summary>\n\
+         <pre tabindex=\"0\"><code{class}>{}</code></pre>\n</details>\n",
         rest.len(),
         rest.concat(),
     );
     folded
 }
 
-/// Renders a terminal UI frame in color. Returns `None` if the link no longer produces the frame that the page shows.
+/// Renders a terminal UI frame in color. Returns `None` if the link no longer produces the frame
+/// that the page shows.
 fn render_frame(link: &FrameLink, text: &str) -> Option<String> {
     let lines = u16::try_from(text.lines().count()).ok()?;
     let model = run::open(link, &mut run::ScenarioSources::new()).ok()?;
@@ -56,7 +71,11 @@ fn render_frame(link: &FrameLink, text: &str) -> Option<String> {
     }
     let svg = print(Format::Svg, Appearance::default());
     // The image scales to the width of a phone. The label serves as alternative text.
-    let svg = svg.replacen("<svg ", &format!("<svg role=\"img\" aria-label=\"{}\" ", alt_text(link, &model)), 1);
+    let svg = svg.replacen(
+        "<svg ",
+        &format!("<svg role=\"img\" aria-label=\"{}\" ", alt_text(link, &model)),
+        1,
+    );
     Some(format!("<figure class=\"frame\">\n{svg}</figure>\n"))
 }
 

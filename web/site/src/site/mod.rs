@@ -1,13 +1,14 @@
 //! Renders the book as offline web pages for `tribunal book --open`.
 //!
-//! The pages are rendered from the Markdown embedded in the library, so an installed binary always has the book for its own
-//! version. mdBook renders the same pages with the same URLs and anchors. A page that has moved leaves a redirect to its new
-//! location.
+//! The pages are rendered from the Markdown embedded in the library, so an installed binary always
+//! has the book for its own version. mdBook renders the same pages with the same URLs and anchors.
+//! A page that has moved leaves a redirect to its new location.
 //!
-//! The renderer folds no prose. A page hides an answer with a `details` element, which mdBook and code hosting sites also support.
+//! The renderer folds no prose. A page hides an answer with a `details` element, which mdBook and
+//! code hosting sites also support.
 //!
-//! If the interactive web page ([`crate::page`]) is available, each command that runs a scenario is followed by a link that opens
-//! the run there.
+//! If the interactive web page ([`crate::page`]) is available, each command that runs a scenario is
+//! followed by a link that opens the run there.
 
 mod blocks;
 mod highlight;
@@ -16,7 +17,9 @@ mod sidebar;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use pulldown_cmark::{CodeBlockKind, CowStr, Event, HeadingLevel, Options, Parser, Tag, TagEnd, TextMergeStream, html};
+use pulldown_cmark::{
+    CodeBlockKind, CowStr, Event, HeadingLevel, Options, Parser, Tag, TagEnd, TextMergeStream, html,
+};
 use tribunal_book::{Entry, MovedPage, PAGES, PICTURES, contents, redirects};
 use tribunal_console::markup;
 use tribunal_core::scenario::embedded;
@@ -39,9 +42,9 @@ const STYLE: &str = "book.css";
 const SCRIPT: &str = "book.js";
 const SEARCH_INDEX: &str = "sections.js";
 /// The search form, which stays hidden until its script has loaded.
-const SEARCH_FORM: &str = "<form id=\"search\" role=\"search\" hidden>\
-    <input type=\"search\" aria-label=\"Search the book\" placeholder=\"Search the book (press /)\" autocomplete=\"off\">\
-    <p role=\"status\"></p><ol></ol></form>\n";
+const SEARCH_FORM: &str = "<form id=\"search\" role=\"search\" hidden><input type=\"search\" \
+                           aria-label=\"Search the book\" placeholder=\"Search the book (press \
+                           /)\" autocomplete=\"off\"><p role=\"status\"></p><ol></ol></form>\n";
 
 /// A file of the site.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,7 +57,8 @@ pub struct File {
 /// The optional resources that are served alongside the book.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SiteExtras<'a> {
-    /// The URL of the interactive web page relative to the book's first page, such as `../index.html`.
+    /// The URL of the interactive web page relative to the book's first page, such as
+    /// `../index.html`.
     pub page: Option<&'a str>,
     /// The absolute URL of a script to include in every page.
     pub script: Option<&'a str>,
@@ -63,18 +67,23 @@ pub struct SiteExtras<'a> {
 /// Returns all files of the book.
 pub fn files(extras: SiteExtras<'_>) -> impl Iterator<Item = File> {
     let others = [STYLE, SCRIPT, SEARCH_INDEX, INDEX].map(str::to_owned);
-    let pages = PAGES.iter().map(|(name, _)| *name).chain(redirects().map(|page| page.old)).map(path_of);
+    let pages =
+        PAGES.iter().map(|(name, _)| *name).chain(redirects().map(|page| page.old)).map(path_of);
     others.into_iter().chain(pages).filter_map(move |path| file(&path, extras))
 }
 
-/// Returns one file of the book. Rendering a page runs the scenarios that the page shows, so a server should render only the
-/// requested file.
+/// Returns one file of the book. Rendering a page runs the scenarios that the page shows, so a
+/// server should render only the requested file.
 #[must_use]
 pub fn file(path: &str, extras: SiteExtras<'_>) -> Option<File> {
     let path = if path.is_empty() { INDEX } else { path };
     let text = match path {
-        STYLE => concat!(include_str!("../../page/colors.css"), include_str!("../../page/header.css"), include_str!("book.css"))
-            .to_owned(),
+        STYLE => concat!(
+            include_str!("../../page/colors.css"),
+            include_str!("../../page/header.css"),
+            include_str!("book.css")
+        )
+        .to_owned(),
         SCRIPT => include_str!("../../page/book.js").to_owned(),
         SEARCH_INDEX => Index::of_book().script(),
         INDEX => redirects::page(MovedPage { old: "index", new: PAGES.first()?.0, anchor: None }),
@@ -90,7 +99,9 @@ pub fn file(path: &str, extras: SiteExtras<'_>) -> Option<File> {
 #[must_use]
 pub fn path_of(name: &str) -> String {
     // Use the same file name as mdBook.
-    let name = name.strip_suffix("README").map_or_else(|| name.to_owned(), |folder| format!("{folder}index"));
+    let name = name
+        .strip_suffix("README")
+        .map_or_else(|| name.to_owned(), |folder| format!("{folder}index"));
     format!("{name}.html")
 }
 
@@ -101,16 +112,22 @@ fn page(name: &str, markdown: &str, extras: SiteExtras<'_>) -> String {
     let runs = extras.page.map(|page| markup::attribute(&format!("{root}{page}")));
     let (events, headings) = events(markdown, runs.as_deref());
     html::push_html(&mut body, events.into_iter());
-    let header = runs.as_deref().map(|page| crate::html::header(page, &format!("{root}{INDEX}"), "")).unwrap_or_default();
+    let header = runs
+        .as_deref()
+        .map(|page| crate::html::header(page, &format!("{root}{INDEX}"), ""))
+        .unwrap_or_default();
     let related = runs.as_deref().map(|page| related_links(name, page)).unwrap_or_default();
     let body = body.replacen("</h1>\n", &format!("</h1>\n{related}"), 1);
-    let script = extras.script.map_or_else(String::new, |script| format!("<script src=\"{script}\" defer></script>\n"));
+    let script = extras
+        .script
+        .map_or_else(String::new, |script| format!("<script src=\"{script}\" defer></script>\n"));
     format!(
         "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
-        <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
-        <title>{title} · Tribunal</title>\n<link rel=\"stylesheet\" href=\"{root}{STYLE}\">\n\
-        <script src=\"{root}{SCRIPT}\" defer></script>\n{script}</head>\n<body>\n\
-        {header}{menu}<main>\n{form}{body}{neighbours}</main>\n{contents}{moved}</body>\n</html>\n",
+         <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
+         <title>{title} · Tribunal</title>\n<link rel=\"stylesheet\" href=\"{root}{STYLE}\">\n\
+         <script src=\"{root}{SCRIPT}\" defer></script>\n{script}</head>\n<body>\n\
+         {header}{menu}<main>\n{form}{body}{neighbours}</main>\n{contents}{moved}</body>\n\
+         </html>\n",
         title = markup::content(title),
         form = SEARCH_FORM,
         moved = redirects::sections(name),
@@ -120,9 +137,12 @@ fn page(name: &str, markdown: &str, extras: SiteExtras<'_>) -> String {
     )
 }
 
-/// Renders the links from a page to its lessons and its exercise. `runs` is the URL of the web page.
+/// Renders the links from a page to its lessons and its exercise. `runs` is the URL of the web
+/// page.
 fn related_links(name: &str, runs: &str) -> String {
-    let link = |Anchor { label, href }| format!("<a href=\"{runs}{}\">{}</a>\n", markup::attribute(&href), markup::content(&label));
+    let link = |Anchor { label, href }| {
+        format!("<a href=\"{runs}{}\">{}</a>\n", markup::attribute(&href), markup::content(&label))
+    };
     let links: String = related_to_page(name).into_iter().map(link).collect();
     if links.is_empty() { links } else { format!("<p class=\"related\">\n{links}</p>\n") }
 }
@@ -141,16 +161,23 @@ pub fn title_of(name: &str) -> &'static str {
 fn prev_next_links(name: &str, root: &str) -> String {
     let index = PAGES.iter().position(|(listed, _)| *listed == name);
     let link = |index: Option<usize>, relation: &str| {
-        let Some((name, _)) = index.and_then(|index| PAGES.get(index)) else { return String::new() };
-        format!("<a rel=\"{relation}\" href=\"{root}{}\">{}</a>\n", path_of(name), markup::content(title_of(name)))
+        let Some((name, _)) = index.and_then(|index| PAGES.get(index)) else {
+            return String::new();
+        };
+        format!(
+            "<a rel=\"{relation}\" href=\"{root}{}\">{}</a>\n",
+            path_of(name),
+            markup::content(title_of(name))
+        )
     };
     let before = link(index.and_then(|index| index.checked_sub(1)), "prev");
     let after = link(index.map(|index| index + 1), "next");
     format!("<footer>\n{before}{after}</footer>\n")
 }
 
-/// Parses a page into Markdown events. The function rewrites links to point to rendered pages, adds anchors to headings, and links
-/// commands to `page`, which runs them. The function also returns the page's headings.
+/// Parses a page into Markdown events. The function rewrites links to point to rendered pages, adds
+/// anchors to headings, and links commands to `page`, which runs them. The function also returns
+/// the page's headings.
 fn events<'a>(markdown: &'a str, page: Option<&str>) -> (Vec<Event<'a>>, Vec<Heading>) {
     let parser = TextMergeStream::new(Parser::new_ext(markdown, Options::ENABLE_TABLES));
     let mut events = Vec::new();
@@ -166,14 +193,20 @@ fn events<'a>(markdown: &'a str, page: Option<&str>) -> (Vec<Event<'a>>, Vec<Hea
     let mut playable: Option<String> = None;
     for mut event in parser {
         match &mut event {
-            // Take the command from the comment, because the command shown inside the frame is often truncated.
+            // Take the command from the comment, because the command shown inside the frame is
+            // often truncated.
             Event::Html(comment) if comment.starts_with(FRAME) => {
-                let command = comment.trim_start_matches(FRAME).split(" -->").next().unwrap_or_default();
+                let command =
+                    comment.trim_start_matches(FRAME).split(" -->").next().unwrap_or_default();
                 frame = link_to_run(&format!("tribunal watch {command}"));
             }
             Event::Start(Tag::Heading { .. }) => heading = Some((events.len(), String::new())),
             Event::Start(Tag::CodeBlock(kind)) => {
-                let language = if let CodeBlockKind::Fenced(language) = kind { language.to_string() } else { String::new() };
+                let language = if let CodeBlockKind::Fenced(language) = kind {
+                    language.to_string()
+                } else {
+                    String::new()
+                };
                 code = Some((language, String::new()));
                 continue;
             }
@@ -185,16 +218,23 @@ fn events<'a>(markdown: &'a str, page: Option<&str>) -> (Vec<Event<'a>>, Vec<Hea
                 let (language, text) = code.take().expect("a code block is open");
                 let section = headings.iter().rfind(|heading| heading.level == HeadingLevel::H2);
                 let may_fold = section.is_none_or(|section| section.text != SOURCE);
-                events.push(Event::Html(blocks::block(&language, &text, frame.as_ref(), may_fold).into()));
-                if let (Some(page), Some(link)) = (page, frame.take().or_else(|| link_to_run(&text))) {
+                events.push(Event::Html(
+                    blocks::block(&language, &text, frame.as_ref(), may_fold).into(),
+                ));
+                if let (Some(page), Some(link)) =
+                    (page, frame.take().or_else(|| link_to_run(&text)))
+                {
                     let label = match link.get("at") {
                         _ if link.story.starts_with(PLAY) => "Open the playground in your browser",
                         Some(_) => "Open this step in your browser",
                         None => "Run it in your browser",
                     };
                     events.push(Event::Html(
-                        format!("<p class=\"run\"><a href=\"{page}#{}\">{label}</a></p>\n", markup::attribute(&link.to_string()))
-                            .into(),
+                        format!(
+                            "<p class=\"run\"><a href=\"{page}#{}\">{label}</a></p>\n",
+                            markup::attribute(&link.to_string())
+                        )
+                        .into(),
                     ));
                 }
                 continue;
@@ -212,8 +252,8 @@ fn events<'a>(markdown: &'a str, page: Option<&str>) -> (Vec<Event<'a>>, Vec<Hea
                 headings.push(Heading { level: *level, text: label });
             }
             Event::Start(Tag::Link { dest_url, .. }) => *dest_url = rewrite_link(dest_url),
-            // Embed the pictures so that a page can be shared as a single file. Use an image element, because the styles of an
-            // inline SVG would apply to the whole page.
+            // Embed the pictures so that a page can be shared as a single file. Use an image
+            // element, because the styles of an inline SVG would apply to the whole page.
             Event::Start(Tag::Image { dest_url, .. }) => {
                 if let Some((_, svg)) = PICTURES.iter().find(|(name, _)| *name == &**dest_url) {
                     playable = link_to_animation(dest_url, svg);
@@ -221,7 +261,9 @@ fn events<'a>(markdown: &'a str, page: Option<&str>) -> (Vec<Event<'a>>, Vec<Hea
                 }
             }
             // On a phone, a table can be wider than the page, so let it scroll independently.
-            Event::Start(Tag::Table(_)) => events.push(Event::Html("<div class=\"table\" tabindex=\"0\">\n".into())),
+            Event::Start(Tag::Table(_)) => {
+                events.push(Event::Html("<div class=\"table\" tabindex=\"0\">\n".into()))
+            }
             _ => {}
         }
         columns.label(&mut event);
@@ -230,7 +272,11 @@ fn events<'a>(markdown: &'a str, page: Option<&str>) -> (Vec<Event<'a>>, Vec<Hea
         events.push(event);
         if let (Some(page), Some(link)) = (page, playable.take_if(|_| ends_image)) {
             events.push(Event::Html(
-                format!("<a class=\"run\" href=\"{page}#{link}\">Play this animation and change what happens</a>").into(),
+                format!(
+                    "<a class=\"run\" href=\"{page}#{link}\">Play this animation and change what \
+                     happens</a>"
+                )
+                .into(),
             ));
         }
         if ends_table {
@@ -240,7 +286,8 @@ fn events<'a>(markdown: &'a str, page: Option<&str>) -> (Vec<Event<'a>>, Vec<Hea
     (events, headings)
 }
 
-/// The headings of the table that is being rendered. A phone shows each row as a block, in which a cell needs its heading.
+/// The headings of the table that is being rendered. A phone shows each row as a block, in which a
+/// cell needs its heading.
 #[derive(Default)]
 struct TableColumns {
     headings: Vec<String>,
@@ -260,8 +307,13 @@ impl TableColumns {
                 self.headings.last_mut().into_iter().for_each(|it| *it += text);
             }
             Event::Start(Tag::TableCell) => {
-                let heading = self.column.and_then(|column| self.headings.get(column)).map_or("", String::as_str);
-                *event = Event::InlineHtml(format!("<td data-column=\"{}\">", markup::attribute(heading)).into());
+                let heading = self
+                    .column
+                    .and_then(|column| self.headings.get(column))
+                    .map_or("", String::as_str);
+                *event = Event::InlineHtml(
+                    format!("<td data-column=\"{}\">", markup::attribute(heading)).into(),
+                );
                 self.column = self.column.map(|column| column + 1);
             }
             _ => {}
@@ -269,31 +321,39 @@ impl TableColumns {
     }
 }
 
-/// The start of the comment that precedes a terminal UI frame. The rest of the comment is the command that produces the frame.
+/// The start of the comment that precedes a terminal UI frame. The rest of the comment is the
+/// command that produces the frame.
 const FRAME: &str = "<!-- shows watch ";
 
-/// The heading of the section that explains listings line by line. Those listings are always shown in full.
+/// The heading of the section that explains listings line by line. Those listings are always shown
+/// in full.
 const SOURCE: &str = "The source code";
 
 /// Finds the first command that watches, runs or plays a scenario, and returns its link.
 fn link_to_run(text: &str) -> Option<FrameLink> {
-    let is_command =
-        |line: &&str| ["tribunal watch ", "tribunal run ", "tribunal play"].iter().any(|start| line.starts_with(start));
-    // In a terminal UI frame, the command is either followed by spaces and the view tabs, or embedded in the timeline's heading.
+    let is_command = |line: &&str| {
+        ["tribunal watch ", "tribunal run ", "tribunal play"]
+            .iter()
+            .any(|start| line.starts_with(start))
+    };
+    // In a terminal UI frame, the command is either followed by spaces and the view tabs, or
+    // embedded in the timeline's heading.
     let lines = text.lines().map(|line| line.trim_start_matches(['─', ' ']));
     let command = lines.into_iter().find(is_command)?.split("  ").next()?.split(" ─").next()?;
     let mut label = shlex::split(command)?.into_iter().skip(2);
     let scenario_name = match (command.starts_with("tribunal play"), label.next()) {
         (true, None) => PLAY.to_owned(),
         (is_play, scenario_name) => {
-            let scenario_name = scenario_name.filter(|scenario_name| embedded(scenario_name).is_some())?;
+            let scenario_name =
+                scenario_name.filter(|scenario_name| embedded(scenario_name).is_some())?;
             if is_play { format!("{PLAY}/{scenario_name}") } else { scenario_name }
         }
     };
     let mut link = FrameLink { story: scenario_name, options: Vec::new() };
     while let Some(word) = label.next() {
         let name = word.strip_prefix("--")?;
-        // Copy only these options to the link, because all other options affect only the printed output.
+        // Copy only these options to the link, because all other options affect only the printed
+        // output.
         if ["seed", "set", "fault", "at", "view", "partition", "follow"].contains(&name) {
             link = link.with(name, label.next()?);
         }
@@ -307,9 +367,12 @@ fn link_to_animation(file: &str, svg: &str) -> Option<String> {
     svg.contains("id=\"still\"").then(|| scenario_name.to_owned())
 }
 
-/// Rewrites a link such as `06-acknowledgments.md#why` to `06-acknowledgments.html#why`. Other links are unchanged.
+/// Rewrites a link such as `06-acknowledgments.md#why` to `06-acknowledgments.html#why`. Other
+/// links are unchanged.
 fn rewrite_link(link: &str) -> CowStr<'static> {
-    let (file, anchor) = link.split_once('#').map_or((link, String::new()), |(file, anchor)| (file, format!("#{anchor}")));
+    let (file, anchor) = link
+        .split_once('#')
+        .map_or((link, String::new()), |(file, anchor)| (file, format!("#{anchor}")));
     match file.strip_suffix(".md") {
         Some(name) if !file.contains("://") => format!("{}{anchor}", path_of(name)).into(),
         _ => link.to_owned().into(),
@@ -341,8 +404,8 @@ mod tests {
         text.split(before).skip(1).filter_map(|rest| rest.split('"').next())
     }
 
-    /// Resolves a relative link to a file and an anchor. For example, `../y.html#z` on the page `museum/x.html` resolves to
-    /// `y.html` and `z`.
+    /// Resolves a relative link to a file and an anchor. For example, `../y.html#z` on the page
+    /// `museum/x.html` resolves to `y.html` and `z`.
     fn resolved(page: &str, link: &str) -> (String, String) {
         let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
         if file.is_empty() {
@@ -362,17 +425,33 @@ mod tests {
 
     #[test]
     fn all_links_and_anchors_resolve() {
-        let files: BTreeMap<String, String> = files(SiteExtras::default()).map(|file| (file.path, file.text)).collect();
-        let anchors: BTreeMap<&str, BTreeSet<&str>> =
-            files.iter().map(|(path, text)| (path.as_str(), attributes(text, " id=\"").collect())).collect();
+        let files: BTreeMap<String, String> =
+            files(SiteExtras::default()).map(|file| (file.path, file.text)).collect();
+        let anchors: BTreeMap<&str, BTreeSet<&str>> = files
+            .iter()
+            .map(|(path, text)| (path.as_str(), attributes(text, " id=\"").collect()))
+            .collect();
         let mut links = 0;
         for (path, text) in &files {
-            let outline: Vec<&str> = text.split("<nav ").skip(1).flat_map(|sidebar| attributes(sidebar, "href=\"#")).collect();
-            assert_eq!(outline.iter().collect::<BTreeSet<_>>().len(), outline.len(), "{path} repeats a heading: {outline:?}");
+            let outline: Vec<&str> = text
+                .split("<nav ")
+                .skip(1)
+                .flat_map(|sidebar| attributes(sidebar, "href=\"#"))
+                .collect();
+            assert_eq!(
+                outline.iter().collect::<BTreeSet<_>>().len(),
+                outline.len(),
+                "{path} repeats a heading: {outline:?}"
+            );
             for link in attributes(text, "href=\"").filter(|link| !link.contains("://")) {
                 let (file, anchor) = resolved(path, link);
-                let file_anchors = anchors.get(file.as_str()).unwrap_or_else(|| panic!("{path} links to {link}, which is no file"));
-                assert!(anchor.is_empty() || file_anchors.contains(anchor.as_str()), "{path} links to {link}, which is no heading");
+                let file_anchors = anchors
+                    .get(file.as_str())
+                    .unwrap_or_else(|| panic!("{path} links to {link}, which is no file"));
+                assert!(
+                    anchor.is_empty() || file_anchors.contains(anchor.as_str()),
+                    "{path} links to {link}, which is no heading"
+                );
                 links += 1;
             }
         }
@@ -386,7 +465,13 @@ mod tests {
         let mut pictures = 0;
         for (name, markdown) in chapters.step_by(4) {
             let frames = markdown.matches(FRAME).count();
-            assert_eq!(page(name, markdown, SiteExtras::default()).matches("<figure class=\"frame\">").count(), frames, "{name}");
+            assert_eq!(
+                page(name, markdown, SiteExtras::default())
+                    .matches("<figure class=\"frame\">")
+                    .count(),
+                frames,
+                "{name}"
+            );
             pictures += frames;
         }
         assert!(pictures > 3, "the book shows the screen");
@@ -396,7 +481,10 @@ mod tests {
     fn example_command_gets_link_that_opens_same_run_in_browser() {
         let frame = " tribunal watch 06-lost-ack --at 872          1 [2 Logs] 3";
         let run = "tribunal run 06-lost-ack --set producer.p1.acks=all --quiet";
-        let markdown = format!("```text\n{frame}\n```\n\n```text\n{run}\n```\n\n```text\ntribunal run mine.toml\n```\n");
+        let markdown = format!(
+            "```text\n{frame}\n```\n\n```text\n{run}\n```\n\n```text\ntribunal run mine.toml\n\
+             ```\n"
+        );
         let extras = SiteExtras { page: Some("../index.html"), script: None };
         let text = page("museum/r1-truncate-hw", &markdown, extras);
         let links: Vec<&str> = attributes(&text, "class=\"run\"><a href=\"").collect();
@@ -410,7 +498,11 @@ mod tests {
 
     #[test]
     fn chapter_has_the_header_of_the_site_and_links_to_its_lesson_and_exercise() {
-        let text = page("06-acknowledgments", "# Title\n", SiteExtras { page: Some("../index.html"), script: None });
+        let text = page(
+            "06-acknowledgments",
+            "# Title\n",
+            SiteExtras { page: Some("../index.html"), script: None },
+        );
         for fragment in ["lessons", "play", "learn", "museum", "06-lost-ack", "learn/06-durable"] {
             assert!(text.contains(&format!("href=\"../index.html#{fragment}\"")), "{fragment}");
         }
@@ -418,39 +510,68 @@ mod tests {
 
     #[test]
     fn table_cell_carries_the_heading_of_its_column() {
-        let text = page("06-lost-ack", "| key | `a<b` |\n|---|---|\n| x | y |\n", SiteExtras::default());
-        assert!(text.contains("<td data-column=\"key\">x</td><td data-column=\"a&lt;b\">y</td>"), "{text}");
+        let text =
+            page("06-lost-ack", "| key | `a<b` |\n|---|---|\n| x | y |\n", SiteExtras::default());
+        assert!(
+            text.contains("<td data-column=\"key\">x</td><td data-column=\"a&lt;b\">y</td>"),
+            "{text}"
+        );
     }
 
     #[test]
     fn animation_links_to_its_player() {
         let extras = SiteExtras { page: Some("../index.html"), script: None };
-        let text = page("00-tour", "![a](pictures/tour.svg)\n\n![b](pictures/lost-ack.svg)\n", extras);
-        assert_eq!(attributes(&text, "class=\"run\" href=\"").collect::<Vec<_>>(), ["../index.html#00-tour"]);
+        let text =
+            page("00-tour", "![a](pictures/tour.svg)\n\n![b](pictures/lost-ack.svg)\n", extras);
+        assert_eq!(
+            attributes(&text, "class=\"run\" href=\"").collect::<Vec<_>>(),
+            ["../index.html#00-tour"]
+        );
     }
 
     #[test]
     fn only_quiz_answer_is_collapsed_in_chapter() {
-        let html = file("01-topics-and-offsets.html", SiteExtras::default()).expect("the chapter exists").text;
+        let html = file("01-topics-and-offsets.html", SiteExtras::default())
+            .expect("the chapter exists")
+            .text;
         let (main, _) = html.split_once("</main>").expect("the page has a main element");
-        let folded: Vec<&str> = main.split("<details").skip(1).filter_map(|rest| rest.split("</details>").next()).collect();
+        let folded: Vec<&str> = main
+            .split("<details")
+            .skip(1)
+            .filter_map(|rest| rest.split("</details>").next())
+            .collect();
         let [answer] = folded.as_slice() else { panic!("expected one folded element: {folded:?}") };
-        assert!(answer.contains("<p>The three orders receive offsets 0, 1 and 2.") && !answer.contains("<h2"), "{answer}");
+        assert!(
+            answer.contains("<p>The three orders receive offsets 0, 1 and 2.")
+                && !answer.contains("<h2"),
+            "{answer}"
+        );
     }
 
     #[test]
     fn long_code_listings_are_collapsed_except_in_source_code_section() {
         let listing = format!("```rust\n{}```\n", "let a = 1;\n".repeat(12));
-        let html =
-            page("06-lost-ack", &format!("## {SOURCE}\n\n### Part\n\n{listing}\n## Other\n\n{listing}"), SiteExtras::default());
-        let (explained, other) = html.split_once("<h2 id=\"other\">").expect("the page has both sections");
-        assert!(!explained.contains("more lines") && other.contains("<summary>7 more lines</summary>"), "{html}");
+        let html = page(
+            "06-lost-ack",
+            &format!("## {SOURCE}\n\n### Part\n\n{listing}\n## Other\n\n{listing}"),
+            SiteExtras::default(),
+        );
+        let (explained, other) =
+            html.split_once("<h2 id=\"other\">").expect("the page has both sections");
+        assert!(
+            !explained.contains("more lines") && other.contains("<summary>7 more lines</summary>"),
+            "{html}"
+        );
         assert_eq!(html.matches("<span class=\"keyword\">let</span>").count(), 24);
     }
 
     #[test]
     fn escapes_page_text() {
-        let page = page("06-lost-ack", "# `a<b>` & c\n\n```text\n<script>x</script>\n```\n", SiteExtras::default());
+        let page = page(
+            "06-lost-ack",
+            "# `a<b>` & c\n\n```text\n<script>x</script>\n```\n",
+            SiteExtras::default(),
+        );
         assert!(page.contains("<h1 id=\"ab--c\"><code>a&lt;b&gt;</code> &amp; c</h1>"), "{page}");
         assert!(page.contains("&lt;script&gt;x&lt;/script&gt;"), "{page}");
     }

@@ -1,8 +1,9 @@
 //! Renders the sidebar, which contains the table of contents and an outline of the current page.
 //!
-//! The sidebar works without a script. Each part of the book is a `details` element, which is open if it contains the current page.
-//! On a narrow screen, the sidebar is a popover that [`BUTTON`] opens. `web/site/page/book.js` marks the section that is being read and
-//! keeps that entry in view.
+//! The sidebar works without a script. Each part of the book is a `details` element, which is open
+//! if it contains the current page. On a narrow screen, the sidebar is a popover that [`BUTTON`]
+//! opens. `web/site/page/book.js` marks the section that is being read and keeps that entry in
+//! view.
 
 use pulldown_cmark::HeadingLevel;
 use tribunal_book::{Entry, contents, parent};
@@ -11,8 +12,9 @@ use tribunal_console::markup;
 use super::{anchor, path_of, title_of};
 
 /// The bar at the top of a narrow screen, whose button opens the sidebar.
-pub(super) const BUTTON: &str =
-    "<div class=\"menu\" role=\"region\" aria-label=\"Contents\"><button popovertarget=\"chapters\">Contents</button></div>\n";
+pub(super) const BUTTON: &str = "<div class=\"menu\" role=\"region\" \
+                                 aria-label=\"Contents\"><button \
+                                 popovertarget=\"chapters\">Contents</button></div>\n";
 
 /// A heading of the current page.
 pub(super) struct Heading {
@@ -35,26 +37,41 @@ impl Sidebar<'_> {
             match entry {
                 Entry::Part(title) => parts.push((title, Vec::new())),
                 Entry::Page(name, _) => {
-                    parts.last_mut().expect("the list starts with the pages that precede all parts").1.push(name);
+                    parts
+                        .last_mut()
+                        .expect("the list starts with the pages that precede all parts")
+                        .1
+                        .push(name);
                 }
             }
         }
         let part = |(title, pages): &(&str, Vec<&str>)| {
-            let items: String = pages.iter().filter(|name| parent(name).is_none()).map(|name| self.item(name, pages)).collect();
+            let items: String = pages
+                .iter()
+                .filter(|name| parent(name).is_none())
+                .map(|name| self.item(name, pages))
+                .collect();
             match *title {
                 "" => format!("<ul>\n{items}</ul>\n"),
                 _ => details(&markup::content(title), &items, pages.contains(&self.current)),
             }
         };
-        format!("<nav id=\"chapters\" aria-label=\"Contents\" popover>\n{}</nav>\n", parts.iter().map(part).collect::<String>())
+        format!(
+            "<nav id=\"chapters\" aria-label=\"Contents\" popover>\n{}</nav>\n",
+            parts.iter().map(part).collect::<String>()
+        )
     }
 
     /// Renders the entry for a page, followed by those of `pages` that are listed under it.
     fn item(&self, name: &str, pages: &[&str]) -> String {
         let is_current = name == self.current;
-        let (current_attribute, outline) =
-            if is_current { (" aria-current=\"page\"", self.outline()) } else { ("", String::new()) };
-        let children: Vec<&str> = pages.iter().copied().filter(|page| parent(page) == Some(name)).collect();
+        let (current_attribute, outline) = if is_current {
+            (" aria-current=\"page\"", self.outline())
+        } else {
+            ("", String::new())
+        };
+        let children: Vec<&str> =
+            pages.iter().copied().filter(|page| parent(page) == Some(name)).collect();
         let items: String = children.iter().map(|child| self.item(child, &[])).collect();
         let is_open = is_current || children.contains(&self.current);
         let nested = match children.len() {
@@ -63,7 +80,11 @@ impl Sidebar<'_> {
             count => details(&format!("{count} subpages"), &items, is_open),
         };
         let title = markup::content(title_of(name));
-        format!("<li><a href=\"{}{}\"{current_attribute}>{title}</a>{outline}{nested}</li>\n", self.root, path_of(name))
+        format!(
+            "<li><a href=\"{}{}\"{current_attribute}>{title}</a>{outline}{nested}</li>\n",
+            self.root,
+            path_of(name)
+        )
     }
 
     fn outline(&self) -> String {
@@ -73,15 +94,26 @@ impl Sidebar<'_> {
                 HeadingLevel::H3 => " class=\"subsection\"",
                 _ => return None,
             };
-            Some(format!("<li{class}><a href=\"#{}\">{}</a></li>\n", anchor(&heading.text), markup::content(&heading.text)))
+            Some(format!(
+                "<li{class}><a href=\"#{}\">{}</a></li>\n",
+                anchor(&heading.text),
+                markup::content(&heading.text)
+            ))
         };
         let items: String = self.headings.iter().filter_map(item).collect();
-        if items.is_empty() { items } else { format!("\n<ul id=\"outline\" aria-label=\"On this page\">\n{items}</ul>\n") }
+        if items.is_empty() {
+            items
+        } else {
+            format!("\n<ul id=\"outline\" aria-label=\"On this page\">\n{items}</ul>\n")
+        }
     }
 }
 
 fn details(summary: &str, items: &str, is_open: bool) -> String {
-    format!("<details{}><summary>{summary}</summary>\n<ul>\n{items}</ul>\n</details>\n", if is_open { " open" } else { "" })
+    format!(
+        "<details{}><summary>{summary}</summary>\n<ul>\n{items}</ul>\n</details>\n",
+        if is_open { " open" } else { "" }
+    )
 }
 
 #[cfg(test)]
@@ -105,7 +137,10 @@ mod tests {
         ] {
             let html = Sidebar { current, root: "", headings: &[] }.html();
             assert_eq!(between(&html, "<details open><summary>", "<"), open, "{current}");
-            assert_eq!(between(&html, "href=\"", "\""), PAGES.iter().map(|(name, _)| path_of(name)).collect::<Vec<_>>());
+            assert_eq!(
+                between(&html, "href=\"", "\""),
+                PAGES.iter().map(|(name, _)| path_of(name)).collect::<Vec<_>>()
+            );
             assert_eq!(between(&html, "aria-current=\"page\">", "<"), [title_of(current)]);
             assert!(!html.contains("id=\"outline\""), "a page without sections has no outline");
         }
@@ -113,10 +148,11 @@ mod tests {
 
     #[test]
     fn outline_lists_sections_and_subsections() {
-        let markdown = "# Title\n\n## `a<b>`\n\n```text\n## code\n```\n\n### Two words\n\n#### Detail\n";
+        let markdown =
+            "# Title\n\n## `a<b>`\n\n```text\n## code\n```\n\n### Two words\n\n#### Detail\n";
         let html = page("06-acknowledgments", markdown, SiteExtras::default());
-        let expected =
-            "<li><a href=\"#ab\">a&lt;b&gt;</a></li>\n<li class=\"subsection\"><a href=\"#two-words\">Two words</a></li>\n";
+        let expected = "<li><a href=\"#ab\">a&lt;b&gt;</a></li>\n\
+                        <li class=\"subsection\"><a href=\"#two-words\">Two words</a></li>\n";
         assert_eq!(between(&html, "aria-label=\"On this page\">\n", "</ul>"), [expected]);
     }
 }

@@ -1,7 +1,8 @@
 //! Replaces Compose's variables, and reads `.env` files.
 //!
-//! Compose differs: it replaces an unset variable with an empty string. The shell that runs Compose may set the variable, so the
-//! import keeps the placeholder and asks for `--var` if the value matters.
+//! Compose differs: it replaces an unset variable with an empty string. The shell that runs Compose
+//! may set the variable, so the import keeps the placeholder and asks for `--var` if the value
+//! matters.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -45,11 +46,15 @@ impl<'v> Scope<'v> {
         }
     }
 
-    /// Counts `bytes` toward the limit of the project, because variables and `extends` can multiply a short input.
+    /// Counts `bytes` toward the limit of the project, because variables and `extends` can multiply
+    /// a short input.
     pub fn charge(&self, bytes: usize, location: &Location) -> Result<(), Problem> {
         self.expanded_bytes.set(self.expanded_bytes.get() + bytes + VALUE_BYTES);
         if self.expanded_bytes.get() > EXPANDED_BYTES_MAX {
-            return Err(location.error("the Compose project expands to more than 128 MiB", "import only the services of Kafka"));
+            return Err(location.error(
+                "the Compose project expands to more than 128 MiB",
+                "import only the services of Kafka",
+            ));
         }
         Ok(())
     }
@@ -58,20 +63,43 @@ impl<'v> Scope<'v> {
         self.entry_with(key, text, location, &BTreeMap::new())
     }
 
-    fn entry_with(&self, key: &str, text: &str, location: Location, earlier: &Environment) -> Result<Entry, Problem> {
+    fn entry_with(
+        &self,
+        key: &str,
+        text: &str,
+        location: Location,
+        earlier: &Environment,
+    ) -> Result<Entry, Problem> {
         self.charge(key.len(), &location)?;
-        let mut expansion = Expansion { scope: self, earlier, is_command: false, entry: Entry::new(key, "", location) };
+        let mut expansion = Expansion {
+            scope: self,
+            earlier,
+            is_command: false,
+            entry: Entry::new(key, "", location),
+        };
         let value = expansion.expand(text, 0)?.trim().to_owned();
         Ok(Entry { value, ..expansion.entry })
     }
 
-    /// Expands a command. An unset variable becomes [`UNKNOWN`], because the container's shell never receives the placeholder.
+    /// Expands a command. An unset variable becomes [`UNKNOWN`], because the container's shell
+    /// never receives the placeholder.
     pub fn command(&self, text: &str, location: Location) -> Result<String, Problem> {
-        Expansion { scope: self, earlier: &BTreeMap::new(), is_command: true, entry: Entry::new("", "", location) }.expand(text, 0)
+        Expansion {
+            scope: self,
+            earlier: &BTreeMap::new(),
+            is_command: true,
+            entry: Entry::new("", "", location),
+        }
+        .expand(text, 0)
     }
 
     /// Adds the variables of a `.env` file or an `env_file` to `variables`.
-    pub fn read_env_file(&self, text: &str, file: &Location, variables: &mut Environment) -> Result<(), Problem> {
+    pub fn read_env_file(
+        &self,
+        text: &str,
+        file: &Location,
+        variables: &mut Environment,
+    ) -> Result<(), Problem> {
         let mut lines = (1..).zip(text.lines());
         while let Some((number, line)) = lines.next() {
             let (line, location) = (line.trim_start(), file.at(number));
@@ -88,8 +116,15 @@ impl<'v> Scope<'v> {
             };
             let mut chars = value.trim_start().chars();
             let template = match chars.next() {
-                Some(quote @ ('"' | '\'')) => quoted_value(quote, chars.as_str(), lines.by_ref().map(|(_, line)| line))
-                    .ok_or_else(|| location.error("the quoted value does not end", "add the closing quotation mark"))?,
+                Some(quote @ ('"' | '\'')) => {
+                    quoted_value(quote, chars.as_str(), lines.by_ref().map(|(_, line)| line))
+                        .ok_or_else(|| {
+                            location.error(
+                                "the quoted value does not end",
+                                "add the closing quotation mark",
+                            )
+                        })?
+                }
                 _ => value.split(" #").next().unwrap_or_default().to_owned(),
             };
             let entry = self.entry_with(key.trim(), &template, location, variables)?;
@@ -100,7 +135,11 @@ impl<'v> Scope<'v> {
 }
 
 /// Reads up to the closing quotation mark, and doubles each dollar sign that must not be expanded.
-fn quoted_value<'t>(quote: char, first_line: &'t str, next_lines: impl Iterator<Item = &'t str>) -> Option<String> {
+fn quoted_value<'t>(
+    quote: char,
+    first_line: &'t str,
+    next_lines: impl Iterator<Item = &'t str>,
+) -> Option<String> {
     let mut value = String::new();
     for line in [first_line].into_iter().chain(next_lines) {
         let mut chars = line.chars();
@@ -138,7 +177,9 @@ impl Expansion<'_> {
         while let Some((before, after)) = rest.split_once('$') {
             text += before;
             let (expression, tail) = if let Some(inner) = after.strip_prefix('{') {
-                let Some(parts) = up_to_closing_brace(inner).filter(|_| depth < DEPTH_MAX) else { return Ok(text + "$" + after) };
+                let Some(parts) = up_to_closing_brace(inner).filter(|_| depth < DEPTH_MAX) else {
+                    return Ok(text + "$" + after);
+                };
                 parts
             } else if after.starts_with(|ch: char| ch.is_ascii_alphabetic() || ch == '_') {
                 split_name(after)
@@ -153,11 +194,18 @@ impl Expansion<'_> {
         Ok(text + rest)
     }
 
-    fn replace(&mut self, expression: &str, is_whole_value: bool, depth: usize) -> Result<String, Problem> {
+    fn replace(
+        &mut self,
+        expression: &str,
+        is_whole_value: bool,
+        depth: usize,
+    ) -> Result<String, Problem> {
         let (name, modifier) = split_name(expression);
         let variable = self.scope.get(name).or_else(|| self.earlier.get(name).cloned());
-        self.scope.charge(variable.as_ref().map_or(0, |entry| entry.value.len()), &self.entry.location)?;
-        let variable = variable.filter(|entry| !(modifier.starts_with(':') && entry.value.is_empty()));
+        self.scope
+            .charge(variable.as_ref().map_or(0, |entry| entry.value.len()), &self.entry.location)?;
+        let variable =
+            variable.filter(|entry| !(modifier.starts_with(':') && entry.value.is_empty()));
         let mut operand = modifier.strip_prefix(':').unwrap_or(modifier).chars();
         match (operand.next(), variable) {
             (Some('+'), Some(_)) => self.expand(operand.as_str(), depth + 1),
@@ -168,7 +216,8 @@ impl Expansion<'_> {
             }
             (None | Some('-' | '=' | '?'), Some(variable)) => {
                 if is_whole_value && variable.location.is_in_file() {
-                    (self.entry.location, self.entry.default_source) = (variable.location, variable.default_source);
+                    (self.entry.location, self.entry.default_source) =
+                        (variable.location, variable.default_source);
                 }
                 Ok(variable.value)
             }

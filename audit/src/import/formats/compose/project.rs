@@ -14,16 +14,22 @@ use crate::import::inventory::{Inventory, Location};
 use crate::import::variables::Variables;
 
 /// The files that Compose finds without `--file`.
-pub(super) const DEFAULT_NAMES: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
+pub(super) const DEFAULT_NAMES: [&str; 4] =
+    ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
 /// Compose applies the first of these files that exists, whichever default name the main file has.
-pub(super) const OVERRIDE_NAMES: [&str; 4] =
-    ["compose.override.yml", "compose.override.yaml", "docker-compose.override.yml", "docker-compose.override.yaml"];
+pub(super) const OVERRIDE_NAMES: [&str; 4] = [
+    "compose.override.yml",
+    "compose.override.yaml",
+    "docker-compose.override.yml",
+    "docker-compose.override.yaml",
+];
 
 const SERVICES_MAX: usize = 1_000;
 
 struct Loader<'l> {
     inventory: &'l mut Inventory,
-    /// The services in the order of their first definitions, each with the variables of its project.
+    /// The services in the order of their first definitions, each with the variables of its
+    /// project.
     services: Vec<(Service, Scope<'l>)>,
     named_sources: BTreeMap<String, Source>,
 }
@@ -32,7 +38,11 @@ fn parent(path: &Path) -> PathBuf {
     path.parent().unwrap_or(Path::new("")).to_owned()
 }
 
-pub(super) fn load(mut files: Vec<File>, variables: &Variables, inventory: &mut Inventory) -> Result<Vec<Service>, Problem> {
+pub(super) fn load(
+    mut files: Vec<File>,
+    variables: &Variables,
+    inventory: &mut Inventory,
+) -> Result<Vec<Service>, Problem> {
     let Some(main) = files.first() else { return Ok(Vec::new()) };
     let (directory, location) = (parent(&main.path), main.location.clone());
     let mut loader = Loader { inventory, services: Vec::new(), named_sources: BTreeMap::new() };
@@ -45,13 +55,18 @@ pub(super) fn load(mut files: Vec<File>, variables: &Variables, inventory: &mut 
             for name in list.value.split([':', ';']) {
                 files.extend(loader.read_file(directory.join(name), &list.location)?);
             }
-        } else if let Some(path) = OVERRIDE_NAMES.iter().map(|name| directory.join(name)).find(|path| path.exists()) {
+        } else if let Some(path) =
+            OVERRIDE_NAMES.iter().map(|name| directory.join(name)).find(|path| path.exists())
+        {
             files.extend(loader.read_file(path, &location)?);
         }
     }
     if files.len() > 1 {
         let names: Vec<&str> = files.iter().map(|file| &*file.location.file).collect();
-        loader.inventory.notes.assume(format!("Compose merges its files in this order, and the last wins: {}.", names.join(", ")));
+        loader.inventory.notes.assume(format!(
+            "Compose merges its files in this order, and the last wins: {}.",
+            names.join(", ")
+        ));
     }
     loader.merge_files(&files, &directory, &scope, 0)?;
     let profiles = scope.get("COMPOSE_PROFILES").map(|entry| entry.value).unwrap_or_default();
@@ -60,24 +75,36 @@ pub(super) fn load(mut files: Vec<File>, variables: &Variables, inventory: &mut 
 
 impl<'l> Loader<'l> {
     fn report_missing(&mut self, path: &Path, referrer: &Location) {
-        let reason = "The project refers to this file, but it is missing or is not a regular file. Add it and import again.";
+        let reason = "The project refers to this file, but it is missing or is not a regular \
+                      file. Add it and import again.";
         self.inventory.notes.add_gap(referrer, file_name(path), reason);
     }
 
     fn read_file(&mut self, path: PathBuf, referrer: &Location) -> Result<Option<File>, Problem> {
-        let Some((text, location)) = load_referenced(&path, "Compose file", referrer, self.inventory)? else {
+        let Some((text, location)) =
+            load_referenced(&path, "Compose file", referrer, self.inventory)?
+        else {
             self.report_missing(&path, referrer);
             return Ok(None);
         };
         Ok(Some(File { documents: yaml::parse(&text, &location)?, path, location }))
     }
 
-    /// Extends `outer` with the variables of `files`, or with the `.env` in `directory` if the list is empty.
-    fn scope(&mut self, outer: &Scope<'l>, directory: &Path, files: &[PathBuf], referrer: &Location) -> Result<Scope<'l>, Problem> {
+    /// Extends `outer` with the variables of `files`, or with the `.env` in `directory` if the list
+    /// is empty.
+    fn scope(
+        &mut self,
+        outer: &Scope<'l>,
+        directory: &Path,
+        files: &[PathBuf],
+        referrer: &Location,
+    ) -> Result<Scope<'l>, Problem> {
         let mut variables = Environment::new();
         let default = files.is_empty().then(|| directory.join(".env"));
         for path in files.iter().chain(&default) {
-            if let Some((text, file)) = load_referenced(path, "environment file", referrer, self.inventory)? {
+            if let Some((text, file)) =
+                load_referenced(path, "environment file", referrer, self.inventory)?
+            {
                 self.inventory.notes.add_used(&file, "the variables");
                 outer.read_env_file(&text, &file, &mut variables)?;
             } else if default.is_none() {
@@ -87,9 +114,19 @@ impl<'l> Loader<'l> {
         Ok(outer.with_fallbacks(variables))
     }
 
-    fn merge_files(&mut self, files: &[File], directory: &Path, scope: &Scope<'l>, depth: usize) -> Result<(), Problem> {
+    fn merge_files(
+        &mut self,
+        files: &[File],
+        directory: &Path,
+        scope: &Scope<'l>,
+        depth: usize,
+    ) -> Result<(), Problem> {
         for file in files {
-            let origin = Origin { file: file.location.clone(), directory: directory.to_owned(), scope: scope.clone() };
+            let origin = Origin {
+                file: file.location.clone(),
+                directory: directory.to_owned(),
+                scope: scope.clone(),
+            };
             for document in &file.documents {
                 for item in document.get("include").into_iter().flat_map(Node::items) {
                     self.include(item, &origin, depth)?;
@@ -106,7 +143,9 @@ impl<'l> Loader<'l> {
     fn include(&mut self, item: &Node, origin: &Origin<'l>, depth: usize) -> Result<(), Problem> {
         let location = origin.file.at(item.line);
         if depth == DEPTH_MAX {
-            return Err(location.error("`include` is circular or nested too deeply", "remove the cycle"));
+            return Err(
+                location.error("`include` is circular or nested too deeply", "remove the cycle")
+            );
         }
         let (mut files, mut env_files) = (Vec::new(), Vec::new());
         for name in one_or_more(item.get("path").unwrap_or(item)) {
@@ -128,16 +167,22 @@ impl<'l> Loader<'l> {
         for section in ["volumes", "configs", "secrets"] {
             for (name, node) in document.get(section).into_iter().flat_map(Node::entries) {
                 let name = format!("{section}/{name}");
-                if node.tag().is_some() || node.get("driver_opts").is_some_and(|it| it.tag().is_some() || it.get("type").is_some())
+                if node.tag().is_some()
+                    || node
+                        .get("driver_opts")
+                        .is_some_and(|it| it.tag().is_some() || it.get("type").is_some())
                 {
                     self.named_sources.remove(&name);
                 }
                 let source = if let Some(file) = node.get("file") {
                     Some(Source::Host(origin.path(&origin.text(file)?)))
                 } else if let Some(content) = node.get("content") {
-                    expand_words(content, origin)?.pop().map(|contents| Source::Inline(contents.into()))
+                    expand_words(content, origin)?
+                        .pop()
+                        .map(|contents| Source::Inline(contents.into()))
                 } else {
-                    matches!(&*origin.text_at(node, "driver_opts/type")?, "tmpfs" | "ramfs").then_some(Source::Memory)
+                    matches!(&*origin.text_at(node, "driver_opts/type")?, "tmpfs" | "ramfs")
+                        .then_some(Source::Memory)
                 };
                 self.named_sources.extend(source.map(|source| (name, source)));
             }
@@ -149,12 +194,15 @@ impl<'l> Loader<'l> {
         for (name, definition) in services.entries() {
             let location = origin.file.at(definition.line);
             let position = self.services.iter().position(|(service, _)| service.name == *name);
-            let earlier = position.map(|index| self.services.remove(index)).filter(|_| definition.tag() != Some("override"));
+            let earlier = position
+                .map(|index| self.services.remove(index))
+                .filter(|_| definition.tag() != Some("override"));
             if is_reset(definition) {
                 continue;
             }
             if self.services.len() == SERVICES_MAX || name.len() > 255 {
-                let message = "the project has more than 1,000 services, or a service name of more than 255 bytes";
+                let message = "the project has more than 1,000 services, or a service name of \
+                               more than 255 bytes";
                 return Err(location.error(message, "import only the services of Kafka"));
             }
             let new = Service { name: name.clone(), location, attributes: Attributes::default() };
@@ -174,10 +222,14 @@ impl<'l> Loader<'l> {
         origin: &Origin,
         depth: usize,
     ) -> Result<(), Problem> {
-        let Some(extends) = definition.get("extends") else { return target.merge(definition, origin) };
+        let Some(extends) = definition.get("extends") else {
+            return target.merge(definition, origin);
+        };
         let location = origin.file.at(extends.line);
         if depth == DEPTH_MAX {
-            return Err(location.error("`extends` is circular or nested too deeply", "remove the cycle"));
+            return Err(
+                location.error("`extends` is circular or nested too deeply", "remove the cycle")
+            );
         }
         let name = origin.text(extends.get("service").unwrap_or(extends))?;
         let (mut candidates, mut base_origin) = (Some(siblings.clone()), origin.clone());
@@ -188,30 +240,53 @@ impl<'l> Loader<'l> {
             candidates = file.documents.iter().find_map(super::services).cloned();
             (base_origin.directory, base_origin.file) = (parent(&file.path), file.location);
         }
-        let undefined = || location.error("`extends` names a service that does not exist", "correct the name");
+        let undefined =
+            || location.error("`extends` names a service that does not exist", "correct the name");
         let candidates = candidates.ok_or_else(undefined)?;
         origin.scope.charge(candidates.entries().len(), &location)?;
-        self.apply(target, candidates.get(&name).ok_or_else(undefined)?, &candidates, &base_origin, depth + 1)?;
+        self.apply(
+            target,
+            candidates.get(&name).ok_or_else(undefined)?,
+            &candidates,
+            &base_origin,
+            depth + 1,
+        )?;
         target.merge(definition, origin)
     }
 
     fn finish(self, active: &BTreeSet<&str>) -> Result<Vec<Service>, Problem> {
         let is_active = |service: &Service| {
             let profiles = &service.attributes.profiles;
-            profiles.is_empty() || active.contains("*") || profiles.iter().any(|profile| active.contains(&**profile))
+            profiles.is_empty()
+                || active.contains("*")
+                || profiles.iter().any(|profile| active.contains(&**profile))
         };
-        // If every broker is optional and no profile is selected, the user means the profile that starts Kafka.
-        let brokers: Vec<&Service> =
-            self.services.iter().map(|(service, _)| service).filter(|it| super::broker::is_likely(it)).collect();
-        let needs_profile = active.iter().all(|name| name.is_empty()) && !brokers.iter().any(|broker| is_active(broker));
-        let implied = brokers.first().and_then(|broker| broker.attributes.profiles.first()).filter(|_| needs_profile).cloned();
-        let is_implied = |service: &Service| implied.as_ref().is_some_and(|name| service.attributes.profiles.contains(name));
+        // If every broker is optional and no profile is selected, the user means the profile that
+        // starts Kafka.
+        let brokers: Vec<&Service> = self
+            .services
+            .iter()
+            .map(|(service, _)| service)
+            .filter(|it| super::broker::is_likely(it))
+            .collect();
+        let needs_profile = active.iter().all(|name| name.is_empty())
+            && !brokers.iter().any(|broker| is_active(broker));
+        let implied = brokers
+            .first()
+            .and_then(|broker| broker.attributes.profiles.first())
+            .filter(|_| needs_profile)
+            .cloned();
+        let is_implied = |service: &Service| {
+            implied.as_ref().is_some_and(|name| service.attributes.profiles.contains(name))
+        };
         if let Some(name) = &implied {
-            self.inventory
-                .notes
-                .assume(format!("The Compose profile `{name}` is active, because no broker starts without a profile."));
+            self.inventory.notes.assume(format!(
+                "The Compose profile `{name}` is active, because no broker starts without a \
+                 profile."
+            ));
             if let Some(other) = brokers.iter().find(|broker| !is_implied(broker)) {
-                let reason = "The brokers depend on the active profiles. Select them with --var COMPOSE_PROFILES=NAME.";
+                let reason = "The brokers depend on the active profiles. Select them with --var \
+                              COMPOSE_PROFILES=NAME.";
                 self.inventory.notes.add_gap(&other.location, "COMPOSE_PROFILES", reason);
             }
         }
@@ -219,7 +294,8 @@ impl<'l> Loader<'l> {
         for (mut service, scope) in self.services {
             if !is_active(&service) && !is_implied(&service) {
                 self.inventory.notes.assume(format!(
-                    "{}: the service `{}` does not run. Use --var COMPOSE_PROFILES=NAME to activate its profile.",
+                    "{}: the service `{}` does not run. Use --var COMPOSE_PROFILES=NAME to \
+                     activate its profile.",
                     service.location, service.name
                 ));
             } else if service.attributes.replicas.as_ref().is_none_or(|count| count.value != "0") {

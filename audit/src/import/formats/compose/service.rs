@@ -75,7 +75,8 @@ pub(super) struct Attributes {
     pub command: Vec<Word>,
     pub healthcheck: Vec<Word>,
     pub post_start: Vec<Vec<Word>>,
-    /// The attributes in which Compose drops a Kafka tool, because the tool follows an unquoted operator such as `&&`.
+    /// The attributes in which Compose drops a Kafka tool, because the tool follows an unquoted
+    /// operator such as `&&`.
     pub truncated: BTreeMap<String, Location>,
     pub working_directory: PathBuf,
     pub profiles: Vec<String>,
@@ -177,7 +178,8 @@ impl Attributes {
             "depends_on" => {
                 let mapped = node.entries().iter().map(|(name, _)| name.as_str());
                 for name in mapped.chain(node.items().iter().filter_map(Node::text)) {
-                    self.dependencies.insert(origin.scope.entry("", name, origin.file.at(node.line))?.value);
+                    self.dependencies
+                        .insert(origin.scope.entry("", name, origin.file.at(node.line))?.value);
                 }
             }
             "deploy" | "scale" => {
@@ -185,7 +187,8 @@ impl Attributes {
                 if is_reset(count) {
                     self.replicas = None;
                 } else if let Some(text) = count.text() {
-                    self.replicas = Some(origin.scope.entry("replicas", text, origin.file.at(count.line))?);
+                    self.replicas =
+                        Some(origin.scope.entry("replicas", text, origin.file.at(count.line))?);
                 }
             }
             "env_file" => {
@@ -202,7 +205,8 @@ impl Attributes {
                 for item in one_or_more(node) {
                     let (target, source) = parse_mount(key, item, origin)?;
                     self.mount_attributes.entry(key.to_owned()).or_default().push(target.clone());
-                    self.mounts.insert(target, Mount { source, location: origin.file.at(item.line) });
+                    self.mounts
+                        .insert(target, Mount { source, location: origin.file.at(item.line) });
                 }
             }
             _ => {}
@@ -213,7 +217,9 @@ impl Attributes {
     fn arguments(&mut self, key: &str, node: &Node, origin: &Origin) -> Result<Vec<Word>, Problem> {
         self.truncated.remove(key);
         let words = expand_words(node, origin)?;
-        let Some(command) = words.first().filter(|_| node.text().is_some()) else { return Ok(words) };
+        let Some(command) = words.first().filter(|_| node.text().is_some()) else {
+            return Ok(words);
+        };
         let (arguments, dropped) = split_command(command);
         if admin::mentions_change(dropped) {
             self.truncated.insert(key.to_owned(), command.location.clone());
@@ -231,7 +237,9 @@ impl Attributes {
             if text.split('=').next().is_some_and(|key| key.contains('$')) {
                 text = origin.text(item)?.replace('$', "$$");
             }
-            let (key, value) = text.split_once('=').map_or((&*text, None), |(key, value)| (key, Some(value.to_owned())));
+            let (key, value) = text
+                .split_once('=')
+                .map_or((&*text, None), |(key, value)| (key, Some(value.to_owned())));
             variables.push((key.trim().to_owned(), value, item));
         }
         for (key, value, node) in variables {
@@ -241,7 +249,11 @@ impl Attributes {
             self.unset.remove(&key);
             match value.or_else(|| origin.scope.get(&key).map(|_| format!("${{{key}}}"))) {
                 _ if is_reset(node) => {}
-                Some(value) => _ = self.environment.insert(key.clone(), origin.scope.entry(&key, &value, location)?),
+                Some(value) => {
+                    _ = self
+                        .environment
+                        .insert(key.clone(), origin.scope.entry(&key, &value, location)?)
+                }
                 None => _ = self.unset.insert(key, location),
             }
         }
@@ -249,15 +261,22 @@ impl Attributes {
     }
 
     /// Adds the variables of `env_file`, which `environment` overrides.
-    pub fn read_env_files(&mut self, scope: &Scope, inventory: &mut Inventory) -> Result<(), Problem> {
+    pub fn read_env_files(
+        &mut self,
+        scope: &Scope,
+        inventory: &mut Inventory,
+    ) -> Result<(), Problem> {
         let scope = scope.with_fallbacks(self.environment.clone());
         let mut variables = Environment::new();
         for EnvFile { path, location, is_required, is_raw } in std::mem::take(&mut self.env_files) {
             match load_referenced(&path, "environment file", &location, inventory)? {
                 Some((text, file)) if is_raw => {
                     for (number, line) in (1..).zip(text.lines()) {
-                        if let Some((key, value)) = line.trim().split_once('=').filter(|(key, _)| !key.starts_with('#')) {
-                            variables.insert(key.to_owned(), Entry::new(key, value, file.at(number)));
+                        if let Some((key, value)) =
+                            line.trim().split_once('=').filter(|(key, _)| !key.starts_with('#'))
+                        {
+                            variables
+                                .insert(key.to_owned(), Entry::new(key, value, file.at(number)));
                         }
                     }
                 }
@@ -278,7 +297,12 @@ impl Attributes {
     }
 
     /// Reads the file at a path in the container.
-    pub fn read_mounted(&self, path: &Path, kind: &'static str, inventory: &mut Inventory) -> MountedFile {
+    pub fn read_mounted(
+        &self,
+        path: &Path,
+        kind: &'static str,
+        inventory: &mut Inventory,
+    ) -> MountedFile {
         let Some((target, mount)) = self.mount_for(path) else { return MountedFile::Absent };
         let unreadable = MountedFile::Unreadable(mount.location.clone());
         let relative = path.strip_prefix(target).unwrap_or(path);
@@ -288,7 +312,9 @@ impl Attributes {
                 let file = if target == path { host.clone() } else { host.join(relative) };
                 match load_referenced(&file, kind, &mount.location, inventory) {
                     Ok(Some((text, location))) => MountedFile::Read(Word { text, location }),
-                    Ok(None) if target != path && host.is_dir() && !file.exists() => MountedFile::Absent,
+                    Ok(None) if target != path && host.is_dir() && !file.exists() => {
+                        MountedFile::Absent
+                    }
                     _ => unreadable,
                 }
             }
@@ -300,7 +326,10 @@ impl Attributes {
 
 /// Converts an unquoted YAML number such as `60_000` to the decimal form that Compose passes on.
 fn number(node: &Node) -> Option<String> {
-    let digits = node.text().filter(|text| node.is_plain() && text.starts_with(|ch: char| ch.is_ascii_digit()))?.replace('_', "");
+    let digits = node
+        .text()
+        .filter(|text| node.is_plain() && text.starts_with(|ch: char| ch.is_ascii_digit()))?
+        .replace('_', "");
     let number = match digits.strip_prefix("0x") {
         Some(hexadecimal) => u64::from_str_radix(hexadecimal, 16),
         None if digits.starts_with('0') => u64::from_str_radix(&digits, 8),
@@ -309,7 +338,11 @@ fn number(node: &Node) -> Option<String> {
     Some(number.ok()?.to_string())
 }
 
-fn parse_mount(attribute: &str, item: &Node, origin: &Origin) -> Result<(PathBuf, Source), Problem> {
+fn parse_mount(
+    attribute: &str,
+    item: &Node,
+    origin: &Origin,
+) -> Result<(PathBuf, Source), Problem> {
     let short = origin.text(item)?;
     let mut parts = short.split(':').map(str::to_owned);
     let (name, target) = if item.text().is_some() {
@@ -335,13 +368,17 @@ pub(super) fn expand_words(node: &Node, origin: &Origin) -> Result<Vec<Word>, Pr
         // The text of a block starts on the line after its `|` or `>`.
         let is_block = item.text().is_some_and(|text| text.contains('\n'));
         let location = origin.file.at(item.line + usize::from(is_block));
-        words.push(Word { text: origin.scope.command(item.text().unwrap_or_default(), location.clone())?, location });
+        words.push(Word {
+            text: origin.scope.command(item.text().unwrap_or_default(), location.clone())?,
+            location,
+        });
     }
     Ok(words)
 }
 
-/// Splits a command as Compose does, and also returns the text that Compose drops. No shell is involved: a line break only
-/// separates arguments, a backslash escapes any character even in double quotes, and an unquoted operator ends the command.
+/// Splits a command as Compose does, and also returns the text that Compose drops. No shell is
+/// involved: a line break only separates arguments, a backslash escapes any character even in
+/// double quotes, and an unquoted operator ends the command.
 fn split_command(command: &Word) -> (Vec<Word>, &str) {
     let (mut words, mut current, mut quote) = (Vec::new(), None::<Word>, None);
     let mut line = command.location.line;

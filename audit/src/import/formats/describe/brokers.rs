@@ -41,25 +41,37 @@ impl DescribedBroker {
     }
 }
 
-/// Adds the reported settings. The static settings override the brokers' files, or define the brokers if there are no files.
-pub(in crate::import::formats) fn add_brokers(brokers: Vec<DescribedBroker>, inventory: &mut Inventory) {
+/// Adds the reported settings. The static settings override the brokers' files, or define the
+/// brokers if there are no files.
+pub(in crate::import::formats) fn add_brokers(
+    brokers: Vec<DescribedBroker>,
+    inventory: &mut Inventory,
+) {
     let mut has_broker_files = false;
     let mut configured = BTreeMap::new();
     for server in &inventory.servers {
-        if last_entry(&server.config, "process.roles").is_none_or(|roles| roles.value != "controller") {
+        if last_entry(&server.config, "process.roles")
+            .is_none_or(|roles| roles.value != "controller")
+        {
             has_broker_files = true;
             for key in DECIDING_KEYS {
-                configured.extend(last_entry(&server.config, key).map(|entry| (key, entry.clone())));
+                configured
+                    .extend(last_entry(&server.config, key).map(|entry| (key, entry.clone())));
             }
         }
     }
     for DescribedBroker { id, location, mut configs } in brokers {
-        let [mut dynamic, cluster, mut config, defaults] = [Source::Resource, Source::Cluster, Source::Static, Source::Default]
-            .map(|source| configs.remove(&source).unwrap_or_default());
+        let [mut dynamic, cluster, mut config, defaults] =
+            [Source::Resource, Source::Cluster, Source::Static, Source::Default]
+                .map(|source| configs.remove(&source).unwrap_or_default());
         for default in defaults {
-            if let Some(entry) = configured.get(&*default.key).filter(|entry| !entry.value.eq_ignore_ascii_case(&default.value)) {
+            if let Some(entry) = configured
+                .get(&*default.key)
+                .filter(|entry| !entry.value.eq_ignore_ascii_case(&default.value))
+            {
                 let reason = format!(
-                    "The running broker has the default, but {} sets another value. Leave out the file that is outdated.",
+                    "The running broker has the default, but {} sets another value. Leave out the \
+                     file that is outdated.",
                     entry.location
                 );
                 inventory.notes.add_gap(&default.location, &default.key, reason);

@@ -53,10 +53,17 @@ const PRODUCER_DEFAULTS: [(&str, &str); 9] = [
 
 /// Returns whether a key that only librdkafka has changes the scenario.
 pub(super) fn is_applied(key: &str) -> bool {
-    key == OFFSET_STORE || RENAMED.iter().any(|(name, _)| *name == key) || without_topic_prefix(key) != key
+    key == OFFSET_STORE
+        || RENAMED.iter().any(|(name, _)| *name == key)
+        || without_topic_prefix(key) != key
 }
 
-pub(super) fn client(owner: Owner, entries: &[Entry], file: &Location, notes: &mut Notes) -> Result<ClientFile, Problem> {
+pub(super) fn client(
+    owner: Owner,
+    entries: &[Entry],
+    file: &Location,
+    notes: &mut Notes,
+) -> Result<ClientFile, Problem> {
     let mut latest = BTreeMap::new();
     for entry in entries {
         latest.insert(without_topic_prefix(&entry.key), entry);
@@ -64,9 +71,11 @@ pub(super) fn client(owner: Owner, entries: &[Entry], file: &Location, notes: &m
     let mut explicit = Vec::new();
     for (key, entry) in &latest {
         let translated = translate(key, entry);
-        let is_simulated = translated.key == "client.id" || owner.keys().iter().any(|known| known.name == translated.key);
+        let is_simulated = translated.key == "client.id"
+            || owner.keys().iter().any(|known| known.name == translated.key);
         // The Java client's keys with these names have other meanings.
-        let differs = ["request.timeout.ms", "metadata.max.age.ms", "max.poll.records"].contains(key);
+        let differs =
+            ["request.timeout.ms", "metadata.max.age.ms", "max.poll.records"].contains(key);
         if is_simulated && !differs {
             notes.add_used(&entry.location, &entry.key);
             explicit.push(translated);
@@ -87,7 +96,8 @@ pub(super) fn client(owner: Owner, entries: &[Entry], file: &Location, notes: &m
 }
 
 fn translate(key: &str, entry: &Entry) -> Entry {
-    let is_boolean = key.contains("enable") || ["check.crcs", "allow.auto.create.topics", "api.version.request"].contains(&key);
+    let is_boolean = key.contains("enable")
+        || ["check.crcs", "allow.auto.create.topics", "api.version.request"].contains(&key);
     let name = RENAMED.iter().find(|(alias, _)| *alias == key).map_or(key, |(_, name)| name);
     let value = match (name, entry.value.to_lowercase().as_str()) {
         (_, "true" | "t" | "1") if is_boolean => "true".to_owned(),
@@ -96,12 +106,17 @@ fn translate(key: &str, entry: &Entry) -> Entry {
         ("auto.offset.reset", "largest" | "end") => "latest".to_owned(),
         ("auto.offset.reset", "error") => "none".to_owned(),
         ("connections.max.idle.ms", "0") => "-1".to_owned(),
-        ("delivery.timeout.ms" | "auto.commit.interval.ms" | "queue.buffering.max.messages", "0")
+        (
+            "delivery.timeout.ms" | "auto.commit.interval.ms" | "queue.buffering.max.messages",
+            "0",
+        )
         | ("metadata.max.age.ms", "0" | "-1") => NEVER.to_owned(),
-        ("linger.ms", text) => text.parse::<f64>().map_or(entry.value.clone(), |millis| millis.ceil().to_string()),
-        ("buffer.memory", text) if name != key => {
-            text.parse::<u32>().map_or(entry.value.clone(), |kib| (u64::from(kib) << 10).to_string())
+        ("linger.ms", text) => {
+            text.parse::<f64>().map_or(entry.value.clone(), |millis| millis.ceil().to_string())
         }
+        ("buffer.memory", text) if name != key => text
+            .parse::<u32>()
+            .map_or(entry.value.clone(), |kib| (u64::from(kib) << 10).to_string()),
         _ => entry.value.clone(),
     };
     Entry { value, ..entry.with_key(name) }
@@ -115,25 +130,33 @@ fn number(config: &[Entry], key: &str) -> Option<u64> {
 fn report_conflicts(explicit: &[Entry], notes: &mut Notes) {
     let mut reject = |key: &str, rule: &str| {
         if let Some(entry) = last_entry(explicit, key) {
-            notes.add_defect(&entry.location, format!("librdkafka cannot create the client, because {rule}."));
+            notes.add_defect(
+                &entry.location,
+                format!("librdkafka cannot create the client, because {rule}."),
+            );
         }
     };
     let value = |key, default| number(explicit, key).unwrap_or(default);
     if value("delivery.timeout.ms", 300_000) <= value("linger.ms", 0) {
         reject("linger.ms", "`message.timeout.ms` must be greater than `linger.ms`");
     }
-    let is_unlimited = last_entry(explicit, "delivery.timeout.ms").is_some_and(|entry| entry.value == NEVER);
+    let is_unlimited =
+        last_entry(explicit, "delivery.timeout.ms").is_some_and(|entry| entry.value == NEVER);
     if !is_unlimited && value("delivery.timeout.ms", 0) > value("transaction.timeout.ms", 60_000) {
         reject("transactional.id", "`message.timeout.ms` must be at most `transaction.timeout.ms`");
     }
-    if is_classic(explicit) && value("max.poll.interval.ms", 300_000) < value("session.timeout.ms", 45_000) {
-        let key = last_entry(explicit, "max.poll.interval.ms").map_or("session.timeout.ms", |entry| &entry.key);
+    if is_classic(explicit)
+        && value("max.poll.interval.ms", 300_000) < value("session.timeout.ms", 45_000)
+    {
+        let key = last_entry(explicit, "max.poll.interval.ms")
+            .map_or("session.timeout.ms", |entry| &entry.key);
         reject(key, "`max.poll.interval.ms` must be at least `session.timeout.ms`");
     }
 }
 
 fn is_classic(config: &[Entry]) -> bool {
-    last_entry(config, "group.protocol").is_none_or(|entry| entry.value.eq_ignore_ascii_case("classic"))
+    last_entry(config, "group.protocol")
+        .is_none_or(|entry| entry.value.eq_ignore_ascii_case("classic"))
 }
 
 /// Lowers the value of `key` to `limit`, which follows from the line `cause`.
@@ -143,26 +166,37 @@ fn cap(config: &mut Vec<Entry>, key: &str, limit: u64, cause: &Location) {
     }
 }
 
-/// Completes a producer's settings. `ack_timeout` is librdkafka's `request.timeout.ms`, which only the leader enforces.
+/// Completes a producer's settings. `ack_timeout` is librdkafka's `request.timeout.ms`, which only
+/// the leader enforces.
 fn producer(explicit: Vec<Entry>, ack_timeout: Option<&Entry>) -> Vec<Entry> {
     let mut config = defaults(DEFAULT, &COMMON_DEFAULTS);
     config.extend(defaults(DEFAULT, &PRODUCER_DEFAULTS));
-    let is_transactional = last_entry(&explicit, "transactional.id").is_some_and(|entry| !entry.value.is_empty());
+    let is_transactional =
+        last_entry(&explicit, "transactional.id").is_some_and(|entry| !entry.value.is_empty());
     if is_transactional {
         let timeout = number(&explicit, "transaction.timeout.ms").unwrap_or(60_000).to_string();
-        overlay(&mut config, defaults(DEFAULT, &[("enable.idempotence", "true"), ("delivery.timeout.ms", &timeout)]));
+        overlay(
+            &mut config,
+            defaults(DEFAULT, &[("enable.idempotence", "true"), ("delivery.timeout.ms", &timeout)]),
+        );
     }
-    if is_transactional || last_entry(&explicit, "enable.idempotence").is_some_and(|entry| entry.value == "true") {
+    if is_transactional
+        || last_entry(&explicit, "enable.idempotence").is_some_and(|entry| entry.value == "true")
+    {
         overlay(&mut config, defaults(DEFAULT, &[(IN_FLIGHT, "5")]));
     }
     overlay(&mut config, explicit);
-    if let Some((entry, timeout)) = ack_timeout.and_then(|entry| Some((entry, entry.value.parse().ok()?))) {
+    if let Some((entry, timeout)) =
+        ack_timeout.and_then(|entry| Some((entry, entry.value.parse().ok()?)))
+    {
         cap(&mut config, "request.timeout.ms", timeout, &entry.location);
     }
-    if let Some((delivery, timeout)) =
-        last_entry(&config, "delivery.timeout.ms").cloned().zip(number(&config, "delivery.timeout.ms"))
+    if let Some((delivery, timeout)) = last_entry(&config, "delivery.timeout.ms")
+        .cloned()
+        .zip(number(&config, "delivery.timeout.ms"))
     {
-        // A request times out together with its first record, whereas the Java client rejects such a short delivery timeout.
+        // A request times out together with its first record, whereas the Java client rejects such
+        // a short delivery timeout.
         cap(&mut config, "linger.ms", timeout.saturating_sub(1), &delivery.location);
         let remaining = timeout.saturating_sub(number(&config, "linger.ms").unwrap_or(0));
         cap(&mut config, "request.timeout.ms", remaining, &delivery.location);
@@ -181,11 +215,24 @@ fn consumer(explicit: Vec<Entry>) -> Vec<Entry> {
     let mut config = defaults(DEFAULT, &COMMON_DEFAULTS);
     config.extend(defaults(
         DEFAULT,
-        &[("isolation.level", "read_committed"), ("check.crcs", "false"), ("allow.auto.create.topics", "false")],
+        &[
+            ("isolation.level", "read_committed"),
+            ("check.crcs", "false"),
+            ("allow.auto.create.topics", "false"),
+        ],
     ));
-    config.extend(defaults(DEFAULT, &[("enable.auto.commit", "true"), ("auto.offset.reset", "latest")]));
+    config.extend(defaults(
+        DEFAULT,
+        &[("enable.auto.commit", "true"), ("auto.offset.reset", "latest")],
+    ));
     if is_classic(&explicit) {
-        config.extend(defaults(DEFAULT, &[("partition.assignment.strategy", "range,roundrobin"), ("session.timeout.ms", "45000")]));
+        config.extend(defaults(
+            DEFAULT,
+            &[
+                ("partition.assignment.strategy", "range,roundrobin"),
+                ("session.timeout.ms", "45000"),
+            ],
+        ));
     }
     overlay(&mut config, explicit);
     config
@@ -205,18 +252,24 @@ fn commit_mode(
         match translate(OFFSET_STORE, entry).value.as_str() {
             "true" => {}
             "false" => {
-                notes.assume(format!("{}: the application stores each offset after it has processed the record.", entry.location));
+                notes.assume(format!(
+                    "{}: the application stores each offset after it has processed the record.",
+                    entry.location
+                ));
                 return Ok(None);
             }
             _ => {
-                let invalid = entry.location.error(format!("`{OFFSET_STORE}` is invalid"), "expected `true` or `false`");
+                let invalid = entry
+                    .location
+                    .error(format!("`{OFFSET_STORE}` is invalid"), "expected `true` or `false`");
                 return Err(settings::placeholder_error(entry).unwrap_or(invalid));
             }
         }
     }
     notes.assume(format!(
-        "{}: librdkafka commits in the background, so a crash can skip a record that is still being processed. To prevent that, set \
-         `{OFFSET_STORE}=false` and store each offset after processing.",
+        "{}: librdkafka commits in the background, so a crash can skip a record that is still \
+         being processed. To prevent that, set `{OFFSET_STORE}=false` and store each offset after \
+         processing.",
         file.file
     ));
     Ok(Some(BACKGROUND_COMMIT))

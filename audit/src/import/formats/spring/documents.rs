@@ -22,7 +22,8 @@ pub(super) fn from_yaml(documents: &[Node], file: &Location) -> Documents {
     documents.iter().map(|document| Source::from_properties(flatten(document, file))).collect()
 }
 
-/// Returns the values of a document under their dotted paths. A null value is kept as empty text, because it overrides other values.
+/// Returns the values of a document under their dotted paths. A null value is kept as empty text,
+/// because it overrides other values.
 pub(super) fn flatten(document: &Node, file: &Location) -> Vec<Entry> {
     let mut entries = Vec::new();
     for (key, value) in document.entries() {
@@ -38,7 +39,11 @@ fn add_values(node: &Node, path: &str, file: &Location, entries: &mut Vec<Entry>
             add_values(item, &format!("{path}[{index}]"), file, entries);
         }
     } else if node.entries().is_empty() || is_template {
-        entries.push(Entry::new(path, &yaml_scalar(node.joined(",").unwrap_or_default()), file.at(node.line)));
+        entries.push(Entry::new(
+            path,
+            &yaml_scalar(node.joined(",").unwrap_or_default()),
+            file.at(node.line),
+        ));
     } else {
         for (key, value) in node.entries() {
             add_values(value, &format!("{path}.{key}"), file, entries);
@@ -63,8 +68,8 @@ fn yaml_scalar(text: String) -> String {
     text
 }
 
-/// Splits entries at the lines `#---` and `!---`. Spring ignores such a line if it directly follows a comment with the same
-/// marker, or if the next document starts with a comment.
+/// Splits entries at the lines `#---` and `!---`. Spring ignores such a line if it directly follows
+/// a comment with the same marker, or if the next document starts with a comment.
 pub(super) fn from_properties(text: &str, entries: Vec<Entry>) -> Documents {
     let mut documents = Vec::new();
     let mut entries = entries.into_iter().peekable();
@@ -73,9 +78,13 @@ pub(super) fn from_properties(text: &str, entries: Vec<Entry>) -> Documents {
     while let Some((number, line)) = lines.next() {
         if let Some(marker @ ("#" | "!")) = line.trim_end().strip_suffix("---")
             && !previous.trim_start().starts_with(marker)
-            && lines.clone().find_map(|(_, next)| next.trim_start().chars().next()).is_some_and(|first| !matches!(first, '#' | '!'))
+            && lines
+                .clone()
+                .find_map(|(_, next)| next.trim_start().chars().next())
+                .is_some_and(|first| !matches!(first, '#' | '!'))
         {
-            let document = std::iter::from_fn(|| entries.next_if(|entry| entry.location.line < number));
+            let document =
+                std::iter::from_fn(|| entries.next_if(|entry| entry.location.line < number));
             documents.push(Source::from_properties(document.collect()));
         }
         previous = line;

@@ -6,14 +6,16 @@ use std::rc::Rc;
 
 use crate::import::inventory::Entry;
 
-/// The maximum number of placeholders that are resolved in one value, which also ends circular references.
+/// The maximum number of placeholders that are resolved in one value, which also ends circular
+/// references.
 const REPLACEMENTS_MAX: u32 = 32;
 /// A longer value is not expanded or inserted. No simulated setting has such a value.
 const VALUE_BYTES_MAX: usize = 4_096;
 const STEPS_MAX: usize = 10_000_000;
 const BYTES_PER_STEP: usize = 64;
 
-/// Limits the total work, which could otherwise grow with the product of services, profiles, documents and placeholders.
+/// Limits the total work, which could otherwise grow with the product of services, profiles,
+/// documents and placeholders.
 #[derive(Clone, Default)]
 pub(super) struct Budget(Rc<Cell<usize>>);
 
@@ -60,7 +62,8 @@ impl Source {
     }
 
     fn index(entries: Vec<Entry>, is_variables: bool) -> Rc<Self> {
-        let mut source = Self { entries: BTreeMap::new(), spellings: BTreeMap::new(), is_variables, steps: 1 };
+        let mut source =
+            Self { entries: BTreeMap::new(), spellings: BTreeMap::new(), is_variables, steps: 1 };
         for entry in entries {
             source.steps += 1 + (entry.key.len() + entry.value.len()) / BYTES_PER_STEP;
             let name = uniform(&source.property_name(&entry));
@@ -76,12 +79,22 @@ impl Source {
 
     /// Returns the dotted name of the property that an entry of this source sets.
     pub fn property_name(&self, entry: &Entry) -> String {
-        if self.is_variables { dotted(&entry.key).replace('_', ".").to_lowercase() } else { dotted(&entry.key) }
+        if self.is_variables {
+            dotted(&entry.key).replace('_', ".").to_lowercase()
+        } else {
+            dotted(&entry.key)
+        }
     }
 
     /// Returns the entries whose uniform names start with `prefix`, together with those names.
-    pub fn with_prefix<'s>(&'s self, prefix: &'s str) -> impl Iterator<Item = (&'s str, &'s Entry)> {
-        let names = self.spellings.range(prefix.to_owned()..).take_while(move |(name, _)| name.starts_with(prefix));
+    pub fn with_prefix<'s>(
+        &'s self,
+        prefix: &'s str,
+    ) -> impl Iterator<Item = (&'s str, &'s Entry)> {
+        let names = self
+            .spellings
+            .range(prefix.to_owned()..)
+            .take_while(move |(name, _)| name.starts_with(prefix));
         names.filter_map(|(name, key)| Some((name.as_str(), self.entries.get(key)?)))
     }
 
@@ -106,7 +119,9 @@ impl Source {
     pub fn elements(&self, name: &str) -> Vec<&Entry> {
         match self.get(name) {
             Some(entry) => vec![entry],
-            None => (0..self.entries.len()).map_while(|index| self.get(&format!("{name}[{index}]"))).collect(),
+            None => (0..self.entries.len())
+                .map_while(|index| self.get(&format!("{name}[{index}]")))
+                .collect(),
         }
     }
 }
@@ -153,14 +168,22 @@ impl Environment {
         let mut items = Vec::new();
         for element in source.elements(name) {
             let Entry { value, default_source, .. } = self.resolve(element);
-            for item in value.split(',').take_while(|_| self.budget.spend(10)).filter(|item| !item.trim().is_empty()) {
-                items.push(Entry { default_source: default_source.clone(), ..Entry::new("", item, element.location.clone()) });
+            for item in value
+                .split(',')
+                .take_while(|_| self.budget.spend(10))
+                .filter(|item| !item.trim().is_empty())
+            {
+                items.push(Entry {
+                    default_source: default_source.clone(),
+                    ..Entry::new("", item, element.location.clone())
+                });
             }
         }
         items
     }
 
-    /// Returns the entries of a map under their keys. Spring merges a map from all sources, and keeps the spelling of its keys.
+    /// Returns the entries of a map under their keys. Spring merges a map from all sources, and
+    /// keeps the spelling of its keys.
     pub fn map(&self, name: &str) -> BTreeMap<String, Entry> {
         let prefix = format!("{name}.");
         let mut map = BTreeMap::new();
@@ -168,8 +191,10 @@ impl Environment {
         for source in &self.sources {
             for (uniform_name, entry) in source.with_prefix(&prefix) {
                 let property = source.property_name(entry);
-                let key = property.splitn(prefix.split('.').count(), '.').last().unwrap_or_default();
-                // The value of a key is still found with relaxed binding, so `ACKS` overrides `acks`.
+                let key =
+                    property.splitn(prefix.split('.').count(), '.').last().unwrap_or_default();
+                // The value of a key is still found with relaxed binding, so `ACKS` overrides
+                // `acks`.
                 let winner = *winners.entry(uniform_name).or_insert(entry);
                 map.entry(key.to_owned()).or_insert_with(|| self.resolve(winner).with_key(key));
             }
@@ -177,9 +202,11 @@ impl Environment {
         map
     }
 
-    /// Replaces `${name}` and `${name:default}`. If a single placeholder supplies the value, the entry gets that value's location.
+    /// Replaces `${name}` and `${name:default}`. If a single placeholder supplies the value, the
+    /// entry gets that value's location.
     pub fn resolve(&self, entry: &Entry) -> Entry {
-        let mut expansion = Expansion { environment: self, remaining: REPLACEMENTS_MAX, result: entry.clone() };
+        let mut expansion =
+            Expansion { environment: self, remaining: REPLACEMENTS_MAX, result: entry.clone() };
         let value = expansion.expand(&entry.value, true).trim().to_owned();
         Entry { value, ..expansion.result }
     }
@@ -194,12 +221,16 @@ struct Expansion<'e> {
 impl Expansion<'_> {
     fn expand(&mut self, mut rest: &str, is_whole_value: bool) -> String {
         let mut text = String::new();
-        while self.environment.budget.spend(rest.len() / BYTES_PER_STEP) && self.remaining > 0 && rest.len() <= VALUE_BYTES_MAX {
+        while self.environment.budget.spend(rest.len() / BYTES_PER_STEP)
+            && self.remaining > 0
+            && rest.len() <= VALUE_BYTES_MAX
+        {
             let Some((before, after)) = rest.split_once("${") else { break };
             let Some((placeholder, tail)) = split_outside_braces(after, '}') else { break };
             self.remaining -= 1;
             text += before;
-            text += &self.replace(placeholder, is_whole_value && text.is_empty() && tail.is_empty());
+            text +=
+                &self.replace(placeholder, is_whole_value && text.is_empty() && tail.is_empty());
             rest = tail;
         }
         text + rest
@@ -209,7 +240,8 @@ impl Expansion<'_> {
         let parts = split_outside_braces(placeholder, ':');
         let written_name = parts.map_or(placeholder, |(name, _)| name);
         let name = self.expand(written_name, false);
-        // Messages print the name of a placeholder, so it must not contain the value of another property.
+        // Messages print the name of a placeholder, so it must not contain the value of another
+        // property.
         match (self.environment.unresolved(&name), parts) {
             (Some(entry), _) if entry.value.len() <= VALUE_BYTES_MAX => {
                 if is_whole_value {
@@ -220,7 +252,8 @@ impl Expansion<'_> {
             }
             (None, Some((_, default))) => {
                 let value = self.expand(default, is_whole_value);
-                self.result.default_source = Some(super::printable(written_name, "NAME").to_owned());
+                self.result.default_source =
+                    Some(super::printable(written_name, "NAME").to_owned());
                 value
             }
             _ => format!("${{{written_name}}}"),

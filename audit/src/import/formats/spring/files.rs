@@ -25,20 +25,27 @@ pub(super) fn directory_of(path: &Path) -> &Path {
 
 /// Returns the parent of a directory, even if the directory is written as `.` or `..`.
 fn parent(directory: &Path) -> PathBuf {
-    if directory.file_name().is_some() { directory_of(directory).to_owned() } else { directory.join("..") }
+    if directory.file_name().is_some() {
+        directory_of(directory).to_owned()
+    } else {
+        directory.join("..")
+    }
 }
 
 /// Returns the paths in a directory in alphabetical order.
 pub(super) fn children(directory: &Path) -> Vec<PathBuf> {
     let Ok(entries) = std::fs::read_dir(Path::new(".").join(directory)) else { return Vec::new() };
-    let mut paths: Vec<PathBuf> = entries.flatten().map(|entry| directory.join(entry.file_name())).collect();
+    let mut paths: Vec<PathBuf> =
+        entries.flatten().map(|entry| directory.join(entry.file_name())).collect();
     paths.sort();
     paths
 }
 
 /// Returns the name of a file without its extension, if Spring reads that extension.
 pub(super) fn stem(path: &Path) -> Option<&str> {
-    path.file_stem()?.to_str().filter(|_| path.extension().is_some_and(|actual| EXTENSIONS.iter().any(|known| actual == *known)))
+    path.file_stem()?.to_str().filter(|_| {
+        path.extension().is_some_and(|actual| EXTENSIONS.iter().any(|known| actual == *known))
+    })
 }
 
 /// Returns `prod` for `application-prod.yml`.
@@ -63,9 +70,14 @@ impl Layout {
         let is_standard = stem(path) == Some("application") || profile_of(path).is_some();
         let custom_file = (!is_standard).then(|| path.to_owned());
         if identity(&root).ends_with(RESOURCES) {
-            return Self { working_directory: parent(&parent(&parent(&root))), classpath: root, custom_file };
+            return Self {
+                working_directory: parent(&parent(&parent(&root))),
+                classpath: root,
+                custom_file,
+            };
         }
-        let classpath = if root.join(RESOURCES).is_dir() { root.join(RESOURCES) } else { root.clone() };
+        let classpath =
+            if root.join(RESOURCES).is_dir() { root.join(RESOURCES) } else { root.clone() };
         Self { classpath, working_directory: root, custom_file }
     }
 
@@ -108,7 +120,12 @@ impl Files {
         self.given.push(path.to_owned());
     }
 
-    pub fn load(&mut self, path: &Path, reference: &Reference, inventory: &mut Inventory) -> Result<Option<Documents>, Problem> {
+    pub fn load(
+        &mut self,
+        path: &Path,
+        reference: &Reference,
+        inventory: &mut Inventory,
+    ) -> Result<Option<Documents>, Problem> {
         let key = identity(path);
         if !self.parsed.contains_key(&key)
             && let Some((text, file)) = load_referenced(path, KIND, &reference.referrer, inventory)?
@@ -118,10 +135,12 @@ impl Files {
         Ok(self.parsed.get(&key).cloned())
     }
 
-    /// Returns the only given file or directory that has the same name as a path on the deployed machine.
+    /// Returns the only given file or directory that has the same name as a path on the deployed
+    /// machine.
     pub fn substitute(&self, missing: &Path, is_directory: bool) -> Option<PathBuf> {
         let name = missing.file_name()?;
-        let paths = self.given.iter().map(|path| if is_directory { directory_of(path) } else { path });
+        let paths =
+            self.given.iter().map(|path| if is_directory { directory_of(path) } else { path });
         let mut matches = paths.filter(|path| path.ends_with(name));
         let first = matches.next()?;
         matches.all(|other| other == first).then(|| first.to_owned())

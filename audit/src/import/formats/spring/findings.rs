@@ -1,4 +1,5 @@
-//! Holds the notes about one evaluation of an application. The notes about an inactive profile are compared and then discarded.
+//! Holds the notes about one evaluation of an application. The notes about an inactive profile are
+//! compared and then discarded.
 
 use std::collections::BTreeMap;
 
@@ -19,8 +20,9 @@ impl Findings {
     }
 
     pub fn add_external_source(&mut self, location: &Location, item: &str) {
-        let reason = "The application loads properties from this source when it starts, and they can override any Kafka setting. \
-                      Pass those that concern Kafka with --var NAME=VALUE.";
+        let reason = "The application loads properties from this source when it starts, and they \
+                      can override any Kafka setting. Pass those that concern Kafka with --var \
+                      NAME=VALUE.";
         self.add_gap(location, item, reason);
     }
 

@@ -1,8 +1,9 @@
 //! Orders the documents of an application as Spring Boot 2.4 and later do.
 //!
-//! Loading has two passes. The first pass reads the documents that apply to every profile, and those documents determine the active
-//! profiles. The second pass adds the files and documents of the active profiles. A later document overrides an earlier one, an
-//! imported file overrides the document that imports it, and a profile's file overrides both. No file is loaded twice.
+//! Loading has two passes. The first pass reads the documents that apply to every profile, and
+//! those documents determine the active profiles. The second pass adds the files and documents of
+//! the active profiles. A later document overrides an earlier one, an imported file overrides the
+//! document that imports it, and a profile's file overrides both. No file is loaded twice.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -27,7 +28,8 @@ const FILE_STEPS: usize = 10;
 pub(super) struct Loaded {
     pub environment: Environment,
     pub profiles: BTreeSet<String>,
-    /// The profiles and cloud platforms that the files mention, each as the property and the value that select it.
+    /// The profiles and cloud platforms that the files mention, each as the property and the value
+    /// that select it.
     pub choices: BTreeMap<(&'static str, String), Location>,
     pub paths: BTreeSet<PathBuf>,
     pub findings: Findings,
@@ -54,7 +56,12 @@ struct Imports {
 
 impl Imports {
     fn collect(&self, sources: &mut Vec<Rc<Source>>) {
-        for contributor in self.second_pass.iter().chain(&self.first_pass).filter(|contributor| contributor.is_active) {
+        for contributor in self
+            .second_pass
+            .iter()
+            .chain(&self.first_pass)
+            .filter(|contributor| contributor.is_active)
+        {
             contributor.imports.collect(sources);
             sources.push(Rc::clone(&contributor.document));
         }
@@ -74,7 +81,8 @@ struct Loader<'l> {
     result: Loaded,
 }
 
-/// Loads an application. `overrides` holds its arguments and variables, and `origin` is the file or service that describes it.
+/// Loads an application. `overrides` holds its arguments and variables, and `origin` is the file or
+/// service that describes it.
 pub(super) fn load(
     layout: Option<&Layout>,
     origin: &Location,
@@ -82,8 +90,15 @@ pub(super) fn load(
     files: &mut Files,
     inventory: &mut Inventory,
 ) -> Result<Loaded, Problem> {
-    let mut loader =
-        Loader { layout, overrides, files, inventory, profiles: Vec::new(), visible: overrides.clone(), result: Loaded::default() };
+    let mut loader = Loader {
+        layout,
+        overrides,
+        files,
+        inventory,
+        profiles: Vec::new(),
+        visible: overrides.clone(),
+        result: Loaded::default(),
+    };
     overrides.budget.spend(overrides.sources.iter().map(|source| source.steps).sum());
     let mut roots = Vec::new();
     for group in loader.initial_groups(origin).into_iter().rev() {
@@ -108,20 +123,35 @@ impl Loader<'_> {
         Ok(environment)
     }
 
-    /// Returns the locations in ascending precedence. All files of a group override the profile files of earlier groups.
+    /// Returns the locations in ascending precedence. All files of a group override the profile
+    /// files of earlier groups.
     fn initial_groups(&mut self, origin: &Location) -> Vec<Vec<Reference>> {
         let mut groups = self.groups_in("spring.config.location");
         if let Some(layout) = self.layout.filter(|_| groups.iter().all(Vec::is_empty)) {
             if let Some(path) = &layout.custom_file {
-                let format = if path.extension().is_some_and(|extension| extension == "properties") { "properties" } else { "yml" };
-                groups.push(vec![Reference { path: path.clone(), format, referrer: origin.clone() }]);
+                let format = if path.extension().is_some_and(|extension| extension == "properties")
+                {
+                    "properties"
+                } else {
+                    "yml"
+                };
+                groups.push(vec![Reference {
+                    path: path.clone(),
+                    format,
+                    referrer: origin.clone(),
+                }]);
             } else {
                 let packaged = [layout.classpath.clone(), layout.classpath.join("config")];
                 let config = layout.working_directory.join("config");
                 let mut external = vec![layout.working_directory.clone(), config.clone()];
                 external.extend(self.children(&config).into_iter().filter(|path| path.is_dir()));
                 // Spring Cloud reads the bootstrap files, which often name a config server.
-                groups.push(packaged.iter().flat_map(|directory| named_files(directory, "bootstrap", origin)).collect());
+                groups.push(
+                    packaged
+                        .iter()
+                        .flat_map(|directory| named_files(directory, "bootstrap", origin))
+                        .collect(),
+                );
                 groups.push(self.in_directories(&packaged, origin));
                 groups.push(self.in_directories(&external, origin));
             }
@@ -136,23 +166,34 @@ impl Loader<'_> {
     }
 
     fn children(&self, directory: &Path) -> Vec<PathBuf> {
-        let paths = if self.overrides.budget.spend(FILE_STEPS) { files::children(directory) } else { Vec::new() };
+        let paths = if self.overrides.budget.spend(FILE_STEPS) {
+            files::children(directory)
+        } else {
+            Vec::new()
+        };
         self.overrides.budget.spend(paths.len());
         paths
     }
 
     fn in_directories(&self, directories: &[PathBuf], referrer: &Location) -> Vec<Reference> {
-        let names = self.overrides.get("spring.config.name").map_or_else(|| "application".to_owned(), |entry| entry.value);
+        let names = self
+            .overrides
+            .get("spring.config.name")
+            .map_or_else(|| "application".to_owned(), |entry| entry.value);
         let mut references = Vec::new();
         for directory in directories {
-            for name in names.split(',').take_while(|_| self.overrides.budget.spend(FILE_STEPS * EXTENSIONS.len())) {
+            for name in names
+                .split(',')
+                .take_while(|_| self.overrides.budget.spend(FILE_STEPS * EXTENSIONS.len()))
+            {
                 references.extend(named_files(directory, name.trim(), referrer));
             }
         }
         references
     }
 
-    /// Returns the files at a location such as `optional:classpath:kafka.yml`, and reports a location that cannot be read.
+    /// Returns the files at a location such as `optional:classpath:kafka.yml`, and reports a
+    /// location that cannot be read.
     fn references(&mut self, entry: &Entry, importer: Option<&Path>) -> Vec<Reference> {
         let mut references = Vec::new();
         let budget = &self.overrides.budget;
@@ -161,36 +202,59 @@ impl Loader<'_> {
             let (scheme, name) = location.split_once(':').unwrap_or(("", location));
             if !["", "file", "classpath"].contains(&scheme) {
                 // The rest of the location can contain credentials.
-                self.result.findings.add_external_source(&entry.location, printable(scheme, IMPORT));
+                self.result
+                    .findings
+                    .add_external_source(&entry.location, printable(scheme, IMPORT));
                 continue;
             }
-            let (name, hint) = name.strip_suffix(']').and_then(|name| name.rsplit_once("[.")).unwrap_or((name, name));
+            let (name, hint) = name
+                .strip_suffix(']')
+                .and_then(|name| name.rsplit_once("[."))
+                .unwrap_or((name, name));
             let format = EXTENSIONS.into_iter().find(|extension| hint.ends_with(extension));
             let path = self.find(scheme, name.trim_end_matches("*/"), importer, &entry.location);
-            let item = printable(name.trim_end_matches('/').rsplit('/').next().unwrap_or_default(), IMPORT);
-            // A packaged file that is absent here is also absent after deployment, and `.env` only supplies placeholders.
-            let is_packaged = self.layout.is_some() && (scheme == "classpath" || scheme.is_empty() && !name.starts_with('/'));
-            let is_harmless = written.starts_with("optional:") && placeholder_in(name).is_none() && (is_packaged || item == ".env");
+            let item = printable(
+                name.trim_end_matches('/').rsplit('/').next().unwrap_or_default(),
+                IMPORT,
+            );
+            // A packaged file that is absent here is also absent after deployment, and `.env` only
+            // supplies placeholders.
+            let is_packaged = self.layout.is_some()
+                && (scheme == "classpath" || scheme.is_empty() && !name.starts_with('/'));
+            let is_harmless = written.starts_with("optional:")
+                && placeholder_in(name).is_none()
+                && (is_packaged || item == ".env");
             match (path, format) {
                 (Some(path), _) if name.ends_with('/') => {
-                    let directories = if name.ends_with("*/") { self.children(&path) } else { vec![path] };
+                    let directories =
+                        if name.ends_with("*/") { self.children(&path) } else { vec![path] };
                     references.extend(self.in_directories(&directories, &entry.location));
                 }
                 (Some(path), Some(format)) if path.is_file() => {
                     references.push(Reference { path, format, referrer: entry.location.clone() });
                 }
                 (None, _) if is_harmless => {
-                    self.result.findings.assume(&entry.location, &format!("the optional import `{item}` does not exist."));
+                    self.result.findings.assume(
+                        &entry.location,
+                        &format!("the optional import `{item}` does not exist."),
+                    );
                     // Spring still loads the profile variants of a missing optional file.
-                    if let (Some(path), Some(format)) = (self.expected_path(scheme, name, importer), format) {
-                        references.push(Reference { path, format, referrer: entry.location.clone() });
+                    if let (Some(path), Some(format)) =
+                        (self.expected_path(scheme, name, importer), format)
+                    {
+                        references.push(Reference {
+                            path,
+                            format,
+                            referrer: entry.location.clone(),
+                        });
                     }
                 }
                 _ => self.result.findings.add_gap(
                     &entry.location,
                     item,
-                    "No YAML or .properties file was found at this location, which can override any Kafka setting. \
-                     Pass the deployed file together with the application's files.",
+                    "No YAML or .properties file was found at this location, which can override \
+                     any Kafka setting. Pass the deployed file together with the application's \
+                     files.",
                 ),
             }
         }
@@ -206,7 +270,13 @@ impl Loader<'_> {
         })
     }
 
-    fn find(&mut self, scheme: &str, name: &str, importer: Option<&Path>, referrer: &Location) -> Option<PathBuf> {
+    fn find(
+        &mut self,
+        scheme: &str,
+        name: &str,
+        importer: Option<&Path>,
+        referrer: &Location,
+    ) -> Option<PathBuf> {
         let expected = self.expected_path(scheme, name, importer)?;
         if files::identity(&expected).exists() {
             return Some(expected);
@@ -219,22 +289,33 @@ impl Loader<'_> {
         }
         // The packaged main file is no substitute either.
         let classpath = files::identity(&self.layout?.classpath);
-        if files::stem(&substitute) == Some("application") && files::directory_of(&identity) == classpath {
+        if files::stem(&substitute) == Some("application")
+            && files::directory_of(&identity) == classpath
+        {
             return None;
         }
-        self.result.findings.assume(referrer, &format!("this location refers to {}.", substitute.display()));
+        self.result
+            .findings
+            .assume(referrer, &format!("this location refers to {}.", substitute.display()));
         Some(substitute)
     }
 
     /// Records the profiles for which a file has a variant.
     fn discover_profiles(&mut self, reference: &Reference) {
-        // The neighbors of a file with a custom name are more likely to be other applications than profiles.
-        if self.profiles.is_empty() || self.layout.is_some_and(|layout| layout.custom_file.as_ref() == Some(&reference.path)) {
+        // The neighbors of a file with a custom name are more likely to be other applications than
+        // profiles.
+        if self.profiles.is_empty()
+            || self
+                .layout
+                .is_some_and(|layout| layout.custom_file.as_ref() == Some(&reference.path))
+        {
             return;
         }
         let Some(stem) = files::stem(&reference.path) else { return };
         for path in self.children(files::directory_of(&reference.path)) {
-            if let Some(profile) = files::stem(&path).and_then(|name| name.strip_prefix(stem)?.strip_prefix('-')) {
+            if let Some(profile) =
+                files::stem(&path).and_then(|name| name.strip_prefix(stem)?.strip_prefix('-'))
+            {
                 let file = Location { file: path.display().to_string().into(), line: 1 };
                 self.result.choices.insert((ACTIVE, profile.to_owned()), file);
             }
@@ -256,10 +337,15 @@ impl Loader<'_> {
         Ok(documents)
     }
 
-    /// Runs the current pass. The order of the steps decides which of several documents that import one file gets that file.
+    /// Runs the current pass. The order of the steps decides which of several documents that import
+    /// one file gets that file.
     fn load_imports(&mut self, imports: &mut Imports, depth: usize) -> Result<(), Problem> {
-        if let Some(reference) = imports.locations.iter().flatten().next().filter(|_| depth > IMPORT_DEPTH_MAX) {
-            return Err(reference.referrer.error("the imports are nested more than 64 levels deep", "merge some files"));
+        if let Some(reference) =
+            imports.locations.iter().flatten().next().filter(|_| depth > IMPORT_DEPTH_MAX)
+        {
+            return Err(reference
+                .referrer
+                .error("the imports are nested more than 64 levels deep", "merge some files"));
         }
         self.load_documents(&mut imports.first_pass, depth)?;
         let mut opened = self.open_locations(&imports.locations)?;
@@ -268,9 +354,12 @@ impl Loader<'_> {
             imports.first_pass = opened;
             return Ok(());
         }
-        // The profile variant of an imported file moves up one level, so it overrides the importer's own profile variants.
+        // The profile variant of an imported file moves up one level, so it overrides the
+        // importer's own profile variants.
         for contributor in &mut imports.first_pass {
-            for variant in contributor.imports.second_pass.extract_if(.., |imported| imported.moves_up) {
+            for variant in
+                contributor.imports.second_pass.extract_if(.., |imported| imported.moves_up)
+            {
                 imports.second_pass.push(Contributor { moves_up: false, ..variant });
             }
         }
@@ -278,11 +367,19 @@ impl Loader<'_> {
         Ok(())
     }
 
-    fn load_documents(&mut self, contributors: &mut [Contributor], depth: usize) -> Result<(), Problem> {
-        for contributor in contributors.iter_mut().rev().filter(|contributor| !contributor.is_active) {
+    fn load_documents(
+        &mut self,
+        contributors: &mut [Contributor],
+        depth: usize,
+    ) -> Result<(), Problem> {
+        for contributor in
+            contributors.iter_mut().rev().filter(|contributor| !contributor.is_active)
+        {
             contributor.is_active = self.activate(&contributor.document, contributor.needs_profile);
         }
-        for Contributor { path, document, imports, .. } in contributors.iter_mut().filter(|contributor| contributor.is_active) {
+        for Contributor { path, document, imports, .. } in
+            contributors.iter_mut().filter(|contributor| contributor.is_active)
+        {
             if imports.locations.is_empty() {
                 for entry in self.visible.list_in(document, IMPORT) {
                     imports.locations.push(self.references(&entry, Some(path)));
@@ -293,8 +390,12 @@ impl Loader<'_> {
         Ok(())
     }
 
-    /// Opens a list of locations, each of which can stand for several files. A later location overrides an earlier one.
-    fn open_locations(&mut self, locations: &[Vec<Reference>]) -> Result<Vec<Contributor>, Problem> {
+    /// Opens a list of locations, each of which can stand for several files. A later location
+    /// overrides an earlier one.
+    fn open_locations(
+        &mut self,
+        locations: &[Vec<Reference>],
+    ) -> Result<Vec<Contributor>, Problem> {
         let mut contributors = Vec::new();
         let needs_profile = !self.profiles.is_empty();
         for references in locations.iter().rev().filter(|references| !references.is_empty()) {
@@ -303,7 +404,10 @@ impl Loader<'_> {
             }
             for profile in self.profiles.clone().iter().rev().map(Some).chain([None]) {
                 for reference in references.iter().rev() {
-                    let path = profile.map_or_else(|| reference.path.clone(), |profile| reference.variant(profile));
+                    let path = profile.map_or_else(
+                        || reference.path.clone(),
+                        |profile| reference.variant(profile),
+                    );
                     for document in self.open(&path, reference)?.unwrap_or_default().iter().rev() {
                         contributors.push(Contributor {
                             path: path.clone(),
@@ -326,10 +430,19 @@ impl Loader<'_> {
             return false;
         }
         if let Some(required) = document.get("spring.config.activate.on-cloud-platform") {
-            let detected = if self.overrides.get("KUBERNETES_SERVICE_HOST").is_some() { "kubernetes" } else { "none" };
-            let platform = self.visible.get(PLATFORM).map_or_else(|| detected.to_owned(), |entry| uniform(&entry.value));
+            let detected = if self.overrides.get("KUBERNETES_SERVICE_HOST").is_some() {
+                "kubernetes"
+            } else {
+                "none"
+            };
+            let platform = self
+                .visible
+                .get(PLATFORM)
+                .map_or_else(|| detected.to_owned(), |entry| uniform(&entry.value));
             if platform != uniform(&required.value) {
-                self.result.choices.insert((PLATFORM, required.value.clone()), required.location.clone());
+                self.result
+                    .choices
+                    .insert((PLATFORM, required.value.clone()), required.location.clone());
                 return false;
             }
         }
@@ -340,7 +453,8 @@ impl Loader<'_> {
             return false;
         }
         for (_, entry) in document.with_prefix("spring.profiles.group.") {
-            let group = document.property_name(entry).split('.').nth(3).unwrap_or_default().to_owned();
+            let group =
+                document.property_name(entry).split('.').nth(3).unwrap_or_default().to_owned();
             self.result.choices.insert((ACTIVE, group), entry.location.clone());
         }
         self.visible.sources.insert(self.overrides.sources.len(), Rc::clone(document));
@@ -354,7 +468,8 @@ impl Loader<'_> {
         let mut is_match = false;
         for Entry { value, location, .. } in conditions {
             if placeholder_in(value).is_some() {
-                let reason = "The profile expression has an unresolved placeholder. Pass its value with --var NAME=VALUE.";
+                let reason = "The profile expression has an unresolved placeholder. Pass its \
+                              value with --var NAME=VALUE.";
                 self.result.findings.add_gap(location, "spring.config.activate.on-profile", reason);
                 continue;
             }
@@ -367,7 +482,8 @@ impl Loader<'_> {
                 Some(matches) => is_match |= matches,
                 None => self.result.findings.add_defect(
                     location,
-                    "The profile expression is malformed, so the application cannot start. Use parentheses to combine `&` and `|`.",
+                    "The profile expression is malformed, so the application cannot start. Use \
+                     parentheses to combine `&` and `|`.",
                 ),
             }
         }
@@ -378,11 +494,16 @@ impl Loader<'_> {
         for property in [ACTIVE, INCLUDE] {
             for entry in self.visible.list_in(document, property) {
                 if self.result.profiles.contains(&entry.value) {
-                    let assumption = format!("the application uses Spring Boot 2.3 or earlier, which allows `{property}` here.");
+                    let assumption = format!(
+                        "the application uses Spring Boot 2.3 or earlier, which allows \
+                         `{property}` here."
+                    );
                     self.result.findings.assume(&entry.location, &assumption);
                 } else {
-                    let reason = "Since Spring Boot 2.4, an application cannot start if one profile activates another in this way. \
-                                  Use `spring.profiles.group`, or list all profiles with --var spring.profiles.active=NAMES.";
+                    let reason = "Since Spring Boot 2.4, an application cannot start if one \
+                                  profile activates another in this way. Use \
+                                  `spring.profiles.group`, or list all profiles with --var \
+                                  spring.profiles.active=NAMES.";
                     self.result.findings.add_gap(&entry.location, property, reason);
                 }
             }
@@ -391,5 +512,9 @@ impl Loader<'_> {
 }
 
 fn named_files(directory: &Path, name: &str, referrer: &Location) -> [Reference; 3] {
-    EXTENSIONS.map(|format| Reference { path: directory.join(format!("{name}.{format}")), format, referrer: referrer.clone() })
+    EXTENSIONS.map(|format| Reference {
+        path: directory.join(format!("{name}.{format}")),
+        format,
+        referrer: referrer.clone(),
+    })
 }

@@ -1,9 +1,10 @@
 //! Computes the Kafka configuration of Spring Boot applications.
 //!
-//! A file that the user names identifies an application, and the application's other files are found as Spring Boot finds them. The
-//! files form a list of property sources, which `--var` and the variables of a Compose service override. The `spring.kafka` properties
-//! of that list become clients. If the deployment's profile is unknown, the other profiles are evaluated too, because an audit of the
-//! wrong profile must not pass.
+//! A file that the user names identifies an application, and the application's other files are
+//! found as Spring Boot finds them. The files form a list of property sources, which `--var` and
+//! the variables of a Compose service override. The `spring.kafka` properties of that list become
+//! clients. If the deployment's profile is unknown, the other profiles are evaluated too, because
+//! an audit of the wrong profile must not pass.
 
 mod alternatives;
 mod binding;
@@ -39,13 +40,22 @@ use crate::import::variables::Variables;
 /// Returns whether a `.properties` file belongs to a Spring application.
 pub(super) fn is_spring_file(path: &Path, entries: &[Entry]) -> bool {
     // A plain client can use Spring's serializers, whose keys also start with `spring.`.
-    let is_serializer_key = |key: &str| key.starts_with("spring.json.") || key.starts_with("spring.deserializer.");
-    let has_spring_key = entries.iter().any(|entry| uniform(&entry.key).starts_with("spring.") && !is_serializer_key(&entry.key));
-    let kafka_keys: BTreeSet<&str> = [Owner::Broker, Owner::Producer, Owner::Consumer].into_iter().flat_map(Owner::names).collect();
-    has_spring_key || files::profile_of(path).is_some() && !entries.iter().any(|entry| kafka_keys.contains(entry.key.as_str()))
+    let is_serializer_key =
+        |key: &str| key.starts_with("spring.json.") || key.starts_with("spring.deserializer.");
+    let has_spring_key = entries
+        .iter()
+        .any(|entry| uniform(&entry.key).starts_with("spring.") && !is_serializer_key(&entry.key));
+    let kafka_keys: BTreeSet<&str> = [Owner::Broker, Owner::Producer, Owner::Consumer]
+        .into_iter()
+        .flat_map(Owner::names)
+        .collect();
+    has_spring_key
+        || files::profile_of(path).is_some()
+            && !entries.iter().any(|entry| kafka_keys.contains(entry.key.as_str()))
 }
 
-/// Returns a name if it is safe to print. A stray backslash can join a line that holds a secret to any value.
+/// Returns a name if it is safe to print. A stray backslash can join a line that holds a secret to
+/// any value.
 fn printable<'n>(name: &'n str, fallback: &'n str) -> &'n str {
     let is_plain = name.chars().all(|ch| ch.is_alphanumeric() || "._-,".contains(ch));
     if is_plain && (1..=100).contains(&name.len()) { name } else { fallback }
@@ -81,7 +91,13 @@ impl Applications {
     }
 
     /// Adds a `.properties` file, and returns its kind.
-    pub fn add_properties(&mut self, path: &Path, file: &Location, text: &str, entries: Vec<Entry>) -> &'static str {
+    pub fn add_properties(
+        &mut self,
+        path: &Path,
+        file: &Location,
+        text: &str,
+        entries: Vec<Entry>,
+    ) -> &'static str {
         self.add(path, file, documents::from_properties(text, entries))
     }
 
@@ -98,8 +114,10 @@ impl Applications {
             application.origin = file.clone();
         }
         application.given.push((path.to_owned(), file.clone()));
-        application.has_spring_key |= documents.iter().any(|document| document.has_prefix("spring."));
-        application.has_import |= documents.iter().any(|document| document.has_prefix(loader::IMPORT));
+        application.has_spring_key |=
+            documents.iter().any(|document| document.has_prefix("spring."));
+        application.has_import |=
+            documents.iter().any(|document| document.has_prefix(loader::IMPORT));
         self.files.add(path, documents);
         files::KIND
     }
@@ -111,21 +129,31 @@ impl Applications {
             services.extend(Service::new(&name, variables, &options, &mut inventory.notes));
         }
         let mut evaluator = Evaluator { files: self.files, inventory };
-        let (applications, identities) = evaluator.identify(self.by_identity.into_values().collect(), &options, &services)?;
+        let (applications, identities) =
+            evaluator.identify(self.by_identity.into_values().collect(), &options, &services)?;
         let assignment = services::assign(&identities, &services);
         for (application, assigned) in applications.iter().zip(&assignment) {
             let mut uses_kafka = false;
             for service in assigned.iter().map(|index| services.get((*index)?)) {
                 if let Some(Service { name, origin, .. }) = service {
                     let file = &application.origin.file;
-                    evaluator.inventory.notes.assume(format!("{origin}: the service `{name}` runs the application of {file}."));
+                    evaluator.inventory.notes.assume(format!(
+                        "{origin}: the service `{name}` runs the application of {file}."
+                    ));
                 }
-                uses_kafka |= evaluator.import_application(application, service.map_or(&options, |service| &service.overrides))?;
+                uses_kafka |= evaluator.import_application(
+                    application,
+                    service.map_or(&options, |service| &service.overrides),
+                )?;
             }
             check_budget(&options, &application.origin)?;
             if !uses_kafka {
-                let help = "import the file that has these properties, or select a profile with --var spring.profiles.active=NAME";
-                return Err(Problem::with_help(format!("{}: no `spring.kafka` property is active", application.origin.file), help));
+                let help = "import the file that has these properties, or select a profile with \
+                            --var spring.profiles.active=NAME";
+                return Err(Problem::with_help(
+                    format!("{}: no `spring.kafka` property is active", application.origin.file),
+                    help,
+                ));
             }
         }
         let assigned: BTreeSet<usize> = assignment.into_iter().flatten().flatten().collect();
@@ -150,11 +178,26 @@ struct Evaluator<'i> {
 }
 
 impl Evaluator<'_> {
-    fn load(&mut self, application: &Application, overrides: &Environment) -> Result<Loaded, Problem> {
-        loader::load(Some(&application.layout), &application.origin, overrides, &mut self.files, self.inventory)
+    fn load(
+        &mut self,
+        application: &Application,
+        overrides: &Environment,
+    ) -> Result<Loaded, Problem> {
+        loader::load(
+            Some(&application.layout),
+            &application.origin,
+            overrides,
+            &mut self.files,
+            self.inventory,
+        )
     }
 
-    fn evaluate(&mut self, layout: Option<&Layout>, origin: &Location, overrides: &Environment) -> Result<Evaluation, Problem> {
+    fn evaluate(
+        &mut self,
+        layout: Option<&Layout>,
+        origin: &Location,
+        overrides: &Environment,
+    ) -> Result<Evaluation, Problem> {
         let mut loaded = loader::load(layout, origin, overrides, &mut self.files, self.inventory)?;
         let clients = binding::clients(&loaded.environment, origin, &mut loaded.findings);
         unapplied::report(&loaded.environment, &clients, &mut loaded.findings);
@@ -162,7 +205,8 @@ impl Evaluator<'_> {
         Ok(Evaluation { loaded, clients })
     }
 
-    /// Removes the candidates that are only imported files of another application, and identifies the others.
+    /// Removes the candidates that are only imported files of another application, and identifies
+    /// the others.
     fn identify(
         &mut self,
         mut candidates: Vec<Application>,
@@ -171,11 +215,13 @@ impl Evaluator<'_> {
     ) -> Result<(Vec<Application>, Vec<Identity>), Problem> {
         // The files that can import others come first.
         candidates.sort_by_key(|candidate| {
-            let name_length = candidate.layout.custom_file.as_ref().map(|path| path.as_os_str().len());
+            let name_length =
+                candidate.layout.custom_file.as_ref().map(|path| path.as_os_str().len());
             (name_length.is_some(), !candidate.has_import, name_length)
         });
         let has_several = candidates.len() > 1;
-        let (mut applications, mut identities, mut reached) = (Vec::new(), Vec::new(), BTreeSet::new());
+        let (mut applications, mut identities, mut reached) =
+            (Vec::new(), Vec::new(), BTreeSet::new());
         for application in candidates {
             if application.given.iter().all(|(path, _)| reached.contains(&files::identity(path))) {
                 continue;
@@ -188,30 +234,61 @@ impl Evaluator<'_> {
                 return Err(super::unknown_kind(&application.origin, reason));
             }
             if has_several {
-                let mut variants: Vec<Environment> = services.iter().map(|service| service.overrides.clone()).collect();
-                for ((property, name), location) in loaded.choices.iter().take(alternatives::CHOICES_MAX) {
-                    variants.push(options.with_property(Entry::new(property, name, location.clone())));
+                let mut variants: Vec<Environment> =
+                    services.iter().map(|service| service.overrides.clone()).collect();
+                for ((property, name), location) in
+                    loaded.choices.iter().take(alternatives::CHOICES_MAX)
+                {
+                    variants.push(options.with_property(Entry::new(
+                        property,
+                        name,
+                        location.clone(),
+                    )));
                 }
                 for overrides in &variants {
                     reached.extend(self.load(&application, overrides).unwrap_or_default().paths);
                 }
             }
             reached.extend(loaded.paths);
-            let mut names = Vec::from_iter(loaded.environment.get("spring.application.name").map(|entry| entry.value));
-            names.extend(application.layout.identity().file_stem().map(|name| name.to_string_lossy().into_owned()));
-            identities.push(Identity { names, profiles: loaded.choices.into_keys().map(|(_, name)| name).collect() });
+            let mut names = Vec::from_iter(
+                loaded.environment.get("spring.application.name").map(|entry| entry.value),
+            );
+            names.extend(
+                application
+                    .layout
+                    .identity()
+                    .file_stem()
+                    .map(|name| name.to_string_lossy().into_owned()),
+            );
+            identities.push(Identity {
+                names,
+                profiles: loaded.choices.into_keys().map(|(_, name)| name).collect(),
+            });
             applications.push(application);
         }
         Ok((applications, identities))
     }
 
     /// Imports an application, and returns whether it uses Kafka.
-    fn import_application(&mut self, application: &Application, overrides: &Environment) -> Result<bool, Problem> {
+    fn import_application(
+        &mut self,
+        application: &Application,
+        overrides: &Environment,
+    ) -> Result<bool, Problem> {
         let loaded = self.load(application, overrides)?;
-        let named: Vec<_> = application.given.iter().filter_map(|(path, file)| Some((files::profile_of(path)?, file))).collect();
-        // Naming a profile's file selects the profile, unless the user also named a base file that works without a profile.
-        let has_base = named.len() < application.given.len() && loaded.environment.has_prefix("spring.kafka.");
-        if named.is_empty() || has_base || alternatives::is_selected_by(overrides, &loaded.environment) {
+        let named: Vec<_> = application
+            .given
+            .iter()
+            .filter_map(|(path, file)| Some((files::profile_of(path)?, file)))
+            .collect();
+        // Naming a profile's file selects the profile, unless the user also named a base file that
+        // works without a profile.
+        let has_base =
+            named.len() < application.given.len() && loaded.environment.has_prefix("spring.kafka.");
+        if named.is_empty()
+            || has_base
+            || alternatives::is_selected_by(overrides, &loaded.environment)
+        {
             return self.import_variant(application, &application.origin, overrides);
         }
         let mut uses_kafka = false;
@@ -219,26 +296,37 @@ impl Evaluator<'_> {
             uses_kafka |= if loaded.profiles.contains(profile) {
                 self.import_variant(application, file, overrides)?
             } else {
-                let selection = Entry::new(ACTIVE, profile, Location::outside_files("the file name"));
+                let selection =
+                    Entry::new(ACTIVE, profile, Location::outside_files("the file name"));
                 self.import_variant(application, file, &overrides.with_property(selection))?
             };
         }
         Ok(uses_kafka)
     }
 
-    fn import_variant(&mut self, application: &Application, origin: &Location, overrides: &Environment) -> Result<bool, Problem> {
+    fn import_variant(
+        &mut self,
+        application: &Application,
+        origin: &Location,
+        overrides: &Environment,
+    ) -> Result<bool, Problem> {
         let mut evaluation = self.evaluate(Some(&application.layout), origin, overrides)?;
         let Loaded { environment, findings, profiles, choices, .. } = &mut evaluation.loaded;
         if !environment.has_prefix("spring.kafka.") && findings.gaps.is_empty() {
             return Ok(false);
         }
         if evaluation.clients.is_empty() {
-            evaluation
-                .clients
-                .extend([Owner::Producer, Owner::Consumer].map(|owner| binding::client(owner, environment, origin, findings)));
+            evaluation.clients.extend(
+                [Owner::Producer, Owner::Consumer]
+                    .map(|owner| binding::client(owner, environment, origin, findings)),
+            );
         }
         if !choices.is_empty() || !profiles.contains("default") {
-            let names: Vec<&str> = profiles.iter().take(alternatives::CHOICES_MAX).map(|name| printable(name, "unknown")).collect();
+            let names: Vec<&str> = profiles
+                .iter()
+                .take(alternatives::CHOICES_MAX)
+                .map(|name| printable(name, "unknown"))
+                .collect();
             let subject = if names.len() == 1 { "profile is" } else { "profiles are" };
             findings.assume(origin, &format!("the active {subject} {}.", names.join(", ")));
         }
@@ -251,7 +339,8 @@ impl Evaluator<'_> {
     fn import_service(&mut self, service: &Service) -> Result<(), Problem> {
         let Service { name, origin, overrides, .. } = service;
         self.inventory.notes.assume(format!(
-            "{origin}: the service `{name}` has no Kafka settings besides its variables. Pass its application.yml to apply that file too."
+            "{origin}: the service `{name}` has no Kafka settings besides its variables. Pass its \
+             application.yml to apply that file too."
         ));
         if service.mentions_kafka {
             let evaluation = self.evaluate(None, origin, overrides)?;

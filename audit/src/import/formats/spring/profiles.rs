@@ -10,7 +10,8 @@ pub(super) const PLATFORM: &str = "spring.main.cloud-platform";
 const OPERATORS: [char; 5] = ['(', ')', '&', '|', '!'];
 const NESTING_MAX: usize = 64;
 
-/// Returns the active profiles, with the lowest precedence first. The members of a group follow the group.
+/// Returns the active profiles, with the lowest precedence first. The members of a group follow the
+/// group.
 pub(super) fn active(environment: &Environment) -> Vec<String> {
     let mut selected = Vec::new();
     for source in &environment.sources {

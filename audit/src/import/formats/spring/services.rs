@@ -1,4 +1,5 @@
-//! Turns `--var` and the variables of Compose services into property sources, and matches services with applications.
+//! Turns `--var` and the variables of Compose services into property sources, and matches services
+//! with applications.
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -10,10 +11,14 @@ use crate::import::inventory::{Entry, Location};
 use crate::import::notes::Notes;
 use crate::import::variables::Variables;
 
-/// Returns the sources for `--var`. A dotted name acts as a command-line argument, and any other name as an environment variable.
+/// Returns the sources for `--var`. A dotted name acts as a command-line argument, and any other
+/// name as an environment variable.
 pub(super) fn from_options(variables: &Variables, notes: &mut Notes) -> Environment {
-    let entries = variables.iter().map(|(name, value)| Entry::new(name, value, Location::outside_files("--var")));
-    let (arguments, variables): (Vec<_>, Vec<_>) = entries.partition(|entry| entry.key.contains('.'));
+    let entries = variables
+        .iter()
+        .map(|(name, value)| Entry::new(name, value, Location::outside_files("--var")));
+    let (arguments, variables): (Vec<_>, Vec<_>) =
+        entries.partition(|entry| entry.key.contains('.'));
     Environment { sources: sources(arguments, variables, notes), ..Environment::default() }
 }
 
@@ -22,8 +27,12 @@ fn sources(arguments: Vec<Entry>, variables: Vec<Entry>, notes: &mut Notes) -> V
     let mut sources = vec![Source::from_properties(arguments), Source::from_variables(variables)];
     let json = sources.iter().find_map(|source| source.get("spring.application.json"));
     if let Some(Entry { value, location, .. }) = json.filter(|entry| !entry.value.is_empty()) {
-        let object = serde_json::from_str::<serde_json::Value>(value).ok().filter(serde_json::Value::is_object);
-        if let Some(document) = object.and_then(|object| yaml::parse(&object.to_string(), location).ok()?.pop()) {
+        let object = serde_json::from_str::<serde_json::Value>(value)
+            .ok()
+            .filter(serde_json::Value::is_object);
+        if let Some(document) =
+            object.and_then(|object| yaml::parse(&object.to_string(), location).ok()?.pop())
+        {
             let mut entries = documents::flatten(&document, location);
             // A null in JSON does not override other sources.
             entries.retain(|entry| !entry.value.is_empty());
@@ -32,7 +41,8 @@ fn sources(arguments: Vec<Entry>, variables: Vec<Entry>, notes: &mut Notes) -> V
             }
             sources.insert(1, Source::from_properties(entries));
         } else {
-            let reason = "The value is not a JSON object, so its properties were not applied. Correct the value.";
+            let reason = "The value is not a JSON object, so its properties were not applied. \
+                          Correct the value.";
             notes.add_gap(location, "SPRING_APPLICATION_JSON", reason);
         }
     }
@@ -49,15 +59,29 @@ pub(super) struct Service {
 }
 
 impl Service {
-    pub fn new(name: &str, variables: Vec<Entry>, options: &Environment, notes: &mut Notes) -> Option<Self> {
+    pub fn new(
+        name: &str,
+        variables: Vec<Entry>,
+        options: &Environment,
+        notes: &mut Notes,
+    ) -> Option<Self> {
         let origin = variables.first()?.location.clone();
         let sources = sources(Vec::new(), variables, notes);
-        let names = || sources.iter().flat_map(|source| source.with_prefix("")).map(|(name, _)| name);
-        let mentions_kafka = names().any(|name| name.contains("kafka") && !name.starts_with("kafka.clusters."));
-        let selects_files = names().any(|name| name.starts_with("spring.profiles.") || name.starts_with("spring.config."));
+        let names =
+            || sources.iter().flat_map(|source| source.with_prefix("")).map(|(name, _)| name);
+        let mentions_kafka =
+            names().any(|name| name.contains("kafka") && !name.starts_with("kafka.clusters."));
+        let selects_files = names()
+            .any(|name| name.starts_with("spring.profiles.") || name.starts_with("spring.config."));
         let mut overrides = options.clone();
         overrides.sources.extend(sources);
-        Some(Self { name: super::printable(name, "service").to_owned(), origin, overrides, mentions_kafka, selects_files })
+        Some(Self {
+            name: super::printable(name, "service").to_owned(),
+            origin,
+            overrides,
+            mentions_kafka,
+            selects_files,
+        })
     }
 }
 
@@ -72,10 +96,15 @@ pub(super) struct Identity {
 fn short_name(name: &str) -> String {
     let name = uniform(name);
     let name = name.trim_end_matches(|ch: char| ch.is_ascii_digit());
-    ["service", "svc", "app"].iter().find_map(|suffix| name.strip_suffix(suffix)).unwrap_or(name).to_owned()
+    ["service", "svc", "app"]
+        .iter()
+        .find_map(|suffix| name.strip_suffix(suffix))
+        .unwrap_or(name)
+        .to_owned()
 }
 
-/// Returns, for each application, the indexes of the services that may run it. `None` stands for the application without a service.
+/// Returns, for each application, the indexes of the services that may run it. `None` stands for
+/// the application without a service.
 pub(super) fn assign(applications: &[Identity], services: &[Service]) -> Vec<Vec<Option<usize>>> {
     let mut assignment = vec![Vec::new(); applications.len()];
     let mut remaining = Vec::new();
@@ -100,11 +129,15 @@ pub(super) fn assign(applications: &[Identity], services: &[Service]) -> Vec<Vec
         for (index, service) in &remaining {
             // A second service often runs the same image with another profile.
             let profiles = service.overrides.list(super::profiles::ACTIVE);
-            if is_unmatched || unmatched == 0 && profiles.iter().any(|profile| application.profiles.contains(&profile.value)) {
+            if is_unmatched
+                || unmatched == 0
+                    && profiles.iter().any(|profile| application.profiles.contains(&profile.value))
+            {
                 assigned.push(Some(*index));
             }
         }
-        // If the match is ambiguous, a service's safe value must not hide the unsafe value of another application.
+        // If the match is ambiguous, a service's safe value must not hide the unsafe value of
+        // another application.
         if assigned.is_empty() || is_unmatched && unmatched > 1 {
             assigned.push(None);
         }

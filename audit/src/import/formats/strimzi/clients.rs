@@ -1,4 +1,5 @@
-//! Reads the resources that run Kafka clients, and reports other resources that contain Kafka settings.
+//! Reads the resources that run Kafka clients, and reports other resources that contain Kafka
+//! settings.
 
 use tribunal_console::problem::Problem;
 use tribunal_core::config::Owner;
@@ -9,7 +10,8 @@ use crate::import::formats::properties;
 use crate::import::formats::yaml::Node;
 use crate::import::inventory::{ClientFile, Entry, Inventory};
 
-/// The words that reveal a deciding setting or an admin command, in lowercase and with dots as separators.
+/// The words that reveal a deciding setting or an admin command, in lowercase and with dots as
+/// separators.
 const MARKERS: [&str; 12] = [
     "acks",
     "ack.mode",
@@ -25,35 +27,53 @@ const MARKERS: [&str; 12] = [
     "unclean.leader.election.enable",
 ];
 
-pub(super) fn read(cluster: &Cluster<'_>, resource: Resource<'_>, inventory: &mut Inventory) -> Result<(), Problem> {
-    let Some(kind) = resource.text("kind").filter(|kind| kind.bytes().all(|byte| byte.is_ascii_alphanumeric())) else {
+pub(super) fn read(
+    cluster: &Cluster<'_>,
+    resource: Resource<'_>,
+    inventory: &mut Inventory,
+) -> Result<(), Problem> {
+    let Some(kind) =
+        resource.text("kind").filter(|kind| kind.bytes().all(|byte| byte.is_ascii_alphanumeric()))
+    else {
         return Ok(());
     };
     let (location, name) = (resource.location(), resource.name());
     let notes = &mut inventory.notes;
     match kind.as_str() {
         "KafkaBridge" | "KafkaConnect" if uses_other_cluster(cluster, resource) => {
-            notes.assume(format!("{location}: the {kind} `{name}` is ignored, because it connects to another cluster."));
+            notes.assume(format!(
+                "{location}: the {kind} `{name}` is ignored, because it connects to another \
+                 cluster."
+            ));
         }
         "KafkaBridge" => add_bridge(resource, inventory),
         "KafkaConnect" => add_worker(resource, inventory)?,
         "KafkaConnector" => {
             let mut config = resource.config("spec/config");
             config.push(Entry::new("name", &name, location.clone()));
-            config.push(Entry::new("connector.class", &resource.text("spec/class").unwrap_or_default(), location.clone()));
+            config.push(Entry::new(
+                "connector.class",
+                &resource.text("spec/class").unwrap_or_default(),
+                location.clone(),
+            ));
             properties::read(&config, &location, resource.variables, inventory)?;
         }
         "KafkaMirrorMaker" | "KafkaMirrorMaker2" => {
-            let reason = "Mirroring is not imported. To audit MirrorMaker's clients, import their settings as .properties files.";
+            let reason = "Mirroring is not imported. To audit MirrorMaker's clients, import their \
+                          settings as .properties files.";
             notes.add_gap(&location, &kind, reason);
         }
         _ => {
             let is_schema = kind == "CustomResourceDefinition";
-            let line = ["spec", "data", "stringData"].iter().find_map(|path| find_marker(resource.node.get(path)?));
+            let line = ["spec", "data", "stringData"]
+                .iter()
+                .find_map(|path| find_marker(resource.node.get(path)?));
             match line.filter(|_| !is_schema) {
                 Some(line) => {
-                    let reason =
-                        format!("This {kind} contains Kafka settings that were not applied. Import them as a separate file.");
+                    let reason = format!(
+                        "This {kind} contains Kafka settings that were not applied. Import them \
+                         as a separate file."
+                    );
                     notes.add_gap(&location.at(line), &name, reason);
                 }
                 None => notes.add_ignored(&location, format!("the {kind} resources")),
@@ -63,11 +83,17 @@ pub(super) fn read(cluster: &Cluster<'_>, resource: Resource<'_>, inventory: &mu
     Ok(())
 }
 
-/// Returns whether a client connects to the bootstrap service of another Strimzi cluster. Any other address may be this cluster's.
+/// Returns whether a client connects to the bootstrap service of another Strimzi cluster. Any other
+/// address may be this cluster's.
 fn uses_other_cluster(cluster: &Cluster<'_>, client: Resource<'_>) -> bool {
     let address = client.text("spec/bootstrapServers").unwrap_or_default();
-    let Some(((target, _), name)) = address.split_once("-kafka-bootstrap").zip(cluster.name.as_deref()) else { return false };
-    let is_literal = |text: &str| text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
+    let Some(((target, _), name)) =
+        address.split_once("-kafka-bootstrap").zip(cluster.name.as_deref())
+    else {
+        return false;
+    };
+    let is_literal =
+        |text: &str| text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
     target != name && is_literal(target) && is_literal(name)
 }
 
@@ -77,7 +103,12 @@ fn add_bridge(bridge: Resource<'_>, inventory: &mut Inventory) {
             let mut config = bridge.config(&format!("{path}/config"));
             // Each HTTP client chooses its consumer group.
             config.retain(|entry| entry.key != "group.id");
-            inventory.clients.push(ClientFile { owner, location: bridge.location(), config, commit: None });
+            inventory.clients.push(ClientFile {
+                owner,
+                location: bridge.location(),
+                config,
+                commit: None,
+            });
         }
     }
 }
@@ -106,13 +137,16 @@ fn find_marker(node: &Node) -> Option<usize> {
     if node.text().is_some_and(has_marker) {
         return Some(node.line);
     }
-    let in_entries =
-        node.entries().iter().find_map(|(key, value)| if has_marker(key) { Some(value.line) } else { find_marker(value) });
+    let in_entries = node.entries().iter().find_map(|(key, value)| {
+        if has_marker(key) { Some(value.line) } else { find_marker(value) }
+    });
     in_entries.or_else(|| node.items().iter().find_map(find_marker))
 }
 
 fn has_marker(text: &str) -> bool {
     let dotted = text.to_ascii_lowercase().replace(|ch: char| !ch.is_ascii_alphanumeric(), ".");
-    let starts_word = |at: usize| dotted.get(..at).is_some_and(|before| before.is_empty() || before.ends_with('.'));
+    let starts_word = |at: usize| {
+        dotted.get(..at).is_some_and(|before| before.is_empty() || before.ends_with('.'))
+    };
     MARKERS.iter().any(|marker| dotted.match_indices(marker).any(|(at, _)| starts_word(at)))
 }

@@ -1,4 +1,5 @@
-//! Assigns node IDs as the operator does: a node keeps its ID, and a new node gets a requested ID or the lowest free ID.
+//! Assigns node IDs as the operator does: a node keeps its ID, and a new node gets a requested ID
+//! or the lowest free ID.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +15,8 @@ pub(super) fn assign(pools: &[Pool<'_>], notes: &mut Notes) -> Vec<BTreeSet<u32>
     let mut taken: BTreeSet<u32> = assigned.iter().flatten().copied().collect();
     let has_several_pools = pools.iter().filter(|pool| !pool.is_zookeeper).count() > 1;
     for (pool, ids) in pools.iter().zip(&mut assigned) {
-        let mut removals = requested_ids(pool, "strimzi.io/remove-node-ids").unwrap_or_default().into_iter();
+        let mut removals =
+            requested_ids(pool, "strimzi.io/remove-node-ids").unwrap_or_default().into_iter();
         while ids.len() > pool.replicas {
             match removals.next() {
                 Some(id) => _ = ids.remove(&id),
@@ -24,7 +26,9 @@ pub(super) fn assign(pools: &[Pool<'_>], notes: &mut Notes) -> Vec<BTreeSet<u32>
         let requested = requested_ids(pool, "strimzi.io/next-node-ids").unwrap_or_default();
         let missing = pool.replicas - ids.len();
         if has_several_pools && !pool.is_zookeeper && missing > requested.len() {
-            notes.assume("The node IDs are assigned from 0, in the alphabetical order of the Strimzi pools.");
+            notes.assume(
+                "The node IDs are assigned from 0, in the alphabetical order of the Strimzi pools.",
+            );
         }
         let candidates = requested.into_iter().chain(0..);
         ids.extend(candidates.filter(|id| taken.insert(*id)).take(missing));

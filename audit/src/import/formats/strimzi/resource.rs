@@ -17,7 +17,8 @@ impl Resource<'_> {
         self.file.at(self.node.line)
     }
 
-    /// Returns the part at a path of keys that are separated by slashes. Kubernetes removes a field whose value is null.
+    /// Returns the part at a path of keys that are separated by slashes. Kubernetes removes a field
+    /// whose value is null.
     pub fn get(self, path: &str) -> Option<Self> {
         let node = self.node.get(path).filter(|node| !node.is_null())?;
         Some(Self { node, ..self })
@@ -58,8 +59,12 @@ impl Resource<'_> {
 
     /// Returns the annotation that stops the operator from applying this resource.
     pub fn suspension(self) -> Option<Entry> {
-        let paused = self.annotation("strimzi.io/pause-reconciliation").filter(|entry| entry.value.eq_ignore_ascii_case("true"));
-        paused.or_else(|| self.annotation("strimzi.io/managed").filter(|entry| entry.value == "false"))
+        let paused = self
+            .annotation("strimzi.io/pause-reconciliation")
+            .filter(|entry| entry.value.eq_ignore_ascii_case("true"));
+        paused.or_else(|| {
+            self.annotation("strimzi.io/managed").filter(|entry| entry.value == "false")
+        })
     }
 
     /// Returns the Kafka settings in the mapping at `path`.
@@ -76,7 +81,8 @@ impl Resource<'_> {
     }
 }
 
-/// Converts an unquoted Boolean or number as `kubectl` does, which follows YAML 1.1. Helm prints large integers as `6.048e+08`.
+/// Converts an unquoted Boolean or number as `kubectl` does, which follows YAML 1.1. Helm prints
+/// large integers as `6.048e+08`.
 fn typed_value(text: &str) -> Option<String> {
     match text.to_ascii_lowercase().as_str() {
         "y" | "yes" | "on" => return Some("true".to_owned()),
@@ -86,9 +92,15 @@ fn typed_value(text: &str) -> Option<String> {
     }
     let number = text.replace('_', "");
     for (prefix, radix) in [("0x", 16), ("0", 8), ("", 10)] {
-        if let Some(integer) = number.strip_prefix(prefix).and_then(|digits| i64::from_str_radix(digits, radix).ok()) {
+        if let Some(integer) =
+            number.strip_prefix(prefix).and_then(|digits| i64::from_str_radix(digits, radix).ok())
+        {
             return Some(integer.to_string());
         }
     }
-    number.parse::<f64>().ok().filter(|_| number.contains(['e', 'E'])).map(|float| float.to_string())
+    number
+        .parse::<f64>()
+        .ok()
+        .filter(|_| number.contains(['e', 'E']))
+        .map(|float| float.to_string())
 }

@@ -13,7 +13,11 @@ use crate::import::variables::Variables;
 
 fn read(text: &str) -> Inventory {
     let file = Location { file: "kafka.yaml".into(), line: 1 };
-    let documents: Vec<_> = yaml::parse(text, &file).expect("valid YAML").into_iter().map(|node| (node, file.clone())).collect();
+    let documents: Vec<_> = yaml::parse(text, &file)
+        .expect("valid YAML")
+        .into_iter()
+        .map(|node| (node, file.clone()))
+        .collect();
     let mut inventory = Inventory::default();
     super::read(&documents, &Variables::default(), &mut inventory).expect("valid resources");
     inventory
@@ -27,9 +31,11 @@ fn nodes_match_operator() {
         let inventory = read(line);
         let mut nodes = json!({});
         for server in &inventory.servers {
-            let mut config: BTreeMap<&str, &str> = server.config.iter().map(|entry| (&*entry.key, &*entry.value)).collect();
+            let mut config: BTreeMap<&str, &str> =
+                server.config.iter().map(|entry| (&*entry.key, &*entry.value)).collect();
             let [id, roles, zone, directories] =
-                ["node.id", "process.roles", "broker.rack", "log.dirs"].map(|key| config.remove(key));
+                ["node.id", "process.roles", "broker.rack", "log.dirs"]
+                    .map(|key| config.remove(key));
             nodes[id.expect("every node has an ID")] = json!({
                 "roles": roles,
                 "disks": directories.map_or(1, |list| list.split(',').count()),
@@ -55,16 +61,27 @@ fn locates_ephemeral_zookeeper_storage() {
           kafka: { replicas: 1, storage: { type: persistent-claim, size: 100Gi } }
           zookeeper: { replicas: 2, storage: { type: ephemeral } }",
     );
-    let lines: Vec<_> = inventory.servers.iter().map(|server| server.ephemeral_storage.as_ref().map(|at| at.line)).collect();
+    let lines: Vec<_> = inventory
+        .servers
+        .iter()
+        .map(|server| server.ephemeral_storage.as_ref().map(|at| at.line))
+        .collect();
     assert_eq!(lines, [None, Some(4), Some(4)]);
 }
 
 #[test]
 fn reads_metadata_version() {
-    for (version, expected, defects) in [("3.9-IV0", Some("3.9"), 0), ("4.0", Some("4.0"), 0), ("4.2", None, 1)] {
-        let inventory = read(&format!("kind: Kafka\nspec: {{ kafka: {{ version: 4.1.0, metadataVersion: {version} }} }}"));
+    for (version, expected, defects) in
+        [("3.9-IV0", Some("3.9"), 0), ("4.0", Some("4.0"), 0), ("4.2", None, 1)]
+    {
+        let inventory = read(&format!(
+            "kind: Kafka\nspec: {{ kafka: {{ version: 4.1.0, metadataVersion: {version} }} }}"
+        ));
         let server = &inventory.servers[0];
-        assert_eq!((server.release, server.metadata_version), (Release::from_name("4.1"), expected.and_then(Release::from_name)));
+        assert_eq!(
+            (server.release, server.metadata_version),
+            (Release::from_name("4.1"), expected.and_then(Release::from_name))
+        );
         assert_eq!(inventory.notes.defects().count(), defects);
     }
 }

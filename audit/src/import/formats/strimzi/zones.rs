@@ -1,8 +1,9 @@
 //! Decides which zone each node runs in.
 //!
-//! Two independent settings matter. The pod template determines where a node may run, and `spec.kafka.rack` passes that place
-//! to Kafka as `broker.rack`. Without `rack`, the nodes of a zone still fail together, but Kafka ignores the zones when it places
-//! replicas. A simulated rack stands for both the zone and `broker.rack`.
+//! Two independent settings matter. The pod template determines where a node may run, and
+//! `spec.kafka.rack` passes that place to Kafka as `broker.rack`. Without `rack`, the nodes of a
+//! zone still fail together, but Kafka ignores the zones when it places replicas. A simulated rack
+//! stands for both the zone and `broker.rack`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,7 +24,8 @@ const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
 /// The label of the Kubernetes nodes whose values are the failure domains.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Topology<'k> {
-    /// `topology.kubernetes.io/zone`, or an equivalent label of an older release or a storage driver.
+    /// `topology.kubernetes.io/zone`, or an equivalent label of an older release or a storage
+    /// driver.
     Zone,
     Label(&'k str),
 }
@@ -31,7 +33,11 @@ enum Topology<'k> {
 impl<'k> Topology<'k> {
     fn new(label: &'k str) -> Self {
         let name = label.rsplit('/').next().unwrap_or_default();
-        if ["zone", "zone-id", "availability-zone", "az"].contains(&name) { Self::Zone } else { Self::Label(label) }
+        if ["zone", "zone-id", "availability-zone", "az"].contains(&name) {
+            Self::Zone
+        } else {
+            Self::Label(label)
+        }
     }
 
     fn is_named_by(self, rule: Resource<'_>, path: &str) -> bool {
@@ -51,11 +57,18 @@ impl Selection {
     /// Reads a selector term, all of whose expressions must match.
     fn from_term(term: Resource<'_>, topology: Topology<'_>) -> Self {
         let mut selection = Self::default();
-        for expression in term.list("matchExpressions").into_iter().filter(|expression| topology.is_named_by(*expression, "key")) {
+        for expression in term
+            .list("matchExpressions")
+            .into_iter()
+            .filter(|expression| topology.is_named_by(*expression, "key"))
+        {
             let listed = expression.text("values").unwrap_or_default();
-            let mut values: BTreeSet<String> = listed.split_terminator(',').map(str::to_owned).collect();
+            let mut values: BTreeSet<String> =
+                listed.split_terminator(',').map(str::to_owned).collect();
             if expression.has_value("operator", "In") {
-                values.retain(|zone| selection.allowed.as_ref().is_none_or(|allowed| allowed.contains(zone)));
+                values.retain(|zone| {
+                    selection.allowed.as_ref().is_none_or(|allowed| allowed.contains(zone))
+                });
                 selection.allowed = Some(values);
             } else if expression.has_value("operator", "NotIn") {
                 selection.excluded.extend(values);
@@ -68,7 +81,9 @@ impl Selection {
     }
 
     fn allows(&self, zone: &str) -> bool {
-        self.allowed.as_ref().map_or_else(|| !self.excluded.contains(zone), |allowed| allowed.contains(zone))
+        self.allowed
+            .as_ref()
+            .map_or_else(|| !self.excluded.contains(zone), |allowed| allowed.contains(zone))
     }
 
     fn union(mut self, mut other: Self) -> Self {
@@ -96,21 +111,31 @@ impl Rules {
     fn read(pod: Resource<'_>, replicas: usize, topology: Topology<'_>, notes: &mut Notes) -> Self {
         let mut rules = Self::default();
         let mut is_spread_required = false;
-        for rule in pod.list("topologySpreadConstraints").into_iter().filter(|rule| topology.is_named_by(*rule, "topologyKey")) {
+        for rule in pod
+            .list("topologySpreadConstraints")
+            .into_iter()
+            .filter(|rule| topology.is_named_by(*rule, "topologyKey"))
+        {
             rules.location = Some(rule.location());
             is_spread_required |= !rule.has_value("whenUnsatisfiable", "ScheduleAnyway");
-            rules.zones_needed = rule.text("minDomains").and_then(|count| count.parse().ok()).unwrap_or(0).min(replicas);
+            rules.zones_needed = rule
+                .text("minDomains")
+                .and_then(|count| count.parse().ok())
+                .unwrap_or(0)
+                .min(replicas);
             if let Some(skew) = rule.entry("maxSkew").filter(|skew| skew.value != "1") {
                 notes.add_gap(
                     &skew.location,
                     &skew.key,
-                    "The rule allows an uneven spread, but the import spreads the nodes evenly. Set it to 1.",
+                    "The rule allows an uneven spread, but the import spreads the nodes evenly. \
+                     Set it to 1.",
                 );
             }
         }
         for rule in pod.list(&format!("affinity/podAntiAffinity/{REQUIRED}")) {
             if topology.is_named_by(rule, "topologyKey") {
-                (rules.location, rules.zones_needed, is_spread_required) = (Some(rule.location()), replicas, true);
+                (rules.location, rules.zones_needed, is_spread_required) =
+                    (Some(rule.location()), replicas, true);
             }
         }
         for rule in pod.list(&format!("affinity/podAntiAffinity/{PREFERRED}")) {
@@ -119,8 +144,11 @@ impl Rules {
             }
         }
         let terms = pod.list(&format!("affinity/nodeAffinity/{REQUIRED}/nodeSelectorTerms"));
-        rules.selection =
-            terms.iter().map(|term| Selection::from_term(*term, topology)).reduce(Selection::union).unwrap_or_default();
+        rules.selection = terms
+            .iter()
+            .map(|term| Selection::from_term(*term, topology))
+            .reduce(Selection::union)
+            .unwrap_or_default();
         if rules.selection.allowed.is_some() || !rules.selection.excluded.is_empty() {
             rules.location = terms.first().map(|term| term.location());
         }
@@ -134,8 +162,12 @@ impl Rules {
     fn apply_preferences(&mut self, pod: Resource<'_>, topology: Topology<'_>, notes: &mut Notes) {
         let mut weights: BTreeMap<String, u64> = BTreeMap::new();
         for rule in pod.list(&format!("affinity/nodeAffinity/{PREFERRED}")) {
-            let weight: u8 = rule.text("weight").and_then(|weight| weight.parse().ok()).unwrap_or(1);
-            let zones = rule.get("preference").and_then(|term| Selection::from_term(term, topology).allowed).unwrap_or_default();
+            let weight: u8 =
+                rule.text("weight").and_then(|weight| weight.parse().ok()).unwrap_or(1);
+            let zones = rule
+                .get("preference")
+                .and_then(|term| Selection::from_term(term, topology).allowed)
+                .unwrap_or_default();
             for zone in zones.into_iter().filter(|zone| self.selection.allows(zone)) {
                 *weights.entry(zone).or_default() += u64::from(weight);
                 self.location = Some(rule.location());
@@ -144,13 +176,20 @@ impl Rules {
         if let Some(highest) = weights.values().max().copied() {
             weights.retain(|_, weight| *weight == highest);
             self.selection.allowed = Some(weights.into_keys().collect());
-            notes.assume("The nodes of a Strimzi pool run in the zones that its node affinity prefers.");
+            notes.assume(
+                "The nodes of a Strimzi pool run in the zones that its node affinity prefers.",
+            );
         }
     }
 }
 
-/// Returns the `broker.rack` of each node of each pool. The lists are empty if the resources do not refer to zones.
-pub(super) fn assign(cluster: &Cluster<'_>, pools: &[Pool<'_>], notes: &mut Notes) -> Vec<Vec<Entry>> {
+/// Returns the `broker.rack` of each node of each pool. The lists are empty if the resources do not
+/// refer to zones.
+pub(super) fn assign(
+    cluster: &Cluster<'_>,
+    pools: &[Pool<'_>],
+    notes: &mut Notes,
+) -> Vec<Vec<Entry>> {
     let rack = cluster.get("spec/kafka/rack");
     let rack_label = rack.and_then(|rack| rack.text("topologyKey"));
     let mut topology = rack_label.as_deref().map_or(Topology::Zone, Topology::new);
@@ -166,7 +205,10 @@ pub(super) fn assign(cluster: &Cluster<'_>, pools: &[Pool<'_>], notes: &mut Note
     if let Some(variable) = rack.and_then(|rack| rack.entry("envVarName")) {
         is_rack_aware = apply_rack_variable(cluster, pools, &variable, &mut rules, notes);
     }
-    let Some(location) = rack.map(Resource::location).or_else(|| rules.iter().find_map(|rules| rules.location.clone())) else {
+    let Some(location) = rack
+        .map(Resource::location)
+        .or_else(|| rules.iter().find_map(|rules| rules.location.clone()))
+    else {
         return vec![Vec::new(); pools.len()];
     };
     let (prefix, count) = match topology {
@@ -182,15 +224,21 @@ pub(super) fn assign(cluster: &Cluster<'_>, pools: &[Pool<'_>], notes: &mut Note
     // Rack awareness changes nothing if all brokers share one zone, or if no two brokers do.
     let distinct = broker_zones.iter().collect::<BTreeSet<_>>().len();
     if !is_rack_aware && distinct > 1 && distinct < broker_zones.len() {
-        let reason = "Several brokers share a zone, but their `broker.rack` is not that zone, so Kafka can place several \
-                      replicas of a partition there. The simulator places replicas by zone. Set `spec.kafka.rack.topologyKey` \
-                      to the zone label, or also import the output of `kafka-topics.sh --describe` and accept this item.";
+        let reason = "Several brokers share a zone, but their `broker.rack` is not that zone, so \
+                      Kafka can place several replicas of a partition there. The simulator places \
+                      replicas by zone. Set `spec.kafka.rack.topologyKey` to the zone label, or \
+                      also import the output of `kafka-topics.sh --describe` and accept this item.";
         notes.add_gap(&location, "spec.kafka.rack", reason);
     }
     racks
 }
 
-fn read_rules(cluster: &Cluster<'_>, pools: &[Pool<'_>], topology: Topology<'_>, notes: &mut Notes) -> Vec<Rules> {
+fn read_rules(
+    cluster: &Cluster<'_>,
+    pools: &[Pool<'_>],
+    topology: Topology<'_>,
+    notes: &mut Notes,
+) -> Vec<Rules> {
     let mut rules = Vec::new();
     for pool in pools {
         // Early versions of Strimzi had `affinity` next to `replicas`.
@@ -201,34 +249,51 @@ fn read_rules(cluster: &Cluster<'_>, pools: &[Pool<'_>], topology: Topology<'_>,
     rules
 }
 
-/// Records a gap for each rule that can put nodes into one failure domain, and that the import does not apply.
-fn check_unapplied_rules(pod: Resource<'_>, pool: &Pool<'_>, topology: Topology<'_>, notes: &mut Notes) {
-    for entry in pod.config("nodeSelector").iter().filter(|entry| Topology::new(&entry.key) == topology) {
+/// Records a gap for each rule that can put nodes into one failure domain, and that the import does
+/// not apply.
+fn check_unapplied_rules(
+    pod: Resource<'_>,
+    pool: &Pool<'_>,
+    topology: Topology<'_>,
+    notes: &mut Notes,
+) {
+    for entry in
+        pod.config("nodeSelector").iter().filter(|entry| Topology::new(&entry.key) == topology)
+    {
         notes.add_gap(
             &entry.location,
             "nodeSelector",
-            "Strimzi's pod template has no such field, so the zone is unknown. Use `affinity.nodeAffinity`.",
+            "Strimzi's pod template has no such field, so the zone is unknown. Use \
+             `affinity.nodeAffinity`.",
         );
     }
     for rule in pod.list(&format!("affinity/podAffinity/{REQUIRED}")) {
         notes.add_gap(
             &rule.location(),
             "podAffinity",
-            "The nodes run next to other pods, so they may all fail together. The import does not apply this rule.",
+            "The nodes run next to other pods, so they may all fail together. The import does not \
+             apply this rule.",
         );
     }
     let terms = pod.list(&format!("affinity/nodeAffinity/{REQUIRED}/nodeSelectorTerms"));
-    let hosts = terms.iter().map(|term| Selection::from_term(*term, Topology::Label(HOSTNAME))).reduce(Selection::union);
-    if topology == Topology::Zone && hosts.and_then(|hosts| hosts.allowed).is_some_and(|hosts| hosts.len() < pool.replicas) {
+    let hosts = terms
+        .iter()
+        .map(|term| Selection::from_term(*term, Topology::Label(HOSTNAME)))
+        .reduce(Selection::union);
+    if topology == Topology::Zone
+        && hosts.and_then(|hosts| hosts.allowed).is_some_and(|hosts| hosts.len() < pool.replicas)
+    {
         notes.add_gap(
             &pod.location(),
             HOSTNAME,
-            "Several nodes of the pool must share a host, but simulated nodes fail separately. Allow more hosts.",
+            "Several nodes of the pool must share a host, but simulated nodes fail separately. \
+             Allow more hosts.",
         );
     }
 }
 
-/// Applies the racks that the pools set in an environment variable. Returns whether each rack is exactly one zone.
+/// Applies the racks that the pools set in an environment variable. Returns whether each rack is
+/// exactly one zone.
 fn apply_rack_variable(
     cluster: &Cluster<'_>,
     pools: &[Pool<'_>],
@@ -238,9 +303,12 @@ fn apply_rack_variable(
 ) -> bool {
     let (mut racks, mut zones, mut pairs) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
     for (pool, rules) in pools.iter().zip(rules).filter(|(pool, _)| pool.is_broker()) {
-        let environment =
-            pool.template(cluster, "kafkaContainer", notes).map(|container| container.list("env")).unwrap_or_default();
-        let definition = environment.iter().find(|definition| definition.has_value("name", &variable.value));
+        let environment = pool
+            .template(cluster, "kafkaContainer", notes)
+            .map(|container| container.list("env"))
+            .unwrap_or_default();
+        let definition =
+            environment.iter().find(|definition| definition.has_value("name", &variable.value));
         let Some(rack) = definition.and_then(|definition| definition.entry("value")) else {
             notes.add_gap(
                 &variable.location,
@@ -250,7 +318,13 @@ fn apply_rack_variable(
             continue;
         };
         rules.location.get_or_insert(rack.location);
-        for zone in rules.selection.allowed.get_or_insert_with(|| BTreeSet::from([rack.value.clone()])).iter().take(ZONES_MAX) {
+        for zone in rules
+            .selection
+            .allowed
+            .get_or_insert_with(|| BTreeSet::from([rack.value.clone()]))
+            .iter()
+            .take(ZONES_MAX)
+        {
             zones.insert(zone.clone());
             pairs.insert((zone.clone(), rack.value.clone()));
         }
@@ -259,11 +333,20 @@ fn apply_rack_variable(
     pairs.len() == racks.len() && pairs.len() == zones.len()
 }
 
-/// Returns the zones that the rules name, and enough numbered zones to reach `count` and to schedule every pod.
+/// Returns the zones that the rules name, and enough numbered zones to reach `count` and to
+/// schedule every pod.
 fn all_zones(rules: &[Rules], prefix: &str, mut count: usize) -> BTreeSet<String> {
     let mut zones = BTreeSet::new();
     for Rules { selection, zones_needed, .. } in rules {
-        zones.extend(selection.allowed.as_ref().unwrap_or(&selection.excluded).iter().take(ZONES_MAX).cloned());
+        zones.extend(
+            selection
+                .allowed
+                .as_ref()
+                .unwrap_or(&selection.excluded)
+                .iter()
+                .take(ZONES_MAX)
+                .cloned(),
+        );
         if selection.allowed.is_none() {
             count = count.max(selection.excluded.len().min(ZONES_MAX) + zones_needed.max(&1));
         }
@@ -276,21 +359,36 @@ fn all_zones(rules: &[Rules], prefix: &str, mut count: usize) -> BTreeSet<String
     zones
 }
 
-/// Spreads each pool evenly over its zones. Among equal choices, a node goes to the zone with the fewest nodes of its role.
-fn place(pools: &[Pool<'_>], rules: &[Rules], zones: &BTreeSet<String>, fallback: &Location, notes: &mut Notes) -> Vec<Vec<Entry>> {
+/// Spreads each pool evenly over its zones. Among equal choices, a node goes to the zone with the
+/// fewest nodes of its role.
+fn place(
+    pools: &[Pool<'_>],
+    rules: &[Rules],
+    zones: &BTreeSet<String>,
+    fallback: &Location,
+    notes: &mut Notes,
+) -> Vec<Vec<Entry>> {
     let mut totals: BTreeMap<(bool, &String), usize> = BTreeMap::new();
     let mut placed = Vec::new();
     for (pool, rules) in pools.iter().zip(rules) {
         let (location, is_broker) = (rules.location.as_ref().unwrap_or(fallback), pool.is_broker());
-        let mut candidates: Vec<&String> = zones.iter().filter(|zone| rules.selection.allows(zone)).collect();
+        let mut candidates: Vec<&String> =
+            zones.iter().filter(|zone| rules.selection.allows(zone)).collect();
         if candidates.len() < rules.zones_needed.max(1) {
-            let reason =
-                "The node affinity allows too few zones for the pool's rules, so some pods may never start. Allow more zones.";
+            let reason = "The node affinity allows too few zones for the pool's rules, so some \
+                          pods may never start. Allow more zones.";
             notes.add_gap(location, "affinity", reason);
         }
         if candidates.len() > 1 {
-            let caveat = if rules.location.is_none() { ", although no scheduling rule requires that" } else { "" };
-            notes.assume(format!("{location}: the Strimzi nodes are spread evenly over {} zones{caveat}.", candidates.len()));
+            let caveat = if rules.location.is_none() {
+                ", although no scheduling rule requires that"
+            } else {
+                ""
+            };
+            notes.assume(format!(
+                "{location}: the Strimzi nodes are spread evenly over {} zones{caveat}.",
+                candidates.len()
+            ));
         }
         candidates.sort_by_key(|zone| totals.get(&(is_broker, *zone)).copied());
         let mut racks = Vec::new();

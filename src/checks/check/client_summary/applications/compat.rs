@@ -1,7 +1,8 @@
 //! Keeps programs working that were written for earlier forms of [`Findings`].
 //!
-//! The values of [`Findings::lost`] used to be numbers. The trait implementations in this module let a program that prints,
-//! compares or sums those values treat a [`MissingRecords`] as its number of records.
+//! The values of [`Findings::lost`] used to be numbers. The trait implementations in this module
+//! let a program that prints, compares or sums those values treat a [`MissingRecords`] as its
+//! number of records.
 
 #![allow(deprecated, reason = "this module implements the deprecated field")]
 

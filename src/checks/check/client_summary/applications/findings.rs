@@ -34,34 +34,38 @@ pub struct Findings {
     pub clients: usize,
     /// The number of sent records that are stored.
     pub stored: u64,
-    /// The number of distinct records that were sent to an existing topic but are not stored, apart from the lost records.
+    /// The number of distinct records that were sent to an existing topic but are not stored, apart
+    /// from the lost records.
     pub never_stored: u64,
     /// The number of acknowledged records. Records sent with `acks=0` are never acknowledged.
     pub written: u64,
     /// The number of consumer groups that received an assignment.
     pub groups: usize,
-    /// The acknowledged records that are no longer on any broker, grouped by partition, and the causes of their loss.
+    /// The acknowledged records that are no longer on any broker, grouped by partition, and the
+    /// causes of their loss.
     pub lost: BTreeMap<String, MissingRecords>,
-    /// The number of records that are stored more often than they were sent, by partition. A producer's retry does not count as
-    /// another send.
+    /// The number of records that are stored more often than they were sent, by partition. A
+    /// producer's retry does not count as another send.
     pub doubled: BTreeMap<String, u64>,
-    /// The number of reordered records in each partition. A reordered record is stored after a later send from the same producer.
+    /// The number of reordered records in each partition. A reordered record is stored after a
+    /// later send from the same producer.
     pub disorder: BTreeMap<String, u64>,
-    /// The number of keys that have records in several partitions, by topic. Kafka does not preserve the order of such a key's
-    /// records.
+    /// The number of keys that have records in several partitions, by topic. Kafka does not
+    /// preserve the order of such a key's records.
     pub scattered: BTreeMap<String, u64>,
     /// The number of unread records, by consumer group and partition.
     pub unread: BTreeMap<(String, String), u64>,
     /// The consumer groups that could be only partially checked, and the reason for each.
     pub unjudged: BTreeMap<String, &'static str>,
-    /// The longest time that a record waited for each consumer group. See [`TopicLag`](crate::check::client_summary::TopicLag).
+    /// The longest time that a record waited for each consumer group. See
+    /// [`TopicLag`](crate::check::client_summary::TopicLag).
     pub slowest: BTreeMap<String, Duration>,
     /// The IDs of the transactions that are still open.
     pub open: Vec<String>,
     /// The number of error responses from brokers, by API and error.
     pub errors: BTreeMap<(&'static str, &'static str), u64>,
-    /// The longest time from the first attempt to write a record to the final response. The time includes any known wait in the
-    /// producer's queue before the first attempt.
+    /// The longest time from the first attempt to write a record to the final response. The time
+    /// includes any known wait in the producer's queue before the first attempt.
     pub longest_wait: Duration,
     /// The faults that fired.
     pub struck: BTreeSet<FaultIndex>,
@@ -75,8 +79,8 @@ pub struct Findings {
     pub is_cut_short: bool,
 }
 
-/// A problem that makes an application test fail unless the user explicitly allows it. The tuple holds a keyword that identifies
-/// the problem, and a description.
+/// A problem that makes an application test fail unless the user explicitly allows it. The tuple
+/// holds a keyword that identifies the problem, and a description.
 pub type Problem = (&'static str, &'static str);
 
 impl Findings {
@@ -88,7 +92,10 @@ impl Findings {
             (!lost.is_empty(), ("lost", "acknowledged records were lost")),
             (!doubled.is_empty(), ("doubled", "records were stored more than once")),
             (!disorder.is_empty(), ("disorder", "records were stored out of order")),
-            (!counts.is_empty(), ("scattered", "records with the same key were written to several partitions")),
+            (
+                !counts.is_empty(),
+                ("scattered", "records with the same key were written to several partitions"),
+            ),
             (!unread.is_empty(), ("unread", "records were left unread")),
             (!open.is_empty(), ("open", "a transaction was left open")),
         ];
@@ -98,18 +105,27 @@ impl Findings {
     /// Returns where a problem occurred and how often, such as `orders-0: 3`.
     #[must_use]
     pub fn details(&self, problem: &str) -> Vec<String> {
-        let format_counts =
-            |counts: &BTreeMap<String, u64>| counts.iter().map(|(location, count)| format!("{location}: {count}")).collect();
+        let format_counts = |counts: &BTreeMap<String, u64>| {
+            counts.iter().map(|(location, count)| format!("{location}: {count}")).collect()
+        };
         match problem {
-            "lost" => {
-                self.lost.iter().map(|(partition, lost)| format!("{partition}: {}, because {}", lost.records, lost.why)).collect()
-            }
+            "lost" => self
+                .lost
+                .iter()
+                .map(|(partition, lost)| {
+                    format!("{partition}: {}, because {}", lost.records, lost.why)
+                })
+                .collect(),
             "doubled" => format_counts(&self.doubled),
             "disorder" => format_counts(&self.disorder),
             "scattered" => format_counts(&self.scattered),
             "unread" => {
                 let unread = self.unread.iter();
-                unread.map(|((group, partition), count)| format!("{partition}: {count} unread by group {group}")).collect()
+                unread
+                    .map(|((group, partition), count)| {
+                        format!("{partition}: {count} unread by group {group}")
+                    })
+                    .collect()
             }
             "open" => self.open.clone(),
             _ => Vec::new(),
@@ -118,8 +134,8 @@ impl Findings {
 }
 
 impl Applications {
-    /// Returns the results so far. `names` must include the names from the whole session, including the time before any client
-    /// connected.
+    /// Returns the results so far. `names` must include the names from the whole session, including
+    /// the time before any client connected.
     #[must_use]
     pub fn findings(&self, names: &Names) -> Findings {
         let losses = self.checks.losses();
@@ -127,22 +143,34 @@ impl Applications {
             clients: self.clients.len(),
             groups: self.group_progress.groups().count(),
             errors: self.errors.clone(),
-            longest_wait: self.sends().map(|sends| sends.longest(self.now).length).unwrap_or_default(),
+            longest_wait: self
+                .sends()
+                .map(|sends| sends.longest(self.now).length)
+                .unwrap_or_default(),
             struck: self.fired_faults.clone(),
             too_early: self.early_faults.clone(),
             written: losses.map(Losses::acknowledged).unwrap_or_default(),
-            lost: losses.map(|losses| losses.by_partition(&self.checks.state.ledger, names)).unwrap_or_default(),
+            lost: losses
+                .map(|losses| losses.by_partition(&self.checks.state.ledger, names))
+                .unwrap_or_default(),
             unjudged: self.group_progress.partially_checked_groups(),
             ..self.empty_findings()
         };
         let (stored, duplicates) = self.duplicates();
         findings.stored = stored;
         let total_lost = findings.lost.values().map(|lost| lost.records).sum();
-        findings.never_stored = self.missing_from_logs().values().sum::<u64>().saturating_sub(total_lost);
-        let lost =
-            losses.into_iter().flat_map(|losses| losses.report(&self.checks.state.ledger)).filter(|lost| lost.acks != Acks::None);
+        findings.never_stored =
+            self.missing_from_logs().values().sum::<u64>().saturating_sub(total_lost);
+        let lost = losses
+            .into_iter()
+            .flat_map(|losses| losses.report(&self.checks.state.ledger))
+            .filter(|lost| lost.acks != Acks::None);
         for lost in lost.take(EXAMPLES_MAX) {
-            let example = self.name_record(names, LogPosition::new(lost.partition, lost.offset), Some(lost.digest));
+            let example = self.name_record(
+                names,
+                LogPosition::new(lost.partition, lost.offset),
+                Some(lost.digest),
+            );
             findings.examples.entry("lost").or_default().push(example);
         }
         for location in duplicates {
@@ -154,15 +182,25 @@ impl Applications {
             self.add_example(names, "disorder", location, &mut findings);
         }
         findings.scattered = self.multi_partition_keys(names);
-        let groups = self.checks.client_summary().unwrap_or_default().readers.into_iter().filter(|consumer| consumer.is_group);
-        findings.slowest =
-            groups.filter_map(|group| Some((group.name, group.lag.iter().map(|lag| lag.longest_wait).max()?))).collect();
+        let groups = self
+            .checks
+            .client_summary()
+            .unwrap_or_default()
+            .readers
+            .into_iter()
+            .filter(|consumer| consumer.is_group);
+        findings.slowest = groups
+            .filter_map(|group| {
+                Some((group.name, group.lag.iter().map(|lag| lag.longest_wait).max()?))
+            })
+            .collect();
         for (group, oldest, count) in self.unread_ranges(names) {
             self.add_example(names, "unread", oldest, &mut findings);
             findings.unread.insert((group.to_owned(), names.partition(oldest.partition)), count);
         }
         self.evaluate_share_groups(names, &mut findings);
-        let open = self.transactions.iter().filter(|(_, state)| **state == TransactionState::Ongoing);
+        let open =
+            self.transactions.iter().filter(|(_, state)| **state == TransactionState::Ongoing);
         findings.open = open.map(|(id, _)| id.to_string()).collect();
         findings
     }
@@ -185,29 +223,45 @@ impl Applications {
     pub fn reordered_positions(&self) -> Vec<LogPosition> {
         let mut positions = Vec::new();
         for partition in self.partitions() {
-            let stored = self.stored_with_offsets(partition).map(|(offset, sent)| (offset, sent.record.digest));
-            let offsets = self.history().map(|sends| sends.reordered(partition, stored)).unwrap_or_default();
+            let stored = self
+                .stored_with_offsets(partition)
+                .map(|(offset, sent)| (offset, sent.record.digest));
+            let offsets =
+                self.history().map(|sends| sends.reordered(partition, stored)).unwrap_or_default();
             positions.extend(offsets.into_iter().map(|offset| LogPosition::new(partition, offset)));
         }
         positions
     }
 
-    /// Returns the consumer group, the oldest uncommitted record and the number of uncommitted records for each affected partition.
+    /// Returns the consumer group, the oldest uncommitted record and the number of uncommitted
+    /// records for each affected partition.
     #[doc(hidden)]
     #[must_use]
     pub fn unread_ranges(&self, names: &Names) -> Vec<(&str, LogPosition, u64)> {
         let (state, mut ranges) = (self.checks.state(), Vec::new());
         for (group, partitions) in self.group_progress.groups() {
-            for partition in partitions.iter().filter(|partition| !is_internal(&names.topic(partition.topic))) {
-                let Some(from) =
-                    self.group_progress.first_unread_offset(group, *partition).filter(|_| !self.is_deleted(partition.topic))
+            for partition in
+                partitions.iter().filter(|partition| !is_internal(&names.topic(partition.topic)))
+            {
+                let Some(from) = self
+                    .group_progress
+                    .first_unread_offset(group, *partition)
+                    .filter(|_| !self.is_deleted(partition.topic))
                 else {
                     continue;
                 };
-                let unread: Vec<Offset> =
-                    readable_offsets(&self.checks, *partition, from..state.committed_end(*partition)).collect();
+                let unread: Vec<Offset> = readable_offsets(
+                    &self.checks,
+                    *partition,
+                    from..state.committed_end(*partition),
+                )
+                .collect();
                 let Some(oldest) = unread.first() else { continue };
-                ranges.push((group.as_str(), LogPosition::new(*partition, *oldest), unread.len() as u64));
+                ranges.push((
+                    group.as_str(),
+                    LogPosition::new(*partition, *oldest),
+                    unread.len() as u64,
+                ));
             }
         }
         ranges
@@ -217,60 +271,103 @@ impl Applications {
     fn evaluate_share_groups(&self, names: &Names, findings: &mut Findings) {
         let state = &self.checks.state;
         for ((group, partition), share_partition) in &state.shares.partitions {
-            let Some(ledger) = state.ledger.partition(*partition).filter(|ledger| !ledger.is_deleted) else { continue };
-            let unread: Vec<Offset> = share_partition.unacknowledged(ledger).chain(share_partition.undelivered(ledger)).collect();
+            let Some(ledger) =
+                state.ledger.partition(*partition).filter(|ledger| !ledger.is_deleted)
+            else {
+                continue;
+            };
+            let unread: Vec<Offset> = share_partition
+                .unacknowledged(ledger)
+                .chain(share_partition.undelivered(ledger))
+                .collect();
             let Some(oldest) = unread.iter().min() else { continue };
             self.add_example(names, "unread", LogPosition::new(*partition, *oldest), findings);
-            findings.unread.insert((group.to_string(), names.partition(*partition)), unread.len() as u64);
+            findings
+                .unread
+                .insert((group.to_string(), names.partition(*partition)), unread.len() as u64);
         }
     }
 
-    /// Returns the number of distinct records that were sent to each existing topic but are in none of its logs.
+    /// Returns the number of distinct records that were sent to each existing topic but are in none
+    /// of its logs.
     #[doc(hidden)]
     #[must_use]
     pub fn missing_from_logs(&self) -> BTreeMap<TopicId, u64> {
         let state = self.checks.state();
         let mut stored: BTreeMap<TopicId, BTreeSet<Digest>> = BTreeMap::new();
         for partition in self.partitions() {
-            let records = (0..state.committed_end(partition).0).filter_map(|offset| state.committed(partition, Offset(offset)));
+            let records = (0..state.committed_end(partition).0)
+                .filter_map(|offset| state.committed(partition, Offset(offset)));
             stored.entry(partition.topic).or_default().extend(records.map(|record| record.digest));
         }
         let sent = self.history().into_iter().flat_map(SendHistory::contents);
         let mut missing = BTreeMap::new();
-        for (topic, _) in sent.filter(|(topic, digest)| stored.get(topic).is_some_and(|stored| !stored.contains(digest))) {
+        for (topic, _) in sent.filter(|(topic, digest)| {
+            stored.get(topic).is_some_and(|stored| !stored.contains(digest))
+        }) {
             *missing.entry(topic).or_default() += 1;
         }
         missing
     }
 
-    fn add_example(&self, names: &Names, problem: &'static str, location: LogPosition, findings: &mut Findings) {
+    fn add_example(
+        &self,
+        names: &Names,
+        problem: &'static str,
+        location: LogPosition,
+        findings: &mut Findings,
+    ) {
         let examples = findings.examples.entry(problem).or_default();
         if examples.len() < EXAMPLES_MAX {
-            let digest = self.checks.state().committed(location.partition, location.offset).map(|record| record.digest);
+            let digest = self
+                .checks
+                .state()
+                .committed(location.partition, location.offset)
+                .map(|record| record.digest);
             examples.push(self.name_record(names, location, digest));
         }
     }
 
-    fn name_record(&self, names: &Names, LogPosition { partition, offset }: LogPosition, digest: Option<Digest>) -> NamedRecord {
+    fn name_record(
+        &self,
+        names: &Names,
+        LogPosition { partition, offset }: LogPosition,
+        digest: Option<Digest>,
+    ) -> NamedRecord {
         let sent = digest.and_then(|digest| self.history()?.get(partition.topic, digest));
         let content = sent.map(|sent| {
-            format!("{} `{}` at ", if sent.key().is_some() { "key" } else { "value" }, keys::readable(sent.name(), NAME_MAX))
+            format!(
+                "{} `{}` at ",
+                if sent.key().is_some() { "key" } else { "value" },
+                keys::readable(sent.name(), NAME_MAX)
+            )
         });
-        let description = format!("{}offset {offset} of {}", content.unwrap_or_default(), names.partition(partition));
+        let description = format!(
+            "{}offset {offset} of {}",
+            content.unwrap_or_default(),
+            names.partition(partition)
+        );
         NamedRecord { description, step: sent.map(SentContent::last_step) }
     }
 
-    /// Returns the number of stored records and the places of the duplicates, which are records stored more often than they were
-    /// sent. The duplicates of a record without a key may be in different partitions.
+    /// Returns the number of stored records and the places of the duplicates, which are records
+    /// stored more often than they were sent. The duplicates of a record without a key may be in
+    /// different partitions.
     pub(super) fn duplicates(&self) -> (u64, Vec<LogPosition>) {
         let (mut stored, mut duplicates) = (0, Vec::new());
-        let (state, mut occurrences) = (self.checks.state(), BTreeMap::<(TopicId, Digest), usize>::new());
+        let (state, mut occurrences) =
+            (self.checks.state(), BTreeMap::<(TopicId, Digest), usize>::new());
         for partition in self.partitions() {
             for offset in (0..state.committed_end(partition).0).map(Offset) {
                 let Some(record) = state.committed(partition, offset) else { continue };
-                let Some(sent) = self.history().and_then(|sends| sends.get(partition.topic, record.digest)) else { continue };
+                let Some(sent) =
+                    self.history().and_then(|sends| sends.get(partition.topic, record.digest))
+                else {
+                    continue;
+                };
                 stored += 1;
-                // If an application writes a record again after its transaction was aborted, consumers see the record only once.
+                // If an application writes a record again after its transaction was aborted,
+                // consumers see the record only once.
                 let occurrences = occurrences.entry((partition.topic, record.digest)).or_default();
                 let is_readable = self.is_visible(partition, offset);
                 *occurrences += usize::from(is_readable);
@@ -282,16 +379,28 @@ impl Applications {
         (stored, duplicates)
     }
 
-    /// Returns a partition's application records that have ever been visible to consumers, in offset order.
-    pub(super) fn stored_contents(&self, partition: TopicPartition) -> impl Iterator<Item = &SentContent> {
+    /// Returns a partition's application records that have ever been visible to consumers, in
+    /// offset order.
+    pub(super) fn stored_contents(
+        &self,
+        partition: TopicPartition,
+    ) -> impl Iterator<Item = &SentContent> {
         self.stored_with_offsets(partition).map(|(_, sent)| sent)
     }
 
-    pub(super) fn stored_with_offsets(&self, partition: TopicPartition) -> impl Iterator<Item = (Offset, &SentContent)> {
+    pub(super) fn stored_with_offsets(
+        &self,
+        partition: TopicPartition,
+    ) -> impl Iterator<Item = (Offset, &SentContent)> {
         let state = self.checks.state();
-        visible_offsets(&self.checks, partition, Offset::ZERO..state.committed_end(partition)).filter_map(move |offset| {
-            Some((offset, self.history()?.get(partition.topic, state.committed(partition, offset)?.digest)?))
-        })
+        visible_offsets(&self.checks, partition, Offset::ZERO..state.committed_end(partition))
+            .filter_map(move |offset| {
+                Some((
+                    offset,
+                    self.history()?
+                        .get(partition.topic, state.committed(partition, offset)?.digest)?,
+                ))
+            })
     }
 
     fn multi_partition_keys(&self, names: &Names) -> BTreeMap<String, u64> {

@@ -1,8 +1,9 @@
 //! Tracks how far each consumer group has committed its partitions.
 //!
-//! Invariant: a group is checked only against the guarantees that its settings provide. If a group starts at the end of its
-//! partitions (`auto.offset.reset=latest`), records before its first commit do not count as unread. If a group assigns partitions
-//! manually (`assign`), it may skip any records.
+//! Invariant: a group is checked only against the guarantees that its settings provide. If a group
+//! starts at the end of its partitions (`auto.offset.reset=latest`), records before its first
+//! commit do not count as unread. If a group assigns partitions manually (`assign`), it may skip
+//! any records.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,7 +19,8 @@ pub(super) struct GroupProgress {
     groups_by_client: BTreeMap<String, BTreeSet<GroupId>>,
     /// The `client.id` values with which each client has fetched from each partition.
     fetched: BTreeMap<(ProcessId, TopicPartition), BTreeSet<String>>,
-    /// The groups that skipped existing records when they started reading without a committed offset.
+    /// The groups that skipped existing records when they started reading without a committed
+    /// offset.
     started_at_latest: BTreeSet<GroupId>,
 }
 
@@ -27,12 +29,16 @@ impl GroupProgress {
         self.groups_by_client.entry(client.to_owned()).or_default().insert(group.clone());
     }
 
-    pub(super) fn on_assignment(&mut self, group: &GroupId, partitions: impl Iterator<Item = TopicPartition>) {
+    pub(super) fn on_assignment(
+        &mut self,
+        group: &GroupId,
+        partitions: impl Iterator<Item = TopicPartition>,
+    ) {
         self.assigned.entry(group.clone()).or_default().extend(partitions);
     }
 
-    /// Tracks a client's fetch from a partition. The `skips_records` closure returns whether the partition has records before the
-    /// fetch offset.
+    /// Tracks a client's fetch from a partition. The `skips_records` closure returns whether the
+    /// partition has records before the fetch offset.
     pub(super) fn on_fetch(
         &mut self,
         (client, name): (ProcessId, &str),
@@ -45,7 +51,8 @@ impl GroupProgress {
         }
         names.insert(name.to_owned());
         let groups = self.groups_by_client.get(name).into_iter().flatten();
-        let uncommitted = groups.filter(|group| !self.committed.contains_key(&((*group).clone(), partition)));
+        let uncommitted =
+            groups.filter(|group| !self.committed.contains_key(&((*group).clone(), partition)));
         let uncommitted: Vec<GroupId> = uncommitted.cloned().collect();
         if !uncommitted.is_empty() && skips_records() {
             self.started_at_latest.extend(uncommitted);
@@ -61,8 +68,13 @@ impl GroupProgress {
         self.assigned.iter()
     }
 
-    /// Returns the offset from which a group still has to read a partition, or `None` if the group's starting offset is unknown.
-    pub(super) fn first_unread_offset(&self, group: &GroupId, partition: TopicPartition) -> Option<Offset> {
+    /// Returns the offset from which a group still has to read a partition, or `None` if the
+    /// group's starting offset is unknown.
+    pub(super) fn first_unread_offset(
+        &self,
+        group: &GroupId,
+        partition: TopicPartition,
+    ) -> Option<Offset> {
         self.committed
             .get(&(group.clone(), partition))
             .copied()
@@ -71,15 +83,22 @@ impl GroupProgress {
 
     /// Returns the groups that can be only partially checked, and the reason for each.
     pub(super) fn partially_checked_groups(&self) -> BTreeMap<String, &'static str> {
-        let started_at_latest = self
-            .started_at_latest
-            .iter()
-            .map(|group| (group, "records before its first commit, because it started at the end of the log"));
-        let unassigned = self.committed.keys().filter(|(group, _)| !self.assigned.contains_key(group));
-        let unassigned = unassigned.map(|(group, _)| {
-            (group, "unread records, because it committed offsets without joining, as a consumer that uses assign does")
+        let started_at_latest = self.started_at_latest.iter().map(|group| {
+            (group, "records before its first commit, because it started at the end of the log")
         });
-        started_at_latest.chain(unassigned).map(|(group, reason)| (group.to_string(), reason)).collect()
+        let unassigned =
+            self.committed.keys().filter(|(group, _)| !self.assigned.contains_key(group));
+        let unassigned = unassigned.map(|(group, _)| {
+            (
+                group,
+                "unread records, because it committed offsets without joining, as a consumer that \
+                 uses assign does",
+            )
+        });
+        started_at_latest
+            .chain(unassigned)
+            .map(|(group, reason)| (group.to_string(), reason))
+            .collect()
     }
 }
 
@@ -89,7 +108,8 @@ mod tests {
 
     use super::*;
 
-    const PARTITION: TopicPartition = TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
+    const PARTITION: TopicPartition =
+        TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
 
     fn group() -> GroupId {
         GroupId::new("packers".to_owned())

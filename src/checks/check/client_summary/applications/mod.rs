@@ -1,8 +1,8 @@
-//! Tracks the records of external applications, which connect over TCP. The tracker reports which records were written, lost,
-//! duplicated or left unread.
+//! Tracks the records of external applications, which connect over TCP. The tracker reports which
+//! records were written, lost, duplicated or left unread.
 //!
-//! The results are derived from events alone. An application's processing is therefore visible only through the records that the
-//! application writes (see [`Applications::compare`]).
+//! The results are derived from events alone. An application's processing is therefore visible only
+//! through the records that the application writes (see [`Applications::compare`]).
 
 mod comparison;
 mod compat;
@@ -17,8 +17,8 @@ use crate::check::transactions::log::TransactionStatus;
 use crate::check::{CheckResult, Checks, ClientSummary, CustomCheckRunner, Guarantees};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{
-    ApiKey, ClientFact, ConnectionNumber, Event, Fact, FaultFact, FaultIndex, GroupFact, NetworkFact, TransactionFact,
-    TransactionState, TransactionalId,
+    ApiKey, ClientFact, ConnectionNumber, Event, Fact, FaultFact, FaultIndex, GroupFact,
+    NetworkFact, TransactionFact, TransactionState, TransactionalId,
 };
 use tribunal_model::ids::{Offset, ProcessId, TopicId, TopicPartition};
 use tribunal_model::time::Instant;
@@ -43,7 +43,8 @@ pub struct Applications {
     has_ended: bool,
     is_interrupted: bool,
     fired_faults: BTreeSet<FaultIndex>,
-    /// The faults that ended before any client connected and therefore did not affect the application.
+    /// The faults that ended before any client connected and therefore did not affect the
+    /// application.
     early_faults: BTreeSet<FaultIndex>,
     /// The faults that have fired since an application last sent or received a message.
     late_faults: Vec<FaultIndex>,
@@ -57,13 +58,15 @@ impl Default for Applications {
 }
 
 impl Applications {
-    /// Creates a tracker that also runs the checks for the given guarantees. Those checks affect the outcome of the run.
+    /// Creates a tracker that also runs the checks for the given guarantees. Those checks affect
+    /// the outcome of the run.
     #[must_use]
     pub fn with_guarantees(guarantees: Guarantees) -> Self {
         Self::from_checks(Checks::new(guarantees))
     }
 
-    /// Like [`Applications::with_guarantees`], but takes checks that have not observed any event yet.
+    /// Like [`Applications::with_guarantees`], but takes checks that have not observed any event
+    /// yet.
     #[must_use]
     pub fn from_checks(mut checks: Checks) -> Self {
         checks.enable_external_client_summary();
@@ -104,20 +107,22 @@ impl Applications {
         }
     }
 
-    /// Returns whether a process is a client that has connected. The process that writes a test's input is not such a client.
+    /// Returns whether a process is a client that has connected. The process that writes a test's
+    /// input is not such a client.
     #[doc(hidden)]
     #[must_use]
     pub fn is_client(&self, process: ProcessId) -> bool {
         self.clients.contains_key(&process)
     }
 
-    /// Notes that the command under test has exited. Faults that fire afterward cannot affect the application.
+    /// Notes that the command under test has exited. Faults that fire afterward cannot affect the
+    /// application.
     pub fn end(&mut self) {
         self.has_ended = true;
     }
 
-    /// Notes that the applications have finished, without a known time of exit. The faults that fired after their last message did
-    /// not affect them.
+    /// Notes that the applications have finished, without a known time of exit. The faults that
+    /// fired after their last message did not affect them.
     pub fn discard_late_faults(&mut self) {
         for fault in std::mem::take(&mut self.late_faults) {
             self.fired_faults.remove(&fault);
@@ -133,7 +138,8 @@ impl Applications {
     /// Returns the client summary so far.
     #[must_use]
     pub fn summary(&self) -> ClientSummary {
-        // Each attempt of an external producer looks like a new send to the checks, so only the send history can count duplicates.
+        // Each attempt of an external producer looks like a new send to the checks, so only the
+        // send history can count duplicates.
         let duplicates = self.duplicates().1.len() as u64;
         ClientSummary { duplicates, ..self.checks.client_summary().unwrap_or_default() }
     }
@@ -144,22 +150,33 @@ impl Applications {
         self.checks.finish()
     }
 
-    /// Processes an event. If the event concerns a sent record, `sender` is the connection that carried the record.
+    /// Processes an event. If the event concerns a sent record, `sender` is the connection that
+    /// carried the record.
     pub fn observe(&mut self, event: &Event, sender: ConnectionNumber) {
         self.observe_with(event, sender, None);
     }
 
     /// Like [`Self::observe`], but also passes the event to a custom check.
-    pub fn observe_with(&mut self, event: &Event, sender: ConnectionNumber, custom_check: Option<&mut CustomCheckRunner<'_>>) {
+    pub fn observe_with(
+        &mut self,
+        event: &Event,
+        sender: ConnectionNumber,
+        custom_check: Option<&mut CustomCheckRunner<'_>>,
+    ) {
         match custom_check {
             Some(custom_check) => custom_check.observe_from(event, sender, &mut self.checks),
             None => self.checks.observe_from(event, sender),
         }
         self.now = event.at;
         let is_application_traffic = match &event.fact {
-            Fact::Client(fact) => matches!(fact, ClientFact::SendAcknowledged { .. } | ClientFact::RecordsFetched { .. }),
+            Fact::Client(fact) => matches!(
+                fact,
+                ClientFact::SendAcknowledged { .. } | ClientFact::RecordsFetched { .. }
+            ),
             // The simulated process that stands for an application requests metadata automatically.
-            Fact::Network(NetworkFact::MessageSent { message, .. }) => !matches!(message.api, ApiKey::Metadata),
+            Fact::Network(NetworkFact::MessageSent { message, .. }) => {
+                !matches!(message.api, ApiKey::Metadata)
+            }
             _ => false,
         };
         if is_application_traffic && self.clients.contains_key(&event.process) {
@@ -167,7 +184,8 @@ impl Applications {
         }
         match &event.fact {
             Fact::Network(fact) => self.observe_network(event, fact),
-            // The event of a Fetch request names only one partition, so the responses reveal where the others were first read.
+            // The event of a Fetch request names only one partition, so the responses reveal where
+            // the others were first read.
             Fact::Client(ClientFact::RecordsFetched { partition, from, client, .. }) => {
                 self.add_client_id(event.process, client);
                 self.observe_fetch(event.process, *partition, *from);
@@ -189,12 +207,17 @@ impl Applications {
 
     fn observe_network(&mut self, event: &Event, fact: &NetworkFact) {
         match fact {
-            NetworkFact::MessageSent { to: to @ ProcessId::Client(_), message } if message.is_response => {
+            NetworkFact::MessageSent { to: to @ ProcessId::Client(_), message }
+                if message.is_response =>
+            {
                 if self.input == Some(*to) {
                     return;
                 }
-                // Ignore `MEMBER_ID_REQUIRED`, because every new group member receives it in the first response.
-                if let Some(error) = message.error.filter(|error| *error != ErrorCode::MemberIdRequired) {
+                // Ignore `MEMBER_ID_REQUIRED`, because every new group member receives it in the
+                // first response.
+                if let Some(error) =
+                    message.error.filter(|error| *error != ErrorCode::MemberIdRequired)
+                {
                     *self.errors.entry((message.api.text(), error.name())).or_default() += 1;
                 }
             }
@@ -209,7 +232,8 @@ impl Applications {
 
     fn observe_fetch(&mut self, client: ProcessId, partition: TopicPartition, offset: Offset) {
         let Some(name) = self.clients.get(&client) else { return };
-        let skips_records = || readable_offsets(&self.checks, partition, Offset::ZERO..offset).next().is_some();
+        let skips_records =
+            || readable_offsets(&self.checks, partition, Offset::ZERO..offset).next().is_some();
         for name in self.client_ids.get(&client).into_iter().flatten().chain([name]) {
             self.group_progress.on_fetch((client, name), partition, skips_records);
         }
@@ -220,9 +244,12 @@ impl Applications {
             GroupFact::OffsetCommitted { group, partition, offset, .. } => {
                 self.group_progress.on_commit(group, *partition, *offset);
             }
-            GroupFact::MemberJoined { group, member } => self.group_progress.on_join(group, &member.client),
+            GroupFact::MemberJoined { group, member } => {
+                self.group_progress.on_join(group, &member.client)
+            }
             GroupFact::AssignmentDecided { group, assignment } => {
-                let partitions = assignment.members.iter().flat_map(|(_, partitions)| partitions).copied();
+                let partitions =
+                    assignment.members.iter().flat_map(|(_, partitions)| partitions).copied();
                 self.group_progress.on_assignment(group, partitions);
             }
             _ => {}
@@ -237,16 +264,21 @@ impl Applications {
         self.sends()?.history.as_ref()
     }
 
-    /// Returns the partitions of all topics that have not been deleted. A recreated topic counts as a different topic.
+    /// Returns the partitions of all topics that have not been deleted. A recreated topic counts as
+    /// a different topic.
     pub fn partitions(&self) -> impl Iterator<Item = TopicPartition> {
         let ledgers = self.checks.state.ledger.data_partitions();
         ledgers.filter(|ledger| !ledger.is_deleted).map(|ledger| ledger.partition)
     }
 
-    /// Returns the number of committed records in a range of offsets, excluding transaction markers and the records of aborted or
-    /// open transactions.
+    /// Returns the number of committed records in a range of offsets, excluding transaction markers
+    /// and the records of aborted or open transactions.
     #[must_use]
-    pub fn readable_count(&self, partition: TopicPartition, offsets: std::ops::Range<Offset>) -> u64 {
+    pub fn readable_count(
+        &self,
+        partition: TopicPartition,
+        offsets: std::ops::Range<Offset>,
+    ) -> u64 {
         readable_offsets(&self.checks, partition, offsets).count() as u64
     }
 
@@ -255,15 +287,24 @@ impl Applications {
     }
 }
 
-/// Returns the offsets in a range that a `read_committed` consumer can read. The result excludes transaction markers and the
-/// records of aborted or open transactions.
-fn readable_offsets(checks: &Checks, partition: TopicPartition, offsets: std::ops::Range<Offset>) -> impl Iterator<Item = Offset> {
+/// Returns the offsets in a range that a `read_committed` consumer can read. The result excludes
+/// transaction markers and the records of aborted or open transactions.
+fn readable_offsets(
+    checks: &Checks,
+    partition: TopicPartition,
+    offsets: std::ops::Range<Offset>,
+) -> impl Iterator<Item = Offset> {
     let ledger = checks.state.ledger.partition(partition);
-    visible_offsets(checks, partition, offsets).filter(move |offset| ledger.is_some_and(|ledger| ledger.is_readable(*offset)))
+    visible_offsets(checks, partition, offsets)
+        .filter(move |offset| ledger.is_some_and(|ledger| ledger.is_readable(*offset)))
 }
 
 /// Like [`readable_offsets`], but includes records that retention or compaction has since removed.
-fn visible_offsets(checks: &Checks, partition: TopicPartition, offsets: std::ops::Range<Offset>) -> impl Iterator<Item = Offset> {
+fn visible_offsets(
+    checks: &Checks,
+    partition: TopicPartition,
+    offsets: std::ops::Range<Offset>,
+) -> impl Iterator<Item = Offset> {
     let ledger = checks.state.ledger.partition(partition);
     let is_visible = move |offset: &Offset| {
         ledger.is_some_and(|ledger| {
@@ -284,9 +325,13 @@ pub use self::{Problem as Complaint, TopicComparison as Compared};
 mod tests {
     use super::*;
 
-    /// With an interval of zero, the retention check scanned every log at every event and stalled a busy served cluster.
+    /// With an interval of zero, the retention check scanned every log at every event and stalled a
+    /// busy served cluster.
     #[test]
     fn default_tracker_uses_default_guarantees() {
-        assert_eq!(format!("{:?}", Applications::default()), format!("{:?}", Applications::with_guarantees(Guarantees::default())));
+        assert_eq!(
+            format!("{:?}", Applications::default()),
+            format!("{:?}", Applications::with_guarantees(Guarantees::default()))
+        );
     }
 }

@@ -1,13 +1,14 @@
-//! The per-partition state that all checks share: the committed log, the differences between that log and each replica's log, the
-//! leader and the committed metadata.
+//! The per-partition state that all checks share: the committed log, the differences between that
+//! log and each replica's log, the leader and the committed metadata.
 //!
-//! The committed log ends at the *true high watermark*. The true high watermark covers every record that any leader has ever
-//! included in its high watermark, acknowledged with acks=all or returned to a consumer. No broker knows the true high watermark,
-//! which can be derived only from the trace.
+//! The committed log ends at the *true high watermark*. The true high watermark covers every record
+//! that any leader has ever included in its high watermark, acknowledged with acks=all or returned
+//! to a consumer. No broker knows the true high watermark, which can be derived only from the
+//! trace.
 //!
-//! Invariant: the cost of an event is proportional to the number of records that it contains or commits. Only data loss requires a
-//! log scan. After a loss, the committed log is truncated to match the new leader, so that later events are evaluated independently
-//! of the loss.
+//! Invariant: the cost of an event is proportional to the number of records that it contains or
+//! commits. Only data loss requires a log scan. After a loss, the committed log is truncated to
+//! match the new leader, so that later events are evaluated independently of the loss.
 //!
 //! The `logs` module applies changes to the replicas' logs.
 
@@ -22,23 +23,31 @@ use recent_ends::RecentLogEnds;
 use crate::check::LogPosition;
 use crate::check::replicas::epoch_model::EpochModel;
 use crate::check::shared::ranges::Ranges;
-use crate::check::shared::replica_log::{ComparedRecord, DiskState, LeaderIsrState, ReplicaLog, end_offset, entry_at};
+use crate::check::shared::replica_log::{
+    ComparedRecord, DiskState, LeaderIsrState, ReplicaLog, end_offset, entry_at,
+};
 use crate::check::transactions::log::{EndedTransaction, PartitionTransactions};
 use tribunal_model::event::PartitionFacts;
-use tribunal_model::ids::{BrokerId, BrokerSet, Digest, LeaderEpoch, Offset, ProcessId, Step, TopicId, TopicPartition};
+use tribunal_model::ids::{
+    BrokerId, BrokerSet, Digest, LeaderEpoch, Offset, ProcessId, Step, TopicId, TopicPartition,
+};
 use tribunal_model::time::Instant;
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct Ledger {
     indexes: SortedMap<TopicPartition, usize>,
-    /// The index of the most recently changed partition. The index is cached because every notified check looks up that partition.
+    /// The index of the most recently changed partition. The index is cached because every notified
+    /// check looks up that partition.
     last: usize,
     partitions: Vec<PartitionLedger>,
 }
 
 impl Ledger {
     /// Returns the state of a partition, creating the state if necessary.
-    pub(in crate::check) fn partition_mut(&mut self, partition: TopicPartition) -> &mut PartitionLedger {
+    pub(in crate::check) fn partition_mut(
+        &mut self,
+        partition: TopicPartition,
+    ) -> &mut PartitionLedger {
         if self.last_changed().is_none_or(|last| last.partition != partition) {
             self.last = *self.indexes.entry(partition).or_insert_with(|| {
                 self.partitions.push(PartitionLedger::new(partition));
@@ -48,7 +57,10 @@ impl Ledger {
         self.partitions.get_mut(self.last).expect("every stored index should refer to a partition")
     }
 
-    pub(in crate::check) fn partition(&self, partition: TopicPartition) -> Option<&PartitionLedger> {
+    pub(in crate::check) fn partition(
+        &self,
+        partition: TopicPartition,
+    ) -> Option<&PartitionLedger> {
         let last = self.last_changed().filter(|last| last.partition == partition);
         last.or_else(|| self.partitions.get(*self.indexes.get(&partition)?))
     }
@@ -57,10 +69,11 @@ impl Ledger {
         self.partitions.get(self.last)
     }
 
-    /// Returns the state of a partition that an `ObservedChange` refers to. The state always exists by the time that the checks are
-    /// notified.
+    /// Returns the state of a partition that an `ObservedChange` refers to. The state always exists
+    /// by the time that the checks are notified.
     pub(in crate::check) fn expect_partition(&self, partition: TopicPartition) -> &PartitionLedger {
-        self.partition(partition).expect("the ledger should contain every partition that appears in a change")
+        self.partition(partition)
+            .expect("the ledger should contain every partition that appears in a change")
     }
 
     /// Returns whether a consumer that reaches `offset` can expect to receive the record.
@@ -94,10 +107,11 @@ impl Ledger {
         }
     }
 
-    /// Notes that a node's log directories may be missing from its disk, and that the directories of deleted logs may still
-    /// exist.
+    /// Notes that a node's log directories may be missing from its disk, and that the directories
+    /// of deleted logs may still exist.
     pub(in crate::check) fn mark_directories_unreliable(&mut self, process: ProcessId) {
-        for ledger in self.partitions.iter_mut().filter(|ledger| ledger.replica(process).is_some()) {
+        for ledger in self.partitions.iter_mut().filter(|ledger| ledger.replica(process).is_some())
+        {
             let replica = ledger.replica_mut(process);
             replica.has_partial_write = true;
             replica.flushed = replica.start;
@@ -110,8 +124,9 @@ impl Ledger {
             if ledger.replica(process).is_none() {
                 continue;
             }
-            // Call `mark_suspect` first, because it saves the log's records before they are cleared. The leader may still count this
-            // replica when it acknowledges an acks=all request.
+            // Call `mark_suspect` first, because it saves the log's records before they are
+            // cleared. The leader may still count this replica when it acknowledges an acks=all
+            // request.
             ledger.mark_suspect(process, DiskState::Intact);
             let replica = ledger.replica_mut(process);
             replica.reset(Offset::ZERO);
@@ -120,7 +135,8 @@ impl Ledger {
         }
     }
 
-    /// Notes that a broker has re-registered, after which no ISR proposal for its old incarnation can succeed.
+    /// Notes that a broker has re-registered, after which no ISR proposal for its old incarnation
+    /// can succeed.
     pub(in crate::check) fn note_registration(&mut self, broker: BrokerId) {
         for ledger in &mut self.partitions {
             let is_proposed = ledger.candidates().contains(broker);
@@ -148,12 +164,12 @@ pub(in crate::check) struct PartitionLedger {
     pub(in crate::check) partition: TopicPartition,
     /// The committed metadata.
     pub(in crate::check) facts: Option<Arc<PartitionFacts>>,
-    /// The broker that acts as the leader in the newest epoch. The field is cleared when that broker stops or the controller elects
-    /// another leader.
+    /// The broker that acts as the leader in the newest epoch. The field is cleared when that
+    /// broker stops or the controller elects another leader.
     pub(in crate::check) newest_leader: Option<(ProcessId, LeaderEpoch)>,
     newest_epoch: LeaderEpoch,
-    /// The smallest replication factor in the current leader epoch. The leader may not know yet that the replication factor has
-    /// increased.
+    /// The smallest replication factor in the current leader epoch. The leader may not know yet
+    /// that the replication factor has increased.
     pub(in crate::check) min_replicas: usize,
     /// Whether the partition's topic was deleted.
     pub(in crate::check) is_deleted: bool,
@@ -167,10 +183,11 @@ pub(in crate::check) struct PartitionLedger {
     pub(in crate::check) transactions: PartitionTransactions,
     /// The committed offsets that at least one replica's log cleaner has removed.
     pub(in crate::check) cleaned: Ranges,
-    /// The highest log start offset that any replica has had. Records below this offset may be unreadable.
+    /// The highest log start offset that any replica has had. Records below this offset may be
+    /// unreadable.
     pub(in crate::check) highest_start: Offset,
-    /// The committed log, with one entry per offset below the true high watermark. Each replica's log is stored as a difference
-    /// from this log.
+    /// The committed log, with one entry per offset below the true high watermark. Each replica's
+    /// log is stored as a difference from this log.
     committed_log: Vec<ComparedRecord>,
     commits: Vec<(LeaderEpoch, Offset)>,
     replicas: Vec<ReplicaLog>,
@@ -187,10 +204,14 @@ impl PartitionLedger {
         LogPosition::new(self.partition, offset)
     }
 
-    /// Returns whether the partition metadata in `metadata` is newer than the stored metadata. Always returns false for a deleted
-    /// partition.
+    /// Returns whether the partition metadata in `metadata` is newer than the stored metadata.
+    /// Always returns false for a deleted partition.
     pub(in crate::check) fn is_newer(&self, metadata: &PartitionFacts) -> bool {
-        !self.is_deleted && self.facts.as_ref().is_none_or(|existing| existing.partition_epoch < metadata.partition_epoch)
+        !self.is_deleted
+            && self
+                .facts
+                .as_ref()
+                .is_none_or(|existing| existing.partition_epoch < metadata.partition_epoch)
     }
 
     /// Returns whether this is a regular partition rather than the metadata log.
@@ -211,10 +232,13 @@ impl PartitionLedger {
         end_offset(&self.committed_log)
     }
 
-    /// Returns whether a consumer can expect to read the record at `offset`. The record must be committed, must not have been
-    /// deleted or compacted on any replica, and must not be a transaction marker or part of an aborted transaction.
+    /// Returns whether a consumer can expect to read the record at `offset`. The record must be
+    /// committed, must not have been deleted or compacted on any replica, and must not be a
+    /// transaction marker or part of an aborted transaction.
     pub(in crate::check) fn is_readable(&self, offset: Offset) -> bool {
-        let is_present = offset >= self.highest_start && self.committed(offset).is_some() && !self.cleaned.contains(offset);
+        let is_present = offset >= self.highest_start
+            && self.committed(offset).is_some()
+            && !self.cleaned.contains(offset);
         is_present && !self.transactions.is_hidden(offset)
     }
 
@@ -223,14 +247,18 @@ impl PartitionLedger {
         entry_at(&self.committed_log, offset)
     }
 
-    /// Returns whether the committed log has an earlier copy of the record. A copy is ignored if any replica has removed it through
-    /// retention or compaction.
+    /// Returns whether the committed log has an earlier copy of the record. A copy is ignored if
+    /// any replica has removed it through retention or compaction.
     pub(in crate::check) fn has_earlier_duplicate(&self, offset: Offset, digest: Digest) -> bool {
-        let is_match = |at: Offset| self.committed(at).is_some_and(|entry| entry.digest == digest) && !self.cleaned.contains(at);
+        let is_match = |at: Offset| {
+            self.committed(at).is_some_and(|entry| entry.digest == digest)
+                && !self.cleaned.contains(at)
+        };
         (self.highest_start.0..offset.0).map(Offset).any(is_match)
     }
 
-    /// Returns the end offset (exclusive) of the records that were committed in epochs before `epoch`.
+    /// Returns the end offset (exclusive) of the records that were committed in epochs before
+    /// `epoch`.
     pub(in crate::check) fn committed_before(&self, epoch: LeaderEpoch) -> Offset {
         let earlier = self.commits.iter().take_while(|(commit_epoch, _)| *commit_epoch < epoch);
         earlier.map(|(_, end)| *end).max().unwrap_or(Offset::ZERO)
@@ -246,20 +274,31 @@ impl PartitionLedger {
 
     /// Returns a replica's log, creating an empty log if necessary.
     pub(in crate::check) fn replica_mut(&mut self, process: ProcessId) -> &mut ReplicaLog {
-        let index = self.replicas.iter().position(|replica| replica.process == process).unwrap_or_else(|| {
-            self.replicas.push(ReplicaLog::new(process));
-            self.replicas.len() - 1
-        });
+        let index =
+            self.replicas.iter().position(|replica| replica.process == process).unwrap_or_else(
+                || {
+                    self.replicas.push(ReplicaLog::new(process));
+                    self.replicas.len() - 1
+                },
+            );
         self.replicas.get_mut(index).expect("the replica's log should exist after the insertion")
     }
 
     /// Returns the record at `offset` in a replica's log.
-    pub(in crate::check) fn entry(&self, replica: &ReplicaLog, offset: Offset) -> Option<ComparedRecord> {
+    pub(in crate::check) fn entry(
+        &self,
+        replica: &ReplicaLog,
+        offset: Offset,
+    ) -> Option<ComparedRecord> {
         replica.entry(&self.committed_log, offset)
     }
 
     /// Returns the leader epoch in which the record at `offset` of a replica's log was written.
-    pub(in crate::check) fn epoch_at(&self, replica: &ReplicaLog, offset: Offset) -> Option<LeaderEpoch> {
+    pub(in crate::check) fn epoch_at(
+        &self,
+        replica: &ReplicaLog,
+        offset: Offset,
+    ) -> Option<LeaderEpoch> {
         self.entry(replica, offset).map(|entry| entry.epoch)
     }
 
@@ -268,73 +307,114 @@ impl PartitionLedger {
         self.committed(offset).map(|entry| entry.epoch)
     }
 
-    /// Rebuilds the transaction state from the new leader's log and returns the completed transactions.
-    pub(in crate::check) fn rebuild_transactions(&mut self, leader: ProcessId, epoch: LeaderEpoch) -> Vec<EndedTransaction> {
+    /// Rebuilds the transaction state from the new leader's log and returns the completed
+    /// transactions.
+    pub(in crate::check) fn rebuild_transactions(
+        &mut self,
+        leader: ProcessId,
+        epoch: LeaderEpoch,
+    ) -> Vec<EndedTransaction> {
         let mut transactions = std::mem::take(&mut self.transactions);
         let replica = self.replica(leader);
         let ended = transactions.rebuild_for_leader(epoch, |offset, write_epoch| {
-            // A record that was removed by compaction or retention is not evidence that the logs diverged.
-            let is_match = |replica| self.entry(replica, offset).is_none_or(|entry| entry.epoch == write_epoch);
+            // A record that was removed by compaction or retention is not evidence that the logs
+            // diverged.
+            let is_match = |replica| {
+                self.entry(replica, offset).is_none_or(|entry| entry.epoch == write_epoch)
+            };
             replica.is_some_and(|replica| offset < replica.end() && is_match(replica))
         });
         self.transactions = transactions;
         ended
     }
 
-    /// Returns whether a replica's log contains this record at `offset` or starts after that offset.
-    pub(in crate::check) fn has_record(&self, replica: &ReplicaLog, offset: Offset, digest: Digest) -> bool {
-        offset < replica.start || self.entry(replica, offset).is_some_and(|entry| entry.digest == digest)
+    /// Returns whether a replica's log contains this record at `offset` or starts after that
+    /// offset.
+    pub(in crate::check) fn has_record(
+        &self,
+        replica: &ReplicaLog,
+        offset: Offset,
+        digest: Digest,
+    ) -> bool {
+        offset < replica.start
+            || self.entry(replica, offset).is_some_and(|entry| entry.digest == digest)
     }
 
     /// Returns the record that a replica had at `offset` just before its disk last lost data.
-    pub(in crate::check) fn entry_before_loss(&self, replica: &ReplicaLog, offset: Offset) -> Option<ComparedRecord> {
+    pub(in crate::check) fn entry_before_loss(
+        &self,
+        replica: &ReplicaLog,
+        offset: Offset,
+    ) -> Option<ComparedRecord> {
         replica.entry_before_loss(&self.committed_log, offset)
     }
 
-    /// Returns whether a replica has all committed records, except those that retention has deleted on some replica. A follower may
-    /// diverge below the leader's log start offset, because the leader no longer has the epochs for that range. The follower
-    /// deletes those records when it receives the next fetch response.
+    /// Returns whether a replica has all committed records, except those that retention has deleted
+    /// on some replica. A follower may diverge below the leader's log start offset, because the
+    /// leader no longer has the epochs for that range. The follower deletes those records when it
+    /// receives the next fetch response.
     pub(in crate::check) fn has_all_committed(&self, replica: &ReplicaLog) -> bool {
         let end = self.committed_end();
         replica.matched_end() >= end
             || replica.end() >= end && {
                 let from = replica.matched_end().max(self.highest_start);
-                (from.0..end.0).map(Offset).all(|offset| self.entry(replica, offset) == self.committed(offset))
+                (from.0..end.0)
+                    .map(Offset)
+                    .all(|offset| self.entry(replica, offset) == self.committed(offset))
             }
     }
 
-    /// Returns the lowest offset below `end` at which the log `left` has a record that the log `right` lacks.
-    pub(in crate::check) fn first_difference(&self, left: &ReplicaLog, right: &ReplicaLog, end: Offset) -> Option<Offset> {
+    /// Returns the lowest offset below `end` at which the log `left` has a record that the log
+    /// `right` lacks.
+    pub(in crate::check) fn first_difference(
+        &self,
+        left: &ReplicaLog,
+        right: &ReplicaLog,
+        end: Offset,
+    ) -> Option<Offset> {
         if left.matched_end().min(right.matched_end()) >= end {
             return None;
         }
         let last = end.previous()?;
-        let log_digest = |replica: &ReplicaLog| self.entry(replica, last).map(|entry| entry.log_digest);
-        // A record's `log_digest` digest covers the whole log up to that record, so a single comparison shows whether two logs are
-        // equal.
+        let log_digest =
+            |replica: &ReplicaLog| self.entry(replica, last).map(|entry| entry.log_digest);
+        // A record's `log_digest` digest covers the whole log up to that record, so a single
+        // comparison shows whether two logs are equal.
         if log_digest(left).is_none_or(|left_digest| log_digest(right) == Some(left_digest)) {
             return None;
         }
         let from = left.matched_end().min(right.matched_end()).max(left.start).max(right.start);
-        (from.0..end.0).map(Offset).find(|offset| self.entry(left, *offset) != self.entry(right, *offset))
+        (from.0..end.0)
+            .map(Offset)
+            .find(|offset| self.entry(left, *offset) != self.entry(right, *offset))
     }
 
-    /// Returns a replica that has the given record, if a consumer read that record at or above the true high watermark.
+    /// Returns a replica that has the given record, if a consumer read that record at or above the
+    /// true high watermark.
     pub(in crate::check) fn exposed_by(&self, offset: Offset, digest: Digest) -> Option<ProcessId> {
         if offset < self.committed_end() {
             return None;
         }
-        let has_record = |replica: &&ReplicaLog| self.entry(replica, offset).is_some_and(|entry| entry.digest == digest);
+        let has_record = |replica: &&ReplicaLog| {
+            self.entry(replica, offset).is_some_and(|entry| entry.digest == digest)
+        };
         self.replicas.iter().find(has_record).map(|replica| replica.process)
     }
 
     /// Notes that the leader of `epoch` has committed all offsets below `to`.
-    pub(in crate::check) fn advance_committed(&mut self, process: ProcessId, epoch: LeaderEpoch, to: Offset) -> CommitAdvance {
+    pub(in crate::check) fn advance_committed(
+        &mut self,
+        process: ProcessId,
+        epoch: LeaderEpoch,
+        to: Offset,
+    ) -> CommitAdvance {
         let from = self.committed_end();
         let mut commit = CommitAdvance { from, to: from, differs_at: None };
-        let Some(replica) = self.replicas.iter().find(|replica| replica.process == process) else { return commit };
-        // The leader is committing a record that differs from the committed record. The original record stays in the committed log
-        // so that its loss is reported.
+        let Some(replica) = self.replicas.iter().find(|replica| replica.process == process) else {
+            return commit;
+        };
+        // The leader is committing a record that differs from the committed record. The original
+        // record stays in the committed log so that its loss is reported.
         if replica.matched_end() < from.min(to) {
             commit.differs_at = Some(replica.matched_end());
             return commit;
@@ -359,7 +439,12 @@ impl PartitionLedger {
     }
 
     /// Marks a broker as the acting leader. Returns false if a newer epoch already exists.
-    pub(in crate::check) fn become_leader(&mut self, process: ProcessId, epoch: LeaderEpoch, high_watermark: Offset) -> bool {
+    pub(in crate::check) fn become_leader(
+        &mut self,
+        process: ProcessId,
+        epoch: LeaderEpoch,
+        high_watermark: Offset,
+    ) -> bool {
         let exempt = self.suspect_replicas().union(self.lost_since(epoch));
         let replica = self.replica_mut(process);
         replica.is_offline = false;
@@ -367,7 +452,10 @@ impl PartitionLedger {
         replica.leader_epoch = Some(epoch);
         replica.last_leadership = Some((epoch, high_watermark));
         replica.high_watermark = high_watermark;
-        let newest = self.facts.as_ref().map_or(self.newest_epoch, |facts| facts.epoch.max(self.newest_epoch));
+        let newest = self
+            .facts
+            .as_ref()
+            .map_or(self.newest_epoch, |facts| facts.epoch.max(self.newest_epoch));
         // The broker is acting on stale metadata, and the controller has since changed the leader.
         if epoch < newest {
             return false;
@@ -377,7 +465,12 @@ impl PartitionLedger {
         true
     }
 
-    pub(in crate::check) fn advance_high_watermark(&mut self, process: ProcessId, epoch: LeaderEpoch, new: Offset) {
+    pub(in crate::check) fn advance_high_watermark(
+        &mut self,
+        process: ProcessId,
+        epoch: LeaderEpoch,
+        new: Offset,
+    ) {
         let replica = self.replica_mut(process);
         replica.high_watermark = new;
         replica.last_leadership = Some((epoch, new));
@@ -396,16 +489,20 @@ impl PartitionLedger {
         let (before, after) = (self.candidates(), facts.isr.union(facts.elr));
         for replica in &mut self.replicas {
             let ProcessId::Broker(broker) = replica.process else { continue };
-            // A replica loses its exemption once it has left the ISR and the eligible leader replicas, because it needs all
-            // committed records to rejoin. A replica that was already neither in the ISR nor an eligible leader replica stays
-            // exempt until its broker re-registers (KIP-903). Until the broker re-registers, a proposal made before the data loss
-            // can still add the replica to the ISR.
-            let is_released = !after.contains(broker) && (before.contains(broker) || replica.has_registered);
+            // A replica loses its exemption once it has left the ISR and the eligible leader
+            // replicas, because it needs all committed records to rejoin. A replica that was
+            // already neither in the ISR nor an eligible leader replica stays exempt until its
+            // broker re-registers (KIP-903). Until the broker re-registers, a proposal made before
+            // the data loss can still add the replica to the ISR.
+            let is_released =
+                !after.contains(broker) && (before.contains(broker) || replica.has_registered);
             replica.is_suspect &= !is_released;
         }
-        // Clients stop using the old leader as soon as they learn the new epoch, even if that leader has not resigned.
+        // Clients stop using the old leader as soon as they learn the new epoch, even if that
+        // leader has not resigned.
         self.newest_leader = self.newest_leader.filter(|(_, epoch)| *epoch >= facts.epoch);
-        let is_same_epoch = self.facts.as_ref().is_some_and(|existing| existing.epoch == facts.epoch);
+        let is_same_epoch =
+            self.facts.as_ref().is_some_and(|existing| existing.epoch == facts.epoch);
         let earlier = if is_same_epoch { self.min_replicas } else { usize::MAX };
         self.min_replicas = facts.replicas.len().min(earlier);
         self.facts = Some(facts);
@@ -418,8 +515,9 @@ impl PartitionLedger {
         self.newest_leader = None;
     }
 
-    /// Deletes a replica's log. A leader that is unaware of the deletion may still count the replica as in sync. The deletion is
-    /// not data loss if the controller no longer considers the replica electable.
+    /// Deletes a replica's log. A leader that is unaware of the deletion may still count the
+    /// replica as in sync. The deletion is not data loss if the controller no longer considers the
+    /// replica electable.
     pub(in crate::check) fn delete_replica(&mut self, process: ProcessId) {
         self.clear_role(process);
         if !self.is_candidate(process) {
@@ -432,8 +530,8 @@ impl PartitionLedger {
         self.committed_log = committed_log;
     }
 
-    /// Notes that a replica's disk lost or corrupted data in this log. The replica is exempt from checks until it has left the
-    /// ISR.
+    /// Notes that a replica's disk lost or corrupted data in this log. The replica is exempt from
+    /// checks until it has left the ISR.
     pub(in crate::check) fn mark_suspect(&mut self, process: ProcessId, disk: DiskState) {
         let replica = self.replica_mut(process);
         replica.save_before_loss();
@@ -444,8 +542,9 @@ impl PartitionLedger {
         self.exempt_from_isr_checks(process);
     }
 
-    /// Allows leaders to treat a replica as in sync until they learn that the replica lost data. This exemption applies to current
-    /// leaders and to brokers that do not yet know that they have been elected leader.
+    /// Allows leaders to treat a replica as in sync until they learn that the replica lost data.
+    /// This exemption applies to current leaders and to brokers that do not yet know that they have
+    /// been elected leader.
     fn exempt_from_isr_checks(&mut self, process: ProcessId) {
         let ProcessId::Broker(broker) = process else { return };
         let epoch = self.facts.as_ref().map_or(self.newest_epoch, |facts| facts.epoch);

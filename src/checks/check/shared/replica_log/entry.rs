@@ -25,8 +25,8 @@ pub(in crate::check) struct ComparedRecord {
     pub(in crate::check) begins_batch: bool,
 }
 
-/// Two entries are equal if they hold the same record and are preceded by the same log. The other fields are either covered by the
-/// digest or irrelevant to the record's identity.
+/// Two entries are equal if they hold the same record and are preceded by the same log. The other
+/// fields are either covered by the digest or irrelevant to the record's identity.
 impl PartialEq for ComparedRecord {
     fn eq(&self, other: &Self) -> bool {
         (self.epoch, self.digest, self.log_digest) == (other.epoch, other.digest, other.log_digest)
@@ -37,11 +37,15 @@ impl Eq for ComparedRecord {}
 
 /// Returns the digest that represents a record's key in comparisons.
 pub(in crate::check) fn key_digest(record: &RecordFacts) -> Option<NonZeroU64> {
-    record.key.as_deref().map(|key| NonZeroU64::new(digest(Some(key), None).0).unwrap_or(NonZeroU64::MIN))
+    record
+        .key
+        .as_deref()
+        .map(|key| NonZeroU64::new(digest(Some(key), None).0).unwrap_or(NonZeroU64::MIN))
 }
 
 impl ComparedRecord {
-    /// Creates the entry for a record that is appended to a log whose digest is `log_digest`. The digest of an empty log is 0.
+    /// Creates the entry for a record that is appended to a log whose digest is `log_digest`. The
+    /// digest of an empty log is 0.
     pub(super) fn new(log_digest: u64, batch: &BatchFacts, record: &RecordFacts) -> Self {
         Self {
             key: key_digest(record),
@@ -51,7 +55,8 @@ impl ComparedRecord {
         }
     }
 
-    /// Returns a copy of this entry with a recomputed log digest. `log_digest` is the digest of the preceding log.
+    /// Returns a copy of this entry with a recomputed log digest. `log_digest` is the digest of the
+    /// preceding log.
     pub(super) fn with_previous_digest(self, log_digest: u64) -> Self {
         let new = Self::from_digest(log_digest, self.epoch, self.digest);
         Self { log_digest: new.log_digest, ..self }
@@ -59,7 +64,9 @@ impl ComparedRecord {
 
     /// Creates an entry when only a record's epoch and digest are known.
     pub(super) fn from_digest(log_digest: u64, epoch: LeaderEpoch, digest: Digest) -> Self {
-        let hash = log_digest.rotate_left(23) ^ digest.0 ^ u64::from(epoch.0).wrapping_mul(0xD6E8_FEB8_6659_FD93);
+        let hash = log_digest.rotate_left(23)
+            ^ digest.0
+            ^ u64::from(epoch.0).wrapping_mul(0xD6E8_FEB8_6659_FD93);
         let hash = (hash ^ (hash >> 32)).wrapping_mul(0x9E37_79B9_7F4A_7C15);
         let log_digest = (hash ^ (hash >> 29)) | 1;
         Self { epoch, digest, log_digest, key: None, is_tombstone: false, begins_batch: false }
@@ -67,7 +74,10 @@ impl ComparedRecord {
 }
 
 /// Returns the entry at `offset` in the committed log.
-pub(in crate::check) fn entry_at(committed_log: &[ComparedRecord], offset: Offset) -> Option<ComparedRecord> {
+pub(in crate::check) fn entry_at(
+    committed_log: &[ComparedRecord],
+    offset: Offset,
+) -> Option<ComparedRecord> {
     usize::try_from(offset.0).ok().and_then(|index| committed_log.get(index)).copied()
 }
 

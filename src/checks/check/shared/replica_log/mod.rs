@@ -1,14 +1,15 @@
 //! A replica's log, stored as a difference from the committed log.
 //!
-//! The replica's log equals the committed log up to the offset `matched_end`. The replica's later records, which are either uncommitted
-//! or divergent, are stored separately in `tail`.
+//! The replica's log equals the committed log up to the offset `matched_end`. The replica's later
+//! records, which are either uncommitted or divergent, are stored separately in `tail`.
 //!
-//! Invariant: if the committed log extends past `matched_end`, the first entry of the tail differs from the committed record. Each
-//! entry's `chain` is a digest of the whole log up to that entry, so two logs can be compared at a single offset.
+//! Invariant: if the committed log extends past `matched_end`, the first entry of the tail differs
+//! from the committed record. Each entry's `chain` is a digest of the whole log up to that entry,
+//! so two logs can be compared at a single offset.
 //!
-//! Compacted records still count as present, whether they were removed on this replica or on the leader that it fetched from. If
-//! any replica's log cleaner has left a gap within or between batches, the gap is filled from the committed log. `gaps` lists these
-//! offsets.
+//! Compacted records still count as present, whether they were removed on this replica or on the
+//! leader that it fetched from. If any replica's log cleaner has left a gap within or between
+//! batches, the gap is filled from the committed log. `gaps` lists these offsets.
 
 mod entry;
 mod recovery;
@@ -23,7 +24,9 @@ use removed_records::RemovedRecords;
 use crate::check::replicas::epoch_model::EpochModel;
 use crate::check::shared::ranges::Ranges;
 use tribunal_model::event::BatchFacts;
-use tribunal_model::ids::{BrokerSet, Digest, LeaderEpoch, Offset, PartitionEpoch, ProcessId, Step};
+use tribunal_model::ids::{
+    BrokerSet, Digest, LeaderEpoch, Offset, PartitionEpoch, ProcessId, Step,
+};
 use tribunal_model::time::Instant;
 
 /// The reason why an append did not start at the log end offset.
@@ -49,7 +52,8 @@ pub(in crate::check) struct AppendResult {
 pub(in crate::check) struct LeaderIsrState {
     /// The leader's view of the committed ISR.
     pub(in crate::check) isr: BrokerSet,
-    /// The maximal ISR, which also includes proposed members. The high watermark waits for all replicas in this set.
+    /// The maximal ISR, which also includes proposed members. The high watermark waits for all
+    /// replicas in this set.
     pub(in crate::check) maximal: BrokerSet,
     /// The leader's view of the partition epoch, or `None` until the leader reports it.
     pub(in crate::check) partition_epoch: Option<PartitionEpoch>,
@@ -64,8 +68,8 @@ pub(in crate::check) struct ReplicaLog {
     pub(in crate::check) process: ProcessId,
     /// The log start offset.
     pub(in crate::check) start: Offset,
-    /// The offset at which the checks start comparing this log with other logs. Records before that offset are below the log start
-    /// offset of this replica or its leader.
+    /// The offset at which the checks start comparing this log with other logs. Records before that
+    /// offset are below the log start offset of this replica or its leader.
     pub(in crate::check) compare_from: Offset,
 
     /// The replica's local high watermark.
@@ -78,12 +82,13 @@ pub(in crate::check) struct ReplicaLog {
     pub(in crate::check) leader_epoch: Option<LeaderEpoch>,
     /// The last epoch in which the replica was the leader, and its high watermark in that epoch.
     pub(in crate::check) last_leadership: Option<(LeaderEpoch, Offset)>,
-    /// Whether the replica is exempt from checks. A replica is exempt if its disk lost data and it may still be in the committed
-    /// ISR.
+    /// Whether the replica is exempt from checks. A replica is exempt if its disk lost data and it
+    /// may still be in the committed ISR.
     pub(in crate::check) is_suspect: bool,
     /// Whether the broker has re-registered since its disk lost data.
     pub(in crate::check) has_registered: bool,
-    /// The committed leader epoch at the time that the replica last lost data or its log was deleted.
+    /// The committed leader epoch at the time that the replica last lost data or its log was
+    /// deleted.
     pub(in crate::check) loss_epoch: Option<LeaderEpoch>,
     /// Whether the replica's files are unreadable or untrustworthy until the next recovery.
     pub(in crate::check) is_offline: bool,
@@ -99,12 +104,13 @@ pub(in crate::check) struct ReplicaLog {
     pub(in crate::check) epoch_cache: EpochModel,
     /// The worst disk fault that has affected this log since the last recovery.
     pub(in crate::check) disk: DiskState,
-    /// Whether the disk has lost unsynced data of this log since the last recovery. `disk` does not show this after a worse fault.
+    /// Whether the disk has lost unsynced data of this log since the last recovery. `disk` does not
+    /// show this after a worse fault.
     pub(in crate::check) has_lost_unsynced: bool,
     /// The offsets of records that were removed by compaction but still count as present.
     pub(in crate::check) gaps: Ranges,
-    /// The end offset (exclusive) of the range that the log cleaner is currently cleaning. The cleaner may already have removed
-    /// records from this range without emitting an event yet.
+    /// The end offset (exclusive) of the range that the log cleaner is currently cleaning. The
+    /// cleaner may already have removed records from this range without emitting an event yet.
     pub(in crate::check) cleaning_to: Option<Offset>,
     /// The end offset (exclusive) of the prefix that this log shares with the committed log.
     matched_end: Offset,
@@ -166,17 +172,25 @@ impl ReplicaLog {
     }
 
     /// Returns the entry at `offset`, or `None` if the offset is outside the log.
-    pub(in crate::check) fn entry(&self, committed_log: &[ComparedRecord], offset: Offset) -> Option<ComparedRecord> {
+    pub(in crate::check) fn entry(
+        &self,
+        committed_log: &[ComparedRecord],
+        offset: Offset,
+    ) -> Option<ComparedRecord> {
         if offset < self.start.max(self.compare_from) {
             return None;
         }
         if offset < self.matched_end {
             return entry_at(committed_log, offset);
         }
-        usize::try_from(offset.since(self.matched_end)).ok().and_then(|index| self.tail.get(index)).copied()
+        usize::try_from(offset.since(self.matched_end))
+            .ok()
+            .and_then(|index| self.tail.get(index))
+            .copied()
     }
 
-    /// Returns the entry at `offset` that was removed by the last truncation or by the deletion of the log.
+    /// Returns the entry at `offset` that was removed by the last truncation or by the deletion of
+    /// the log.
     pub(in crate::check) fn removed_entry(&self, offset: Offset) -> Option<ComparedRecord> {
         self.removed_records.entry(self.end(), offset)
     }
@@ -187,7 +201,9 @@ impl ReplicaLog {
     }
 
     pub(in crate::check) fn delete(&mut self, committed_log: &[ComparedRecord]) {
-        let entries = (self.start.0..self.end().0).map_while(|offset| self.entry(committed_log, Offset(offset))).collect();
+        let entries = (self.start.0..self.end().0)
+            .map_while(|offset| self.entry(committed_log, Offset(offset)))
+            .collect();
         let gaps = std::mem::take(&mut self.gaps);
         *self = Self {
             removed_records: RemovedRecords::from_deleted(self.start, entries),
@@ -202,17 +218,23 @@ impl ReplicaLog {
         self.removed_records.save_before_loss(self.matched_end, self.tail.clone());
     }
 
-    /// Returns the value of [`Self::matched_end`] just before the disk last lost data, or 0 if the disk has lost nothing.
+    /// Returns the value of [`Self::matched_end`] just before the disk last lost data, or 0 if the
+    /// disk has lost nothing.
     pub(in crate::check) fn matched_end_before_loss(&self) -> Offset {
         self.removed_records.matched_end_before_loss()
     }
 
     /// Returns the entry that was at `offset` just before the disk last lost data.
-    pub(in crate::check) fn entry_before_loss(&self, committed_log: &[ComparedRecord], offset: Offset) -> Option<ComparedRecord> {
+    pub(in crate::check) fn entry_before_loss(
+        &self,
+        committed_log: &[ComparedRecord],
+        offset: Offset,
+    ) -> Option<ComparedRecord> {
         self.removed_records.entry_before_loss(committed_log, offset)
     }
 
-    /// Appends a batch, keeping its offsets. The return value reports any gap or overlap between the log and the batch.
+    /// Appends a batch, keeping its offsets. The return value reports any gap or overlap between
+    /// the log and the batch.
     pub(in crate::check) fn append(
         &mut self,
         committed_log: &[ComparedRecord],
@@ -227,10 +249,12 @@ impl ReplicaLog {
         if batch.base < end {
             self.truncate(committed_log, batch.base);
             result.discontinuity = Some(Discontinuity::Overlap(batch.base));
-        } else if let Some(missing) =
-            (end.0..batch.base.0).map(Offset).find(|at| !self.fill(committed_log, cleaned, *at, &mut result))
+        } else if let Some(missing) = (end.0..batch.base.0)
+            .map(Offset)
+            .find(|at| !self.fill(committed_log, cleaned, *at, &mut result))
         {
-            // An empty log may begin at any offset, because a new replica starts at the leader's log start offset.
+            // An empty log may begin at any offset, because a new replica starts at the leader's
+            // log start offset.
             if end > self.start {
                 result.discontinuity = Some(Discontinuity::Gap(missing));
             }
@@ -247,7 +271,8 @@ impl ReplicaLog {
         result
     }
 
-    /// Fills in the compacted offsets below `to`. Any other missing offset is reported as a gap and gets a placeholder entry.
+    /// Fills in the compacted offsets below `to`. Any other missing offset is reported as a gap and
+    /// gets a placeholder entry.
     fn fill_up_to(
         &mut self,
         to: Offset,
@@ -260,17 +285,30 @@ impl ReplicaLog {
             let at = self.end();
             if !self.fill(committed_log, cleaned, at, result) {
                 result.discontinuity.get_or_insert(Discontinuity::Gap(at));
-                let entry = ComparedRecord::from_digest(self.last_log_digest(committed_log), batch.leader_epoch, Digest::default());
+                let entry = ComparedRecord::from_digest(
+                    self.last_log_digest(committed_log),
+                    batch.leader_epoch,
+                    Digest::default(),
+                );
                 self.push(committed_log, entry);
             }
         }
     }
 
-    /// Appends the committed record at `at` if a log cleaner removed that record. Returns whether the record was appended.
-    fn fill(&mut self, committed_log: &[ComparedRecord], cleaned: &Ranges, at: Offset, result: &mut AppendResult) -> bool {
+    /// Appends the committed record at `at` if a log cleaner removed that record. Returns whether
+    /// the record was appended.
+    fn fill(
+        &mut self,
+        committed_log: &[ComparedRecord],
+        cleaned: &Ranges,
+        at: Offset,
+        result: &mut AppendResult,
+    ) -> bool {
         // Fill the gap from the committed log only if the two logs match up to this offset.
-        let can_fill =
-            self.tail.is_empty() && self.matched_end == at && entry_at(committed_log, at).is_some() && cleaned.contains(at);
+        let can_fill = self.tail.is_empty()
+            && self.matched_end == at
+            && entry_at(committed_log, at).is_some()
+            && cleaned.contains(at);
         if can_fill {
             self.matched_end = at.next();
             self.gaps.insert(at);
@@ -279,11 +317,16 @@ impl ReplicaLog {
         can_fill
     }
 
-    /// Stops comparing records below `start`. If a log differs from the committed log only below `start`, the two logs count as
-    /// equal after this call.
-    pub(in crate::check) fn stop_comparing_below(&mut self, committed_log: &[ComparedRecord], start: Offset) {
+    /// Stops comparing records below `start`. If a log differs from the committed log only below
+    /// `start`, the two logs count as equal after this call.
+    pub(in crate::check) fn stop_comparing_below(
+        &mut self,
+        committed_log: &[ComparedRecord],
+        start: Offset,
+    ) {
         let start = start.min(self.end()); // The replica may be lagging far behind.
-        let is_committed = start.previous().is_some_and(|last| entry_at(committed_log, last).is_some());
+        let is_committed =
+            start.previous().is_some_and(|last| entry_at(committed_log, last).is_some());
         if self.matched_end >= start || !is_committed {
             return;
         }
@@ -292,7 +335,8 @@ impl ReplicaLog {
         self.tail.clear();
         (self.matched_end, self.compare_from) = (start, start);
         for entry in remaining {
-            // Each `chain` digest covers all preceding records, so the digest must be recomputed when those records change.
+            // Each `chain` digest covers all preceding records, so the digest must be recomputed
+            // when those records change.
             let next = entry.with_previous_digest(self.last_log_digest(committed_log));
             self.push(committed_log, next);
         }
@@ -300,7 +344,9 @@ impl ReplicaLog {
 
     /// Truncates the log so that it ends at `to`.
     pub(in crate::check) fn truncate(&mut self, committed_log: &[ComparedRecord], to: Offset) {
-        let removed = (to.0..self.end().0).map_while(|offset| self.entry(committed_log, Offset(offset))).collect();
+        let removed = (to.0..self.end().0)
+            .map_while(|offset| self.entry(committed_log, Offset(offset)))
+            .collect();
         self.removed_records.save_truncated(removed, &self.gaps, to);
         if to < self.matched_end {
             self.matched_end = to;
@@ -329,10 +375,15 @@ impl ReplicaLog {
         self.high_watermark = start;
     }
 
-    /// Moves the log start offset to `start`. The log is reset if it ends before `start`. An empty log is also reset if `start` is
-    /// lower than its current start. The start offset moves backward when an empty log starts in the middle of a batch and the
-    /// replica then fetches the whole batch.
-    pub(in crate::check) fn advance_start(&mut self, committed_log: &[ComparedRecord], start: Offset) {
+    /// Moves the log start offset to `start`. The log is reset if it ends before `start`. An empty
+    /// log is also reset if `start` is lower than its current start. The start offset moves
+    /// backward when an empty log starts in the middle of a batch and the replica then fetches the
+    /// whole batch.
+    pub(in crate::check) fn advance_start(
+        &mut self,
+        committed_log: &[ComparedRecord],
+        start: Offset,
+    ) {
         if start > self.end() || (start < self.start && self.start == self.end()) {
             self.reset(start);
         } else {
@@ -341,7 +392,8 @@ impl ReplicaLog {
         }
     }
 
-    /// Advances `matched_end` past the records at the start of `tail` that now match the committed log.
+    /// Advances `matched_end` past the records at the start of `tail` that now match the committed
+    /// log.
     pub(in crate::check) fn advance_matched_end(&mut self, committed_log: &[ComparedRecord]) {
         while let Some(next) = self.tail.front() {
             if entry_at(committed_log, self.matched_end) != Some(*next) {
@@ -352,9 +404,13 @@ impl ReplicaLog {
         }
     }
 
-    /// Copies the committed records at or after offset `truncate_at` into `tail`. Call this method before the committed log is truncated to
-    /// that offset.
-    pub(in crate::check) fn rewind_matched_end(&mut self, committed_log: &[ComparedRecord], truncate_at: Offset) {
+    /// Copies the committed records at or after offset `truncate_at` into `tail`. Call this method
+    /// before the committed log is truncated to that offset.
+    pub(in crate::check) fn rewind_matched_end(
+        &mut self,
+        committed_log: &[ComparedRecord],
+        truncate_at: Offset,
+    ) {
         while self.matched_end > truncate_at {
             let Some(last) = self.matched_end.previous() else { return };
             let Some(entry) = entry_at(committed_log, last) else { return };
@@ -364,7 +420,11 @@ impl ReplicaLog {
     }
 
     /// Returns the entries in `tail` whose offsets are in the range `from..to`.
-    pub(in crate::check) fn tail_entries(&self, from: Offset, to: Offset) -> impl Iterator<Item = ComparedRecord> {
+    pub(in crate::check) fn tail_entries(
+        &self,
+        from: Offset,
+        to: Offset,
+    ) -> impl Iterator<Item = ComparedRecord> {
         let skip = usize::try_from(from.since(self.matched_end)).unwrap_or(usize::MAX);
         let take = usize::try_from(to.since(from)).unwrap_or(usize::MAX);
         self.tail.iter().skip(skip).take(take).copied()
@@ -381,7 +441,11 @@ impl ReplicaLog {
     fn last_log_digest(&self, committed_log: &[ComparedRecord]) -> u64 {
         match self.tail.back() {
             Some(entry) => entry.log_digest,
-            None => self.matched_end.previous().and_then(|last| entry_at(committed_log, last)).map_or(0, |entry| entry.log_digest),
+            None => self
+                .matched_end
+                .previous()
+                .and_then(|last| entry_at(committed_log, last))
+                .map_or(0, |entry| entry.log_digest),
         }
     }
 }

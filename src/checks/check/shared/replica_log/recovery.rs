@@ -1,8 +1,8 @@
 //! Rebuilds a replica's log after recovery from disk.
 //!
-//! Invariant: an offset that is missing in the middle of the log still counts as present if the log cleaner may have removed it.
-//! Records that were below the log start offset before recovery are still left out of log comparisons, regardless of the start
-//! offset in the last checkpoint.
+//! Invariant: an offset that is missing in the middle of the log still counts as present if the log
+//! cleaner may have removed it. Records that were below the log start offset before recovery are
+//! still left out of log comparisons, regardless of the start offset in the last checkpoint.
 
 use super::{ComparedRecord, DiskState, EpochModel, ReplicaLog, entry_at};
 use tribunal_model::event::RecoveryFacts;
@@ -10,12 +10,20 @@ use tribunal_model::ids::{Digest, LeaderEpoch, Offset};
 
 impl ReplicaLog {
     /// Replaces the log with the recovered log. Returns the offsets that are newly missing.
-    pub(in crate::check) fn recover(&mut self, committed_log: &[ComparedRecord], recovery: &RecoveryFacts) -> Vec<Offset> {
+    pub(in crate::check) fn recover(
+        &mut self,
+        committed_log: &[ComparedRecord],
+        recovery: &RecoveryFacts,
+    ) -> Vec<Offset> {
         let old = self.clone();
         let first = recovery.batches.first().map_or(recovery.end, |batch| batch.base);
-        // The log cleaner may have removed the first records, so the first batch may begin above the log start offset.
-        let first =
-            if (recovery.start.0..first.0).all(|at| old.may_be_missing(Offset(at))) { first.min(recovery.start) } else { first };
+        // The log cleaner may have removed the first records, so the first batch may begin above
+        // the log start offset.
+        let first = if (recovery.start.0..first.0).all(|at| old.may_be_missing(Offset(at))) {
+            first.min(recovery.start)
+        } else {
+            first
+        };
         self.reset(first);
         let mut removed = Vec::new();
         for batch in &recovery.batches {
@@ -31,32 +39,44 @@ impl ReplicaLog {
         self.high_watermark = recovery.high_watermark;
         (self.is_offline, self.has_partial_write, self.awaits_recovery) = (false, false, false);
         self.epoch_cache = EpochModel::from_recovered(&recovery.epochs);
-        // A clean shutdown flushes every log before it writes the clean shutdown marker file (`LogManager.shutdown`).
+        // A clean shutdown flushes every log before it writes the clean shutdown marker file
+        // (`LogManager.shutdown`).
         self.flushed = if recovery.was_clean { self.end() } else { old.flushed.min(self.end()) };
         (self.disk, self.has_lost_unsynced) = (DiskState::Intact, false);
         self.cleaning_to = None;
         removed
     }
 
-    /// Returns whether an offset may be missing on disk, either because it was already missing or because the log cleaner was
-    /// cleaning that part of the log.
+    /// Returns whether an offset may be missing on disk, either because it was already missing or
+    /// because the log cleaner was cleaning that part of the log.
     pub(in crate::check) fn may_be_missing(&self, offset: Offset) -> bool {
         self.was_missing(offset) || self.cleaning_to.is_some_and(|to| offset < to)
     }
 
-    /// Returns whether an offset was already missing from the log or from the records that the last truncation removed.
+    /// Returns whether an offset was already missing from the log or from the records that the last
+    /// truncation removed.
     fn was_missing(&self, offset: Offset) -> bool {
         self.gaps.contains(offset) || self.removed_records.was_compacted(offset)
     }
 
-    fn retain_up_to(&mut self, to: Offset, committed_log: &[ComparedRecord], old: &Self, removed: &mut Vec<Offset>) {
+    fn retain_up_to(
+        &mut self,
+        to: Offset,
+        committed_log: &[ComparedRecord],
+        old: &Self,
+        removed: &mut Vec<Offset>,
+    ) {
         while self.end() < to {
             let at = self.end();
             let retained = old.entry(committed_log, at).or_else(|| entry_at(committed_log, at));
             self.push(
                 committed_log,
                 retained.unwrap_or_else(|| {
-                    ComparedRecord::from_digest(self.last_log_digest(committed_log), LeaderEpoch::ZERO, Digest::default())
+                    ComparedRecord::from_digest(
+                        self.last_log_digest(committed_log),
+                        LeaderEpoch::ZERO,
+                        Digest::default(),
+                    )
                 }),
             );
             self.gaps.insert(at);

@@ -1,7 +1,8 @@
-//! Remembers the records that a [`ReplicaLog`](super::ReplicaLog) had before a truncation, a deletion or data loss.
+//! Remembers the records that a [`ReplicaLog`](super::ReplicaLog) had before a truncation, a
+//! deletion or data loss.
 //!
-//! These records may still be on disk and can reappear after a restart. A truncation is reported before it is performed, and a
-//! deletion is reported before it is durable.
+//! These records may still be on disk and can reappear after a restart. A truncation is reported
+//! before it is performed, and a deletion is reported before it is durable.
 
 use std::collections::VecDeque;
 
@@ -9,18 +10,19 @@ use super::entry::{ComparedRecord, entry_at};
 use crate::check::shared::ranges::Ranges;
 use tribunal_model::ids::Offset;
 
-/// The records that a replica has truncated, deleted or lost. Log recovery may still find these records on disk.
+/// The records that a replica has truncated, deleted or lost. Log recovery may still find these
+/// records on disk.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RemovedRecords {
     /// The records that the last truncation removed. The list is cleared by the next append.
     truncated: Vec<ComparedRecord>,
     /// The offsets in the truncated tail that a log cleaner had removed.
     truncated_gaps: Ranges,
-    /// The start offset and records of the deleted log. Until a new log is created, the deleted log can reappear after a power
-    /// failure.
+    /// The start offset and records of the deleted log. Until a new log is created, the deleted log
+    /// can reappear after a power failure.
     deleted: Option<(Offset, Vec<ComparedRecord>)>,
-    /// The contents of the log just before the most recent data loss, stored as the end of the committed prefix and the remaining
-    /// tail.
+    /// The contents of the log just before the most recent data loss, stored as the end of the
+    /// committed prefix and the remaining tail.
     before_loss: Option<(Offset, VecDeque<ComparedRecord>)>,
 }
 
@@ -34,12 +36,14 @@ impl RemovedRecords {
         self.deleted.as_ref().map(|(start, _)| *start)
     }
 
-    /// Discards the deleted log because a new log has replaced its files. Returns whether there was a deleted log.
+    /// Discards the deleted log because a new log has replaced its files. Returns whether there was
+    /// a deleted log.
     pub(super) fn replace_deleted(&mut self) -> bool {
         self.deleted.take().is_some()
     }
 
-    /// Returns the record that was at `offset` before the log was last truncated or deleted. `end` is the current log end offset.
+    /// Returns the record that was at `offset` before the log was last truncated or deleted. `end`
+    /// is the current log end offset.
     pub(super) fn entry(&self, end: Offset, offset: Offset) -> Option<ComparedRecord> {
         let (base, entries) = match &self.deleted {
             Some((start, entries)) => (*start, entries),
@@ -50,8 +54,14 @@ impl RemovedRecords {
     }
 
     /// Saves the records that were removed when the log was truncated to `to`.
-    pub(super) fn save_truncated(&mut self, mut removed: Vec<ComparedRecord>, gaps: &Ranges, to: Offset) {
-        // If nothing was appended in between, the disk may still hold the records from several truncations.
+    pub(super) fn save_truncated(
+        &mut self,
+        mut removed: Vec<ComparedRecord>,
+        gaps: &Ranges,
+        to: Offset,
+    ) {
+        // If nothing was appended in between, the disk may still hold the records from several
+        // truncations.
         removed.append(&mut self.truncated);
         self.truncated = removed;
         self.truncated_gaps.extend(gaps, to);
@@ -63,7 +73,8 @@ impl RemovedRecords {
         self.truncated_gaps = Ranges::default();
     }
 
-    /// Returns whether the truncated tail had no record at `offset` because a log cleaner had removed it.
+    /// Returns whether the truncated tail had no record at `offset` because a log cleaner had
+    /// removed it.
     pub(super) fn was_compacted(&self, offset: Offset) -> bool {
         self.truncated_gaps.contains(offset)
     }
@@ -78,7 +89,11 @@ impl RemovedRecords {
     }
 
     /// Returns the record that was at `offset` just before the disk last lost data.
-    pub(super) fn entry_before_loss(&self, committed_log: &[ComparedRecord], offset: Offset) -> Option<ComparedRecord> {
+    pub(super) fn entry_before_loss(
+        &self,
+        committed_log: &[ComparedRecord],
+        offset: Offset,
+    ) -> Option<ComparedRecord> {
         let (matched_end, tail) = self.before_loss.as_ref()?;
         if offset < *matched_end {
             return entry_at(committed_log, offset);

@@ -10,9 +10,10 @@ use tribunal_model::ids::{ProcessId, TopicPartition};
 
 impl SharedState {
     pub(super) fn apply_network(&mut self, event: &Event, fact: &NetworkFact) {
-        // If a request is delivered twice, the broker stores its records twice unless sequence numbers reveal the duplicate
-        // (KIP-98).
-        if let (NetworkFact::MessageDuplicated { sent, .. }, ProcessId::Client(_)) = (fact, event.process)
+        // If a request is delivered twice, the broker stores its records twice unless sequence
+        // numbers reveal the duplicate (KIP-98).
+        if let (NetworkFact::MessageDuplicated { sent, .. }, ProcessId::Client(_)) =
+            (fact, event.process)
             && !self.guarantees.idempotent.contains(&event.process)
         {
             self.sends.mark_producer_retried(event, *sent);
@@ -28,12 +29,14 @@ impl SharedState {
         match fact {
             ClientFact::SendInvoked { partition, send, record, .. } => {
                 let sends = self.sends.invoke(event, *partition, *send, record.digest);
-                self.counts.busiest_partition_sends = self.counts.busiest_partition_sends.max(sends);
+                self.counts.busiest_partition_sends =
+                    self.counts.busiest_partition_sends.max(sends);
                 self.quiet_period.on_disruption(event.at);
             }
             ClientFact::SendAcknowledged { partition, send, acks, offset, digest, by } => {
                 self.sends.finish(event, *partition, *send);
-                // With acks=0, the producer never learns the offset, and Kafka provides no guarantee.
+                // With acks=0, the producer never learns the offset, and Kafka provides no
+                // guarantee.
                 if let Some(offset) = *offset {
                     let (digest, producer, step) = (*digest, event.process, event.step);
                     let ledger = self.ledger.partition_mut(*partition);
@@ -45,8 +48,15 @@ impl SharedState {
                         step,
                         epoch: write_epoch(ledger, offset, digest, *by),
                     };
-                    let order = self.sends.acknowledge(producer, ledger, AcknowledgedSend { send: *send, offset, digest });
-                    checks.notify(self, ObservedChange::Acknowledged { partition: *partition, record, order });
+                    let order = self.sends.acknowledge(
+                        producer,
+                        ledger,
+                        AcknowledgedSend { send: *send, offset, digest },
+                    );
+                    checks.notify(
+                        self,
+                        ObservedChange::Acknowledged { partition: *partition, record, order },
+                    );
                 }
             }
             ClientFact::SendUnknown { partition, send, .. } => {
@@ -73,7 +83,13 @@ impl SharedState {
                 self.sends.move_to_recreated_topic(event, *to, *send, *digest);
             }
             ClientFact::PositionSet { partition, .. } => {
-                self.idle_times.end(event.at, &self.groups, event.process, *partition, &mut self.counts);
+                self.idle_times.end(
+                    event.at,
+                    &self.groups,
+                    event.process,
+                    *partition,
+                    &mut self.counts,
+                );
             }
             ClientFact::PollReturned { poll } => {
                 let foreign = self.sends.read(poll);
@@ -85,10 +101,12 @@ impl SharedState {
         }
     }
 
-    /// Treats the polled records as committed, because a record that a consumer has read must not be lost.
+    /// Treats the polled records as committed, because a record that a consumer has read must not
+    /// be lost.
     fn commit_polled(&mut self, checks: &mut Listeners<'_>, poll: &PollFacts) {
         let Some(last) = poll.records.last() else { return };
-        let exposed_by = self.ledger.partition_mut(poll.partition).exposed_by(last.offset, last.digest);
+        let exposed_by =
+            self.ledger.partition_mut(poll.partition).exposed_by(last.offset, last.digest);
         if let Some(process) = exposed_by {
             self.commit(checks, poll.partition, process, last.leader_epoch, last.offset.next());
         }
@@ -100,15 +118,26 @@ impl SharedState {
                 self.groups.subscribe(event.process, group, topics);
                 self.quiet_period.on_disruption(event.at);
             }
-            ClientFact::GroupJoined { group, member, epoch } => self.groups.join(event.process, group, member, *epoch),
-            // A consumer rejoins its group after the three errors listed below, and stops after any other error.
+            ClientFact::GroupJoined { group, member, epoch } => {
+                self.groups.join(event.process, group, member, *epoch)
+            }
+            // A consumer rejoins its group after the three errors listed below, and stops after any
+            // other error.
             ClientFact::MembershipLost { code, .. }
-                if !matches!(code, ErrorCode::UnknownMemberId | ErrorCode::IllegalGeneration | ErrorCode::FencedMemberEpoch) =>
+                if !matches!(
+                    code,
+                    ErrorCode::UnknownMemberId
+                        | ErrorCode::IllegalGeneration
+                        | ErrorCode::FencedMemberEpoch
+                ) =>
             {
                 self.groups.leave(event.process);
             }
-            ClientFact::PartitionsAssigned { group, partitions, .. } => self.groups.assign(event.process, group, partitions),
-            ClientFact::PartitionsRevoked { group, partitions, .. } | ClientFact::PartitionsLost { group, partitions, .. } => {
+            ClientFact::PartitionsAssigned { group, partitions, .. } => {
+                self.groups.assign(event.process, group, partitions)
+            }
+            ClientFact::PartitionsRevoked { group, partitions, .. }
+            | ClientFact::PartitionsLost { group, partitions, .. } => {
                 // Remove the partitions first, because `idle_times` looks for a remaining owner.
                 self.groups.revoke(event, partitions, &self.names);
                 self.idle_times.begin(event.at, &self.groups, group, partitions);
@@ -117,14 +146,15 @@ impl SharedState {
                 self.groups.leave(event.process);
                 self.quiet_period.on_disruption(event.at);
             }
-            // The heartbeat thread leaves the group (KIP-62). The application keeps its partitions until its next poll reveals that
-            // the consumer has left the group.
+            // The heartbeat thread leaves the group (KIP-62). The application keeps its partitions
+            // until its next poll reveals that the consumer has left the group.
             ClientFact::PollOverdue { .. } => self.groups.stop_polling(event.process),
             _ => {}
         }
     }
 
-    /// Handles the termination of a process. If the process was a group member, its partitions no longer have an owner.
+    /// Handles the termination of a process. If the process was a group member, its partitions no
+    /// longer have an owner.
     pub(super) fn end_member(&mut self, event: &Event) {
         if let Some(consumer) = self.groups.end(event.process) {
             let owned: Vec<TopicPartition> = consumer.owned.into_iter().collect();

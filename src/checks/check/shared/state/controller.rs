@@ -16,7 +16,9 @@ impl SharedState {
                 self.retention_state.create(topic);
                 self.on_topic_change(topic.id);
                 if self.names.topics().any(|(id, name)| id != topic.id && name == topic.name) {
-                    self.recreated_topics.entry(topic.id).or_insert((checks.event.at, checks.event.step));
+                    self.recreated_topics
+                        .entry(topic.id)
+                        .or_insert((checks.event.at, checks.event.step));
                 }
             }
             ControllerFact::BrokerRegistered { broker, incarnation, epoch, .. }
@@ -24,11 +26,16 @@ impl SharedState {
             {
                 self.ledger.note_registration(*broker);
             }
-            ControllerFact::PartitionChanged { partition, now: metadata } => self.change_partition(checks, *partition, metadata),
+            ControllerFact::PartitionChanged { partition, now: metadata } => {
+                self.change_partition(checks, *partition, metadata)
+            }
             ControllerFact::TopicDeleted { topic } => {
                 self.on_topic_change(*topic);
                 for partition in self.ledger.delete_topic(*topic) {
-                    self.ledger.partition_mut(partition).deleted_at.get_or_insert(checks.event.step);
+                    self.ledger
+                        .partition_mut(partition)
+                        .deleted_at
+                        .get_or_insert(checks.event.step);
                     checks.notify(self, ObservedChange::PartitionDeleted { partition });
                 }
             }
@@ -52,17 +59,26 @@ impl SharedState {
         }
     }
 
-    fn change_partition(&mut self, checks: &mut Listeners<'_>, partition: TopicPartition, metadata: &Arc<PartitionFacts>) {
+    fn change_partition(
+        &mut self,
+        checks: &mut Listeners<'_>,
+        partition: TopicPartition,
+        metadata: &Arc<PartitionFacts>,
+    ) {
         let ledger = self.ledger.partition_mut(partition);
         if !ledger.is_newer(metadata) {
-            return; // A new or restarted controller re-emits changes that may not have been reported.
+            // A new or restarted controller re-emits changes that may not have been reported.
+            return;
         }
         let before = ledger.facts.clone();
         if before.is_none() {
             ledger.created_at = checks.event.at;
         }
         ledger.update_metadata(Arc::clone(metadata));
-        checks.notify(self, ObservedChange::PartitionChanged { partition, before: before.as_deref() });
+        checks.notify(
+            self,
+            ObservedChange::PartitionChanged { partition, before: before.as_deref() },
+        );
         self.compare_isr(checks, partition);
     }
 }

@@ -18,33 +18,55 @@ impl SharedState {
                 self.ledger.partition_mut(*partition).apply_leader_start(event.process, *from);
                 self.append(checks, *partition, batch);
             }
-            LogFact::LogTruncated { partition, to, why: reason, .. } => self.truncate(checks, *partition, *to, *reason),
+            LogFact::LogTruncated { partition, to, why: reason, .. } => {
+                self.truncate(checks, *partition, *to, *reason)
+            }
             LogFact::LogFlushed { partition, to } => {
                 let replica = self.ledger.partition_mut(*partition).replica_mut(event.process);
-                replica.before_sync = replica.before_sync.filter(|(at, _)| *at == event.at).or(Some((event.at, replica.flushed)));
+                replica.before_sync = replica
+                    .before_sync
+                    .filter(|(at, _)| *at == event.at)
+                    .or(Some((event.at, replica.flushed)));
                 replica.flushed = replica.flushed.max(*to);
             }
             LogFact::LogStartAdvanced { partition, new, .. } => {
                 let ledger = self.ledger.partition_mut(*partition);
-                // A follower whose log ends below the leader's log start offset discards its log and restarts at that offset
-                // (`UnifiedLog.truncateFullyAndStartAt`).
-                let is_reset = ledger.replica(event.process).is_some_and(|replica| *new > replica.end());
+                // A follower whose log ends below the leader's log start offset discards its log
+                // and restarts at that offset (`UnifiedLog.truncateFullyAndStartAt`).
+                let is_reset =
+                    ledger.replica(event.process).is_some_and(|replica| *new > replica.end());
                 ledger.advance_start(event.process, *new);
-                checks.notify(self, ObservedChange::StartAdvanced { partition: *partition, start: *new, is_reset });
+                checks.notify(
+                    self,
+                    ObservedChange::StartAdvanced { partition: *partition, start: *new, is_reset },
+                );
             }
             LogFact::LogRecovered { recovery } => self.recover(checks, recovery),
             LogFact::EpochStarted { partition, epoch, start } => {
                 self.detect_recreated_log(checks, *partition, *start);
-                checks.notify(self, ObservedChange::EpochStarting { partition: *partition, epoch: *epoch, start: *start });
-                self.ledger.partition_mut(*partition).replica_mut(event.process).epoch_cache.start(*epoch, *start);
+                checks.notify(
+                    self,
+                    ObservedChange::EpochStarting {
+                        partition: *partition,
+                        epoch: *epoch,
+                        start: *start,
+                    },
+                );
+                self.ledger
+                    .partition_mut(*partition)
+                    .replica_mut(event.process)
+                    .epoch_cache
+                    .start(*epoch, *start);
             }
-            // Deleting a replica is not data loss if the controller has removed the replica from the partition.
+            // Deleting a replica is not data loss if the controller has removed the replica from
+            // the partition.
             LogFact::LogDeleted { partition } => {
                 self.ledger.partition_mut(*partition).delete_replica(event.process);
                 checks.notify(self, ObservedChange::LogDeleted { partition: *partition });
                 self.compare_isr(checks, *partition);
             }
-            // If a new log replaces an existing log, all records were lost, as if an empty log had been recovered.
+            // If a new log replaces an existing log, all records were lost, as if an empty log had
+            // been recovered.
             LogFact::LogCreated { partition } => {
                 let replica = self.ledger.partition_mut(*partition).replica(event.process);
                 if replica.is_some_and(|replica| replica.end() > Offset::ZERO) {
@@ -58,25 +80,51 @@ impl SharedState {
         }
     }
 
-    /// Detects a log that was recreated instead of recovered because its directory was lost. No event reports a recreated log, so
-    /// the loss is inferred when the restarted broker reports a lower log end offset than before.
-    pub(super) fn detect_recreated_log(&mut self, checks: &mut Listeners<'_>, partition: TopicPartition, end: Offset) {
+    /// Detects a log that was recreated instead of recovered because its directory was lost. No
+    /// event reports a recreated log, so the loss is inferred when the restarted broker reports a
+    /// lower log end offset than before.
+    pub(super) fn detect_recreated_log(
+        &mut self,
+        checks: &mut Listeners<'_>,
+        partition: TopicPartition,
+        end: Offset,
+    ) {
         let replica = self.ledger.partition_mut(partition).replica_mut(checks.event.process);
         if !std::mem::take(&mut replica.awaits_recovery) || end >= replica.end() {
             return;
         }
-        let empty_recovery = RecoveryFacts { start: end, end, high_watermark: end, ..RecoveryFacts::empty(partition) };
+        let empty_recovery = RecoveryFacts {
+            start: end,
+            end,
+            high_watermark: end,
+            ..RecoveryFacts::empty(partition)
+        };
         self.recover(checks, &empty_recovery);
     }
 
-    fn append(&mut self, checks: &mut Listeners<'_>, partition: TopicPartition, batch: &BatchFacts) {
+    fn append(
+        &mut self,
+        checks: &mut Listeners<'_>,
+        partition: TopicPartition,
+        batch: &BatchFacts,
+    ) {
         self.detect_recreated_log(checks, partition, batch.base);
         checks.notify(self, ObservedChange::Appending { partition });
-        let append_result = self.ledger.partition_mut(partition).append(checks.event.process, batch);
-        checks.notify(self, ObservedChange::Appended { partition, batch, append_result: &append_result });
+        let append_result =
+            self.ledger.partition_mut(partition).append(checks.event.process, batch);
+        checks.notify(
+            self,
+            ObservedChange::Appended { partition, batch, append_result: &append_result },
+        );
     }
 
-    fn truncate(&mut self, checks: &mut Listeners<'_>, partition: TopicPartition, to: Offset, reason: TruncationReason) {
+    fn truncate(
+        &mut self,
+        checks: &mut Listeners<'_>,
+        partition: TopicPartition,
+        to: Offset,
+        reason: TruncationReason,
+    ) {
         self.ledger.partition_mut(partition);
         checks.notify(self, ObservedChange::Truncating { partition, to, reason });
         self.ledger.partition_mut(partition).truncate(checks.event.process, to);
@@ -87,7 +135,8 @@ impl SharedState {
     fn recover(&mut self, checks: &mut Listeners<'_>, recovery: &RecoveryFacts) {
         self.ledger.partition_mut(recovery.partition);
         checks.notify(self, ObservedChange::Recovering { recovery });
-        let removed = self.ledger.partition_mut(recovery.partition).recover(checks.event.process, recovery);
+        let removed =
+            self.ledger.partition_mut(recovery.partition).recover(checks.event.process, recovery);
         checks.notify(self, ObservedChange::Recovered { recovery, removed: &removed });
         self.compare_isr(checks, recovery.partition);
     }

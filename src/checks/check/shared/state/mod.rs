@@ -1,7 +1,7 @@
 //! The state that all checks share, derived from the events of a run.
 //!
-//! Each submodule applies one category of events. As an event changes the state, the checks are notified of each
-//! [`ObservedChange`].
+//! Each submodule applies one category of events. As an event changes the state, the checks are
+//! notified of each [`ObservedChange`].
 //!
 //! Invariant: only the code in this directory modifies the state. Checks have read-only access.
 
@@ -36,7 +36,8 @@ use crate::check::storage::RetentionState;
 use crate::check::transactions::CoordinatorTransactions;
 use crate::check::transactions::applications::ApplicationTransactions;
 use tribunal_model::event::{
-    ApiKey, Event, Fact, MessageFacts, NetworkFact, SHARE_STATE_TOPIC, offsets_partition, share_coordinator_key,
+    ApiKey, Event, Fact, MessageFacts, NetworkFact, SHARE_STATE_TOPIC, offsets_partition,
+    share_coordinator_key,
 };
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, Step, TopicId, TopicPartition};
 use tribunal_model::sorted::SortedMap;
@@ -91,8 +92,12 @@ impl Listeners<'_> {
 }
 
 impl SharedState {
-    /// Returns the deleted partitions that had the same topic name and index as `partition`, which may be one of them.
-    pub(in crate::check) fn deleted_namesakes(&self, partition: TopicPartition) -> impl Iterator<Item = TopicPartition> {
+    /// Returns the deleted partitions that had the same topic name and index as `partition`, which
+    /// may be one of them.
+    pub(in crate::check) fn deleted_namesakes(
+        &self,
+        partition: TopicPartition,
+    ) -> impl Iterator<Item = TopicPartition> {
         let name = self.names.topic(partition.topic);
         let namesakes = self
             .names
@@ -103,14 +108,26 @@ impl SharedState {
     }
 
     /// Returns the partition of an internal topic that stores a group or a transactional ID.
-    pub(in crate::check) fn coordinator_log(&self, topic: &str, key: &str) -> Option<TopicPartition> {
+    pub(in crate::check) fn coordinator_log(
+        &self,
+        topic: &str,
+        key: &str,
+    ) -> Option<TopicPartition> {
         let (topic, _) = self.names.topics().filter(|(_, name)| *name == topic).last()?;
-        let partitions = self.ledger.data_partitions().filter(|ledger| ledger.partition.topic == topic).count();
-        Some(TopicPartition { topic, partition: offsets_partition(key, u32::try_from(partitions).ok()?) })
+        let partitions =
+            self.ledger.data_partitions().filter(|ledger| ledger.partition.topic == topic).count();
+        Some(TopicPartition {
+            topic,
+            partition: offsets_partition(key, u32::try_from(partitions).ok()?),
+        })
     }
 
     /// Returns the partition of `__share_group_state` that stores a share partition.
-    pub(in crate::check) fn share_state_log(&self, group: &str, partition: TopicPartition) -> Option<TopicPartition> {
+    pub(in crate::check) fn share_state_log(
+        &self,
+        group: &str,
+        partition: TopicPartition,
+    ) -> Option<TopicPartition> {
         self.coordinator_log(SHARE_STATE_TOPIC, &share_coordinator_key(group, partition))
     }
 
@@ -124,8 +141,8 @@ impl SharedState {
         }
     }
 
-    /// Ends any disk stall of the process that emitted the event. This method must run first, because the deadline checks consider
-    /// only active processes.
+    /// Ends any disk stall of the process that emitted the event. This method must run first,
+    /// because the deadline checks consider only active processes.
     #[inline(always)]
     pub(in crate::check) fn end_disk_stall(&mut self, checks: &mut Listeners<'_>) {
         let event = checks.event;
@@ -139,7 +156,8 @@ impl SharedState {
     #[inline(always)]
     pub(in crate::check) fn apply(&mut self, checks: &mut Listeners<'_>) {
         let event = checks.event;
-        // Evaluate the state at the end of the quiet period before applying the event, which may be the next disruption.
+        // Evaluate the state at the end of the quiet period before applying the event, which may be
+        // the next disruption.
         if self.quiet_period.is_due(event.at) {
             self.evaluate_convergence(checks);
         }
@@ -157,7 +175,8 @@ impl SharedState {
 
     fn apply_group_message(&mut self, event: &Event, message: &MessageFacts) {
         if message.api == ApiKey::JoinGroup && !message.is_response {
-            self.ownership.start_joining(event, self.tolerances.rebalance.get(&event.process).copied());
+            self.ownership
+                .start_joining(event, self.tolerances.rebalance.get(&event.process).copied());
         }
         self.update_evidence(|evidence, state| evidence.observe(event, state));
     }
@@ -186,7 +205,9 @@ impl SharedState {
             Fact::Controller(fact) => self.apply_controller(checks, fact),
             Fact::Raft(fact) => self.apply_raft(checks, fact),
             Fact::Group(fact) => self.apply_group(checks, fact),
-            Fact::Transaction(fact) => self.coordinator_transactions.apply(event, fact, &self.ledger),
+            Fact::Transaction(fact) => {
+                self.coordinator_transactions.apply(event, fact, &self.ledger)
+            }
             Fact::Share(fact) => self.shares.apply(event, fact, &mut self.counts),
             Fact::Fault(fact) => self.apply_fault(event, fact),
             Fact::World(fact) => self.apply_world(checks, fact),
@@ -203,7 +224,8 @@ impl SharedState {
 
     /// Compares every leader of a partition with the replicas that could be elected to replace it.
     fn compare_isr(&mut self, checks: &mut Listeners<'_>, partition: TopicPartition) {
-        // The metadata log has no ISR, because a majority of the voters commits each record (KIP-595).
+        // The metadata log has no ISR, because a majority of the voters commits each record
+        // (KIP-595).
         if let Some(ledger) = self.ledger.partition(partition).filter(|ledger| ledger.is_data()) {
             let comparison = IsrComparison::from_ledger(ledger);
             checks.notify(self, ObservedChange::IsrCompared { partition, comparison: &comparison });
@@ -226,11 +248,21 @@ impl SharedState {
         if has_advanced {
             self.retention_state.commit(ledger, &commit);
         }
-        checks.notify(self, ObservedChange::Committed { partition, epoch, end, commit: &commit, stored: stored.as_ref() });
+        checks.notify(
+            self,
+            ObservedChange::Committed {
+                partition,
+                epoch,
+                end,
+                commit: &commit,
+                stored: stored.as_ref(),
+            },
+        );
     }
 }
 
-/// Returns whether the process emitted this event itself, which shows that the process is not stalled.
+/// Returns whether the process emitted this event itself, which shows that the process is not
+/// stalled.
 fn is_emitted_by_process(fact: &Fact) -> bool {
     match fact {
         Fact::Log(_)

@@ -22,7 +22,12 @@ impl SharedState {
                 }
             }
             RaftFact::VotersChanged { voters } => {
-                self.liveness.change_voters(event.process, &voters.voters, voters.offset, event.step);
+                self.liveness.change_voters(
+                    event.process,
+                    &voters.voters,
+                    voters.offset,
+                    event.step,
+                );
                 self.quorum_time.change_voters(voters, &mut self.counts);
             }
             RaftFact::SnapshotInstalled { end, .. } => self.install_snapshot(event, *end),
@@ -34,14 +39,20 @@ impl SharedState {
         let event = checks.event;
         self.quorum_time.begin(event.at, event.process, &mut self.counts);
         let ledger = self.ledger.partition_mut(TopicPartition::METADATA);
-        let high_watermark = ledger.replica(event.process).map_or(Offset::ZERO, |replica| replica.high_watermark);
+        let high_watermark =
+            ledger.replica(event.process).map_or(Offset::ZERO, |replica| replica.high_watermark);
         ledger.become_leader(event.process, epoch, high_watermark);
-        checks.notify(self, ObservedChange::BecameLeader { partition: TopicPartition::METADATA, epoch });
+        checks.notify(
+            self,
+            ObservedChange::BecameLeader { partition: TopicPartition::METADATA, epoch },
+        );
     }
 
-    /// Restarts the node's metadata log at the end of the snapshot, whether or not a truncation was reported first.
+    /// Restarts the node's metadata log at the end of the snapshot, whether or not a truncation was
+    /// reported first.
     fn install_snapshot(&mut self, event: &Event, end: Offset) {
-        let replica = self.ledger.partition_mut(TopicPartition::METADATA).replica_mut(event.process);
+        let replica =
+            self.ledger.partition_mut(TopicPartition::METADATA).replica_mut(event.process);
         if replica.end() != end || replica.start != end {
             replica.reset(end);
         }

@@ -19,36 +19,50 @@ impl SharedState {
                 let ledger = self.ledger.partition_mut(*partition);
                 ledger.clear_role(event.process);
                 let replica = ledger.replica_mut(event.process);
-                (replica.high_watermark, replica.is_offline, replica.has_role) = (*high_watermark, false, true);
+                (replica.high_watermark, replica.is_offline, replica.has_role) =
+                    (*high_watermark, false, true);
             }
             ReplicaFact::HighWatermarkAdvanced { partition, new, epoch, .. } => {
                 self.ledger.partition_mut(*partition);
-                checks.notify(self, ObservedChange::HighWatermarkAdvancing { partition: *partition });
-                self.ledger.partition_mut(*partition).advance_high_watermark(event.process, *epoch, *new);
+                checks
+                    .notify(self, ObservedChange::HighWatermarkAdvancing { partition: *partition });
+                self.ledger.partition_mut(*partition).advance_high_watermark(
+                    event.process,
+                    *epoch,
+                    *new,
+                );
                 self.commit(checks, *partition, event.process, *epoch, *new);
                 self.compare_isr(checks, *partition);
             }
-            // A follower only adopts the high watermark that its leader already reported, so no additional records are committed.
+            // A follower only adopts the high watermark that its leader already reported, so no
+            // additional records are committed.
             ReplicaFact::HighWatermarkLearned { partition, new, .. } => {
-                self.ledger.partition_mut(*partition).replica_mut(event.process).high_watermark = *new;
+                self.ledger.partition_mut(*partition).replica_mut(event.process).high_watermark =
+                    *new;
             }
             ReplicaFact::ProduceCommitted { partition, last, .. } => {
                 let ledger = self.ledger.partition_mut(*partition);
-                // The producer learns that these records are committed, so they must not be lost after this point.
-                if let Some(epoch) = ledger.replica(event.process).and_then(|replica| replica.leader_epoch) {
+                // The producer learns that these records are committed, so they must not be lost
+                // after this point.
+                if let Some(epoch) =
+                    ledger.replica(event.process).and_then(|replica| replica.leader_epoch)
+                {
                     self.commit(checks, *partition, event.process, epoch, last.next());
                 }
             }
             ReplicaFact::IsrProposed { partition, isr, maximal, .. } => {
-                let isr_state = &mut self.ledger.partition_mut(*partition).replica_mut(event.process).isr_state;
+                let isr_state =
+                    &mut self.ledger.partition_mut(*partition).replica_mut(event.process).isr_state;
                 isr_state.maximal = *maximal;
                 isr_state.proposed = Some((*isr, event.step));
             }
             ReplicaFact::IsrAdopted { partition, isr, maximal, partition_epoch, .. } => {
-                let isr_state = &mut self.ledger.partition_mut(*partition).replica_mut(event.process).isr_state;
-                // A replica that the leader has removed from the ISR needs all records to rejoin, so it is no longer exempt from
-                // checks.
-                let exempt = isr_state.exempt.iter().filter(|broker| isr.contains(*broker)).collect();
+                let isr_state =
+                    &mut self.ledger.partition_mut(*partition).replica_mut(event.process).isr_state;
+                // A replica that the leader has removed from the ISR needs all records to rejoin,
+                // so it is no longer exempt from checks.
+                let exempt =
+                    isr_state.exempt.iter().filter(|broker| isr.contains(*broker)).collect();
                 (isr_state.isr, isr_state.maximal, isr_state.partition_epoch, isr_state.exempt) =
                     (*isr, *maximal, Some(*partition_epoch), exempt);
             }
@@ -57,11 +71,14 @@ impl SharedState {
                 ledger.clear_role(event.process);
                 ledger.replica_mut(event.process).is_offline = true;
             }
-            // The event changes no state, but a check looks up the partition, so the partition's `PartitionLedger` must exist.
+            // The event changes no state, but a check looks up the partition, so the partition's
+            // `PartitionLedger` must exist.
             ReplicaFact::StableOffsetHeld { partition, .. } => {
                 self.ledger.partition_mut(*partition);
             }
-            ReplicaFact::ReplicaResigned { partition, .. } => self.ledger.partition_mut(*partition).clear_role(event.process),
+            ReplicaFact::ReplicaResigned { partition, .. } => {
+                self.ledger.partition_mut(*partition).clear_role(event.process)
+            }
             _ => {}
         }
     }
@@ -79,26 +96,33 @@ impl SharedState {
         let is_newest = ledger.become_leader(process, epoch, high_watermark);
         let replica = ledger.replica_mut(process);
         replica.has_role = true;
-        // A new leader has no proposal in flight, so its maximal ISR equals the committed ISR (KIP-497).
+        // A new leader has no proposal in flight, so its maximal ISR equals the committed ISR
+        // (KIP-497).
         (replica.isr_state.isr, replica.isr_state.maximal) = (isr, isr);
         checks.notify(self, ObservedChange::BecameLeader { partition, epoch });
         self.compare_isr(checks, partition);
-        // A broker that becomes the leader of an older epoch is acting on stale metadata. Clients use the newest leader, so only
-        // that leader's log determines which records are lost.
+        // A broker that becomes the leader of an older epoch is acting on stale metadata. Clients
+        // use the newest leader, so only that leader's log determines which records are lost.
         if !is_newest {
             return;
         }
         let ended = self.ledger.partition_mut(partition).rebuild_transactions(process, epoch);
         self.end_transactions(checks, partition, &ended);
         checks.notify(self, ObservedChange::BecameNewestLeader { partition });
-        self.update_evidence(|evidence, state| evidence.observe_new_leader(checks.event, state, partition, epoch));
-        // The checks have now evaluated any data loss, so update the committed log to match the new leader's log.
+        self.update_evidence(|evidence, state| {
+            evidence.observe_new_leader(checks.event, state, partition, epoch)
+        });
+        // The checks have now evaluated any data loss, so update the committed log to match the new
+        // leader's log.
         let ledger = self.ledger.partition_mut(partition);
         let lost = ledger.truncate_committed(process);
         let from = ledger.committed_end();
 
         self.sends.remove_lost(partition, &lost);
         self.retention_state.truncate_committed(ledger, &lost);
-        checks.notify(self, ObservedChange::CommittedLogTruncated { partition, epoch, from, lost: &lost });
+        checks.notify(
+            self,
+            ObservedChange::CommittedLogTruncated { partition, epoch, from, lost: &lost },
+        );
     }
 }

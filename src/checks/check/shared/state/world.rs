@@ -26,7 +26,8 @@ impl SharedState {
                 checks.notify(self, ObservedChange::ProgressDue { is_quiet: false });
                 self.quorum_time.count_until(event.at, &mut self.counts);
                 self.idle_times.finish(event.at, &self.groups, &mut self.counts);
-                // Only the restart decides whether a random fault keeps the disk, and a run without a tail can end before that.
+                // Only the restart decides whether a random fault keeps the disk, and a run without
+                // a tail can end before that.
                 if self.guarantees.skips_tail {
                     self.liveness.lost_disks.clear();
                 }
@@ -50,7 +51,9 @@ impl SharedState {
             }
             WorldFact::ProcessPaused {} => self.liveness.pause(process, true),
             WorldFact::ProcessResumed {} => self.liveness.pause(process, false),
-            WorldFact::DiskLost { file, .. } => self.mark_suspect(process, *file, DiskState::LostUnsynced),
+            WorldFact::DiskLost { file, .. } => {
+                self.mark_suspect(process, *file, DiskState::LostUnsynced)
+            }
             WorldFact::DiskCorrupted { file, .. } => {
                 self.mark_suspect(process, *file, DiskState::Corrupted);
                 self.retract_violations(checks, *file);
@@ -65,39 +68,52 @@ impl SharedState {
                 self.retention_state.set_clock(event, fact);
                 self.disruptions.record_clock_jump(event, *by_us, self.guarantees.heal_time);
             }
-            WorldFact::ClockSet { .. } | WorldFact::ClockJumped { .. } => self.retention_state.set_clock(event, fact),
+            WorldFact::ClockSet { .. } | WorldFact::ClockJumped { .. } => {
+                self.retention_state.set_clock(event, fact)
+            }
             _ => {}
         }
         self.quiet_period.on_disruption(event.at);
     }
 
-    /// Handles a disk fault, after which the log may contain fewer or more records than were reported.
+    /// Handles a disk fault, after which the log may contain fewer or more records than were
+    /// reported.
     fn fail_disk(&mut self, checks: &mut Listeners<'_>, file: FilePath, fault: DiskFault) {
         let event = checks.event;
         match fault {
-            // Part of the write may have reached the disk, so the next recovery may find records that were never reported.
+            // Part of the write may have reached the disk, so the next recovery may find records
+            // that were never reported.
             DiskFault::WriteFailed | DiskFault::Full => {
                 if let Some(partition) = partition_of_file(file) {
-                    self.ledger.partition_mut(partition).replica_mut(event.process).has_partial_write = true;
+                    self.ledger
+                        .partition_mut(partition)
+                        .replica_mut(event.process)
+                        .has_partial_write = true;
                 }
             }
             DiskFault::SyncLied => {
                 if let Some(partition) = partition_of_file(file) {
                     let replica = self.ledger.partition_mut(partition).replica_mut(event.process);
-                    // The records that an earlier sync wrote are still durable. If no event reported this sync, its extent is unknown.
-                    let earlier =
-                        replica.before_sync.filter(|(at, _)| *at == event.at).map_or(replica.start, |(_, flushed)| flushed);
+                    // The records that an earlier sync wrote are still durable. If no event
+                    // reported this sync, its extent is unknown.
+                    let earlier = replica
+                        .before_sync
+                        .filter(|(at, _)| *at == event.at)
+                        .map_or(replica.start, |(_, flushed)| flushed);
                     replica.flushed = replica.flushed.min(earlier);
                 }
-                // A log's directory entry is durable only after the parent directory is synced, so entire logs may be missing after
-                // a power failure.
+                // A log's directory entry is durable only after the parent directory is synced, so
+                // entire logs may be missing after a power failure.
                 if let DirectoryPath::Root(_) = file.folder {
                     self.ledger.mark_directories_unreliable(event.process);
                 }
                 self.retract_violations(checks, file);
             }
-            // After a failed sync, the kernel may drop the dirty pages, so a later successful sync does not make them durable.
-            DiskFault::SyncFailed => self.mark_suspect(event.process, file, DiskState::LostUnsynced),
+            // After a failed sync, the kernel may drop the dirty pages, so a later successful sync
+            // does not make them durable.
+            DiskFault::SyncFailed => {
+                self.mark_suspect(event.process, file, DiskState::LostUnsynced)
+            }
             DiskFault::MisdirectedWrite | DiskFault::BitRot | DiskFault::ShortRead => {
                 self.mark_suspect(event.process, file, DiskState::Corrupted);
                 self.retract_violations(checks, file);
@@ -113,8 +129,8 @@ impl SharedState {
         }
     }
 
-    /// Withdraws the violations that a disk fault explains. Within one `step` call, a disk fault is reported after the events that
-    /// the fault caused.
+    /// Withdraws the violations that a disk fault explains. Within one `step` call, a disk fault is
+    /// reported after the events that the fault caused.
     fn retract_violations(&self, checks: &mut Listeners<'_>, file: FilePath) {
         if let Some(partition) = partition_of_file(file) {
             checks.notify(self, ObservedChange::DiskReadCorrupted { partition });

@@ -1,10 +1,12 @@
 //! Diagnoses external applications and services, whose code and settings are unknown.
 //!
-//! The rules for simulated clients read the scenario, and they expect one send event for each record. An external client has no settings
-//! in the scenario and one send event for each attempt. This module therefore replaces the incidents that concern an application's
-//! records. It keeps the incidents of the cluster, and restates their fixes with Kafka's plain configuration keys.
+//! The rules for simulated clients read the scenario, and they expect one send event for each
+//! record. An external client has no settings in the scenario and one send event for each attempt.
+//! This module therefore replaces the incidents that concern an application's records. It keeps the
+//! incidents of the cluster, and restates their fixes with Kafka's plain configuration keys.
 //!
-//! `traffic` collects the requests, `writes` and `reads` explain them, and `outputs` relates an output topic to its input topic.
+//! `traffic` collects the requests, `writes` and `reads` explain them, and `outputs` relates an
+//! output topic to its input topic.
 //!
 //! Tests: `tests/runs/application_diagnosis.rs`.
 
@@ -22,14 +24,15 @@ use crate::trace::Trace;
 use crate::trial::verdict::Verdict;
 use traffic::Traffic;
 
-/// The number of records that are examined for one problem. The records are spread evenly over all affected records.
+/// The number of records that are examined for one problem. The records are spread evenly over all
+/// affected records.
 const EXAMINED_MAX: usize = 200;
 /// The number of incidents that the report of a test shows.
 const REPORTED_MAX: usize = 3;
 
 impl Diagnosis {
-    /// Like [`Diagnosis::from_trace`], but also explains the requirements that a test of applications did not meet, and omits the
-    /// problems that the test allows.
+    /// Like [`Diagnosis::from_trace`], but also explains the requirements that a test of
+    /// applications did not meet, and omits the problems that the test allows.
     #[must_use]
     pub fn from_test(scenario: &Scenario, trace: &Trace, test: &Verdict) -> Self {
         let (mut verdict, checks, summary) = Verdict::from_trace(scenario, trace);
@@ -40,18 +43,29 @@ impl Diagnosis {
     /// Like [`Diagnosis::from_trace`], but reuses the result of [`Verdict::from_trace`].
     #[doc(hidden)]
     #[must_use]
-    pub fn from_evaluation(scenario: &Scenario, trace: &Trace, results: (&Verdict, &[CheckResult], &ClientSummary)) -> Self {
+    pub fn from_evaluation(
+        scenario: &Scenario,
+        trace: &Trace,
+        results: (&Verdict, &[CheckResult], &ClientSummary),
+    ) -> Self {
         let seed = trace.run().map_or(scenario.seed, |run| run.seed);
         Self::from_run(&Run::new(&scenario.for_seed(seed), &trace.events, results), seed)
     }
 
-    /// Returns the most severe incidents as paragraphs for the report of a test. Each paragraph starts and ends with a line break.
+    /// Returns the most severe incidents as paragraphs for the report of a test. Each paragraph
+    /// starts and ends with a line break.
     #[doc(hidden)]
     #[must_use]
     pub fn paragraphs(&self) -> String {
         let omitted = self.incidents.len().saturating_sub(REPORTED_MAX) + self.omitted;
-        let omitted = (omitted > 0).then(|| format!("\n… {}\n", counted(omitted, "less severe incident")));
-        self.incidents.iter().take(REPORTED_MAX).map(|incident| format!("\n{incident}\n")).chain(omitted).collect()
+        let omitted =
+            (omitted > 0).then(|| format!("\n… {}\n", counted(omitted, "less severe incident")));
+        self.incidents
+            .iter()
+            .take(REPORTED_MAX)
+            .map(|incident| format!("\n{incident}\n"))
+            .chain(omitted)
+            .collect()
     }
 }
 
@@ -69,16 +83,20 @@ pub(super) fn revise(run: &Run<'_>, incidents: &mut Vec<Incident>) -> bool {
         }
     }
     // An application's lag lasts until its commit, so most errors also cause a lag.
-    incidents.retain(|incident| found.is_empty() || incident.kind != IncidentKind::Lag || incident.mechanism.is_some());
+    incidents.retain(|incident| {
+        found.is_empty() || incident.kind != IncidentKind::Lag || incident.mechanism.is_some()
+    });
     incidents.splice(0..0, found);
     let allowed = run.verdict.expected_records.iter().flat_map(|expected| &expected.allowed);
-    incidents.retain(|incident| allowed.clone().all(|allowed| allowance(incident) != Some(*allowed)));
+    incidents
+        .retain(|incident| allowed.clone().all(|allowed| allowance(incident) != Some(*allowed)));
     incidents.sort_by_key(|incident| (incident.is_minor, incident.kind));
     true
 }
 
 fn is_replaced(traffic: &Traffic<'_>, incident: &Incident) -> bool {
-    let is_application = traffic.is_application(&incident.subject) || traffic.groups.contains_key(incident.subject.as_str());
+    let is_application = traffic.is_application(&incident.subject)
+        || traffic.groups.contains_key(incident.subject.as_str());
     match incident.kind {
         IncidentKind::Duplicated | IncidentKind::Reordered => true,
         IncidentKind::FailedSends | IncidentKind::Skipped => is_application,
@@ -100,7 +118,8 @@ fn allowance(incident: &Incident) -> Option<Allowance> {
     })
 }
 
-/// Turns a setting such as `producer.shop.acks=all` into `acks=all` if `shop` is an application, which `--set` cannot configure.
+/// Turns a setting such as `producer.shop.acks=all` into `acks=all` if `shop` is an application,
+/// which `--set` cannot configure.
 fn use_plain_keys(traffic: &Traffic<'_>, incident: &mut Incident) {
     let candidates = incident.mechanism.iter_mut().flat_map(|mechanism| &mut mechanism.candidates);
     for fix in candidates.chain(&mut incident.fix) {
@@ -117,25 +136,51 @@ fn use_plain_keys(traffic: &Traffic<'_>, incident: &mut Incident) {
 }
 
 /// Creates the incident of one record, which `event` shows.
-fn incident(kind: IncidentKind, subject: &str, event: &Event, symptom: String, mechanism: Option<Mechanism>) -> Incident {
-    Incident { evidence: vec![event.step], ..Incident::new(kind, subject, (event.at, 1), symptom, mechanism) }
+fn incident(
+    kind: IncidentKind,
+    subject: &str,
+    event: &Event,
+    symptom: String,
+    mechanism: Option<Mechanism>,
+) -> Incident {
+    Incident {
+        evidence: vec![event.step],
+        ..Incident::new(kind, subject, (event.at, 1), symptom, mechanism)
+    }
 }
 
-/// Explains each item, and merges the incidents that have the same subject and rule. `noun` names an item.
-fn explain_each<T>(items: &[T], noun: &str, explain: impl FnMut(&T) -> Option<Incident>) -> Vec<Incident> {
-    let mut examined: Vec<Incident> = items.iter().step_by(items.len().div_ceil(EXAMINED_MAX).max(1)).filter_map(explain).collect();
+/// Explains each item, and merges the incidents that have the same subject and rule. `noun` names
+/// an item.
+fn explain_each<T>(
+    items: &[T],
+    noun: &str,
+    explain: impl FnMut(&T) -> Option<Incident>,
+) -> Vec<Incident> {
+    let mut examined: Vec<Incident> = items
+        .iter()
+        .step_by(items.len().div_ceil(EXAMINED_MAX).max(1))
+        .filter_map(explain)
+        .collect();
     examined.sort_by_key(|incident| incident.at);
-    let rule = |incident: &Incident| (incident.kind, incident.mechanism.as_ref().map(|mechanism| mechanism.rule));
+    let rule = |incident: &Incident| {
+        (incident.kind, incident.mechanism.as_ref().map(|mechanism| mechanism.rule))
+    };
     let mut merged: Vec<Incident> = Vec::new();
     for incident in examined {
-        match merged.iter_mut().find(|first| first.subject == incident.subject && rule(first) == rule(&incident)) {
+        match merged
+            .iter_mut()
+            .find(|first| first.subject == incident.subject && rule(first) == rule(&incident))
+        {
             Some(first) => first.size += 1,
             None => merged.push(incident),
         }
     }
     let bound = if items.len() > EXAMINED_MAX { "at least " } else { "" };
     for incident in merged.iter_mut().filter(|incident| incident.size > 1) {
-        incident.symptom += &format!(" The same happened to {bound}{}.", counted(incident.size - 1, &format!("other {noun}")));
+        incident.symptom += &format!(
+            " The same happened to {bound}{}.",
+            counted(incident.size - 1, &format!("other {noun}"))
+        );
     }
     merged.sort_by_key(|incident| std::cmp::Reverse(incident.size));
     merged

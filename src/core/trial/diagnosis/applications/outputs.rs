@@ -1,7 +1,8 @@
 //! Explains why an output topic does not have one record for each record in its input topic.
 //!
-//! A test names the two topics. A saved session does not, so they are recognized by their keys. Because such an application may filter
-//! its input or write several outputs on purpose, only failed sends and repeated fetches count as incidents there.
+//! A test names the two topics. A saved session does not, so they are recognized by their keys.
+//! Because such an application may filter its input or write several outputs on purpose, only
+//! failed sends and repeated fetches count as incidents there.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,8 +15,9 @@ use crate::scenario::Allowance;
 /// The topics and names of the records that already have an incident.
 pub(super) type Explained<'a> = BTreeSet<(TopicId, &'a [u8])>;
 
-const COMMIT_LATER: &str = "Commit an offset only after the output has been acknowledged, or commit both in one transaction. \
-                            With enable.auto.commit=true, a commit does not wait for the output.";
+const COMMIT_LATER: &str = "Commit an offset only after the output has been acknowledged, or \
+                            commit both in one transaction. With enable.auto.commit=true, a \
+                            commit does not wait for the output.";
 
 /// The records of one topic that have the same name.
 #[derive(Default)]
@@ -35,13 +37,17 @@ struct Pipeline<'a> {
     outputs: &'a Topic<'a>,
     /// The group that turns the inputs into outputs, unless several groups may do so.
     group: Option<&'a Group<'a>>,
-    /// Whether there are as many outputs as inputs, in which case a missing output may only have the wrong key.
+    /// Whether there are as many outputs as inputs, in which case a missing output may only have
+    /// the wrong key.
     has_equal_counts: bool,
     /// The incidents of the cluster.
     known: &'a [Incident],
 }
 
-pub(super) fn incidents<'a>(traffic: &'a Traffic<'a>, known: &[Incident]) -> (Vec<Incident>, Explained<'a>) {
+pub(super) fn incidents<'a>(
+    traffic: &'a Traffic<'a>,
+    known: &[Incident],
+) -> (Vec<Incident>, Explained<'a>) {
     let (mut found, mut explained) = (Vec::new(), Explained::new());
     let expected = traffic.run.verdict.expected_records.as_ref();
     if expected.is_some_and(|expected| expected.pairs.is_empty()) {
@@ -49,7 +55,11 @@ pub(super) fn incidents<'a>(traffic: &'a Traffic<'a>, known: &[Incident]) -> (Ve
     }
     let (topics, no_topic, none) = (by_name(traffic), Topic::new(), Records::default());
     let pairs: Vec<(TopicId, TopicId)> = match expected {
-        Some(expected) => expected.pairs.iter().filter_map(|(from, to)| traffic.topic(from).zip(traffic.topic(to))).collect(),
+        Some(expected) => expected
+            .pairs
+            .iter()
+            .filter_map(|(from, to)| traffic.topic(from).zip(traffic.topic(to)))
+            .collect(),
         None => recognized_pairs(traffic, &topics),
     };
     let mut retried = BTreeMap::<_, Vec<_>>::new();
@@ -58,11 +68,13 @@ pub(super) fn incidents<'a>(traffic: &'a Traffic<'a>, known: &[Incident]) -> (Ve
             retried.entry((content.topic, content.name())).or_default().push(position);
         }
     }
-    let allows_retries = expected.is_some_and(|expected| expected.allowed.contains(&Allowance::Duplicates));
+    let allows_retries =
+        expected.is_some_and(|expected| expected.allowed.contains(&Allowance::Duplicates));
     for (from, to) in pairs {
         let [inputs, outputs] = [from, to].map(|topic| topics.get(&topic).unwrap_or(&no_topic));
         let group = processing_group(traffic, from, outputs);
-        let count = |topic: &Topic<'_>| topic.values().map(|records| records.visible.len()).sum::<usize>();
+        let count =
+            |topic: &Topic<'_>| topic.values().map(|records| records.visible.len()).sum::<usize>();
         let has_equal_counts = count(inputs) == count(outputs);
         let pipeline = Pipeline {
             traffic,
@@ -77,24 +89,38 @@ pub(super) fn incidents<'a>(traffic: &'a Traffic<'a>, known: &[Incident]) -> (Ve
         for name in inputs.keys().chain(outputs.keys()).collect::<BTreeSet<_>>() {
             let [input, output] = [inputs, outputs].map(|topic| topic.get(name).unwrap_or(&none));
             let is_missing = output.visible.len() < input.visible.len();
-            if is_missing && (expected.is_some() || output.contents.iter().any(|content| writes::is_unwritten(traffic, content))) {
+            if is_missing
+                && (expected.is_some()
+                    || output.contents.iter().any(|content| writes::is_unwritten(traffic, content)))
+            {
                 explained.extend([(from, *name), (to, *name)]);
                 missing.push((input, output));
             } else if output.visible.len() > input.visible.len() {
-                extra.push((input, output, retried.get(&(to, *name)).map_or(&[][..], Vec::as_slice)));
+                extra.push((
+                    input,
+                    output,
+                    retried.get(&(to, *name)).map_or(&[][..], Vec::as_slice),
+                ));
             }
         }
         missing.sort_by_key(|(input, _)| input.sends.first().map(|sent| sent.step));
         extra.sort_by_key(|(_, output, _)| output.sends.first().map(|sent| sent.step));
-        found.extend(explain_each(&missing, "input", |(input, output)| pipeline.missing(input, output)));
-        found.extend(explain_each(&extra, "output", |(input, output, retries)| match input.visible.len() {
-            0 => pipeline.unexpected(input, output),
-            count if output.visible.len() > count + retries.len() => pipeline.repeated(input, output),
-            // The retries have a separate incident unless the test allows them.
-            _ if allows_retries => {
-                Some(Incident { kind: IncidentKind::Reprocessed, ..writes::duplicate(traffic, *retries.first()?)? })
+        found.extend(explain_each(&missing, "input", |(input, output)| {
+            pipeline.missing(input, output)
+        }));
+        found.extend(explain_each(&extra, "output", |(input, output, retries)| {
+            match input.visible.len() {
+                0 => pipeline.unexpected(input, output),
+                count if output.visible.len() > count + retries.len() => {
+                    pipeline.repeated(input, output)
+                }
+                // The retries have a separate incident unless the test allows them.
+                _ if allows_retries => Some(Incident {
+                    kind: IncidentKind::Reprocessed,
+                    ..writes::duplicate(traffic, *retries.first()?)?
+                }),
+                _ => None,
             }
-            _ => None,
         }));
     }
     found.retain(|incident| expected.is_some() || incident.mechanism.is_some());
@@ -116,13 +142,19 @@ fn by_name<'a>(traffic: &'a Traffic<'a>) -> BTreeMap<TopicId, Topic<'a>> {
     topics
 }
 
-/// Pairs each topic with the consumed topic that had each of its keys earlier, if there is exactly one such topic.
-fn recognized_pairs(traffic: &Traffic<'_>, topics: &BTreeMap<TopicId, Topic<'_>>) -> Vec<(TopicId, TopicId)> {
+/// Pairs each topic with the consumed topic that had each of its keys earlier, if there is exactly
+/// one such topic.
+fn recognized_pairs(
+    traffic: &Traffic<'_>,
+    topics: &BTreeMap<TopicId, Topic<'_>>,
+) -> Vec<(TopicId, TopicId)> {
     let start = |records: &Records<'_>| records.sends.first().map(|sent| sent.step);
     let pair = |(to, outputs): (&TopicId, &Topic<'_>)| {
         let mut sources = topics.iter().filter(|(from, inputs)| {
             traffic.groups.values().any(|group| group.topics.contains(from))
-                && outputs.iter().all(|(name, output)| inputs.get(name).is_some_and(|input| start(input) < start(output)))
+                && outputs.iter().all(|(name, output)| {
+                    inputs.get(name).is_some_and(|input| start(input) < start(output))
+                })
         });
         let (from, _) = sources.next()?;
         sources.next().is_none().then_some((*from, *to))
@@ -130,11 +162,20 @@ fn recognized_pairs(traffic: &Traffic<'_>, topics: &BTreeMap<TopicId, Topic<'_>>
     topics.iter().filter_map(pair).collect()
 }
 
-fn processing_group<'a>(traffic: &'a Traffic<'a>, from: TopicId, outputs: &Topic<'_>) -> Option<&'a Group<'a>> {
-    let mut groups: Vec<&Group<'_>> = traffic.groups.values().filter(|group| group.topics.contains(&from)).collect();
+fn processing_group<'a>(
+    traffic: &'a Traffic<'a>,
+    from: TopicId,
+    outputs: &Topic<'_>,
+) -> Option<&'a Group<'a>> {
+    let mut groups: Vec<&Group<'_>> =
+        traffic.groups.values().filter(|group| group.topics.contains(&from)).collect();
     if groups.len() > 1 {
-        groups
-            .retain(|group| outputs.values().flat_map(|output| &output.sends).any(|sent| group.processes.contains(&sent.process)));
+        groups.retain(|group| {
+            outputs
+                .values()
+                .flat_map(|output| &output.sends)
+                .any(|sent| group.processes.contains(&sent.process))
+        });
     }
     groups.pop().filter(|_| groups.is_empty())
 }
@@ -143,67 +184,106 @@ impl Pipeline<'_> {
     fn missing(&self, input: &Records<'_>, output: &Records<'_>) -> Option<Incident> {
         let Self { traffic, from, to, group, .. } = self;
         let (label, last) = (input.contents.first()?.label(), *input.visible.last()?);
-        if let Some(content) = output.contents.iter().find(|content| writes::is_unwritten(traffic, content)) {
+        if let Some(content) =
+            output.contents.iter().find(|content| writes::is_unwritten(traffic, content))
+        {
             // If several inputs have the same key, the input of this output is unknown.
             return self.unwritten(content, (input.visible.len() == 1).then_some(last));
         }
         let report = |subject: &str, event, symptom, mechanism| {
             Some(incident(IncidentKind::MissingOutput, subject, event, symptom, mechanism))
         };
-        let is_unread = |record: &&Append<'_>| !traffic.has_unseen_reads && traffic.fetches_of(*group, record).is_empty();
+        let is_unread = |record: &&Append<'_>| {
+            !traffic.has_unseen_reads && traffic.fetches_of(*group, record).is_empty()
+        };
         let unread = [*input.visible.first()?, last].into_iter().find(is_unread);
-        let counts =
-            format!("{label} has {} in {from}, but {} in {to}.", counted(input.visible.len(), "record"), output.visible.len());
+        let counts = format!(
+            "{label} has {} in {from}, but {} in {to}.",
+            counted(input.visible.len(), "record"),
+            output.visible.len()
+        );
         let Some(group) = group else {
             let mechanism = unread.map(|_| {
-                Mechanism::new("never-fetched", format!("No application fetched the record from {from}."), [])
-                    .with_advice("Check that the consumer is running, and which partitions and offsets it reads.")
+                Mechanism::new(
+                    "never-fetched",
+                    format!("No application fetched the record from {from}."),
+                    [],
+                )
+                .with_advice(
+                    "Check that the consumer is running, and which partitions and offsets it \
+                     reads.",
+                )
             });
             return report(to, unread.unwrap_or(last).event, counts, mechanism);
         };
         let reader = reads::reader_name(traffic, group);
         if let Some(record) = unread {
-            let symptom = format!("{reader} never read {label} from {from}, so its output is missing from {to}.");
-            return report(group.name, record.event, symptom, reads::unfinished(traffic, group, record));
+            let symptom = format!(
+                "{reader} never read {label} from {from}, so its output is missing from {to}."
+            );
+            return report(
+                group.name,
+                record.event,
+                symptom,
+                reads::unfinished(traffic, group, record),
+            );
         }
         let Some(commit) = group.commit_of(last) else {
-            let symptom = format!("{reader} neither committed {label} nor wrote its output to {to}.");
-            // Without a commit, the input is reprocessed after a restart. The output is missing only if that never happens.
+            let symptom =
+                format!("{reader} neither committed {label} nor wrote its output to {to}.");
+            // Without a commit, the input is reprocessed after a restart. The output is missing
+            // only if that never happens.
             return report(group.name, last.event, symptom, reads::stopped_early(group, last));
         };
-        let fetch = traffic.fetches_of(Some(group), last).into_iter().rfind(|fetch| fetch.step < commit.step);
+        let fetch = traffic
+            .fetches_of(Some(group), last)
+            .into_iter()
+            .rfind(|fetch| fetch.step < commit.step);
         let Some(fetch) = fetch.filter(|_| output.sends.len() < input.visible.len()) else {
             return report(to, commit, counts, None);
         };
         let client = traffic.run.name(fetch.process);
         let symptom = match input.visible.len() {
-            1 => format!("{client} committed {label} at {} and never wrote its output to {to}.", commit.at),
+            1 => format!(
+                "{client} committed {label} at {} and never wrote its output to {to}.",
+                commit.at
+            ),
             _ => format!("{counts} {client} had committed the last input at {}.", commit.at),
         };
         let stop = reads::interruption(traffic, group, last, fetch).filter(|stop| {
-            stop.rule == "stopped-before-commit" && input.visible.len() == 1 && !self.has_moved_on(last, stop.event)
+            stop.rule == "stopped-before-commit"
+                && input.visible.len() == 1
+                && !self.has_moved_on(last, stop.event)
         });
         let mechanism = if let Some(stop) = stop {
             let text = format!(
-                "{client} committed the input before it had sent the output, and then {}. The group resumes after the committed input.",
+                "{client} committed the input before it had sent the output, and then {}. The \
+                 group resumes after the committed input.",
                 stop.action
             );
             Mechanism::new("commit-before-output", text, [fetch.step, stop.event.step])
         } else if self.has_equal_counts {
             return report(to, commit, counts, None);
         } else {
-            let text =
-                "The commit covered an input for which no output was ever sent, and a group does not read committed records again.";
+            let text = "The commit covered an input for which no output was ever sent, and a \
+                        group does not read committed records again.";
             Mechanism::new("commit-without-output", text, [fetch.step])
         };
         report(&client, commit, symptom, Some(mechanism.with_advice(COMMIT_LATER)))
     }
 
-    /// Returns whether the output of a later input was sent before `stop`, in which case the stop did not interrupt this input.
+    /// Returns whether the output of a later input was sent before `stop`, in which case the stop
+    /// did not interrupt this input.
     fn has_moved_on(&self, input: &Append<'_>, stop: &Event) -> bool {
-        let offsets = std::iter::successors(Some(input.offset.next()), |offset| Some(offset.next())).take(super::EXAMINED_MAX);
-        let later = offsets.filter_map(|offset| self.outputs.get(self.traffic.record_at(input.partition, offset)?.0.name()));
-        later.flat_map(|output| &output.sends).any(|sent| (input.event.step..stop.step).contains(&sent.step))
+        let offsets =
+            std::iter::successors(Some(input.offset.next()), |offset| Some(offset.next()))
+                .take(super::EXAMINED_MAX);
+        let later = offsets.filter_map(|offset| {
+            self.outputs.get(self.traffic.record_at(input.partition, offset)?.0.name())
+        });
+        later
+            .flat_map(|output| &output.sends)
+            .any(|sent| (input.event.step..stop.step).contains(&sent.step))
     }
 
     /// Explains an output that was sent but cannot be read.
@@ -211,40 +291,57 @@ impl Pipeline<'_> {
         let Self { traffic, to, .. } = self;
         let (attempt, label) = (output.attempts.last()?, output.label());
         let (sent, client) = (attempt.event, traffic.run.name(attempt.event.process));
-        let report = |event, symptom, mechanism| Some(incident(IncidentKind::MissingOutput, &client, event, symptom, mechanism));
+        let report = |event, symptom, mechanism| {
+            Some(incident(IncidentKind::MissingOutput, &client, event, symptom, mechanism))
+        };
         let symptom = format!(
             "{client} sent the output for {label} with {} at {}, but it is missing from {to}.",
             attempt.acks.text(),
             sent.at
         );
         let Some(mut mechanism) = writes::unwritten(traffic, output) else {
-            let losses: Vec<_> = self.known.iter().filter(|it| it.kind == IncidentKind::Lost && it.subject == client).collect();
+            let losses: Vec<_> = self
+                .known
+                .iter()
+                .filter(|it| it.kind == IncidentKind::Lost && it.subject == client)
+                .collect();
             let is_lost = attempt.outcome.is_some() && !losses.is_empty();
             let text = format!(
-                "The output was acknowledged with {} and then lost, so {client} had no reason to resend it.",
+                "The output was acknowledged with {} and then lost, so {client} had no reason to \
+                 resend it.",
                 attempt.acks.text()
             );
-            let mut mechanism = Mechanism::new("output-lost", text, attempt.outcome.map(|event| event.step));
+            let mut mechanism =
+                Mechanism::new("output-lost", text, attempt.outcome.map(|event| event.step));
             mechanism.candidates.extend(losses.iter().filter_map(|loss| loss.fix.clone()));
             return report(sent, symptom, is_lost.then_some(mechanism));
         };
-        let Some(commit) = self.group.zip(input).and_then(|(group, input)| group.commit_of(input)) else {
+        let Some(commit) = self.group.zip(input).and_then(|(group, input)| group.commit_of(input))
+        else {
             return report(sent, symptom, Some(mechanism));
         };
         let is_early = attempt.outcome.is_none_or(|outcome| commit.step < outcome.step);
         if is_early && mechanism.rule != "no-acknowledgment" {
             mechanism.rule = "commit-before-output";
-            mechanism.explanation.insert_str(0, "The input was committed before its output was acknowledged. ");
+            mechanism
+                .explanation
+                .insert_str(0, "The input was committed before its output was acknowledged. ");
             mechanism.advice = Some(COMMIT_LATER.to_owned());
         } else if mechanism.rule == "abandoned-send" {
             mechanism.rule = "ignored-send-error";
             mechanism.explanation += " The input was committed after that error.";
         }
-        let fetch = traffic.fetches_of(self.group, input?).into_iter().rfind(|fetch| fetch.step < commit.step);
+        let fetch = traffic
+            .fetches_of(self.group, input?)
+            .into_iter()
+            .rfind(|fetch| fetch.step < commit.step);
         let consumer = traffic.run.name(fetch.unwrap_or(sent).process);
         report(
             commit,
-            format!("{consumer} committed {label} at {}, but its output is missing from {to}.", commit.at),
+            format!(
+                "{consumer} committed {label} at {}, but its output is missing from {to}.",
+                commit.at
+            ),
             Some(mechanism),
         )
     }
@@ -254,13 +351,17 @@ impl Pipeline<'_> {
         let (first, last) = (*output.sends.first()?, *output.sends.last()?);
         let (client, label) = (traffic.run.name(last.process), output.contents.first()?.label());
         let (inputs, outputs) = (counted(input.visible.len(), "record"), output.visible.len());
-        let symptom = format!("{client} repeated the output for {label}, which has {inputs} in {from} but {outputs} in {to}.");
+        let symptom = format!(
+            "{client} repeated the output for {label}, which has {inputs} in {from} but {outputs} \
+             in {to}."
+        );
         let redelivery = |record: &&Append<'_>| {
             let first = output.sends.iter().find(|sent| sent.step > record.event.step)?;
             reads::redelivery(traffic, self.group?, record, [first, last])
         };
-        let mechanism =
-            self.aborted_input(input, output).or_else(|| input.visible.iter().take(super::EXAMINED_MAX).find_map(redelivery));
+        let mechanism = self
+            .aborted_input(input, output)
+            .or_else(|| input.visible.iter().take(super::EXAMINED_MAX).find_map(redelivery));
         let mut found = incident(IncidentKind::Reprocessed, &client, last, symptom, mechanism);
         found.evidence.extend(found.mechanism.is_none().then_some(first.step));
         Some(found)
@@ -269,22 +370,47 @@ impl Pipeline<'_> {
     fn unexpected(&self, input: &Records<'_>, output: &Records<'_>) -> Option<Incident> {
         let (sent, label) = (*output.sends.first()?, output.contents.first()?.label());
         let client = self.traffic.run.name(sent.process);
-        let symptom = format!("{client} wrote {label} to {} at {}, but {} has no such record.", self.to, sent.at, self.from);
-        Some(incident(IncidentKind::UnexpectedOutput, &client, sent, symptom, self.aborted_input(input, output)))
+        let symptom = format!(
+            "{client} wrote {label} to {} at {}, but {} has no such record.",
+            self.to, sent.at, self.from
+        );
+        Some(incident(
+            IncidentKind::UnexpectedOutput,
+            &client,
+            sent,
+            symptom,
+            self.aborted_input(input, output),
+        ))
     }
 
-    /// Matches an output that followed the fetch of an aborted input, at a time when no committed input had the same name.
+    /// Matches an output that followed the fetch of an aborted input, at a time when no committed
+    /// input had the same name.
     fn aborted_input(&self, input: &Records<'_>, output: &Records<'_>) -> Option<Mechanism> {
-        let sent = output.sends.first().filter(|sent| input.visible.iter().all(|record| record.event.step > sent.step))?;
+        let sent = output
+            .sends
+            .first()
+            .filter(|sent| input.visible.iter().all(|record| record.event.step > sent.step))?;
         input.contents.iter().flat_map(|content| &content.appends).find_map(|record| {
             let marker = writes::abort_of(self.traffic, record)?;
-            let fetch = self.traffic.fetches_of(self.group, record).into_iter().find(|fetch| fetch.step < sent.step)?;
+            let fetch = self
+                .traffic
+                .fetches_of(self.group, record)
+                .into_iter()
+                .find(|fetch| fetch.step < sent.step)?;
             let text = format!(
-                "{} fetched an input whose transaction was aborted. A consumer returns such records with isolation.level=read_uncommitted.",
+                "{} fetched an input whose transaction was aborted. A consumer returns such \
+                 records with isolation.level=read_uncommitted.",
                 self.traffic.run.name(fetch.process)
             );
-            let mechanism = Mechanism::new("read-uncommitted", text, [record.event.step, marker.step, fetch.step]);
-            Some(mechanism.with_fix(["isolation.level=read_committed".to_owned()], "The consumer then waits for open transactions."))
+            let mechanism = Mechanism::new(
+                "read-uncommitted",
+                text,
+                [record.event.step, marker.step, fetch.step],
+            );
+            Some(mechanism.with_fix(
+                ["isolation.level=read_committed".to_owned()],
+                "The consumer then waits for open transactions.",
+            ))
         })
     }
 }

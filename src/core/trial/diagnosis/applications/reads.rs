@@ -1,36 +1,63 @@
-//! Explains the records that an application's consumer group skipped, left uncommitted or received twice.
+//! Explains the records that an application's consumer group skipped, left uncommitted or received
+//! twice.
 
 use super::outputs::Explained;
 use super::traffic::{Append, Group, Traffic};
 use super::{Incident, IncidentKind, Mechanism, explain_each, incident};
 use crate::check::client_summary::SkipCause;
-use crate::event::{ApiKey, ClientFact, Event, Fact, GroupFact, GroupState, LeaveReason, NetworkFact, counted};
+use crate::event::{
+    ApiKey, ClientFact, Event, Fact, GroupFact, GroupState, LeaveReason, NetworkFact, counted,
+};
 
 pub(super) fn incidents(traffic: &Traffic<'_>, explained: &Explained<'_>) -> Vec<Incident> {
     let mut ranges = Vec::new();
     for reader in &traffic.run.summary.readers {
-        let skipped = reader.skipped.iter().filter(|it| it.cause != SkipCause::BeforeStart || reader.received == 0);
+        let skipped = reader
+            .skipped
+            .iter()
+            .filter(|it| it.cause != SkipCause::BeforeStart || reader.received == 0);
         ranges.extend(skipped.filter_map(|it| {
-            Some((IncidentKind::Skipped, reader.name.as_str(), traffic.run.partition(&it.partition)?, it.first, it.records))
+            Some((
+                IncidentKind::Skipped,
+                reader.name.as_str(),
+                traffic.run.partition(&it.partition)?,
+                it.first,
+                it.records,
+            ))
         }));
     }
     for (group, first, count) in traffic.tracker.unread_ranges(&traffic.run.verdict.names) {
         ranges.push((IncidentKind::Unread, group, first.partition, first.offset, count));
     }
     explain_each(&ranges, "partition", |&(kind, name, partition, offset, count)| {
-        let (group, (content, record)) = traffic.groups.get(name).zip(traffic.record_at(partition, offset))?;
-        let is_unread = !traffic.has_unseen_reads && traffic.fetches_of(Some(group), record).is_empty();
-        let verb = if kind == IncidentKind::Skipped || is_unread { "never read" } else { "did not commit" };
-        let (records, location) = (counted(count, "record"), traffic.run.verdict.names.partition(partition));
-        let symptom = format!("{} {verb} {records} of {location}, starting with {}.", reader_name(traffic, group), content.label());
+        let (group, (content, record)) =
+            traffic.groups.get(name).zip(traffic.record_at(partition, offset))?;
+        let is_unread =
+            !traffic.has_unseen_reads && traffic.fetches_of(Some(group), record).is_empty();
+        let verb = if kind == IncidentKind::Skipped || is_unread {
+            "never read"
+        } else {
+            "did not commit"
+        };
+        let (records, location) =
+            (counted(count, "record"), traffic.run.verdict.names.partition(partition));
+        let symptom = format!(
+            "{} {verb} {records} of {location}, starting with {}.",
+            reader_name(traffic, group),
+            content.label()
+        );
         let is_new = !explained.contains(&(content.topic, content.name()));
-        is_new.then(|| incident(kind, name, record.event, symptom, unfinished(traffic, group, record)))
+        is_new.then(|| {
+            incident(kind, name, record.event, symptom, unfinished(traffic, group, record))
+        })
     })
 }
 
-/// Returns the subject of a sentence about a group. The subject names the client if the group has only one.
+/// Returns the subject of a sentence about a group. The subject names the client if the group has
+/// only one.
 pub(super) fn reader_name(traffic: &Traffic<'_>, group: &Group<'_>) -> String {
-    let mut clients: Vec<String> = group.processes.iter().map(|process| traffic.run.name(*process).into_owned()).collect();
+    let mut clients: Vec<String> =
+        group.processes.iter().map(|process| traffic.run.name(*process).into_owned()).collect();
     if clients.is_empty() {
         clients.extend(group.members.values().map(ToString::to_string));
         clients.dedup();
@@ -42,27 +69,45 @@ pub(super) fn reader_name(traffic: &Traffic<'_>, group: &Group<'_>) -> String {
 }
 
 /// Explains why a group never received a record or never committed it.
-pub(super) fn unfinished(traffic: &Traffic<'_>, group: &Group<'_>, record: &Append<'_>) -> Option<Mechanism> {
+pub(super) fn unfinished(
+    traffic: &Traffic<'_>,
+    group: &Group<'_>,
+    record: &Append<'_>,
+) -> Option<Mechanism> {
     let Some(fetch) = traffic.fetches_of(Some(group), record).pop() else {
         let mechanism = skip(traffic, group, record).or_else(|| stopped_early(group, record));
         return mechanism.filter(|_| !traffic.has_unseen_reads);
     };
     let client = traffic.run.name(fetch.process);
-    let last_commit = group.commits.values().filter_map(|commits| Some(commits.last()?.1.step)).max();
-    let rejection = traffic.changes_after(last_commit.unwrap_or_default().max(fetch.step)).find_map(|event| match &event.fact {
-        Fact::Network(NetworkFact::MessageSent { to, message }) if *to == fetch.process && message.api == ApiKey::OffsetCommit => {
-            Some((event, message.error?))
-        }
-        _ => None,
-    });
+    let last_commit =
+        group.commits.values().filter_map(|commits| Some(commits.last()?.1.step)).max();
+    let rejection = traffic
+        .changes_after(last_commit.unwrap_or_default().max(fetch.step))
+        .find_map(|event| match &event.fact {
+            Fact::Network(NetworkFact::MessageSent { to, message })
+                if *to == fetch.process && message.api == ApiKey::OffsetCommit =>
+            {
+                Some((event, message.error?))
+            }
+            _ => None,
+        });
     if let Some((response, code)) = rejection {
-        let text = format!("A commit of {client} failed with {}, and no later commit succeeded.", code.name());
-        let advice = "Keep polling after a failed commit, and commit again. A later commit covers the same records.";
-        return Some(Mechanism::new("commit-not-repeated", text, [fetch.step, response.step]).with_advice(advice));
+        let text = format!(
+            "A commit of {client} failed with {}, and no later commit succeeded.",
+            code.name()
+        );
+        let advice = "Keep polling after a failed commit, and commit again. A later commit covers \
+                      the same records.";
+        return Some(
+            Mechanism::new("commit-not-repeated", text, [fetch.step, response.step])
+                .with_advice(advice),
+        );
     }
     if last_commit.is_none() {
-        let text = format!("{client} fetched the records, but the group never committed any offset.");
-        let advice = "Commit after processing, or use enable.auto.commit=true. Close the consumer before the application exits.";
+        let text =
+            format!("{client} fetched the records, but the group never committed any offset.");
+        let advice = "Commit after processing, or use enable.auto.commit=true. Close the consumer \
+                      before the application exits.";
         return Some(Mechanism::new("never-committed", text, [fetch.step]).with_advice(advice));
     }
     stopped_early(group, record)
@@ -70,35 +115,57 @@ pub(super) fn unfinished(traffic: &Traffic<'_>, group: &Group<'_>, record: &Appe
 
 fn skip(traffic: &Traffic<'_>, group: &Group<'_>, record: &Append<'_>) -> Option<Mechanism> {
     let partition = traffic.run.verdict.names.partition(record.partition);
-    let mut skipped =
-        traffic.run.summary.readers.iter().filter(|reader| reader.name == group.name).flat_map(|reader| &reader.skipped);
-    let (cause, step) = match skipped.find(|it| it.partition == partition && (it.first..=it.last).contains(&record.offset)) {
+    let mut skipped = traffic
+        .run
+        .summary
+        .readers
+        .iter()
+        .filter(|reader| reader.name == group.name)
+        .flat_map(|reader| &reader.skipped);
+    let (cause, step) = match skipped
+        .find(|it| it.partition == partition && (it.first..=it.last).contains(&record.offset))
+    {
         Some(skipped) => (skipped.cause, skipped.step),
-        // A group that neither receives nor commits a record reveals its position only in its Fetch requests.
+        // A group that neither receives nor commits a record reveals its position only in its Fetch
+        // requests.
         None if group.commits.contains_key(&record.partition) => return None,
         None => {
             let is_member = |event: &Event| {
-                group.processes.contains(&event.process) || group.members.values().any(|id| traffic.run.name(event.process) == *id)
+                group.processes.contains(&event.process)
+                    || group.members.values().any(|id| traffic.run.name(event.process) == *id)
             };
-            let mut requests = traffic.first_requests.range((record.partition, record.offset.next())..);
-            let (_, request) = requests.find(|((other, _), event)| *other == record.partition && is_member(event))?;
+            let mut requests =
+                traffic.first_requests.range((record.partition, record.offset.next())..);
+            let (_, request) = requests
+                .find(|((other, _), event)| *other == record.partition && is_member(event))?;
             (SkipCause::BeforeStart, Some(request.step))
         }
     };
-    let mechanism = |rule| Mechanism::new(rule, format!("The group never received the records, because {}.", cause.text()), step);
-    let from_earliest =
-        |found: Mechanism| found.with_fix(["auto.offset.reset=earliest".to_owned()], "A reset then reads the whole log again.");
+    let mechanism = |rule| {
+        Mechanism::new(
+            rule,
+            format!("The group never received the records, because {}.", cause.text()),
+            step,
+        )
+    };
+    let from_earliest = |found: Mechanism| {
+        found.with_fix(
+            ["auto.offset.reset=earliest".to_owned()],
+            "A reset then reads the whole log again.",
+        )
+    };
     Some(match cause {
         SkipCause::BeforeStart | SkipCause::NoCommittedOffset => {
-            let text = "The group had no committed offset and started after the records, as it does with auto.offset.reset=latest.";
+            let text = "The group had no committed offset and started after the records, as it \
+                        does with auto.offset.reset=latest.";
             from_earliest(Mechanism::new("no-committed-offset", text, step))
         }
         SkipCause::OutOfRange => from_earliest(mechanism("out-of-range")),
         SkipCause::RecreatedTopic => from_earliest(mechanism("recreated-topic")),
-        SkipCause::Retention => mechanism("retention").with_advice("Keep records for longer than a consumer can be behind."),
-        SkipCause::CommittedPast => {
-            mechanism("committed-past").with_advice("Commit the offset of the last processed record plus one.")
-        }
+        SkipCause::Retention => mechanism("retention")
+            .with_advice("Keep records for longer than a consumer can be behind."),
+        SkipCause::CommittedPast => mechanism("committed-past")
+            .with_advice("Commit the offset of the last processed record plus one."),
         SkipCause::Truncation => mechanism("truncation"),
         _ => return None,
     })
@@ -110,11 +177,19 @@ pub(super) fn stopped_early(group: &Group<'_>, record: &Append<'_>) -> Option<Me
         Fact::Group(GroupFact::GroupStateChanged { state, .. }) => Some(state),
         _ => None,
     });
-    let left = group.events.iter().rfind(|event| matches!(event.fact, Fact::Group(GroupFact::MemberLeft { .. })))?;
-    let progress = if left.step < record.event.step { "the record was written" } else { "the group had committed the record" };
-    let text = format!("The last member of group {} left at {}, before {progress}.", group.name, left.at);
-    let advice = "Keep the consumer running until it has processed and committed every record. An empty poll does not mean that \
-                  the topic has no more records.";
+    let left = group
+        .events
+        .iter()
+        .rfind(|event| matches!(event.fact, Fact::Group(GroupFact::MemberLeft { .. })))?;
+    let progress = if left.step < record.event.step {
+        "the record was written"
+    } else {
+        "the group had committed the record"
+    };
+    let text =
+        format!("The last member of group {} left at {}, before {progress}.", group.name, left.at);
+    let advice = "Keep the consumer running until it has processed and committed every record. An \
+                  empty poll does not mean that the topic has no more records.";
     let is_match = state == Some(GroupState::Empty) && group.commit_of(record).is_none();
     is_match.then(|| Mechanism::new("stopped-early", text, [left.step]).with_advice(advice))
 }
@@ -134,31 +209,47 @@ pub(super) fn interruption<'a>(
     record: &Append<'_>,
     fetch: &Event,
 ) -> Option<Interruption<'a>> {
-    let (before, after) = group.events.split_at(group.events.partition_point(|event| event.step < fetch.step));
+    let (before, after) =
+        group.events.split_at(group.events.partition_point(|event| event.step < fetch.step));
     let owner = before.iter().rev().find_map(|event| match &event.fact {
-        Fact::Group(GroupFact::AssignmentDecided { assignment, .. }) => {
-            assignment.members.iter().find(|(_, owned)| owned.contains(&record.partition)).map(|(member, _)| member)
-        }
+        Fact::Group(GroupFact::AssignmentDecided { assignment, .. }) => assignment
+            .members
+            .iter()
+            .find(|(_, owned)| owned.contains(&record.partition))
+            .map(|(member, _)| member),
         _ => None,
     });
     let classify = |event: &'a Event| {
         let (rule, action) = match &event.fact {
-            Fact::World(_) if event.process == fetch.process => ("stopped-before-commit", "stopped"),
+            Fact::World(_) if event.process == fetch.process => {
+                ("stopped-before-commit", "stopped")
+            }
             Fact::Client(ClientFact::PollOverdue { .. }) if event.process == fetch.process => {
                 ("poll-interval", "exceeded max.poll.interval.ms")
             }
-            Fact::Group(GroupFact::MemberLeft { member, why, .. }) if Some(member) == owner => match why {
-                LeaveReason::Left => ("left-before-commit", "left its group"),
-                LeaveReason::SessionExpired => ("stopped-before-commit", "sent no heartbeat within session.timeout.ms"),
-                LeaveReason::Replaced => ("stopped-before-commit", "was replaced by a new instance"),
-                _ => ("revoked-before-commit", "was removed from its group"),
-            },
-            Fact::Group(GroupFact::AssignmentDecided { .. }) => ("revoked-before-commit", "went through a rebalance"),
+            Fact::Group(GroupFact::MemberLeft { member, why, .. }) if Some(member) == owner => {
+                match why {
+                    LeaveReason::Left => ("left-before-commit", "left its group"),
+                    LeaveReason::SessionExpired => {
+                        ("stopped-before-commit", "sent no heartbeat within session.timeout.ms")
+                    }
+                    LeaveReason::Replaced => {
+                        ("stopped-before-commit", "was replaced by a new instance")
+                    }
+                    _ => ("revoked-before-commit", "was removed from its group"),
+                }
+            }
+            Fact::Group(GroupFact::AssignmentDecided { .. }) => {
+                ("revoked-before-commit", "went through a rebalance")
+            }
             _ => return None,
         };
         Some(Interruption { event, rule, action })
     };
-    let candidates = [after.iter().copied().find_map(classify), traffic.changes_after(fetch.step).find_map(classify)];
+    let candidates = [
+        after.iter().copied().find_map(classify),
+        traffic.changes_after(fetch.step).find_map(classify),
+    ];
     candidates.into_iter().flatten().min_by_key(|found| found.event.step)
 }
 
@@ -169,27 +260,44 @@ pub(super) fn redelivery(
     input: &Append<'_>,
     [first, last]: [&Event; 2],
 ) -> Option<Mechanism> {
-    // A fetch returns whole batches, so it can contain records that the consumer discards because they are committed.
+    // A fetch returns whole batches, so it can contain records that the consumer discards because
+    // they are committed.
     let end = group.commit_of(input).map_or(last.step, |commit| commit.step.min(last.step));
     let fetches = traffic.fetches_of(Some(group), input);
-    let (fetch, lost, again) = fetches.iter().zip(fetches.iter().skip(1)).rev().find_map(|(fetch, again)| {
-        let lost = (again.step < end).then(|| interruption(traffic, group, input, fetch))??;
-        (lost.event.step < again.step).then_some((fetch, lost, again))
-    })?;
-    // If both sends follow the second fetch, the former member must still have been working, which its rejected commit shows.
-    let is_stale = |event: &&Event| event.step > again.step && matches!(event.fact, Fact::Group(GroupFact::CommitRefused { .. }));
+    let (fetch, lost, again) =
+        fetches.iter().zip(fetches.iter().skip(1)).rev().find_map(|(fetch, again)| {
+            let lost = (again.step < end).then(|| interruption(traffic, group, input, fetch))??;
+            (lost.event.step < again.step).then_some((fetch, lost, again))
+        })?;
+    // If both sends follow the second fetch, the former member must still have been working, which
+    // its rejected commit shows.
+    let is_stale = |event: &&Event| {
+        event.step > again.step
+            && matches!(event.fact, Fact::Group(GroupFact::CommitRefused { .. }))
+    };
     let is_late = first.step > again.step;
-    if is_late && first.process == last.process && lost.rule != "poll-interval" && !group.events.iter().any(is_stale) {
+    if is_late
+        && first.process == last.process
+        && lost.rule != "poll-interval"
+        && !group.events.iter().any(is_stale)
+    {
         return None;
     }
     let text = format!(
-        "{} fetched the input and {} before the input was committed. The group resumed at its committed offset, so {} fetched the \
-         input again.",
+        "{} fetched the input and {} before the input was committed. The group resumed at its \
+         committed offset, so {} fetched the input again.",
         traffic.run.name(fetch.process),
         lost.action,
         traffic.run.name(again.process)
     );
-    let hint = if is_late { " Check that processing takes less than max.poll.interval.ms." } else { "" };
-    let advice = format!("Write the output and commit the offset in one transaction, or make the output safe to repeat.{hint}");
-    Some(Mechanism::new(lost.rule, text, [fetch.step, first.step, lost.event.step, again.step]).with_advice(advice))
+    let hint =
+        if is_late { " Check that processing takes less than max.poll.interval.ms." } else { "" };
+    let advice = format!(
+        "Write the output and commit the offset in one transaction, or make the output safe to \
+         repeat.{hint}"
+    );
+    Some(
+        Mechanism::new(lost.rule, text, [fetch.step, first.step, lost.event.step, again.step])
+            .with_advice(advice),
+    )
 }

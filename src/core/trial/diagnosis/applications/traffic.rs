@@ -7,8 +7,8 @@ use super::super::run::Run;
 use crate::check::client_summary::applications::Applications;
 use crate::client::service::SENDS_PER_CLIENT;
 use crate::event::{
-    Acks, ApiKey, BatchFacts, ClientFact, ConnectionNumber, ControllerFact, Event, Fact, GroupFact, LogFact, NetworkFact,
-    SentRecord, keys,
+    Acks, ApiKey, BatchFacts, ClientFact, ConnectionNumber, ControllerFact, Event, Fact, GroupFact,
+    LogFact, NetworkFact, SentRecord, keys,
 };
 use crate::ids::{Digest, Offset, ProcessId, SendId, Step, TopicId, TopicPartition};
 use crate::scenario::ConsumerSpec;
@@ -47,7 +47,8 @@ impl<'a> Content<'a> {
         self.record.key.as_deref().filter(|key| !key.is_empty())
     }
 
-    /// Returns the key, or the value if there is no key. Inputs and outputs are matched by this name.
+    /// Returns the key, or the value if there is no key. Inputs and outputs are matched by this
+    /// name.
     pub fn name(&self) -> &'a [u8] {
         self.key().or(self.record.value.as_deref()).unwrap_or_default()
     }
@@ -74,21 +75,26 @@ impl<'a> Group<'a> {
     /// Returns the first commit that covers a record.
     pub fn commit_of(&self, record: &Append<'_>) -> Option<&'a Event> {
         let mut commits = self.commits.get(&record.partition)?.iter();
-        commits.find(|(offset, event)| *offset > record.offset && event.step > record.event.step).map(|(_, event)| *event)
+        commits
+            .find(|(offset, event)| *offset > record.offset && event.step > record.event.step)
+            .map(|(_, event)| *event)
     }
 }
 
 pub(super) struct Traffic<'a> {
     pub run: &'a Run<'a>,
-    /// The tracker that also supplies the verdict of a test, so that both agree on which records are affected.
+    /// The tracker that also supplies the verdict of a test, so that both agree on which records
+    /// are affected.
     pub tracker: Applications,
     pub applications: BTreeSet<ProcessId>,
     pub contents: BTreeMap<(TopicId, Digest), Content<'a>>,
     pub groups: BTreeMap<&'a str, Group<'a>>,
     fetches: BTreeMap<TopicPartition, Vec<(Range<Offset>, &'a Event)>>,
-    /// The first Fetch request of an application for each position. The event of a request names only one of its partitions.
+    /// The first Fetch request of an application for each position. The event of a request names
+    /// only one of its partitions.
     pub first_requests: BTreeMap<(TopicPartition, Offset), &'a Event>,
-    /// Whether a record can have been read without an event, as in a share group or in the session of an earlier release.
+    /// Whether a record can have been read without an event, as in a share group or in the session
+    /// of an earlier release.
     pub has_unseen_reads: bool,
     /// The ends of processes, retries, error responses, and changes of transactions and partitions.
     pub changes: Vec<&'a Event>,
@@ -97,20 +103,31 @@ pub(super) struct Traffic<'a> {
 /// Returns whether a consumer only reserves a name for an external client.
 fn is_placeholder(spec: &ConsumerSpec) -> bool {
     let setup = &spec.setup;
-    setup.config.group_id.is_none() && setup.assign.is_empty() && setup.subscribe.is_empty() && spec.commands.is_empty()
+    setup.config.group_id.is_none()
+        && setup.assign.is_empty()
+        && setup.subscribe.is_empty()
+        && spec.commands.is_empty()
 }
 
 impl<'a> Traffic<'a> {
     /// Returns `None` if no application connected to the cluster.
     pub fn collect(run: &'a Run<'a>) -> Option<Self> {
         let scenario = run.scenario;
-        let consumers = scenario.consumers.iter().filter(|spec| !is_placeholder(spec)).map(|spec| spec.setup.process);
+        let consumers = scenario
+            .consumers
+            .iter()
+            .filter(|spec| !is_placeholder(spec))
+            .map(|spec| spec.setup.process);
         let producers = scenario.producers.iter().map(|spec| spec.setup.process);
-        let simulated: BTreeSet<ProcessId> = consumers.chain(producers).chain([scenario.admin.process]).collect();
+        let simulated: BTreeSet<ProcessId> =
+            consumers.chain(producers).chain([scenario.admin.process]).collect();
         let processes = run.verdict.names.processes().map(|(process, _)| process);
-        let applications: BTreeSet<_> =
-            processes.filter(|it| matches!(it, ProcessId::Client(_)) && !simulated.contains(it)).collect();
-        let is_request = |event: &Event| matches!(event.fact, Fact::Network(_)) && applications.contains(&event.process);
+        let applications: BTreeSet<_> = processes
+            .filter(|it| matches!(it, ProcessId::Client(_)) && !simulated.contains(it))
+            .collect();
+        let is_request = |event: &Event| {
+            matches!(event.fact, Fact::Network(_)) && applications.contains(&event.process)
+        };
         // The checks cannot follow an excerpt, which only a run without applications produces.
         let is_complete = u64::from(run.events.last()?.step.0) + 1 == run.events.len() as u64;
         if applications.is_empty() || !is_complete || !run.events.iter().any(is_request) {
@@ -129,7 +146,9 @@ impl<'a> Traffic<'a> {
         };
         traffic.index();
         for spec in &scenario.consumers {
-            traffic.groups.retain(|name, _| spec.setup.config.group_id.as_ref().is_none_or(|group| group.as_str() != *name));
+            traffic.groups.retain(|name, _| {
+                spec.setup.config.group_id.as_ref().is_none_or(|group| group.as_str() != *name)
+            });
         }
         Some(traffic)
     }
@@ -144,19 +163,35 @@ impl<'a> Traffic<'a> {
                 }
                 Fact::Log(LogFact::RecordsAppended { partition, batch }) => {
                     for record in &batch.records {
-                        if let Some(content) = self.contents.get_mut(&(partition.topic, record.digest)) {
-                            content.appends.push(Append { event, batch, partition: *partition, offset: record.offset });
+                        if let Some(content) =
+                            self.contents.get_mut(&(partition.topic, record.digest))
+                        {
+                            content.appends.push(Append {
+                                event,
+                                batch,
+                                partition: *partition,
+                                offset: record.offset,
+                            });
                         }
                     }
                 }
                 Fact::Group(fact) => self.observe_group(event, fact),
-                Fact::Network(NetworkFact::MessageSent { to: to @ ProcessId::Client(_), message }) => {
-                    has_fetched |= message.api == ApiKey::Fetch && message.batches > 0 && self.applications.contains(to);
+                Fact::Network(NetworkFact::MessageSent {
+                    to: to @ ProcessId::Client(_),
+                    message,
+                }) => {
+                    has_fetched |= message.api == ApiKey::Fetch
+                        && message.batches > 0
+                        && self.applications.contains(to);
                     self.changes.extend(message.error.map(|_| event));
                 }
-                Fact::Network(NetworkFact::MessageSent { message, .. }) if message.api == ApiKey::Fetch => {
-                    if let Some(position) =
-                        message.partition.zip(message.offset).filter(|_| self.applications.contains(&event.process))
+                Fact::Network(NetworkFact::MessageSent { message, .. })
+                    if message.api == ApiKey::Fetch =>
+                {
+                    if let Some(position) = message
+                        .partition
+                        .zip(message.offset)
+                        .filter(|_| self.applications.contains(&event.process))
                     {
                         self.first_requests.entry(position).or_insert(event);
                     }
@@ -164,21 +199,37 @@ impl<'a> Traffic<'a> {
                 Fact::World(fact) if fact.is_end_of_process() => self.changes.push(event),
                 Fact::Transaction(_)
                 | Fact::Log(LogFact::TransactionEnded { .. })
-                | Fact::Controller(ControllerFact::PartitionChanged { .. }) => self.changes.push(event),
+                | Fact::Controller(ControllerFact::PartitionChanged { .. }) => {
+                    self.changes.push(event)
+                }
                 _ => {}
             }
         }
-        self.has_unseen_reads = (has_fetched && self.fetches.is_empty()) || !self.run.summary.share_groups.is_empty();
-        let topics: BTreeSet<TopicId> = self.tracker.partitions().map(|partition| partition.topic).collect();
+        self.has_unseen_reads =
+            (has_fetched && self.fetches.is_empty()) || !self.run.summary.share_groups.is_empty();
+        let topics: BTreeSet<TopicId> =
+            self.tracker.partitions().map(|partition| partition.topic).collect();
         self.contents.retain(|(topic, _), _| topics.contains(topic));
     }
 
     /// `pending` holds the index of each attempt that has no outcome yet.
-    fn observe_producer(&mut self, event: &'a Event, fact: &'a ClientFact, pending: &mut BTreeMap<(ProcessId, SendId), usize>) {
+    fn observe_producer(
+        &mut self,
+        event: &'a Event,
+        fact: &'a ClientFact,
+        pending: &mut BTreeMap<(ProcessId, SendId), usize>,
+    ) {
         match fact {
-            ClientFact::SendInvoked { partition: TopicPartition { topic, .. }, send, acks, record } => {
-                let new = Content { topic: *topic, record, attempts: Vec::new(), appends: Vec::new() };
-                let attempts = &mut self.contents.entry((*topic, record.digest)).or_insert(new).attempts;
+            ClientFact::SendInvoked {
+                partition: TopicPartition { topic, .. },
+                send,
+                acks,
+                record,
+            } => {
+                let new =
+                    Content { topic: *topic, record, attempts: Vec::new(), appends: Vec::new() };
+                let attempts =
+                    &mut self.contents.entry((*topic, record.digest)).or_insert(new).attempts;
                 pending.insert((event.process, *send), attempts.len());
                 attempts.push(Attempt { event, acks: *acks, outcome: None });
             }
@@ -202,16 +253,25 @@ impl<'a> Traffic<'a> {
             _ if !self.applications.contains(&event.process) => {}
             ClientFact::RecordsFetched { partition, from, to, client } => {
                 self.fetches.entry(*partition).or_default().push((*from..*to, event));
-                for group in self.groups.values_mut().filter(|group| group.members.values().any(|id| *id == client.as_str())) {
+                for group in self
+                    .groups
+                    .values_mut()
+                    .filter(|group| group.members.values().any(|id| *id == client.as_str()))
+                {
                     group.processes.insert(event.process);
                 }
             }
             ClientFact::PollReturned { poll } => {
                 if let Some((first, last)) = poll.records.first().zip(poll.records.last()) {
-                    self.fetches.entry(poll.partition).or_default().push((first.offset..last.offset.next(), event));
+                    self.fetches
+                        .entry(poll.partition)
+                        .or_default()
+                        .push((first.offset..last.offset.next(), event));
                 }
             }
-            ClientFact::GroupJoined { group, .. } => _ = self.group_mut(group).processes.insert(event.process),
+            ClientFact::GroupJoined { group, .. } => {
+                _ = self.group_mut(group).processes.insert(event.process)
+            }
             ClientFact::PollOverdue { .. } => self.changes.push(event),
             _ => {}
         }
@@ -222,7 +282,8 @@ impl<'a> Traffic<'a> {
     }
 
     fn observe_group(&mut self, event: &'a Event, fact: &'a GroupFact) {
-        let is_consumer_group = |name: &str| self.run.summary.share_groups.iter().all(|share| share.name != name);
+        let is_consumer_group =
+            |name: &str| self.run.summary.share_groups.iter().all(|share| share.name != name);
         let Some(name) = fact.group().filter(|name| is_consumer_group(name)) else { return };
         let group = self.group_mut(name);
         match fact {
@@ -230,9 +291,17 @@ impl<'a> Traffic<'a> {
                 group.topics.insert(partition.topic);
                 return group.commits.entry(*partition).or_default().push((*offset, event));
             }
-            GroupFact::MemberJoined { member, .. } => _ = group.members.insert(&member.member, &member.client),
+            GroupFact::MemberJoined { member, .. } => {
+                _ = group.members.insert(&member.member, &member.client)
+            }
             GroupFact::AssignmentDecided { assignment, .. } => {
-                group.topics.extend(assignment.members.iter().flat_map(|(_, owned)| owned).map(|partition| partition.topic));
+                group.topics.extend(
+                    assignment
+                        .members
+                        .iter()
+                        .flat_map(|(_, owned)| owned)
+                        .map(|partition| partition.topic),
+                );
             }
             _ => {}
         }
@@ -244,7 +313,10 @@ impl<'a> Traffic<'a> {
     }
 
     pub fn topic(&self, name: &str) -> Option<TopicId> {
-        self.tracker.partitions().map(|partition| partition.topic).find(|topic| self.topic_name(*topic) == name)
+        self.tracker
+            .partitions()
+            .map(|partition| partition.topic)
+            .find(|topic| self.topic_name(*topic) == name)
     }
 
     pub fn topic_name(&self, topic: TopicId) -> String {
@@ -252,7 +324,9 @@ impl<'a> Traffic<'a> {
     }
 
     pub fn contents_of(&self, topic: TopicId) -> impl Iterator<Item = &Content<'a>> {
-        self.contents.range((topic, Digest(0))..=(topic, Digest(u64::MAX))).map(|(_, content)| content)
+        self.contents
+            .range((topic, Digest(0))..=(topic, Digest(u64::MAX)))
+            .map(|(_, content)| content)
     }
 
     /// Returns whether a record is in the committed log, even if its transaction was not committed.
@@ -265,13 +339,23 @@ impl<'a> Traffic<'a> {
         self.is_stored(append) && self.tracker.is_visible(append.partition, append.offset)
     }
 
-    pub fn record_at(&self, partition: TopicPartition, offset: Offset) -> Option<(&Content<'a>, &Append<'a>)> {
-        let content = self.contents.get(&(partition.topic, self.tracker.checks().state().committed(partition, offset)?.digest))?;
-        let is_match = |append: &&Append<'_>| (append.partition, append.offset) == (partition, offset) && self.is_stored(append);
+    pub fn record_at(
+        &self,
+        partition: TopicPartition,
+        offset: Offset,
+    ) -> Option<(&Content<'a>, &Append<'a>)> {
+        let content = self.contents.get(&(
+            partition.topic,
+            self.tracker.checks().state().committed(partition, offset)?.digest,
+        ))?;
+        let is_match = |append: &&Append<'_>| {
+            (append.partition, append.offset) == (partition, offset) && self.is_stored(append)
+        };
         Some((content, content.appends.iter().find(is_match)?))
     }
 
-    /// Returns a group's fetches from a partition. If the group or its members are unknown, returns those of all applications.
+    /// Returns a group's fetches from a partition. If the group or its members are unknown, returns
+    /// those of all applications.
     pub fn fetches(
         &self,
         group: Option<&Group<'_>>,
@@ -279,42 +363,65 @@ impl<'a> Traffic<'a> {
     ) -> impl Iterator<Item = &(Range<Offset>, &'a Event)> {
         let fetches = self.fetches.get(&partition).into_iter().flatten();
         fetches.filter(move |(_, event)| {
-            group.is_none_or(|group| group.members.is_empty() || group.processes.contains(&event.process))
+            group.is_none_or(|group| {
+                group.members.is_empty() || group.processes.contains(&event.process)
+            })
         })
     }
 
     pub fn fetches_of(&self, group: Option<&Group<'_>>, record: &Append<'_>) -> Vec<&'a Event> {
         let fetches = self.fetches(group, record.partition);
-        fetches.filter(|(range, event)| range.contains(&record.offset) && event.step > record.event.step).map(|it| it.1).collect()
+        fetches
+            .filter(|(range, event)| {
+                range.contains(&record.offset) && event.step > record.event.step
+            })
+            .map(|it| it.1)
+            .collect()
     }
 
     pub fn changes_after(&self, step: Step) -> impl Iterator<Item = &'a Event> {
         self.changes.iter().skip(self.changes.partition_point(|event| event.step <= step)).copied()
     }
 
-    /// Returns the end of the process that emitted an event. The end of an external process has no event.
+    /// Returns the end of the process that emitted an event. The end of an external process has no
+    /// event.
     pub fn exit_after(&self, event: &Event) -> Option<&'a Event> {
-        self.changes_after(event.step).find(|later| later.process == event.process && matches!(later.fact, Fact::World(_)))
+        self.changes_after(event.step)
+            .find(|later| later.process == event.process && matches!(later.fact, Fact::World(_)))
     }
 }
 
-/// Passes the events to the tracker of applications, together with a number for the producer of each send.
+/// Passes the events to the tracker of applications, together with a number for the producer of
+/// each send.
 fn track(run: &Run<'_>, applications: &BTreeSet<ProcessId>) -> Applications {
     let mut tracker = Applications::from_checks(run.scenario.checks());
     applications.iter().for_each(|process| tracker.register_client(&run.name(*process), *process));
-    let external: BTreeSet<_> = run.scenario.consumers.iter().filter(|it| is_placeholder(it)).map(|it| it.setup.process).collect();
+    let external: BTreeSet<_> = run
+        .scenario
+        .consumers
+        .iter()
+        .filter(|it| is_placeholder(it))
+        .map(|it| it.setup.process)
+        .collect();
     let (requests, mut producers) = (produce_connections(run.events), BTreeMap::new());
     for event in run.events {
         let mut sender = ConnectionNumber(u32::MAX - event.step.0);
         match &event.fact {
             // The send events of an external client immediately precede their request.
             Fact::Client(ClientFact::SendInvoked { .. }) if external.contains(&event.process) => {
-                sender = requests.range((event.process, event.step)..).next().and_then(|(_, number)| *number).unwrap_or(sender);
+                sender = requests
+                    .range((event.process, event.step)..)
+                    .next()
+                    .and_then(|(_, number)| *number)
+                    .unwrap_or(sender);
             }
             Fact::Client(ClientFact::SendInvoked { send, .. }) => {
-                sender = *producers.entry((event.process, send.0 / SENDS_PER_CLIENT)).or_insert(sender);
+                sender =
+                    *producers.entry((event.process, send.0 / SENDS_PER_CLIENT)).or_insert(sender);
             }
-            Fact::World(fact) if fact.is_end_of_process() => producers.retain(|(process, _), _| *process != event.process),
+            Fact::World(fact) if fact.is_end_of_process() => {
+                producers.retain(|(process, _), _| *process != event.process)
+            }
             _ => {}
         }
         tracker.observe(event, sender);
@@ -322,16 +429,25 @@ fn track(run: &Run<'_>, applications: &BTreeSet<ProcessId>) -> Applications {
     tracker
 }
 
-/// Returns the connection of each Produce request, if it is known. Several producers can share a `client.id`, but not a connection.
+/// Returns the connection of each Produce request, if it is known. Several producers can share a
+/// `client.id`, but not a connection.
 fn produce_connections(events: &[Event]) -> BTreeMap<(ProcessId, Step), Option<ConnectionNumber>> {
     let (mut requests, mut open) = (BTreeMap::new(), BTreeMap::new());
     for event in events {
         match &event.fact {
-            Fact::Network(NetworkFact::MessageSent { to, message }) if message.api == ApiKey::Produce && !message.is_response => {
-                // A request that is never delivered is attributed to the connection of the previous request to the same broker.
-                requests.insert((event.process, event.step), open.get(&(event.process, *to)).copied());
+            Fact::Network(NetworkFact::MessageSent { to, message })
+                if message.api == ApiKey::Produce && !message.is_response =>
+            {
+                // A request that is never delivered is attributed to the connection of the previous
+                // request to the same broker.
+                requests
+                    .insert((event.process, event.step), open.get(&(event.process, *to)).copied());
             }
-            Fact::Network(NetworkFact::MessageDelivered { sent, from: from @ ProcessId::Client(_), connection }) => {
+            Fact::Network(NetworkFact::MessageDelivered {
+                sent,
+                from: from @ ProcessId::Client(_),
+                connection,
+            }) => {
                 if let Some(number) = requests.get_mut(&(*from, *sent)) {
                     *number = Some(*connection);
                     open.insert((*from, event.process), *connection);

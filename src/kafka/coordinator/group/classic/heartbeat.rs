@@ -1,8 +1,10 @@
-//! Handles Heartbeat (API 12), LeaveGroup (API 13) and session expiry for a classic group. A heartbeat restarts the member's
-//! session timer, and the heartbeat response indicates whether the member must rejoin. When a member leaves or its session expires,
-//! the coordinator removes the member and starts a rebalance.
+//! Handles Heartbeat (API 12), LeaveGroup (API 13) and session expiry for a classic group. A
+//! heartbeat restarts the member's session timer, and the heartbeat response indicates whether the
+//! member must rejoin. When a member leaves or its session expires, the coordinator removes the
+//! member and starts a rebalance.
 //!
-//! Source: Kafka's `classicGroupHeartbeat`, `classicGroupLeave` and `expireClassicGroupMemberHeartbeat`.
+//! Source: Kafka's `classicGroupHeartbeat`, `classicGroupLeave` and
+//! `expireClassicGroupMemberHeartbeat`.
 
 use super::{ClassicGroup, ClassicMember, ClassicOutcome, ClassicRules, ClassicTimer};
 use tribunal_model::error::ErrorCode;
@@ -10,35 +12,50 @@ use tribunal_model::event::{GroupFact, GroupState, InstanceId, LeaveReason, Memb
 use tribunal_model::protocol::{HeartbeatRequest, LeaveGroupRequest, LeaveGroupResponse};
 
 impl ClassicGroup {
-    /// Handles a Heartbeat request and restarts the member's session timer. The caller sends the result as the response.
+    /// Handles a Heartbeat request and restarts the member's session timer. The caller sends the
+    /// result as the response.
     ///
-    /// Returns UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID or ILLEGAL_GENERATION if the sender is not a current member. Returns
-    /// REBALANCE_IN_PROGRESS if the member must rejoin.
+    /// Returns UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID or ILLEGAL_GENERATION if the sender is not a
+    /// current member. Returns REBALANCE_IN_PROGRESS if the member must rejoin.
     pub fn heartbeat(
         &mut self,
         request: &HeartbeatRequest,
         rules: ClassicRules<'_>,
         out: &mut ClassicOutcome,
     ) -> Result<(), ErrorCode> {
-        self.check_member(&request.member, request.instance.as_ref().filter(|_| rules.variants.static_member_fencing.is_on()))?;
+        self.check_member(
+            &request.member,
+            request.instance.as_ref().filter(|_| rules.variants.static_member_fencing.is_on()),
+        )?;
         if request.generation != self.generation {
             return Err(ErrorCode::IllegalGeneration);
         }
-        // Restart the session timer regardless of the group state, because a member that must rejoin is still alive.
+        // Restart the session timer regardless of the group state, because a member that must
+        // rejoin is still alive.
         if let Some(member) = self.members.get(&request.member) {
-            out.timers.push((ClassicTimer::Session(request.member.clone()), Some(member.session_timeout)));
+            out.timers.push((
+                ClassicTimer::Session(request.member.clone()),
+                Some(member.session_timeout),
+            ));
         }
         match self.state {
             GroupState::Stable | GroupState::CompletingRebalance => Ok(()),
             GroupState::PreparingRebalance => Err(ErrorCode::RebalanceInProgress),
-            GroupState::Empty | GroupState::Dead | GroupState::Assigning | GroupState::Reconciling => {
-                Err(ErrorCode::UnknownMemberId)
-            }
+            GroupState::Empty
+            | GroupState::Dead
+            | GroupState::Assigning
+            | GroupState::Reconciling => Err(ErrorCode::UnknownMemberId),
         }
     }
 
-    /// Handles a LeaveGroup request. The response contains a separate error code for each member in the request.
-    pub fn leave(&mut self, request: &LeaveGroupRequest, rules: ClassicRules<'_>, out: &mut ClassicOutcome) -> LeaveGroupResponse {
+    /// Handles a LeaveGroup request. The response contains a separate error code for each member in
+    /// the request.
+    pub fn leave(
+        &mut self,
+        request: &LeaveGroupRequest,
+        rules: ClassicRules<'_>,
+        out: &mut ClassicOutcome,
+    ) -> LeaveGroupResponse {
         let left = request.members.iter().map(|(id, instance)| {
             let left = self.remove_leaving(id, instance.as_ref(), out);
             (id.clone(), left.err())
@@ -51,16 +68,23 @@ impl ClassicGroup {
         LeaveGroupResponse { error: None, members }
     }
 
-    fn remove_leaving(&mut self, id: &MemberId, instance: Option<&InstanceId>, out: &mut ClassicOutcome) -> Result<(), ErrorCode> {
-        // A pending member is leaving before it has joined with its assigned ID (KIP-394), so the rebalance no longer needs to wait
-        // for it.
+    fn remove_leaving(
+        &mut self,
+        id: &MemberId,
+        instance: Option<&InstanceId>,
+        out: &mut ClassicOutcome,
+    ) -> Result<(), ErrorCode> {
+        // A pending member is leaving before it has joined with its assigned ID (KIP-394), so the
+        // rebalance no longer needs to wait for it.
         if self.pending_members.remove(id) {
             out.timers.push((ClassicTimer::PendingMember(id.clone()), None));
             return Ok(());
         }
-        // An operator can remove a static member by instance ID alone (KIP-345), whereas a member that leaves voluntarily sends its
-        // member ID.
-        let by_instance = instance.filter(|_| id.is_empty()).map(|instance| self.static_members.get(instance).cloned());
+        // An operator can remove a static member by instance ID alone (KIP-345), whereas a member
+        // that leaves voluntarily sends its member ID.
+        let by_instance = instance
+            .filter(|_| id.is_empty())
+            .map(|instance| self.static_members.get(instance).cloned());
         let (id, reason) = match by_instance {
             Some(found) => (found.ok_or(ErrorCode::UnknownMemberId)?, LeaveReason::Removed),
             None => {
@@ -72,11 +96,19 @@ impl ClassicGroup {
         Ok(())
     }
 
-    /// Removes a member whose session has expired, or a new member that has waited too long for its first generation.
-    pub fn on_session_timeout(&mut self, member: &MemberId, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
-        // A member is not expected to send heartbeats while its JoinGroup or SyncGroup request is pending.
-        let is_expired =
-            |member: &ClassicMember| member.is_new || (member.awaiting_join.is_none() && member.awaiting_sync.is_none());
+    /// Removes a member whose session has expired, or a new member that has waited too long for its
+    /// first generation.
+    pub fn on_session_timeout(
+        &mut self,
+        member: &MemberId,
+        rules: ClassicRules<'_>,
+        out: &mut ClassicOutcome,
+    ) {
+        // A member is not expected to send heartbeats while its JoinGroup or SyncGroup request is
+        // pending.
+        let is_expired = |member: &ClassicMember| {
+            member.is_new || (member.awaiting_join.is_none() && member.awaiting_sync.is_none())
+        };
         if self.members.get(member).is_some_and(is_expired) {
             self.remove(member, LeaveReason::SessionExpired, out);
             self.rebalance(rules, out);
@@ -84,8 +116,14 @@ impl ClassicGroup {
         }
     }
 
-    /// Removes a member or a pending member on behalf of a response fault. Does nothing if the member is unknown.
-    pub fn remove_by_fault(&mut self, member: &MemberId, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
+    /// Removes a member or a pending member on behalf of a response fault. Does nothing if the
+    /// member is unknown.
+    pub fn remove_by_fault(
+        &mut self,
+        member: &MemberId,
+        rules: ClassicRules<'_>,
+        out: &mut ClassicOutcome,
+    ) {
         if self.pending_members.remove(member) {
             out.timers.push((ClassicTimer::PendingMember(member.clone()), None));
         } else if self.members.contains_key(member) {
@@ -98,7 +136,12 @@ impl ClassicGroup {
     }
 
     /// Removes a pending member that never joined with its assigned member ID (KIP-394).
-    pub fn on_pending_member_timeout(&mut self, member: &MemberId, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
+    pub fn on_pending_member_timeout(
+        &mut self,
+        member: &MemberId,
+        rules: ClassicRules<'_>,
+        out: &mut ClassicOutcome,
+    ) {
         if self.pending_members.remove(member) {
             self.complete_join_if_all_joined(rules, out);
         }
@@ -111,8 +154,8 @@ impl ClassicGroup {
         }
     }
 
-    /// Starts a rebalance after a member was removed. If a rebalance is already in progress, checks whether the join phase can now
-    /// complete.
+    /// Starts a rebalance after a member was removed. If a rebalance is already in progress, checks
+    /// whether the join phase can now complete.
     pub fn rebalance(&mut self, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
         match self.state {
             GroupState::Stable | GroupState::CompletingRebalance => {
@@ -120,7 +163,10 @@ impl ClassicGroup {
                 self.maybe_complete_join(rules, out);
             }
             GroupState::PreparingRebalance => self.maybe_complete_join(rules, out),
-            GroupState::Empty | GroupState::Dead | GroupState::Assigning | GroupState::Reconciling => {}
+            GroupState::Empty
+            | GroupState::Dead
+            | GroupState::Assigning
+            | GroupState::Reconciling => {}
         }
     }
 
@@ -134,11 +180,16 @@ impl ClassicGroup {
         {
             self.static_members.remove(instance);
         }
-        // At the end of the join phase, one of the members that have joined becomes the new group leader.
+        // At the end of the join phase, one of the members that have joined becomes the new group
+        // leader.
         if self.leader.as_ref() == Some(id) {
             self.leader = None;
         }
         out.timers.push((ClassicTimer::Session(id.clone()), None));
-        out.facts.push(GroupFact::MemberLeft { group: self.id.clone(), member: id.clone(), why: reason });
+        out.facts.push(GroupFact::MemberLeft {
+            group: self.id.clone(),
+            member: id.clone(),
+            why: reason,
+        });
     }
 }

@@ -1,11 +1,14 @@
 //! Handles JoinGroup (API 11) and the join phase of a classic rebalance.
 //!
-//! When the first member joins an empty group, the coordinator waits `group.initial.rebalance.delay.ms` for more members. Each time
-//! another member joins, the delay is extended, up to the longest rebalance timeout (KIP-134). In any other rebalance, the
-//! coordinator waits until all members have rejoined or the longest rebalance timeout expires. The coordinator then removes the
-//! dynamic members that did not rejoin. Static members remain until their sessions expire.
+//! When the first member joins an empty group, the coordinator waits
+//! `group.initial.rebalance.delay.ms` for more members. Each time another member joins, the delay
+//! is extended, up to the longest rebalance timeout (KIP-134). In any other rebalance, the
+//! coordinator waits until all members have rejoined or the longest rebalance timeout expires. The
+//! coordinator then removes the dynamic members that did not rejoin. Static members remain until
+//! their sessions expire.
 //!
-//! Source: Kafka's `classicGroupJoin` and `completeClassicGroupJoin`; KIP-134, KIP-345, KIP-394, KIP-814.
+//! Source: Kafka's `classicGroupJoin` and `completeClassicGroupJoin`; KIP-134, KIP-345, KIP-394,
+//! KIP-814.
 
 use std::sync::Arc;
 
@@ -17,7 +20,8 @@ use tribunal_model::event::{GroupFact, GroupState, LeaveReason, MemberFacts, Mem
 use tribunal_model::protocol::{JoinGroupRequest, JoinGroupResponse, Subscription};
 use tribunal_model::time::Duration;
 
-/// The maximum time that a new member may wait for its first generation. Kafka also hardcodes this timeout.
+/// The maximum time that a new member may wait for its first generation. Kafka also hardcodes this
+/// timeout.
 const NEW_MEMBER_JOIN_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// A JoinGroup request, together with the member ID that the coordinator uses for the sender.
@@ -31,8 +35,8 @@ struct JoinContext<'a> {
 impl ClassicGroup {
     /// Handles a JoinGroup request, assigning `new_member_id` to a member that has no ID yet.
     ///
-    /// Returns INCONSISTENT_GROUP_PROTOCOL, GROUP_MAX_SIZE_REACHED, UNKNOWN_MEMBER_ID or FENCED_INSTANCE_ID if the member cannot
-    /// join.
+    /// Returns INCONSISTENT_GROUP_PROTOCOL, GROUP_MAX_SIZE_REACHED, UNKNOWN_MEMBER_ID or
+    /// FENCED_INSTANCE_ID if the member cannot join.
     pub fn join(
         &mut self,
         request: &JoinGroupRequest,
@@ -47,84 +51,136 @@ impl ClassicGroup {
             self.pending_members.remove(&request.member);
             return Err(ErrorCode::GroupMaxSizeReached);
         }
-        // The group needs at least one assignor that every member supports (`ClassicGroup.supportsProtocols`).
-        let is_common = |(name, _): &(String, Subscription)| self.members.values().all(|member| member.supports(name));
+        // The group needs at least one assignor that every member supports
+        // (`ClassicGroup.supportsProtocols`).
+        let is_common = |(name, _): &(String, Subscription)| {
+            self.members.values().all(|member| member.supports(name))
+        };
         if !request.protocols.iter().any(is_common) {
             return Err(ErrorCode::InconsistentGroupProtocol);
         }
         if !request.member.is_empty() {
-            return self.join_with_id(JoinContext { id: &request.member, request, reply_to }, rules, out);
+            return self.join_with_id(
+                JoinContext { id: &request.member, request, reply_to },
+                rules,
+                out,
+            );
         }
         let join = JoinContext { id: new_member_id, request, reply_to };
-        let existing = request.instance.as_ref().and_then(|instance| self.static_members.get(instance)).cloned();
+        let existing = request
+            .instance
+            .as_ref()
+            .and_then(|instance| self.static_members.get(instance))
+            .cloned();
         match (&request.instance, existing) {
             (Some(_), Some(old)) if rules.variants.static_member_fencing.is_on() => {
                 self.replace_static_member(&old, join, rules, out);
             }
-            // A static member joins immediately. Its instance ID ensures that a retry replaces the member instead of adding
-            // a duplicate (KIP-345).
+            // A static member joins immediately. Its instance ID ensures that a retry replaces the
+            // member instead of adding a duplicate (KIP-345).
             (Some(_), _) => self.add_member(join, rules, out),
-            // A dynamic member first receives a member ID and then joins with that ID in a second request. Otherwise every retry
-            // after a lost response would add another member for the group to wait for (KIP-394).
+            // A dynamic member first receives a member ID and then joins with that ID in a second
+            // request. Otherwise every retry after a lost response would add another member for the
+            // group to wait for (KIP-394).
             (None, _) => {
                 self.pending_members.insert(new_member_id.clone());
-                out.timers.push((ClassicTimer::PendingMember(new_member_id.clone()), Some(request.session_timeout)));
-                out.replies.push((reply_to, join_error_response(new_member_id, ErrorCode::MemberIdRequired).into()));
+                out.timers.push((
+                    ClassicTimer::PendingMember(new_member_id.clone()),
+                    Some(request.session_timeout),
+                ));
+                out.replies.push((
+                    reply_to,
+                    join_error_response(new_member_id, ErrorCode::MemberIdRequired).into(),
+                ));
             }
         }
         Ok(())
     }
 
-    /// Returns INVALID_SESSION_TIMEOUT unless the requested session timeout is between `group.min.session.timeout.ms` and
-    /// `group.max.session.timeout.ms`.
-    pub fn check_session_timeout(request: &JoinGroupRequest, rules: ClassicRules<'_>) -> Result<(), ErrorCode> {
-        let allowed = rules.config.group_min_session_timeout..=rules.config.group_max_session_timeout;
-        if allowed.contains(&request.session_timeout) { Ok(()) } else { Err(ErrorCode::InvalidSessionTimeout) }
+    /// Returns INVALID_SESSION_TIMEOUT unless the requested session timeout is between
+    /// `group.min.session.timeout.ms` and `group.max.session.timeout.ms`.
+    pub fn check_session_timeout(
+        request: &JoinGroupRequest,
+        rules: ClassicRules<'_>,
+    ) -> Result<(), ErrorCode> {
+        let allowed =
+            rules.config.group_min_session_timeout..=rules.config.group_max_session_timeout;
+        if allowed.contains(&request.session_timeout) {
+            Ok(())
+        } else {
+            Err(ErrorCode::InvalidSessionTimeout)
+        }
     }
 
     /// Returns whether the group can accept the member without exceeding `group.max.size`.
     ///
-    /// During a rebalance, only the members that have already rejoined count toward the limit. If the limit was lowered, an
-    /// oversized group therefore shrinks by rejecting the last members to rejoin. As in Kafka, a static member that returns without
-    /// its member ID counts as a new member.
+    /// During a rebalance, only the members that have already rejoined count toward the limit. If
+    /// the limit was lowered, an oversized group therefore shrinks by rejecting the last members to
+    /// rejoin. As in Kafka, a static member that returns without its member ID counts as a new
+    /// member.
     fn has_room_for(&self, member: &MemberId, rules: ClassicRules<'_>) -> bool {
-        let is_below_max = |count: usize| u32::try_from(count).is_ok_and(|count| count < rules.config.group_max_size);
+        let is_below_max = |count: usize| {
+            u32::try_from(count).is_ok_and(|count| count < rules.config.group_max_size)
+        };
         let existing = self.members.get(member);
         match self.state {
-            GroupState::Empty | GroupState::Dead | GroupState::Assigning | GroupState::Reconciling => true,
+            GroupState::Empty
+            | GroupState::Dead
+            | GroupState::Assigning
+            | GroupState::Reconciling => true,
             GroupState::PreparingRebalance => {
-                let joined = self.members.values().filter(|member| member.awaiting_join.is_some()).count();
-                existing.is_some_and(|member| member.awaiting_join.is_some()) || is_below_max(joined)
+                let joined =
+                    self.members.values().filter(|member| member.awaiting_join.is_some()).count();
+                existing.is_some_and(|member| member.awaiting_join.is_some())
+                    || is_below_max(joined)
             }
-            GroupState::CompletingRebalance | GroupState::Stable => existing.is_some() || is_below_max(self.members.len()),
+            GroupState::CompletingRebalance | GroupState::Stable => {
+                existing.is_some() || is_below_max(self.members.len())
+            }
         }
     }
 
-    fn join_with_id(&mut self, join: JoinContext<'_>, rules: ClassicRules<'_>, out: &mut ClassicOutcome) -> Result<(), ErrorCode> {
+    fn join_with_id(
+        &mut self,
+        join: JoinContext<'_>,
+        rules: ClassicRules<'_>,
+        out: &mut ClassicOutcome,
+    ) -> Result<(), ErrorCode> {
         let JoinContext { id, request, reply_to } = join;
         if self.pending_members.remove(id) {
             out.timers.push((ClassicTimer::PendingMember(id.clone()), None));
             self.add_member(join, rules, out);
             return Ok(());
         }
-        // An unknown member ID belongs to a removed member or predates a coordinator failover, so the client must rejoin without an
-        // ID.
-        self.check_member(id, request.instance.as_ref().filter(|_| rules.variants.static_member_fencing.is_on()))?;
+        // An unknown member ID belongs to a removed member or predates a coordinator failover, so
+        // the client must rejoin without an ID.
+        self.check_member(
+            id,
+            request.instance.as_ref().filter(|_| rules.variants.static_member_fencing.is_on()),
+        )?;
         let member = self.members.get_mut(id).ok_or(ErrorCode::UnknownMemberId)?;
         let is_unchanged = member.protocols == request.protocols;
         let is_leader = self.leader.as_ref() == Some(id);
         match self.state {
             GroupState::PreparingRebalance => self.rejoin(join, rules, out),
-            // The member missed the response to its previous JoinGroup request, so resend that response.
-            GroupState::CompletingRebalance if is_unchanged => self.respond_to_join(reply_to, id, out),
-            GroupState::Stable if is_unchanged && !is_leader => self.respond_to_join(reply_to, id, out),
-            // The group leader watches topic metadata, so if the leader of a stable group sends JoinGroup, the group needs a new
-            // assignment.
+            // The member missed the response to its previous JoinGroup request, so resend that
+            // response.
+            GroupState::CompletingRebalance if is_unchanged => {
+                self.respond_to_join(reply_to, id, out)
+            }
+            GroupState::Stable if is_unchanged && !is_leader => {
+                self.respond_to_join(reply_to, id, out)
+            }
+            // The group leader watches topic metadata, so if the leader of a stable group sends
+            // JoinGroup, the group needs a new assignment.
             GroupState::CompletingRebalance | GroupState::Stable => {
                 self.prepare_rebalance(rules, out);
                 self.rejoin(join, rules, out);
             }
-            GroupState::Empty | GroupState::Dead | GroupState::Assigning | GroupState::Reconciling => {
+            GroupState::Empty
+            | GroupState::Dead
+            | GroupState::Assigning
+            | GroupState::Reconciling => {
                 return Err(ErrorCode::UnknownMemberId);
             }
         }
@@ -132,7 +188,12 @@ impl ClassicGroup {
     }
 
     /// Adds a new member and starts a rebalance if necessary.
-    fn add_member(&mut self, join: JoinContext<'_>, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
+    fn add_member(
+        &mut self,
+        join: JoinContext<'_>,
+        rules: ClassicRules<'_>,
+        out: &mut ClassicOutcome,
+    ) {
         let JoinContext { id, request, reply_to } = join;
         let mut member = ClassicMember::new(request);
         member.awaiting_join = Some(reply_to);
@@ -142,8 +203,9 @@ impl ClassicGroup {
         }
         self.members.insert(id.clone(), member);
         self.leader.get_or_insert_with(|| id.clone());
-        // A new member sends no heartbeats while its JoinGroup request is pending. If the client has disappeared, this timeout
-        // removes the member regardless of how long the rebalance takes (KAFKA-7610).
+        // A new member sends no heartbeats while its JoinGroup request is pending. If the client
+        // has disappeared, this timeout removes the member regardless of how long the rebalance
+        // takes (KAFKA-7610).
         out.timers.push((ClassicTimer::Session(id.clone()), Some(NEW_MEMBER_JOIN_TIMEOUT)));
         self.has_new_member |= self.is_in_initial_delay;
         if self.state == GroupState::PreparingRebalance {
@@ -152,7 +214,8 @@ impl ClassicGroup {
             let is_first = self.state == GroupState::Empty;
             self.prepare_rebalance(rules, out);
             if is_first && !self.is_in_initial_delay {
-                // Without an initial delay, the first generation starts immediately, even if there are pending members.
+                // Without an initial delay, the first generation starts immediately, even if there
+                // are pending members.
                 self.complete_join(rules, out);
             } else {
                 self.maybe_complete_join(rules, out);
@@ -164,28 +227,43 @@ impl ClassicGroup {
     fn rejoin(&mut self, join: JoinContext<'_>, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
         let Some(member) = self.members.get_mut(join.id) else { return };
         member.update(join.request);
-        // An earlier pending JoinGroup request from this member came from an abandoned connection, so only the newest request gets
-        // a response.
+        // An earlier pending JoinGroup request from this member came from an abandoned connection,
+        // so only the newest request gets a response.
         member.awaiting_join = Some(join.reply_to);
         // Suspend the session timer until the join phase ends.
         out.timers.push((ClassicTimer::Session(join.id.clone()), None));
         self.maybe_complete_join(rules, out);
     }
 
-    /// Replaces a static member with a new process that has the same instance ID, and fences all further requests with the old
-    /// member ID (KAFKA-8500). As in Kafka, the group does not rebalance as long as the selected assignor stays the same, even if
-    /// the subscription has changed. If there is no rebalance, the new member ID is persisted immediately (KAFKA-10284).
+    /// Replaces a static member with a new process that has the same instance ID, and fences all
+    /// further requests with the old member ID (KAFKA-8500). As in Kafka, the group does not
+    /// rebalance as long as the selected assignor stays the same, even if the subscription has
+    /// changed. If there is no rebalance, the new member ID is persisted immediately (KAFKA-10284).
     ///
-    /// Kafka differs: Kafka's coordinator restores the old member ID if it fails to persist the new ID. The simulator keeps the new
-    /// member ID and persists it with the next assignment.
-    fn replace_static_member(&mut self, old: &MemberId, join: JoinContext<'_>, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
+    /// Kafka differs: Kafka's coordinator restores the old member ID if it fails to persist the new
+    /// ID. The simulator keeps the new member ID and persists it with the next assignment.
+    fn replace_static_member(
+        &mut self,
+        old: &MemberId,
+        join: JoinContext<'_>,
+        rules: ClassicRules<'_>,
+        out: &mut ClassicOutcome,
+    ) {
         let JoinContext { id, request, reply_to } = join;
         let Some(mut member) = self.members.remove(old) else { return };
         let code = ErrorCode::FencedInstanceId;
         self.reject_waiting(old, &mut member, code, out);
         out.timers.push((ClassicTimer::Session(old.clone()), None));
-        out.facts.push(GroupFact::MemberFenced { group: self.id.clone(), member: old.clone(), code });
-        out.facts.push(GroupFact::MemberLeft { group: self.id.clone(), member: old.clone(), why: LeaveReason::Replaced });
+        out.facts.push(GroupFact::MemberFenced {
+            group: self.id.clone(),
+            member: old.clone(),
+            code,
+        });
+        out.facts.push(GroupFact::MemberLeft {
+            group: self.id.clone(),
+            member: old.clone(),
+            why: LeaveReason::Replaced,
+        });
         member.update(request);
         out.facts.push(self.member_joined(id, &member));
         if let Some(instance) = &request.instance {
@@ -201,8 +279,8 @@ impl ClassicGroup {
             out.writes = true;
             return;
         }
-        // In CompletingRebalance, the leader may be computing an assignment for the old member ID, so the rebalance must restart
-        // (`updateStaticMemberThenRebalanceOrCompleteJoin`).
+        // In CompletingRebalance, the leader may be computing an assignment for the old member ID,
+        // so the rebalance must restart (`updateStaticMemberThenRebalanceOrCompleteJoin`).
         if self.state != GroupState::PreparingRebalance {
             self.prepare_rebalance(rules, out);
         }
@@ -212,37 +290,43 @@ impl ClassicGroup {
         self.maybe_complete_join(rules, out);
     }
 
-    /// Responds to a JoinGroup request that needs no rebalance. The session timer is not restarted, because the member is already
-    /// sending heartbeats.
+    /// Responds to a JoinGroup request that needs no rebalance. The session timer is not restarted,
+    /// because the member is already sending heartbeats.
     fn respond_to_join(&self, reply_to: ReplyTo, id: &MemberId, out: &mut ClassicOutcome) {
         let is_leader = self.leader.as_ref() == Some(id);
         let mut response = self.join_response(id, is_leader);
-        // The group leader remains the leader but must not compute a new assignment, because the group is not rebalancing
-        // (KIP-814).
+        // The group leader remains the leader but must not compute a new assignment, because the
+        // group is not rebalancing (KIP-814).
         response.skip_assignment = is_leader && self.state == GroupState::Stable;
         out.replies.push((reply_to, response.into()));
     }
 
-    /// Builds a JoinGroup response. Only the leader's response lists the members, because the leader needs their subscriptions to
-    /// compute the assignment.
+    /// Builds a JoinGroup response. Only the leader's response lists the members, because the
+    /// leader needs their subscriptions to compute the assignment.
     fn join_response(&self, id: &MemberId, is_leader: bool) -> JoinGroupResponse {
         let protocol = self.protocol.clone().unwrap_or_default();
-        let subscribed =
-            |(id, member): (&MemberId, &ClassicMember)| (id.clone(), member.instance.clone(), member.subscription(&protocol));
+        let subscribed = |(id, member): (&MemberId, &ClassicMember)| {
+            (id.clone(), member.instance.clone(), member.subscription(&protocol))
+        };
         JoinGroupResponse {
             error: None,
             generation: self.generation,
             protocol: self.protocol.clone(),
             leader: self.leader.clone().unwrap_or_default(),
             member: id.clone(),
-            members: if is_leader { self.members.iter().map(subscribed).collect() } else { Vec::new() },
+            members: if is_leader {
+                self.members.iter().map(subscribed).collect()
+            } else {
+                Vec::new()
+            },
             skip_assignment: false,
         }
     }
 
     /// Starts the join phase of a new rebalance.
     pub(super) fn prepare_rebalance(&mut self, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
-        // Reject the pending SyncGroup requests, because the assignment that they are waiting for will never arrive.
+        // Reject the pending SyncGroup requests, because the assignment that they are waiting for
+        // will never arrive.
         if self.state == GroupState::CompletingRebalance {
             self.reject_syncs(ErrorCode::RebalanceInProgress, out);
         }
@@ -262,7 +346,10 @@ impl ClassicGroup {
         if self.state != GroupState::PreparingRebalance {
             return;
         }
-        if self.is_in_initial_delay && std::mem::take(&mut self.has_new_member) && self.remaining_delay > Duration::ZERO {
+        if self.is_in_initial_delay
+            && std::mem::take(&mut self.has_new_member)
+            && self.remaining_delay > Duration::ZERO
+        {
             let extension = rules.config.group_initial_rebalance_delay.min(self.remaining_delay);
             self.remaining_delay = Duration(self.remaining_delay.0 - extension.0);
             out.timers.push((ClassicTimer::Join, Some(extension)));
@@ -271,16 +358,25 @@ impl ClassicGroup {
         self.complete_join(rules, out);
     }
 
-    /// Completes the join phase if all members have joined and the initial rebalance delay is not running.
-    pub(super) fn maybe_complete_join(&mut self, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
+    /// Completes the join phase if all members have joined and the initial rebalance delay is not
+    /// running.
+    pub(super) fn maybe_complete_join(
+        &mut self,
+        rules: ClassicRules<'_>,
+        out: &mut ClassicOutcome,
+    ) {
         if !self.is_in_initial_delay {
             self.complete_join_if_all_joined(rules, out);
         }
     }
 
-    /// Completes the join phase if all members have joined, even during the initial delay. As in Kafka, the coordinator tries to
-    /// complete the join phase after a member times out.
-    pub(super) fn complete_join_if_all_joined(&mut self, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
+    /// Completes the join phase if all members have joined, even during the initial delay. As in
+    /// Kafka, the coordinator tries to complete the join phase after a member times out.
+    pub(super) fn complete_join_if_all_joined(
+        &mut self,
+        rules: ClassicRules<'_>,
+        out: &mut ClassicOutcome,
+    ) {
         let is_preparing = self.state == GroupState::PreparingRebalance;
         let have_all_joined = self.members.values().all(|member| member.awaiting_join.is_some());
         if is_preparing && self.pending_members.is_empty() && have_all_joined {
@@ -291,22 +387,26 @@ impl ClassicGroup {
     fn complete_join(&mut self, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
         self.is_in_initial_delay = false;
         out.timers.push((ClassicTimer::Join, None));
-        // A static member may be restarting, so it stays in the group until its session expires (KIP-345).
-        let is_late = |(_, member): &(&MemberId, &ClassicMember)| member.awaiting_join.is_none() && member.instance.is_none();
-        let late: Vec<MemberId> = self.members.iter().filter(is_late).map(|(id, _)| id.clone()).collect();
+        // A static member may be restarting, so it stays in the group until its session expires
+        // (KIP-345).
+        let is_late = |(_, member): &(&MemberId, &ClassicMember)| {
+            member.awaiting_join.is_none() && member.instance.is_none()
+        };
+        let late: Vec<MemberId> =
+            self.members.iter().filter(is_late).map(|(id, _)| id.clone()).collect();
         for id in late {
             self.remove(&id, LeaveReason::RebalanceTimedOut, out);
         }
         let has_any_joined = self.members.values().any(|member| member.awaiting_join.is_some());
         if !has_any_joined && !self.members.is_empty() {
-            // Only static members remain, and none has rejoined. A generation needs a leader, so wait until a member returns or all
-            // sessions expire.
+            // Only static members remain, and none has rejoined. A generation needs a leader, so
+            // wait until a member returns or all sessions expire.
             out.timers.push((ClassicTimer::Join, Some(self.max_rebalance_timeout())));
             return;
         }
         self.generation += 1;
-        // Persist the empty group, so that the retention period of its offsets starts now and does not restart after a coordinator
-        // failover (KIP-211).
+        // Persist the empty group, so that the retention period of its offsets starts now and does
+        // not restart after a coordinator failover (KIP-211).
         if self.members.is_empty() {
             (self.protocol, self.leader) = (None, None);
             self.transition_to(GroupState::Empty, rules, out);
@@ -314,16 +414,18 @@ impl ClassicGroup {
             return;
         }
         self.protocol = self.select_protocol();
-        let has_joined = |id: &MemberId| self.members.get(id).is_some_and(|member| member.awaiting_join.is_some());
-        // The leader must be a member that has rejoined, because the member list is delivered in its JoinGroup response
-        // (`maybeElectNewJoinedLeader`).
+        let has_joined = |id: &MemberId| {
+            self.members.get(id).is_some_and(|member| member.awaiting_join.is_some())
+        };
+        // The leader must be a member that has rejoined, because the member list is delivered in
+        // its JoinGroup response (`maybeElectNewJoinedLeader`).
         if !self.leader.as_ref().is_some_and(has_joined) {
             let first = self.members.iter().find(|(_, member)| member.awaiting_join.is_some());
             self.leader = first.map(|(id, _)| id.clone());
         }
         self.transition_to(GroupState::CompletingRebalance, rules, out);
-        // Without a sync timeout, a member that sends heartbeats but no SyncGroup request could block the rebalance forever
-        // (KAFKA-12890).
+        // Without a sync timeout, a member that sends heartbeats but no SyncGroup request could
+        // block the rebalance forever (KAFKA-12890).
         if rules.variants.sync_timer.is_on() {
             out.timers.push((ClassicTimer::Sync, Some(self.max_rebalance_timeout())));
         }
@@ -343,11 +445,14 @@ impl ClassicGroup {
         }
     }
 
-    /// Selects the group's assignor by vote. Each member votes for its preferred assignor among those that all members support. In
-    /// a tie, the assignor that received the earliest vote (in member order) wins.
+    /// Selects the group's assignor by vote. Each member votes for its preferred assignor among
+    /// those that all members support. In a tie, the assignor that received the earliest vote (in
+    /// member order) wins.
     fn select_protocol(&self) -> Option<String> {
         let is_common = |name: &str| self.members.values().all(|member| member.supports(name));
-        let vote = |member: &ClassicMember| member.protocols.iter().map(|(name, _)| name.clone()).find(|name| is_common(name));
+        let vote = |member: &ClassicMember| {
+            member.protocols.iter().map(|(name, _)| name.clone()).find(|name| is_common(name))
+        };
         let votes: Vec<String> = self.members.values().filter_map(vote).collect();
         let count = |name: &String| votes.iter().filter(|vote| *vote == name).count();
         let max_votes = votes.iter().map(count).max()?;
@@ -359,7 +464,11 @@ impl ClassicGroup {
     }
 
     fn member_joined(&self, id: &MemberId, member: &ClassicMember) -> GroupFact {
-        let topics = member.protocols.first().map(|(_, subscription)| subscription.topics.clone()).unwrap_or_default();
+        let topics = member
+            .protocols
+            .first()
+            .map(|(_, subscription)| subscription.topics.clone())
+            .unwrap_or_default();
         let (instance, client) = (member.instance.clone(), Arc::clone(&member.client));
         let facts = MemberFacts { member: id.clone(), instance, client, topics };
         GroupFact::MemberJoined { group: self.id.clone(), member: Arc::new(facts) }
@@ -378,5 +487,13 @@ pub(in crate::coordinator) fn join_response(
     error: Option<ErrorCode>,
 ) -> JoinGroupResponse {
     let (leader, member) = (MemberId::default(), member.clone());
-    JoinGroupResponse { error, generation, protocol, leader, member, members: Vec::new(), skip_assignment: false }
+    JoinGroupResponse {
+        error,
+        generation,
+        protocol,
+        leader,
+        member,
+        members: Vec::new(),
+        skip_assignment: false,
+    }
 }

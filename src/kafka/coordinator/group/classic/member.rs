@@ -23,9 +23,11 @@ pub struct ClassicMember {
     pub protocols: Vec<(String, Subscription)>,
     /// The member's partitions in the current generation.
     pub assignment: Vec<NamedPartition>,
-    /// The reply address of the member's JoinGroup request, while that request waits for the other members.
+    /// The reply address of the member's JoinGroup request, while that request waits for the other
+    /// members.
     pub awaiting_join: Option<ReplyTo>,
-    /// The reply address of the member's SyncGroup request, while that request waits for the assignment.
+    /// The reply address of the member's SyncGroup request, while that request waits for the
+    /// assignment.
     pub awaiting_sync: Option<ReplyTo>,
     /// Whether the member has sent a SyncGroup request in the current generation.
     pub has_synced: bool,
@@ -45,13 +47,22 @@ pub struct GroupMetadataMember {
     pub session_timeout: Duration,
     /// See [`ClassicMember::rebalance_timeout`].
     pub rebalance_timeout: Duration,
-    /// The member's assignors and their subscriptions, starting with the assignor that the group selected.
+    /// The member's assignors and their subscriptions, starting with the assignor that the group
+    /// selected.
     pub protocols: Vec<(String, Subscription)>,
     /// The partitions assigned to the member.
     pub assignment: Vec<NamedPartition>,
 }
 
-record_fields!(GroupMetadataMember { member, instance, client, session_timeout, rebalance_timeout, protocols, assignment });
+record_fields!(GroupMetadataMember {
+    member,
+    instance,
+    client,
+    session_timeout,
+    rebalance_timeout,
+    protocols,
+    assignment
+});
 
 impl ClassicMember {
     /// Creates a member from its first JoinGroup request.
@@ -94,8 +105,9 @@ impl ClassicMember {
     }
 
     pub(super) fn to_value(&self, id: &MemberId, protocol: Option<&str>) -> GroupMetadataMember {
-        // Store the selected assignor first. Kafka differs: Kafka's coordinator stores only the selected assignor. After a
-        // failover, the new coordinator does not know the members' other assignors until they rejoin.
+        // Store the selected assignor first. Kafka differs: Kafka's coordinator stores only the
+        // selected assignor. After a failover, the new coordinator does not know the members' other
+        // assignors until they rejoin.
         let mut protocols = self.protocols.clone();
         protocols.stable_sort_by_key(|(name, _)| Some(name.as_str()) != protocol);
         GroupMetadataMember {
@@ -109,8 +121,8 @@ impl ClassicMember {
         }
     }
 
-    /// Returns the member's subscription for the given assignor, or an empty subscription if the member does not support that
-    /// assignor.
+    /// Returns the member's subscription for the given assignor, or an empty subscription if the
+    /// member does not support that assignor.
     #[must_use]
     pub fn subscription(&self, protocol: &str) -> Subscription {
         let supported = self.protocols.iter().find(|(name, _)| name == protocol);
@@ -122,6 +134,8 @@ impl ClassicMember {
     }
 
     pub(super) fn is_subscribed_to(&self, topic: &str) -> bool {
-        self.protocols.iter().any(|(_, subscription)| subscription.topics.iter().any(|name| name == topic))
+        self.protocols
+            .iter()
+            .any(|(_, subscription)| subscription.topics.iter().any(|name| name == topic))
     }
 }

@@ -1,10 +1,11 @@
 //! The coordinator side of the classic group protocol.
 //!
-//! A group rebalances whenever a member joins, leaves, times out or changes its subscription. In the join phase, every member sends
-//! JoinGroup, and the coordinator holds the responses until all members have joined or the rebalance timeout expires. The
-//! coordinator then starts a new generation and chooses one member as the group leader. In the sync phase, the leader computes the
-//! assignment and submits it in a SyncGroup request. The coordinator persists the assignment and returns each member's partitions
-//! in its SyncGroup response.
+//! A group rebalances whenever a member joins, leaves, times out or changes its subscription. In
+//! the join phase, every member sends JoinGroup, and the coordinator holds the responses until all
+//! members have joined or the rebalance timeout expires. The coordinator then starts a new
+//! generation and chooses one member as the group leader. In the sync phase, the leader computes
+//! the assignment and submits it in a SyncGroup request. The coordinator persists the assignment
+//! and returns each member's partitions in its SyncGroup response.
 //!
 //! ```text
 //!           join                    all joined, or timeout               the assignment is committed
@@ -14,22 +15,24 @@
 //!                     └───────────────────────────────────┴───────────────────────────────────┘
 //! ```
 //!
-//! The methods of [`ClassicGroup`] collect their side effects in a [`ClassicOutcome`], which the caller applies. The group is
-//! persisted as a [`GroupMetadataValue`] when its assignment is ready, and intermediate rebalance states are not persisted. A
-//! rebalance that is interrupted by a coordinator failover therefore starts over.
+//! The methods of [`ClassicGroup`] collect their side effects in a [`ClassicOutcome`], which the
+//! caller applies. The group is persisted as a [`GroupMetadataValue`] when its assignment is ready,
+//! and intermediate rebalance states are not persisted. A rebalance that is interrupted by a
+//! coordinator failover therefore starts over.
 //!
-//! Invariant: each member has at most one pending JoinGroup request and one pending SyncGroup request, and both receive a response.
-//! Each generation has exactly one assignment.
+//! Invariant: each member has at most one pending JoinGroup request and one pending SyncGroup
+//! request, and both receive a response. Each generation has exactly one assignment.
 //!
-//! Source: Kafka's `GroupMetadataManager` and `ClassicGroup`; KIP-345 (static members), KIP-394 (member IDs), KIP-814 (the return
-//! of a static leader).
+//! Source: Kafka's `GroupMetadataManager` and `ClassicGroup`; KIP-345 (static members), KIP-394
+//! (member IDs), KIP-814 (the return of a static leader).
 //!
 //! * `join` handles JoinGroup and the end of the join phase.
 //! * `sync` handles SyncGroup and the assignment.
 //! * `heartbeat` handles Heartbeat, LeaveGroup and session timeouts.
 //! * `member` defines the state of a member.
 //!
-//! Tests: golden scripts in `tests/machines/golden/groups`; property tests in `tests/machines/properties/groups.rs`.
+//! Tests: golden scripts in `tests/machines/golden/groups`; property tests in
+//! `tests/machines/properties/groups.rs`.
 
 mod heartbeat;
 mod join;
@@ -71,13 +74,16 @@ pub struct ClassicGroup {
     pub(super) static_members: SortedMap<InstanceId, MemberId>,
     /// The member IDs that have been issued but not yet used in a JoinGroup request (KIP-394).
     pub(super) pending_members: SortedSet<MemberId>,
-    /// Whether a member joined during the current initial delay, in which case the delay is extended.
+    /// Whether a member joined during the current initial delay, in which case the delay is
+    /// extended.
     pub(super) has_new_member: bool,
-    /// Whether a previously empty group is waiting `group.initial.rebalance.delay.ms` for more members.
+    /// Whether a previously empty group is waiting `group.initial.rebalance.delay.ms` for more
+    /// members.
     pub(super) is_in_initial_delay: bool,
     /// Whether the leader's assignment for this generation has been received but not yet committed.
     pub(super) has_uncommitted_assignment: bool,
-    /// The amount of time that can still be added to the initial delay without exceeding the rebalance timeout.
+    /// The amount of time that can still be added to the initial delay without exceeding the
+    /// rebalance timeout.
     pub(super) remaining_delay: Duration,
     /// The time at which the group entered its current state.
     pub(super) changed_at: Timestamp,
@@ -102,7 +108,8 @@ record_fields!(GroupMetadataValue { generation, protocol, leader, changed_at, me
 /// The side effects of handling a request or timeout in a classic group.
 #[derive(Clone, Debug, Default)]
 pub struct ClassicOutcome {
-    /// Whether the group must be persisted, in which case `replies` are sent only after the write commits.
+    /// Whether the group must be persisted, in which case `replies` are sent only after the write
+    /// commits.
     pub writes: bool,
     /// The responses to the current request and to any pending requests that have completed.
     pub replies: Vec<(ReplyTo, Response)>,
@@ -147,10 +154,14 @@ impl ClassicGroup {
     /// Restores a group from its persistent form. The restored group is either `Stable` or `Empty`.
     #[must_use]
     pub fn from_value(id: GroupId, value: &GroupMetadataValue) -> Self {
-        let members: SortedMap<MemberId, ClassicMember> =
-            value.members.iter().map(|member| (member.member.clone(), ClassicMember::from_value(member))).collect();
-        let static_members =
-            members.iter().filter_map(|(id, member)| member.instance.clone().map(|instance| (instance, id.clone())));
+        let members: SortedMap<MemberId, ClassicMember> = value
+            .members
+            .iter()
+            .map(|member| (member.member.clone(), ClassicMember::from_value(member)))
+            .collect();
+        let static_members = members.iter().filter_map(|(id, member)| {
+            member.instance.clone().map(|instance| (instance, id.clone()))
+        });
         Self {
             state: if members.is_empty() { GroupState::Empty } else { GroupState::Stable },
             generation: value.generation,
@@ -171,7 +182,11 @@ impl ClassicGroup {
             protocol: self.protocol.clone(),
             leader: self.leader.clone(),
             changed_at: self.changed_at,
-            members: self.members.iter().map(|(id, member)| member.to_value(id, self.protocol.as_deref())).collect(),
+            members: self
+                .members
+                .iter()
+                .map(|(id, member)| member.to_value(id, self.protocol.as_deref()))
+                .collect(),
         }
     }
 
@@ -196,7 +211,8 @@ impl ClassicGroup {
         &self.members
     }
 
-    /// Returns the member IDs that have been issued but not yet used in a JoinGroup request (KIP-394).
+    /// Returns the member IDs that have been issued but not yet used in a JoinGroup request
+    /// (KIP-394).
     #[must_use]
     pub fn pending_members(&self) -> &SortedSet<MemberId> {
         &self.pending_members
@@ -207,8 +223,9 @@ impl ClassicGroup {
     pub fn expiration_base(&self) -> ExpirationBase {
         match self.state {
             GroupState::Empty if self.generation > 0 => ExpirationBase::Since(self.changed_at),
-            // If the group has never had a member, an offset's retention period starts when the offset is committed. In a stable
-            // group, the period also starts at the commit, but only the offsets of unsubscribed topics expire.
+            // If the group has never had a member, an offset's retention period starts when the
+            // offset is committed. In a stable group, the period also starts at the commit, but
+            // only the offsets of unsubscribed topics expire.
             GroupState::Empty | GroupState::Stable => ExpirationBase::SinceCommit,
             GroupState::PreparingRebalance
             | GroupState::CompletingRebalance
@@ -218,7 +235,8 @@ impl ClassicGroup {
         }
     }
 
-    /// Returns whether any member subscribes to the topic, in which case the topic's offsets do not expire.
+    /// Returns whether any member subscribes to the topic, in which case the topic's offsets do not
+    /// expire.
     #[must_use]
     pub fn is_subscribed_to(&self, topic: &str) -> bool {
         self.members.values().any(|member| member.is_subscribed_to(topic))
@@ -228,12 +246,15 @@ impl ClassicGroup {
     #[must_use]
     pub fn timers_after_load(&self) -> Vec<(ClassicTimer, Option<Duration>)> {
         let members = self.members.iter();
-        members.map(|(id, member)| (ClassicTimer::Session(id.clone()), Some(member.session_timeout))).collect()
+        members
+            .map(|(id, member)| (ClassicTimer::Session(id.clone()), Some(member.session_timeout)))
+            .collect()
     }
 
     /// Checks whether a member may commit offsets.
     ///
-    /// Returns UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID, ILLEGAL_GENERATION or REBALANCE_IN_PROGRESS if the commit must be rejected.
+    /// Returns UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID, ILLEGAL_GENERATION or REBALANCE_IN_PROGRESS
+    /// if the commit must be rejected.
     pub fn check_commit(
         &self,
         member: &MemberId,
@@ -241,47 +262,75 @@ impl ClassicGroup {
         generation: i32,
         rules: ClassicRules<'_>,
     ) -> Result<(), ErrorCode> {
-        // A consumer with manually assigned partitions has no generation and may commit only while the group is empty.
+        // A consumer with manually assigned partitions has no generation and may commit only while
+        // the group is empty.
         if generation < 0 && self.state == GroupState::Empty {
             return Ok(());
         }
         if !rules.variants.commit_fencing.is_on() {
             return Ok(());
         }
-        self.check_member(member, instance.filter(|_| rules.variants.static_member_fencing.is_on()))?;
+        self.check_member(
+            member,
+            instance.filter(|_| rules.variants.static_member_fencing.is_on()),
+        )?;
         if generation != self.generation {
             return Err(ErrorCode::IllegalGeneration);
         }
         match self.state {
-            // The member has joined the new generation but has not received its assignment, so it has nothing to commit.
+            // The member has joined the new generation but has not received its assignment, so it
+            // has nothing to commit.
             GroupState::CompletingRebalance => Err(ErrorCode::RebalanceInProgress),
-            // During the join phase, members may still commit offsets for the records that they processed in the old generation.
+            // During the join phase, members may still commit offsets for the records that they
+            // processed in the old generation.
             GroupState::Stable | GroupState::PreparingRebalance => Ok(()),
-            GroupState::Empty | GroupState::Dead | GroupState::Assigning | GroupState::Reconciling => {
-                Err(ErrorCode::UnknownMemberId)
-            }
+            GroupState::Empty
+            | GroupState::Dead
+            | GroupState::Assigning
+            | GroupState::Reconciling => Err(ErrorCode::UnknownMemberId),
         }
     }
 
-    /// Checks that the sender is a current member. Returns UNKNOWN_MEMBER_ID for an unknown member, or FENCED_INSTANCE_ID if
-    /// another process has taken over the instance ID (KIP-345).
-    pub(super) fn check_member(&self, member: &MemberId, instance: Option<&InstanceId>) -> Result<(), ErrorCode> {
-        // Check the instance ID first, so that a replaced process receives the fatal error FENCED_INSTANCE_ID. UNKNOWN_MEMBER_ID
-        // would make that process rejoin, and the two processes would replace each other forever (KIP-345).
+    /// Checks that the sender is a current member. Returns UNKNOWN_MEMBER_ID for an unknown member,
+    /// or FENCED_INSTANCE_ID if another process has taken over the instance ID (KIP-345).
+    pub(super) fn check_member(
+        &self,
+        member: &MemberId,
+        instance: Option<&InstanceId>,
+    ) -> Result<(), ErrorCode> {
+        // Check the instance ID first, so that a replaced process receives the fatal error
+        // FENCED_INSTANCE_ID. UNKNOWN_MEMBER_ID would make that process rejoin, and the two
+        // processes would replace each other forever (KIP-345).
         if let Some(instance) = instance {
-            let static_member_id = self.static_members.get(instance).ok_or(ErrorCode::UnknownMemberId)?;
-            return if static_member_id == member { Ok(()) } else { Err(ErrorCode::FencedInstanceId) };
+            let static_member_id =
+                self.static_members.get(instance).ok_or(ErrorCode::UnknownMemberId)?;
+            return if static_member_id == member {
+                Ok(())
+            } else {
+                Err(ErrorCode::FencedInstanceId)
+            };
         }
         if self.members.contains_key(member) { Ok(()) } else { Err(ErrorCode::UnknownMemberId) }
     }
 
-    /// Moves the group to a new state and emits an event. All state transitions go through this method.
-    pub(super) fn transition_to(&mut self, state: GroupState, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
+    /// Moves the group to a new state and emits an event. All state transitions go through this
+    /// method.
+    pub(super) fn transition_to(
+        &mut self,
+        state: GroupState,
+        rules: ClassicRules<'_>,
+        out: &mut ClassicOutcome,
+    ) {
         if self.state != state {
             self.state = state;
             self.changed_at = rules.wall;
             let (group, epoch) = (self.id.clone(), self.generation);
-            out.facts.push(GroupFact::GroupStateChanged { group, kind: GroupKind::Classic, state, epoch });
+            out.facts.push(GroupFact::GroupStateChanged {
+                group,
+                kind: GroupKind::Classic,
+                state,
+                epoch,
+            });
         }
     }
 

@@ -1,5 +1,6 @@
-//! Handles SyncGroup (API 14) and the sync phase of a classic rebalance. The group leader sends the assignment, and the coordinator
-//! writes it to `__consumer_offsets`. Once the write is committed, each member receives its partitions in its SyncGroup response.
+//! Handles SyncGroup (API 14) and the sync phase of a classic rebalance. The group leader sends the
+//! assignment, and the coordinator writes it to `__consumer_offsets`. Once the write is committed,
+//! each member receives its partitions in its SyncGroup response.
 //!
 //! Source: Kafka's `classicGroupSync`; KAFKA-12890 (the sync phase timeout).
 
@@ -14,11 +15,11 @@ use tribunal_model::event::{GroupState, LeaveReason, MemberId};
 use tribunal_model::protocol::{NamedPartition, SyncGroupRequest, SyncGroupResponse};
 
 impl ClassicGroup {
-    /// Handles a SyncGroup request, which asks for the member's partitions. The leader's request also contains the assignment for
-    /// the whole group.
+    /// Handles a SyncGroup request, which asks for the member's partitions. The leader's request
+    /// also contains the assignment for the whole group.
     ///
-    /// Returns UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID, ILLEGAL_GENERATION, INCONSISTENT_GROUP_PROTOCOL or REBALANCE_IN_PROGRESS if
-    /// the request is rejected.
+    /// Returns UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID, ILLEGAL_GENERATION,
+    /// INCONSISTENT_GROUP_PROTOCOL or REBALANCE_IN_PROGRESS if the request is rejected.
     pub fn sync(
         &mut self,
         request: &SyncGroupRequest,
@@ -26,7 +27,10 @@ impl ClassicGroup {
         rules: ClassicRules<'_>,
         out: &mut ClassicOutcome,
     ) -> Result<(), ErrorCode> {
-        self.check_member(&request.member, request.instance.as_ref().filter(|_| rules.variants.static_member_fencing.is_on()))?;
+        self.check_member(
+            &request.member,
+            request.instance.as_ref().filter(|_| rules.variants.static_member_fencing.is_on()),
+        )?;
         if request.generation != self.generation {
             return Err(ErrorCode::IllegalGeneration);
         }
@@ -41,30 +45,39 @@ impl ClassicGroup {
                 Ok(())
             }
             GroupState::Stable => {
-                // The assignment is already final, so respond immediately to a late or retried SyncGroup request.
+                // The assignment is already final, so respond immediately to a late or retried
+                // SyncGroup request.
                 self.respond_with_assignment(reply_to, &request.member, out);
                 self.cancel_sync_timer_if_all_synced(out);
                 Ok(())
             }
-            GroupState::Empty | GroupState::Dead | GroupState::Assigning | GroupState::Reconciling => {
-                Err(ErrorCode::UnknownMemberId)
-            }
+            GroupState::Empty
+            | GroupState::Dead
+            | GroupState::Assigning
+            | GroupState::Reconciling => Err(ErrorCode::UnknownMemberId),
         }
     }
 
-    fn await_assignment(&mut self, request: &SyncGroupRequest, reply_to: ReplyTo, out: &mut ClassicOutcome) {
+    fn await_assignment(
+        &mut self,
+        request: &SyncGroupRequest,
+        reply_to: ReplyTo,
+        out: &mut ClassicOutcome,
+    ) {
         if let Some(member) = self.members.get_mut(&request.member) {
             member.awaiting_sync = Some(reply_to);
             member.has_synced = true;
             out.timers.push((ClassicTimer::Session(request.member.clone()), None));
         }
-        // Only the first assignment in a generation counts. If the leader retries SyncGroup, the retry cannot replace the
-        // assignment that is being written. Kafka differs: Kafka's coordinator writes every assignment, so the next coordinator may
-        // load a different assignment from the one that the members received.
+        // Only the first assignment in a generation counts. If the leader retries SyncGroup, the
+        // retry cannot replace the assignment that is being written. Kafka differs: Kafka's
+        // coordinator writes every assignment, so the next coordinator may load a different
+        // assignment from the one that the members received.
         if self.leader.as_ref() != Some(&request.member) || self.has_uncommitted_assignment {
             return;
         }
-        let mut assignment: SortedMap<MemberId, Vec<NamedPartition>> = request.assignments.iter().cloned().collect();
+        let mut assignment: SortedMap<MemberId, Vec<NamedPartition>> =
+            request.assignments.iter().cloned().collect();
         for (id, member) in &mut self.members {
             // If the leader's assignment omits a member, that member receives no partitions.
             member.assignment = assignment.remove(id).unwrap_or_default();
@@ -82,10 +95,14 @@ impl ClassicGroup {
         out: &mut ClassicOutcome,
     ) {
         // Ignore the result if another rebalance started while the assignment was being written.
-        if generation != self.generation || self.state != GroupState::CompletingRebalance || !self.has_uncommitted_assignment {
+        if generation != self.generation
+            || self.state != GroupState::CompletingRebalance
+            || !self.has_uncommitted_assignment
+        {
             return;
         }
-        // If the write failed, the members must rejoin, because a new coordinator would not know about this assignment.
+        // If the write failed, the members must rejoin, because a new coordinator would not know
+        // about this assignment.
         if let Err(code) = written {
             self.reject_syncs(code, out);
             self.prepare_rebalance(rules, out);
@@ -99,17 +116,24 @@ impl ClassicGroup {
             let session = Some(member.session_timeout);
             if let Some(reply_to) = member.awaiting_sync.take() {
                 self.respond_with_assignment(reply_to, &id, out);
-                // Restart the session timer, which was suspended while the SyncGroup request was pending.
+                // Restart the session timer, which was suspended while the SyncGroup request was
+                // pending.
                 out.timers.push((ClassicTimer::Session(id), session));
             }
         }
     }
 
-    fn respond_with_assignment(&mut self, reply_to: ReplyTo, id: &MemberId, out: &mut ClassicOutcome) {
+    fn respond_with_assignment(
+        &mut self,
+        reply_to: ReplyTo,
+        id: &MemberId,
+        out: &mut ClassicOutcome,
+    ) {
         let protocol = self.protocol.clone();
         let Some(member) = self.members.get_mut(id) else { return };
         member.has_synced = true;
-        let response = SyncGroupResponse { error: None, protocol, assignment: member.assignment.clone() };
+        let response =
+            SyncGroupResponse { error: None, protocol, assignment: member.assignment.clone() };
         out.replies.push((reply_to, response.into()));
     }
 
@@ -131,11 +155,14 @@ impl ClassicGroup {
         }
     }
 
-    /// Removes the members that did not send SyncGroup within the rebalance timeout. The timeout also applies to a stable group,
-    /// because those members' partitions would otherwise have no consumer (KAFKA-12890).
+    /// Removes the members that did not send SyncGroup within the rebalance timeout. The timeout
+    /// also applies to a stable group, because those members' partitions would otherwise have no
+    /// consumer (KAFKA-12890).
     pub fn on_sync_timeout(&mut self, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
-        let expects_sync = matches!(self.state, GroupState::CompletingRebalance | GroupState::Stable);
-        let late = self.members.iter().filter(|(_, member)| !member.has_synced).map(|(id, _)| id.clone());
+        let expects_sync =
+            matches!(self.state, GroupState::CompletingRebalance | GroupState::Stable);
+        let late =
+            self.members.iter().filter(|(_, member)| !member.has_synced).map(|(id, _)| id.clone());
         let late: Vec<MemberId> = late.filter(|_| expects_sync).collect();
         if late.is_empty() {
             return;
@@ -147,8 +174,15 @@ impl ClassicGroup {
         self.maybe_complete_join(rules, out);
     }
 
-    /// Rejects the pending JoinGroup and SyncGroup requests of a member that is being removed or replaced.
-    pub(super) fn reject_waiting(&self, id: &MemberId, member: &mut ClassicMember, code: ErrorCode, out: &mut ClassicOutcome) {
+    /// Rejects the pending JoinGroup and SyncGroup requests of a member that is being removed or
+    /// replaced.
+    pub(super) fn reject_waiting(
+        &self,
+        id: &MemberId,
+        member: &mut ClassicMember,
+        code: ErrorCode,
+        out: &mut ClassicOutcome,
+    ) {
         if let Some(reply_to) = member.awaiting_sync.take() {
             out.replies.push((reply_to, sync_error_response(code).into()));
         }

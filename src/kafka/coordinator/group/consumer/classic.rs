@@ -1,17 +1,20 @@
-//! Supports classic members in a consumer-protocol group during a rolling upgrade (KIP-848). The coordinator computes the target
-//! assignment itself and uses it to respond to JoinGroup, SyncGroup, Heartbeat and LeaveGroup requests. There is no group leader,
-//! and no member waits for the others.
+//! Supports classic members in a consumer-protocol group during a rolling upgrade (KIP-848). The
+//! coordinator computes the target assignment itself and uses it to respond to JoinGroup,
+//! SyncGroup, Heartbeat and LeaveGroup requests. There is no group leader, and no member waits for
+//! the others.
 //!
-//! A classic member advances toward its target assignment only by rejoining. The coordinator triggers a rejoin by responding to a
-//! heartbeat with REBALANCE_IN_PROGRESS. A member must rejoin if its epoch is behind the group epoch, if it must revoke partitions,
-//! or if the partitions that it is waiting for have been released.
+//! A classic member advances toward its target assignment only by rejoining. The coordinator
+//! triggers a rejoin by responding to a heartbeat with REBALANCE_IN_PROGRESS. A member must rejoin
+//! if its epoch is behind the group epoch, if it must revoke partitions, or if the partitions that
+//! it is waiting for have been released.
 //!
 //! Invariant: a classic member's generation equals its member epoch.
 //!
 //! Source: Kafka's `classicGroupJoinToConsumerGroup` and related methods; KIP-848.
 //!
-//! Kafka differs: in Kafka, a classic-protocol consumer that replaces a static member advances to the target epoch immediately,
-//! even if reconciliation is not complete. The simulator reconciles such a member like any other member.
+//! Kafka differs: in Kafka, a classic-protocol consumer that replaces a static member advances to
+//! the target epoch immediately, even if reconciliation is not complete. The simulator reconciles
+//! such a member like any other member.
 
 use tribunal_model::sorted::{SortedMap, SortedSet, StableSort};
 
@@ -25,18 +28,18 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{InstanceId, LeaveReason, MemberId};
 use tribunal_model::ids::TopicPartition;
 use tribunal_model::protocol::{
-    HeartbeatRequest, HeartbeatResponse, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, LeaveGroupResponse, Subscription,
-    SyncGroupRequest, SyncGroupResponse,
+    HeartbeatRequest, HeartbeatResponse, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest,
+    LeaveGroupResponse, Subscription, SyncGroupRequest, SyncGroupResponse,
 };
 
 use crate::coordinator::group::classic::join_response;
 
 impl ConsumerGroup {
-    /// Handles a JoinGroup request from a classic member. A dynamic member without an ID receives `new_member_id` in a
-    /// MEMBER_ID_REQUIRED response (KIP-394).
+    /// Handles a JoinGroup request from a classic member. A dynamic member without an ID receives
+    /// `new_member_id` in a MEMBER_ID_REQUIRED response (KIP-394).
     ///
-    /// Returns INVALID_SESSION_TIMEOUT, GROUP_MAX_SIZE_REACHED, INCONSISTENT_GROUP_PROTOCOL, UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID
-    /// or UNRELEASED_INSTANCE_ID if the member cannot join.
+    /// Returns INVALID_SESSION_TIMEOUT, GROUP_MAX_SIZE_REACHED, INCONSISTENT_GROUP_PROTOCOL,
+    /// UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID or UNRELEASED_INSTANCE_ID if the member cannot join.
     pub fn join(
         &self,
         request: &JoinGroupRequest,
@@ -48,9 +51,15 @@ impl ConsumerGroup {
             return Err(ErrorCode::InconsistentGroupProtocol);
         };
         let is_unknown = request.member.is_empty();
-        // The client must join with its assigned ID in a second request, so that retries do not add duplicate members (KIP-394).
+        // The client must join with its assigned ID in a second request, so that retries do not add
+        // duplicate members (KIP-394).
         if is_unknown && request.instance.is_none() {
-            return Ok(Decision::from_response(join_response(new_member_id, -1, None, Some(ErrorCode::MemberIdRequired))));
+            return Ok(Decision::from_response(join_response(
+                new_member_id,
+                -1,
+                None,
+                Some(ErrorCode::MemberIdRequired),
+            )));
         }
         let id = if is_unknown { new_member_id } else { &request.member };
         let (before, replaces) = match &request.instance {
@@ -59,9 +68,16 @@ impl ConsumerGroup {
         };
         let owned = owned_partitions(&before, subscription, environment);
         let metadata = member_metadata(request, subscription);
-        let is_new = replaces.is_some() || !self.members.contains_key(id) || metadata != *before.metadata;
+        let is_new =
+            replaces.is_some() || !self.members.contains_key(id) || metadata != *before.metadata;
         let replaces_member = replaces.is_some();
-        let update = MemberUpdate { id: id.clone(), before, replaces, metadata: is_new.then_some(metadata), owned: Some(owned) };
+        let update = MemberUpdate {
+            id: id.clone(),
+            before,
+            replaces,
+            metadata: is_new.then_some(metadata),
+            owned: Some(owned),
+        };
         let mut decision = update_member(self, update, environment)?;
         decision.timers.push(TimerUpdate::CancelJoin(id.clone()));
         decision.timers.push(TimerUpdate::Session(id.clone(), request.session_timeout));
@@ -73,38 +89,62 @@ impl ConsumerGroup {
         Ok(decision.with_response(join_response(id, generation, Some(protocol.clone()), None)))
     }
 
-    fn check_join(&self, request: &JoinGroupRequest, environment: Environment<'_>) -> Result<(), ErrorCode> {
+    fn check_join(
+        &self,
+        request: &JoinGroupRequest,
+        environment: Environment<'_>,
+    ) -> Result<(), ErrorCode> {
         let config = environment.config;
         let allowed = config.group_min_session_timeout..=config.group_max_session_timeout;
         if !allowed.contains(&request.session_timeout) {
             return Err(ErrorCode::InvalidSessionTimeout);
         }
-        let is_full = u32::try_from(self.members.len()).is_ok_and(|size| size >= config.group_consumer_max_size);
+        let is_full = u32::try_from(self.members.len())
+            .is_ok_and(|size| size >= config.group_consumer_max_size);
         if is_full && !self.members.contains_key(&request.member) {
             return Err(ErrorCode::GroupMaxSizeReached);
         }
         let common = self.common_protocols();
         let is_common = |name: &String| common.as_ref().is_none_or(|common| common.contains(name));
-        if request.protocols.iter().any(|(name, _)| is_common(name)) { Ok(()) } else { Err(ErrorCode::InconsistentGroupProtocol) }
+        if request.protocols.iter().any(|(name, _)| is_common(name)) {
+            Ok(())
+        } else {
+            Err(ErrorCode::InconsistentGroupProtocol)
+        }
     }
 
-    /// Looks up a static classic member. Returns the member's previous state and the ID of any member that it replaces. Fails with
-    /// UNKNOWN_MEMBER_ID or FENCED_INSTANCE_ID.
-    fn static_classic_member(&self, id: &MemberId, instance: &InstanceId) -> Result<(Member, Option<MemberId>), ErrorCode> {
-        let existing = self.static_members.get(instance).and_then(|id| self.members.get(id).map(|member| (id, member)));
+    /// Looks up a static classic member. Returns the member's previous state and the ID of any
+    /// member that it replaces. Fails with UNKNOWN_MEMBER_ID or FENCED_INSTANCE_ID.
+    fn static_classic_member(
+        &self,
+        id: &MemberId,
+        instance: &InstanceId,
+    ) -> Result<(Member, Option<MemberId>), ErrorCode> {
+        let existing = self
+            .static_members
+            .get(instance)
+            .and_then(|id| self.members.get(id).map(|member| (id, member)));
         match existing {
             None if id.is_empty() => Ok((Member::new(), None)),
             None => Err(ErrorCode::UnknownMemberId),
-            Some((existing, member)) if id.is_empty() => Ok((member.successor(), Some(existing.clone()))),
+            Some((existing, member)) if id.is_empty() => {
+                Ok((member.successor(), Some(existing.clone())))
+            }
             Some((existing, member)) if existing == id => Ok((member.clone(), None)),
             Some(_) => Err(ErrorCode::FencedInstanceId),
         }
     }
 
-    /// Handles a SyncGroup request. The response contains either the member's current assignment or REBALANCE_IN_PROGRESS.
+    /// Handles a SyncGroup request. The response contains either the member's current assignment or
+    /// REBALANCE_IN_PROGRESS.
     ///
-    /// Returns UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID, INCONSISTENT_GROUP_PROTOCOL or ILLEGAL_GENERATION if the request is rejected.
-    pub fn sync(&self, request: &SyncGroupRequest, environment: Environment<'_>) -> Result<Decision<SyncGroupResponse>, ErrorCode> {
+    /// Returns UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID, INCONSISTENT_GROUP_PROTOCOL or
+    /// ILLEGAL_GENERATION if the request is rejected.
+    pub fn sync(
+        &self,
+        request: &SyncGroupRequest,
+        environment: Environment<'_>,
+    ) -> Result<Decision<SyncGroupResponse>, ErrorCode> {
         let (member, classic) = self.classic_member(&request.member, request.instance.as_ref())?;
         let protocol = classic.protocols.first().map(|(name, _)| name.clone());
         if request.protocol.is_some() && request.protocol != protocol {
@@ -114,24 +154,40 @@ impl ConsumerGroup {
             return Err(ErrorCode::IllegalGeneration);
         }
         let timeout = member.metadata.rebalance_timeout;
-        // A member that is behind the group epoch must rejoin. A member in the Unrevoked state is exempt, because it has already
-        // rejoined and needs the SyncGroup response to learn which partitions to revoke (`throwIfRebalanceInProgress`).
+        // A member that is behind the group epoch must rejoin. A member in the Unrevoked state is
+        // exempt, because it has already rejoined and needs the SyncGroup response to learn which
+        // partitions to revoke (`throwIfRebalanceInProgress`).
         if self.epoch() > member.current.epoch && member.current.state != MemberState::Unrevoked {
             let error = Some(ErrorCode::RebalanceInProgress);
-            let mut decision = Decision::from_response(SyncGroupResponse { error, protocol: None, assignment: Vec::new() });
+            let mut decision = Decision::from_response(SyncGroupResponse {
+                error,
+                protocol: None,
+                assignment: Vec::new(),
+            });
             decision.timers.push(TimerUpdate::Join(request.member.clone(), timeout));
             return Ok(decision);
         }
-        let assigned = member.current.assigned.iter().filter_map(|partition| environment.topics.named(*partition));
-        let mut decision = Decision::from_response(SyncGroupResponse { error: None, protocol, assignment: assigned.collect() });
+        let assigned = member
+            .current
+            .assigned
+            .iter()
+            .filter_map(|partition| environment.topics.named(*partition));
+        let mut decision = Decision::from_response(SyncGroupResponse {
+            error: None,
+            protocol,
+            assignment: assigned.collect(),
+        });
         decision.timers.push(TimerUpdate::CancelSync(request.member.clone()));
         decision.timers.push(TimerUpdate::Session(request.member.clone(), classic.session_timeout));
         Ok(decision)
     }
 
-    /// Handles a Heartbeat request from a classic member. Returns UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID or ILLEGAL_GENERATION if
-    /// the sender is not a current member.
-    pub fn classic_heartbeat(&self, request: &HeartbeatRequest) -> Result<Decision<HeartbeatResponse>, ErrorCode> {
+    /// Handles a Heartbeat request from a classic member. Returns UNKNOWN_MEMBER_ID,
+    /// FENCED_INSTANCE_ID or ILLEGAL_GENERATION if the sender is not a current member.
+    pub fn classic_heartbeat(
+        &self,
+        request: &HeartbeatRequest,
+    ) -> Result<Decision<HeartbeatResponse>, ErrorCode> {
         let (member, classic) = self.classic_member(&request.member, request.instance.as_ref())?;
         let current = &member.current;
         if request.generation != current.epoch {
@@ -142,32 +198,48 @@ impl ConsumerGroup {
             MemberState::Unrevoked => true,
             MemberState::Unreleased => self.is_target_free(&request.member, member),
         };
-        let error = (current.epoch < self.epoch() || can_advance).then_some(ErrorCode::RebalanceInProgress);
+        let error =
+            (current.epoch < self.epoch() || can_advance).then_some(ErrorCode::RebalanceInProgress);
         let mut decision = Decision::from_response(HeartbeatResponse { error });
         decision.timers.push(TimerUpdate::Session(request.member.clone(), classic.session_timeout));
-        // Start the join timer, because a member that keeps sending heartbeats without rejoining would block the other members.
+        // Start the join timer, because a member that keeps sending heartbeats without rejoining
+        // would block the other members.
         if error.is_some() {
-            decision.timers.push(TimerUpdate::Join(request.member.clone(), member.metadata.rebalance_timeout));
+            decision
+                .timers
+                .push(TimerUpdate::Join(request.member.clone(), member.metadata.rebalance_timeout));
         }
         Ok(decision)
     }
 
-    /// Returns whether all partitions that the member is waiting for have been released by their previous owners.
+    /// Returns whether all partitions that the member is waiting for have been released by their
+    /// previous owners.
     fn is_target_free(&self, id: &MemberId, member: &Member) -> bool {
-        // Wait until all of the partitions are free, so that the member rejoins once rather than once per partition.
-        let missing = self.target(id).iter().filter(|target| member.current.assigned.binary_search(target).is_err());
+        // Wait until all of the partitions are free, so that the member rejoins once rather than
+        // once per partition.
+        let missing = self
+            .target(id)
+            .iter()
+            .filter(|target| member.current.assigned.binary_search(target).is_err());
         missing.copied().all(|partition| self.holder(partition).is_none())
     }
 
-    /// Handles a LeaveGroup request from a classic member or from an operator, who may remove members of either protocol.
+    /// Handles a LeaveGroup request from a classic member or from an operator, who may remove
+    /// members of either protocol.
     #[must_use]
-    pub fn classic_leave(&self, request: &LeaveGroupRequest, environment: Environment<'_>) -> Decision<LeaveGroupResponse> {
+    pub fn classic_leave(
+        &self,
+        request: &LeaveGroupRequest,
+        environment: Environment<'_>,
+    ) -> Decision<LeaveGroupResponse> {
         let mut removed = SortedSet::new();
         let mut responses = Vec::new();
         for (id, instance) in &request.members {
             let leaving = match instance {
                 // An operator identifies a static member by its instance ID alone (KIP-345).
-                Some(instance) if id.is_empty() => self.static_members.get(instance).cloned().ok_or(ErrorCode::UnknownMemberId),
+                Some(instance) if id.is_empty() => {
+                    self.static_members.get(instance).cloned().ok_or(ErrorCode::UnknownMemberId)
+                }
                 Some(_) | None => self.any_member(id, instance.as_ref()).map(|_| id.clone()),
             };
             responses.push((id.clone(), leaving.as_ref().err().copied()));
@@ -175,19 +247,33 @@ impl ConsumerGroup {
         }
         let is_by_operator = request.members.iter().all(|(id, _)| id.is_empty());
         let reason = if is_by_operator { LeaveReason::Removed } else { LeaveReason::Left };
-        self.remove_members(&removed, reason, environment).with_response(LeaveGroupResponse { error: None, members: responses })
+        self.remove_members(&removed, reason, environment)
+            .with_response(LeaveGroupResponse { error: None, members: responses })
     }
 
-    /// Looks up a classic member. Returns UNKNOWN_MEMBER_ID if the member is unknown or uses the consumer protocol, and
-    /// FENCED_INSTANCE_ID if it has been replaced.
-    fn classic_member(&self, id: &MemberId, instance: Option<&InstanceId>) -> Result<(&Member, &ClassicMemberMetadata), ErrorCode> {
+    /// Looks up a classic member. Returns UNKNOWN_MEMBER_ID if the member is unknown or uses the
+    /// consumer protocol, and FENCED_INSTANCE_ID if it has been replaced.
+    fn classic_member(
+        &self,
+        id: &MemberId,
+        instance: Option<&InstanceId>,
+    ) -> Result<(&Member, &ClassicMemberMetadata), ErrorCode> {
         let member = self.any_member(id, instance)?;
-        member.metadata.classic.as_ref().map(|classic| (member, classic)).ok_or(ErrorCode::UnknownMemberId)
+        member
+            .metadata
+            .classic
+            .as_ref()
+            .map(|classic| (member, classic))
+            .ok_or(ErrorCode::UnknownMemberId)
     }
 
-    /// Looks up a member of either protocol. Returns UNKNOWN_MEMBER_ID if the member is unknown, and FENCED_INSTANCE_ID if it has
-    /// been replaced.
-    fn any_member(&self, id: &MemberId, instance: Option<&InstanceId>) -> Result<&Member, ErrorCode> {
+    /// Looks up a member of either protocol. Returns UNKNOWN_MEMBER_ID if the member is unknown,
+    /// and FENCED_INSTANCE_ID if it has been replaced.
+    fn any_member(
+        &self,
+        id: &MemberId,
+        instance: Option<&InstanceId>,
+    ) -> Result<&Member, ErrorCode> {
         if let Some(instance) = instance {
             let existing = self.static_members.get(instance).ok_or(ErrorCode::UnknownMemberId)?;
             if existing != id {
@@ -197,11 +283,15 @@ impl ConsumerGroup {
         self.members.get(id).ok_or(ErrorCode::UnknownMemberId)
     }
 
-    /// Returns the assignors that all classic members support, or `None` if the group has no classic members.
+    /// Returns the assignors that all classic members support, or `None` if the group has no
+    /// classic members.
     fn common_protocols(&self) -> Option<SortedSet<String>> {
         let classic = self.members.values().filter_map(|member| member.metadata.classic.as_ref());
-        let supported = classic.map(|classic| classic.protocols.iter().map(|(name, _)| name.clone()).collect());
-        supported.reduce(|common: SortedSet<String>, supported| common.intersection(&supported).cloned().collect())
+        let supported =
+            classic.map(|classic| classic.protocols.iter().map(|(name, _)| name.clone()).collect());
+        supported.reduce(|common: SortedSet<String>, supported| {
+            common.intersection(&supported).cloned().collect()
+        })
     }
 
     /// Returns the most preferred assignor among those that all classic members support.
@@ -209,11 +299,14 @@ impl ConsumerGroup {
         let common = self.common_protocols()?;
         let mut votes: SortedMap<&str, usize> = SortedMap::new();
         for classic in self.members.values().filter_map(|member| member.metadata.classic.as_ref()) {
-            if let Some((name, _)) = classic.protocols.iter().find(|(name, _)| common.contains(name)) {
+            if let Some((name, _)) =
+                classic.protocols.iter().find(|(name, _)| common.contains(name))
+            {
                 *votes.entry(name).or_default() += 1;
             }
         }
-        // `max_by_key` returns the last of several equal elements, so iterate in reverse to break ties alphabetically.
+        // `max_by_key` returns the last of several equal elements, so iterate in reverse to break
+        // ties alphabetically.
         votes.iter().rev().max_by_key(|(_, votes)| *votes).map(|(name, _)| (*name).to_owned())
     }
 }
@@ -230,19 +323,29 @@ fn member_metadata(request: &JoinGroupRequest, subscription: &Subscription) -> M
         topics,
         pattern: None,
         assignor: None,
-        classic: Some(ClassicMemberMetadata { session_timeout: request.session_timeout, protocols: request.protocols.clone() }),
+        classic: Some(ClassicMemberMetadata {
+            session_timeout: request.session_timeout,
+            protocols: request.protocols.clone(),
+        }),
     }
 }
 
-/// Returns the partitions that a classic member owns, in sorted order. The coordinator trusts the member's list of owned partitions
-/// if the list is from the current generation or contains only partitions that the member holds. Otherwise, the coordinator assumes
-/// that the member owns no partitions.
-fn owned_partitions(before: &Member, subscription: &Subscription, environment: Environment<'_>) -> Vec<TopicPartition> {
+/// Returns the partitions that a classic member owns, in sorted order. The coordinator trusts the
+/// member's list of owned partitions if the list is from the current generation or contains only
+/// partitions that the member holds. Otherwise, the coordinator assumes that the member owns no
+/// partitions.
+fn owned_partitions(
+    before: &Member,
+    subscription: &Subscription,
+    environment: Environment<'_>,
+) -> Vec<TopicPartition> {
     let partitions = subscription.owned.iter();
-    let supported = partitions.filter_map(|owned| environment.topics.partition(&owned.topic, owned.partition));
+    let supported =
+        partitions.filter_map(|owned| environment.topics.partition(&owned.topic, owned.partition));
     let mut owned: Vec<TopicPartition> = supported.collect();
     owned.stable_sort();
     let is_current = subscription.generation == before.current.epoch;
-    let is_assigned = owned.iter().all(|partition| before.current.held().any(|held| held == *partition));
+    let is_assigned =
+        owned.iter().all(|partition| before.current.held().any(|held| held == *partition));
     if is_current || is_assigned { owned } else { Vec::new() }
 }

@@ -1,4 +1,5 @@
-//! The state that a group carries over when it migrates between the classic protocol and the consumer protocol.
+//! The state that a group carries over when it migrates between the classic protocol and the
+//! consumer protocol.
 
 use std::sync::Arc;
 
@@ -16,7 +17,8 @@ pub struct ClassicHandover {
     pub protocol: String,
     /// The group's members, sorted by member ID.
     pub members: Vec<HandoverMember>,
-    /// Whether the classic group must rebalance immediately because a member left and its partitions have no consumer.
+    /// Whether the classic group must rebalance immediately because a member left and its
+    /// partitions have no consumer.
     pub rebalances: bool,
 }
 

@@ -8,8 +8,8 @@ use tribunal_model::ids::TopicPartition;
 use tribunal_model::protocol::{DescribedGroup, DescribedMember, NamedPartition};
 
 impl ConsumerGroup {
-    /// Describes the group and its members. Partitions of deleted topics are omitted, because their topic names are no longer
-    /// known.
+    /// Describes the group and its members. Partitions of deleted topics are omitted, because their
+    /// topic names are no longer known.
     #[must_use]
     pub fn describe(&self, environment: Environment<'_>) -> DescribedGroup {
         let to_named = |partitions: &[TopicPartition]| -> Vec<NamedPartition> {
@@ -20,7 +20,13 @@ impl ConsumerGroup {
             instance: member.metadata.instance.clone(),
             client: member.metadata.client.clone(),
             epoch: member.current.epoch,
-            topics: member.metadata.topics.iter().chain(&member.metadata.pattern).cloned().collect(),
+            topics: member
+                .metadata
+                .topics
+                .iter()
+                .chain(&member.metadata.pattern)
+                .cloned()
+                .collect(),
             subscription: None,
             assignment: to_named(&member.current.assigned),
             target: to_named(self.target(id)),

@@ -1,5 +1,5 @@
-//! Builds the events that describe changes to a consumer-protocol group. The coordinator emits these events when it appends the
-//! corresponding records.
+//! Builds the events that describe changes to a consumer-protocol group. The coordinator emits
+//! these events when it appends the corresponding records.
 
 use std::sync::Arc;
 
@@ -10,12 +10,20 @@ use tribunal_model::event::{AssignmentFacts, GroupFact, MemberFacts, MemberId};
 use tribunal_model::ids::TopicPartition;
 use tribunal_model::sorted::StableSort;
 
-/// Builds the event for a member that has joined. If the member subscribes to a regular expression, the event lists that expression
-/// along with the topic names.
-pub(super) fn member_joined(group: &ConsumerGroup, member: &MemberId, metadata: &MemberMetadata) -> GroupFact {
+/// Builds the event for a member that has joined. If the member subscribes to a regular expression,
+/// the event lists that expression along with the topic names.
+pub(super) fn member_joined(
+    group: &ConsumerGroup,
+    member: &MemberId,
+    metadata: &MemberMetadata,
+) -> GroupFact {
     let topics = metadata.topics.iter().chain(&metadata.pattern).cloned().collect();
-    let facts =
-        MemberFacts { member: member.clone(), instance: metadata.instance.clone(), client: metadata.client.clone(), topics };
+    let facts = MemberFacts {
+        member: member.clone(),
+        instance: metadata.instance.clone(),
+        client: metadata.client.clone(),
+        topics,
+    };
     GroupFact::MemberJoined { group: group.id.clone(), member: Arc::new(facts) }
 }
 
@@ -30,9 +38,13 @@ pub(super) fn assignment_decided(
     GroupFact::AssignmentDecided { group: group.id.clone(), assignment: Arc::new(facts) }
 }
 
-/// Builds the event for a change to a member's epoch or to the partitions that it holds, including partitions pending revocation.
-/// Returns `None` if nothing changed.
-pub(super) fn member_reconciled(group: &ConsumerGroup, id: &MemberId, current: &CurrentAssignment) -> Option<GroupFact> {
+/// Builds the event for a change to a member's epoch or to the partitions that it holds, including
+/// partitions pending revocation. Returns `None` if nothing changed.
+pub(super) fn member_reconciled(
+    group: &ConsumerGroup,
+    id: &MemberId,
+    current: &CurrentAssignment,
+) -> Option<GroupFact> {
     let sorted_partitions = |current: &CurrentAssignment| {
         let mut held: Vec<TopicPartition> = current.held().collect();
         held.stable_sort();
@@ -40,9 +52,16 @@ pub(super) fn member_reconciled(group: &ConsumerGroup, id: &MemberId, current: &
     };
     let owned = sorted_partitions(current);
     let before = group.members.get(id).map(|member| &member.current);
-    if before.is_some_and(|before| before.epoch == current.epoch && sorted_partitions(before) == owned) {
+    if before
+        .is_some_and(|before| before.epoch == current.epoch && sorted_partitions(before) == owned)
+    {
         return None;
     }
     let owned = Arc::new(owned);
-    Some(GroupFact::MemberReconciled { group: group.id.clone(), member: id.clone(), epoch: current.epoch, owned })
+    Some(GroupFact::MemberReconciled {
+        group: group.id.clone(),
+        member: id.clone(),
+        epoch: current.epoch,
+        owned,
+    })
 }

@@ -1,27 +1,32 @@
-//! Handles ConsumerGroupHeartbeat (API 68, KIP-848). A member uses this single request to join the group, keep its session alive,
-//! acknowledge revocations, receive partitions and leave.
+//! Handles ConsumerGroupHeartbeat (API 68, KIP-848). A member uses this single request to join the
+//! group, keep its session alive, acknowledge revocations, receive partitions and leave.
 //!
-//! Invariant: the coordinator fences a member that does not send its current epoch, with two exceptions. A fenced member may rejoin
-//! under its old ID with epoch 0 (KAFKA-19233). A member that missed the last response may send its previous epoch, provided that
-//! it owns only partitions in its current assignment.
+//! Invariant: the coordinator fences a member that does not send its current epoch, with two
+//! exceptions. A fenced member may rejoin under its old ID with epoch 0 (KAFKA-19233). A member
+//! that missed the last response may send its previous epoch, provided that it owns only partitions
+//! in its current assignment.
 //!
-//! Invariant: an instance ID belongs to one process until that process leaves with epoch -2 or its session expires.
+//! Invariant: an instance ID belongs to one process until that process leaves with epoch -2 or its
+//! session expires.
 //!
 //! Source: Kafka's `GroupMetadataManager.consumerGroupHeartbeat`; KIP-848.
 //!
-//! Kafka differs: if a static member misses its join response and retries with the same member ID, Kafka returns
-//! UNRELEASED_INSTANCE_ID until the session expires. The simulator recognizes the retry and accepts it.
+//! Kafka differs: if a static member misses its join response and retries with the same member ID,
+//! Kafka returns UNRELEASED_INSTANCE_ID until the session expires. The simulator recognizes the
+//! retry and accepts it.
 //!
-//! Kafka differs: Kafka's coordinator sends a new assignment only once. After a late or duplicate heartbeat, the coordinator may
-//! send the assignment on a connection that the member no longer uses. The member then never learns of its new partitions, so
-//! nothing consumes those partitions even though the group appears stable. The simulator repeats the assignment in every response
+//! Kafka differs: Kafka's coordinator sends a new assignment only once. After a late or duplicate
+//! heartbeat, the coordinator may send the assignment on a connection that the member no longer
+//! uses. The member then never learns of its new partitions, so nothing consumes those partitions
+//! even though the group appears stable. The simulator repeats the assignment in every response
 //! until the member reports owning exactly those partitions.
 
 use std::sync::Arc;
 
 use super::Environment;
 use super::member::{
-    CurrentAssignment, JOIN_GROUP_MEMBER_EPOCH, LEAVE_GROUP_MEMBER_EPOCH, LEAVE_GROUP_STATIC_MEMBER_EPOCH, Member, MemberMetadata,
+    CurrentAssignment, JOIN_GROUP_MEMBER_EPOCH, LEAVE_GROUP_MEMBER_EPOCH,
+    LEAVE_GROUP_STATIC_MEMBER_EPOCH, Member, MemberMetadata,
 };
 use super::member_update::{MemberUpdate, update_member};
 use super::record::{Decision, TimerUpdate};
@@ -37,13 +42,13 @@ use tribunal_model::sorted::StableSort;
 pub type HeartbeatDecision = Decision<ConsumerGroupHeartbeatResponse>;
 
 impl ConsumerGroup {
-    /// Handles a ConsumerGroupHeartbeat request. If the group does not exist and the heartbeat has epoch 0, the caller first
-    /// creates the group with [`ConsumerGroup::new`]. If the group does not exist and the epoch is not 0, the caller returns
-    /// GROUP_ID_NOT_FOUND.
+    /// Handles a ConsumerGroupHeartbeat request. If the group does not exist and the heartbeat has
+    /// epoch 0, the caller first creates the group with [`ConsumerGroup::new`]. If the group does
+    /// not exist and the epoch is not 0, the caller returns GROUP_ID_NOT_FOUND.
     ///
-    /// Returns INVALID_REQUEST, UNSUPPORTED_ASSIGNOR or INVALID_REGULAR_EXPRESSION if the request is invalid. Returns
-    /// GROUP_MAX_SIZE_REACHED, UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH, FENCED_INSTANCE_ID or UNRELEASED_INSTANCE_ID if the member
-    /// is rejected.
+    /// Returns INVALID_REQUEST, UNSUPPORTED_ASSIGNOR or INVALID_REGULAR_EXPRESSION if the request
+    /// is invalid. Returns GROUP_MAX_SIZE_REACHED, UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH,
+    /// FENCED_INSTANCE_ID or UNRELEASED_INSTANCE_ID if the member is rejected.
     pub fn heartbeat(
         &self,
         request: &ConsumerGroupHeartbeatRequest,
@@ -69,32 +74,53 @@ impl ConsumerGroup {
         decision.timers.push(TimerUpdate::Session(request.member.clone(), session));
         let current = Arc::clone(&decision.answer);
         let is_assignment_reported = self.is_assignment_reported(request, &current);
-        Ok(decision.with_response(build_response(request, &before, &current, is_assignment_reported, environment)))
+        Ok(decision.with_response(build_response(
+            request,
+            &before,
+            &current,
+            is_assignment_reported,
+            environment,
+        )))
     }
 
-    /// Returns whether the member's most recently reported partitions match its current assignment. Returns `true` if the member
-    /// has not reported any partitions yet.
-    fn is_assignment_reported(&self, request: &ConsumerGroupHeartbeatRequest, current: &CurrentAssignment) -> bool {
+    /// Returns whether the member's most recently reported partitions match its current assignment.
+    /// Returns `true` if the member has not reported any partitions yet.
+    fn is_assignment_reported(
+        &self,
+        request: &ConsumerGroupHeartbeatRequest,
+        current: &CurrentAssignment,
+    ) -> bool {
         match &request.owned {
             Some(owned) => {
                 let mut owned = owned.clone();
                 owned.stable_sort();
                 owned == current.assigned
             }
-            None => self.reported(&request.member).is_none_or(|reported| reported == current.assigned),
+            None => {
+                self.reported(&request.member).is_none_or(|reported| reported == current.assigned)
+            }
         }
     }
 
-    /// Returns GROUP_MAX_SIZE_REACHED if a new member tries to join a full group. As in Kafka, a static member that returns with a
-    /// different member ID counts as a new member.
-    fn check_size(&self, request: &ConsumerGroupHeartbeatRequest, environment: Environment<'_>) -> Result<(), ErrorCode> {
-        let is_full = u32::try_from(self.members.len()).is_ok_and(|size| size >= environment.config.group_consumer_max_size);
+    /// Returns GROUP_MAX_SIZE_REACHED if a new member tries to join a full group. As in Kafka, a
+    /// static member that returns with a different member ID counts as a new member.
+    fn check_size(
+        &self,
+        request: &ConsumerGroupHeartbeatRequest,
+        environment: Environment<'_>,
+    ) -> Result<(), ErrorCode> {
+        let is_full = u32::try_from(self.members.len())
+            .is_ok_and(|size| size >= environment.config.group_consumer_max_size);
         // Existing members stay in the group even if the size limit is lowered.
-        let is_new = request.epoch == JOIN_GROUP_MEMBER_EPOCH && !self.members.contains_key(&request.member);
+        let is_new =
+            request.epoch == JOIN_GROUP_MEMBER_EPOCH && !self.members.contains_key(&request.member);
         if is_full && is_new { Err(ErrorCode::GroupMaxSizeReached) } else { Ok(()) }
     }
 
-    fn member_update(&self, request: &ConsumerGroupHeartbeatRequest) -> Result<MemberUpdate, ErrorCode> {
+    fn member_update(
+        &self,
+        request: &ConsumerGroupHeartbeatRequest,
+    ) -> Result<MemberUpdate, ErrorCode> {
         let mut owned = request.owned.clone();
         if let Some(owned) = &mut owned {
             owned.stable_sort();
@@ -109,7 +135,8 @@ impl ConsumerGroup {
         Ok(MemberUpdate { id, before, replaces, metadata, owned })
     }
 
-    /// Returns a dynamic member's state before the request, or fails with UNKNOWN_MEMBER_ID or FENCED_MEMBER_EPOCH.
+    /// Returns a dynamic member's state before the request, or fails with UNKNOWN_MEMBER_ID or
+    /// FENCED_MEMBER_EPOCH.
     fn dynamic_member(
         &self,
         request: &ConsumerGroupHeartbeatRequest,
@@ -125,19 +152,28 @@ impl ConsumerGroup {
         }
     }
 
-    /// Returns a static member's state before the request, and the ID of any member that it replaces.
+    /// Returns a static member's state before the request, and the ID of any member that it
+    /// replaces.
     ///
-    /// Fails with UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID, FENCED_MEMBER_EPOCH or UNRELEASED_INSTANCE_ID if the member is rejected.
+    /// Fails with UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID, FENCED_MEMBER_EPOCH or
+    /// UNRELEASED_INSTANCE_ID if the member is rejected.
     fn static_member_update(
         &self,
         request: &ConsumerGroupHeartbeatRequest,
         instance: &InstanceId,
         owned: Option<&[TopicPartition]>,
     ) -> Result<(Member, Option<MemberId>), ErrorCode> {
-        let existing = self.static_members.get(instance).and_then(|id| self.members.get(id).map(|member| (id, member)));
+        let existing = self
+            .static_members
+            .get(instance)
+            .and_then(|id| self.members.get(id).map(|member| (id, member)));
         let Some((id, member)) = existing else {
             let is_new = request.epoch == JOIN_GROUP_MEMBER_EPOCH;
-            return if is_new { Ok((Member::new(), None)) } else { Err(ErrorCode::UnknownMemberId) };
+            return if is_new {
+                Ok((Member::new(), None))
+            } else {
+                Err(ErrorCode::UnknownMemberId)
+            };
         };
         if request.epoch != JOIN_GROUP_MEMBER_EPOCH {
             if *id != request.member {
@@ -150,8 +186,9 @@ impl ConsumerGroup {
         if *id == request.member && !member.has_left_temporarily() {
             return Ok((member.clone(), None));
         }
-        // The old process still appears to be alive, so the new process must wait for it to leave or time out. During an upgrade, a
-        // consumer-protocol member may replace a classic member immediately.
+        // The old process still appears to be alive, so the new process must wait for it to leave
+        // or time out. During an upgrade, a consumer-protocol member may replace a classic member
+        // immediately.
         if !member.has_left_temporarily() && !member.is_classic() {
             return Err(ErrorCode::UnreleasedInstanceId);
         }
@@ -159,19 +196,30 @@ impl ConsumerGroup {
     }
 }
 
-/// Validates the fields of a heartbeat. Returns INVALID_REQUEST or UNSUPPORTED_ASSIGNOR if the request is invalid.
-pub(crate) fn validate(request: &ConsumerGroupHeartbeatRequest, environment: Environment<'_>) -> Result<(), ErrorCode> {
+/// Validates the fields of a heartbeat. Returns INVALID_REQUEST or UNSUPPORTED_ASSIGNOR if the
+/// request is invalid.
+pub(crate) fn validate(
+    request: &ConsumerGroupHeartbeatRequest,
+    environment: Environment<'_>,
+) -> Result<(), ErrorCode> {
     let is_empty = |text: &Option<String>| text.as_ref().is_some_and(String::is_empty);
     let has_empty_instance = request.instance.as_ref().is_some_and(|instance| instance.is_empty());
-    if request.group.is_empty() || request.member.is_empty() || has_empty_instance || is_empty(&request.rack) {
+    if request.group.is_empty()
+        || request.member.is_empty()
+        || has_empty_instance
+        || is_empty(&request.rack)
+    {
         return Err(ErrorCode::InvalidRequest);
     }
     match request.epoch {
         ..LEAVE_GROUP_STATIC_MEMBER_EPOCH => return Err(ErrorCode::InvalidRequest),
-        LEAVE_GROUP_STATIC_MEMBER_EPOCH if request.instance.is_none() => return Err(ErrorCode::InvalidRequest),
+        LEAVE_GROUP_STATIC_MEMBER_EPOCH if request.instance.is_none() => {
+            return Err(ErrorCode::InvalidRequest);
+        }
         LEAVE_GROUP_STATIC_MEMBER_EPOCH | LEAVE_GROUP_MEMBER_EPOCH => return Ok(()),
         JOIN_GROUP_MEMBER_EPOCH => {
-            // A joining member must not own any partitions, because its previous partitions may have been reassigned.
+            // A joining member must not own any partitions, because its previous partitions may
+            // have been reassigned.
             let owns_nothing = request.owned.as_ref().is_some_and(Vec::is_empty);
             let has_no_subscription = request.topics.is_none() && request.pattern.is_none();
             if request.rebalance_timeout.is_none() || !owns_nothing || has_no_subscription {
@@ -181,33 +229,51 @@ pub(crate) fn validate(request: &ConsumerGroupHeartbeatRequest, environment: Env
         _ => {}
     }
     let Some(preferred) = &request.assignor else { return Ok(()) };
-    let is_known = Assignor::from_name(preferred).is_some() && environment.config.group_consumer_assignors.0.contains(preferred);
+    let is_known = Assignor::from_name(preferred).is_some()
+        && environment.config.group_consumer_assignors.0.contains(preferred);
     if is_known { Ok(()) } else { Err(ErrorCode::UnsupportedAssignor) }
 }
 
 /// Returns FENCED_MEMBER_EPOCH if the given epoch is not valid for the member.
-fn check_epoch(current: &CurrentAssignment, epoch: i32, owned: Option<&[TopicPartition]>) -> Result<(), ErrorCode> {
-    // If the response with the new epoch was lost, the member may continue as long as it owns only partitions in its current
-    // assignment (KIP-848).
+fn check_epoch(
+    current: &CurrentAssignment,
+    epoch: i32,
+    owned: Option<&[TopicPartition]>,
+) -> Result<(), ErrorCode> {
+    // If the response with the new epoch was lost, the member may continue as long as it owns only
+    // partitions in its current assignment (KIP-848).
     let has_missed_last_response = epoch == current.previous_epoch
-        && owned.is_some_and(|owned| owned.iter().all(|partition| current.assigned.binary_search(partition).is_ok()));
-    if epoch == current.epoch || epoch == JOIN_GROUP_MEMBER_EPOCH || (epoch < current.epoch && has_missed_last_response) {
+        && owned.is_some_and(|owned| {
+            owned.iter().all(|partition| current.assigned.binary_search(partition).is_ok())
+        });
+    if epoch == current.epoch
+        || epoch == JOIN_GROUP_MEMBER_EPOCH
+        || (epoch < current.epoch && has_missed_last_response)
+    {
         Ok(())
     } else {
         Err(ErrorCode::FencedMemberEpoch)
     }
 }
 
-/// Merges a heartbeat, which may omit unchanged fields, into the member's metadata. Returns `None` if nothing changed. A classic
-/// member that sends a ConsumerGroupHeartbeat request switches to the consumer protocol.
-fn updated_metadata(before: &Member, request: &ConsumerGroupHeartbeatRequest) -> Option<MemberMetadata> {
+/// Merges a heartbeat, which may omit unchanged fields, into the member's metadata. Returns `None`
+/// if nothing changed. A classic member that sends a ConsumerGroupHeartbeat request switches to the
+/// consumer protocol.
+fn updated_metadata(
+    before: &Member,
+    request: &ConsumerGroupHeartbeatRequest,
+) -> Option<MemberMetadata> {
     let old = &*before.metadata;
     let has_no_changes = request.rack.is_none()
         && request.rebalance_timeout.is_none()
         && request.topics.is_none()
         && request.pattern.is_none()
         && request.assignor.is_none();
-    if has_no_changes && old.instance == request.instance && old.client == request.client && old.classic.is_none() {
+    if has_no_changes
+        && old.instance == request.instance
+        && old.client == request.client
+        && old.classic.is_none()
+    {
         return None;
     }
     let topics = request.topics.as_ref().map(|topics| {
@@ -216,7 +282,8 @@ fn updated_metadata(before: &Member, request: &ConsumerGroupHeartbeatRequest) ->
         topics.dedup();
         topics
     });
-    // An empty pattern removes the pattern subscription, whereas an omitted pattern leaves it unchanged.
+    // An empty pattern removes the pattern subscription, whereas an omitted pattern leaves it
+    // unchanged.
     let pattern = match &request.pattern {
         Some(pattern) => Some(pattern.clone()).filter(|pattern| !pattern.is_empty()),
         None => old.pattern.clone(),
@@ -235,8 +302,8 @@ fn updated_metadata(before: &Member, request: &ConsumerGroupHeartbeatRequest) ->
     (is_joining || metadata != *old).then_some(metadata)
 }
 
-/// Builds a heartbeat response. The response includes the assignment if the member is joining, sent a full request, or may not know
-/// its current assignment.
+/// Builds a heartbeat response. The response includes the assignment if the member is joining, sent
+/// a full request, or may not know its current assignment.
 fn build_response(
     request: &ConsumerGroupHeartbeatRequest,
     before: &CurrentAssignment,
@@ -244,8 +311,9 @@ fn build_response(
     is_assignment_reported: bool,
     environment: Environment<'_>,
 ) -> ConsumerGroupHeartbeatResponse {
-    let is_full_request =
-        request.rebalance_timeout.is_some() && (request.topics.is_some() || request.pattern.is_some()) && request.owned.is_some();
+    let is_full_request = request.rebalance_timeout.is_some()
+        && (request.topics.is_some() || request.pattern.is_some())
+        && request.owned.is_some();
     let includes_assignment = request.epoch == JOIN_GROUP_MEMBER_EPOCH
         || is_full_request
         || before.assigned != current.assigned

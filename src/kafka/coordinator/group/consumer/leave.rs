@@ -1,9 +1,10 @@
-//! Removes members from a consumer-protocol group when they leave, time out or are removed by an operator (KIP-848, KIP-345). A
-//! static member that leaves with epoch -2 keeps its partitions until its session expires. If only classic members remain, the
-//! group is downgraded to a classic group (see `migration`).
+//! Removes members from a consumer-protocol group when they leave, time out or are removed by an
+//! operator (KIP-848, KIP-345). A static member that leaves with epoch -2 keeps its partitions
+//! until its session expires. If only classic members remain, the group is downgraded to a classic
+//! group (see `migration`).
 //!
-//! Invariant: the batch that removes a member also bumps the group epoch, so the next heartbeat from any member triggers a new
-//! target assignment.
+//! Invariant: the batch that removes a member also bumps the group epoch, so the next heartbeat
+//! from any member triggers a new target assignment.
 
 use std::sync::Arc;
 use tribunal_model::sorted::SortedSet;
@@ -18,8 +19,8 @@ use tribunal_model::event::{GroupFact, LeaveReason, MemberId};
 use tribunal_model::protocol::ConsumerGroupHeartbeatRequest;
 
 impl ConsumerGroup {
-    /// Handles a heartbeat with epoch -1 or -2, which a member sends to leave the group. Returns UNKNOWN_MEMBER_ID or
-    /// FENCED_INSTANCE_ID if the sender is not a current member.
+    /// Handles a heartbeat with epoch -1 or -2, which a member sends to leave the group. Returns
+    /// UNKNOWN_MEMBER_ID or FENCED_INSTANCE_ID if the sender is not a current member.
     pub(super) fn leave(
         &self,
         request: &ConsumerGroupHeartbeatRequest,
@@ -27,7 +28,9 @@ impl ConsumerGroup {
     ) -> Result<Decision<()>, ErrorCode> {
         let id = match &request.instance {
             None => &request.member,
-            Some(instance) => self.static_members.get(instance).ok_or(ErrorCode::UnknownMemberId)?,
+            Some(instance) => {
+                self.static_members.get(instance).ok_or(ErrorCode::UnknownMemberId)?
+            }
         };
         // A replaced process must not remove the member that has taken over its instance ID.
         if *id != request.member {
@@ -59,17 +62,22 @@ impl ConsumerGroup {
         Ok(decision)
     }
 
-    /// Returns the timers to start after the group has been loaded from the log. Each timer restarts with its full duration.
+    /// Returns the timers to start after the group has been loaded from the log. Each timer
+    /// restarts with its full duration.
     #[must_use]
     pub fn timers_after_load(&self, environment: Environment<'_>) -> Vec<TimerUpdate> {
         let mut updates = Vec::new();
         for (id, member) in &self.members {
             let timeout = member.metadata.rebalance_timeout;
             match &member.metadata.classic {
-                Some(classic) => updates.push(TimerUpdate::Session(id.clone(), classic.session_timeout)),
-                None => updates.push(TimerUpdate::Session(id.clone(), environment.timings.session_timeout)),
+                Some(classic) => {
+                    updates.push(TimerUpdate::Session(id.clone(), classic.session_timeout))
+                }
+                None => updates
+                    .push(TimerUpdate::Session(id.clone(), environment.timings.session_timeout)),
             }
-            // A classic member's join timer starts only when a heartbeat response asks the member to rejoin.
+            // A classic member's join timer starts only when a heartbeat response asks the member
+            // to rejoin.
             if member.current.state == MemberState::Unrevoked && !member.is_classic() {
                 updates.push(TimerUpdate::Rebalance(id.clone(), timeout));
             }
@@ -79,51 +87,92 @@ impl ConsumerGroup {
 
     /// Removes a member whose session has expired. Returns `None` if the member has already left.
     #[must_use]
-    pub fn on_session_timeout(&self, member: &MemberId, environment: Environment<'_>) -> Option<Decision<()>> {
+    pub fn on_session_timeout(
+        &self,
+        member: &MemberId,
+        environment: Environment<'_>,
+    ) -> Option<Decision<()>> {
         self.members.get(member)?;
-        Some(self.remove_members(&SortedSet::from([member.clone()]), LeaveReason::SessionExpired, environment))
+        Some(self.remove_members(
+            &SortedSet::from([member.clone()]),
+            LeaveReason::SessionExpired,
+            environment,
+        ))
     }
 
-    /// Removes a member that did not revoke its partitions within the rebalance timeout. Returns `None` if the member has revoked
-    /// them or has already left.
+    /// Removes a member that did not revoke its partitions within the rebalance timeout. Returns
+    /// `None` if the member has revoked them or has already left.
     #[must_use]
-    pub fn on_rebalance_timeout(&self, member: &MemberId, environment: Environment<'_>) -> Option<Decision<()>> {
+    pub fn on_rebalance_timeout(
+        &self,
+        member: &MemberId,
+        environment: Environment<'_>,
+    ) -> Option<Decision<()>> {
         self.members.get(member).filter(|member| member.current.state == MemberState::Unrevoked)?;
-        Some(self.remove_members(&SortedSet::from([member.clone()]), LeaveReason::RebalanceTimedOut, environment))
+        Some(self.remove_members(
+            &SortedSet::from([member.clone()]),
+            LeaveReason::RebalanceTimedOut,
+            environment,
+        ))
     }
 
-    /// Removes a classic member that did not send JoinGroup or SyncGroup in time. Returns `None` if the member has already left.
+    /// Removes a classic member that did not send JoinGroup or SyncGroup in time. Returns `None` if
+    /// the member has already left.
     #[must_use]
-    pub fn on_classic_timeout(&self, member: &MemberId, environment: Environment<'_>) -> Option<Decision<()>> {
+    pub fn on_classic_timeout(
+        &self,
+        member: &MemberId,
+        environment: Environment<'_>,
+    ) -> Option<Decision<()>> {
         self.members.get(member).filter(|member| member.is_classic())?;
-        Some(self.remove_members(&SortedSet::from([member.clone()]), LeaveReason::RebalanceTimedOut, environment))
+        Some(self.remove_members(
+            &SortedSet::from([member.clone()]),
+            LeaveReason::RebalanceTimedOut,
+            environment,
+        ))
     }
 
     /// Removes the given members and bumps the group epoch.
     #[must_use]
-    pub fn remove_members(&self, removed: &SortedSet<MemberId>, reason: LeaveReason, environment: Environment<'_>) -> Decision<()> {
+    pub fn remove_members(
+        &self,
+        removed: &SortedSet<MemberId>,
+        reason: LeaveReason,
+        environment: Environment<'_>,
+    ) -> Decision<()> {
         let mut decision = Decision::from_response(());
         for member in removed {
-            // Write the member tombstone last, because Kafka rejects that tombstone during log replay if the member still has an
-            // assignment.
+            // Write the member tombstone last, because Kafka rejects that tombstone during log
+            // replay if the member still has an assignment.
             decision.records.push(ConsumerRecord::Current(member.clone(), None));
             decision.records.push(ConsumerRecord::Target(member.clone(), None));
             decision.records.push(ConsumerRecord::Member(member.clone(), None));
             decision.timers.push(TimerUpdate::CancelAll(member.clone()));
-            decision.facts.push(GroupFact::MemberLeft { group: self.id.clone(), member: member.clone(), why: reason });
+            decision.facts.push(GroupFact::MemberLeft {
+                group: self.id.clone(),
+                member: member.clone(),
+                why: reason,
+            });
         }
         if removed.is_empty() {
             return decision;
         }
-        migration::maybe_downgrade(self, &mut decision, migration::DowngradeCause::MemberLeft, environment);
-        // Do not bump the epoch on a downgrade, because the group epoch becomes the classic group's generation. If the generation
-        // did not match the members' epoch, their heartbeats would fail with ILLEGAL_GENERATION instead of REBALANCE_IN_PROGRESS.
+        migration::maybe_downgrade(
+            self,
+            &mut decision,
+            migration::DowngradeCause::MemberLeft,
+            environment,
+        );
+        // Do not bump the epoch on a downgrade, because the group epoch becomes the classic group's
+        // generation. If the generation did not match the members' epoch, their heartbeats would
+        // fail with ILLEGAL_GENERATION instead of REBALANCE_IN_PROGRESS.
         if decision.downgrade.is_some() {
             return decision;
         }
         let subscribed = SubscribedTopics::new(self, environment.topics);
         let members = members_without(self, removed);
-        let metadata_hash = compute_metadata_hash(&subscribed.partitions(members.values().copied()));
+        let metadata_hash =
+            compute_metadata_hash(&subscribed.partitions(members.values().copied()));
         let epoch = GroupEpoch { epoch: self.epoch.epoch + 1, metadata_hash };
         decision.records.push(ConsumerRecord::Group(Some(epoch)));
         decision

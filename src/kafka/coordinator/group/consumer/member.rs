@@ -1,8 +1,10 @@
-//! The coordinator's state for one member of a consumer-protocol group (KIP-848). The member's metadata and current assignment are
-//! each stored in an [`Arc`], so they are copied only if a heartbeat changes them.
+//! The coordinator's state for one member of a consumer-protocol group (KIP-848). The member's
+//! metadata and current assignment are each stored in an [`Arc`], so they are copied only if a
+//! heartbeat changes them.
 //!
-//! Invariant: `assigned` and `revoking` are disjoint, and a member in the `Unrevoked` state has at least one partition to revoke. A
-//! member's epoch never decreases, except to [`LEAVE_GROUP_STATIC_MEMBER_EPOCH`].
+//! Invariant: `assigned` and `revoking` are disjoint, and a member in the `Unrevoked` state has at
+//! least one partition to revoke. A member's epoch never decreases, except to
+//! [`LEAVE_GROUP_STATIC_MEMBER_EPOCH`].
 
 use std::sync::Arc;
 
@@ -16,7 +18,8 @@ use tribunal_model::time::Duration;
 pub const JOIN_GROUP_MEMBER_EPOCH: i32 = 0;
 /// The member epoch that a member sends in a heartbeat to leave the group.
 pub const LEAVE_GROUP_MEMBER_EPOCH: i32 = -1;
-/// The member epoch that a static member sends to leave temporarily. The member keeps its partitions until its session expires.
+/// The member epoch that a static member sends to leave temporarily. The member keeps its
+/// partitions until its session expires.
 pub const LEAVE_GROUP_STATIC_MEMBER_EPOCH: i32 = -2;
 
 /// A member of a consumer-protocol group.
@@ -28,7 +31,8 @@ pub struct Member {
     pub current: Arc<CurrentAssignment>,
 }
 
-/// A member's subscription and settings, as reported in its heartbeats (`ConsumerGroupMemberMetadataValue`).
+/// A member's subscription and settings, as reported in its heartbeats
+/// (`ConsumerGroupMemberMetadataValue`).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MemberMetadata {
     /// The `group.instance.id` of a static member.
@@ -58,12 +62,14 @@ pub struct ClassicMemberMetadata {
     pub protocols: Vec<(String, Subscription)>,
 }
 
-/// A member's epoch and the partitions that it is allowed to own (`ConsumerGroupCurrentMemberAssignmentValue`).
+/// A member's epoch and the partitions that it is allowed to own
+/// (`ConsumerGroupCurrentMemberAssignmentValue`).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CurrentAssignment {
     /// The member epoch.
     pub epoch: i32,
-    /// The previous member epoch, which the member still sends if the response with the new epoch was lost.
+    /// The previous member epoch, which the member still sends if the response with the new epoch
+    /// was lost.
     pub previous_epoch: i32,
     /// The member's reconciliation state.
     pub state: MemberState,
@@ -71,7 +77,8 @@ pub struct CurrentAssignment {
     pub assigned: Vec<TopicPartition>,
     /// The partitions that the member must revoke before they can be reassigned, in sorted order.
     pub revoking: Vec<TopicPartition>,
-    /// The member epoch in which each partition in `assigned` and `revoking` was assigned, sorted by partition (KIP-1251).
+    /// The member epoch in which each partition in `assigned` and `revoking` was assigned, sorted
+    /// by partition (KIP-1251).
     pub since: Vec<(TopicPartition, i32)>,
 }
 
@@ -106,7 +113,8 @@ impl Member {
         self.current.state == MemberState::Stable && self.current.epoch == target_epoch
     }
 
-    /// Creates the replacement for a static member. The replacement inherits the member's partitions and joins with epoch 0.
+    /// Creates the replacement for a static member. The replacement inherits the member's
+    /// partitions and joins with epoch 0.
     #[must_use]
     pub(super) fn successor(&self) -> Self {
         let current = CurrentAssignment {
@@ -115,7 +123,10 @@ impl Member {
             revoking: Vec::new(),
             ..(*self.current).clone()
         };
-        Self { metadata: Arc::clone(&self.metadata), current: Arc::new(current.with_assignment_epochs(&self.current)) }
+        Self {
+            metadata: Arc::clone(&self.metadata),
+            current: Arc::new(current.with_assignment_epochs(&self.current)),
+        }
     }
 
     /// Returns whether this member is a static member that has left temporarily.
@@ -132,7 +143,8 @@ impl Default for Member {
 }
 
 impl CurrentAssignment {
-    /// Returns the partitions that this member owns or has not revoked yet. These partitions cannot be assigned to another member.
+    /// Returns the partitions that this member owns or has not revoked yet. These partitions cannot
+    /// be assigned to another member.
     pub fn held(&self) -> impl Iterator<Item = TopicPartition> {
         self.assigned.iter().chain(&self.revoking).copied()
     }
@@ -144,11 +156,12 @@ impl CurrentAssignment {
         self.since.get(index).map(|(_, epoch)| *epoch)
     }
 
-    /// Stores the epoch in which each of the member's partitions was assigned. A partition that the member did not hold in the
-    /// previous assignment (`before`) is stored with the current epoch.
+    /// Stores the epoch in which each of the member's partitions was assigned. A partition that the
+    /// member did not hold in the previous assignment (`before`) is stored with the current epoch.
     #[must_use]
     pub fn with_assignment_epochs(mut self, before: &Self) -> Self {
-        let mut since: Vec<_> = self.held().map(|held| (held, before.held_since(held).unwrap_or(self.epoch))).collect();
+        let mut since: Vec<_> =
+            self.held().map(|held| (held, before.held_since(held).unwrap_or(self.epoch))).collect();
         since.stable_sort();
         self.since = since;
         self

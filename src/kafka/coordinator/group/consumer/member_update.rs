@@ -1,10 +1,11 @@
-//! Updates a consumer-protocol group in response to a ConsumerGroupHeartbeat or JoinGroup request (KIP-848). The coordinator
-//! performs four steps:
+//! Updates a consumer-protocol group in response to a ConsumerGroupHeartbeat or JoinGroup request
+//! (KIP-848). The coordinator performs four steps:
 //!
 //! 1. The coordinator stores the member's subscription and settings if they have changed.
-//! 2. If the subscription or the metadata of the subscribed topics has changed, the coordinator bumps the group epoch.
-//! 3. If the group epoch is ahead of the target epoch, the coordinator computes a new target assignment, unless the previous
-//!    assignment is too recent.
+//! 2. If the subscription or the metadata of the subscribed topics has changed, the coordinator
+//!    bumps the group epoch.
+//! 3. If the group epoch is ahead of the target epoch, the coordinator computes a new target
+//!    assignment, unless the previous assignment is too recent.
 //! 4. The coordinator moves the member one step toward its target assignment (see `reconcile`).
 //!
 //! Invariant: a request that changes nothing produces no records.
@@ -14,7 +15,9 @@
 use std::sync::Arc;
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
-use super::member::{CurrentAssignment, JOIN_GROUP_MEMBER_EPOCH, Member, MemberMetadata, MemberState};
+use super::member::{
+    CurrentAssignment, JOIN_GROUP_MEMBER_EPOCH, Member, MemberMetadata, MemberState,
+};
 use super::reconcile::{self, ReconcileInputs};
 use super::record::{ConsumerRecord, Decision, GroupEpoch, TimerUpdate};
 use super::state::ConsumerGroup;
@@ -39,8 +42,9 @@ pub(super) struct MemberUpdate {
     pub(super) owned: Option<Vec<TopicPartition>>,
 }
 
-/// Computes the group changes for a member's request, and returns them as a `Decision` whose result is the member's current
-/// assignment. Returns INVALID_REGULAR_EXPRESSION if the subscribed pattern is invalid.
+/// Computes the group changes for a member's request, and returns them as a `Decision` whose result
+/// is the member's current assignment. Returns INVALID_REGULAR_EXPRESSION if the subscribed pattern
+/// is invalid.
 pub(super) fn update_member(
     group: &ConsumerGroup,
     update: MemberUpdate,
@@ -60,7 +64,8 @@ struct UpdateDraft<'a> {
     environment: Environment<'a>,
     id: MemberId,
     before: Member,
-    /// The ID of the static member being replaced. A request replaces at most one member, so this set has at most one element.
+    /// The ID of the static member being replaced. A request replaces at most one member, so this
+    /// set has at most one element.
     replaced: SortedSet<MemberId>,
     metadata: Arc<MemberMetadata>,
     has_new_metadata: bool,
@@ -72,7 +77,11 @@ struct UpdateDraft<'a> {
 }
 
 impl<'a> UpdateDraft<'a> {
-    fn new(group: &'a ConsumerGroup, update: MemberUpdate, environment: Environment<'a>) -> Result<Self, ErrorCode> {
+    fn new(
+        group: &'a ConsumerGroup,
+        update: MemberUpdate,
+        environment: Environment<'a>,
+    ) -> Result<Self, ErrorCode> {
         let MemberUpdate { id, before, replaces, metadata, owned } = update;
         let old = &before.metadata;
         let has_new_subscription = match &metadata {
@@ -81,7 +90,9 @@ impl<'a> UpdateDraft<'a> {
         };
         let new_pattern = match metadata.as_ref().and_then(|metadata| metadata.pattern.as_ref()) {
             // Compile the pattern first, so that a request with an invalid pattern changes nothing.
-            Some(pattern) if !group.patterns.contains_key(pattern) => Some((pattern.clone(), Pattern::compile(pattern)?)),
+            Some(pattern) if !group.patterns.contains_key(pattern) => {
+                Some((pattern.clone(), Pattern::compile(pattern)?))
+            }
             Some(_) | None => None,
         };
         Ok(Self {
@@ -100,7 +111,8 @@ impl<'a> UpdateDraft<'a> {
         })
     }
 
-    /// Transfers a replaced static member's current and target assignments to its replacement, so that no partition moves.
+    /// Transfers a replaced static member's current and target assignments to its replacement, so
+    /// that no partition moves.
     fn replace(&mut self) {
         let Some(old) = self.replaced.first().cloned() else { return };
         let decision = &mut self.decision;
@@ -114,9 +126,13 @@ impl<'a> UpdateDraft<'a> {
             why: LeaveReason::Replaced,
         });
         let target = self.group.targets.get(&old).cloned().unwrap_or_default();
-        decision.records.push(ConsumerRecord::Member(self.id.clone(), Some(Arc::clone(&self.metadata))));
+        decision
+            .records
+            .push(ConsumerRecord::Member(self.id.clone(), Some(Arc::clone(&self.metadata))));
         decision.records.push(ConsumerRecord::Target(self.id.clone(), Some(target)));
-        decision.records.push(ConsumerRecord::Current(self.id.clone(), Some(Arc::clone(&self.before.current))));
+        decision
+            .records
+            .push(ConsumerRecord::Current(self.id.clone(), Some(Arc::clone(&self.before.current))));
         decision.facts.push(facts::member_joined(self.group, &self.id, &self.metadata));
         // The member record written above already contains the new metadata.
         self.has_new_metadata = false;
@@ -126,25 +142,30 @@ impl<'a> UpdateDraft<'a> {
         if !self.has_new_metadata {
             return;
         }
-        self.decision.records.push(ConsumerRecord::Member(self.id.clone(), Some(Arc::clone(&self.metadata))));
+        self.decision
+            .records
+            .push(ConsumerRecord::Member(self.id.clone(), Some(Arc::clone(&self.metadata))));
         if !self.group.members.contains_key(&self.id) {
             self.decision.facts.push(facts::member_joined(self.group, &self.id, &self.metadata));
         }
     }
 
-    /// Bumps the group epoch if the member's subscription or the metadata of the subscribed topics has changed.
+    /// Bumps the group epoch if the member's subscription or the metadata of the subscribed topics
+    /// has changed.
     fn maybe_bump_epoch(&mut self) {
         let version = self.environment.topics.version();
         let is_first = self.group.epoch.epoch == 0;
-        // Most heartbeats return early, because the topic metadata hash cannot change unless the metadata or a subscription has
-        // changed.
+        // Most heartbeats return early, because the topic metadata hash cannot change unless the
+        // metadata or a subscription has changed.
         if !self.has_new_subscription && !is_first && self.group.metadata_version == Some(version) {
             return;
         }
         let subscribed = self.subscribed();
-        let metadata_hash = compute_metadata_hash(&subscribed.partitions(self.members().into_values()));
+        let metadata_hash =
+            compute_metadata_hash(&subscribed.partitions(self.members().into_values()));
         self.decision.metadata_seen = Some(version);
-        if self.has_new_subscription || is_first || metadata_hash != self.group.epoch.metadata_hash {
+        if self.has_new_subscription || is_first || metadata_hash != self.group.epoch.metadata_hash
+        {
             self.epoch = GroupEpoch { epoch: self.group.epoch.epoch + 1, metadata_hash };
             self.decision.records.push(ConsumerRecord::Group(Some(self.epoch)));
         }
@@ -165,7 +186,8 @@ impl<'a> UpdateDraft<'a> {
         members
     }
 
-    /// Returns the member's target assignment, first recomputing the targets of all members if a new assignment is due.
+    /// Returns the member's target assignment, first recomputing the targets of all members if a
+    /// new assignment is due.
     fn target(&mut self) -> Arc<Vec<TopicPartition>> {
         if !self.computes_target() {
             return self.previous_target(&self.id).cloned().unwrap_or_default();
@@ -173,17 +195,20 @@ impl<'a> UpdateDraft<'a> {
         let assignment_spec = self.assignment_spec();
         let members = self.members();
         let preferred = members.values().map(|metadata| metadata.assignor.as_deref());
-        let assignor = Assignor::most_preferred(&self.environment.config.group_consumer_assignors, preferred);
+        let assignor =
+            Assignor::most_preferred(&self.environment.config.group_consumer_assignors, preferred);
         let assignment = assignor.assign(&assignment_spec);
         let mut member_target = Arc::default();
         let mut assigned = Vec::with_capacity(assignment.len());
         for (member, target) in assignment_spec.members.into_iter().zip(assignment) {
             let is_new = member.owned != target || !self.group.targets.contains_key(&member.member);
             let target = Arc::new(target);
-            // Write only the targets that changed, so that a rebalance does not need a record for every member
-            // (`TargetAssignmentBuilder`).
+            // Write only the targets that changed, so that a rebalance does not need a record for
+            // every member (`TargetAssignmentBuilder`).
             if is_new && (!self.is_inherited_target(&member.member, &target)) {
-                self.decision.records.push(ConsumerRecord::Target(member.member.clone(), Some(Arc::clone(&target))));
+                self.decision
+                    .records
+                    .push(ConsumerRecord::Target(member.member.clone(), Some(Arc::clone(&target))));
             }
             if member.member == self.id {
                 member_target = Arc::clone(&target);
@@ -191,26 +216,35 @@ impl<'a> UpdateDraft<'a> {
             assigned.push((member.member, (*target).clone()));
         }
         self.decision.records.push(ConsumerRecord::TargetEpoch(Some(self.epoch.epoch)));
-        self.decision.facts.push(facts::assignment_decided(self.group, self.epoch.epoch, assignor, assigned));
+        self.decision.facts.push(facts::assignment_decided(
+            self.group,
+            self.epoch.epoch,
+            assignor,
+            assigned,
+        ));
         member_target
     }
 
-    /// Returns whether this request triggers a new target assignment. Only heartbeats trigger assignments. If a member joins too
-    /// soon after the previous assignment, it receives its partitions in a later heartbeat.
+    /// Returns whether this request triggers a new target assignment. Only heartbeats trigger
+    /// assignments. If a member joins too soon after the previous assignment, it receives its
+    /// partitions in a later heartbeat.
     fn computes_target(&self) -> bool {
         self.epoch.epoch > self.group.target_epoch && self.group.may_assign(self.environment)
     }
 
-    /// Returns whether the `replace` method has already written this target assignment for a replaced static member.
+    /// Returns whether the `replace` method has already written this target assignment for a
+    /// replaced static member.
     fn is_inherited_target(&self, member: &MemberId, target: &[TopicPartition]) -> bool {
         *member == self.id
             && !self.replaced.is_empty()
             && self.previous_target(member).is_some_and(|previous| **previous == *target)
     }
 
-    /// Returns the member's previous target assignment, or the target of the member that it replaces.
+    /// Returns the member's previous target assignment, or the target of the member that it
+    /// replaces.
     fn previous_target(&self, member: &MemberId) -> Option<&Arc<Vec<TopicPartition>>> {
-        let owner = if *member == self.id { self.replaced.first().unwrap_or(member) } else { member };
+        let owner =
+            if *member == self.id { self.replaced.first().unwrap_or(member) } else { member };
         self.group.targets.get(owner)
     }
 
@@ -227,16 +261,20 @@ impl<'a> UpdateDraft<'a> {
     }
 
     fn reconcile(self, target: &[TopicPartition]) -> Decision<Arc<CurrentAssignment>> {
-        let target_epoch = if self.computes_target() { self.epoch.epoch } else { self.group.target_epoch };
+        let target_epoch =
+            if self.computes_target() { self.epoch.epoch } else { self.group.target_epoch };
         let inputs = ReconcileInputs { epoch: target_epoch, target, owned: self.owned.as_deref() };
         let current = reconcile::step(&self.before, inputs, |partition| self.is_held(partition));
         let mut decision = self.decision;
         if current != self.before.current {
             assert!(
-                current.epoch >= self.before.current.epoch || self.before.current.epoch <= JOIN_GROUP_MEMBER_EPOCH,
+                current.epoch >= self.before.current.epoch
+                    || self.before.current.epoch <= JOIN_GROUP_MEMBER_EPOCH,
                 "a member epoch never decreases"
             );
-            decision.records.push(ConsumerRecord::Current(self.id.clone(), Some(Arc::clone(&current))));
+            decision
+                .records
+                .push(ConsumerRecord::Current(self.id.clone(), Some(Arc::clone(&current))));
             decision.facts.extend(facts::member_reconciled(self.group, &self.id, &current));
             // A classic member has join and sync timers instead of a revocation timer.
             if self.metadata.classic.is_none() {
@@ -246,14 +284,18 @@ impl<'a> UpdateDraft<'a> {
         decision.with_response(current)
     }
 
-    /// Returns whether any member holds the partition. A replaced member's partitions are already part of its replacement's
-    /// assignment.
+    /// Returns whether any member holds the partition. A replaced member's partitions are already
+    /// part of its replacement's assignment.
     fn is_held(&self, partition: TopicPartition) -> bool {
         self.group.holder(partition).is_some()
     }
 }
 
-fn revocation_timer(id: &MemberId, current: &CurrentAssignment, metadata: &MemberMetadata) -> TimerUpdate {
+fn revocation_timer(
+    id: &MemberId,
+    current: &CurrentAssignment,
+    metadata: &MemberMetadata,
+) -> TimerUpdate {
     match current.state {
         MemberState::Unrevoked => TimerUpdate::Rebalance(id.clone(), metadata.rebalance_timeout),
         MemberState::Stable | MemberState::Unreleased => TimerUpdate::CancelRebalance(id.clone()),

@@ -1,8 +1,9 @@
-//! Reconciliation, which moves a member from its current assignment to its target assignment by one step per heartbeat (KIP-848).
+//! Reconciliation, which moves a member from its current assignment to its target assignment by one
+//! step per heartbeat (KIP-848).
 //!
-//! If a member owns partitions that are not in its target assignment, the member stays at its old epoch until it reports that it
-//! has revoked them. The member then advances to the target epoch and receives each new partition as soon as no other member holds
-//! it.
+//! If a member owns partitions that are not in its target assignment, the member stays at its old
+//! epoch until it reports that it has revoked them. The member then advances to the target epoch
+//! and receives each new partition as soon as no other member holds it.
 //!
 //! ```text
 //!            the target removes partitions                              all revoked
@@ -12,8 +13,8 @@
 //!     └──────────────────────── all free ◀────────────────────────────────────────────────┘
 //! ```
 //!
-//! Invariant: no partition is ever owned by two members. The coordinator assigns a partition only if no member holds it, and a
-//! member holds a partition until it reports the revocation.
+//! Invariant: no partition is ever owned by two members. The coordinator assigns a partition only
+//! if no member holds it, and a member holds a partition until it reports the revocation.
 //!
 //! Source: Kafka's `CurrentAssignmentBuilder`.
 
@@ -30,13 +31,13 @@ pub(super) struct ReconcileInputs<'a> {
     pub(super) epoch: i32,
     /// The member's target assignment, in sorted order.
     pub(super) target: &'a [TopicPartition],
-    /// The partitions that the member reports owning, in sorted order. If the request does not list the owned partitions, the
-    /// member is assumed to have revoked nothing.
+    /// The partitions that the member reports owning, in sorted order. If the request does not list
+    /// the owned partitions, the member is assumed to have revoked nothing.
     pub(super) owned: Option<&'a [TopicPartition]>,
 }
 
-/// Returns the member's assignment after one reconciliation step. The assignment is unchanged if the member must wait. `is_held`
-/// reports whether any member holds a given partition.
+/// Returns the member's assignment after one reconciliation step. The assignment is unchanged if
+/// the member must wait. `is_held` reports whether any member holds a given partition.
 pub(super) fn step(
     member: &Member,
     inputs: ReconcileInputs<'_>,
@@ -45,9 +46,11 @@ pub(super) fn step(
     let current = &member.current;
     let must_wait = match current.state {
         MemberState::Stable => current.epoch == inputs.epoch,
-        // The member keeps its epoch and receives no new partitions until it has completed its revocations.
+        // The member keeps its epoch and receives no new partitions until it has completed its
+        // revocations.
         MemberState::Unrevoked => inputs.still_owns(&current.revoking),
-        // Check on every heartbeat whether the other members have released the partitions that this member is waiting for.
+        // Check on every heartbeat whether the other members have released the partitions that this
+        // member is waiting for.
         MemberState::Unreleased => false,
     };
     if must_wait {
@@ -58,11 +61,19 @@ pub(super) fn step(
 }
 
 // ANCHOR: reconcile
-fn next(current: &CurrentAssignment, inputs: ReconcileInputs<'_>, is_held: impl Fn(TopicPartition) -> bool) -> CurrentAssignment {
-    let (mut assigned, revoking): (Vec<_>, Vec<_>) =
-        current.assigned.iter().copied().partition(|partition| inputs.target.binary_search(partition).is_ok());
+fn next(
+    current: &CurrentAssignment,
+    inputs: ReconcileInputs<'_>,
+    is_held: impl Fn(TopicPartition) -> bool,
+) -> CurrentAssignment {
+    let (mut assigned, revoking): (Vec<_>, Vec<_>) = current
+        .assigned
+        .iter()
+        .copied()
+        .partition(|partition| inputs.target.binary_search(partition).is_ok());
     if inputs.still_owns(&revoking) {
-        // Keep the old epoch, because advancing it would imply that the member has completed its revocations.
+        // Keep the old epoch, because advancing it would imply that the member has completed its
+        // revocations.
         return CurrentAssignment {
             epoch: current.epoch,
             previous_epoch: current.epoch,
@@ -73,15 +84,22 @@ fn next(current: &CurrentAssignment, inputs: ReconcileInputs<'_>, is_held: impl 
         }
         .with_assignment_epochs(current);
     }
-    // A partition that this heartbeat reports as revoked remains unavailable until the coordinator has stored the revocation.
+    // A partition that this heartbeat reports as revoked remains unavailable until the coordinator
+    // has stored the revocation.
     let (free, unreleased): (Vec<_>, Vec<_>) = (inputs.target.iter().copied())
         .filter(|partition| assigned.binary_search(partition).is_err())
         .partition(|partition| !is_held(*partition));
     assigned.extend(free);
     assigned.stable_sort();
     let state = if unreleased.is_empty() { MemberState::Stable } else { MemberState::Unreleased };
-    CurrentAssignment { epoch: inputs.epoch, previous_epoch: current.epoch, state, assigned, ..CurrentAssignment::default() }
-        .with_assignment_epochs(current)
+    CurrentAssignment {
+        epoch: inputs.epoch,
+        previous_epoch: current.epoch,
+        state,
+        assigned,
+        ..CurrentAssignment::default()
+    }
+    .with_assignment_epochs(current)
 }
 // ANCHOR_END: reconcile
 

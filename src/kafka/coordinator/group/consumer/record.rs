@@ -1,8 +1,8 @@
-//! The records that store a consumer-protocol group, and the [`Decision`] type, which bundles those records with their side
-//! effects.
+//! The records that store a consumer-protocol group, and the [`Decision`] type, which bundles those
+//! records with their side effects.
 //!
-//! Invariant: creating a `Decision` has no side effects, so the group does not change until the records are appended and applied in
-//! order.
+//! Invariant: creating a `Decision` has no side effects, so the group does not change until the
+//! records are appended and applied in order.
 
 use std::sync::Arc;
 
@@ -20,7 +20,8 @@ pub enum ConsumerRecord {
     Group(Option<GroupEpoch>),
     /// A member's subscription and settings (`ConsumerGroupMemberMetadata`).
     Member(MemberId, Option<Arc<MemberMetadata>>),
-    /// The group epoch for which the target assignment was computed (`ConsumerGroupTargetAssignmentMetadata`).
+    /// The group epoch for which the target assignment was computed
+    /// (`ConsumerGroupTargetAssignmentMetadata`).
     TargetEpoch(Option<i32>),
     /// A member's target assignment, in sorted order (`ConsumerGroupTargetAssignmentMember`).
     Target(MemberId, Option<Arc<Vec<TopicPartition>>>),
@@ -47,29 +48,32 @@ pub struct Decision<A> {
     pub timers: Vec<TimerUpdate>,
     /// The response to send once the records are committed.
     pub answer: A,
-    /// The metadata version against which the subscribed topics were resolved. The caller must pass this version to
-    /// [`super::ConsumerGroup::set_metadata_version`].
+    /// The metadata version against which the subscribed topics were resolved. The caller must pass
+    /// this version to [`super::ConsumerGroup::set_metadata_version`].
     pub metadata_seen: Option<u64>,
-    /// The classic group that replaces this group if only classic members remain. The caller must write the classic group in the
-    /// same batch as `records`.
+    /// The classic group that replaces this group if only classic members remain. The caller must
+    /// write the classic group in the same batch as `records`.
     pub downgrade: Option<ClassicHandover>,
 }
 
 /// An instruction to start or cancel one of a member's timers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TimerUpdate {
-    /// Restarts the session timer, which removes the member if it sends no heartbeat within the given time.
+    /// Restarts the session timer, which removes the member if it sends no heartbeat within the
+    /// given time.
     Session(MemberId, Duration),
-    /// Starts the rebalance timer, which removes the member if it does not revoke its partitions within the given time.
+    /// Starts the rebalance timer, which removes the member if it does not revoke its partitions
+    /// within the given time.
     Rebalance(MemberId, Duration),
     /// Cancels the rebalance timer after the member has revoked its partitions.
     CancelRebalance(MemberId),
-    /// Starts the join timer, which removes a classic member if it does not send JoinGroup within the given time. A running join
-    /// timer is not restarted.
+    /// Starts the join timer, which removes a classic member if it does not send JoinGroup within
+    /// the given time. A running join timer is not restarted.
     Join(MemberId, Duration),
     /// Cancels the join timer after the member has sent JoinGroup.
     CancelJoin(MemberId),
-    /// Starts the sync timer, which removes a classic member if it does not send SyncGroup within the given time.
+    /// Starts the sync timer, which removes a classic member if it does not send SyncGroup within
+    /// the given time.
     Sync(MemberId, Duration),
     /// Cancels the sync timer after the member has sent SyncGroup.
     CancelSync(MemberId),
@@ -81,7 +85,14 @@ impl<A> Decision<A> {
     /// Creates a `Decision` that contains only a response and changes nothing.
     #[must_use]
     pub fn from_response(response: A) -> Self {
-        Self { records: Vec::new(), facts: Vec::new(), timers: Vec::new(), answer: response, metadata_seen: None, downgrade: None }
+        Self {
+            records: Vec::new(),
+            facts: Vec::new(),
+            timers: Vec::new(),
+            answer: response,
+            metadata_seen: None,
+            downgrade: None,
+        }
     }
 
     /// Returns whether this `Decision` contains a new target assignment.
@@ -99,7 +110,8 @@ impl<A> Decision<A> {
 }
 
 impl<A: Into<Response>> Decision<A> {
-    /// Splits this `Decision` into its group changes and its response, so that the caller can apply the changes first.
+    /// Splits this `Decision` into its group changes and its response, so that the caller can apply
+    /// the changes first.
     #[must_use]
     pub fn split(self) -> (Decision<()>, Response) {
         let Self { records, facts, timers, answer: response, metadata_seen, downgrade } = self;

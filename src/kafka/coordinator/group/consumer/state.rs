@@ -1,11 +1,12 @@
-//! The state of a consumer-protocol group (KIP-848), which consists of its members, its epochs and its target assignment.
+//! The state of a consumer-protocol group (KIP-848), which consists of its members, its epochs and
+//! its target assignment.
 //!
-//! Invariant: `apply` depends only on the record, so replaying the log rebuilds the same group. The fields `metadata_version`,
-//! `assigned_at` and `reported` are not persisted, because they are used only to skip redundant work or to repeat an assignment in
-//! a response.
+//! Invariant: `apply` depends only on the record, so replaying the log rebuilds the same group. The
+//! fields `metadata_version`, `assigned_at` and `reported` are not persisted, because they are used
+//! only to skip redundant work or to repeat an assignment in a response.
 //!
-//! Invariant: a member epoch never exceeds the target epoch, which never exceeds the group epoch. At most one member holds each
-//! partition.
+//! Invariant: a member epoch never exceeds the target epoch, which never exceeds the group epoch.
+//! At most one member holds each partition.
 
 use std::sync::Arc;
 use tribunal_model::sorted::{SortedMap, StableSort};
@@ -18,7 +19,8 @@ use tribunal_model::ids::TopicPartition;
 use tribunal_model::pattern::Pattern;
 use tribunal_model::time::Instant;
 
-/// A group that uses the consumer protocol. During an upgrade, some of the group's members may still use the classic protocol.
+/// A group that uses the consumer protocol. During an upgrade, some of the group's members may
+/// still use the classic protocol.
 #[derive(Clone, Debug)]
 pub struct ConsumerGroup {
     pub id: GroupId,
@@ -71,7 +73,9 @@ impl ConsumerGroup {
             ConsumerRecord::Target(member, None) => {
                 self.targets.remove(member);
             }
-            ConsumerRecord::Current(member, current) => self.apply_current(member, &current.clone().unwrap_or_default()),
+            ConsumerRecord::Current(member, current) => {
+                self.apply_current(member, &current.clone().unwrap_or_default())
+            }
         }
     }
 
@@ -110,12 +114,14 @@ impl ConsumerGroup {
         }
     }
 
-    /// Compiles a pattern when the first member subscribes to it, and drops the pattern when no member uses it anymore.
+    /// Compiles a pattern when the first member subscribes to it, and drops the pattern when no
+    /// member uses it anymore.
     fn change_pattern(&mut self, before: Option<&String>, after: Option<&String>) {
         if before == after {
             return;
         }
-        // Stored patterns are always valid, because the coordinator rejects a heartbeat with an invalid pattern.
+        // Stored patterns are always valid, because the coordinator rejects a heartbeat with an
+        // invalid pattern.
         if let Some(text) = after
             && let Ok(pattern) = Pattern::compile(text)
         {
@@ -128,29 +134,32 @@ impl ConsumerGroup {
         }
     }
 
-    /// Stores the metadata version that was used to resolve the subscribed topics. The topics are not resolved again until the
-    /// metadata changes.
+    /// Stores the metadata version that was used to resolve the subscribed topics. The topics are
+    /// not resolved again until the metadata changes.
     pub fn set_metadata_version(&mut self, version: u64) {
         self.metadata_version = Some(version);
     }
 
     /// Stores the time at which a target assignment was computed.
     ///
-    /// Kafka differs: Kafka's coordinator persists the time of the last assignment, so the assignment interval survives a
-    /// coordinator failover. In the simulator, a failover resets the interval.
+    /// Kafka differs: Kafka's coordinator persists the time of the last assignment, so the
+    /// assignment interval survives a coordinator failover. In the simulator, a failover resets the
+    /// interval.
     pub fn set_assigned_at(&mut self, at: Instant) {
         self.assigned_at = Some(at);
     }
 
-    /// Returns whether a new target assignment may be computed now. The first assignment is immediate. Later assignments are
-    /// rate-limited, so that members joining at about the same time share one assignment (KIP-1263).
+    /// Returns whether a new target assignment may be computed now. The first assignment is
+    /// immediate. Later assignments are rate-limited, so that members joining at about the same
+    /// time share one assignment (KIP-1263).
     pub(super) fn may_assign(&self, environment: Environment<'_>) -> bool {
         let interval = environment.timings.assignment_interval;
-        self.target_epoch == 0 || self.assigned_at.is_none_or(|at| environment.now >= at.plus(interval))
+        self.target_epoch == 0
+            || self.assigned_at.is_none_or(|at| environment.now >= at.plus(interval))
     }
 
-    /// Stores the list of owned partitions that a member has reported. The report is not persisted, because members send a full
-    /// report to a new coordinator.
+    /// Stores the list of owned partitions that a member has reported. The report is not persisted,
+    /// because members send a full report to a new coordinator.
     pub fn set_reported_partitions(&mut self, member: &MemberId, owned: &[TopicPartition]) {
         if self.members.contains_key(member) {
             let mut owned = owned.to_vec();
@@ -159,7 +168,8 @@ impl ConsumerGroup {
         }
     }
 
-    /// Returns the partitions that a member most recently reported owning, or `None` before its first report.
+    /// Returns the partitions that a member most recently reported owning, or `None` before its
+    /// first report.
     pub(super) fn reported(&self, member: &MemberId) -> Option<&[TopicPartition]> {
         self.reported.get(member).map(Vec::as_slice)
     }
@@ -177,7 +187,8 @@ impl ConsumerGroup {
         }
     }
 
-    /// Returns the group epoch, which increases when the members, their subscriptions or the subscribed topics change.
+    /// Returns the group epoch, which increases when the members, their subscriptions or the
+    /// subscribed topics change.
     #[must_use]
     pub fn epoch(&self) -> i32 {
         self.epoch.epoch
@@ -206,11 +217,15 @@ impl ConsumerGroup {
         self.partition_owners.get(&partition)
     }
 
-    /// Returns whether any member subscribes to the topic by name or pattern, in which case the topic's offsets do not expire.
+    /// Returns whether any member subscribes to the topic by name or pattern, in which case the
+    /// topic's offsets do not expire.
     #[must_use]
     pub fn is_subscribed_to(&self, topic: &str) -> bool {
         self.patterns.values().any(|pattern| pattern.matches(topic))
-            || self.members.values().any(|member| member.metadata.topics.iter().any(|name| name == topic))
+            || self
+                .members
+                .values()
+                .any(|member| member.metadata.topics.iter().any(|name| name == topic))
     }
 }
 

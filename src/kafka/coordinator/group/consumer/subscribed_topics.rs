@@ -1,11 +1,13 @@
-//! Resolves the members' name and pattern subscriptions against the cluster metadata, and computes a hash of the resulting topics.
+//! Resolves the members' name and pattern subscriptions against the cluster metadata, and computes
+//! a hash of the resulting topics.
 //!
-//! Invariant: the hash changes when a subscribed topic is created, deleted, recreated or given more partitions. A changed hash
-//! bumps the group epoch and triggers a new target assignment.
+//! Invariant: the hash changes when a subscribed topic is created, deleted, recreated or given more
+//! partitions. A changed hash bumps the group epoch and triggers a new target assignment.
 //!
-//! Kafka differs: Kafka's coordinator resolves regular expression subscriptions on a separate thread at most every ten seconds and
-//! persists the result. The simulator resolves patterns in the first heartbeat after a metadata change and persists only the topic
-//! metadata hash. The simulator's hash does not include racks.
+//! Kafka differs: Kafka's coordinator resolves regular expression subscriptions on a separate
+//! thread at most every ten seconds and persists the result. The simulator resolves patterns in the
+//! first heartbeat after a metadata change and persists only the topic metadata hash. The
+//! simulator's hash does not include racks.
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
@@ -38,14 +40,22 @@ impl<'a> SubscribedTopics<'a> {
 
     /// Returns the existing topics that a member subscribes to, sorted and without duplicates.
     pub(super) fn for_member(&self, metadata: &MemberMetadata) -> Vec<TopicId> {
-        let by_name = metadata.topics.iter().filter_map(|name| self.topics.topic(name)).map(|(topic, _)| topic);
+        let by_name = metadata
+            .topics
+            .iter()
+            .filter_map(|name| self.topics.topic(name))
+            .map(|(topic, _)| topic);
         let matching = metadata.pattern.as_deref().and_then(|pattern| self.by_pattern.get(pattern));
-        let subscribed: SortedSet<TopicId> = by_name.chain(matching.into_iter().flatten().copied()).collect();
+        let subscribed: SortedSet<TopicId> =
+            by_name.chain(matching.into_iter().flatten().copied()).collect();
         subscribed.into_iter().collect()
     }
 
     /// Returns the partition count of every topic that any of the given members subscribes to.
-    pub(super) fn partitions<'b>(&self, members: impl Iterator<Item = &'b MemberMetadata>) -> SortedMap<TopicId, u32> {
+    pub(super) fn partitions<'b>(
+        &self,
+        members: impl Iterator<Item = &'b MemberMetadata>,
+    ) -> SortedMap<TopicId, u32> {
         let mut partitions = SortedMap::new();
         let mut patterns = SortedSet::new();
         for metadata in members {
@@ -53,7 +63,12 @@ impl<'a> SubscribedTopics<'a> {
                 partitions.extend(self.topics.topic(name));
             }
             // Process each pattern only once, because the members often share the same pattern.
-            patterns.extend(metadata.pattern.as_deref().and_then(|pattern| self.by_pattern.range(pattern..=pattern).next()));
+            patterns.extend(
+                metadata
+                    .pattern
+                    .as_deref()
+                    .and_then(|pattern| self.by_pattern.range(pattern..=pattern).next()),
+            );
         }
         for topic in patterns.into_iter().flat_map(|(_, topics)| topics) {
             partitions.extend(self.topics.name(*topic).and_then(|name| self.topics.topic(name)));
@@ -69,7 +84,9 @@ pub(super) fn compute_metadata_hash(partitions: &SortedMap<TopicId, u32>) -> u64
     }
     let bytes: Vec<u8> =
         // Hash the topics in ID order, so that every coordinator computes the same value.
-        partitions.iter().flat_map(|(topic, count)| [topic.0.to_be_bytes(), count.to_be_bytes()].concat()).collect();
+        partitions.iter()
+            .flat_map(|(topic, count)| [topic.0.to_be_bytes(), count.to_be_bytes()].concat())
+            .collect();
     xxhash_rust::xxh64::xxh64(&bytes, 0)
 }
 
@@ -78,5 +95,10 @@ pub(super) fn members_without<'a>(
     group: &'a ConsumerGroup,
     removed: &SortedSet<MemberId>,
 ) -> SortedMap<&'a MemberId, &'a MemberMetadata> {
-    group.members.iter().filter(|(id, _)| !removed.contains(*id)).map(|(id, member)| (id, &*member.metadata)).collect()
+    group
+        .members
+        .iter()
+        .filter(|(id, _)| !removed.contains(*id))
+        .map(|(id, member)| (id, &*member.metadata))
+        .collect()
 }

@@ -1,4 +1,5 @@
-//! The results file of `tribunal test --results`. The first line describes the test, and each later line holds one run.
+//! The results file of `tribunal test --results`. The first line describes the test, and each later
+//! line holds one run.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -23,13 +24,15 @@ pub struct ApplicationResultsFile {
 struct Contents {
     header: TestHeader,
     runs: Vec<RunRecord>,
-    /// The length of the last line if the test was stopped while writing that line, and zero otherwise.
+    /// The length of the last line if the test was stopped while writing that line, and zero
+    /// otherwise.
     incomplete_bytes: u64,
     is_utf16: bool,
 }
 
 impl ApplicationResultsFile {
-    /// Creates the file, or opens it for appending if it belongs to the same test. Also returns the runs that it contains.
+    /// Creates the file, or opens it for appending if it belongs to the same test. Also returns the
+    /// runs that it contains.
     pub fn open(path: &Path, header: &TestHeader) -> Result<(Self, Vec<RunRecord>), Problem> {
         let (file, has_results) = open_locked(path)?;
         let mut results = Self { path: path.to_owned(), file };
@@ -37,12 +40,18 @@ impl ApplicationResultsFile {
             results.append(header)?;
             return Ok((results, Vec::new()));
         }
-        let contents = read(&results.file, path)?.filter(|it| it.header.is_same_test(header) && it.header.shard == header.shard);
+        let contents = read(&results.file, path)?
+            .filter(|it| it.header.is_same_test(header) && it.header.shard == header.shard);
         let Some(Contents { runs, incomplete_bytes, is_utf16: false, .. }) = contents else {
-            let message = format!("{} does not contain the results of this test in UTF-8", path.display());
-            return Err(Problem::with_help(message, "choose a different file, or delete the existing file"));
+            let message =
+                format!("{} does not contain the results of this test in UTF-8", path.display());
+            return Err(Problem::with_help(
+                message,
+                "choose a different file, or delete the existing file",
+            ));
         };
-        end_last_line(&mut results.file, incomplete_bytes).map_err(|error| results.write_error(&error))?;
+        end_last_line(&mut results.file, incomplete_bytes)
+            .map_err(|error| results.write_error(&error))?;
         Ok((results, runs))
     }
 
@@ -52,7 +61,8 @@ impl ApplicationResultsFile {
 
     fn append(&mut self, value: &impl serde::Serialize) -> Result<(), Problem> {
         let line = serde_json::to_string(value).map_err(io::Error::from);
-        line.and_then(|line| self.file.write_all(format!("{line}\n").as_bytes())).map_err(|error| self.write_error(&error))
+        line.and_then(|line| self.file.write_all(format!("{line}\n").as_bytes()))
+            .map_err(|error| self.write_error(&error))
     }
 
     fn write_error(&self, error: &io::Error) -> Problem {
@@ -62,25 +72,37 @@ impl ApplicationResultsFile {
 
 /// Returns `None` if the file is not a results file of `tribunal test`.
 fn read(file: &File, path: &Path) -> Result<Option<Contents>, Problem> {
-    let io_error = |error: io::Error| Problem::new(format!("cannot read {}: {error}", path.display()));
+    let io_error =
+        |error: io::Error| Problem::new(format!("cannot read {}: {error}", path.display()));
     let input = decode(file).map_err(io_error)?;
     let is_utf16 = input.is_utf16();
     let (mut input, mut line, mut contents) = (BufReader::new(input), Vec::new(), None::<Contents>);
     for number in 1_u64.. {
         line.clear();
-        let length = input.by_ref().take(LINE_MAX).read_until(b'\n', &mut line).map_err(io_error)? as u64;
+        let length =
+            input.by_ref().take(LINE_MAX).read_until(b'\n', &mut line).map_err(io_error)? as u64;
         match &mut contents {
             _ if length == 0 => break,
             _ if line.trim_ascii().is_empty() => {}
             None => {
-                let header = serde_json::from_slice(&line).ok().filter(|header: &TestHeader| header.shard[0] < header.shard[1]);
+                let header = serde_json::from_slice(&line)
+                    .ok()
+                    .filter(|header: &TestHeader| header.shard[0] < header.shard[1]);
                 let Some(header) = header else { break };
-                contents = Some(Contents { header, runs: Vec::new(), incomplete_bytes: 0, is_utf16 });
+                contents =
+                    Some(Contents { header, runs: Vec::new(), incomplete_bytes: 0, is_utf16 });
             }
             Some(contents) => match serde_json::from_slice(&line) {
                 Ok(run) => contents.runs.push(run),
-                Err(_) if !line.ends_with(b"\n") && length < LINE_MAX => contents.incomplete_bytes = length,
-                Err(error) => return Err(Problem::new(format!("line {number} of {} is damaged: {error}", path.display()))),
+                Err(_) if !line.ends_with(b"\n") && length < LINE_MAX => {
+                    contents.incomplete_bytes = length
+                }
+                Err(error) => {
+                    return Err(Problem::new(format!(
+                        "line {number} of {} is damaged: {error}",
+                        path.display()
+                    )));
+                }
             },
         }
     }
@@ -95,19 +117,26 @@ pub fn has_passed(path: &Path) -> Result<bool, Problem> {
     }))
 }
 
-/// Combines and prints the results files of `tribunal test`. Returns `None` if the first file is not such a file.
+/// Combines and prints the results files of `tribunal test`. Returns `None` if the first file is
+/// not such a file.
 pub fn merge(paths: &[PathBuf], json: bool) -> Result<Option<ExitVerdict>, Problem> {
-    let (mut first, mut runs, mut planned) = (None::<TestHeader>, BTreeMap::<u64, RunRecord>::new(), Vec::new());
+    let (mut first, mut runs, mut planned) =
+        (None::<TestHeader>, BTreeMap::<u64, RunRecord>::new(), Vec::new());
     // A pipe can be read only once, and it may hold the results of another command.
     if paths.first().is_none_or(|path| !path.is_file()) {
         return Ok(None);
     }
     for path in paths {
-        let file = File::open(path).map_err(|error| Problem::new(format!("cannot read {}: {error}", path.display())))?;
-        let contents =
-            read(&file, path)?.filter(|contents| first.as_ref().is_none_or(|first| first.is_same_test(&contents.header)));
+        let file = File::open(path)
+            .map_err(|error| Problem::new(format!("cannot read {}: {error}", path.display())))?;
+        let contents = read(&file, path)?.filter(|contents| {
+            first.as_ref().is_none_or(|first| first.is_same_test(&contents.header))
+        });
         let Some(Contents { header, runs: file_runs, .. }) = contents else {
-            let message = format!("{} and the first file contain the results of different tests", path.display());
+            let message = format!(
+                "{} and the first file contain the results of different tests",
+                path.display()
+            );
             let help = "all files must use the same command, options and version of Tribunal";
             return if first.is_none() { Ok(None) } else { Err(Problem::with_help(message, help)) };
         };
@@ -121,7 +150,8 @@ pub fn merge(paths: &[PathBuf], json: bool) -> Result<Option<ExitVerdict>, Probl
         }
     }
     let Some(header) = first else { return Ok(None) };
-    let missing = missing_runs(&planned, &runs.keys().copied().collect::<BTreeSet<u64>>()).sentences();
+    let missing =
+        missing_runs(&planned, &runs.keys().copied().collect::<BTreeSet<u64>>()).sentences();
     let summary = TestSummary { header: TestHeader { shard: [0, 1], ..header }, runs, missing };
     if json {
         output::line(&summary.json().to_string())?;

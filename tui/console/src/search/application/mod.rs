@@ -1,6 +1,7 @@
 //! The results of `tribunal test` with many seeds, and their summary.
 //!
-//! A run of an application cannot be repeated without the application, so a result holds everything that the summary shows.
+//! A run of an application cannot be repeated without the application, so a result holds everything
+//! that the summary shows.
 
 mod file;
 
@@ -29,7 +30,8 @@ pub struct TestHeader {
     pub version: String,
     pub revision: u32,
     pub is_simulated: bool,
-    /// The selected outages, each with whether the user named it. A named outage must hit the application in some run.
+    /// The selected outages, each with whether the user named it. A named outage must hit the
+    /// application in some run.
     pub outages: Vec<(String, bool)>,
     /// The half-open range of seeds.
     pub seeds: [u64; 2],
@@ -70,7 +72,8 @@ pub struct TestSummary {
 impl TestHeader {
     /// Returns the command that repeats one run.
     pub fn command(&self, seed: u64) -> String {
-        escape_line(&format!("tribunal test{} --seed {seed} -- {}", self.arguments, self.test)).into_owned()
+        escape_line(&format!("tribunal test{} --seed {seed} -- {}", self.arguments, self.test))
+            .into_owned()
     }
 
     fn is_same_test(&self, other: &Self) -> bool {
@@ -84,10 +87,15 @@ impl RunRecord {
         match (self.repeats, self.has_real_influence) {
             (Some(true), false) => "The failure repeats: a second run was identical.",
             (Some(true), true) => {
-                "A second run was identical, but the run depends on something outside the simulation and may not repeat."
+                "A second run was identical, but the run depends on something outside the \
+                 simulation and may not repeat."
             }
-            (Some(false), _) => "The failure may not repeat: a second run with the same seed was different.",
-            (None, _) => "The run was in real time, so the same command may have a different result.",
+            (Some(false), _) => {
+                "The failure may not repeat: a second run with the same seed was different."
+            }
+            (None, _) => {
+                "The run was in real time, so the same command may have a different result."
+            }
         }
     }
 }
@@ -104,13 +112,16 @@ impl TestSummary {
         let simplest = |run: &&&RunRecord| (run.repeats == Some(false), run.hits.len(), run.seed);
         let mut groups: Vec<FailureGroup<'_>> = by_kind
             .into_values()
-            .filter_map(|runs| Some(FailureGroup { count: runs.len(), example: runs.iter().min_by_key(simplest)? }))
+            .filter_map(|runs| {
+                Some(FailureGroup { count: runs.len(), example: runs.iter().min_by_key(simplest)? })
+            })
             .collect();
         groups.sort_by_key(|group| (std::cmp::Reverse(group.count), group.example.seed));
         groups
     }
 
-    /// Returns the number of runs in which an outage hit the application, and the number of those that failed.
+    /// Returns the number of runs in which an outage hit the application, and the number of those
+    /// that failed.
     fn tally(&self, outage: &str) -> (usize, usize) {
         let hit = || self.runs.values().filter(|run| run.hits.iter().any(|name| name == outage));
         (hit().count(), hit().filter(|run| run.failure.is_some()).count())
@@ -120,24 +131,42 @@ impl TestSummary {
     pub fn verdict(&self) -> (VerdictStatus, String) {
         let runs = counted(self.runs.len(), "run");
         let failed = self.runs.values().filter(|run| run.failure.is_some()).count();
-        let doubtful: Vec<&String> = self.runs.values().filter_map(|run| run.conclusion.as_ref()).collect();
-        let never_hit: Vec<&(String, bool)> = self.header.outages.iter().filter(|(name, _)| self.tally(name).0 == 0).collect();
+        let doubtful: Vec<&String> =
+            self.runs.values().filter_map(|run| run.conclusion.as_ref()).collect();
+        let never_hit: Vec<&(String, bool)> =
+            self.header.outages.iter().filter(|(name, _)| self.tally(name).0 == 0).collect();
         // A shard may lack the seeds of an outage, so only the merged results must have them all.
         let is_whole = self.header.shard[1] == 1;
         let required = never_hit.iter().find(|(_, is_named)| *is_named && is_whole);
         if failed > 0 {
-            (VerdictStatus::Failed, [&[format!("{failed} of {runs} failed")], self.missing.as_slice()].concat().join(", and "))
+            (
+                VerdictStatus::Failed,
+                [&[format!("{failed} of {runs} failed")], self.missing.as_slice()]
+                    .concat()
+                    .join(", and "),
+            )
         } else if !self.missing.is_empty() {
             (VerdictStatus::Failed, format!("no run failed, but {}", self.missing.join(", and ")))
         } else if let Some((name, _)) = required {
             (
                 VerdictStatus::Failed,
-                format!("the outage {name} never hit the application; if this is intended, pass --allow unused"),
+                format!(
+                    "the outage {name} never hit the application; if this is intended, pass \
+                     --allow unused"
+                ),
             )
-        } else if self.runs.is_empty() || (!never_hit.is_empty() && never_hit.len() == self.header.outages.len()) {
-            (VerdictStatus::NoVerdict, format!("nothing failed in {runs}, but no outage hit the application"))
+        } else if self.runs.is_empty()
+            || (!never_hit.is_empty() && never_hit.len() == self.header.outages.len())
+        {
+            (
+                VerdictStatus::NoVerdict,
+                format!("nothing failed in {runs}, but no outage hit the application"),
+            )
         } else if doubtful.len() == self.runs.len() {
-            (VerdictStatus::NoVerdict, format!("nothing failed, but none of the {runs} passed without a doubt"))
+            (
+                VerdictStatus::NoVerdict,
+                format!("nothing failed, but none of the {runs} passed without a doubt"),
+            )
         } else {
             let hit = self.header.outages.len() - never_hit.len();
             let outages = if hit == 0 {
@@ -151,9 +180,15 @@ impl TestSummary {
 
     /// Prints the number of runs, the table of outages, and the runs without a verdict.
     pub fn print_overview(&self) -> Result<(), Problem> {
-        let length = Duration(self.runs.values().map(|run| run.length_us).fold(0, u64::saturating_add)).approximate();
+        let length =
+            Duration(self.runs.values().map(|run| run.length_us).fold(0, u64::saturating_add))
+                .approximate();
         let clock = if self.header.is_simulated { "simulated" } else { "real" };
-        line(&format!("{}: {} with {length} of {clock} time", escape_line(&self.header.test), counted(self.runs.len(), "run")))?;
+        line(&format!(
+            "{}: {} with {length} of {clock} time",
+            escape_line(&self.header.test),
+            counted(self.runs.len(), "run")
+        ))?;
         if !self.header.outages.is_empty() {
             line(&format!("\n  {:<20} {:>4} {:>7}", "outage", "hit", "failed"))?;
         }
@@ -165,8 +200,12 @@ impl TestSummary {
                 format!("  {name:<20} {hit:>4} {failed:>7}")
             })?;
         }
-        let doubtful =
-            || self.runs.values().filter(|run| run.failure.is_none()).filter_map(|run| Some((run, run.conclusion.as_ref()?)));
+        let doubtful = || {
+            self.runs
+                .values()
+                .filter(|run| run.failure.is_none())
+                .filter_map(|run| Some((run, run.conclusion.as_ref()?)))
+        };
         if let Some((first, conclusion)) = doubtful().next() {
             let runs = counted(doubtful().count(), "run");
             line(&format!(
@@ -176,7 +215,11 @@ impl TestSummary {
             ))?;
         }
         if self.runs.values().any(|run| run.has_real_influence) {
-            line("\n! The application used something outside the simulation, so its runs may not repeat.")?;
+            line(
+                "\n\
+                 ! The application used something outside the simulation, so its runs may not \
+                 repeat.",
+            )?;
         }
         Ok(())
     }
@@ -184,7 +227,11 @@ impl TestSummary {
     pub fn print_failure(&self, group: &FailureGroup<'_>) -> Result<(), Problem> {
         let FailureGroup { count, example } = group;
         let conclusion = escape_line(example.conclusion.as_deref().unwrap_or_default());
-        line(&format!("\n✗ {} failed like seed {}:\n  {conclusion}", counted(count, "run"), example.seed))?;
+        line(&format!(
+            "\n✗ {} failed like seed {}:\n  {conclusion}",
+            counted(count, "run"),
+            example.seed
+        ))?;
         line(&format!("  {}\n  {}", example.repetition(), self.header.command(example.seed)))
     }
 
@@ -195,7 +242,11 @@ impl TestSummary {
     }
 
     pub fn exit_verdict(&self) -> ExitVerdict {
-        if self.verdict().0 == VerdictStatus::Failed { ExitVerdict::NotMet } else { ExitVerdict::Met }
+        if self.verdict().0 == VerdictStatus::Failed {
+            ExitVerdict::NotMet
+        } else {
+            ExitVerdict::Met
+        }
     }
 
     pub fn json(&self) -> Value {
@@ -206,9 +257,16 @@ impl TestSummary {
         });
         let failures = self.failures().into_iter().map(|FailureGroup { count, example }| {
             let RunRecord { seed, conclusion, repeats, .. } = example;
-            json!({ "runs": count, "seed": seed, "conclusion": conclusion, "repeats": repeats, "command": self.header.command(*seed) })
+            json!({
+                "runs": count,
+                "seed": seed,
+                "conclusion": conclusion,
+                "repeats": repeats,
+                "command": self.header.command(*seed)
+            })
         });
-        let failed: BTreeSet<u64> = self.runs.values().filter(|run| run.failure.is_some()).map(|run| run.seed).collect();
+        let failed: BTreeSet<u64> =
+            self.runs.values().filter(|run| run.failure.is_some()).map(|run| run.seed).collect();
         json!({
             "status": status.as_str(),
             "conclusion": text,

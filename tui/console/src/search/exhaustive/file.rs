@@ -1,4 +1,5 @@
-//! The results file of an exhaustive search. The first line describes the search, and each later line has the totals of one branch.
+//! The results file of an exhaustive search. The first line describes the search, and each later
+//! line has the totals of one branch.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -51,7 +52,8 @@ impl Header {
 
     pub fn space(&self) -> SearchSpace {
         let mut space = SearchSpace::default();
-        (space.depth, space.overlap, space.seed, space.branches) = (self.depth, self.overlap, self.seed, self.branches);
+        (space.depth, space.overlap, space.seed, space.branches) =
+            (self.depth, self.overlap, self.seed, self.branches);
         space.kinds = self.kinds.iter().filter_map(|name| ChaosKind::from_word(name)).collect();
         space
     }
@@ -72,13 +74,17 @@ struct Line {
     losses: u64,
     tolerated: BTreeMap<String, u64>,
     unexercised: BTreeSet<String>,
-    /// The number of schedules for each check, and the faults, the detail and the scenario of its example.
+    /// The number of schedules for each check, and the faults, the detail and the scenario of its
+    /// example.
     findings: BTreeMap<String, (u64, usize, String, String)>,
 }
 
 impl From<Branch> for Line {
     fn from(Branch { number, is_complete, totals, .. }: Branch) -> Self {
-        let findings = totals.findings.into_iter().map(|(check, it)| (check, (it.runs, it.faults, it.detail, it.scenario)));
+        let findings = totals
+            .findings
+            .into_iter()
+            .map(|(check, it)| (check, (it.runs, it.faults, it.detail, it.scenario)));
         Self {
             branch: number,
             complete: is_complete,
@@ -117,24 +123,43 @@ pub(super) fn read_header(path: &Path) -> Option<Header> {
     (1..=BRANCHES_MAX).contains(&header.branches).then_some(header)
 }
 
-/// Adds the branches in a file to `report`. Returns the length of the last line if the search was stopped while writing that line.
-pub(super) fn read_branches(file: &File, path: &Path, header: &Header, report: &mut ExhaustiveReport) -> Result<u64, Problem> {
+/// Adds the branches in a file to `report`. Returns the length of the last line if the search was
+/// stopped while writing that line.
+pub(super) fn read_branches(
+    file: &File,
+    path: &Path,
+    header: &Header,
+    report: &mut ExhaustiveReport,
+) -> Result<u64, Problem> {
     let name = path.display();
     let io_error = |error: io::Error| Problem::new(format!("cannot read {name}: {error}"));
     let (mut input, mut line) = (BufReader::new(decode(file).map_err(io_error)?), Vec::new());
     for number in 1_u64.. {
         line.clear();
-        let length = input.by_ref().take(LINE_MAX).read_until(b'\n', &mut line).map_err(io_error)? as u64;
+        let length =
+            input.by_ref().take(LINE_MAX).read_until(b'\n', &mut line).map_err(io_error)? as u64;
         if number == 1 && serde_json::from_slice::<Header>(&line).ok().as_ref() != Some(header) {
             let help = "the scenario, the options and the version of Tribunal must be the same";
-            return Err(Problem::with_help(format!("{name} does not contain the results of the same exhaustive search"), help));
+            return Err(Problem::with_help(
+                format!("{name} does not contain the results of the same exhaustive search"),
+                help,
+            ));
         }
         match serde_json::from_slice::<Line>(&line) {
             _ if length == 0 => break,
             _ if number == 1 || line.trim_ascii().is_empty() => {}
-            Ok(line) if line.branch < header.branches && line.findings.is_empty() == (line.failed == 0) => report.add(line.into()),
+            Ok(line)
+                if line.branch < header.branches
+                    && line.findings.is_empty() == (line.failed == 0) =>
+            {
+                report.add(line.into())
+            }
             Err(_) if !line.ends_with(b"\n") && length < LINE_MAX => return Ok(length),
-            _ => return Err(Problem::new(format!("line {number} of {name} is damaged; delete that line to run its branch again"))),
+            _ => {
+                return Err(Problem::new(format!(
+                    "line {number} of {name} is damaged; delete that line to run its branch again"
+                )));
+            }
         }
     }
     Ok(0)
@@ -147,7 +172,11 @@ pub(super) struct BranchFile {
 
 impl BranchFile {
     /// Creates the file, or adds its branches to `report` and opens it for appending.
-    pub fn open(path: &Path, header: &Header, report: &mut ExhaustiveReport) -> Result<Self, Problem> {
+    pub fn open(
+        path: &Path,
+        header: &Header,
+        report: &mut ExhaustiveReport,
+    ) -> Result<Self, Problem> {
         if path.is_file() && File::open(path).and_then(decode).is_ok_and(|input| input.is_utf16()) {
             return Err(Problem::with_help(
                 format!("cannot append to {}, because it is UTF-16", path.display()),
@@ -158,7 +187,8 @@ impl BranchFile {
         let mut opened = Self { path: path.to_owned(), file };
         if has_results {
             let incomplete_bytes = read_branches(&opened.file, path, header, report)?;
-            end_last_line(&mut opened.file, incomplete_bytes).map_err(|error| opened.write_error(&error))?;
+            end_last_line(&mut opened.file, incomplete_bytes)
+                .map_err(|error| opened.write_error(&error))?;
         } else {
             opened.write(header)?;
         }
@@ -171,7 +201,8 @@ impl BranchFile {
 
     fn write(&mut self, value: &impl Serialize) -> Result<(), Problem> {
         let line = serde_json::to_string(value).map_err(io::Error::from);
-        line.and_then(|line| self.file.write_all(format!("{line}\n").as_bytes())).map_err(|error| self.write_error(&error))
+        line.and_then(|line| self.file.write_all(format!("{line}\n").as_bytes()))
+            .map_err(|error| self.write_error(&error))
     }
 
     fn write_error(&self, error: &io::Error) -> Problem {

@@ -26,24 +26,38 @@ use crate::stopwatch::Stopwatch;
 const PROGRESS_INTERVAL: u64 = 32;
 
 impl SeedSearch<'_> {
-    /// Runs every schedule with up to `depth` faults instead of a range of seeds, and prints the results.
-    pub fn execute_exhaustive(&self, model: &FaultModel, depth: u32) -> Result<ExitVerdict, Problem> {
+    /// Runs every schedule with up to `depth` faults instead of a range of seeds, and prints the
+    /// results.
+    pub fn execute_exhaustive(
+        &self,
+        model: &FaultModel,
+        depth: u32,
+    ) -> Result<ExitVerdict, Problem> {
         let (trial, started) = (Trial::new(&self.scenario), Stopwatch::start());
-        let search = trial.exhaustive(model, depth).map_err(|error| Problem::new(error.to_string()))?;
-        let (header, mut report) = (Header::new(&self.scenario, search.space()), ExhaustiveReport::new(search.space().clone()));
-        let mut file = self.results.map(|path| BranchFile::open(path, &header, &mut report)).transpose()?;
+        let search =
+            trial.exhaustive(model, depth).map_err(|error| Problem::new(error.to_string()))?;
+        let (header, mut report) = (
+            Header::new(&self.scenario, search.space()),
+            ExhaustiveReport::new(search.space().clone()),
+        );
+        let mut file =
+            self.results.map(|path| BranchFile::open(path, &header, &mut report)).transpose()?;
         let estimate = if self.json { 0 } else { self.print_estimate(&search, &report)? };
         let (bar, is_stopped) = (ProgressBar::new(!self.json), Arc::new(AtomicBool::new(false)));
         flag_on_interrupt(&is_stopped)?;
         let (runs, failures) = (AtomicU64::new(0), AtomicU64::new(0));
         let after_run = |has_failed: bool| {
             let done = runs.fetch_add(1, Ordering::Relaxed) + 1;
-            let failed = failures.fetch_add(has_failed.into(), Ordering::Relaxed) + u64::from(has_failed);
+            let failed =
+                failures.fetch_add(has_failed.into(), Ordering::Relaxed) + u64::from(has_failed);
             if done.is_multiple_of(PROGRESS_INTERVAL) {
                 bar.show(done, estimate.max(done), &format!("schedules, {failed} failed"));
             }
-            let is_timed_out = self.time.is_some_and(|limit| u128::from(started.elapsed().0) >= limit.as_micros());
-            let should_stop = is_timed_out || (self.until_failure && failed > 0) || is_stopped.load(Ordering::SeqCst);
+            let is_timed_out =
+                self.time.is_some_and(|limit| u128::from(started.elapsed().0) >= limit.as_micros());
+            let should_stop = is_timed_out
+                || (self.until_failure && failed > 0)
+                || is_stopped.load(Ordering::SeqCst);
             if should_stop { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         };
         let mut write_error = None;
@@ -53,24 +67,39 @@ impl SeedSearch<'_> {
             ControlFlow::Continue(())
         });
         bar.clear();
-        let options = ReportOptions { name: &self.scenario.name, shard: self.plan.shard, shrink: self.shrink, json: self.json };
+        let options = ReportOptions {
+            name: &self.scenario.name,
+            shard: self.plan.shard,
+            shrink: self.shrink,
+            json: self.json,
+        };
         let verdict = options.print(&report)?;
         write_error.map_or(Ok(verdict), Err)
     }
 
     /// Prints the size of the remaining work, and returns the estimated number of schedules in it.
-    fn print_estimate(&self, search: &ExhaustiveSearch<'_>, report: &ExhaustiveReport) -> Result<u64, Problem> {
+    fn print_estimate(
+        &self,
+        search: &ExhaustiveSearch<'_>,
+        report: &ExhaustiveReport,
+    ) -> Result<u64, Problem> {
         let (started, branches) = (Stopwatch::start(), search.space().branches);
-        let ((total, samples), missing) = (search.estimate(), report.missing_branches(self.plan.shard).len() as u64);
+        let ((total, samples), missing) =
+            (search.estimate(), report.missing_branches(self.plan.shard).len() as u64);
         let schedules = total.saturating_mul(missing) / branches;
-        let seconds = schedules.saturating_mul(started.elapsed().0 / samples.max(1)) / 1_000_000 / self.plan.jobs as u64;
+        let seconds = schedules.saturating_mul(started.elapsed().0 / samples.max(1))
+            / 1_000_000
+            / self.plan.jobs as u64;
         let time = match seconds {
             0..120 => counted(seconds + 1, "second"),
             120..7_200 => counted(seconds / 60, "minute"),
             _ => counted(seconds / 3_600, "hour"),
         };
         let name = &self.scenario.name;
-        output::line(&format!("{name}: searching {missing} of {}, one for each first fault", counted(branches, "branch")))?;
+        output::line(&format!(
+            "{name}: searching {missing} of {}, one for each first fault",
+            counted(branches, "branch")
+        ))?;
         output::line(&format!(
             "Estimate: about {} schedules and {time} with {}\n",
             grouped(schedules),
@@ -80,16 +109,23 @@ impl SeedSearch<'_> {
     }
 }
 
-/// Combines and prints the results of an exhaustive search. Returns `None` if none of the files belongs to such a search.
+/// Combines and prints the results of an exhaustive search. Returns `None` if none of the files
+/// belongs to such a search.
 pub fn merge(files: &[PathBuf], json: bool) -> Result<Option<ExitVerdict>, Problem> {
     let Some(header) = files.iter().find_map(|path| read_header(path)) else { return Ok(None) };
     let mut report = ExhaustiveReport::new(header.space());
     for path in files {
-        let file = File::open(path).map_err(|error| Problem::new(format!("cannot read {}: {error}", path.display())))?;
+        let file = File::open(path)
+            .map_err(|error| Problem::new(format!("cannot read {}: {error}", path.display())))?;
         read_branches(&file, path, &header, &mut report)?;
     }
     if !header.is_current_revision() {
-        output::note("note: another simulator revision produced these results, so their counterexamples may now run differently");
+        output::note(
+            "note: another simulator revision produced these results, so their counterexamples \
+             may now run differently",
+        );
     }
-    ReportOptions { name: &header.exhaustive, shard: Shard::WHOLE, shrink: None, json }.print(&report).map(Some)
+    ReportOptions { name: &header.exhaustive, shard: Shard::WHOLE, shrink: None, json }
+        .print(&report)
+        .map(Some)
 }

@@ -19,14 +19,16 @@ use crate::search::diagnosis::SeedIncident;
 pub(super) struct ReportOptions<'a> {
     pub name: &'a str,
     pub shard: Shard,
-    /// The directory for shrunk counterexamples. Without it, the counterexamples are saved as they are in the current directory.
+    /// The directory for shrunk counterexamples. Without it, the counterexamples are saved as they
+    /// are in the current directory.
     pub shrink: Option<&'a Path>,
     pub json: bool,
 }
 
 impl ReportOptions<'_> {
     pub fn print(&self, report: &ExhaustiveReport) -> Result<ExitVerdict, Problem> {
-        let (totals, space, (status, conclusion)) = (report.totals(), report.space(), report.verdict(self.shard));
+        let (totals, space, (status, conclusion)) =
+            (report.totals(), report.space(), report.verdict(self.shard));
         let (mut failures, mut lines) = (Vec::new(), Vec::new());
         for (check, finding) in &totals.findings {
             let Finding { runs, faults, detail, scenario, .. } = finding;
@@ -36,20 +38,40 @@ impl ReportOptions<'_> {
                 counted(*faults, "fault")
             ));
             let example = Scenario::read(scenario, "counterexample.toml").ok();
-            lines.extend(example.iter().flat_map(|example| &example.faults).map(|fault| format!("  {}", fault.text)));
-            let incident = example.as_ref().and_then(|example| SeedIncident::from_seed(example, example.seed, [check.as_ref()]));
+            lines.extend(
+                example
+                    .iter()
+                    .flat_map(|example| &example.faults)
+                    .map(|fault| format!("  {}", fault.text)),
+            );
+            let incident = example.as_ref().and_then(|example| {
+                SeedIncident::from_seed(example, example.seed, [check.as_ref()])
+            });
             let command = self
                 .shrink
                 .and_then(|_| finding.shrink(check))
                 .or(example)
                 .ok_or_else(|| io::Error::other("it is not a valid scenario"));
             let command = command.and_then(|example| self.save(&example, check));
-            let replay = command.as_ref().map_or_else(|error| format!("The counterexample was not saved: {error}"), Clone::clone);
+            let replay = command.as_ref().map_or_else(
+                |error| format!("The counterexample was not saved: {error}"),
+                Clone::clone,
+            );
             lines.push(format!("  Result: {detail}"));
-            lines.extend(incident.as_ref().and_then(SeedIncident::cause).map(|cause| format!("  Cause: {cause}")));
+            lines.extend(
+                incident
+                    .as_ref()
+                    .and_then(SeedIncident::cause)
+                    .map(|cause| format!("  Cause: {cause}")),
+            );
             lines.extend([format!("  {replay}"), String::new()]);
             failures.push(json!({
-                "check": check, "schedules": runs, "faults": faults, "detail": detail, "text": scenario, "command": command.ok(),
+                "check": check,
+                "schedules": runs,
+                "faults": faults,
+                "detail": detail,
+                "text": scenario,
+                "command": command.ok(),
                 "diagnosis": Vec::from_iter(incident.iter().map(SeedIncident::json)),
             }));
         }
@@ -73,27 +95,47 @@ impl ReportOptions<'_> {
             });
             output::line(&object.to_string())?;
         } else {
-            let advice = "To see a schedule that loses a record, add holds = [\"any-ack-durable\"] to [expect].";
-            lines.extend((totals.losses > 0).then(|| advice.to_owned()).into_iter().chain([conclusion]));
+            let advice = "To see a schedule that loses a record, add holds = \
+                          [\"any-ack-durable\"] to [expect].";
+            lines.extend(
+                (totals.losses > 0).then(|| advice.to_owned()).into_iter().chain([conclusion]),
+            );
             lines.iter().try_for_each(|line| output::line(&escape_line(line)))?;
         }
         Ok(if status == VerdictStatus::Failed { ExitVerdict::NotMet } else { ExitVerdict::Met })
     }
 
-    /// Saves a counterexample without replacing any file, and returns the command that opens it at the violation.
+    /// Saves a counterexample without replacing any file, and returns the command that opens it at
+    /// the violation.
     fn save(&self, example: &Scenario, check: &str) -> io::Result<String> {
-        // The name of the check may come from a results file, so it must not be able to select a directory.
-        let name = format!("{}-{}", example.name, check.replace(|ch: char| !ch.is_ascii_alphanumeric(), "-"));
+        // The name of the check may come from a results file, so it must not be able to select a
+        // directory.
+        let name = format!(
+            "{}-{}",
+            example.name,
+            check.replace(|ch: char| !ch.is_ascii_alphanumeric(), "-")
+        );
         self.shrink.map_or(Ok(()), std::fs::create_dir_all)?;
         let stem = self.shrink.unwrap_or(Path::new("")).join(name).display().to_string();
         let file = create_or_reuse(&stem, &example.text)?;
         let (outcome, command) = watch_command(&file, example, Some(check));
         if outcome.failure_detail(check).is_none() {
-            let search = format!("tribunal explore {} --randomness seeded --find {}", quoted(&file), quoted(check));
-            let summary = format!("Changed run: {file} no longer fails {check}. To search for the same failure:");
+            let search = format!(
+                "tribunal explore {} --randomness seeded --find {}",
+                quoted(&file),
+                quoted(check)
+            );
+            let summary = format!(
+                "Changed run: {file} no longer fails {check}. To search for the same failure:"
+            );
             output::note(&format!("{}\n  {}", escape_line(&summary), escape_line(&search)));
         }
-        let step = outcome.verdict.failures.iter().find(|failure| failure.check == check).and_then(|failure| failure.step);
+        let step = outcome
+            .verdict
+            .failures
+            .iter()
+            .find(|failure| failure.check == check)
+            .and_then(|failure| failure.step);
         Ok(format!("{command}{}", step.map(|step| format!(" --at {}", step.0)).unwrap_or_default()))
     }
 }

@@ -1,4 +1,5 @@
-//! Describes each step of the Flow view in a sentence or two. Every statement is computed from the run.
+//! Describes each step of the Flow view in a sentence or two. Every statement is computed from the
+//! run.
 //!
 //! A kind of step without a dedicated sentence uses the base sentence of its first event.
 
@@ -41,7 +42,8 @@ pub(super) fn caption(flow: &Flow, events: &[Event], view: &View, index: usize) 
     if let Some(text) = step.stop.and_then(|guide_step| flow.script.texts.get(guide_step)) {
         return one_line(text.as_str()).into_owned();
     }
-    let step_events = step.events.iter().take(EVENTS_MAX).filter_map(|step| event_at(events, *step)).collect();
+    let step_events =
+        step.events.iter().take(EVENTS_MAX).filter_map(|step| event_at(events, *step)).collect();
     let narrator = CaptionWriter { flow, events, view, step, step_events };
     if let Some(text) = narrator.followed_caption() {
         return one_line(text).into_owned();
@@ -49,10 +51,13 @@ pub(super) fn caption(flow: &Flow, events: &[Event], view: &View, index: usize) 
     let text = match step.kind {
         StepKind::Opening => Some(narrator.intro()),
         StepKind::Result => Some(narrator.result()),
-        StepKind::Summary => Some(narrator.summary(index.checked_sub(1).and_then(|before| flow.steps.get(before)).unwrap_or(step))),
-        StepKind::Violation => {
-            flow.violations.get(&step.step).map(|(check, reason)| format!("The check \"{check}\" is violated: {reason}."))
-        }
+        StepKind::Summary => Some(narrator.summary(
+            index.checked_sub(1).and_then(|before| flow.steps.get(before)).unwrap_or(step),
+        )),
+        StepKind::Violation => flow
+            .violations
+            .get(&step.step)
+            .map(|(check, reason)| format!("The check \"{check}\" is violated: {reason}.")),
         _ => narrator
             .share_group_caption()
             .or_else(|| narrator.record_caption())
@@ -60,8 +65,11 @@ pub(super) fn caption(flow: &Flow, events: &[Event], view: &View, index: usize) 
             .or_else(|| narrator.group_caption()),
     };
     let mut text = text.unwrap_or_else(|| narrator.default_caption());
-    if let Some((check, _)) =
-        step.events.iter().find_map(|event| flow.violations.get(event)).filter(|_| step.kind != StepKind::Violation)
+    if let Some((check, _)) = step
+        .events
+        .iter()
+        .find_map(|event| flow.violations.get(event))
+        .filter(|_| step.kind != StepKind::Violation)
     {
         text += &format!(" This violates the check \"{check}\".");
     }
@@ -81,14 +89,21 @@ fn group_by_key<K: PartialEq, V>(pairs: impl IntoIterator<Item = (K, V)>) -> Vec
 }
 
 fn distinct<T: PartialEq>(values: impl IntoIterator<Item = T>) -> Vec<T> {
-    group_by_key(values.into_iter().map(|value| (value, ()))).into_iter().map(|(value, _)| value).collect()
+    group_by_key(values.into_iter().map(|value| (value, ())))
+        .into_iter()
+        .map(|(value, _)| value)
+        .collect()
 }
 
 /// Joins up to three sentences, and counts the others.
 fn join_sentences(all: Vec<String>) -> String {
     match all.len() {
         ..=3 => all.join(" "),
-        count => format!("{} The same happens {} more times.", all.into_iter().take(2).collect::<Vec<_>>().join(" "), count - 2),
+        count => format!(
+            "{} The same happens {} more times.",
+            all.into_iter().take(2).collect::<Vec<_>>().join(" "),
+            count - 2
+        ),
     }
 }
 
@@ -103,12 +118,17 @@ impl CaptionWriter<'_> {
     }
 
     fn names(&self, processes: impl IntoIterator<Item = ProcessId>, noun: &str) -> (String, usize) {
-        let names: Vec<String> =
-            processes.into_iter().collect::<BTreeSet<_>>().into_iter().map(|process| self.name(process)).collect();
+        let names: Vec<String> = processes
+            .into_iter()
+            .collect::<BTreeSet<_>>()
+            .into_iter()
+            .map(|process| self.name(process))
+            .collect();
         (some(&names, noun), names.len())
     }
 
-    /// Names partitions as the diagram does, such as `partitions 0 and 2` or `partition 1 of invoices`.
+    /// Names partitions as the diagram does, such as `partitions 0 and 2` or
+    /// `partition 1 of invoices`.
     fn partitions(&self, partitions: impl IntoIterator<Item = TopicPartition>) -> String {
         let mut all = distinct(partitions);
         all.sort_unstable();
@@ -120,25 +140,37 @@ impl CaptionWriter<'_> {
                 } else {
                     String::new()
                 };
-                format!("{} {}{topic}", inflect(all.len(), "partition", "partitions"), join_names(&indexes))
+                format!(
+                    "{} {}{topic}",
+                    inflect(all.len(), "partition", "partitions"),
+                    join_names(&indexes)
+                )
             }
             _ => counted(all.len(), "partition"),
         }
     }
 
-    /// Names up to three records by their keys, and counts a larger number. The value is added if the key alone is ambiguous.
+    /// Names up to three records by their keys, and counts a larger number. The value is added if
+    /// the key alone is ambiguous.
     fn records(&self, digests: &[Digest]) -> String {
-        if let Some(names) = (1..=3).contains(&digests.len()).then(|| self.flow.name_records(digests)).flatten() {
+        if let Some(names) =
+            (1..=3).contains(&digests.len()).then(|| self.flow.name_records(digests)).flatten()
+        {
             return names;
         }
         let name = |digest: &Digest| {
             let record = &self.flow.history.sent.get(digest)?.record;
             let key = record.key.as_ref().filter(|_| self.flow.is_low_traffic)?;
-            let is_ambiguous = self.flow.history.keys.get(key).is_some_and(|key| key.values > 1) || self.shows_layer(Layer::Keys);
+            let is_ambiguous = self.flow.history.keys.get(key).is_some_and(|key| key.values > 1)
+                || self.shows_layer(Layer::Keys);
             Some(match &record.value {
                 None => format!("a tombstone for \"{}\"", format_truncated(key, QUOTED_MAX)),
                 Some(value) if is_ambiguous && value.len() <= QUOTED_MAX => {
-                    format!("\"{}\" ({})", format_truncated(key, QUOTED_MAX), format_truncated(value, QUOTED_MAX))
+                    format!(
+                        "\"{}\" ({})",
+                        format_truncated(key, QUOTED_MAX),
+                        format_truncated(value, QUOTED_MAX)
+                    )
                 }
                 Some(_) => format!("\"{}\"", format_truncated(key, QUOTED_MAX)),
             })
@@ -156,73 +188,117 @@ impl CaptionWriter<'_> {
             let text = event_text(event, &self.flow.names, self.events).words;
             match event.process {
                 ProcessId::World => {
-                    format!("{}{}.", text.get(..1).unwrap_or_default().to_uppercase(), text.get(1..).unwrap_or_default())
+                    format!(
+                        "{}{}.",
+                        text.get(..1).unwrap_or_default().to_uppercase(),
+                        text.get(1..).unwrap_or_default()
+                    )
                 }
-                ProcessId::Controller(_) if matches!(event.fact, tribunal_core::Fact::Controller(_)) => {
+                ProcessId::Controller(_)
+                    if matches!(event.fact, tribunal_core::Fact::Controller(_)) =>
+                {
                     format!("The controller {text}.")
                 }
                 process => format!("{} {text}.", self.name(process)),
             }
         };
-        distinct(self.step_events.iter().take(8).map(sentence)).into_iter().take(2).collect::<Vec<_>>().join(" ")
+        distinct(self.step_events.iter().take(8).map(sentence))
+            .into_iter()
+            .take(2)
+            .collect::<Vec<_>>()
+            .join(" ")
     }
 
     fn intro(&self) -> String {
         let (flow, participants) = (self.flow, &self.flow.participants);
         let is_random = flow.scenario.as_ref().is_some_and(|scenario| scenario.chaos.is_some());
-        if let Some(walkthrough) = flow.walkthrough.as_ref().filter(|_| is_random || flow.description.is_empty()) {
-            return format!("The next steps lead to the main problem of this run. {}.", walkthrough.symptom);
+        if let Some(walkthrough) =
+            flow.walkthrough.as_ref().filter(|_| is_random || flow.description.is_empty())
+        {
+            return format!(
+                "The next steps lead to the main problem of this run. {}.",
+                walkthrough.symptom
+            );
         }
         match (participants.producers.is_empty(), participants.subscribers.is_empty()) {
             _ if !flow.description.is_empty() => flow.description.clone(),
-            _ if flow.is_empty() => "The cluster has started. No topic is created in this run.".to_owned(),
-            (true, _) => "The cluster has started. No producer writes a record in this run.".to_owned(),
-            (false, true) => "The cluster has started. No consumer reads the records in this run.".to_owned(),
-            (false, false) => "The cluster has started, and the producers are about to write.".to_owned(),
+            _ if flow.is_empty() => {
+                "The cluster has started. No topic is created in this run.".to_owned()
+            }
+            (true, _) => {
+                "The cluster has started. No producer writes a record in this run.".to_owned()
+            }
+            (false, true) => {
+                "The cluster has started. No consumer reads the records in this run.".to_owned()
+            }
+            (false, false) => {
+                "The cluster has started, and the producers are about to write.".to_owned()
+            }
         }
     }
 
     /// Describes the traffic since the previous step.
     fn summary(&self, previous: &FlowStep) -> String {
         let (history, (from, to)) = (&self.flow.history, (previous.step, self.step.step));
-        let written: u64 = history.written.values().map(|total| total.total(to) - total.total(from)).sum();
+        let written: u64 =
+            history.written.values().map(|total| total.total(to) - total.total(from)).sum();
         let time = super::phrases::format_duration(self.step.at.since(previous.at));
         let mut text = match written {
             0 => format!("In the last {time}, no record was written."),
             _ => {
-                format!("In the last {time}, {} {} written.", counted(written, "record"), if written == 1 { "was" } else { "were" })
+                format!(
+                    "In the last {time}, {} {} written.",
+                    counted(written, "record"),
+                    if written == 1 { "was" } else { "were" }
+                )
             }
         };
-        for (index, (subscriber, totals)) in self.flow.participants.subscribers.iter().zip(&history.consumption).enumerate().take(3)
+        for (index, (subscriber, totals)) in
+            self.flow.participants.subscribers.iter().zip(&history.consumption).enumerate().take(3)
         {
             let consumed = totals.consumed.total(to) - totals.consumed.total(from);
             let lag = history.total_lag(&self.flow.participants, self.view, index, to);
             if let Some(group) = history.share_group(subscriber) {
                 let accepted = group.accepted.total(to) - group.accepted.total(from);
-                text += &format!(" Share group {} accepted {accepted}, and its lag is {lag}.", subscriber.name);
+                text += &format!(
+                    " Share group {} accepted {accepted}, and its lag is {lag}.",
+                    subscriber.name
+                );
             } else if consumed > 0 || (lag > 0 && totals.consumed.total(to) > 0) {
                 let is_explained = subscriber.group().is_some()
                     && self.flow.participants.subscribers.len() == 1
                     && !history.new_commits.is_empty();
                 let from = if is_explained { " from the committed offset" } else { "" };
-                text += &format!(" {} consumed {consumed}, and its lag{from} is {lag}.", self.subscriber_name(index));
+                text += &format!(
+                    " {} consumed {consumed}, and its lag{from} is {lag}.",
+                    self.subscriber_name(index)
+                );
             }
         }
         let waits = self.flow.participants.producers.iter().filter_map(|producer| {
             let since = history.send_state.get(&producer.process)?.at(to)?.pending_since?;
-            Some((self.view.at().since(since), &producer.name)).filter(|(waited, _)| *waited >= super::history::SLOW_ACK)
+            Some((self.view.at().since(since), &producer.name))
+                .filter(|(waited, _)| *waited >= super::history::SLOW_ACK)
         });
         if let Some((waited, name)) = waits.max() {
-            text += &format!(" {name} has waited {} for an acknowledgment.", super::phrases::format_duration(waited));
+            text += &format!(
+                " {name} has waited {} for an acknowledgment.",
+                super::phrases::format_duration(waited)
+            );
         } else if !self.flow.regions.is_empty() {
             let latency = |producer: &super::participants::FlowProducer| {
                 let send_state = history.send_state.get(&producer.process)?;
-                let now = send_state
-                    .at(to)
-                    .filter(|now| send_state.at(from).is_none_or(|before| before.acknowledged < now.acknowledged))?;
-                Some(format!("{} for {}", super::phrases::format_duration(now.latency), producer.name))
+                let now = send_state.at(to).filter(|now| {
+                    send_state.at(from).is_none_or(|before| before.acknowledged < now.acknowledged)
+                })?;
+                Some(format!(
+                    "{} for {}",
+                    super::phrases::format_duration(now.latency),
+                    producer.name
+                ))
             };
-            let latencies: Vec<String> = self.flow.participants.producers.iter().filter_map(latency).take(3).collect();
+            let latencies: Vec<String> =
+                self.flow.participants.producers.iter().filter_map(latency).take(3).collect();
             if !latencies.is_empty() {
                 text += &format!(" An acknowledgment takes {}.", join_names(&latencies));
             }
@@ -234,13 +310,21 @@ impl CaptionWriter<'_> {
     fn subscriber_name(&self, index: usize) -> String {
         let subscriber = self.flow.participants.subscribers.get(index);
         subscriber
-            .map(|subscriber| format!("{}{}", if subscriber.group().is_some() { "Group " } else { "" }, subscriber.name))
+            .map(|subscriber| {
+                format!(
+                    "{}{}",
+                    if subscriber.group().is_some() { "Group " } else { "" },
+                    subscriber.name
+                )
+            })
             .unwrap_or_default()
     }
 
     fn result(&self) -> String {
-        let (history, participants, step) = (&self.flow.history, &self.flow.participants, self.step.step);
-        let send_state = || history.send_state.values().filter_map(|send_state| send_state.at(step));
+        let (history, participants, step) =
+            (&self.flow.history, &self.flow.participants, self.step.step);
+        let send_state =
+            || history.send_state.values().filter_map(|send_state| send_state.at(step));
         let (acknowledged, failed): (u64, u64) =
             (send_state().map(|it| it.acknowledged).sum(), send_state().map(|it| it.failed).sum());
         let is_waiting = send_state().any(|it| it.pending_since.is_some());
@@ -248,33 +332,52 @@ impl CaptionWriter<'_> {
         let is_lost = |id: &TopicPartition, (offset, digest): &(_, _)| {
             self.view.partition(*id).is_some_and(|it| !it.is_accounted_for(*offset, *digest))
         };
-        let losses = history
-            .losses
-            .iter()
-            .map(|(id, all)| all.until(Step(u32::MAX)).iter().filter(|(_, record)| is_lost(id, record)).count());
+        let losses = history.losses.iter().map(|(id, all)| {
+            all.until(Step(u32::MAX)).iter().filter(|(_, record)| is_lost(id, record)).count()
+        });
         let duplicates = history.duplicates.values().filter(|since| **since <= step).count();
         let mut clauses = vec![match (acknowledged, losses.sum::<usize>()) {
             (0, _) => "no record was acknowledged".to_owned(),
             (_, 0) => format!("{} acknowledged", counted(acknowledged, "record")),
-            (_, lost) => format!("{} acknowledged, {lost} of them lost", counted(acknowledged, "record")),
+            (_, lost) => {
+                format!("{} acknowledged, {lost} of them lost", counted(acknowledged, "record"))
+            }
         }];
         clauses.extend((failed > 0).then(|| format!("{} failed", counted(failed, "send"))));
-        clauses.extend((duplicates > 0).then(|| format!("{} in the log", counted(duplicates, "duplicate"))));
+        clauses.extend(
+            (duplicates > 0).then(|| format!("{} in the log", counted(duplicates, "duplicate"))),
+        );
         clauses.extend(is_waiting.then(|| "some sends still waiting".to_owned()));
         let is_hidden = |(index, partition_row): (usize, &PartitionRow)| {
-            !partition_row.is_internal && partition_row.records > 0 && !self.flow.script.is_visible(participants, index, step)
+            !partition_row.is_internal
+                && partition_row.records > 0
+                && !self.flow.script.is_visible(participants, index, step)
         };
-        let scope = if participants.partition_rows.iter().enumerate().any(is_hidden) { " for all partitions" } else { "" };
+        let scope = if participants.partition_rows.iter().enumerate().any(is_hidden) {
+            " for all partitions"
+        } else {
+            ""
+        };
         let mut text = format!("Result{scope}: {}.", clauses.join(", "));
         let compares_groups = self.shows_layer(Layer::Group)
-            && participants.subscribers.iter().filter(|subscriber| subscriber.group().is_some()).count() > 1;
-        for (index, (subscriber, totals)) in participants.subscribers.iter().zip(&history.consumption).enumerate().take(3) {
+            && participants
+                .subscribers
+                .iter()
+                .filter(|subscriber| subscriber.group().is_some())
+                .count()
+                > 1;
+        for (index, (subscriber, totals)) in
+            participants.subscribers.iter().zip(&history.consumption).enumerate().take(3)
+        {
             if let Some(totals) = self.share_totals(subscriber) {
                 text += &totals;
                 continue;
             }
-            let (repeated, skipped, revoked) =
-                (totals.repeated.total(step), totals.skipped.total(step), self.flow.revoked(index, step));
+            let (repeated, skipped, revoked) = (
+                totals.repeated.total(step),
+                totals.skipped.total(step),
+                self.flow.revoked(index, step),
+            );
             let topics = distinct(
                 subscriber
                     .partition_rows
@@ -287,10 +390,16 @@ impl CaptionWriter<'_> {
                 _ => String::new(),
             };
             let count = totals.consumed.total(step) - repeated;
-            let mut clauses = vec![format!("{} {count}{topic}", if subscriber.reports_processing { "processed" } else { "read" })];
+            let mut clauses = vec![format!(
+                "{} {count}{topic}",
+                if subscriber.reports_processing { "processed" } else { "read" }
+            )];
             clauses.extend((repeated > 0).then(|| format!("repeated {repeated}")));
             clauses.extend((skipped > 0).then(|| format!("skipped {skipped}")));
-            clauses.extend((revoked > 0 && compares_groups).then(|| format!("revoked {}", counted(revoked, "partition"))));
+            clauses.extend(
+                (revoked > 0 && compares_groups)
+                    .then(|| format!("revoked {}", counted(revoked, "partition"))),
+            );
             text += &format!(" {} {}.", self.subscriber_name(index), join_names(&clauses));
         }
         text

@@ -19,7 +19,8 @@ const LISTED_MAX: usize = 12;
 /// The number of recent records that a client lists.
 const RECORDS_MAX: usize = 8;
 
-/// Returns the usual name of the rebalance protocol that a group uses, or an empty string if it is not known yet.
+/// Returns the usual name of the rebalance protocol that a group uses, or an empty string if it is
+/// not known yet.
 pub(in crate::flow) fn protocol(group: &GroupView) -> &'static str {
     match group.kind {
         Some(GroupKind::Consumer) => "KIP-848",
@@ -37,22 +38,38 @@ fn is_rebalancing(group: &GroupView) -> bool {
 
 pub(super) fn member_color(subscriber: &Subscriber, process: ProcessId) -> Option<u8> {
     subscriber.group()?;
-    u8::try_from(subscriber.members.iter().position(|member| *member == process)? % usize::from(COLORS)).ok()
+    u8::try_from(
+        subscriber.members.iter().position(|member| *member == process)? % usize::from(COLORS),
+    )
+    .ok()
 }
 
 impl Builder<'_> {
-    /// Lists partitions by their indexes, or counts them if the indexes would be too many or ambiguous.
+    /// Lists partitions by their indexes, or counts them if the indexes would be too many or
+    /// ambiguous.
     pub(super) fn indexes(&self, partitions: &[TopicPartition]) -> String {
         match partitions {
             [only] if self.flow.participants.has_several_topics => self.flow.names.partition(*only),
-            [first, ..] if partitions.len() <= LISTED_MAX && partitions.iter().all(|it| it.topic == first.topic) => {
-                partitions.iter().map(|it| format!("#{}", it.partition)).collect::<Vec<_>>().join(" ")
+            [first, ..]
+                if partitions.len() <= LISTED_MAX
+                    && partitions.iter().all(|it| it.topic == first.topic) =>
+            {
+                partitions
+                    .iter()
+                    .map(|it| format!("#{}", it.partition))
+                    .collect::<Vec<_>>()
+                    .join(" ")
             }
             _ => counted(partitions.len(), "partition"),
         }
     }
 
-    pub(super) fn partitions_label(&self, verb: &str, partitions: &[TopicPartition], tone: Tone) -> Label {
+    pub(super) fn partitions_label(
+        &self,
+        verb: &str,
+        partitions: &[TopicPartition],
+        tone: Tone,
+    ) -> Label {
         let list = self.indexes(partitions);
         Label::new(format!("{verb} {list}"), tone)
             .or(list)
@@ -68,14 +85,18 @@ impl Builder<'_> {
             .as_ref()
             .and_then(|it| self.flow.participants.partition_row(it.partition?))
             .filter(|row| !row.is_internal);
-        if followed.is_some() && self.flow.scenario.as_ref().is_some_and(|it| it.chaos.is_some()) && self.focus.has(Layer::Replicas)
+        if followed.is_some()
+            && self.flow.scenario.as_ref().is_some_and(|it| it.chaos.is_some())
+            && self.focus.has(Layer::Replicas)
         {
             return rows.contains(&self.focus.main);
         }
-        rows.is_empty() || rows.iter().any(|row| self.focus.partition_rows.binary_search(row).is_ok())
+        rows.is_empty()
+            || rows.iter().any(|row| self.focus.partition_rows.binary_search(row).is_ok())
     }
 
-    /// Adds a client's current problem, and the error code that it has received since its last success.
+    /// Adds a client's current problem, and the error code that it has received since its last
+    /// success.
     fn add_problems(&self, object: &mut Object, process: ProcessId) {
         if object.is_down {
             return;
@@ -87,23 +108,49 @@ impl Builder<'_> {
             .and_then(|all| all.at(self.step))
             .filter(|it| !it.is_empty())
             .map(|problem| bad(*problem));
-        let error = history.activity.errors.get(&process).and_then(|errors| *errors.at(self.step)?);
-        object.add(error.map(|code| bad(code.name()).or(code.name().to_lowercase().replace('_', " "))));
+        let error =
+            history.activity.errors.get(&process).and_then(|errors| *errors.at(self.step)?);
+        object.add(
+            error.map(|code| bad(code.name()).or(code.name().to_lowercase().replace('_', " "))),
+        );
     }
 
     pub(super) fn producers(&self, groups: &[Group]) -> Vec<Object> {
-        let is_consumer = |process| groups.iter().flat_map(|group| &group.members).any(|member| member.process == Some(process));
-        let is_shown = |it: &&FlowProducer| {
-            self.uses_visible(&it.partition_rows) && !self.options.hidden.contains(&it.process) && !is_consumer(it.process)
+        let is_consumer = |process| {
+            groups
+                .iter()
+                .flat_map(|group| &group.members)
+                .any(|member| member.process == Some(process))
         };
-        self.flow.participants.producers.iter().filter(is_shown).map(|producer| self.producer(producer)).collect()
+        let is_shown = |it: &&FlowProducer| {
+            self.uses_visible(&it.partition_rows)
+                && !self.options.hidden.contains(&it.process)
+                && !is_consumer(it.process)
+        };
+        self.flow
+            .participants
+            .producers
+            .iter()
+            .filter(is_shown)
+            .map(|producer| self.producer(producer))
+            .collect()
     }
 
     fn producer(&self, producer: &FlowProducer) -> Object {
         let process = producer.process;
         let mut object = self.object(process, self.transaction_timeout(process));
-        let sends = self.flow.history.send_state.get(&process).and_then(|it| it.at(self.step)).copied().unwrap_or_default();
-        let waited = sends.pending_since.map(|since| self.view.at().since(since)).filter(|waited| *waited >= SLOW_ACK);
+        let sends = self
+            .flow
+            .history
+            .send_state
+            .get(&process)
+            .and_then(|it| it.at(self.step))
+            .copied()
+            .unwrap_or_default();
+        let waited = sends
+            .pending_since
+            .map(|since| self.view.at().since(since))
+            .filter(|waited| *waited >= SLOW_ACK);
         object.add(waited.map(|waited| bad(format!("waits {}", format_tenths(waited)))));
         object.add([dim(match producer.acks {
             Acks::None => "acks=0",
@@ -127,7 +174,12 @@ impl Builder<'_> {
     /// Lists the records that a client has most recently sent or consumed, with the latest first.
     fn recent_records(&self, process: ProcessId) -> Vec<Detail> {
         let history = &self.flow.history;
-        let recent = history.activity.records.get(&process).map(|records| records.until(self.step)).unwrap_or_default();
+        let recent = history
+            .activity
+            .records
+            .get(&process)
+            .map(|records| records.until(self.step))
+            .unwrap_or_default();
         let (mut seen, mut details) = (BTreeSet::new(), Vec::new());
         for (_, (digest, status)) in recent
             .iter()
@@ -137,12 +189,17 @@ impl Builder<'_> {
             .take(if self.flow.is_low_traffic { RECORDS_MAX } else { 3 })
         {
             let Some(record) = history.sent.get(digest).map(|sent| &sent.record) else { continue };
-            let key = record.key.as_ref().map(label).or_else(|| record.value.as_ref().map(value_label));
+            let key =
+                record.key.as_ref().map(label).or_else(|| record.value.as_ref().map(value_label));
             let Some(key) = key.filter(|key| !key.is_empty()) else { continue };
             let good = |text: &str| Label::new(text, Tone::Good);
             let (label, status) = match status {
-                RecordStatus::Sent => (plain(format!("{key} sent")).or(&key), plain("waiting").or("sent")),
-                RecordStatus::Retried => (bad(format!("{key} retry")).or(&key), bad("retrying").or("retry")),
+                RecordStatus::Sent => {
+                    (plain(format!("{key} sent")).or(&key), plain("waiting").or("sent"))
+                }
+                RecordStatus::Retried => {
+                    (bad(format!("{key} retry")).or(&key), bad("retrying").or("retry"))
+                }
                 RecordStatus::Failed => (bad(format!("{key} failed")).or(&key), bad("failed")),
                 RecordStatus::Acknowledged => (good(&format!("{key} ✓")), good("✓ acked").or("✓")),
                 RecordStatus::Consumed => (good(&format!("{key} ✓")), good("✓ read").or("✓")),
@@ -158,35 +215,58 @@ impl Builder<'_> {
         details
     }
 
-    /// Returns the followed record if it is lost and a subscriber of its partition has not consumed it.
+    /// Returns the followed record if it is lost and a subscriber of its partition has not consumed
+    /// it.
     fn missing_record(&self, subscriber: usize) -> Option<Detail> {
         let (history, (record, _)) = (&self.flow.history, self.flow.followed()?);
-        let (offset, _) = history.lost(self.view, record.partition).find(|(_, digest)| *digest == record.digest)?;
-        let track = history.tracks.get(&(subscriber, self.flow.participants.partition_row_index(record.partition)?))?;
-        let key = self.flow.key_label(*record).filter(|_| track.times_consumed(offset, Some(record.digest), self.step) == 0)?;
+        let (offset, _) = history
+            .lost(self.view, record.partition)
+            .find(|(_, digest)| *digest == record.digest)?;
+        let track = history
+            .tracks
+            .get(&(subscriber, self.flow.participants.partition_row_index(record.partition)?))?;
+        let key = self
+            .flow
+            .key_label(*record)
+            .filter(|_| track.times_consumed(offset, Some(record.digest), self.step) == 0)?;
         let (status, label) = (bad("missing"), bad(format!("{key} missing")));
         Some(Detail::Record(ClientRecord { key, color: 0, status, label, is_missing: true }))
     }
 
     /// Returns the groups with their indexes among the subscribers.
     pub(super) fn groups(&self) -> Vec<(usize, Group)> {
-        let mut all: Vec<_> =
-            self.flow.participants.subscribers.iter().enumerate().filter(|(_, it)| self.uses_visible(&it.partition_rows)).collect();
-        all.retain(|(_, it)| it.members.is_empty() || it.members.iter().any(|member| !self.options.hidden.contains(member)));
+        let mut all: Vec<_> = self
+            .flow
+            .participants
+            .subscribers
+            .iter()
+            .enumerate()
+            .filter(|(_, it)| self.uses_visible(&it.partition_rows))
+            .collect();
+        all.retain(|(_, it)| {
+            it.members.is_empty()
+                || it.members.iter().any(|member| !self.options.hidden.contains(member))
+        });
         all.sort_by_key(|(_, subscriber)| subscriber.members.first());
         all.into_iter().map(|(index, subscriber)| (index, self.group(index, subscriber))).collect()
     }
 
     fn group(&self, index: usize, subscriber: &Subscriber) -> Group {
         let group = subscriber.group().and_then(|id| self.view.group(id));
-        let visible = subscriber.members.iter().filter(|member| !self.options.hidden.contains(member));
-        let mut members: Vec<Object> = visible.map(|process| self.consumer((index, subscriber), group, *process)).collect();
+        let visible =
+            subscriber.members.iter().filter(|member| !self.options.hidden.contains(member));
+        let mut members: Vec<Object> =
+            visible.map(|process| self.consumer((index, subscriber), group, *process)).collect();
         if self.flow.is_live {
             // A consumer that is replaced keeps its name but gets a higher ID.
             members.sort_by_cached_key(|member| (member.name.len(), member.name.clone()));
         }
-        for member in group.filter(|_| subscriber.members.is_empty()).iter().flat_map(|group| &group.members) {
-            let mut object = self.external(self.flow.participants.clients.get(&member.member).unwrap_or(&member.member));
+        for member in
+            group.filter(|_| subscriber.members.is_empty()).iter().flat_map(|group| &group.members)
+        {
+            let mut object = self.external(
+                self.flow.participants.clients.get(&member.member).unwrap_or(&member.member),
+            );
             object.add([if member.target.is_empty() {
                 dim("idle")
             } else {
@@ -226,7 +306,11 @@ impl Builder<'_> {
             .map(|(count, what)| bad(format!("{count} {what}")))
     }
 
-    fn summary(&self, (index, subscriber): (usize, &Subscriber), group: Option<&GroupView>) -> Object {
+    fn summary(
+        &self,
+        (index, subscriber): (usize, &Subscriber),
+        group: Option<&GroupView>,
+    ) -> Object {
         let (history, mut object) = (&self.flow.history, Object::new(&subscriber.name));
         object.add(self.anomalies(index));
         if let Some(shares) = history.share_group(subscriber) {
@@ -241,36 +325,57 @@ impl Builder<'_> {
         }
         let Some(group) = group.filter(|_| !subscriber.is_share_group) else { return object };
         // The coordinator considers the group stable between the rounds of a cooperative rebalance.
-        let has_released = group
-            .owned
-            .iter()
-            .take(LISTED_MAX)
-            .any(|owned| !owned.holdings.is_empty() && owned.holdings.iter().rev().take(8).all(|it| it.end.is_some()));
+        let has_released = group.owned.iter().take(LISTED_MAX).any(|owned| {
+            !owned.holdings.is_empty()
+                && owned.holdings.iter().rev().take(8).all(|it| it.end.is_some())
+        });
         object.state = Some(match group.state {
-            _ if group.coordinator.is_some_and(|it| self.outage(it).is_some()) => bad("no coordinator"),
+            _ if group.coordinator.is_some_and(|it| self.outage(it).is_some()) => {
+                bad("no coordinator")
+            }
             _ if is_rebalancing(group) => bad("rebalancing"),
-            Some(GroupState::Stable) if has_released && subscriber.members.len() > 1 => bad("handover"),
+            Some(GroupState::Stable) if has_released && subscriber.members.len() > 1 => {
+                bad("handover")
+            }
             Some(GroupState::Stable) => Label::new("stable", Tone::Good),
             _ => dim("empty"),
         });
         if self.focus.has(Layer::Backlog) && subscriber.members.len() != 1 {
-            object.add([plain(format!("total lag {}", history.total_lag(&self.flow.participants, self.view, index, self.step)))]);
+            object.add([plain(format!(
+                "total lag {}",
+                history.total_lag(&self.flow.participants, self.view, index, self.step)
+            ))]);
         }
         if self.focus.has(Layer::Group) {
             let revoked = self.flow.revoked(index, self.step);
-            object.add((revoked > 0).then(|| plain(format!("{revoked} revoked so far")).or(format!("{revoked} revoked"))));
-            let epoch = format!("{} {}", if group.kind == Some(GroupKind::Consumer) { "epoch" } else { "generation" }, group.epoch);
-            object.add([dim(format!("{}, {epoch}", protocol(group)).trim_start_matches(", ")).or(epoch)]);
+            object.add((revoked > 0).then(|| {
+                plain(format!("{revoked} revoked so far")).or(format!("{revoked} revoked"))
+            }));
+            let epoch = format!(
+                "{} {}",
+                if group.kind == Some(GroupKind::Consumer) { "epoch" } else { "generation" },
+                group.epoch
+            );
+            object.add([
+                dim(format!("{}, {epoch}", protocol(group)).trim_start_matches(", ")).or(epoch)
+            ]);
         }
         object
     }
 
-    fn consumer(&self, (index, subscriber): (usize, &Subscriber), group: Option<&GroupView>, process: ProcessId) -> Object {
+    fn consumer(
+        &self,
+        (index, subscriber): (usize, &Subscriber),
+        group: Option<&GroupView>,
+        process: ProcessId,
+    ) -> Object {
         let (history, participants) = (&self.flow.history, &self.flow.participants);
         let timer = group.and_then(|group| {
-            self.member_session(group, process).or_else(|| self.poll_interval(process).filter(|_| subscriber.reports_processing))
+            self.member_session(group, process)
+                .or_else(|| self.poll_interval(process).filter(|_| subscriber.reports_processing))
         });
-        let mut object = Object { color: member_color(subscriber, process), ..self.object(process, timer) };
+        let mut object =
+            Object { color: member_color(subscriber, process), ..self.object(process, timer) };
         self.add_problems(&mut object, process);
         if subscriber.is_share_group {
             return self.share_consumer(object, subscriber, process);
@@ -286,31 +391,53 @@ impl Builder<'_> {
             None => subscriber.partition_rows.iter().take(LISTED_MAX + 1).copied().collect(),
         };
         match group.zip(member).filter(|_| !object.is_down) {
-            Some((_, member)) if !member.owns.is_empty() => object.add([self.partitions_label("owns", &member.owns, Tone::Plain)]),
-            Some((group, member)) => object.add([match (member.member.is_some(), is_rebalancing(group)) {
-                (true, true) => bad("waits for an assignment").or("waiting"),
-                (true, false) => dim("no partition").or("idle"),
-                (false, true) => plain("joining"),
-                (false, false) => dim("not a member").or("outside"),
-            }]),
+            Some((_, member)) if !member.owns.is_empty() => {
+                object.add([self.partitions_label("owns", &member.owns, Tone::Plain)])
+            }
+            Some((group, member)) => {
+                object.add([match (member.member.is_some(), is_rebalancing(group)) {
+                    (true, true) => bad("waits for an assignment").or("waiting"),
+                    (true, false) => dim("no partition").or("idle"),
+                    (false, true) => plain("joining"),
+                    (false, false) => dim("not a member").or("outside"),
+                }])
+            }
             None => object.add(self.anomalies(index).filter(|_| subscriber.group().is_none())),
         }
         for (topic, limit) in self.filtered_writes(Some(process)) {
-            object.add([plain(format!("values above {limit} go to {topic}")).or(format!("value > {limit}: to {topic}"))]);
+            object.add([plain(format!("values above {limit} go to {topic}"))
+                .or(format!("value > {limit}: to {topic}"))]);
         }
         if self.focus.has(Layer::Transactions) {
-            object.add([dim(if self.flow.read_committed.contains(&process) { "read_committed" } else { "read_uncommitted" })]);
+            object.add([dim(if self.flow.read_committed.contains(&process) {
+                "read_committed"
+            } else {
+                "read_uncommitted"
+            })]);
         }
-        let position = rows.first().and_then(|row| history.tracks.get(&(index, *row))?.position.at(self.step));
+        let position =
+            rows.first().and_then(|row| history.tracks.get(&(index, *row))?.position.at(self.step));
         if self.focus.has(Layer::Keys) {
             object.add(self.table(index));
         }
         if let Some(position) = position.filter(|_| rows.len() <= LISTED_MAX) {
-            let lag: u64 = rows.iter().map(|row| history.lag(participants, self.view, (index, *row), self.step)).sum();
-            object.add([Label::new(format!("lag {lag}"), if lag == 0 { Tone::Dim } else { Tone::Plain })]);
-            object.add((rows.len() == 1).then(|| dim(format!("next offset {position}")).or(format!("next {position}"))));
+            let lag: u64 = rows
+                .iter()
+                .map(|row| history.lag(participants, self.view, (index, *row), self.step))
+                .sum();
+            object.add([Label::new(
+                format!("lag {lag}"),
+                if lag == 0 { Tone::Dim } else { Tone::Plain },
+            )]);
+            object
+                .add((rows.len() == 1).then(|| {
+                    dim(format!("next offset {position}")).or(format!("next {position}"))
+                }));
             let is_paused = |row: &usize| {
-                self.view.partition(participants.partition_rows.get(*row)?.id)?.consumer_view(process).map(|it| it.is_paused)
+                self.view
+                    .partition(participants.partition_rows.get(*row)?.id)?
+                    .consumer_view(process)
+                    .map(|it| it.is_paused)
             };
             if rows.iter().all(|row| is_paused(row) == Some(true)) {
                 object.state.get_or_insert(bad("paused"));
@@ -319,28 +446,52 @@ impl Builder<'_> {
             object.add([dim("not reading")]);
         }
         object.details.extend(self.transaction_timeout(process).map(Detail::Timer));
-        if (subscriber.members.len() == 1 || self.flow.is_low_traffic) && !object.is_down && !self.focus.has(Layer::Keys) {
-            object.details.extend(self.missing_record(index).into_iter().chain(self.recent_records(process)));
+        if (subscriber.members.len() == 1 || self.flow.is_low_traffic)
+            && !object.is_down
+            && !self.focus.has(Layer::Keys)
+        {
+            object
+                .details
+                .extend(self.missing_record(index).into_iter().chain(self.recent_records(process)));
         }
         object.state.get_or_insert(dim("consumer"));
         object
     }
 
-    /// Returns the topic and the limit of each consumer that forwards only large values. `only` selects one consumer.
-    pub(super) fn filtered_writes(&self, only: Option<ProcessId>) -> impl Iterator<Item = (&str, i64)> {
+    /// Returns the topic and the limit of each consumer that forwards only large values. `only`
+    /// selects one consumer.
+    pub(super) fn filtered_writes(
+        &self,
+        only: Option<ProcessId>,
+    ) -> impl Iterator<Item = (&str, i64)> {
         let consumers = self.flow.scenario.iter().flat_map(|scenario| &scenario.consumers);
-        let selected = consumers.filter(move |consumer| only.is_none_or(|process| process == consumer.setup.process));
+        let selected = consumers
+            .filter(move |consumer| only.is_none_or(|process| process == consumer.setup.process));
         selected
             .filter_map(|consumer| consumer.setup.application.writes.as_ref())
             .filter_map(|it| Some((it.topic.as_str(), it.above?)))
     }
 
-    fn share_consumer(&self, mut object: Object, subscriber: &Subscriber, process: ProcessId) -> Object {
-        let tracks = self.flow.history.share_group(subscriber).into_iter().flat_map(|group| group.tracks.values()).take(LISTED_MAX);
-        let mut held = tracks.flat_map(|track| track.window(self.step)).filter_map(|(offset, delivery)| match delivery {
-            Delivery::Acquired(holder, count) if holder == process => Some((offset, count)),
-            _ => None,
-        });
+    fn share_consumer(
+        &self,
+        mut object: Object,
+        subscriber: &Subscriber,
+        process: ProcessId,
+    ) -> Object {
+        let tracks = self
+            .flow
+            .history
+            .share_group(subscriber)
+            .into_iter()
+            .flat_map(|group| group.tracks.values())
+            .take(LISTED_MAX);
+        let mut held =
+            tracks.flat_map(|track| track.window(self.step)).filter_map(|(offset, delivery)| {
+                match delivery {
+                    Delivery::Acquired(holder, count) if holder == process => Some((offset, count)),
+                    _ => None,
+                }
+            });
         let Some((offset, delivery)) = held.next() else {
             object.add([dim("idle")]);
             return object;
@@ -349,7 +500,9 @@ impl Builder<'_> {
             0 => plain(format!("holds offset {offset}, delivery {delivery}"))
                 .or(format!("holds offset {offset}"))
                 .or(format!("offset {offset}")),
-            others => plain(format!("holds {} records", others + 1)).or(format!("holds {}", others + 1)),
+            others => {
+                plain(format!("holds {} records", others + 1)).or(format!("holds {}", others + 1))
+            }
         }]);
         object.details.extend(self.record_lock(process).map(Detail::Timer));
         object

@@ -36,16 +36,24 @@ pub(super) struct Transfer {
 
 pub(super) fn transfers(flow: &Flow, events: &[Event], current: &FlowStep) -> Vec<Transfer> {
     let mut all = Vec::new();
-    for event in current.events.iter().take(CURRENT_MAX).filter_map(|step| event_at(events, *step)) {
+    for event in current.events.iter().take(CURRENT_MAX).filter_map(|step| event_at(events, *step))
+    {
         let broker = match (event.process, &event.fact) {
             (ProcessId::Broker(broker), _) => Some(broker),
             (_, Fact::Client(ClientFact::SendAcknowledged { by, .. })) => *by,
             _ => None,
         };
-        let (write, read) = (RecordRoute::Write(event.process), flow.participants.subscriber_of(event).map(RecordRoute::Read));
+        let (write, read) = (
+            RecordRoute::Write(event.process),
+            flow.participants.subscriber_of(event).map(RecordRoute::Read),
+        );
         let mut add = |partition: &TopicPartition, route: Option<RecordRoute>, offset, digest| {
             let (process, is_acknowledgment) = (
-                if let Fact::Share(ShareFact::RecordsAcquired { client, .. }) = event.fact { client } else { event.process },
+                if let Fact::Share(ShareFact::RecordsAcquired { client, .. }) = event.fact {
+                    client
+                } else {
+                    event.process
+                },
                 current.kind == StepKind::Acknowledge,
             );
             all.extend(route.map(|route| Transfer {
@@ -61,37 +69,64 @@ pub(super) fn transfers(flow: &Flow, events: &[Event], current: &FlowStep) -> Ve
         match &event.fact {
             Fact::Log(LogFact::RecordsAppended { partition, batch }) => {
                 for record in batch.records.iter().take(CURRENT_MAX) {
-                    let producer = flow.history.batch_producers.get(&event.step).copied().map(RecordRoute::Write);
+                    let producer = flow
+                        .history
+                        .batch_producers
+                        .get(&event.step)
+                        .copied()
+                        .map(RecordRoute::Write);
                     add(partition, producer, Some(record.offset), Some(record.digest));
                 }
             }
             Fact::Log(LogFact::RecordsReplicated { partition, batch, .. }) => {
                 let records = batch.records.iter().take(CURRENT_MAX);
                 records.for_each(|record| {
-                    add(partition, broker.map(RecordRoute::Replicate), Some(record.offset), Some(record.digest));
+                    add(
+                        partition,
+                        broker.map(RecordRoute::Replicate),
+                        Some(record.offset),
+                        Some(record.digest),
+                    );
                 });
             }
             Fact::Client(ClientFact::SendInvoked { partition, record, .. }) => {
                 add(partition, Some(write), None, Some(record.digest));
             }
             Fact::Client(ClientFact::SendRetried { partition, .. }) => {
-                add(partition, Some(write), None, flow.history.outcomes.get(&event.step).map(|(digest, _)| *digest));
+                add(
+                    partition,
+                    Some(write),
+                    None,
+                    flow.history.outcomes.get(&event.step).map(|(digest, _)| *digest),
+                );
             }
-            Fact::Client(ClientFact::SendAcknowledged { partition, offset: offset @ Some(_), digest, .. }) => {
+            Fact::Client(ClientFact::SendAcknowledged {
+                partition,
+                offset: offset @ Some(_),
+                digest,
+                ..
+            }) => {
                 add(partition, Some(write), *offset, Some(*digest));
             }
             Fact::Client(ClientFact::PollReturned { poll }) => {
-                poll.records.iter().take(CURRENT_MAX).for_each(|it| add(&poll.partition, read, Some(it.offset), Some(it.digest)));
+                poll.records
+                    .iter()
+                    .take(CURRENT_MAX)
+                    .for_each(|it| add(&poll.partition, read, Some(it.offset), Some(it.digest)));
             }
             Fact::Client(ClientFact::RecordProcessed { partition, offset, digest }) => {
                 add(partition, read, Some(*offset), Some(*digest));
             }
             Fact::Client(ClientFact::RecordsFetched { partition, from, to, .. }) => {
-                (from.0..to.0).take(CURRENT_MAX).for_each(|offset| add(partition, read, Some(Offset(offset)), None));
+                (from.0..to.0)
+                    .take(CURRENT_MAX)
+                    .for_each(|offset| add(partition, read, Some(Offset(offset)), None));
             }
             Fact::Share(ShareFact::RecordsAcquired { partition, records, .. }) => {
                 let offsets = records.iter().flat_map(|range| range.first.0..=range.last.0);
-                offsets.take(CURRENT_MAX).for_each(|offset| add(partition, read, Some(Offset(offset)), None));
+                offsets
+                    .take(CURRENT_MAX)
+                    .for_each(|offset| add(partition, read, Some(Offset(offset)), None));
             }
             _ => {}
         }
@@ -103,9 +138,12 @@ pub(super) fn transfers(flow: &Flow, events: &[Event], current: &FlowStep) -> Ve
 impl Builder<'_> {
     /// Returns the worse state of the two directions of a link.
     fn network(&self, from: ProcessId, to: ProcessId) -> LinkState {
-        let effects = || self.view.faults().iter().filter_map(|fault| self.flow.history.faults.get(fault));
+        let effects =
+            || self.view.faults().iter().filter_map(|fault| self.flow.history.faults.get(fault));
         let direction = |link: (ProcessId, ProcessId)| match () {
-            () if self.view.is_link_down(link.0, link.1) || effects().any(|effect| effect.lossy.contains(&link)) => {
+            () if self.view.is_link_down(link.0, link.1)
+                || effects().any(|effect| effect.lossy.contains(&link)) =>
+            {
                 LinkState::Failed
             }
             () if effects().any(|effect| effect.slow.contains(&link)) => LinkState::Slow,
@@ -116,7 +154,11 @@ impl Builder<'_> {
 
     /// Like [`Builder::network`], but a connection to a process that is not running has failed too.
     pub(super) fn connection(&self, [from, to]: [ProcessId; 2]) -> LinkState {
-        if self.outage(from).or_else(|| self.outage(to)).is_some() { LinkState::Failed } else { self.network(from, to) }
+        if self.outage(from).or_else(|| self.outage(to)).is_some() {
+            LinkState::Failed
+        } else {
+            self.network(from, to)
+        }
     }
 
     pub(super) fn color(&self, key: Option<&bytes::Bytes>) -> u8 {
@@ -124,7 +166,9 @@ impl Builder<'_> {
     }
 
     fn message(&self, transfer: &Transfer) -> Message {
-        let key = transfer.digest.and_then(|digest| self.flow.history.sent.get(&digest)?.record.key.as_ref());
+        let key = transfer
+            .digest
+            .and_then(|digest| self.flow.history.sent.get(&digest)?.record.key.as_ref());
         let (label, color) = if transfer.is_acknowledgment {
             ("ack".to_owned(), None)
         } else {
@@ -133,32 +177,64 @@ impl Builder<'_> {
         Message { label, color, offset: transfer.offset, is_response: transfer.is_acknowledgment }
     }
 
-    fn link<'t>(&self, kind: LinkKind, ends @ [from, to]: [ProcessId; 2], transfers: impl Iterator<Item = &'t Transfer>) -> Link {
+    fn link<'t>(
+        &self,
+        kind: LinkKind,
+        ends @ [from, to]: [ProcessId; 2],
+        transfers: impl Iterator<Item = &'t Transfer>,
+    ) -> Link {
         let messages = transfers.map(|transfer| self.message(transfer)).collect();
-        Link { kind, from: self.name(from), to: self.name(to), ends: Some(ends), state: self.connection(ends), messages }
+        Link {
+            kind,
+            from: self.name(from),
+            to: self.name(to),
+            ends: Some(ends),
+            state: self.connection(ends),
+            messages,
+        }
     }
 
     pub(super) fn links(&self, diagram: &Diagram, subscribers: &[usize]) -> Vec<Link> {
         let (participants, mut links) = (&self.flow.participants, Vec::new());
-        let is_running = |process| diagram.objects().any(|object| object.process == Some(process) && !object.is_down);
-        let producers: Vec<_> = participants.producers.iter().filter(|producer| is_running(producer.process)).collect();
+        let is_running = |process| {
+            diagram.objects().any(|object| object.process == Some(process) && !object.is_down)
+        };
+        let producers: Vec<_> =
+            participants.producers.iter().filter(|producer| is_running(producer.process)).collect();
         for partition in &diagram.partitions {
             let id = partition.id;
-            let Some((view, row)) = self.view.partition(id).filter(|it| !it.is_deleted).zip(participants.partition_row_index(id))
+            let Some((view, row)) = self
+                .view
+                .partition(id)
+                .filter(|it| !it.is_deleted)
+                .zip(participants.partition_row_index(id))
             else {
                 continue;
             };
-            let on = |route| self.transfers.iter().filter(move |it| (it.partition, it.route) == (id, route));
-            for producer in producers.iter().filter(|producer| producer.partition_rows.contains(&row)) {
-                // A producer with outdated metadata still writes to a leader that has been replaced.
+            let on = |route| {
+                self.transfers.iter().filter(move |it| (it.partition, it.route) == (id, route))
+            };
+            for producer in
+                producers.iter().filter(|producer| producer.partition_rows.contains(&row))
+            {
+                // A producer with outdated metadata still writes to a leader that has been
+                // replaced.
                 let writes = on(RecordRoute::Write(producer.process));
                 let broker = writes.clone().find_map(|it| it.broker).or(view.leader_id());
-                links.extend(
-                    broker.map(|broker| self.link(LinkKind::Write(id), [producer.process, ProcessId::Broker(broker)], writes)),
-                );
+                links.extend(broker.map(|broker| {
+                    self.link(
+                        LinkKind::Write(id),
+                        [producer.process, ProcessId::Broker(broker)],
+                        writes,
+                    )
+                }));
             }
             let Some(leader) = view.leader_id().map(ProcessId::Broker) else { continue };
-            let replicas = view.committed.iter().filter(|_| partition.logs.len() > 1).flat_map(|facts| &facts.replicas);
+            let replicas = view
+                .committed
+                .iter()
+                .filter(|_| partition.logs.len() > 1)
+                .flat_map(|facts| &facts.replicas);
             for follower in replicas.filter(|it| Some(**it) != view.leader_id()) {
                 links.push(self.link(
                     LinkKind::Replicate(id),
@@ -167,15 +243,34 @@ impl Builder<'_> {
                 ));
             }
             for reader in &partition.readers {
-                let Some((group, index)) = diagram.groups.get(reader.group).zip(subscribers.get(reader.group)) else { continue };
-                let is_shared = participants.subscribers.get(*index).is_some_and(|it| it.is_share_group);
-                for member in group.members.iter().filter(|it| (is_shared || it.name == reader.owner.text()) && !it.is_down) {
-                    // A consumer that has lost its partition may still process records, but the link leads to the new owner.
+                let Some((group, index)) =
+                    diagram.groups.get(reader.group).zip(subscribers.get(reader.group))
+                else {
+                    continue;
+                };
+                let is_shared =
+                    participants.subscribers.get(*index).is_some_and(|it| it.is_share_group);
+                for member in group
+                    .members
+                    .iter()
+                    .filter(|it| (is_shared || it.name == reader.owner.text()) && !it.is_down)
+                {
+                    // A consumer that has lost its partition may still process records, but the
+                    // link leads to the new owner.
                     let reads = on(RecordRoute::Read(*index)).filter(|it| {
-                        !matches!(it.process, ProcessId::Client(_)) || member.process.is_none_or(|own| own == it.process)
+                        !matches!(it.process, ProcessId::Client(_))
+                            || member.process.is_none_or(|own| own == it.process)
                     });
-                    let link = self.link(LinkKind::Read(id), [leader, member.process.unwrap_or(leader)], reads);
-                    links.push(Link { to: member.name.clone(), ends: member.process.and(link.ends), ..link });
+                    let link = self.link(
+                        LinkKind::Read(id),
+                        [leader, member.process.unwrap_or(leader)],
+                        reads,
+                    );
+                    links.push(Link {
+                        to: member.name.clone(),
+                        ends: member.process.and(link.ends),
+                        ..link
+                    });
                 }
             }
         }
@@ -183,8 +278,20 @@ impl Builder<'_> {
             if let Fact::Raft(RaftFact::VoteCast { candidate, .. }) = event.fact
                 && candidate.voter != event.process
             {
-                let messages = vec![Message { label: "vote".to_owned(), color: None, offset: None, is_response: false }];
-                links.push(Link { messages, ..self.link(LinkKind::Vote, [event.process, candidate.voter], std::iter::empty()) });
+                let messages = vec![Message {
+                    label: "vote".to_owned(),
+                    color: None,
+                    offset: None,
+                    is_response: false,
+                }];
+                links.push(Link {
+                    messages,
+                    ..self.link(
+                        LinkKind::Vote,
+                        [event.process, candidate.voter],
+                        std::iter::empty(),
+                    )
+                });
             }
         }
         links

@@ -48,7 +48,11 @@ impl<'a> Snapshot<'a> {
 
     fn builder(self, options: &'a FlowOptions, selection: Selection) -> Builder<'a> {
         let Self { flow, events, view, step } = self;
-        let selected = if let Some(ObjectId::Partition(id)) = selection.object { Some(id) } else { options.selected };
+        let selected = if let Some(ObjectId::Partition(id)) = selection.object {
+            Some(id)
+        } else {
+            options.selected
+        };
         Builder {
             flow,
             view,
@@ -63,21 +67,32 @@ impl<'a> Snapshot<'a> {
                 .take(links::CURRENT_MAX)
                 .filter_map(|it| event_at(events, *it))
                 .collect(),
-            transfers: self.current().map(|current| links::transfers(flow, events, current)).unwrap_or_default(),
+            transfers: self
+                .current()
+                .map(|current| links::transfers(flow, events, current))
+                .unwrap_or_default(),
         }
     }
 
-    /// Returns the model of this step. The size in `options` only limits the numbers of partitions and offsets.
+    /// Returns the model of this step. The size in `options` only limits the numbers of partitions
+    /// and offsets.
     #[must_use]
     pub fn diagram(self, options: &'a FlowOptions, selection: Selection) -> Diagram {
         self.diagram_with_replicas(options, selection, 1)
     }
 
-    /// Like [`Snapshot::diagram`], but the arrangement by broker includes all partitions if there are at most `partitions_max`.
+    /// Like [`Snapshot::diagram`], but the arrangement by broker includes all partitions if there
+    /// are at most `partitions_max`.
     #[must_use]
-    pub fn diagram_with_replicas(self, options: &'a FlowOptions, selection: Selection, partitions_max: usize) -> Diagram {
+    pub fn diagram_with_replicas(
+        self,
+        options: &'a FlowOptions,
+        selection: Selection,
+        partitions_max: usize,
+    ) -> Diagram {
         let builder = self.builder(options, selection);
-        let arrangement = selection.arrangement.unwrap_or_else(|| builder.arrangement(self.current()));
+        let arrangement =
+            selection.arrangement.unwrap_or_else(|| builder.arrangement(self.current()));
         let (subscribers, groups): (Vec<usize>, Vec<Group>) = builder.groups().into_iter().unzip();
         let (partitions, main) = builder.partitions(&subscribers, arrangement, partitions_max);
         let mut diagram = Diagram {
@@ -95,20 +110,31 @@ impl<'a> Snapshot<'a> {
         diagram
     }
 
-    /// Selects the next or the previous object: the servers, then the clients, and then the partitions.
+    /// Selects the next or the previous object: the servers, then the clients, and then the
+    /// partitions.
     pub fn select(self, options: &'a FlowOptions, selection: &mut Selection, is_next: bool) {
         let diagram = self.diagram(options, *selection);
-        let processes = diagram.objects().filter_map(|object| object.process).map(ObjectId::Process);
-        let partitions = self.flow.partitions(self.step, options).0.into_iter().filter(|id| self.view.partition(*id).is_some());
+        let processes =
+            diagram.objects().filter_map(|object| object.process).map(ObjectId::Process);
+        let partitions = self
+            .flow
+            .partitions(self.step, options)
+            .0
+            .into_iter()
+            .filter(|id| self.view.partition(*id).is_some());
         let mut all: Vec<ObjectId> = processes.chain(partitions.map(ObjectId::Partition)).collect();
         if !is_next {
             all.reverse();
         }
-        let next = all.iter().position(|id| Some(*id) == selection.object).and_then(|index| all.get(index + 1));
+        let next = all
+            .iter()
+            .position(|id| Some(*id) == selection.object)
+            .and_then(|index| all.get(index + 1));
         selection.object = next.or(all.first()).copied();
     }
 
-    /// Switches to the next arrangement. Returning to the arrangement of the current step lets the steps choose again.
+    /// Switches to the next arrangement. Returning to the arrangement of the current step lets the
+    /// steps choose again.
     pub fn rearrange(self, options: &'a FlowOptions, selection: &mut Selection) {
         let automatic = self.builder(options, *selection).arrangement(self.current());
         let next = match selection.arrangement.unwrap_or(automatic) {
@@ -123,11 +149,19 @@ impl<'a> Snapshot<'a> {
 impl Diagram {
     /// Returns every process once.
     pub fn objects(&self) -> impl Iterator<Item = &Object> {
-        self.servers.iter().chain(&self.producers).chain(self.groups.iter().flat_map(|group| &group.members))
+        self.servers
+            .iter()
+            .chain(&self.producers)
+            .chain(self.groups.iter().flat_map(|group| &group.members))
     }
 
     pub fn timers(&self) -> impl Iterator<Item = &Timer> {
-        let logs = self.partitions.get(self.main).into_iter().flat_map(|partition| &partition.logs).flat_map(|log| &log.details);
+        let logs = self
+            .partitions
+            .get(self.main)
+            .into_iter()
+            .flat_map(|partition| &partition.logs)
+            .flat_map(|log| &log.details);
         self.objects()
             .flat_map(|object| &object.details)
             .chain(logs)
@@ -150,7 +184,16 @@ fn bad(text: impl Into<String>) -> Label {
 impl Object {
     fn new(name: &str) -> Self {
         let name = tribunal_core::event::keys::one_line(name).into_owned();
-        Self { process: None, name, state: None, is_down: false, is_voter: false, color: None, details: Vec::new(), priority: 0 }
+        Self {
+            process: None,
+            name,
+            state: None,
+            is_down: false,
+            is_voter: false,
+            color: None,
+            details: Vec::new(),
+            priority: 0,
+        }
     }
 
     fn add(&mut self, labels: impl IntoIterator<Item = Label>) {
@@ -207,7 +250,12 @@ impl Builder<'_> {
     /// Returns the object of a process with the details that any process can have.
     fn object(&self, process: ProcessId, timers: impl IntoIterator<Item = Timer>) -> Object {
         let state = self.outage(process);
-        let mut object = Object { process: Some(process), is_down: state.is_some(), state, ..Object::new(&self.name(process)) };
+        let mut object = Object {
+            process: Some(process),
+            is_down: state.is_some(),
+            state,
+            ..Object::new(&self.name(process))
+        };
         object.add(self.current.iter().rev().find_map(|event| self.note(event, process)));
         object.details.extend(timers.into_iter().map(Detail::Timer));
         if !object.is_down {
@@ -216,7 +264,9 @@ impl Builder<'_> {
         let error = self.flow.history.clock_error(self.view, process);
         if error != 0 && self.flow.history.has_clock_skew && self.focus.has(Layer::Time) {
             let time = format_time_of_day(wall_clock(self.view, process));
-            object.add([bad(format!("clock {time}, {}", skew(error))).or(format!("clock {}", skew(error)))]);
+            object
+                .add([bad(format!("clock {time}, {}", skew(error)))
+                    .or(format!("clock {}", skew(error)))]);
         }
         if self.view.process(process).is_none_or(|it| it.state == ProcessState::NotStarted) {
             (object.state, object.is_down) = (Some(dim("not started")), true);
@@ -224,7 +274,10 @@ impl Builder<'_> {
             object.priority = if self.current.iter().any(|event| event.process == process) {
                 3
             } else {
-                1 + u8::from(object.state.as_ref().is_some_and(|state| state.tone == Tone::Bad) || !object.details.is_empty())
+                1 + u8::from(
+                    object.state.as_ref().is_some_and(|state| state.tone == Tone::Bad)
+                        || !object.details.is_empty(),
+                )
             };
         }
         if self.selection.object == Some(ObjectId::Process(process)) {
@@ -234,20 +287,29 @@ impl Builder<'_> {
     }
 
     fn network_problems(&self, process: ProcessId) -> Vec<Label> {
-        let scopes = self.view.faults().iter().filter_map(|fault| self.flow.history.faults.get(fault));
+        let scopes =
+            self.view.faults().iter().filter_map(|fault| self.flow.history.faults.get(fault));
         let mut peers = [const { std::collections::BTreeSet::new() }; 3];
         for scope in scopes {
             let effects = [&scope.cut, &scope.lossy, &scope.slow];
-            for (peers, links) in peers.iter_mut().zip(effects).take(if scope.cut.is_empty() { 3 } else { 1 }) {
+            for (peers, links) in
+                peers.iter_mut().zip(effects).take(if scope.cut.is_empty() { 3 } else { 1 })
+            {
                 peers.extend(
-                    links.iter().filter(|(from, _)| *from == process).map(|(_, to)| self.name(*to)).filter(|name| name != "admin"),
+                    links
+                        .iter()
+                        .filter(|(from, _)| *from == process)
+                        .map(|(_, to)| self.name(*to))
+                        .filter(|name| name != "admin"),
                 );
             }
         }
-        let wordings = [("cannot reach", "╳"), ("loses messages to", "lossy to"), ("slow link to", "slow to")];
+        let wordings =
+            [("cannot reach", "╳"), ("loses messages to", "lossy to"), ("slow link to", "slow to")];
         let label = |(peers, (long, short)): (std::collections::BTreeSet<String>, (&str, &str))| {
             let peers = Vec::from_iter(peers);
-            let brief = if peers.len() > 4 { format!("{} links", peers.len()) } else { peers.join(" ") };
+            let brief =
+                if peers.len() > 4 { format!("{} links", peers.len()) } else { peers.join(" ") };
             bad(format!("{long} {}", some(&peers, "process"))).or(format!("{short} {brief}"))
         };
         peers.into_iter().zip(wordings).filter(|(peers, _)| !peers.is_empty()).map(label).collect()

@@ -1,4 +1,5 @@
-//! The objects, logs, links and timers at one step of a run. Nothing in this model has a position or a size.
+//! The objects, logs, links and timers at one step of a run. Nothing in this model has a position
+//! or a size.
 
 use tribunal_core::ids::{Digest, Offset, ProcessId, TopicPartition};
 use tribunal_core::time::{Duration, Instant};
@@ -45,12 +46,14 @@ pub struct Diagram {
     pub partitions: Vec<Partition>,
     /// The index of the partition that must be visible.
     pub main: usize,
-    /// The number of partitions, including those that `partitions` omits, and how many of them are under-replicated.
+    /// The number of partitions, including those that `partitions` omits, and how many of them are
+    /// under-replicated.
     pub totals: (usize, usize),
     pub links: Vec<Link>,
 }
 
-/// A text in several wordings, from the longest to the shortest. A layout chooses one and never cuts it.
+/// A text in several wordings, from the longest to the shortest. A layout chooses one and never
+/// cuts it.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Label {
@@ -94,7 +97,8 @@ pub struct Timer {
 pub enum Detail {
     Text(Label),
     Timer(Timer),
-    /// The epochs of a voter's last metadata records, each with whether the record is committed, and the log end offset.
+    /// The epochs of a voter's last metadata records, each with whether the record is committed,
+    /// and the log end offset.
     MetadataLog(Vec<(u32, bool)>, Offset),
     Record(ClientRecord),
 }
@@ -157,13 +161,16 @@ pub struct Partition {
     pub details: Vec<Detail>,
     /// The setting of the topic that matters most at this step.
     pub setting: Option<Label>,
-    /// The offsets that the logs and the readers describe. A series of removed records has only its first offset here.
+    /// The offsets that the logs and the readers describe. A series of removed records has only its
+    /// first offset here.
     pub offsets: Vec<Offset>,
-    /// The offsets at which an acknowledged record was lost. The leader may have another record there by now.
+    /// The offsets at which an acknowledged record was lost. The leader may have another record
+    /// there by now.
     pub lost: Vec<Offset>,
     /// The index of the offset that must be visible.
     pub anchor: usize,
-    /// The highest log end offset in the run and the length of the longest key, from which a layout can choose a stable scale.
+    /// The highest log end offset in the run and the length of the longest key, from which a layout
+    /// can choose a stable scale.
     pub extent: (u64, i32),
     /// Whether the proportions of the log matter more than its individual records.
     pub is_overview: bool,

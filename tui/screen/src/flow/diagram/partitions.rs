@@ -1,11 +1,13 @@
-//! Describes the partitions: the records of their replicas around the offsets that matter, and the progress of their readers.
+//! Describes the partitions: the records of their replicas around the offsets that matter, and the
+//! progress of their readers.
 
 use tribunal_core::event::{ClientFact, Fact, LogFact, PartitionFacts, counted};
 use tribunal_core::ids::{Digest, Offset, ProcessId};
 use tribunal_core::scenario::Layer;
 use tribunal_core::time::Duration;
 use tribunal_core::trace::view::{
-    LogTransactions, PartitionView, RecordView, ReplicaView, Role, TransactionOutcome, TransactionRole,
+    LogTransactions, PartitionView, RecordView, ReplicaView, Role, TransactionOutcome,
+    TransactionRole,
 };
 
 use super::clients::member_color;
@@ -17,12 +19,14 @@ use crate::flow::{CellSize, Marker, RecordState, StepKind, Tone};
 
 /// The maximum number of lost records that are counted for one partition.
 const LOST_MAX: usize = 1_000;
-/// The maximum number of transaction markers in a partition for which the outcomes of transactions are shown. Finding the outcomes
-/// takes time in proportion to the number of markers.
+/// The maximum number of transaction markers in a partition for which the outcomes of transactions
+/// are shown. Finding the outcomes takes time in proportion to the number of markers.
 const MARKERS_MAX: usize = 500;
-/// The maximum number of offsets that are examined, which bounds the time for a long series of removed records.
+/// The maximum number of offsets that are examined, which bounds the time for a long series of
+/// removed records.
 const EXAMINED_MAX: usize = 2_048;
-/// The number of partitions up to which each of them has all of its logs and as many offsets as the main partition.
+/// The number of partitions up to which each of them has all of its logs and as many offsets as the
+/// main partition.
 const DETAILED_MAX: usize = 8;
 /// The length up to which a log keeps a place for each removed record.
 const SHORT_LOG: u64 = 10;
@@ -67,7 +71,8 @@ impl Builder<'_> {
         totals
     }
 
-    /// Returns the page of partitions that contains the main partition, and the index of that partition.
+    /// Returns the page of partitions that contains the main partition, and the index of that
+    /// partition.
     pub(super) fn partitions(
         &self,
         subscribers: &[usize],
@@ -80,20 +85,37 @@ impl Builder<'_> {
         } else {
             usize::try_from(self.options.rows - 6).unwrap_or(0).max(DETAILED_MAX)
         };
-        let page = rows.chunks(count).nth(rows.binary_search(&main).unwrap_or(0) / count).unwrap_or_default();
+        let page = rows
+            .chunks(count)
+            .nth(rows.binary_search(&main).unwrap_or(0) / count)
+            .unwrap_or_default();
         let all: Vec<Partition> = page
             .iter()
-            .filter_map(|index| self.partition(*index, subscribers, page.len() <= DETAILED_MAX || *index == main))
+            .filter_map(|index| {
+                self.partition(*index, subscribers, page.len() <= DETAILED_MAX || *index == main)
+            })
             .collect();
-        let main = all.iter().position(|it| self.flow.participants.partition_row_index(it.id) == Some(main));
+        let main = all
+            .iter()
+            .position(|it| self.flow.participants.partition_row_index(it.id) == Some(main));
         (all, main.unwrap_or(0))
     }
 
-    fn partition(&self, index: usize, subscribers: &[usize], is_detailed: bool) -> Option<Partition> {
+    fn partition(
+        &self,
+        index: usize,
+        subscribers: &[usize],
+        is_detailed: bool,
+    ) -> Option<Partition> {
         let row = self.flow.participants.partition_rows.get(index)?;
         let view = self.view.partition(row.id)?;
-        let (facts, main) = (view.committed.as_ref()?, view.leader().or_else(|| view.replicas.iter().max_by_key(|log| log.end))?);
-        let is_shown = |log: &&ReplicaView| log.broker == main.broker || (is_detailed && facts.replicas.contains(&log.broker));
+        let (facts, main) = (
+            view.committed.as_ref()?,
+            view.leader().or_else(|| view.replicas.iter().max_by_key(|log| log.end))?,
+        );
+        let is_shown = |log: &&ReplicaView| {
+            log.broker == main.broker || (is_detailed && facts.replicas.contains(&log.broker))
+        };
         let mut logs: Vec<&ReplicaView> = view.replicas.iter().filter(is_shown).collect();
         logs.sort_by_key(|log| log.broker);
         let notes = match () {
@@ -101,7 +123,9 @@ impl Builder<'_> {
             () if self.focus.has(Layer::Time) && self.flow.is_low_traffic => Notes::Timestamps,
             () if self.focus.has(Layer::Keys)
                 || (self.flow.is_low_traffic && self.filtered_writes(None).next().is_some())
-                || (self.focus.has(Layer::Transactions) && self.flow.is_low_traffic && !self.flow.is_live) =>
+                || (self.focus.has(Layer::Transactions)
+                    && self.flow.is_low_traffic
+                    && !self.flow.is_live) =>
             {
                 Notes::Values
             }
@@ -112,26 +136,32 @@ impl Builder<'_> {
         let anchor = self.choose_offsets(
             &mut source,
             &logs,
-            if is_detailed { usize::try_from(self.options.columns / 4).unwrap_or(0).max(12) } else { 8 },
+            if is_detailed {
+                usize::try_from(self.options.columns / 4).unwrap_or(0).max(12)
+            } else {
+                8
+            },
         );
-        let logs: Vec<Log> = logs.into_iter().map(|log| self.log(&source, log, is_detailed)).collect();
+        let logs: Vec<Log> =
+            logs.into_iter().map(|log| self.log(&source, log, is_detailed)).collect();
         let main_index = logs.iter().position(|log| log.broker == main.broker.to_string())?;
-        let readers = subscribers
-            .iter()
-            .enumerate()
-            .filter_map(|(group, index)| self.reader(&source, logs.get(main_index)?, (group, *index)));
-        let is_long = row.end > SHORT_LOG && (notes == Notes::SegmentAges || self.focus.has(Layer::Backlog));
+        let readers = subscribers.iter().enumerate().filter_map(|(group, index)| {
+            self.reader(&source, logs.get(main_index)?, (group, *index))
+        });
+        let is_long =
+            row.end > SHORT_LOG && (notes == Notes::SegmentAges || self.focus.has(Layer::Backlog));
         Some(Partition {
             id: row.id,
             topic: row.topic.clone(),
             leader: match view.leader() {
                 _ if view.is_deleted => bad("deleted"),
                 Some(log) if log.is_up => {
-                    Label::new(format!("★ leader {}", log.broker), Tone::Leader).or(format!("★ {}", log.broker))
+                    Label::new(format!("★ leader {}", log.broker), Tone::Leader)
+                        .or(format!("★ {}", log.broker))
                 }
-                Some(log) => {
-                    bad(format!("★ {} down", log.broker)).or(format!("★ {} ╳", log.broker)).or(format!("★ {}", log.broker))
-                }
+                Some(log) => bad(format!("★ {} down", log.broker))
+                    .or(format!("★ {} ╳", log.broker))
+                    .or(format!("★ {}", log.broker)),
                 None => bad("no leader").or("★ none"),
             },
             is_under_replicated: is_under_replicated(facts),
@@ -141,7 +171,9 @@ impl Builder<'_> {
             anchor,
             extent: (row.end, row.key_width),
             is_overview: self.options.cells == CellSize::Bar
-                || (self.options.cells == CellSize::Fitting && is_long && self.options.around.is_none()),
+                || (self.options.cells == CellSize::Fitting
+                    && is_long
+                    && self.options.around.is_none()),
             has_notes: notes != Notes::None,
             readers: readers.collect(),
             logs,
@@ -172,34 +204,46 @@ impl Builder<'_> {
             details.extend(self.segment_age(&source.row.topic, source.main).map(Detail::Timer));
         }
         if is_under_replicated(facts) {
-            details
-                .push(bad(format!("#{}: {} of {} in sync", source.row.id.partition, facts.isr.len(), facts.replicas.len())).into());
+            details.push(
+                bad(format!(
+                    "#{}: {} of {} in sync",
+                    source.row.id.partition,
+                    facts.isr.len(),
+                    facts.replicas.len()
+                ))
+                .into(),
+            );
         }
         details
     }
 
     fn loss(&self, source: &Source<'_>) -> Option<Label> {
         let (offset, digest) = source.lost.iter().min()?;
-        let what = match self.flow.history.sent.get(digest).and_then(|sent| sent.record.key.as_ref()) {
-            Some(key) if source.lost.len() == 1 => label(key),
-            _ if source.lost.len() == LOST_MAX => "many records".to_owned(),
-            _ => counted(source.lost.len(), "record"),
+        let what =
+            match self.flow.history.sent.get(digest).and_then(|sent| sent.record.key.as_ref()) {
+                Some(key) if source.lost.len() == 1 => label(key),
+                _ if source.lost.len() == LOST_MAX => "many records".to_owned(),
+                _ => counted(source.lost.len(), "record"),
+            };
+        let place = if source.lost.len() == 1 {
+            format!("at offset {offset}")
+        } else {
+            "in total".to_owned()
         };
-        let place = if source.lost.len() == 1 { format!("at offset {offset}") } else { "in total".to_owned() };
         Some(bad(format!("✗ lost {what} {place}")).or(format!("✗ lost {what}")))
     }
 
     /// Returns the offset that the user, the current step or the walkthrough is concerned with.
     fn anchor(&self, source: &Source<'_>) -> Option<Offset> {
         let id = source.row.id;
-        let changed =
-            self.current.iter().find_map(|event| match event.fact {
-                Fact::Log(LogFact::LogTruncated { partition, to: offset, .. })
-                | Fact::Client(
-                    ClientFact::PositionSet { partition, offset, .. } | ClientFact::RecordFailed { partition, offset },
-                ) if partition == id => Some(offset),
-                _ => None,
-            });
+        let changed = self.current.iter().find_map(|event| match event.fact {
+            Fact::Log(LogFact::LogTruncated { partition, to: offset, .. })
+            | Fact::Client(
+                ClientFact::PositionSet { partition, offset, .. }
+                | ClientFact::RecordFailed { partition, offset },
+            ) if partition == id => Some(offset),
+            _ => None,
+        });
         let is_loss = self
             .flow
             .index_of(self.step)
@@ -217,8 +261,17 @@ impl Builder<'_> {
             .filter(|it| it.partition == id)
             .filter_map(|it| it.offset)
             .min_by_key(|offset| Some(*offset) != followed);
-        let is_small_group = self.focus.has(Layer::Group) && self.flow.is_low_traffic && !self.flow.is_live;
-        let processed = || source.view.readers.iter().filter_map(|reader| reader.processed).min().filter(|_| is_small_group);
+        let is_small_group =
+            self.focus.has(Layer::Group) && self.flow.is_low_traffic && !self.flow.is_live;
+        let processed = || {
+            source
+                .view
+                .readers
+                .iter()
+                .filter_map(|reader| reader.processed)
+                .min()
+                .filter(|_| is_small_group)
+        };
         let lost = source.lost.first().map(|(offset, _)| *offset).filter(|_| is_loss);
         self.options
             .around
@@ -231,15 +284,29 @@ impl Builder<'_> {
     }
 
     /// Chooses up to `count` offsets around the anchor, and returns the index of the anchor.
-    fn choose_offsets(&self, source: &mut Source<'_>, logs: &[&ReplicaView], count: usize) -> usize {
-        let end =
-            logs.iter().map(|log| log.end).chain(source.lost.iter().map(|(offset, _)| offset.next())).max().unwrap_or_default();
-        let anchor = self.anchor(source).unwrap_or(end).min(end).0.saturating_sub(self.options.scrolled);
+    fn choose_offsets(
+        &self,
+        source: &mut Source<'_>,
+        logs: &[&ReplicaView],
+        count: usize,
+    ) -> usize {
+        let end = logs
+            .iter()
+            .map(|log| log.end)
+            .chain(source.lost.iter().map(|(offset, _)| offset.next()))
+            .max()
+            .unwrap_or_default();
+        let anchor =
+            self.anchor(source).unwrap_or(end).min(end).0.saturating_sub(self.options.scrolled);
         let is_removed = |offset: u64| {
-            source.row.end > SHORT_LOG && logs.iter().all(|log| log.record(Offset(offset)).is_none()) && offset < source.main.end.0
+            source.row.end > SHORT_LOG
+                && logs.iter().all(|log| log.record(Offset(offset)).is_none())
+                && offset < source.main.end.0
         };
-        let is_kept = |offset: &u64| *offset == 0 || !is_removed(*offset) || !is_removed(offset - 1);
-        let mut offsets: Vec<u64> = (0..anchor).rev().take(EXAMINED_MAX).filter(is_kept).take(count).collect();
+        let is_kept =
+            |offset: &u64| *offset == 0 || !is_removed(*offset) || !is_removed(offset - 1);
+        let mut offsets: Vec<u64> =
+            (0..anchor).rev().take(EXAMINED_MAX).filter(is_kept).take(count).collect();
         offsets.reverse();
         let index = offsets.len();
         offsets.extend((anchor..end.0).take(EXAMINED_MAX).filter(is_kept).take(count - index / 2));
@@ -249,7 +316,8 @@ impl Builder<'_> {
 
     fn log(&self, source: &Source<'_>, log: &ReplicaView, is_detailed: bool) -> Log {
         let Source { row, view, .. } = *source;
-        let transactions = (row.has_transactions && row.markers.len() <= MARKERS_MAX).then(|| view.transactions_of(log));
+        let transactions = (row.has_transactions && row.markers.len() <= MARKERS_MAX)
+            .then(|| view.transactions_of(log));
         let role = match () {
             () if log.role == Role::Offline => bad("offline"),
             () if view.leader_id() == Some(log.broker) => Label::new("★ leader", Tone::Leader),
@@ -271,27 +339,44 @@ impl Builder<'_> {
                 .as_ref()
                 .map(|it| it.last_stable_offset(log.high_watermark))
                 .filter(|offset| *offset < log.high_watermark),
-            segments: if source.notes == Notes::SegmentAges { self.segments(log) } else { Vec::new() },
+            segments: if source.notes == Notes::SegmentAges {
+                self.segments(log)
+            } else {
+                Vec::new()
+            },
             records: source.offsets.iter().map(record).collect(),
             details: if is_detailed { self.log_details(source, log) } else { Vec::new() },
         }
     }
 
     fn log_details(&self, source: &Source<'_>, log: &ReplicaView) -> Vec<Detail> {
-        let mut details = Vec::from_iter(self.loss(source).filter(|_| log.broker == source.main.broker).map(Detail::Text));
+        let mut details = Vec::from_iter(
+            self.loss(source).filter(|_| log.broker == source.main.broker).map(Detail::Text),
+        );
         details.extend(self.replica_lag(source.view, log).map(Detail::Timer));
         if source.notes == Notes::SegmentAges {
             details.extend(self.segment_age(&source.row.topic, log).map(Detail::Timer));
         }
-        if log.is_up && source.view.is_in_sync(log.broker) && log.end < source.view.committed_end() {
-            details.push(bad("in the ISR without committed records").or("lacks committed records").into());
+        if log.is_up && source.view.is_in_sync(log.broker) && log.end < source.view.committed_end()
+        {
+            details.push(
+                bad("in the ISR without committed records").or("lacks committed records").into(),
+            );
         }
         details.extend(log.is_uncleanable.then(|| bad("compaction has stopped").into()));
         let (end, watermark) = (log.end, log.high_watermark);
-        details.push(dim(format!("log end {end}, high watermark {watermark}")).or(format!("log end {end}")).into());
+        details.push(
+            dim(format!("log end {end}, high watermark {watermark}"))
+                .or(format!("log end {end}"))
+                .into(),
+        );
         details.extend(match log.role {
-            Role::Leader { epoch } if log.is_up => Some(dim(format!("leads in epoch {}", epoch.0)).into()),
-            Role::Follower { epoch, leader: Some(leader) } if log.is_up && source.view.leader_id() != Some(log.broker) => {
+            Role::Leader { epoch } if log.is_up => {
+                Some(dim(format!("leads in epoch {}", epoch.0)).into())
+            }
+            Role::Follower { epoch, leader: Some(leader) }
+                if log.is_up && source.view.leader_id() != Some(log.broker) =>
+            {
                 Some(dim(format!("follows {leader} in epoch {}", epoch.0)).into())
             }
             _ => None,
@@ -299,13 +384,17 @@ impl Builder<'_> {
         details
     }
 
-    /// Returns the age of each segment by the broker's own clock. Retention measures it from the segment's newest record.
+    /// Returns the age of each segment by the broker's own clock. Retention measures it from the
+    /// segment's newest record.
     fn segments(&self, log: &ReplicaView) -> Vec<(Offset, Label)> {
         let now = wall_clock(self.view, ProcessId::Broker(log.broker));
         let segment = |(base, next): (Offset, Offset)| {
             let age = now.0.saturating_sub(log.timestamp(next.previous()?)?.0);
-            let time =
-                format!("{}{}", if age < 0 { "-" } else { "" }, format_tenths(Duration(age.unsigned_abs().saturating_mul(1_000))));
+            let time = format!(
+                "{}{}",
+                if age < 0 { "-" } else { "" },
+                format_tenths(Duration(age.unsigned_abs().saturating_mul(1_000)))
+            );
             Some((base, plain(format!("{time} old")).or(time)))
         };
         log.segments().take(64).filter_map(segment).collect()
@@ -318,24 +407,45 @@ impl Builder<'_> {
         record: &RecordView<'_>,
     ) -> Record {
         let (history, id, offset) = (&self.flow.history, source.row.id, record.offset);
-        let is_diverged = log.broker != source.main.broker && source.view.is_diverged(log.broker, record);
+        let is_diverged =
+            log.broker != source.main.broker && source.view.is_diverged(log.broker, record);
         let state = match transactions.and_then(|all| all.role(record)) {
             Some(TransactionRole::Marker { is_commit: true }) => RecordState::CommitMarker,
             Some(TransactionRole::Marker { is_commit: false }) => RecordState::AbortMarker,
             Some(TransactionRole::Record(TransactionOutcome::Open)) => RecordState::Open,
             Some(TransactionRole::Record(TransactionOutcome::Aborted)) => RecordState::Aborted,
-            _ if history.duplicates.get(&(id, offset, record.digest)).is_some_and(|since| *since <= self.step) => {
+            _ if history
+                .duplicates
+                .get(&(id, offset, record.digest))
+                .is_some_and(|since| *since <= self.step) =>
+            {
                 RecordState::Duplicate
             }
-            _ if is_diverged || (offset >= log.high_watermark && offset >= source.view.committed_end()) => RecordState::Pending,
+            _ if is_diverged
+                || (offset >= log.high_watermark && offset >= source.view.committed_end()) =>
+            {
+                RecordState::Pending
+            }
             _ if record.is_tombstone => RecordState::Tombstone,
             _ => RecordState::Stored,
         };
-        let value =
-            || history.sent.get(&record.digest).and_then(|sent| sent.record.value.as_ref()).map(value_label).unwrap_or_default();
+        let value = || {
+            history
+                .sent
+                .get(&record.digest)
+                .and_then(|sent| sent.record.value.as_ref())
+                .map(value_label)
+                .unwrap_or_default()
+        };
         let key = match record.key {
-            _ if source.row.markers.contains(&offset) && !history.sent.contains_key(&record.digest) => String::new(),
-            Some(key) if source.row.is_internal => self.flow.names.keys(id).format_key(key, LABEL_MAX),
+            _ if source.row.markers.contains(&offset)
+                && !history.sent.contains_key(&record.digest) =>
+            {
+                String::new()
+            }
+            Some(key) if source.row.is_internal => {
+                self.flow.names.keys(id).format_key(key, LABEL_MAX)
+            }
             Some(key) => label(key),
             None => value(),
         };
@@ -353,11 +463,14 @@ impl Builder<'_> {
             symbol: if is_diverged {
                 Some('≠')
             } else {
-                Some(state.glyph()).filter(|_| !matches!(state, RecordState::Stored | RecordState::Pending))
+                Some(state.glyph())
+                    .filter(|_| !matches!(state, RecordState::Stored | RecordState::Pending))
             },
             note: match source.notes {
                 Notes::Values => value(),
-                Notes::Timestamps => log.timestamp(offset).map(format_time_of_day).unwrap_or_default(),
+                Notes::Timestamps => {
+                    log.timestamp(offset).map(format_time_of_day).unwrap_or_default()
+                }
                 Notes::None | Notes::SegmentAges => String::new(),
             },
         }
@@ -365,9 +478,18 @@ impl Builder<'_> {
 
     /// Describes an offset at which a replica has no record.
     fn gap(&self, source: &Source<'_>, log: &ReplicaView, offset: Offset) -> Option<Record> {
-        let lost = source.lost.iter().find(|(lost, _)| *lost == offset).filter(|_| log.broker == source.main.broker && log.is_up);
-        let key = lost.and_then(|(_, digest)| self.flow.history.sent.get(digest)?.record.key.as_ref());
-        let state = if lost.is_some() { RecordState::Lost } else { (offset < log.end).then_some(RecordState::Removed)? };
+        let lost = source
+            .lost
+            .iter()
+            .find(|(lost, _)| *lost == offset)
+            .filter(|_| log.broker == source.main.broker && log.is_up);
+        let key =
+            lost.and_then(|(_, digest)| self.flow.history.sent.get(digest)?.record.key.as_ref());
+        let state = if lost.is_some() {
+            RecordState::Lost
+        } else {
+            (offset < log.end).then_some(RecordState::Removed)?
+        };
         let symbol = Some(if lost.is_none() && offset < log.start { '-' } else { state.glyph() });
         Some(Record {
             key: key.map(label).unwrap_or_default(),
@@ -381,29 +503,55 @@ impl Builder<'_> {
     }
 
     fn owner(&self, source: &Source<'_>, subscriber: &Subscriber) -> (Label, Option<u8>) {
-        let client = |name: &str| Label::new(tribunal_core::event::keys::one_line(name), Tone::Client);
-        let Some(id) = subscriber.group().filter(|_| !subscriber.is_share_group) else { return (client(&subscriber.name), None) };
+        let client =
+            |name: &str| Label::new(tribunal_core::event::keys::one_line(name), Tone::Client);
+        let Some(id) = subscriber.group().filter(|_| !subscriber.is_share_group) else {
+            return (client(&subscriber.name), None);
+        };
         let group = self.view.group(id);
         let owner = if subscriber.members.is_empty() {
             let member = group.and_then(|group| group.target_of(source.row.id));
-            member.map(|it| (client(self.flow.participants.clients.get(&it.member).unwrap_or(&it.member)), None))
+            member.map(|it| {
+                (client(self.flow.participants.clients.get(&it.member).unwrap_or(&it.member)), None)
+            })
         } else {
-            let holding =
-                group.and_then(|group| group.owned(source.row.id)?.holdings.iter().rev().take(8).find(|it| it.end.is_none()));
+            let holding = group.and_then(|group| {
+                group
+                    .owned(source.row.id)?
+                    .holdings
+                    .iter()
+                    .rev()
+                    .take(8)
+                    .find(|it| it.end.is_none())
+            });
             holding.map(|it| (client(&self.name(it.process)), member_color(subscriber, it.process)))
         };
         owner.unwrap_or_else(|| (bad("unowned").or("none"), None))
     }
 
-    fn reader(&self, source: &Source<'_>, log: &Log, (group, index): (usize, usize)) -> Option<Reader> {
+    fn reader(
+        &self,
+        source: &Source<'_>,
+        log: &Log,
+        (group, index): (usize, usize),
+    ) -> Option<Reader> {
         let (history, step) = (&self.flow.history, self.step);
-        let subscriber = self.flow.participants.subscribers.get(index).filter(|it| it.partition_rows.contains(&source.index))?;
-        let (shares, track) = (history.share_track(subscriber, source.row.id), history.tracks.get(&(index, source.index)));
+        let subscriber = self
+            .flow
+            .participants
+            .subscribers
+            .get(index)
+            .filter(|it| it.partition_rows.contains(&source.index))?;
+        let (shares, track) = (
+            history.share_track(subscriber, source.row.id),
+            history.tracks.get(&(index, source.index)),
+        );
         let mark = |(offset, record): (&Offset, &Option<Record>)| {
             if let Some(shares) = shares {
                 return delivery_mark(shares.delivery(*offset, step)?);
             }
-            let is_data = record.as_ref().is_some_and(|it| it.state.is_filled()) || *offset < log.start;
+            let is_data =
+                record.as_ref().is_some_and(|it| it.state.is_filled()) || *offset < log.start;
             match track?.times_consumed(*offset, record.as_ref().and_then(|it| it.digest), step) {
                 0 => (is_data && offset < track?.floor.at(step)?).then(|| bad("!")),
                 1 => Some(Label::new("✓", Tone::Good)),
@@ -412,17 +560,30 @@ impl Builder<'_> {
         };
         let position = match (shares, subscriber.group()) {
             (Some(shares), _) => shares.start.at(step).map(|start| (*start, Marker::Position)),
-            (None, Some(group)) => source.view.committed_by(group).map(|offset| (offset, Marker::Committed)),
-            (None, None) => track.and_then(|track| track.position.at(step)).map(|offset| (*offset, Marker::Position)),
+            (None, Some(group)) => {
+                source.view.committed_by(group).map(|offset| (offset, Marker::Committed))
+            }
+            (None, None) => track
+                .and_then(|track| track.position.at(step))
+                .map(|offset| (*offset, Marker::Position)),
         };
         let (owner, color) = self.owner(source, subscriber);
         let lag = history.lag(&self.flow.participants, self.view, (index, source.index), step);
-        Some(Reader { group, owner, color, marks: source.offsets.iter().zip(&log.records).map(mark).collect(), position, lag })
+        Some(Reader {
+            group,
+            owner,
+            color,
+            marks: source.offsets.iter().zip(&log.records).map(mark).collect(),
+            position,
+            lag,
+        })
     }
 }
 
 fn delivery_mark(delivery: Delivery) -> Option<Label> {
-    let counted = |symbol: &str, count: u16| if count > 1 { format!("{symbol}{count}") } else { symbol.to_owned() };
+    let counted = |symbol: &str, count: u16| {
+        if count > 1 { format!("{symbol}{count}") } else { symbol.to_owned() }
+    };
     match delivery {
         Delivery::Skipped | Delivery::Available(0) => None,
         Delivery::Available(count) => Some(plain(counted("○", count))),

@@ -15,17 +15,36 @@ const FETCH_SAMPLES: usize = 15;
 const OTHER_REPLICAS: usize = 6;
 
 impl Builder<'_> {
-    pub(super) fn servers(&self, arrangement: Arrangement, partitions: &[Partition]) -> Vec<Object> {
+    pub(super) fn servers(
+        &self,
+        arrangement: Arrangement,
+        partitions: &[Partition],
+    ) -> Vec<Object> {
         let is_shown = |it: &&ProcessView| {
-            matches!(it.process, ProcessId::Broker(_) | ProcessId::Controller(_)) && !self.options.hidden.contains(&it.process)
+            matches!(it.process, ProcessId::Broker(_) | ProcessId::Controller(_))
+                && !self.options.hidden.contains(&it.process)
         };
-        self.view.processes().iter().filter(is_shown).map(|server| self.server(server, arrangement, partitions)).collect()
+        self.view
+            .processes()
+            .iter()
+            .filter(is_shown)
+            .map(|server| self.server(server, arrangement, partitions))
+            .collect()
     }
 
-    fn server(&self, server: &ProcessView, arrangement: Arrangement, partitions: &[Partition]) -> Object {
-        let (process, is_active) = (server.process, server.is_up() && server.quorum.active.is_some());
+    fn server(
+        &self,
+        server: &ProcessView,
+        arrangement: Arrangement,
+        partitions: &[Partition],
+    ) -> Object {
+        let (process, is_active) =
+            (server.process, server.is_up() && server.quorum.active.is_some());
         let brokers = if is_active { self.view.processes() } else { &[] };
-        let mut object = self.object(process, brokers.iter().filter_map(|broker| self.broker_session(process, broker)).take(3));
+        let mut object = self.object(
+            process,
+            brokers.iter().filter_map(|broker| self.broker_session(process, broker)).take(3),
+        );
         let is_controller = matches!(process, ProcessId::Controller(_));
         object.is_voter = is_controller || self.view.is_voter(process);
         if object.is_voter && arrangement == Arrangement::Quorum {
@@ -40,26 +59,43 @@ impl Builder<'_> {
                 dim("standby controller").or("standby")
             };
             object.state.get_or_insert(role);
-            object.add(self.metadata().filter(|_| is_active && arrangement == Arrangement::Brokers));
-            let live = self.view.processes().iter().filter(|it| it.registration.is_some() && !it.is_fenced()).count();
+            object
+                .add(self.metadata().filter(|_| is_active && arrangement == Arrangement::Brokers));
+            let live = self
+                .view
+                .processes()
+                .iter()
+                .filter(|it| it.registration.is_some() && !it.is_fenced())
+                .count();
             object.add(match () {
-                () if is_active => Some(dim(counted(live, "unfenced broker")).or(counted(live, "broker"))),
+                () if is_active => {
+                    Some(dim(counted(live, "unfenced broker")).or(counted(live, "broker")))
+                }
                 () if !server.is_up() => None,
-                () if self.active_controller().is_none() => Some(bad("no active controller").or("no leader")),
+                () if self.active_controller().is_none() => {
+                    Some(bad("no active controller").or("no leader"))
+                }
                 () => server.quorum.leader.map(|leader| dim(format!("follows {leader}"))),
             });
         } else {
             let is_single = arrangement == Arrangement::Brokers && partitions.len() <= 1;
             self.broker(server, &mut object, if is_single { &[] } else { partitions });
         }
-        if let Some(region) = self.flow.regions.iter().find(|region| region.machines.contains(&process)) {
+        if let Some(region) =
+            self.flow.regions.iter().find(|region| region.machines.contains(&process))
+        {
             let state = object.state.get_or_insert(dim("up"));
-            let mut texts: Vec<String> = state.texts.iter().map(|text| format!("{}, {text}", region.name)).collect();
+            let mut texts: Vec<String> =
+                state.texts.iter().map(|text| format!("{}, {text}", region.name)).collect();
             // In a narrow box, the region says more than an ordinary state does.
             texts.extend((state.tone == Tone::Dim).then(|| region.name.clone()));
             state.texts.splice(..0, texts);
             let distances = region.distances.iter().filter(|_| server.is_up());
-            object.details.extend(distances.map(|(other, time)| dim(format!("{} ms to {other}", time.as_millis())).into()));
+            object
+                .details
+                .extend(distances.map(|(other, time)| {
+                    dim(format!("{} ms to {other}", time.as_millis())).into()
+                }));
         }
         object
     }
@@ -68,7 +104,9 @@ impl Builder<'_> {
     fn metadata(&self) -> Option<Label> {
         let id = self.flow.participants.partition_rows.get(self.focus.main)?.id;
         let facts = self.view.partition(id)?.committed.as_ref()?;
-        let leader = facts.leader.map_or_else(|| "no leader".to_owned(), |leader| format!("leader {leader}"));
+        let leader = facts
+            .leader
+            .map_or_else(|| "no leader".to_owned(), |leader| format!("leader {leader}"));
         let isr = if facts.isr.is_empty() {
             "empty".to_owned()
         } else {
@@ -87,43 +125,67 @@ impl Builder<'_> {
         object.state.get_or_insert_with(|| match () {
             () if server.is_fenced() => bad("fenced"),
             () if server.has_stale_registration() => bad("unregistered").or("starting"),
-            () if server.quorum.active.is_some() => dim("broker and active controller").or("controller"),
+            () if server.quorum.active.is_some() => {
+                dim("broker and active controller").or("controller")
+            }
             () => dim("broker"),
         });
-        let mut disks = self.view.faults().iter().filter_map(|fault| history.faults.get(fault)?.disk);
-        object.add(
-            disks
-                .find(|(owner, _)| *owner == process)
-                .map(|(_, fault)| bad(if fault == DiskFault::Stalled { "slow disk" } else { "disk errors" })),
-        );
+        let mut disks =
+            self.view.faults().iter().filter_map(|fault| history.faults.get(fault)?.disk);
+        object.add(disks.find(|(owner, _)| *owner == process).map(|(_, fault)| {
+            bad(if fault == DiskFault::Stalled { "slow disk" } else { "disk errors" })
+        }));
         if history.has_slow_disks && self.focus.has(Layer::Backlog) {
-            let all = history.fetch_times.get(&process).map(|times| times.until(self.step)).unwrap_or_default();
-            let mut recent: Vec<_> = all.iter().rev().take(FETCH_SAMPLES).map(|(_, time)| *time).collect();
+            let all = history
+                .fetch_times
+                .get(&process)
+                .map(|times| times.until(self.step))
+                .unwrap_or_default();
+            let mut recent: Vec<_> =
+                all.iter().rev().take(FETCH_SAMPLES).map(|(_, time)| *time).collect();
             recent.sort_unstable();
             object.add(
-                recent
-                    .get(recent.len() / 2)
-                    .map(|median| format_duration(*median))
-                    .map(|time| plain(format!("follower fetch {time}")).or(format!("fetch {time}"))),
+                recent.get(recent.len() / 2).map(|median| format_duration(*median)).map(|time| {
+                    plain(format!("follower fetch {time}")).or(format!("fetch {time}"))
+                }),
             );
         }
-        if history.has_clock_skew && self.focus.has(Layer::Time) && history.clock_error(self.view, process) == 0 {
-            object.add([dim(format!("clock {}", format_time_of_day(wall_clock(self.view, process))))]);
+        if history.has_clock_skew
+            && self.focus.has(Layer::Time)
+            && history.clock_error(self.view, process) == 0
+        {
+            object.add([dim(format!(
+                "clock {}",
+                format_time_of_day(wall_clock(self.view, process))
+            ))]);
         }
         if partitions.len() == self.focus.partition_rows.len() {
             let is_led = |it: &&Partition| {
-                self.view.partition(it.id).and_then(tribunal_core::trace::view::PartitionView::leader_id).map(ProcessId::Broker)
+                self.view
+                    .partition(it.id)
+                    .and_then(tribunal_core::trace::view::PartitionView::leader_id)
+                    .map(ProcessId::Broker)
                     == Some(process)
             };
             let led: Vec<_> = partitions.iter().filter(is_led).map(|it| it.id).collect();
             object.add((!led.is_empty()).then(|| self.partitions_label("leads", &led, Tone::Dim)));
         }
         let groups = self.view.groups().filter(|group| group.coordinator == Some(process));
-        object.add(groups.take(1).map(|group| dim(format!("coordinates {}", group.group)).or("coordinator")));
+        object.add(
+            groups
+                .take(1)
+                .map(|group| dim(format!("coordinates {}", group.group)).or("coordinator")),
+        );
         let (ProcessId::Broker(broker), true) = (process, partitions.is_empty()) else { return };
         let replica = |row: &usize| {
-            let partition =
-                self.view.partition(self.flow.participants.partition_rows.get(*row).filter(|_| *row != self.focus.main)?.id)?;
+            let partition = self.view.partition(
+                self.flow
+                    .participants
+                    .partition_rows
+                    .get(*row)
+                    .filter(|_| *row != self.focus.main)?
+                    .id,
+            )?;
             let role = if partition.leader_id() == Some(broker) {
                 "leader"
             } else if partition.is_in_sync(broker) {
@@ -132,16 +194,22 @@ impl Builder<'_> {
                 "not in ISR"
             };
             let end = partition.replica(broker)?.end;
-            Some(dim(format!("{}: {role}, log end {end}", self.flow.names.partition(partition.partition))))
+            Some(dim(format!(
+                "{}: {role}, log end {end}",
+                self.flow.names.partition(partition.partition)
+            )))
         };
         object.add(self.focus.partition_rows.iter().take(OTHER_REPLICAS).filter_map(replica));
     }
 
     fn voter(&self, server: &ProcessView, object: &mut Object) {
-        let (quorum, process, activity) = (&server.quorum, server.process, &self.flow.history.activity);
+        let (quorum, process, activity) =
+            (&server.quorum, server.process, &self.flow.history.activity);
         object.state.get_or_insert_with(|| match quorum.role {
             Some(QuorumRole::Leader) => Label::new("★ quorum leader", Tone::Leader).or("★ leader"),
-            Some(QuorumRole::Follower) => plain(if self.view.is_voter(process) { "follower" } else { "observer" }),
+            Some(QuorumRole::Follower) => {
+                plain(if self.view.is_voter(process) { "follower" } else { "observer" })
+            }
             Some(QuorumRole::Candidate) => Label::new("candidate", Tone::Client),
             Some(QuorumRole::Prospective) => Label::new("prospective", Tone::Client).or("pre-vote"),
             Some(QuorumRole::Resigned) => bad("resigned"),
@@ -150,22 +218,35 @@ impl Builder<'_> {
         let epoch = format!("epoch {}", quorum.epoch.0);
         let leader = quorum.leader.filter(|leader| *leader != process && server.is_up());
         object.add([leader
-            .map_or_else(|| plain(format!("quorum {epoch}")), |leader| plain(format!("{epoch}, follows {leader}")))
+            .map_or_else(
+                || plain(format!("quorum {epoch}")),
+                |leader| plain(format!("{epoch}, follows {leader}")),
+            )
             .or(epoch)]);
         let end = server.metadata_log.1;
-        object.details.push(Detail::MetadataLog(activity.metadata_log(process, end, self.step), end));
+        object
+            .details
+            .push(Detail::MetadataLog(activity.metadata_log(process, end, self.step), end));
         if !server.is_up() {
             return;
         }
-        let vote = |voter: &ProcessView| voter.quorum.vote.filter(|(epoch, _)| *epoch == quorum.epoch).map(|(_, key)| key.voter);
+        let vote = |voter: &ProcessView| {
+            voter.quorum.vote.filter(|(epoch, _)| *epoch == quorum.epoch).map(|(_, key)| key.voter)
+        };
         object.add([match vote(server) {
             Some(candidate) if candidate == process => {
                 let voters = self.view.quorum().filter(|it| self.view.is_voter(it.process)).count();
-                let granted = activity.votes.get(&(process, quorum.epoch)).map_or(0, |votes| votes.until(self.step).len());
+                let granted = activity
+                    .votes
+                    .get(&(process, quorum.epoch))
+                    .map_or(0, |votes| votes.until(self.step).len());
                 let votes = "●".repeat(granted) + &"○".repeat(voters.saturating_sub(granted));
-                Label::new(format!("votes {votes}  needs {}", voters / 2 + 1), Tone::Strong).or(format!("votes {votes}"))
+                Label::new(format!("votes {votes}  needs {}", voters / 2 + 1), Tone::Strong)
+                    .or(format!("votes {votes}"))
             }
-            Some(candidate) => plain(format!("voted for {candidate}")).or(format!("voted {candidate}")),
+            Some(candidate) => {
+                plain(format!("voted for {candidate}")).or(format!("voted {candidate}"))
+            }
             None => dim("has not voted").or("no vote"),
         }]);
         object.details.extend(self.election_timeout(server).map(Detail::Timer));

@@ -1,4 +1,5 @@
-//! Finds the timeouts that are running out. A trace has no event for a timer, so each one is measured from the event that resets it.
+//! Finds the timeouts that are running out. A trace has no event for a timer, so each one is
+//! measured from the event that resets it.
 
 use tribunal_core::event::{GroupKind, QuorumRole};
 use tribunal_core::ids::ProcessId;
@@ -9,8 +10,17 @@ use super::{Builder, Label, LinkState, Timer, plain};
 use crate::flow::history::Signal;
 use crate::flow::phrases::{format_duration, wall_clock};
 
-fn timer(name: Label, (elapsed, limit): (Duration, Duration), wait: &str, consequence: &str) -> Timer {
-    let caption = format!("{wait} for {}. After {}, {consequence}.", format_duration(elapsed), format_duration(limit));
+fn timer(
+    name: Label,
+    (elapsed, limit): (Duration, Duration),
+    wait: &str,
+    consequence: &str,
+) -> Timer {
+    let caption = format!(
+        "{wait} for {}. After {}, {consequence}.",
+        format_duration(elapsed),
+        format_duration(limit)
+    );
     Timer { name, elapsed, limit, caption }
 }
 
@@ -19,18 +29,25 @@ impl Builder<'_> {
         self.flow.history.activity.signals.get(&(signal, process))?.at(self.step).copied()
     }
 
-    /// Returns the time since `start`, unless it is so far beyond `limit` that the timer cannot be running, as after skipped idle time.
+    /// Returns the time since `start`, unless it is so far beyond `limit` that the timer cannot be
+    /// running, as after skipped idle time.
     fn progress(&self, start: Option<Instant>, limit: Duration) -> Option<(Duration, Duration)> {
         Some((self.view.at().since(start?), limit)).filter(|(elapsed, _)| elapsed.0 / 2 <= limit.0)
     }
 
-    pub(super) fn broker_session(&self, controller: ProcessId, broker: &ProcessView) -> Option<Timer> {
+    pub(super) fn broker_session(
+        &self,
+        controller: ProcessId,
+        broker: &ProcessView,
+    ) -> Option<Timer> {
         let (config, process) = (&self.flow.scenario.as_ref()?.cluster.config, broker.process);
         broker.registration.as_ref().filter(|_| !broker.is_fenced())?;
-        let start = self.latest(Signal::BrokerHeartbeat(controller), process).max(self.latest(Signal::QuorumContact, controller));
+        let start = self
+            .latest(Signal::BrokerHeartbeat(controller), process)
+            .max(self.latest(Signal::QuorumContact, controller));
         let progress = self.progress(start, config.broker_session_timeout)?;
-        let is_overdue =
-            progress.0.0 / 2 > config.broker_heartbeat_interval.0 || self.connection([process, controller]) == LinkState::Failed;
+        let is_overdue = progress.0.0 / 2 > config.broker_heartbeat_interval.0
+            || self.connection([process, controller]) == LinkState::Failed;
         is_overdue.then(|| {
             timer(
                 plain(format!("{process}'s session")).or(process.to_string()),
@@ -65,29 +82,51 @@ impl Builder<'_> {
         ))
     }
 
-    pub(super) fn replica_lag(&self, partition: &PartitionView, log: &ReplicaView) -> Option<Timer> {
-        let leader = partition.live_leader().filter(|leader| leader.end > log.end && partition.is_in_sync(log.broker))?;
+    pub(super) fn replica_lag(
+        &self,
+        partition: &PartitionView,
+        log: &ReplicaView,
+    ) -> Option<Timer> {
+        let leader = partition
+            .live_leader()
+            .filter(|leader| leader.end > log.end && partition.is_in_sync(log.broker))?;
         let [leader, follower] = [leader.broker, log.broker].map(ProcessId::Broker);
         let limit = self.flow.scenario.as_ref()?.cluster.config.replica_lag_time_max;
         let progress = self.progress(self.latest(Signal::Fetch(leader), follower), limit)?;
-        (self.connection([leader, follower]) == LinkState::Failed || progress.0.0 > limit.0 / 4).then(|| {
-            timer(
-                plain("replica lag").or("lag"),
-                progress,
-                &format!("The leader {leader} has received no fetch from its follower {follower}"),
-                "it can remove the follower from the ISR (replica.lag.time.max.ms)",
-            )
-        })
+        (self.connection([leader, follower]) == LinkState::Failed || progress.0.0 > limit.0 / 4)
+            .then(|| {
+                timer(
+                    plain("replica lag").or("lag"),
+                    progress,
+                    &format!(
+                        "The leader {leader} has received no fetch from its follower {follower}"
+                    ),
+                    "it can remove the follower from the ISR (replica.lag.time.max.ms)",
+                )
+            })
     }
 
     pub(super) fn member_session(&self, group: &GroupView, process: ProcessId) -> Option<Timer> {
-        let (scenario, id) = (self.flow.scenario.as_ref()?, self.flow.history.activity.member_ids.get(&process)?.at(self.step)?);
+        let (scenario, id) = (
+            self.flow.scenario.as_ref()?,
+            self.flow.history.activity.member_ids.get(&process)?.at(self.step)?,
+        );
         group.member(id)?;
-        let is_silent =
-            self.connection([process, group.coordinator?]) == LinkState::Failed || group.consumer(process)?.member.is_none();
-        let limit = match group.kind.filter(|_| is_silent && group.coordinator.is_some_and(|it| self.outage(it).is_none()))? {
+        let is_silent = self.connection([process, group.coordinator?]) == LinkState::Failed
+            || group.consumer(process)?.member.is_none();
+        let limit = match group.kind.filter(|_| {
+            is_silent && group.coordinator.is_some_and(|it| self.outage(it).is_none())
+        })? {
             GroupKind::Consumer => scenario.cluster.config.group_consumer_session_timeout,
-            _ => scenario.consumers.iter().find(|it| it.setup.process == process)?.setup.config.session_timeout,
+            _ => {
+                scenario
+                    .consumers
+                    .iter()
+                    .find(|it| it.setup.process == process)?
+                    .setup
+                    .config
+                    .session_timeout
+            }
         };
         Some(timer(
             plain("session"),
@@ -98,9 +137,19 @@ impl Builder<'_> {
     }
 
     pub(super) fn poll_interval(&self, process: ProcessId) -> Option<Timer> {
-        let setup = &self.flow.scenario.as_ref()?.consumers.iter().find(|it| it.setup.process == process)?.setup;
+        let setup = &self
+            .flow
+            .scenario
+            .as_ref()?
+            .consumers
+            .iter()
+            .find(|it| it.setup.process == process)?
+            .setup;
         let since = *self.flow.history.activity.busy_since.get(&process)?.at(self.step)?;
-        let progress = self.progress(since.filter(|_| !setup.application.hands_over), setup.config.max_poll_interval)?;
+        let progress = self.progress(
+            since.filter(|_| !setup.application.hands_over),
+            setup.config.max_poll_interval,
+        )?;
         (progress.0.0 > progress.1.0 / 10).then(|| {
             timer(
                 plain("poll interval").or("poll"),
@@ -122,7 +171,13 @@ impl Builder<'_> {
     }
 
     pub(super) fn transaction_timeout(&self, process: ProcessId) -> Option<Timer> {
-        let (id, _) = self.flow.history.activity.transactions.iter().find(|(_, owners)| owners.at(self.step) == Some(&process))?;
+        let (id, _) = self
+            .flow
+            .history
+            .activity
+            .transactions
+            .iter()
+            .find(|(_, owners)| owners.at(self.step) == Some(&process))?;
         Some(timer(
             plain("transaction").or("open txn"),
             (self.view.transaction_age(id)?, self.view.transaction(id)?.timeout),
@@ -132,9 +187,14 @@ impl Builder<'_> {
     }
 
     pub(super) fn segment_age(&self, topic: &str, log: &ReplicaView) -> Option<Timer> {
-        let limit = Duration::from_millis(self.flow.history.config(topic, "retention.ms", self.step)?.parse::<u32>().ok()?.into());
+        let limit = Duration::from_millis(
+            self.flow.history.config(topic, "retention.ms", self.step)?.parse::<u32>().ok()?.into(),
+        );
         let newest = log.timestamp(log.segments().next()?.1.previous()?)?;
-        let age = u32::try_from(wall_clock(self.view, ProcessId::Broker(log.broker)).0.saturating_sub(newest.0).max(0)).ok()?;
+        let age = u32::try_from(
+            wall_clock(self.view, ProcessId::Broker(log.broker)).0.saturating_sub(newest.0).max(0),
+        )
+        .ok()?;
         Some(timer(
             plain("oldest segment").or("age"),
             (Duration::from_millis(age.into()), limit),

@@ -1,23 +1,27 @@
-//! Indexes what each process has recently done: the events that reset its timers, its last records, its errors and its votes.
+//! Indexes what each process has recently done: the events that reset its timers, its last records,
+//! its errors and its votes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tribunal_core::error::ErrorCode;
 use tribunal_core::event::{
-    ApiKey, ClientFact, ControllerFact, Event, Fact, LogFact, NetworkFact, Purpose, RaftFact, ShareFact, event_at,
+    ApiKey, ClientFact, ControllerFact, Event, Fact, LogFact, NetworkFact, Purpose, RaftFact,
+    ShareFact, event_at,
 };
 use tribunal_core::ids::{Digest, LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
 use tribunal_core::time::{Duration, Instant};
 
 use super::TimeSeries;
 
-/// The number of changes to a client's records that a frame examines, and that a live run therefore keeps.
+/// The number of changes to a client's records that a frame examines, and that a live run therefore
+/// keeps.
 pub(in crate::flow) const RECENT_RECORDS: usize = 24;
 /// The number of records at the end of a metadata log that a frame can show.
 const METADATA_RECORDS: u64 = 12;
 
-/// An event that resets a timer of a process. A variant with a process names the receiver of the request.
+/// An event that resets a timer of a process. A variant with a process names the receiver of the
+/// request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::flow) enum Signal {
     BrokerHeartbeat(ProcessId),
@@ -79,36 +83,56 @@ impl Activity {
         let (step, process) = (event.step, event.process);
         match &event.fact {
             Fact::Network(NetworkFact::MessageDelivered { sent, from, .. }) => {
-                let Some(Event { fact: Fact::Network(NetworkFact::MessageSent { message, .. }), .. }) = event_at(events, *sent)
+                let Some(Event {
+                    fact: Fact::Network(NetworkFact::MessageSent { message, .. }),
+                    ..
+                }) = event_at(events, *sent)
                 else {
                     return;
                 };
                 match (message.api, message.purpose, message.is_response) {
-                    (ApiKey::BrokerHeartbeat, _, false) => self.signal(Signal::BrokerHeartbeat(process), *from, event),
-                    (ApiKey::Fetch, Purpose::Fetcher, false) => self.signal(Signal::Fetch(process), *from, event),
+                    (ApiKey::BrokerHeartbeat, _, false) => {
+                        self.signal(Signal::BrokerHeartbeat(process), *from, event)
+                    }
+                    (ApiKey::Fetch, Purpose::Fetcher, false) => {
+                        self.signal(Signal::Fetch(process), *from, event)
+                    }
                     (ApiKey::Fetch, Purpose::Quorum, true) if message.error.is_none() => {
                         self.signal(Signal::QuorumContact, process, event);
                     }
-                    (ApiKey::Heartbeat | ApiKey::ConsumerGroupHeartbeat | ApiKey::SyncGroup | ApiKey::OffsetCommit, _, false) => {
+                    (
+                        ApiKey::Heartbeat
+                        | ApiKey::ConsumerGroupHeartbeat
+                        | ApiKey::SyncGroup
+                        | ApiKey::OffsetCommit,
+                        _,
+                        false,
+                    ) => {
                         self.signal(Signal::MemberHeartbeat, *from, event);
                     }
                     _ => {}
                 }
             }
             Fact::Client(fact) => self.observe_client(event, fact),
-            Fact::Raft(RaftFact::QuorumRoleChanged { .. }) | Fact::Controller(ControllerFact::ControllerActivated { .. }) => {
+            Fact::Raft(RaftFact::QuorumRoleChanged { .. })
+            | Fact::Controller(ControllerFact::ControllerActivated { .. }) => {
                 self.signal(Signal::QuorumContact, process, event);
             }
             Fact::Raft(RaftFact::VoteCast { epoch, candidate }) => {
                 self.votes.entry((candidate.voter, *epoch)).or_default().change(step, process);
             }
-            Fact::Raft(RaftFact::MetadataCommitted { end, .. }) => self.committed.set(step, (*end, process)),
+            Fact::Raft(RaftFact::MetadataCommitted { end, .. }) => {
+                self.committed.set(step, (*end, process))
+            }
             Fact::Log(
                 LogFact::RecordsAppended { partition: TopicPartition::METADATA, batch }
                 | LogFact::RecordsReplicated { partition: TopicPartition::METADATA, batch, .. },
             ) => {
                 let epochs = self.epochs.entry(process).or_default();
-                if epochs.last().is_none_or(|(base, epoch)| *epoch != batch.leader_epoch || *base > batch.base) {
+                if epochs
+                    .last()
+                    .is_none_or(|(base, epoch)| *epoch != batch.leader_epoch || *base > batch.base)
+                {
                     epochs.set(step, (batch.base, batch.leader_epoch));
                 }
             }
@@ -129,12 +153,15 @@ impl Activity {
     fn observe_client(&mut self, event: &Event, fact: &ClientFact) {
         let (step, process) = (event.step, event.process);
         let error = match fact {
-            ClientFact::SendInvoked { record, .. } => return self.add_record(event, record.digest, RecordStatus::Sent),
+            ClientFact::SendInvoked { record, .. } => {
+                return self.add_record(event, record.digest, RecordStatus::Sent);
+            }
             ClientFact::SendAcknowledged { digest, .. } => {
                 self.add_record(event, *digest, RecordStatus::Acknowledged);
                 None
             }
-            ClientFact::SendFailed { digest, code, .. } | ClientFact::SendUnknown { digest, code, .. } => {
+            ClientFact::SendFailed { digest, code, .. }
+            | ClientFact::SendUnknown { digest, code, .. } => {
                 self.add_record(event, *digest, RecordStatus::Failed);
                 Some(*code)
             }
@@ -149,7 +176,9 @@ impl Activity {
             {
                 return;
             }
-            ClientFact::RecordProcessed { .. } | ClientFact::RecordFailed { .. } | ClientFact::PartitionsPaused { .. } => {
+            ClientFact::RecordProcessed { .. }
+            | ClientFact::RecordFailed { .. }
+            | ClientFact::PartitionsPaused { .. } => {
                 return self.busy_since.entry(process).or_default().change(step, None);
             }
             ClientFact::GroupJoined { member, .. } => {
@@ -160,7 +189,8 @@ impl Activity {
                 self.transactions.entry(Arc::clone(id)).or_default().change(step, process);
                 None
             }
-            ClientFact::TransactionReturned { code, .. } | ClientFact::CommitAnswered { code, .. } => *code,
+            ClientFact::TransactionReturned { code, .. }
+            | ClientFact::CommitAnswered { code, .. } => *code,
             ClientFact::SendRetried { code, .. }
             | ClientFact::SendRefused { code, .. }
             | ClientFact::ReadFailed { code, .. }
@@ -170,10 +200,16 @@ impl Activity {
         self.errors.entry(process).or_default().change(step, error);
     }
 
-    /// Returns the epoch of each of a voter's last metadata records, and whether the quorum has committed that record.
+    /// Returns the epoch of each of a voter's last metadata records, and whether the quorum has
+    /// committed that record.
     pub fn metadata_log(&self, voter: ProcessId, end: Offset, step: Step) -> Vec<(u32, bool)> {
         let epoch = |process, offset, step| {
-            self.epochs.get(&process)?.until(step).iter().rfind(|(_, (base, _))| *base <= offset).map(|(_, (_, epoch))| *epoch)
+            self.epochs
+                .get(&process)?
+                .until(step)
+                .iter()
+                .rfind(|(_, (base, _))| *base <= offset)
+                .map(|(_, (_, epoch))| *epoch)
         };
         let commit = self.committed.until(step).last();
         let record = |offset| {

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use tribunal_core::error::ErrorCode;
 use tribunal_core::event::{
-    ApiKey, BatchFacts, ClientFact, ControllerFact, DiskFault, Event, Fact, FaultFact, FaultIndex, GroupFact, LogFact, NetworkFact,
-    PositionReason, Purpose, ReplicaFact, WorldFact, event_at,
+    ApiKey, BatchFacts, ClientFact, ControllerFact, DiskFault, Event, Fact, FaultFact, FaultIndex,
+    GroupFact, LogFact, NetworkFact, PositionReason, Purpose, ReplicaFact, WorldFact, event_at,
 };
 use tribunal_core::ids::{Digest, Offset, ProcessId, SendId, Step, TopicPartition};
 use tribunal_core::time::{Duration, Instant};
@@ -53,23 +53,49 @@ impl HistoryBuilder<'_> {
     fn record_changes(&mut self, event: &Event) {
         match &event.fact {
             Fact::Controller(ControllerFact::PartitionChanged { partition, now }) => {
-                let before = self.state.view.partition(*partition).and_then(|partition| partition.committed.as_ref());
-                let before = before.filter(|before| before.leader == now.leader && before.isr != now.isr);
+                let before = self
+                    .state
+                    .view
+                    .partition(*partition)
+                    .and_then(|partition| partition.committed.as_ref());
+                let before =
+                    before.filter(|before| before.leader == now.leader && before.isr != now.isr);
                 self.history.isr_changes.extend(before.map(|before| (event.step, before.isr)));
             }
             Fact::Controller(ControllerFact::TopicCreated { topic }) => {
-                self.history
-                    .reloads
-                    .extend(self.state.view.topics().iter().any(|existing| existing.id == topic.id).then_some(event.step));
+                self.history.reloads.extend(
+                    self.state
+                        .view
+                        .topics()
+                        .iter()
+                        .any(|existing| existing.id == topic.id)
+                        .then_some(event.step),
+                );
             }
             Fact::Group(GroupFact::OffsetCommitted { group, partition, offset, .. }) => {
-                let before = self.state.view.partition(*partition).and_then(|partition| partition.committed_by(group));
-                self.history.new_commits.extend((before.unwrap_or_default() != *offset).then_some(event.step));
+                let before = self
+                    .state
+                    .view
+                    .partition(*partition)
+                    .and_then(|partition| partition.committed_by(group));
+                self.history
+                    .new_commits
+                    .extend((before.unwrap_or_default() != *offset).then_some(event.step));
             }
             Fact::Log(LogFact::LogRecovered { recovery }) => {
-                let replicas = self.state.view.partition(recovery.partition).into_iter().flat_map(|partition| &partition.replicas);
-                let before = replicas.filter(|log| ProcessId::Broker(log.broker) == event.process).map(|log| log.end).max();
-                self.history.recovery_truncations.extend(before.filter(|end| *end > recovery.end).map(|end| (event.step, end)));
+                let replicas = self
+                    .state
+                    .view
+                    .partition(recovery.partition)
+                    .into_iter()
+                    .flat_map(|partition| &partition.replicas);
+                let before = replicas
+                    .filter(|log| ProcessId::Broker(log.broker) == event.process)
+                    .map(|log| log.end)
+                    .max();
+                self.history
+                    .recovery_truncations
+                    .extend(before.filter(|end| *end > recovery.end).map(|end| (event.step, end)));
             }
             Fact::Fault(FaultFact::FaultStruck { fault, target: Some(target) }) => {
                 _ = self.state.latest_faults.insert(*target, *fault);
@@ -87,18 +113,32 @@ impl HistoryBuilder<'_> {
             }
             Fact::Network(fact) => self.observe_network(event, fact),
             Fact::Share(fact) => ShareHistory::observe(&mut history.share_groups, event, fact),
-            Fact::Log(LogFact::RecordsAppended { partition, batch }) => self.observe_append(event, *partition, batch),
+            Fact::Log(LogFact::RecordsAppended { partition, batch }) => {
+                self.observe_append(event, *partition, batch)
+            }
             Fact::Log(LogFact::LogTruncated { partition, to: end, .. })
             | Fact::Replica(ReplicaFact::BecameLeader { partition, end, .. }) => {
-                self.find_losses(*partition, Offset(end.0.saturating_sub(LOSS_SEARCH_OFFSETS)), step);
+                self.find_losses(
+                    *partition,
+                    Offset(end.0.saturating_sub(LOSS_SEARCH_OFFSETS)),
+                    step,
+                );
             }
             Fact::Controller(ControllerFact::TopicCreated { topic }) => {
                 for (key, value) in &topic.config {
-                    history.configs.entry((topic.name.clone(), key.clone())).or_default().set(step, Some(value.clone()));
+                    history
+                        .configs
+                        .entry((topic.name.clone(), key.clone()))
+                        .or_default()
+                        .set(step, Some(value.clone()));
                 }
             }
             Fact::Controller(ControllerFact::ConfigChanged { change }) => {
-                history.configs.entry((change.resource.clone(), change.key.clone())).or_default().set(step, change.value.clone());
+                history
+                    .configs
+                    .entry((change.resource.clone(), change.key.clone()))
+                    .or_default()
+                    .set(step, change.value.clone());
             }
             Fact::Fault(FaultFact::LinkCut { fault, from, to }) => {
                 _ = history.faults.entry(*fault).or_default().cut.insert((*from, *to));
@@ -110,10 +150,13 @@ impl HistoryBuilder<'_> {
             Fact::World(WorldFact::DiskFaulted { fault: disk_fault, .. }) => {
                 history.has_slow_disks |= *disk_fault == DiskFault::Stalled;
                 if let Some(fault) = self.state.latest_faults.get(&event.process) {
-                    history.faults.entry(*fault).or_default().disk = Some((event.process, *disk_fault));
+                    history.faults.entry(*fault).or_default().disk =
+                        Some((event.process, *disk_fault));
                 }
             }
-            Fact::World(fact) if fact.is_end_of_process() || matches!(fact, WorldFact::ProcessPaused {}) => {
+            Fact::World(fact)
+                if fact.is_end_of_process() || matches!(fact, WorldFact::ProcessPaused {}) =>
+            {
                 history.has_controller_faults |= matches!(event.process, ProcessId::Controller(_));
                 if fact.is_end_of_process() && self.state.pending.remove(&event.process).is_some() {
                     self.update_send_state(event, |_| {});
@@ -129,8 +172,13 @@ impl HistoryBuilder<'_> {
                 let (history, step) = (&mut *self.history, event.step);
                 let sent = history.sent.entry(record.digest).or_insert_with(|| {
                     if let Some(key) = &record.key {
-                        let color = u8::try_from(history.keys.len() % usize::from(COLORS)).unwrap_or(0);
-                        history.keys.entry(key.clone()).or_insert(Key { color, values: 0, partition: None }).values += 1;
+                        let color =
+                            u8::try_from(history.keys.len() % usize::from(COLORS)).unwrap_or(0);
+                        history
+                            .keys
+                            .entry(key.clone())
+                            .or_insert(Key { color, values: 0, partition: None })
+                            .values += 1;
                     }
                     RecordSends {
                         record: Arc::clone(record),
@@ -142,13 +190,19 @@ impl HistoryBuilder<'_> {
                     }
                 });
                 (sent.step, sent.sends, sent.producer) = (step, sent.sends + 1, event.process);
-                self.state.pending.entry(event.process).or_default().insert(*send, (event.at, record.digest));
+                self.state
+                    .pending
+                    .entry(event.process)
+                    .or_default()
+                    .insert(*send, (event.at, record.digest));
                 self.update_send_state(event, |_| {});
             }
             ClientFact::SendAcknowledged { send, digest, .. } => {
                 let waited = self.complete_send(event, *send);
                 self.history.outcomes.insert(event.step, (*digest, waited));
-                self.update_send_state(event, |now| (now.acknowledged, now.latency) = (now.acknowledged + 1, waited));
+                self.update_send_state(event, |now| {
+                    (now.acknowledged, now.latency) = (now.acknowledged + 1, waited)
+                });
                 self.set_problem(event.process, event.step, "");
             }
             ClientFact::SendUnknown { send, .. } | ClientFact::SendFailed { send, .. } => {
@@ -156,12 +210,17 @@ impl HistoryBuilder<'_> {
                 self.update_send_state(event, |now| now.failed += 1);
             }
             ClientFact::SendRetried { first, .. } => {
-                if let Some((at, digest)) = self.state.pending.get(&event.process).and_then(|pending| pending.get(first)) {
+                if let Some((at, digest)) =
+                    self.state.pending.get(&event.process).and_then(|pending| pending.get(first))
+                {
                     self.history.outcomes.insert(event.step, (*digest, event.at.since(*at)));
                     self.history.activity.add_record(event, *digest, RecordStatus::Retried);
                 }
             }
-            ClientFact::TransactionReturned { code: Some(ErrorCode::ProducerFenced | ErrorCode::InvalidProducerEpoch), .. } => {
+            ClientFact::TransactionReturned {
+                code: Some(ErrorCode::ProducerFenced | ErrorCode::InvalidProducerEpoch),
+                ..
+            } => {
                 self.set_problem(event.process, event.step, "fenced");
             }
             _ => {}
@@ -170,14 +229,20 @@ impl HistoryBuilder<'_> {
 
     /// Removes a send from the pending sends, and returns how long it was pending.
     fn complete_send(&mut self, event: &Event, send: SendId) -> Duration {
-        let sent = self.state.pending.get_mut(&event.process).and_then(|pending| pending.remove(&send));
+        let sent =
+            self.state.pending.get_mut(&event.process).and_then(|pending| pending.remove(&send));
         sent.map_or(Duration::ZERO, |(at, _)| event.at.since(at))
     }
 
     fn update_send_state(&mut self, event: &Event, change: impl FnOnce(&mut SendState)) {
         let timeline = self.history.send_state.entry(event.process).or_default();
         let mut now = timeline.last().copied().unwrap_or_default();
-        now.pending_since = self.state.pending.get(&event.process).and_then(|pending| pending.values().next()).map(|(at, _)| *at);
+        now.pending_since = self
+            .state
+            .pending
+            .get(&event.process)
+            .and_then(|pending| pending.values().next())
+            .map(|(at, _)| *at);
         change(&mut now);
         timeline.set(event.step, now);
     }
@@ -190,49 +255,85 @@ impl HistoryBuilder<'_> {
     }
 
     fn observe_append(&mut self, event: &Event, partition: TopicPartition, batch: &BatchFacts) {
-        let (ProcessId::Broker(broker), Some(partition_row)) = (event.process, self.participants.partition_row(partition)) else {
+        let (ProcessId::Broker(broker), Some(partition_row)) =
+            (event.process, self.participants.partition_row(partition))
+        else {
             return;
         };
         let (history, mut written) = (&mut *self.history, 0);
-        let log = self.state.view.partition(partition).and_then(|partition| partition.replica(broker));
-        // Two producers can send identical records, so the request is a better witness than the record.
-        let sender = match event.trail.origin.to_option().and_then(|step| event_at(self.events, step)).map(|request| &request.fact)
+        let log =
+            self.state.view.partition(partition).and_then(|partition| partition.replica(broker));
+        // Two producers can send identical records, so the request is a better witness than the
+        // record.
+        let sender = match event
+            .trail
+            .origin
+            .to_option()
+            .and_then(|step| event_at(self.events, step))
+            .map(|request| &request.fact)
         {
-            Some(Fact::Network(NetworkFact::MessageDelivered { from: client @ ProcessId::Client(_), .. })) => Some(*client),
+            Some(Fact::Network(NetworkFact::MessageDelivered {
+                from: client @ ProcessId::Client(_),
+                ..
+            })) => Some(*client),
             _ => None,
         };
         for record in &batch.records {
             let Some(sent) = history.sent.get_mut(&record.digest) else { continue };
             written += 1;
-            let producer = *history.batch_producers.entry(event.step).or_insert(sender.unwrap_or(sent.producer));
+            let producer = *history
+                .batch_producers
+                .entry(event.step)
+                .or_insert(sender.unwrap_or(sent.producer));
             let is_in_log = |(at, offset): &&(TopicPartition, Offset)| {
                 *at == partition
                     && *offset < record.offset
-                    && log.and_then(|log| log.record(*offset)).is_some_and(|it| it.digest == record.digest)
+                    && log
+                        .and_then(|log| log.record(*offset))
+                        .is_some_and(|it| it.digest == record.digest)
             };
-            let is_duplicate = sent.stored.len() >= sent.sends && sent.stored.iter().filter(is_in_log).count() >= sent.sends;
+            let is_duplicate = sent.stored.len() >= sent.sends
+                && sent.stored.iter().filter(is_in_log).count() >= sent.sends;
             sent.stored.push((partition, record.offset));
             sent.first_stored.get_or_insert(event.at);
-            let newest = self.state.newest.entry((producer, partition)).or_insert((sent.step, record.digest));
+            let newest = self
+                .state
+                .newest
+                .entry((producer, partition))
+                .or_insert((sent.step, record.digest));
             let reordered = (newest.0 > sent.step).then_some(Anomaly::Reordered(newest.1));
             *newest = (*newest).max((sent.step, record.digest));
             let key = record.key.as_ref().and_then(|key| history.keys.get_mut(key));
             let before = key.and_then(|key| key.partition.replace((producer, partition)));
             let before = before.filter(|(writer, _)| *writer == producer).map(|(_, before)| before);
-            let moved = before.filter(|before| before.topic == partition.topic && *before != partition).map(Anomaly::KeyMoved);
+            let moved = before
+                .filter(|before| before.topic == partition.topic && *before != partition)
+                .map(Anomaly::KeyMoved);
             if is_duplicate {
                 history.duplicates.insert((partition, record.offset, record.digest), event.step);
             }
-            history.anomalies.extend(is_duplicate.then_some(Anomaly::Duplicate).or(reordered).or(moved).map(|it| (event.step, it)));
+            history.anomalies.extend(
+                is_duplicate
+                    .then_some(Anomaly::Duplicate)
+                    .or(reordered)
+                    .or(moved)
+                    .map(|it| (event.step, it)),
+            );
         }
         if written > 0 {
-            history.written.entry(partition_row.topic.clone()).or_default().add(event.step, written);
+            history
+                .written
+                .entry(partition_row.topic.clone())
+                .or_default()
+                .add(event.step, written);
         }
     }
 
     fn observe_consumer(&mut self, event: &Event, fact: &ClientFact) {
-        let Some((index, subscriber)) =
-            self.participants.subscriber_of(event).and_then(|index| Some((index, self.participants.subscribers.get(index)?)))
+        let Some((index, subscriber)) = self
+            .participants
+            .subscriber_of(event)
+            .and_then(|index| Some((index, self.participants.subscribers.get(index)?)))
         else {
             return;
         };
@@ -246,7 +347,12 @@ impl HistoryBuilder<'_> {
                     self.set_problem(event.process, event.step, "");
                 }
                 for record in poll.records.iter().filter(|_| !subscriber.reports_processing) {
-                    self.consume(event.step, index, (poll.partition, record.offset), Some(record.digest));
+                    self.consume(
+                        event.step,
+                        index,
+                        (poll.partition, record.offset),
+                        Some(record.digest),
+                    );
                     self.history.activity.add_record(event, record.digest, RecordStatus::Consumed);
                 }
             }
@@ -256,10 +362,17 @@ impl HistoryBuilder<'_> {
             }
             ClientFact::RecordsFetched { partition, from, to, .. } => {
                 self.advance(event.step, index, *partition, *to);
-                let end = self.participants.partition_row(*partition).map_or(0, |partition_row| partition_row.end).min(to.0);
-                (from.0..end).for_each(|offset| self.consume(event.step, index, (*partition, Offset(offset)), None));
+                let end = self
+                    .participants
+                    .partition_row(*partition)
+                    .map_or(0, |partition_row| partition_row.end)
+                    .min(to.0);
+                (from.0..end).for_each(|offset| {
+                    self.consume(event.step, index, (*partition, Offset(offset)), None)
+                });
             }
-            ClientFact::PartitionsRevoked { partitions, .. } | ClientFact::PartitionsLost { partitions, .. } => {
+            ClientFact::PartitionsRevoked { partitions, .. }
+            | ClientFact::PartitionsLost { partitions, .. } => {
                 self.history
                     .consumption
                     .get_mut(index)
@@ -267,13 +380,21 @@ impl HistoryBuilder<'_> {
                     .for_each(|it| it.revoked.add(event.step, partitions.len() as u64));
             }
             ClientFact::RecordFailed { .. } => self.set_problem(event.process, event.step, "stuck"),
-            ClientFact::PollOverdue { .. } => self.set_problem(event.process, event.step, "too slow"),
+            ClientFact::PollOverdue { .. } => {
+                self.set_problem(event.process, event.step, "too slow")
+            }
             ClientFact::GroupJoined { .. } => self.set_problem(event.process, event.step, ""),
             _ => {}
         }
     }
 
-    fn advance(&mut self, step: Step, subscriber: usize, partition: TopicPartition, position: Offset) {
+    fn advance(
+        &mut self,
+        step: Step,
+        subscriber: usize,
+        partition: TopicPartition,
+        position: Offset,
+    ) {
         let Some(partition_row) = self.participants.partition_row_index(partition) else { return };
         let track = self.history.tracks.entry((subscriber, partition_row)).or_default();
         if track.position.last() != Some(&position) {
@@ -281,54 +402,90 @@ impl HistoryBuilder<'_> {
         }
     }
 
-    fn set_position(&mut self, step: Step, subscriber: usize, (partition, offset): (TopicPartition, Offset), why: PositionReason) {
+    fn set_position(
+        &mut self,
+        step: Step,
+        subscriber: usize,
+        (partition, offset): (TopicPartition, Offset),
+        why: PositionReason,
+    ) {
         let tracks = &self.history.tracks;
-        let polled =
-            self.participants.partition_row_index(partition).and_then(|row| tracks.get(&(subscriber, row))?.position.last());
-        // A reset does not take back the records that poll() has returned, so the application still processes them.
-        let delivered = polled.copied().filter(|_| why == PositionReason::Reset).unwrap_or_default();
+        let polled = self
+            .participants
+            .partition_row_index(partition)
+            .and_then(|row| tracks.get(&(subscriber, row))?.position.last());
+        // A reset does not take back the records that poll() has returned, so the application still
+        // processes them.
+        let delivered =
+            polled.copied().filter(|_| why == PositionReason::Reset).unwrap_or_default();
         self.advance(step, subscriber, partition, offset);
-        let Some((index, partition_row)) =
-            self.participants.partition_row_index(partition).zip(self.participants.partition_row(partition))
+        let Some((index, partition_row)) = self
+            .participants
+            .partition_row_index(partition)
+            .zip(self.participants.partition_row(partition))
         else {
             return;
         };
         let track = self.history.tracks.entry((subscriber, index)).or_default();
         let next = track.consumed.last_key_value().map_or(Offset::ZERO, |(last, _)| last.next());
-        let unread = offset.0.saturating_sub(next.max(delivered).max(track.floor.last().copied().unwrap_or_default()).0);
+        let unread = offset.0.saturating_sub(
+            next.max(delivered).max(track.floor.last().copied().unwrap_or_default()).0,
+        );
         track.floor.set(step, offset);
-        // A consumer never receives markers, aborted records or compacted records, so such a gap need not be a skip.
+        // A consumer never receives markers, aborted records or compacted records, so such a gap
+        // need not be a skip.
         if unread > 0 && !partition_row.has_transactions && !partition_row.is_compacted {
             self.history.anomalies.insert(step, Anomaly::Skipped(unread));
-            self.history.consumption.get_mut(subscriber).into_iter().for_each(|it| it.skipped.add(step, unread));
+            self.history
+                .consumption
+                .get_mut(subscriber)
+                .into_iter()
+                .for_each(|it| it.skipped.add(step, unread));
         } else if offset < next {
-            self.history.anomalies.insert(step, Anomaly::Rewound(track.consumed.range(offset..).count() as u64));
+            self.history
+                .anomalies
+                .insert(step, Anomaly::Rewound(track.consumed.range(offset..).count() as u64));
         }
     }
 
-    fn consume(&mut self, step: Step, subscriber: usize, (partition, offset): (TopicPartition, Offset), digest: Option<Digest>) {
+    fn consume(
+        &mut self,
+        step: Step,
+        subscriber: usize,
+        (partition, offset): (TopicPartition, Offset),
+        digest: Option<Digest>,
+    ) {
         let history = &mut *self.history;
-        let (Some(partition_row), Some(totals)) =
-            (self.participants.partition_row_index(partition), history.consumption.get_mut(subscriber))
-        else {
+        let (Some(partition_row), Some(totals)) = (
+            self.participants.partition_row_index(partition),
+            history.consumption.get_mut(subscriber),
+        ) else {
             return;
         };
         let track = history.tracks.entry((subscriber, partition_row)).or_default();
         let is_repeated = offset < track.evicted_below
-            || track.consumed.get(&offset).is_some_and(|times| times.iter().any(|(_, seen)| *seen == digest));
+            || track
+                .consumed
+                .get(&offset)
+                .is_some_and(|times| times.iter().any(|(_, seen)| *seen == digest));
         track.consumed.entry(offset).or_default().push((step, digest));
         totals.consumed.add(step, 1);
         if is_repeated {
             totals.repeated.add(step, 1);
             history.anomalies.insert(step, Anomaly::Reprocessed);
         }
-        let Some((digest, sent)) = digest.and_then(|digest| Some((digest, history.sent.get(&digest)?))) else { return };
+        let Some((digest, sent)) =
+            digest.and_then(|digest| Some((digest, history.sent.get(&digest)?)))
+        else {
+            return;
+        };
         let Some(key) = &sent.record.key else { return };
         if totals.table.len() < TABLE_MAX || totals.table.contains_key(key) {
             totals.table.entry(key.clone()).or_default().set(step, digest);
         }
         let newest = totals.newest.entry(key.clone()).or_insert((sent.step, digest));
-        let is_same_producer = history.sent.get(&newest.1).is_some_and(|other| other.producer == sent.producer);
+        let is_same_producer =
+            history.sent.get(&newest.1).is_some_and(|other| other.producer == sent.producer);
         if newest.0 > sent.step && !is_repeated && sent.sends == 1 && is_same_producer {
             history.anomalies.insert(step, Anomaly::Reordered(newest.1));
         }
@@ -337,7 +494,11 @@ impl HistoryBuilder<'_> {
 
     fn observe_network(&mut self, event: &Event, fact: &NetworkFact) {
         let link = |sent: Step| match event_at(self.events, sent) {
-            Some(Event { process, fact: Fact::Network(NetworkFact::MessageSent { to, .. }), .. }) => Some((*process, *to)),
+            Some(Event {
+                process,
+                fact: Fact::Network(NetworkFact::MessageSent { to, .. }),
+                ..
+            }) => Some((*process, *to)),
             _ => None,
         };
         match fact {
@@ -351,13 +512,22 @@ impl HistoryBuilder<'_> {
                 effect.delay = effect.delay.max(Duration(*by_us));
             }
             NetworkFact::MessageSent { message, .. }
-                if message.is_response && (message.api, message.purpose) == (ApiKey::Fetch, Purpose::Fetcher) =>
+                if message.is_response
+                    && (message.api, message.purpose) == (ApiKey::Fetch, Purpose::Fetcher) =>
             {
-                if let Some(request) = event.trail.origin.to_option().and_then(|step| event_at(self.events, step)) {
-                    self.history.fetch_times.entry(event.process).or_default().set(event.step, event.at.since(request.at));
+                if let Some(request) =
+                    event.trail.origin.to_option().and_then(|step| event_at(self.events, step))
+                {
+                    self.history
+                        .fetch_times
+                        .entry(event.process)
+                        .or_default()
+                        .set(event.step, event.at.since(request.at));
                 }
             }
-            NetworkFact::AccessDenied { client, .. } => self.set_problem(*client, event.step, "denied"),
+            NetworkFact::AccessDenied { client, .. } => {
+                self.set_problem(*client, event.step, "denied")
+            }
             NetworkFact::LoginRefused { client, .. } | NetworkFact::TokenRefused { client, .. } => {
                 self.set_problem(*client, event.step, "rejected");
             }
@@ -367,11 +537,17 @@ impl HistoryBuilder<'_> {
 
     /// Notes the acknowledged records at or above `from` that the partition no longer has.
     pub fn find_losses(&mut self, id: TopicPartition, from: Offset, step: Step) {
-        let Some(partition) = self.state.view.partition(id).filter(|partition| !partition.is_deleted) else { return };
+        let Some(partition) =
+            self.state.view.partition(id).filter(|partition| !partition.is_deleted)
+        else {
+            return;
+        };
         let end = partition.acked.last().map_or(from, |(last, _)| last.next());
         let overwritten = partition.overwritten.iter().map(|(offset, acked)| (*offset, acked));
         for (offset, acked) in overwritten.chain(partition.acked.range(from, end.max(from))) {
-            if !partition.is_accounted_for(offset, acked.digest) && self.state.lost.insert((id, offset, acked.digest)) {
+            if !partition.is_accounted_for(offset, acked.digest)
+                && self.state.lost.insert((id, offset, acked.digest))
+            {
                 self.history.losses.entry(id).or_default().set(step, (offset, acked.digest));
             }
         }
@@ -380,7 +556,11 @@ impl HistoryBuilder<'_> {
     pub fn sample(&mut self, step: Step) {
         for index in 0..self.participants.subscribers.len() {
             let lag = self.history.total_lag(self.participants, &self.state.view, index, step);
-            self.history.consumption.get_mut(index).into_iter().for_each(|totals| totals.lag.set(step, lag));
+            self.history
+                .consumption
+                .get_mut(index)
+                .into_iter()
+                .for_each(|totals| totals.lag.set(step, lag));
         }
     }
 }

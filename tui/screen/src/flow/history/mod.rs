@@ -1,6 +1,8 @@
-//! Indexes the facts that the trace view does not keep, such as how often a record was consumed and how long a producer has waited.
+//! Indexes the facts that the trace view does not keep, such as how often a record was consumed and
+//! how long a producer has waited.
 //!
-//! Invariant: every query takes a step and ignores later events, so a frame never reveals what happens next.
+//! Invariant: every query takes a step and ignores later events, so a frame never reveals what
+//! happens next.
 
 mod activity;
 mod builder;
@@ -10,7 +12,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tribunal_core::event::{ClientFact, DiskFault, Event, Fact, FaultIndex, GroupId, Names, SentRecord, ShareFact, WorldFact};
+use tribunal_core::event::{
+    ClientFact, DiskFault, Event, Fact, FaultIndex, GroupId, Names, SentRecord, ShareFact,
+    WorldFact,
+};
 use tribunal_core::ids::{BrokerSet, Digest, Offset, ProcessId, Step, TopicPartition};
 use tribunal_core::time::{Duration, Instant};
 use tribunal_core::trace::View;
@@ -22,7 +27,8 @@ pub(super) use shares::{Delivery, ShareHistory, ShareTrack};
 
 /// The number of times at which each reader's lag is sampled.
 const LAG_SAMPLES: u64 = 96;
-/// The number of sends, and the number of consumed offsets in each partition, that [`History::evict_before`] keeps.
+/// The number of sends, and the number of consumed offsets in each partition, that
+/// [`History::evict_before`] keeps.
 const SENDS_RETAINED: usize = 2_000;
 const OFFSETS_RETAINED: usize = 500;
 /// The minimum time between a send and its acknowledgment that a caption calls a wait.
@@ -78,7 +84,8 @@ impl TimeSeries<u64> {
 pub(super) struct RecordSends {
     pub record: Arc<SentRecord>,
     pub producer: ProcessId,
-    /// The step of the latest send, and the number of times that an application sent the same key and value.
+    /// The step of the latest send, and the number of times that an application sent the same key
+    /// and value.
     step: Step,
     sends: usize,
     /// The offsets at which a leader appended the record, and the time of the first append.
@@ -106,7 +113,8 @@ pub(super) enum Anomaly {
     KeyMoved(TopicPartition),
     /// A record was consumed again.
     Reprocessed,
-    /// A consumer's new position is this many records behind the records that were already consumed.
+    /// A consumer's new position is this many records behind the records that were already
+    /// consumed.
     Rewound(u64),
     /// A consumer's new position is past this many records that were never consumed.
     Skipped(u64),
@@ -127,19 +135,24 @@ pub(super) struct SendState {
 #[derive(Clone, Debug, Default)]
 pub(super) struct ConsumerProgress {
     pub position: TimeSeries<Offset>,
-    /// The latest offset to which the position was set explicitly. An unconsumed record below it has been skipped.
+    /// The latest offset to which the position was set explicitly. An unconsumed record below it
+    /// has been skipped.
     pub floor: TimeSeries<Offset>,
 
     /// The steps at which each offset was consumed. The digest is unknown for external consumers.
     consumed: BTreeMap<Offset, Vec<(Step, Option<Digest>)>>,
-    /// The offset below which [`History::evict_before`] has dropped the entries of `consumed`. Those records count as consumed once.
+    /// The offset below which [`History::evict_before`] has dropped the entries of `consumed`.
+    /// Those records count as consumed once.
     evicted_below: Offset,
 }
 
 impl ConsumerProgress {
-    /// Returns how often a record was consumed up to `step`. If `digest` is `None`, any record at the offset counts.
+    /// Returns how often a record was consumed up to `step`. If `digest` is `None`, any record at
+    /// the offset counts.
     pub fn times_consumed(&self, offset: Offset, digest: Option<Digest>, step: Step) -> usize {
-        let is_match = |(at, seen): &&(Step, Option<Digest>)| *at <= step && seen.zip(digest).is_none_or(|(a, b)| a == b);
+        let is_match = |(at, seen): &&(Step, Option<Digest>)| {
+            *at <= step && seen.zip(digest).is_none_or(|(a, b)| a == b)
+        };
         self.consumed.get(&offset).map_or(0, |times| times.iter().filter(is_match).count())
             + usize::from(offset < self.evicted_below)
     }
@@ -162,7 +175,8 @@ pub(super) struct Consumption {
 /// The links or the disk that a fault has affected.
 #[derive(Clone, Debug, Default)]
 pub(super) struct FaultScope {
-    /// The one-way links that the fault has cut, on which it has dropped messages, and on which it has delayed messages.
+    /// The one-way links that the fault has cut, on which it has dropped messages, and on which it
+    /// has delayed messages.
     pub cut: BTreeSet<(ProcessId, ProcessId)>,
     pub lossy: BTreeSet<(ProcessId, ProcessId)>,
     pub slow: BTreeSet<(ProcessId, ProcessId)>,
@@ -184,7 +198,8 @@ pub(super) struct History {
     /// The record and the time since its send, for each acknowledgment and retry.
     pub outcomes: BTreeMap<Step, (Digest, Duration)>,
     pub duplicates: BTreeMap<(TopicPartition, Offset, Digest), Step>,
-    /// The acknowledged records that each partition has lost, each with the step at which a leader first lacked it.
+    /// The acknowledged records that each partition has lost, each with the step at which a leader
+    /// first lacked it.
     pub losses: BTreeMap<TopicPartition, TimeSeries<(Offset, Digest)>>,
     pub send_state: BTreeMap<ProcessId, TimeSeries<SendState>>,
     /// A word or two about a client's current problem, or an empty string.
@@ -206,7 +221,8 @@ pub(super) struct History {
     pub new_commits: BTreeSet<Step>,
     /// The time that each broker took to respond to its followers' fetch requests.
     pub fetch_times: BTreeMap<ProcessId, TimeSeries<Duration>>,
-    /// The offset of a correct clock in milliseconds. It is zero except in a served cluster, whose clocks show the real time.
+    /// The offset of a correct clock in milliseconds. It is zero except in a served cluster, whose
+    /// clocks show the real time.
     pub correct_clock_offset: i64,
     pub has_clock_skew: bool,
     pub has_slow_disks: bool,
@@ -216,41 +232,63 @@ pub(super) struct History {
 }
 
 impl History {
-    /// Returns the error of a process's wall clock in milliseconds. A positive error means that the clock is ahead.
+    /// Returns the error of a process's wall clock in milliseconds. A positive error means that the
+    /// clock is ahead.
     pub fn clock_error(&self, view: &View, process: ProcessId) -> i64 {
         super::phrases::clock_offset(view, process).saturating_sub(self.correct_clock_offset)
     }
 
     pub fn from_events(events: &[Event], participants: &Participants, names: &Names) -> Self {
-        let is_send = |event: &&Event| matches!(event.fact, Fact::Client(ClientFact::SendInvoked { .. }));
+        let is_send =
+            |event: &&Event| matches!(event.fact, Fact::Client(ClientFact::SendInvoked { .. }));
         let is_traffic = |event: &&Event| match &event.fact {
             Fact::Client(ClientFact::PollReturned { poll }) => !poll.records.is_empty(),
             Fact::Share(ShareFact::RecordsSettled { .. }) => true,
             Fact::Client(fact) => {
                 matches!(
                     fact,
-                    ClientFact::SendInvoked { .. } | ClientFact::RecordProcessed { .. } | ClientFact::RecordsFetched { .. }
+                    ClientFact::SendInvoked { .. }
+                        | ClientFact::RecordProcessed { .. }
+                        | ClientFact::RecordsFetched { .. }
                 )
             }
             _ => false,
         };
-        let traffic = events.iter().find(is_send).zip(events.iter().rfind(is_traffic)).map(|(first, last)| (first.at, last.at));
-        // A served cluster shifts every clock to the real time. No fault moves the clock of its admin client.
-        let admin_clock = events.iter().take_while(|event| event.at == Instant::ZERO).find_map(|event| match event.fact {
-            Fact::World(WorldFact::ClockSet { offset_us, .. }) if names.process(event.process) == "admin" => {
-                Some(offset_us / 1_000)
-            }
-            _ => None,
-        });
-        let (consumption, correct_clock_offset) =
-            (vec![Consumption::default(); participants.subscribers.len()], admin_clock.unwrap_or(0));
+        let traffic = events
+            .iter()
+            .find(is_send)
+            .zip(events.iter().rfind(is_traffic))
+            .map(|(first, last)| (first.at, last.at));
+        // A served cluster shifts every clock to the real time. No fault moves the clock of its
+        // admin client.
+        let admin_clock = events.iter().take_while(|event| event.at == Instant::ZERO).find_map(
+            |event| match event.fact {
+                Fact::World(WorldFact::ClockSet { offset_us, .. })
+                    if names.process(event.process) == "admin" =>
+                {
+                    Some(offset_us / 1_000)
+                }
+                _ => None,
+            },
+        );
+        let (consumption, correct_clock_offset) = (
+            vec![Consumption::default(); participants.subscribers.len()],
+            admin_clock.unwrap_or(0),
+        );
         let mut history = Self { traffic, consumption, correct_clock_offset, ..Self::default() };
-        let mut builder = HistoryBuilder { history: &mut history, state: &mut BuilderState::default(), events, participants };
+        let mut builder = HistoryBuilder {
+            history: &mut history,
+            state: &mut BuilderState::default(),
+            events,
+            participants,
+        };
         let samples = traffic
             .zip(events.last())
             .map(|((from, _), last)| (from, last.at))
             .into_iter()
-            .flat_map(|(from, to)| (0..LAG_SAMPLES).map(move |index| from.0 + to.since(from).0 / LAG_SAMPLES * index));
+            .flat_map(|(from, to)| {
+                (0..LAG_SAMPLES).map(move |index| from.0 + to.since(from).0 / LAG_SAMPLES * index)
+            });
         let mut samples = samples.map(Instant).peekable();
         for event in events {
             builder.add(event);
@@ -260,25 +298,30 @@ impl History {
         }
         // A loss that no election or truncation revealed is still found at the end of the run.
         if let Some(last) = events.last() {
-            participants
-                .partition_rows
-                .iter()
-                .for_each(|partition_row| builder.find_losses(partition_row.id, Offset::ZERO, last.step));
+            participants.partition_rows.iter().for_each(|partition_row| {
+                builder.find_losses(partition_row.id, Offset::ZERO, last.step)
+            });
         }
         history
     }
 
-    /// Drops the details that only a frame before `step` would need, so that the history of an endless run stays small.
+    /// Drops the details that only a frame before `step` would need, so that the history of an
+    /// endless run stays small.
     pub fn evict_before(&mut self, step: Step) {
         let mut sends: Vec<Step> = self.sent.values().map(|sent| sent.step).collect();
         sends.sort_unstable();
-        let oldest = sends.iter().rev().nth(SENDS_RETAINED).map_or(Step(0), |oldest| step.min(*oldest));
-        let lost: BTreeSet<Digest> = self.losses.values().flat_map(|all| &all.0).map(|(_, (_, digest))| *digest).collect();
+        let oldest =
+            sends.iter().rev().nth(SENDS_RETAINED).map_or(Step(0), |oldest| step.min(*oldest));
+        let lost: BTreeSet<Digest> =
+            self.losses.values().flat_map(|all| &all.0).map(|(_, (_, digest))| *digest).collect();
         self.sent.retain(|digest, sent| sent.step >= oldest || lost.contains(digest));
         if self.keys.len() > 2 * SENDS_RETAINED {
-            let used: BTreeSet<&Bytes> = self.sent.values().filter_map(|sent| sent.record.key.as_ref()).collect();
+            let used: BTreeSet<&Bytes> =
+                self.sent.values().filter_map(|sent| sent.record.key.as_ref()).collect();
             self.keys.retain(|key, _| used.contains(key));
-            self.consumption.iter_mut().for_each(|totals| totals.newest.retain(|key, _| used.contains(key)));
+            self.consumption
+                .iter_mut()
+                .for_each(|totals| totals.newest.retain(|key, _| used.contains(key)));
         }
         self.activity.evict_before(step);
         self.anomalies = self.anomalies.split_off(&step);
@@ -292,7 +335,10 @@ impl History {
         for track in self.tracks.values_mut() {
             track.position.evict_before(step);
             while track.consumed.len() > OFFSETS_RETAINED
-                && let Some(first) = track.consumed.first_entry().filter(|first| first.get().iter().all(|(at, _)| *at < step))
+                && let Some(first) = track
+                    .consumed
+                    .first_entry()
+                    .filter(|first| first.get().iter().all(|(at, _)| *at < step))
             {
                 track.evicted_below = track.evicted_below.max(first.remove_entry().0.next());
             }
@@ -310,7 +356,11 @@ impl History {
         self.share_groups.get(subscriber.group().filter(|_| subscriber.is_share_group)?)
     }
 
-    pub fn share_track(&self, subscriber: &Subscriber, partition: TopicPartition) -> Option<&ShareTrack> {
+    pub fn share_track(
+        &self,
+        subscriber: &Subscriber,
+        partition: TopicPartition,
+    ) -> Option<&ShareTrack> {
         self.share_group(subscriber)?.tracks.get(&partition)
     }
 
@@ -319,10 +369,20 @@ impl History {
     }
 
     /// Returns the acknowledged records that a partition lacks at the step of `view`.
-    pub fn lost<'a>(&'a self, view: &'a View, id: TopicPartition) -> impl Iterator<Item = (Offset, Digest)> + 'a {
-        let losses = self.losses.get(&id).zip(view.step()).map(|(losses, step)| losses.until(step)).unwrap_or_default();
-        let is_lost =
-            move |(offset, digest): &(Offset, Digest)| view.partition(id).is_some_and(|it| !it.is_accounted_for(*offset, *digest));
+    pub fn lost<'a>(
+        &'a self,
+        view: &'a View,
+        id: TopicPartition,
+    ) -> impl Iterator<Item = (Offset, Digest)> + 'a {
+        let losses = self
+            .losses
+            .get(&id)
+            .zip(view.step())
+            .map(|(losses, step)| losses.until(step))
+            .unwrap_or_default();
+        let is_lost = move |(offset, digest): &(Offset, Digest)| {
+            view.partition(id).is_some_and(|it| !it.is_accounted_for(*offset, *digest))
+        };
         losses.iter().map(|(_, record)| *record).filter(is_lost)
     }
 }

@@ -27,7 +27,9 @@ impl Delivery {
             (_, Some(SettleReason::Gap | SettleReason::Aborted)) => Self::Skipped,
             (RecordState::Acknowledged, _) => Self::Accepted,
             (RecordState::Archived, _) => Self::Archived,
-            (RecordState::Available | RecordState::Acquired, _) => Self::Available(batch.delivery_count),
+            (RecordState::Available | RecordState::Acquired, _) => {
+                Self::Available(batch.delivery_count)
+            }
         }
     }
 
@@ -54,12 +56,16 @@ impl ShareTrack {
 
     /// Returns the records from the start offset to the last delivered record.
     pub fn window(&self, step: Step) -> impl Iterator<Item = (Offset, Delivery)> {
-        let [start, end] = [&self.start, &self.end].map(|offset| offset.at(step).copied().unwrap_or_default());
-        self.records.range(start..end.max(start)).filter_map(move |(offset, states)| Some((*offset, *states.at(step)?)))
+        let [start, end] =
+            [&self.start, &self.end].map(|offset| offset.at(step).copied().unwrap_or_default());
+        self.records
+            .range(start..end.max(start))
+            .filter_map(move |(offset, states)| Some((*offset, *states.at(step)?)))
     }
 
     fn set(&mut self, step: Step, (first, last): (Offset, Offset), delivery: Delivery) {
-        (first.0..=last.0).for_each(|offset| self.records.entry(Offset(offset)).or_default().set(step, delivery));
+        (first.0..=last.0)
+            .for_each(|offset| self.records.entry(Offset(offset)).or_default().set(step, delivery));
         if self.end.last().is_none_or(|end| *end <= last) {
             self.end.set(step, last.next());
         }
@@ -69,11 +75,20 @@ impl ShareTrack {
     fn load(&mut self, event: &Event, start: Offset, batches: &[StateBatch]) {
         self.leader = Some(event.process);
         self.start.set(event.step, start);
-        let skipped: BTreeSet<Offset> =
-            self.window(event.step).filter(|(_, delivery)| *delivery == Delivery::Skipped).map(|(offset, _)| offset).collect();
-        self.records.range_mut(start..).for_each(|(_, states)| states.set(event.step, Delivery::Available(0)));
-        batches.iter().for_each(|batch| self.set(event.step, (batch.first, batch.last), Delivery::from_batch(batch, None)));
-        skipped.into_iter().for_each(|offset| self.set(event.step, (offset, offset), Delivery::Skipped));
+        let skipped: BTreeSet<Offset> = self
+            .window(event.step)
+            .filter(|(_, delivery)| *delivery == Delivery::Skipped)
+            .map(|(offset, _)| offset)
+            .collect();
+        self.records
+            .range_mut(start..)
+            .for_each(|(_, states)| states.set(event.step, Delivery::Available(0)));
+        batches.iter().for_each(|batch| {
+            self.set(event.step, (batch.first, batch.last), Delivery::from_batch(batch, None))
+        });
+        skipped
+            .into_iter()
+            .for_each(|offset| self.set(event.step, (offset, offset), Delivery::Skipped));
     }
 }
 
@@ -89,9 +104,13 @@ pub(in crate::flow) struct ShareHistory {
 
 impl ShareHistory {
     pub(super) fn observe(groups: &mut BTreeMap<GroupId, Self>, event: &Event, fact: &ShareFact) {
-        let Some(group) = fact.group().map(|group| groups.entry(group.clone()).or_default()) else { return };
+        let Some(group) = fact.group().map(|group| groups.entry(group.clone()).or_default()) else {
+            return;
+        };
         let has_changed = match fact {
-            ShareFact::ShareMemberJoined { member, .. } => group.members.insert(member.member.clone()),
+            ShareFact::ShareMemberJoined { member, .. } => {
+                group.members.insert(member.member.clone())
+            }
             ShareFact::ShareMemberLeft { member, .. } => group.members.remove(member),
             _ => return group.observe_records(event, fact),
         };
@@ -104,15 +123,26 @@ impl ShareHistory {
         let Some((_, partition)) = fact.share_partition() else { return };
         let (track, step) = (self.tracks.entry(partition).or_default(), event.step);
         match fact {
-            ShareFact::SharePartitionLoaded { start, batches, .. } => track.load(event, *start, batches),
+            ShareFact::SharePartitionLoaded { start, batches, .. } => {
+                track.load(event, *start, batches)
+            }
             _ if track.leader != Some(event.process) => {}
             ShareFact::ShareStartOffsetAdvanced { offset, .. } => track.start.set(step, *offset),
             ShareFact::RecordsAcquired { client, records, .. } => {
-                records.iter().for_each(|it| track.set(step, (it.first, it.last), Delivery::Acquired(*client, it.delivery_count)));
+                records.iter().for_each(|it| {
+                    track.set(
+                        step,
+                        (it.first, it.last),
+                        Delivery::Acquired(*client, it.delivery_count),
+                    )
+                });
             }
             ShareFact::RecordsSettled { why: reason, batches, .. } => {
                 for batch in batches.iter() {
-                    let (delivery, count) = (Delivery::from_batch(batch, Some(*reason)), batch.last.next().since(batch.first));
+                    let (delivery, count) = (
+                        Delivery::from_batch(batch, Some(*reason)),
+                        batch.last.next().since(batch.first),
+                    );
                     track.set(step, (batch.first, batch.last), delivery);
                     match delivery {
                         Delivery::Accepted => self.accepted.add(step, count),
@@ -127,11 +157,16 @@ impl ShareHistory {
 
     /// Drops the details that only a frame before `step` would need.
     pub(super) fn evict_before(&mut self, step: Step) {
-        [&mut self.size, &mut self.accepted, &mut self.archived].into_iter().for_each(|timeline| timeline.evict_before(step));
+        [&mut self.size, &mut self.accepted, &mut self.archived]
+            .into_iter()
+            .for_each(|timeline| timeline.evict_before(step));
         for track in self.tracks.values_mut() {
-            [&mut track.start, &mut track.end].into_iter().for_each(|timeline| timeline.evict_before(step));
+            [&mut track.start, &mut track.end]
+                .into_iter()
+                .for_each(|timeline| timeline.evict_before(step));
             let start = track.start.at(step).copied().unwrap_or_default();
-            track.records = track.records.split_off(&Offset(start.0.saturating_sub(OFFSETS_RETAINED as u64)));
+            track.records =
+                track.records.split_off(&Offset(start.0.saturating_sub(OFFSETS_RETAINED as u64)));
         }
     }
 }

@@ -25,7 +25,9 @@ impl Painter<'_> {
             if link.state == LinkState::Failed {
                 failures.insert(failure);
             } else {
-                self.frame.targets.extend(link.ends.map(|ends| Target::Link { ends, path: path.clone() }));
+                self.frame
+                    .targets
+                    .extend(link.ends.map(|ends| Target::Link { ends, path: path.clone() }));
             }
             if link.kind == LinkKind::Vote && link.state != LinkState::Failed {
                 self.text(failure, "vote", Tone::Leader);
@@ -39,31 +41,46 @@ impl Painter<'_> {
         self.frame.moves.truncate(MOVES_MAX);
     }
 
-    /// Returns the row of a broker's log or, if that log is not shown, of another log of the partition.
+    /// Returns the row of a broker's log or, if that log is not shown, of another log of the
+    /// partition.
     fn log_row(&self, partition: TopicPartition, broker: &str) -> Option<i32> {
-        let any =
-            || self.rows.range((partition, String::new())..).next().filter(|((other, _), _)| *other == partition).map(|(_, y)| y);
+        let any = || {
+            self.rows
+                .range((partition, String::new())..)
+                .next()
+                .filter(|((other, _), _)| *other == partition)
+                .map(|(_, y)| y)
+        };
         self.rows.get(&(partition, broker.to_owned())).or_else(any).copied()
     }
 
     /// Returns the path of a link, and the point at which a failure is marked.
     fn route(&self, link: &Link) -> Option<(Vec<GridPoint>, GridPoint)> {
         match link.kind {
-            LinkKind::Write(partition) => self.client_route(&link.from, self.log_row(partition, &link.to)?),
+            LinkKind::Write(partition) => {
+                self.client_route(&link.from, self.log_row(partition, &link.to)?)
+            }
             LinkKind::Read(partition) => self
                 .client_route(&link.to, self.log_row(partition, &link.from)?)
                 .map(|(path, failure)| (path.into_iter().rev().collect(), failure)),
             LinkKind::Replicate(partition) => {
                 self.boxes.get(&link.to).filter(|area| area.y > self.center.y)?;
-                let (x, from, to) = (self.center.right(), self.log_row(partition, &link.from)?, self.log_row(partition, &link.to)?);
+                let (x, from, to) = (
+                    self.center.right(),
+                    self.log_row(partition, &link.from)?,
+                    self.log_row(partition, &link.to)?,
+                );
                 Some((vec![(x, from), (x + 1, from), (x + 1, to), (x, to)], (x, to)))
             }
             LinkKind::Vote => {
                 let (from, to) = (
                     self.boxes.get(&link.from)?,
-                    self.boxes.get(&link.to).filter(|area| area.height > 3 && area.bottom() < self.center.y)?,
+                    self.boxes
+                        .get(&link.to)
+                        .filter(|area| area.height > 3 && area.bottom() < self.center.y)?,
                 );
-                let ([start, end], y) = ([from, to].map(|area| area.x + area.width / 2), from.bottom());
+                let ([start, end], y) =
+                    ([from, to].map(|area| area.x + area.width / 2), from.bottom());
                 Some((vec![(start, y), (end, y)], (start.midpoint(end) - 2, y)))
             }
         }
@@ -91,7 +108,10 @@ impl Painter<'_> {
         for message in &link.messages {
             let mut path = path.to_vec();
             let cell = |partition, broker: &str| {
-                Some((*self.offsets.get(&(partition, message.offset?))?, self.log_row(partition, broker)?))
+                Some((
+                    *self.offsets.get(&(partition, message.offset?))?,
+                    self.log_row(partition, broker)?,
+                ))
             };
             if let LinkKind::Read(partition) | LinkKind::Replicate(partition) = link.kind {
                 path.splice(..0, cell(partition, &link.from));
@@ -102,7 +122,11 @@ impl Painter<'_> {
             if message.is_response {
                 path.reverse();
             }
-            self.frame.moves.push(Move { label: message.label.clone(), color: message.color, path });
+            self.frame.moves.push(Move {
+                label: message.label.clone(),
+                color: message.color,
+                path,
+            });
         }
     }
 }

@@ -9,10 +9,11 @@
 //! ★ leader  ┃ high watermark                         the legend
 //! ```
 //!
-//! When space is short, the boxes lose their details and finally shrink to one row. On a narrow grid, the producers are above the logs
-//! and the consumers below them.
+//! When space is short, the boxes lose their details and finally shrink to one row. On a narrow
+//! grid, the producers are above the logs and the consumers below them.
 //!
-//! Invariant: the layout reads only the diagram. It omits whole labels, and never omits the main partition's offsets or leader.
+//! Invariant: the layout reads only the diagram. It omits whole labels, and never omits the main
+//! partition's offsets or leader.
 
 mod boxes;
 mod brokers;
@@ -32,7 +33,8 @@ use super::{CellSize, FlowFrame, FlowOptions, GridPoint, Item, Marker, Shape, To
 /// The width below which the clients are above and below the logs.
 const NARROW_WIDTH: i32 = 72;
 
-/// The symbols of the diagram. If the legend is too short for all symbols on the screen, the first ones are kept.
+/// The symbols of the diagram. If the legend is too short for all symbols on the screen, the first
+/// ones are kept.
 pub(crate) const SYMBOLS: &[(&str, &str)] = &[
     ("✗", "acknowledged but lost"),
     ("≠", "differs from the leader"),
@@ -160,11 +162,17 @@ impl Painter<'_> {
         let extra = ((total - 80) / 7).clamp(0, 12);
         let left = producers.iter().map(|it| (width(&it.name) + 4).clamp(15, 20) + extra).max();
         let is_wide = |group: &&super::diagram::Group| {
-            group.summary.is_some() || group.members.iter().flat_map(|it| &it.details).any(boxes::is_long_word)
+            group.summary.is_some()
+                || group.members.iter().flat_map(|it| &it.details).any(boxes::is_long_word)
         };
         let minimum = if groups.iter().any(|group| is_wide(&group)) { 20 } else { 15 };
-        let names = groups.iter().flat_map(|group| group.members.iter().map(|it| &it.name).chain([&group.name]));
-        (left.unwrap_or(0), names.map(|name| (width(name) + 4).clamp(minimum, 22) + extra).max().unwrap_or(0))
+        let names = groups
+            .iter()
+            .flat_map(|group| group.members.iter().map(|it| &it.name).chain([&group.name]));
+        (
+            left.unwrap_or(0),
+            names.map(|name| (width(name) + 4).clamp(minimum, 22) + extra).max().unwrap_or(0),
+        )
     }
 
     fn body(&mut self, mut area: Area) {
@@ -178,26 +186,41 @@ impl Painter<'_> {
         let is_narrow = area.width < NARROW_WIDTH;
         let (mut left, right) = if is_narrow { (0, 0) } else { self.side_widths(area.width) };
         let gutter = 3 + ((area.width - 80) / 12).clamp(0, 4);
-        if diagram.arrangement != Arrangement::Brokers && area.width - left - right - 2 * gutter < self.minimum_topic_width() {
+        if diagram.arrangement != Arrangement::Brokers
+            && area.width - left - right - 2 * gutter < self.minimum_topic_width()
+        {
             left = 0;
         }
-        let above = if left == 0 { columns(diagram.producers.len()).min((area.height - 4) / 4).min(3) } else { 0 };
-        let members: i32 = diagram.groups.iter().map(|group| columns(group.members.len()) + 2).sum();
+        let above = if left == 0 {
+            columns(diagram.producers.len()).min((area.height - 4) / 4).min(3)
+        } else {
+            0
+        };
+        let members: i32 =
+            diagram.groups.iter().map(|group| columns(group.members.len()) + 2).sum();
         let below = if is_narrow { members.min((area.height - 5) / 3) } else { 0 };
         let rows = area.height - above - below;
-        let replicas = diagram
-            .partitions
-            .get(diagram.main)
-            .filter(|it| diagram.arrangement == Arrangement::Brokers && 3 * columns(it.logs.len()) + 2 <= rows);
+        let replicas = diagram.partitions.get(diagram.main).filter(|it| {
+            diagram.arrangement == Arrangement::Brokers && 3 * columns(it.logs.len()) + 2 <= rows
+        });
         self.gutters = (
             if diagram.producers.is_empty() { 0 } else { gutter },
-            if diagram.groups.is_empty() { 0 } else { gutter } + if replicas.is_some() { 2 } else { 0 },
+            if diagram.groups.is_empty() { 0 } else { gutter }
+                + if replicas.is_some() { 2 } else { 0 },
         );
-        let (x, width) = (left + self.gutters.0, area.width - left - right - self.gutters.0 - self.gutters.1);
-        servers.retain(|server| replicas.is_none_or(|partition| partition.logs.iter().all(|log| log.broker != server.name)));
-        let needed =
-            replicas.map_or_else(|| self.preferred_topic_rows(rows - 1), |partition| 3 * columns(partition.logs.len()) + 1);
-        let has_large_groups = !is_narrow && replicas.is_none() && diagram.groups.iter().any(|group| group.members.len() > 1);
+        let (x, width) =
+            (left + self.gutters.0, area.width - left - right - self.gutters.0 - self.gutters.1);
+        servers.retain(|server| {
+            replicas
+                .is_none_or(|partition| partition.logs.iter().all(|log| log.broker != server.name))
+        });
+        let needed = replicas.map_or_else(
+            || self.preferred_topic_rows(rows - 1),
+            |partition| 3 * columns(partition.logs.len()) + 1,
+        );
+        let has_large_groups = !is_narrow
+            && replicas.is_none()
+            && diagram.groups.iter().any(|group| group.members.len() > 1);
         let height = match rows - needed.max(if has_large_groups { members } else { 0 }) {
             _ if servers.is_empty() => 0,
             spare if diagram.arrangement == Arrangement::Quorum && spare < 8 => 1,
@@ -207,7 +230,9 @@ impl Painter<'_> {
         let is_centered = replicas.is_some() && servers.len() == 1;
         let strip = area.take(height);
         self.row_of_boxes(if is_centered { Area { x, width, ..strip } } else { strip }, &servers);
-        let sides = if is_centered && area.height < 6 * columns(diagram.groups.len().max(diagram.producers.len())) {
+        let sides = if is_centered
+            && area.height < 6 * columns(diagram.groups.len().max(diagram.producers.len()))
+        {
             Area { y: strip.y, height: area.height + height, ..area }
         } else if replicas.is_some() {
             Area { y: area.y + 1, height: area.height - 1, ..area }
@@ -217,14 +242,22 @@ impl Painter<'_> {
         let mut middle = Area { x, width, ..area };
         self.column_of_boxes(
             if left == 0 {
-                middle.take(if rows - height - needed >= 2 * above && replicas.is_none() { 3 * above } else { above })
+                middle.take(if rows - height - needed >= 2 * above && replicas.is_none() {
+                    3 * above
+                } else {
+                    above
+                })
             } else {
                 Area { width: left, ..sides }
             },
             &Vec::from_iter(&diagram.producers),
         );
         self.center = middle.take(middle.height - below);
-        self.groups(if is_narrow { middle } else { Area { x: area.width - right, width: right, ..sides } });
+        self.groups(if is_narrow {
+            middle
+        } else {
+            Area { x: area.width - right, width: right, ..sides }
+        });
         match replicas {
             Some(partition) => self.brokers(partition),
             None => self.topics(),
@@ -243,10 +276,12 @@ impl Painter<'_> {
         at.0 + width(text)
     }
 
-    /// Adds the longest wording of a label that ends before the column `end`. Returns the column after the text.
+    /// Adds the longest wording of a label that ends before the column `end`. Returns the column
+    /// after the text.
     fn label(&mut self, at: GridPoint, end: i32, label: &Label) -> Option<i32> {
         let text = fit(label, end - at.0)?;
-        self.symbols.extend(text.chars().next().filter(|first| matches!(first, '★' | '╳' | '#' | '✗')));
+        self.symbols
+            .extend(text.chars().next().filter(|first| matches!(first, '★' | '╳' | '#' | '✗')));
         Some(self.text(at, text, label.tone))
     }
 
@@ -261,7 +296,11 @@ impl Painter<'_> {
         self.text((end, y), &time, Tone::Strong);
         if self.diagram.arrangement == Arrangement::Quorum {
             x = self
-                .label((x, y), end - 1, &Label::new("log: the epoch of each metadata record", Tone::Dim))
+                .label(
+                    (x, y),
+                    end - 1,
+                    &Label::new("log: the epoch of each metadata record", Tone::Dim),
+                )
                 .map_or(x, |after| after + 2);
         }
         for (symbol, meaning) in SYMBOLS {

@@ -1,4 +1,5 @@
-//! Arranges the partitions by topic: each topic is a box with a few rows for each of its partitions.
+//! Arranges the partitions by topic: each topic is a box with a few rows for each of its
+//! partitions.
 
 use tribunal_core::event::counted;
 
@@ -30,8 +31,11 @@ enum Density {
 
 impl Density {
     fn rows(self, partition: &Partition) -> i32 {
-        let (logs, readers, notes) =
-            (columns(partition.logs.len()), columns(partition.readers.len().min(READERS_MAX)), i32::from(partition.has_notes));
+        let (logs, readers, notes) = (
+            columns(partition.logs.len()),
+            columns(partition.readers.len().min(READERS_MAX)),
+            i32::from(partition.has_notes),
+        );
         match self {
             Self::Everything => 1 + logs + notes + readers,
             Self::Replicas => 1 + logs,
@@ -42,7 +46,8 @@ impl Density {
     }
 
     fn topic_rows(self, partitions: &[Partition]) -> i32 {
-        2 + i32::from(self.has_heading(partitions)) + partitions.iter().map(|it| self.rows(it)).sum::<i32>()
+        2 + i32::from(self.has_heading(partitions))
+            + partitions.iter().map(|it| self.rows(it)).sum::<i32>()
     }
 
     fn total_rows(self, partitions: &[Partition]) -> i32 {
@@ -51,7 +56,9 @@ impl Density {
 
     /// Returns whether a row names the groups above the columns of their owners.
     fn has_heading(self, partitions: &[Partition]) -> bool {
-        self == Self::Table && partitions.len() > 1 && partitions.iter().any(|it| it.readers.len() > 1)
+        self == Self::Table
+            && partitions.len() > 1
+            && partitions.iter().any(|it| it.readers.len() > 1)
     }
 }
 
@@ -63,7 +70,8 @@ impl Painter<'_> {
     fn density(&self, rows: i32) -> Density {
         let partitions = &self.diagram.partitions;
         let needs_replicas = self.diagram.arrangement == Arrangement::Brokers;
-        let has_owners = partitions.len() > 1 && self.diagram.groups.iter().any(|group| group.members.len() > 1);
+        let has_owners =
+            partitions.len() > 1 && self.diagram.groups.iter().any(|group| group.members.len() > 1);
         let candidates = [
             (Density::Everything, needs_replicas || (rows >= 20 && self.frame.columns >= 100)),
             (Density::Replicas, needs_replicas),
@@ -89,7 +97,9 @@ impl Painter<'_> {
                     && !it.is_overview
                     && it.extent.0 > 3
                     && (it.extent.1 > 1
-                        || it.logs.iter().any(|log| log.records.iter().flatten().any(|record| record.note.len() > 4)))
+                        || it.logs.iter().any(|log| {
+                            log.records.iter().flatten().any(|record| record.note.len() > 4)
+                        }))
             })
         {
             50
@@ -109,12 +119,16 @@ impl Painter<'_> {
             return;
         }
         let density = self.density(area.height);
-        let mut pages =
-            (1..=diagram.partitions.len()).rev().filter_map(|count| diagram.partitions.chunks(count).nth(diagram.main / count));
+        let mut pages = (1..=diagram.partitions.len())
+            .rev()
+            .filter_map(|count| diagram.partitions.chunks(count).nth(diagram.main / count));
         let Some(page) = pages.find(|page| density.total_rows(page) <= area.height) else { return };
         let (omitted, unhealthy) = (
             diagram.totals.0.saturating_sub(page.len()),
-            diagram.totals.1.saturating_sub(page.iter().filter(|it| it.is_under_replicated).count()),
+            diagram
+                .totals
+                .1
+                .saturating_sub(page.iter().filter(|it| it.is_under_replicated).count()),
         );
         let more = counted(omitted, "more partition");
         let footer = (omitted > 0).then(|| {
@@ -124,23 +138,46 @@ impl Painter<'_> {
                 Label::new(more, Tone::Dim)
             }
         });
-        let (spare, count) = (area.height - density.total_rows(page), columns(by_topic(page).count()));
+        let (spare, count) =
+            (area.height - density.total_rows(page), columns(by_topic(page).count()));
         for (index, topic) in (1..).zip(by_topic(page)) {
-            let extra = (spare * columns(topic.len()) / columns(page.len())).min(2 * columns(topic.len()) + 8);
-            self.topic(area.take(density.topic_rows(topic) + extra), topic, density, footer.as_ref().filter(|_| index == count));
+            let extra = (spare * columns(topic.len()) / columns(page.len()))
+                .min(2 * columns(topic.len()) + 8);
+            self.topic(
+                area.take(density.topic_rows(topic) + extra),
+                topic,
+                density,
+                footer.as_ref().filter(|_| index == count),
+            );
         }
     }
 
-    fn topic(&mut self, area: Area, partitions: &[Partition], density: Density, footer: Option<&Label>) {
+    fn topic(
+        &mut self,
+        area: Area,
+        partitions: &[Partition],
+        density: Density,
+        footer: Option<&Label>,
+    ) {
         let (Some(first), mut inner) = (partitions.first(), area.inner()) else { return };
-        self.shape((area.x, area.y), Shape::Card { width: area.width, height: area.height, kind: CardKind::Log });
-        let after = self.text((inner.x, area.y), &format!("topic {}", short_name(&first.topic, inner.width - 6)), Tone::Strong);
-        if let Some((setting, text)) =
-            first.setting.as_ref().and_then(|setting| Some((setting, fit(setting, inner.right() - after - 2)?)))
+        self.shape(
+            (area.x, area.y),
+            Shape::Card { width: area.width, height: area.height, kind: CardKind::Log },
+        );
+        let after = self.text(
+            (inner.x, area.y),
+            &format!("topic {}", short_name(&first.topic, inner.width - 6)),
+            Tone::Strong,
+        );
+        if let Some((setting, text)) = first
+            .setting
+            .as_ref()
+            .and_then(|setting| Some((setting, fit(setting, inner.right() - after - 2)?)))
         {
             self.text((inner.right() - width(text), area.y), text, setting.tone);
         }
-        let (spare, count) = (area.height - density.topic_rows(partitions), columns(partitions.len()));
+        let (spare, count) =
+            (area.height - density.topic_rows(partitions), columns(partitions.len()));
         let gap = (spare / count).min(if count > 1 { 2 } else { 1 });
         inner.take(i32::from(spare > count * gap && gap > 0));
         if density == Density::Table {
@@ -148,7 +185,12 @@ impl Painter<'_> {
         } else {
             let label_width = self.label_width(inner.width, partitions, density);
             for partition in partitions {
-                self.block(inner.take(density.rows(partition) + gap), partition, density, label_width);
+                self.block(
+                    inner.take(density.rows(partition) + gap),
+                    partition,
+                    density,
+                    label_width,
+                );
             }
         }
         let details = partitions.iter().flat_map(|partition| &partition.details);
@@ -161,7 +203,11 @@ impl Painter<'_> {
     pub(super) fn partition_name(&mut self, area: Area, partition: &Partition, name: &Label) {
         self.label((area.x, area.y), area.right(), name);
         self.objects.push((ObjectId::Partition(partition.id), area));
-        self.frame.targets.push(Target::Partition { partition: partition.id, at: (area.x, area.y), width: area.width });
+        self.frame.targets.push(Target::Partition {
+            partition: partition.id,
+            at: (area.x, area.y),
+            width: area.width,
+        });
     }
 
     fn owner(&mut self, at: GridPoint, available: i32, reader: &Reader) {
@@ -174,13 +220,27 @@ impl Painter<'_> {
 
     /// Returns the number of columns for the name of any owner that a group can have.
     fn owner_width(&self, reader: &Reader) -> i32 {
-        let members = self.diagram.groups.get(reader.group).into_iter().flat_map(|group| &group.members).map(|member| &member.name);
-        members.chain(reader.owner.texts.last()).map(|name| width(name)).max().unwrap_or(0).clamp(4, 14)
+        let members = self
+            .diagram
+            .groups
+            .get(reader.group)
+            .into_iter()
+            .flat_map(|group| &group.members)
+            .map(|member| &member.name);
+        members
+            .chain(reader.owner.texts.last())
+            .map(|name| width(name))
+            .max()
+            .unwrap_or(0)
+            .clamp(4, 14)
     }
 
     fn label_width(&self, available: i32, partitions: &[Partition], density: Density) -> i32 {
-        let longest =
-            partitions.iter().map(|it| it.extent.0.saturating_mul(u64::from(it.extent.1.unsigned_abs()) + 1)).max().unwrap_or(0);
+        let longest = partitions
+            .iter()
+            .map(|it| it.extent.0.saturating_mul(u64::from(it.extent.1.unsigned_abs()) + 1))
+            .max()
+            .unwrap_or(0);
         let has_room = available >= 54
             || (!self.is_live
                 && i32::try_from(longest).is_ok_and(|length| length < available - 14)
@@ -192,25 +252,42 @@ impl Painter<'_> {
         } else {
             7
         };
-        partitions.iter().flat_map(|it| &it.readers).map(|reader| self.owner_width(reader)).fold(minimum, i32::max)
+        partitions
+            .iter()
+            .flat_map(|it| &it.readers)
+            .map(|reader| self.owner_width(reader))
+            .fold(minimum, i32::max)
     }
 
     fn block(&mut self, mut area: Area, partition: &Partition, density: Density, label_width: i32) {
         let has_replicas = matches!(density, Density::Everything | Density::Replicas);
         let (x, end) = (area.x, area.x + label_width);
-        // The progress of a group through a short log says more than the keys of a few of its records.
-        let (records, key_width) = (i32::try_from(partition.extent.0).unwrap_or(i32::MAX), partition.extent.1);
-        let has_group = partition
-            .readers
-            .iter()
-            .any(|reader| self.diagram.groups.get(reader.group).is_some_and(|group| group.summary.is_some()));
-        let is_crowded = (7..=30).contains(&records) && key_width > 2 && records * (key_width + 1) > area.right() - end;
-        let cells = if is_crowded && has_group && self.diagram.totals.0 == 1 && !partition.has_notes && !self.is_live {
+        // The progress of a group through a short log says more than the keys of a few of its
+        // records.
+        let (records, key_width) =
+            (i32::try_from(partition.extent.0).unwrap_or(i32::MAX), partition.extent.1);
+        let has_group = partition.readers.iter().any(|reader| {
+            self.diagram.groups.get(reader.group).is_some_and(|group| group.summary.is_some())
+        });
+        let is_crowded = (7..=30).contains(&records)
+            && key_width > 2
+            && records * (key_width + 1) > area.right() - end;
+        let cells = if is_crowded
+            && has_group
+            && self.diagram.totals.0 == 1
+            && !partition.has_notes
+            && !self.is_live
+        {
             Cells::Squares
         } else {
             Cells::Keys
         };
-        let scale = self.scale(partition, (end + i32::from(label_width > 7), area.right() + 1), cells, has_replicas);
+        let scale = self.scale(
+            partition,
+            (end + i32::from(label_width > 7), area.right() + 1),
+            cells,
+            has_replicas,
+        );
         let (heading, index) = (area.take(1), partition.id.partition);
         self.partition_name(
             Area { width: label_width, ..heading },
@@ -218,17 +295,30 @@ impl Painter<'_> {
             &Label::new(format!("partition {index}"), Tone::Plain).or(format!("#{index}")),
         );
         self.ruler(partition, &scale, heading.y);
-        for (index, log) in partition.logs.iter().enumerate().filter(|(index, _)| has_replicas || *index == partition.main) {
+        for (index, log) in partition
+            .logs
+            .iter()
+            .enumerate()
+            .filter(|(index, _)| has_replicas || *index == partition.main)
+        {
             let y = area.take(1).y;
-            let replica = Label::new(format!("{} {}", log.broker, log.role.text()), log.role.tone).or(&log.broker);
-            self.label((x, y), end, if index == partition.main { &partition.leader } else { &replica });
+            let replica = Label::new(format!("{} {}", log.broker, log.role.text()), log.role.tone)
+                .or(&log.broker);
+            self.label(
+                (x, y),
+                end,
+                if index == partition.main { &partition.leader } else { &replica },
+            );
             self.log((partition, log), &scale, y);
             if index == partition.main && partition.has_notes && density != Density::Replicas {
                 self.notes(log, &scale, area.take(1).y);
             }
         }
-        for reader in
-            partition.readers.iter().take(READERS_MAX).filter(|_| matches!(density, Density::Everything | Density::Readers))
+        for reader in partition
+            .readers
+            .iter()
+            .take(READERS_MAX)
+            .filter(|_| matches!(density, Density::Everything | Density::Readers))
         {
             let y = area.take(1).y;
             self.owner((x, y), label_width, reader);
@@ -244,8 +334,16 @@ impl Painter<'_> {
         let heading = area.take(has_heading.into());
         let mut owners = Vec::new();
         for (index, group) in diagram.groups.iter().enumerate().take(READERS_MAX).rev() {
-            let Some(reader) = partitions.iter().flat_map(|it| &it.readers).find(|reader| reader.group == index) else { continue };
-            let available = self.owner_width(reader).max(if has_heading { width(&group.name).min(14) } else { 0 });
+            let Some(reader) =
+                partitions.iter().flat_map(|it| &it.readers).find(|reader| reader.group == index)
+            else {
+                continue;
+            };
+            let available = self.owner_width(reader).max(if has_heading {
+                width(&group.name).min(14)
+            } else {
+                0
+            });
             if end - available - log_x > 8 {
                 end -= available + 1;
                 owners.push((index, end, available));
@@ -263,7 +361,11 @@ impl Painter<'_> {
             );
             self.label((area.x + name_width + 1, y), log_x, &partition.leader);
             let scale = self.scale(partition, (log_x, end - 1), Cells::Offsets, false);
-            partition.logs.get(partition.main).into_iter().for_each(|log| self.log((partition, log), &scale, y));
+            partition
+                .logs
+                .get(partition.main)
+                .into_iter()
+                .for_each(|log| self.log((partition, log), &scale, y));
             for (group, x, available) in &owners {
                 partition
                     .readers

@@ -1,9 +1,10 @@
 //! Reduces the events of a run to the steps that a learner cares about.
 //!
-//! Events of one kind that happen together form one step, such as two followers that fetch the same record. If the run has more steps
-//! than the budget, the least important ones are dropped. A kind loses importance each time it occurs, so the first record shows its
-//! whole way through the cluster and later records show only what is new. Under a steady load, periodic summaries replace the
-//! individual records.
+//! Events of one kind that happen together form one step, such as two followers that fetch the same
+//! record. If the run has more steps than the budget, the least important ones are dropped. A kind
+//! loses importance each time it occurs, so the first record shows its whole way through the
+//! cluster and later records show only what is new. Under a steady load, periodic summaries replace
+//! the individual records.
 
 mod classify;
 
@@ -26,7 +27,8 @@ const SUMMARIES: usize = 10;
 const SUMMARIES_MIN: usize = 5;
 /// The number of earlier steps that are searched for a step to merge with.
 const LOOKBACK: usize = 16;
-/// The importance below which a lesson omits a step even if its budget has room, because the step only repeats earlier ones.
+/// The importance below which a lesson omits a step even if its budget has room, because the step
+/// only repeats earlier ones.
 const IMPORTANCE_MIN: i32 = 40;
 /// The time before the end of a run within which the guide's last stop ends the lesson.
 const END_WINDOW: Duration = Duration::from_millis(1_100);
@@ -102,9 +104,22 @@ impl StepKind {
             Self::Opening | Self::Guide | Self::Result => ESSENTIAL,
             Self::Violation | Self::Loss => 130,
             Self::Down | Self::Fault | Self::Recover => 110,
-            Self::Election | Self::Position | Self::Truncate | Self::Controller | Self::Admin | Self::Clock => 100,
-            Self::Revoke | Self::Retention | Self::Compaction | Self::Transaction | Self::Leave => 95,
-            Self::Retry | Self::Deduplicate | Self::SendError | Self::Error | Self::Up | Self::Assign | Self::Pause => 90,
+            Self::Election
+            | Self::Position
+            | Self::Truncate
+            | Self::Controller
+            | Self::Admin
+            | Self::Clock => 100,
+            Self::Revoke | Self::Retention | Self::Compaction | Self::Transaction | Self::Leave => {
+                95
+            }
+            Self::Retry
+            | Self::Deduplicate
+            | Self::SendError
+            | Self::Error
+            | Self::Up
+            | Self::Assign
+            | Self::Pause => 90,
             Self::Heal | Self::Isr | Self::Join | Self::Send => 80,
             Self::Archive => 105,
             Self::Release => 75,
@@ -144,7 +159,15 @@ impl StepKind {
     /// Returns whether a step of this kind can stand for its whole run in a single picture.
     #[must_use]
     pub fn is_turning_point(self) -> bool {
-        matches!(self, Self::Result | Self::Loss | Self::Down | Self::Revoke | Self::Retention | Self::Position)
+        matches!(
+            self,
+            Self::Result
+                | Self::Loss
+                | Self::Down
+                | Self::Revoke
+                | Self::Retention
+                | Self::Position
+        )
     }
 
     /// Returns whether this turning point says more about a run than another one.
@@ -167,7 +190,13 @@ impl StepKind {
             _ if self.is_traffic() => 30,
             Self::Revoke | Self::Assign | Self::Join => 700,
             Self::Compaction | Self::Error | Self::SendError => 600,
-            Self::Retention | Self::Election | Self::Isr | Self::Retry | Self::Truncate | Self::Position | Self::Transaction => 100,
+            Self::Retention
+            | Self::Election
+            | Self::Isr
+            | Self::Retry
+            | Self::Truncate
+            | Self::Position
+            | Self::Transaction => 100,
             _ => 5,
         })
     }
@@ -176,9 +205,13 @@ impl StepKind {
     #[must_use]
     pub fn layer(self) -> Layer {
         match self {
-            Self::Replicate | Self::HighWatermark | Self::Election | Self::Isr | Self::Loss | Self::Truncate | Self::Recover => {
-                Layer::Replicas
-            }
+            Self::Replicate
+            | Self::HighWatermark
+            | Self::Election
+            | Self::Isr
+            | Self::Loss
+            | Self::Truncate
+            | Self::Recover => Layer::Replicas,
             Self::Join | Self::Leave | Self::Revoke | Self::Assign => Layer::Group,
             Self::Retention | Self::Clock => Layer::Time,
             Self::Compaction => Layer::Keys,
@@ -195,7 +228,8 @@ impl StepKind {
 pub struct FlowStep {
     /// The step of the run at which the view is shown.
     pub step: Step,
-    /// The last event that the diagram includes. A fault is shown together with the link failures that directly follow it.
+    /// The last event that the diagram includes. A fault is shown together with the link failures
+    /// that directly follow it.
     pub shown: Step,
     pub at: Instant,
     pub kind: StepKind,
@@ -276,7 +310,8 @@ pub(super) struct StepInputs<'a> {
     pub participants: &'a Participants,
     pub history: &'a History,
     pub script: &'a LessonScript,
-    /// The events that always get a step, because they violate a check or belong to the walkthrough.
+    /// The events that always get a step, because they violate a check or belong to the
+    /// walkthrough.
     pub violations: &'a [Step],
     /// The maximum number of steps, if any.
     pub budget: Option<usize>,
@@ -297,8 +332,12 @@ impl StepInputs<'_> {
         let Some(intro_event) = self.intro_event() else { return Vec::new() };
         let is_low_traffic = self.is_low_traffic();
         let mut steps = vec![FlowStep::pause(intro_event, StepKind::Opening)];
-        let guide_steps: BTreeMap<Step, usize> =
-            self.script.guide_steps.iter().map(|guide_step| (guide_step.step, guide_step.index)).collect();
+        let guide_steps: BTreeMap<Step, usize> = self
+            .script
+            .guide_steps
+            .iter()
+            .map(|guide_step| (guide_step.step, guide_step.index))
+            .collect();
         let losses = self.losses();
         // The number of network and disk faults that are active.
         let mut faults = 0;
@@ -307,7 +346,10 @@ impl StepInputs<'_> {
             let mut found = self.classify_with_losses(event, &losses);
             let is_violation = self.violations.contains(&event.step);
             if is_violation {
-                found = Some(FlowStep { is_essential: true, ..found.unwrap_or_else(|| FlowStep::new(event, StepKind::Violation)) });
+                found = Some(FlowStep {
+                    is_essential: true,
+                    ..found.unwrap_or_else(|| FlowStep::new(event, StepKind::Violation))
+                });
             }
             faults += match found.as_ref().map(|found| found.kind) {
                 Some(StepKind::Fault) => 1,
@@ -315,11 +357,15 @@ impl StepInputs<'_> {
                 _ => 0,
             };
             if let Some(index) = guide_steps.get(&event.step) {
-                steps.push(FlowStep { stop: Some(*index), ..found.unwrap_or_else(|| FlowStep::pause(event, StepKind::Guide)) });
+                steps.push(FlowStep {
+                    stop: Some(*index),
+                    ..found.unwrap_or_else(|| FlowStep::pause(event, StepKind::Guide))
+                });
                 continue;
             }
             let Some(mut found) = found else { continue };
-            found.has_problem |= faults > 0 && matches!(found.kind, StepKind::Replicate | StepKind::HighWatermark);
+            found.has_problem |=
+                faults > 0 && matches!(found.kind, StepKind::Replicate | StepKind::HighWatermark);
             found.has_problem |= matches!(&event.fact, Fact::Share(ShareFact::RecordsAcquired { records, .. })
                 if records.iter().any(|range| range.delivery_count > 1));
             if found.kind.is_traffic() && !is_low_traffic && !is_violation {
@@ -332,9 +378,11 @@ impl StepInputs<'_> {
             merge(&mut steps, found);
         }
         self.add_result(&mut steps);
-        // A lesson about rebalances needs its steps for the members, unless it also shows the backlog.
+        // A lesson about rebalances needs its steps for the members, unless it also shows the
+        // backlog.
         let layers = self.script.lesson.flow.layers.as_deref().unwrap_or_default();
-        let has_summaries = !is_low_traffic && (!layers.contains(&Layer::Group) || layers.contains(&Layer::Backlog));
+        let has_summaries = !is_low_traffic
+            && (!layers.contains(&Layer::Group) || layers.contains(&Layer::Backlog));
         if let Some(budget) = self.budget {
             reduce(&mut steps, budget - if has_summaries { SUMMARIES_MIN } else { 0 });
         }
@@ -352,28 +400,46 @@ impl StepInputs<'_> {
     /// Returns the partition of each step at which a loss is revealed.
     pub fn losses(&self) -> BTreeMap<Step, TopicPartition> {
         let all = self.history.losses.iter();
-        all.flat_map(|(partition, timeline)| timeline.until(Step(u32::MAX)).iter().map(|(step, _)| (*step, *partition))).collect()
+        all.flat_map(|(partition, timeline)| {
+            timeline.until(Step(u32::MAX)).iter().map(|(step, _)| (*step, *partition))
+        })
+        .collect()
     }
 
     /// Like `classify`, but an event that reveals one of `losses` is always a step.
-    pub fn classify_with_losses(&self, event: &Event, losses: &BTreeMap<Step, TopicPartition>) -> Option<FlowStep> {
+    pub fn classify_with_losses(
+        &self,
+        event: &Event,
+        losses: &BTreeMap<Step, TopicPartition>,
+    ) -> Option<FlowStep> {
         match losses.get(&event.step) {
-            Some(partition) => Some(FlowStep { partition: Some(*partition), ..FlowStep::new(event, StepKind::Loss) }),
+            Some(partition) => Some(FlowStep {
+                partition: Some(*partition),
+                ..FlowStep::new(event, StepKind::Loss)
+            }),
             None => self.classify(event),
         }
     }
 
-    /// Decides which state of the cluster a step shows. `next` is the position of the following step.
+    /// Decides which state of the cluster a step shows. `next` is the position of the following
+    /// step.
     pub fn choose_displayed_state(&self, step: &mut FlowStep, next: Step) {
-        // A new topic or partition is drawn only after the controllers have committed it and its leader has started.
+        // A new topic or partition is drawn only after the controllers have committed it and its
+        // leader has started.
         if step.kind == StepKind::Admin && step.stop.is_none() {
-            let count = self.events.partition_point(|event| event.step < next && event.at.since(step.at) <= ADMIN_DELAY);
-            self.events.get(count.saturating_sub(1)).into_iter().for_each(|last| (step.step, step.at) = (last.step, last.at));
+            let count = self.events.partition_point(|event| {
+                event.step < next && event.at.since(step.at) <= ADMIN_DELAY
+            });
+            self.events
+                .get(count.saturating_sub(1))
+                .into_iter()
+                .for_each(|last| (step.step, step.at) = (last.step, last.at));
         }
         step.shown = crate::screen::recording::skip_link_changes(self.events, step.step);
     }
 
-    /// Returns the last event before the first record, fault or guide stop. Everything earlier is the setup of the cluster.
+    /// Returns the last event before the first record, fault or guide stop. Everything earlier is
+    /// the setup of the cluster.
     fn intro_event(&self) -> Option<&Event> {
         let first = tribunal_core::trace::fold::first_activity(self.events)
             .into_iter()
@@ -381,60 +447,95 @@ impl StepInputs<'_> {
             .chain(self.violations.iter().copied())
             .min();
         // Without records or faults, the groups and topics are all that there is to see.
-        let created = || self.events.iter().find(|event| matches!(event.fact, Fact::Replica(ReplicaFact::BecameLeader { .. })));
+        let created = || {
+            self.events
+                .iter()
+                .find(|event| matches!(event.fact, Fact::Replica(ReplicaFact::BecameLeader { .. })))
+        };
         match first {
             Some(first) => event_at(self.events, Step(first.0.saturating_sub(1))),
             None => created().or(self.events.first()),
         }
     }
 
-    /// Adds the result. If the guide ends after the last event of interest, its key point stays the last step.
+    /// Adds the result. If the guide ends after the last event of interest, its key point stays the
+    /// last step.
     fn add_result(&self, steps: &mut Vec<FlowStep>) {
-        let is_last_guide_step = |step: &FlowStep| step.stop.is_some_and(|guide_step| self.script.is_last(guide_step));
-        let is_at_end = |step: &FlowStep| self.events.last().is_some_and(|last| last.at.since(step.at) <= END_WINDOW);
-        if let Some(last) = steps.iter().position(|step| is_last_guide_step(step) && is_at_end(step)) {
+        let is_last_guide_step =
+            |step: &FlowStep| step.stop.is_some_and(|guide_step| self.script.is_last(guide_step));
+        let is_at_end = |step: &FlowStep| {
+            self.events.last().is_some_and(|last| last.at.since(step.at) <= END_WINDOW)
+        };
+        if let Some(last) =
+            steps.iter().position(|step| is_last_guide_step(step) && is_at_end(step))
+        {
             steps.truncate(last + 1);
         }
-        let key_point = steps.pop_if(|last| is_last_guide_step(last) && (last.kind == StepKind::Guide || is_at_end(last)));
-        let end = key_point.as_ref().map_or(self.events.last(), |last| event_at(self.events, Step(last.step.0.saturating_sub(1))));
+        let key_point = steps.pop_if(|last| {
+            is_last_guide_step(last) && (last.kind == StepKind::Guide || is_at_end(last))
+        });
+        let end = key_point.as_ref().map_or(self.events.last(), |last| {
+            event_at(self.events, Step(last.step.0.saturating_sub(1)))
+        });
         match (end, steps.last()) {
-            (Some(end), Some(last)) if end.step > last.step => steps.push(FlowStep::pause(end, StepKind::Result)),
+            (Some(end), Some(last)) if end.step > last.step => {
+                steps.push(FlowStep::pause(end, StepKind::Result))
+            }
             _ => {}
         }
         steps.extend(key_point);
     }
 
-    /// Adds summaries of the traffic, evenly spread over the time in which records are written or consumed.
+    /// Adds summaries of the traffic, evenly spread over the time in which records are written or
+    /// consumed.
     fn summarize(&self, steps: &mut Vec<FlowStep>) {
         let Some((from, to)) = self.history.traffic else { return };
-        let count = self.budget.map_or(SUMMARIES, |budget| budget.saturating_sub(steps.len()).min(SUMMARIES)) as u64;
+        let count = self
+            .budget
+            .map_or(SUMMARIES, |budget| budget.saturating_sub(steps.len()).min(SUMMARIES))
+            as u64;
         let spacing = to.since(from).0 / count.max(1);
         for at in (1..=count).map(|ordinal| Instant(from.0 + spacing * ordinal)) {
-            let Some(event) = self.events.get(self.events.partition_point(|event| event.at <= at).saturating_sub(1)) else {
+            let Some(event) = self
+                .events
+                .get(self.events.partition_point(|event| event.at <= at).saturating_sub(1))
+            else {
                 continue;
             };
             let index = steps.partition_point(|step| step.step < event.step);
-            let is_apart = |other: &FlowStep| other.step != event.step && other.at.0.abs_diff(event.at.0) >= spacing / 8;
-            if index > 0 && steps.get(index - 1..=index).is_some_and(|neighbors| neighbors.iter().all(is_apart)) {
+            let is_apart = |other: &FlowStep| {
+                other.step != event.step && other.at.0.abs_diff(event.at.0) >= spacing / 8
+            };
+            if index > 0
+                && steps
+                    .get(index - 1..=index)
+                    .is_some_and(|neighbors| neighbors.iter().all(is_apart))
+            {
                 steps.insert(index, FlowStep::pause(event, StepKind::Summary));
             }
         }
     }
 }
 
-/// Adds a step, or merges it with a recent step of the same class. The merged step moves to the end.
+/// Adds a step, or merges it with a recent step of the same class. The merged step moves to the
+/// end.
 pub(super) fn merge(steps: &mut Vec<FlowStep>, mut new: FlowStep) {
     let is_about_group = |step: &FlowStep| step.kind.layer() == Layer::Group;
     for (index, old) in steps.iter().enumerate().rev().take(LOOKBACK) {
         // Each vote has its own step.
-        if old.stop.is_some() || new.kind == StepKind::Controller || new.at.since(old.at) > Duration::from_secs(1) {
+        if old.stop.is_some()
+            || new.kind == StepKind::Controller
+            || new.at.since(old.at) > Duration::from_secs(1)
+        {
             break;
         }
         // Each group's rebalance has its own steps, so that the protocols can be compared.
-        let is_same_group = old.subscriber == new.subscriber || !is_about_group(&new) || new.kind == StepKind::Join;
-        let needs_own_caption =
-            (old.is_essential || new.is_essential) && (new.partition.is_some() || new.kind == StepKind::Violation);
-        let is_near = new.at.since(old.at) <= new.kind.window() && new.at.since(old.started_at) <= Duration::from_secs(1);
+        let is_same_group =
+            old.subscriber == new.subscriber || !is_about_group(&new) || new.kind == StepKind::Join;
+        let needs_own_caption = (old.is_essential || new.is_essential)
+            && (new.partition.is_some() || new.kind == StepKind::Violation);
+        let is_near = new.at.since(old.at) <= new.kind.window()
+            && new.at.since(old.started_at) <= Duration::from_secs(1);
         if old.class() == new.class() && !needs_own_caption && is_same_group && is_near {
             let mut old = steps.remove(index);
             old.absorb(new);
@@ -442,11 +543,16 @@ pub(super) fn merge(steps: &mut Vec<FlowStep>, mut new: FlowStep) {
             break;
         }
         // A step must not move past a step that it may have caused.
-        let is_commit_and_process = [old.kind.min(new.kind), old.kind.max(new.kind)] == [StepKind::Process, StepKind::Commit];
+        let is_commit_and_process = [old.kind.min(new.kind), old.kind.max(new.kind)]
+            == [StepKind::Process, StepKind::Commit];
         let is_independent = match is_about_group(old) {
             _ if is_commit_and_process && old.subscriber == new.subscriber => false,
             true => is_about_group(&new) && old.subscriber != new.subscriber,
-            false => old.kind.is_traffic() || matches!(old.kind, StepKind::Isr | StepKind::Election) && !new.kind.is_traffic(),
+            false => {
+                old.kind.is_traffic()
+                    || matches!(old.kind, StepKind::Isr | StepKind::Election)
+                        && !new.kind.is_traffic()
+            }
         };
         if !is_independent {
             break;
@@ -455,26 +561,43 @@ pub(super) fn merge(steps: &mut Vec<FlowStep>, mut new: FlowStep) {
     steps.push(new);
 }
 
-/// Reduces the steps to the budget. Repetitions are dropped first, then consecutive steps of one kind are joined, and finally the least
-/// important steps are dropped.
+/// Reduces the steps to the budget. Repetitions are dropped first, then consecutive steps of one
+/// kind are joined, and finally the least important steps are dropped.
 fn reduce(steps: &mut Vec<FlowStep>, budget: usize) {
-    // A record that appears without a caption would be a surprise, so appends are joined rather than dropped.
+    // A record that appears without a caption would be a surprise, so appends are joined rather
+    // than dropped.
     let mut ranks = importances(steps).into_iter();
-    steps.retain(|step| ranks.next().is_some_and(|rank| rank >= IMPORTANCE_MIN) || !step.kind.is_repetitive());
+    steps.retain(|step| {
+        ranks.next().is_some_and(|rank| rank >= IMPORTANCE_MIN) || !step.kind.is_repetitive()
+    });
     for index in (1..steps.len()).rev() {
-        let is_joinable = |step: &FlowStep| step.stop.is_none() && matches!(step.kind, StepKind::Append | StepKind::Process);
+        let is_joinable = |step: &FlowStep| {
+            step.stop.is_none() && matches!(step.kind, StepKind::Append | StepKind::Process)
+        };
         let [earlier, later] = steps.get(index - 1..=index).unwrap_or_default() else { continue };
-        if steps.len() > budget && is_joinable(earlier) && is_joinable(later) && earlier.class() == later.class() {
+        if steps.len() > budget
+            && is_joinable(earlier)
+            && is_joinable(later)
+            && earlier.class() == later.class()
+        {
             let later = steps.remove(index);
-            steps.get_mut(index - 1).into_iter().zip([later]).for_each(|(earlier, later)| earlier.absorb(later));
+            steps
+                .get_mut(index - 1)
+                .into_iter()
+                .zip([later])
+                .for_each(|(earlier, later)| earlier.absorb(later));
         }
     }
-    let mut ranked: Vec<(i32, Step)> =
-        importances(steps).into_iter().zip(steps.iter()).map(|(rank, step)| (-rank, step.step)).collect();
+    let mut ranked: Vec<(i32, Step)> = importances(steps)
+        .into_iter()
+        .zip(steps.iter())
+        .map(|(rank, step)| (-rank, step.step))
+        .collect();
     ranked.sort_unstable();
     // A long guide keeps all of its stops.
     let essential = ranked.partition_point(|(rank, _)| *rank <= -ESSENTIAL);
-    let mut kept: Vec<Step> = ranked.into_iter().take(budget.max(essential)).map(|(_, step)| step).collect();
+    let mut kept: Vec<Step> =
+        ranked.into_iter().take(budget.max(essential)).map(|(_, step)| step).collect();
     kept.sort_unstable();
     steps.retain(|step| kept.binary_search(&step.step).is_ok());
 }
@@ -483,8 +606,12 @@ pub(super) fn importances(steps: &[FlowStep]) -> Vec<i32> {
     let mut seen: Vec<(_, i32)> = Vec::new();
     let importance = |step: &FlowStep| {
         // Each reader's first steps, and each broker's first deletions, are new to the learner.
-        let class =
-            (step.class(), step.has_problem, step.subscriber, Some(step.process).filter(|_| step.kind == StepKind::Retention));
+        let class = (
+            step.class(),
+            step.has_problem,
+            step.subscriber,
+            Some(step.process).filter(|_| step.kind == StepKind::Retention),
+        );
         let repetitions = match seen.iter_mut().find(|(existing, _)| *existing == class) {
             Some((_, count)) => std::mem::replace(count, (*count + 1).min(1_000)),
             None => {
@@ -494,7 +621,10 @@ pub(super) fn importances(steps: &[FlowStep]) -> Vec<i32> {
         };
         match step.stop.is_some() || step.is_essential {
             true => ESSENTIAL,
-            false => step.kind.importance() + if step.has_problem { 35 } else { 0 } - repetitions * step.kind.decay(),
+            false => {
+                step.kind.importance() + if step.has_problem { 35 } else { 0 }
+                    - repetitions * step.kind.decay()
+            }
         }
     };
     steps.iter().map(importance).collect()

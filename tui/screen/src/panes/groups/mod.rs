@@ -1,5 +1,5 @@
-//! The Groups view. The view lists the members of a consumer group with their current and target assignments. For each partition,
-//! the view also shows the offsets and the owners over time.
+//! The Groups view. The view lists the members of a consumer group with their current and target
+//! assignments. For each partition, the view also shows the offsets and the owners over time.
 //!
 //! ```text
 //! ─ g1 ─────────── consumer · epoch 4 · Reconciling for 96ms · coordinator b2 ─
@@ -12,10 +12,11 @@
 //!    orders-0   A━━━━━━━━━━━━━━━━━━━╌╌╌╌╌╌╌       0s         5         6    1
 //! ```
 //!
-//! Invariant: the current assignment and the ownership chart show the consumers' state, while the target assignment and the group
-//! epoch show the coordinator's state. `≠` marks differences between the two. Each column of the ownership chart covers a time
-//! interval and shows the worst ownership state in that interval. From worst to best, the states are two owners, no owner and one
-//! owner.
+//! Invariant: the current assignment and the ownership chart show the consumers' state, while the
+//! target assignment and the group epoch show the coordinator's state. `≠` marks differences
+//! between the two. Each column of the ownership chart covers a time interval and shows the worst
+//! ownership state in that interval. From worst to best, the states are two owners, no owner and
+//! one owner.
 
 mod members;
 mod ownership_chart;
@@ -37,8 +38,8 @@ pub(crate) use shares::ShareGroups;
 const LETTERS: &str = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 /// The number of fixed rows: two headings and two rows of column headers.
 const FIXED_ROWS: usize = 4;
-/// The minimum height at which the group summary is always shown. In a shorter pane, the summary is shown only if there is space
-/// left over.
+/// The minimum height at which the group summary is always shown. In a shorter pane, the summary is
+/// shown only if there is space left over.
 const SENTENCE_ROWS: i32 = 11;
 /// The number of zoom levels of the ownership chart.
 const ZOOM_LEVELS: u32 = 5;
@@ -73,8 +74,14 @@ impl ScreenView for GroupsView {
     }
 
     fn next_pane(&self, model: &mut Model, by: isize) {
-        (model.chosen_group, model.row) =
-            (Some(move_wrapping(model.group(), by, model.recording.groups.len() + shares::groups(model).len())), 0);
+        (model.chosen_group, model.row) = (
+            Some(move_wrapping(
+                model.group(),
+                by,
+                model.recording.groups.len() + shares::groups(model).len(),
+            )),
+            0,
+        );
     }
 
     fn select(&self, model: &mut Model, by: isize) {
@@ -85,7 +92,11 @@ impl ScreenView for GroupsView {
     /// Shows the logs of the selected partition.
     fn open(&self, model: &mut Model) {
         let selected = selected(model);
-        let index = model.recording.partitions.iter().position(|recorded| recorded.id.is_some() && recorded.id == selected);
+        let index = model
+            .recording
+            .partitions
+            .iter()
+            .position(|recorded| recorded.id.is_some() && recorded.id == selected);
         (model.chosen, model.hand) = (Some(index.unwrap_or(model.partition())), None);
         model.shows = ViewKind::Logs;
     }
@@ -110,8 +121,8 @@ const SYMBOLS: &[(&str, &str)] = &[
     ("—", "none"),
 ];
 
-/// The state of a group at the cursor and at the end of the run. The layout is based on the final state so that it stays fixed
-/// between steps.
+/// The state of a group at the cursor and at the end of the run. The layout is based on the final
+/// state so that it stays fixed between steps.
 struct GroupContext<'a> {
     model: &'a Model,
     group: &'a GroupView,
@@ -122,11 +133,15 @@ impl GroupContext<'_> {
     /// Returns the letter and color that identify a consumer.
     fn symbol(&self, process: ProcessId) -> (char, ratatui_core::style::Style) {
         let simulated = self.last.consumers.iter().map(|consumer| consumer.process);
-        let external = self.group.members.iter().filter_map(|member| members::process_of(self, member));
+        let external =
+            self.group.members.iter().filter_map(|member| members::process_of(self, member));
         let index = simulated.chain(external).position(|simulated| simulated == process);
         let ch = index.and_then(|index| LETTERS.chars().nth(index)).unwrap_or('+');
         let palette = [theme::EPOCHS[0], theme::EPOCHS[1], theme::EPOCHS[2], theme::CLIENT];
-        let color = index.and_then(|index| palette.get(index % palette.len())).copied().unwrap_or(theme::TEXT);
+        let color = index
+            .and_then(|index| palette.get(index % palette.len()))
+            .copied()
+            .unwrap_or(theme::TEXT);
         (ch, ratatui_core::style::Style::new().fg(color))
     }
 }
@@ -142,7 +157,8 @@ pub fn preferred_rows(model: &Model, max_rows: i32) -> i32 {
         }
         rows += height;
     }
-    (rows + shares::preferred_rows(model) + transactions::preferred_rows(model)).clamp(8, max_rows.max(8))
+    (rows + shares::preferred_rows(model) + transactions::preferred_rows(model))
+        .clamp(8, max_rows.max(8))
 }
 
 /// Returns the number of rows that the selected group needs to show all its members and partitions.
@@ -155,7 +171,8 @@ pub fn minimum_rows(model: &Model) -> i32 {
 
 /// Returns the number of rows needed for a group's summary, members, partitions and legend.
 fn preferred_rows_of(last: &GroupView) -> i32 {
-    i32::try_from(last.consumers.len() + last.owned.len().max(1) + FIXED_ROWS + 3).unwrap_or(i32::MAX / 4)
+    i32::try_from(last.consumers.len() + last.owned.len().max(1) + FIXED_ROWS + 3)
+        .unwrap_or(i32::MAX / 4)
 }
 
 /// Returns the selected group and the groups after it.
@@ -163,15 +180,18 @@ fn from_selected(model: &Model) -> impl Iterator<Item = &GroupView> {
     model.recording.groups.iter().skip(model.group())
 }
 
-/// Draws the selected group, as many of the following groups as fit, the share groups and the transactions.
+/// Draws the selected group, as many of the following groups as fit, the share groups and the
+/// transactions.
 pub fn draw(model: &Model, pane: &mut Pane<'_>) {
     let (columns, height) = (pane.width(), pane.height());
-    let (share_rows, transaction_rows) = (shares::preferred_rows(model), transactions::preferred_rows(model));
+    let (share_rows, transaction_rows) =
+        (shares::preferred_rows(model), transactions::preferred_rows(model));
     let preferred = share_rows + transaction_rows;
     let (top, rows) = match from_selected(model).next() {
         None => (0, preferred.min(height)),
         Some(selected) => {
-            let rows = preferred.min((height - preferred_rows_of(selected) + share_rows.min(2)).max(height / 3));
+            let rows = preferred
+                .min((height - preferred_rows_of(selected) + share_rows.min(2)).max(height / 3));
             (height - rows, rows)
         }
     };
@@ -192,9 +212,13 @@ fn draw_groups(model: &Model, pane: &mut Pane<'_>) {
         draw_group(model, last, y == 0, &mut pane.part(0, y, pane.width(), height));
         y += height;
     }
-    if model.recording.groups.is_empty() && model.recording.transactional_ids.is_empty() && shares::groups(model).is_empty() {
+    if model.recording.groups.is_empty()
+        && model.recording.transactional_ids.is_empty()
+        && shares::groups(model).is_empty()
+    {
         pane.heading(0, "Groups", "");
-        let label = "This run has no consumer groups. Standalone consumers appear in the Logs view (press 2), below the replicas.";
+        let label = "This run has no consumer groups. Standalone consumers appear in the Logs \
+                     view (press 2), below the replicas.";
         pane.put_wrapped(2, 2, pane.height() - 2, label, theme::dim());
     }
 }
@@ -235,7 +259,10 @@ fn draw_group(model: &Model, last: &GroupView, is_first: bool, pane: &mut Pane<'
         theme::strong(),
     );
     let now = members::rows(&ctx, &model.view);
-    let before = model.before.group(&last.group).map(|group| members::rows(&GroupContext { model, group, last }, &model.before));
+    let before = model
+        .before
+        .group(&last.group)
+        .map(|group| members::rows(&GroupContext { model, group, last }, &model.before));
     let row_layout = GroupRows::choose(pane.height(), now.len(), last.owned.len());
     if row_layout.has_sentence {
         let (label, style) = summary::sentence(&ctx, &now);
@@ -243,37 +270,68 @@ fn draw_group(model: &Model, last: &GroupView, is_first: bool, pane: &mut Pane<'
     }
     let top = 1 + i32::from(row_layout.has_sentence);
     let visible = i32::try_from(row_layout.members).unwrap_or(0);
-    members::draw(&now, &before.unwrap_or_default(), row_layout.members, &mut pane.part(0, top, pane.width(), 1 + visible));
+    members::draw(
+        &now,
+        &before.unwrap_or_default(),
+        row_layout.members,
+        &mut pane.part(0, top, pane.width(), 1 + visible),
+    );
     let y = top + 1 + visible;
     let (columns, rows) = (pane.width(), pane.height() - y - i32::from(row_layout.has_legend));
-    ownership_chart::draw(&ctx, is_first, row_layout.partitions, &mut pane.part(0, y, columns, rows));
+    ownership_chart::draw(
+        &ctx,
+        is_first,
+        row_layout.partitions,
+        &mut pane.part(0, y, columns, rows),
+    );
     if row_layout.has_legend {
-        legend(&mut pane.part(0, y + 2 + i32::try_from(row_layout.partitions).unwrap_or(0), columns, 1));
+        legend(&mut pane.part(
+            0,
+            y + 2 + i32::try_from(row_layout.partitions).unwrap_or(0),
+            columns,
+            1,
+        ));
     }
 }
 
 fn title(model: &Model, last: &GroupView) -> String {
     let count = model.recording.groups.len();
-    let ordinal = model.recording.groups.iter().position(|candidate| candidate.group == last.group).map_or(1, |index| index + 1);
-    if count > 1 { format!("{} ({ordinal} of {count})", last.group) } else { last.group.to_string() }
+    let ordinal = model
+        .recording
+        .groups
+        .iter()
+        .position(|candidate| candidate.group == last.group)
+        .map_or(1, |index| index + 1);
+    if count > 1 {
+        format!("{} ({ordinal} of {count})", last.group)
+    } else {
+        last.group.to_string()
+    }
 }
 
-/// Formats a group's status line, such as `consumer · epoch 4 · Reconciling for 96ms · coordinator b2 · uniform`, dropping parts
-/// until it fits.
+/// Formats a group's status line, such as
+/// `consumer · epoch 4 · Reconciling for 96ms · coordinator b2 · uniform`, dropping parts until it
+/// fits.
 fn status_line(model: &Model, group: &GroupView, available: i32) -> String {
     let mut label = Vec::new();
     label.push(format!("{} {}", epoch_text(group.kind), group.epoch));
     if let Some(state) = group.state {
         let is_stable = matches!(state, GroupState::Stable | GroupState::Empty | GroupState::Dead);
         let since = model.now().since(group.since);
-        label.push(if is_stable { format!("{state:?}") } else { format!("{state:?} for {}", short_time(since.0)) });
+        label.push(if is_stable {
+            format!("{state:?}")
+        } else {
+            format!("{state:?} for {}", short_time(since.0))
+        });
     }
-    // The status line can omit the coordinator, because the group summary reports any coordinator problem.
+    // The status line can omit the coordinator, because the group summary reports any coordinator
+    // problem.
     let (shortest, state) = (label.join(" · "), label.last().cloned().unwrap_or_default());
     label.push(coordinator(model, group));
     let brief = label.join(" · ");
     let kind = group.kind.map_or_else(String::new, |kind| format!("{} · ", kind_text(kind)));
-    let assignor = if group.assignor.is_empty() { String::new() } else { format!(" · {}", group.assignor) };
+    let assignor =
+        if group.assignor.is_empty() { String::new() } else { format!(" · {}", group.assignor) };
     let full = [format!("{kind}{brief}{assignor}"), format!("{kind}{brief}"), brief, shortest];
     full.into_iter().find(|label| width(label) <= available).unwrap_or(state)
 }

@@ -1,4 +1,5 @@
-//! Draws the ownership chart of a group. Each row shows one partition's owners over time and its offsets.
+//! Draws the ownership chart of a group. Each row shows one partition's owners over time and its
+//! offsets.
 
 use ratatui_core::style::Style;
 use tribunal_core::ids::{Offset, ProcessId};
@@ -25,8 +26,9 @@ struct TimeScale {
 }
 
 impl TimeScale {
-    /// Chooses the visible time span. Zoom level 0 shows the whole run, and each further level shows a quarter of the previous
-    /// span. The cursor is placed three quarters of the way across the visible time span.
+    /// Chooses the visible time span. Zoom level 0 shows the whole run, and each further level
+    /// shows a quarter of the previous span. The cursor is placed three quarters of the way across
+    /// the visible time span.
     fn choose(ctx: &GroupContext<'_>, left: i32, right: i32) -> Self {
         let end = ctx.model.recording.end().0.max(1);
         let span = (end >> (2 * ctx.model.span)).max(SPAN_MIN_US).min(end);
@@ -36,14 +38,16 @@ impl TimeScale {
 
     /// Returns the time at which a column starts.
     fn time(&self, column: i32) -> Instant {
-        let (column, columns) = (u128::from(column.unsigned_abs()), u128::from(self.columns.max(1).unsigned_abs()));
+        let (column, columns) =
+            (u128::from(column.unsigned_abs()), u128::from(self.columns.max(1).unsigned_abs()));
         let part = u128::from(self.span) * column / columns;
         Instant(self.from.saturating_add(u64::try_from(part).unwrap_or(u64::MAX)))
     }
 
     /// Returns the column for a time, or `None` if the time is before the first column.
     fn column(&self, at: Instant) -> Option<i32> {
-        let part = u128::from(at.0.checked_sub(self.from)?) * u128::from(self.columns.unsigned_abs());
+        let part =
+            u128::from(at.0.checked_sub(self.from)?) * u128::from(self.columns.unsigned_abs());
         let column = part / u128::from(self.span.max(1));
         Some(i32::try_from(column).unwrap_or(i32::MAX).min(self.columns - 1))
     }
@@ -64,8 +68,17 @@ impl MetricColumn {
         match columns {
             ..72 => &[Self::Committed, Self::Lag],
             72..96 => &[Self::Committed, Self::Position, Self::Lag],
-            96..120 => &[Self::Idle, Self::Committed, Self::Position, Self::HighWatermark, Self::Lag],
-            _ => &[Self::Idle, Self::Committed, Self::Processed, Self::Position, Self::HighWatermark, Self::Lag],
+            96..120 => {
+                &[Self::Idle, Self::Committed, Self::Position, Self::HighWatermark, Self::Lag]
+            }
+            _ => &[
+                Self::Idle,
+                Self::Committed,
+                Self::Processed,
+                Self::Position,
+                Self::HighWatermark,
+                Self::Lag,
+            ],
         }
     }
 
@@ -93,7 +106,11 @@ pub(super) fn draw(ctx: &GroupContext<'_>, is_first: bool, rows: usize, pane: &m
     let count = ctx.last.owned.len();
     let selection = if is_first { ctx.model.row.min(count.saturating_sub(1)) } else { 0 };
     let first = selection.saturating_sub(rows / 2).min(count.saturating_sub(rows));
-    let part = if count > rows { format!(" ({}-{} of {count})", first + 1, first + rows) } else { String::new() };
+    let part = if count > rows {
+        format!(" ({}-{} of {count})", first + 1, first + rows)
+    } else {
+        String::new()
+    };
     heading(ctx, &window, &part, metrics, pane);
     if window.columns < 4 {
         return;
@@ -109,13 +126,21 @@ pub(super) fn draw(ctx: &GroupContext<'_>, is_first: bool, rows: usize, pane: &m
         let name = ctx.model.recording.names.partition(owned.partition);
         pane.put(3, y, &short_name(&name, window.left - 4), theme::strong());
         if let Some(process) = members::external_owner(ctx, owned.partition) {
-            // An external client's earlier assignments are unknown, because the client appears only in the coordinator's events.
+            // An external client's earlier assignments are unknown, because the client appears only
+            // in the coordinator's events.
             let from = ctx.group.epochs.last().map_or(ctx.model.now(), |(at, _)| *at);
             let periods = vec![OwnershipPeriod { process, from, end: None }];
-            cells(ctx, &window, y, from, &OwnershipView { partition: owned.partition, holdings: periods }, pane);
+            cells(
+                ctx,
+                &window,
+                y,
+                from,
+                &OwnershipView { partition: owned.partition, holdings: periods },
+                pane,
+            );
         } else if let Some(now) = ctx.group.owned(owned.partition) {
-            // Start at the first assignment. Before the first assignment, the partition has no owner, but no consumer is waiting
-            // for it yet.
+            // Start at the first assignment. Before the first assignment, the partition has no
+            // owner, but no consumer is waiting for it yet.
             let begin = ctx.group.epochs.first().map_or(ctx.model.now(), |(at, _)| *at);
             cells(ctx, &window, y, begin, now, pane);
         } else {
@@ -127,12 +152,26 @@ pub(super) fn draw(ctx: &GroupContext<'_>, is_first: bool, rows: usize, pane: &m
 
 /// Returns the first column after the partition names.
 fn left(ctx: &GroupContext<'_>) -> i32 {
-    let names = ctx.last.owned.iter().map(|owned| width(&ctx.model.recording.names.partition(owned.partition)));
+    let names = ctx
+        .last
+        .owned
+        .iter()
+        .map(|owned| width(&ctx.model.recording.names.partition(owned.partition)));
     (names.max().unwrap_or(0) + 4).clamp(NAME_WIDTH_RANGE.0, NAME_WIDTH_RANGE.1)
 }
 
-fn heading(ctx: &GroupContext<'_>, window: &TimeScale, part: &str, metrics: &[MetricColumn], pane: &mut Pane<'_>) {
-    let title = if ctx.model.span == 0 { "Ownership".to_owned() } else { format!("Ownership over {}", short_time(window.span)) };
+fn heading(
+    ctx: &GroupContext<'_>,
+    window: &TimeScale,
+    part: &str,
+    metrics: &[MetricColumn],
+    pane: &mut Pane<'_>,
+) {
+    let title = if ctx.model.span == 0 {
+        "Ownership".to_owned()
+    } else {
+        format!("Ownership over {}", short_time(window.span))
+    };
     pane.heading(0, &format!("{title}{part}"), "");
     let mut end = pane.width() - 1;
     for number in metrics.iter().rev() {
@@ -169,12 +208,20 @@ enum Ownership {
 }
 
 /// Draws the owners of a partition, starting at `begin`.
-fn cells(ctx: &GroupContext<'_>, window: &TimeScale, y: i32, begin: Instant, owned: &OwnershipView, pane: &mut Pane<'_>) {
+fn cells(
+    ctx: &GroupContext<'_>,
+    window: &TimeScale,
+    y: i32,
+    begin: Instant,
+    owned: &OwnershipView,
+    pane: &mut Pane<'_>,
+) {
     future(ctx, window, y, pane);
     let now = window.column(ctx.model.now()).unwrap_or(-1);
     let mut last = None;
     for x in 0..=now.min(window.columns - 1) {
-        let (from, end) = (window.time(x), window.time(x + 1).max(Instant(window.time(x).0.saturating_add(1))));
+        let (from, end) =
+            (window.time(x), window.time(x + 1).max(Instant(window.time(x).0.saturating_add(1))));
         // The cursor's column must not show anything that happens after the cursor.
         let end = end.min(Instant(ctx.model.now().0.saturating_add(1)));
         if end <= begin {
@@ -194,23 +241,30 @@ fn glyph_and_style(ctx: &GroupContext<'_>, ownership: Ownership, is_same: bool) 
         Ownership::Several => ('#', theme::fault()),
         Ownership::One(process) => {
             let (ch, style) = ctx.symbol(process);
-            if is_same { ('━', style) } else { (ch, style.add_modifier(ratatui_core::style::Modifier::BOLD)) }
+            if is_same {
+                ('━', style)
+            } else {
+                (ch, style.add_modifier(ratatui_core::style::Modifier::BOLD))
+            }
         }
     }
 }
 
-/// Returns the worst ownership state in a time interval. From worst to best, the states are overlapping owners, no owner and one
-/// owner. If ownership changes without a gap, the last owner is returned.
+/// Returns the worst ownership state in a time interval. From worst to best, the states are
+/// overlapping owners, no owner and one owner. If ownership changes without a gap, the last owner
+/// is returned.
 fn ownership(owned: &OwnershipView, from: Instant, end: Instant) -> Ownership {
-    let mut periods: Vec<&OwnershipPeriod> = owned.holdings.iter().filter(|period| period.overlaps(from, end)).collect();
+    let mut periods: Vec<&OwnershipPeriod> =
+        owned.holdings.iter().filter(|period| period.overlaps(from, end)).collect();
     let Some(last) = periods.last().copied() else { return Ownership::None };
     periods.sort_by_key(|period| period.from);
     let end_of = |period: &OwnershipPeriod| period.end.unwrap_or(end).min(end);
     let has_overlap = periods.iter().enumerate().any(|(index, earlier)| {
-        periods
-            .iter()
-            .skip(index + 1)
-            .any(|other| other.process != earlier.process && other.from < end_of(earlier) && earlier.from < end_of(other))
+        periods.iter().skip(index + 1).any(|other| {
+            other.process != earlier.process
+                && other.from < end_of(earlier)
+                && earlier.from < end_of(other)
+        })
     });
     let mut covered = from;
     let mut has_gap = false;
@@ -232,16 +286,28 @@ fn future(ctx: &GroupContext<'_>, window: &TimeScale, y: i32, pane: &mut Pane<'_
     }
 }
 
-fn progress(ctx: &GroupContext<'_>, metrics: &[MetricColumn], y: i32, owned: &OwnershipView, pane: &mut Pane<'_>) {
+fn progress(
+    ctx: &GroupContext<'_>,
+    metrics: &[MetricColumn],
+    y: i32,
+    owned: &OwnershipView,
+    pane: &mut Pane<'_>,
+) {
     let now = ctx.group.owned(owned.partition);
     let partition = ctx.model.view.partition(owned.partition);
     let committed = partition.and_then(|partition| partition.committed_by(&ctx.group.group));
-    let consumer =
-        partition.zip(now).and_then(|(partition, now)| now.owners().filter_map(|owner| partition.consumer_view(owner)).last());
+    let consumer = partition.zip(now).and_then(|(partition, now)| {
+        now.owners().filter_map(|owner| partition.consumer_view(owner)).last()
+    });
     let high_watermark =
-        // If there is no leader, the best estimate is the largest high watermark among the replicas.
-        partition.map(|partition| partition.leader().map_or_else(|| partition.committed_end(), |leader| leader.high_watermark));
-    let number = |offset: Option<Offset>| offset.map_or_else(|| "-".to_owned(), |offset| offset.to_string());
+        // If there is no leader, the best estimate is the largest high watermark among the
+        // replicas.
+        partition.map(
+            |partition| partition.leader()
+                .map_or_else(|| partition.committed_end(), |leader| leader.high_watermark)
+        );
+    let number =
+        |offset: Option<Offset>| offset.map_or_else(|| "-".to_owned(), |offset| offset.to_string());
     let mut end = pane.width() - 1;
     for column in metrics.iter().rev() {
         let (label, style) = match column {
@@ -249,13 +315,19 @@ fn progress(ctx: &GroupContext<'_>, metrics: &[MetricColumn], y: i32, owned: &Ow
                 let idle = now.map_or(0, |now| now.idle_us(ctx.model.now()));
                 (if idle == 0 { "-".to_owned() } else { short_time(idle) }, theme::text())
             }
-            MetricColumn::Processed => (number(consumer.and_then(|consumer| consumer.processed)), theme::text()),
+            MetricColumn::Processed => {
+                (number(consumer.and_then(|consumer| consumer.processed)), theme::text())
+            }
             MetricColumn::Committed => (number(committed), theme::strong()),
-            MetricColumn::Position => (number(consumer.map(|consumer| consumer.position)), theme::client()),
+            MetricColumn::Position => {
+                (number(consumer.map(|consumer| consumer.position)), theme::client())
+            }
             MetricColumn::HighWatermark => (number(high_watermark), theme::leader()),
             MetricColumn::Lag => {
                 // Measure lag from the committed offset, as `kafka-consumer-groups.sh` does.
-                let lag = committed.zip(high_watermark).map(|(committed, high_watermark)| high_watermark.since(committed));
+                let lag = committed
+                    .zip(high_watermark)
+                    .map(|(committed, high_watermark)| high_watermark.since(committed));
                 let style = if lag == Some(0) { theme::dim() } else { theme::strong() };
                 (lag.map_or_else(|| "-".to_owned(), |lag| lag.to_string()), style)
             }

@@ -1,5 +1,5 @@
-//! Draws the share groups below the consumer groups. The members of a share group can read the same partition, so the group has
-//! counts of delivery results instead of an ownership chart.
+//! Draws the share groups below the consumer groups. The members of a share group can read the same
+//! partition, so the group has counts of delivery results instead of an ownership chart.
 //!
 //! ```text
 //! ─ workers ────────────────────────────── share group · epoch 4 · 2 members ─
@@ -11,7 +11,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tribunal_core::event::{AssignmentFacts, Event, Fact, GroupId, MemberId, SettleReason, ShareFact, counted};
+use tribunal_core::event::{
+    AssignmentFacts, Event, Fact, GroupId, MemberId, SettleReason, ShareFact, counted,
+};
 use tribunal_core::ids::{Offset, ProcessId, Step, TopicPartition};
 use tribunal_core::protocol::RecordState;
 
@@ -41,7 +43,9 @@ struct Deliveries {
 }
 
 fn value_at<T>(history: &[(Step, T)], step: Step) -> Option<&T> {
-    history.get(history.partition_point(|(at, _)| *at <= step).checked_sub(1)?).map(|(_, value)| value)
+    history
+        .get(history.partition_point(|(at, _)| *at <= step).checked_sub(1)?)
+        .map(|(_, value)| value)
 }
 
 impl ShareGroup {
@@ -67,10 +71,14 @@ impl ShareGroup {
         let history = self.partitions.entry(partition).or_default();
         let mut now = value_at(history, event.step).copied().unwrap_or_default();
         match fact {
-            ShareFact::SharePartitionLoaded { start, .. } => (now.leader, now.start) = (Some(event.process), *start),
+            ShareFact::SharePartitionLoaded { start, .. } => {
+                (now.leader, now.start) = (Some(event.process), *start)
+            }
             _ if now.leader != Some(event.process) => return,
             ShareFact::ShareStartOffsetAdvanced { offset, .. } => now.start = *offset,
-            ShareFact::RecordsSettled { why, batches, .. } if !matches!(why, SettleReason::Gap | SettleReason::Aborted) => {
+            ShareFact::RecordsSettled { why, batches, .. }
+                if !matches!(why, SettleReason::Gap | SettleReason::Aborted) =>
+            {
                 for batch in batches.iter() {
                     let total = match batch.state {
                         RecordState::Acknowledged => &mut now.accepted,
@@ -85,31 +93,51 @@ impl ShareGroup {
         history.push((event.step, now));
     }
 
-    /// Returns the height of the group at its largest, so that the layout stays fixed between steps.
+    /// Returns the height of the group at its largest, so that the layout stays fixed between
+    /// steps.
     fn rows(&self) -> i32 {
         i32::try_from(1 + self.members_max + self.partitions.len()).unwrap_or(0)
     }
 
     fn draw(&self, model: &Model, name: &str, pane: &mut Pane<'_>) {
         let Some(members) = value_at(&self.members, model.cursor()) else {
-            return pane.heading_styled(0, name, "share group · does not exist yet", theme::strong());
+            return pane.heading_styled(
+                0,
+                name,
+                "share group · does not exist yet",
+                theme::strong(),
+            );
         };
         let assignment = value_at(&self.assignments, model.cursor());
-        let status = format!("share group · epoch {} · {}", assignment.map_or(0, |it| it.epoch), counted(members.len(), "member"));
+        let status = format!(
+            "share group · epoch {} · {}",
+            assignment.map_or(0, |it| it.epoch),
+            counted(members.len(), "member")
+        );
         pane.heading_styled(0, name, &status, theme::strong());
         let mut rows = Vec::new();
         for member in members {
-            let assigned =
-                assignment.and_then(|it| it.members.iter().find(|(id, partitions)| id == member && !partitions.is_empty()));
+            let assigned = assignment.and_then(|it| {
+                it.members.iter().find(|(id, partitions)| id == member && !partitions.is_empty())
+            });
             let text = assigned.map_or_else(
                 || "no assignment yet".to_owned(),
-                |(_, partitions)| format!("assigned {}", partitions_text(partitions, &model.recording.names)),
+                |(_, partitions)| {
+                    format!("assigned {}", partitions_text(partitions, &model.recording.names))
+                },
             );
             rows.push((member.to_string(), text));
         }
         for (partition, history) in &self.partitions {
-            let Some(Deliveries { start, accepted, released, archived, .. }) = value_at(history, model.cursor()) else { continue };
-            let text = format!("start offset {start} · {accepted} accepted · {released} released · {archived} archived");
+            let Some(Deliveries { start, accepted, released, archived, .. }) =
+                value_at(history, model.cursor())
+            else {
+                continue;
+            };
+            let text = format!(
+                "start offset {start} · {accepted} accepted · {released} released · {archived} \
+                 archived"
+            );
             rows.push((model.recording.names.partition(*partition), text));
         }
         let available = usize::try_from(pane.height() - 1).unwrap_or(0);
@@ -117,10 +145,17 @@ impl ShareGroup {
             let omitted = rows.drain(available.saturating_sub(1)..).count();
             rows.push(("…".to_owned(), counted(omitted, "more row")));
         }
-        let label_width = rows.iter().map(|(label, _)| width(label)).max().unwrap_or(0).min(pane.width() / 3);
+        let label_width =
+            rows.iter().map(|(label, _)| width(label)).max().unwrap_or(0).min(pane.width() / 3);
         for (y, (label, text)) in (1..).zip(&rows) {
             pane.put_within(3, y, label_width, label, theme::text());
-            pane.put_within(label_width + 5, y, pane.width() - label_width - 6, text, theme::text());
+            pane.put_within(
+                label_width + 5,
+                y,
+                pane.width() - label_width - 6,
+                text,
+                theme::text(),
+            );
         }
     }
 }
@@ -141,7 +176,8 @@ pub(super) fn groups(model: &Model) -> &ShareGroups {
     })
 }
 
-/// Returns the share groups from the selected group onward. The share groups are numbered after the consumer groups.
+/// Returns the share groups from the selected group onward. The share groups are numbered after the
+/// consumer groups.
 fn from_selected(model: &Model) -> impl Iterator<Item = (&GroupId, &ShareGroup)> {
     groups(model).iter().skip(model.group().saturating_sub(model.recording.groups.len()))
 }

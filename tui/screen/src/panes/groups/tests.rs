@@ -28,15 +28,18 @@ fn reconciling() -> Model {
     model_at(|event| matches!(event.fact, Fact::Client(ClientFact::PartitionsRevoked { .. })))
 }
 
-/// Returns the model at the step where c2 is paused, after it has read past its committed offset in orders-2.
+/// Returns the model at the step where c2 is paused, after it has read past its committed offset in
+/// orders-2.
 fn paused() -> Model {
     model_at(|event| matches!(event.fact, Fact::World(WorldFact::ProcessPaused {})))
 }
 
-/// Returns the model at the step where c1 starts reading orders-2 from offset 12, which c2 committed. c2 is paused and still claims
-/// to own orders-2.
+/// Returns the model at the step where c1 starts reading orders-2 from offset 12, which c2
+/// committed. c2 is paused and still claims to own orders-2.
 fn two_owners() -> Model {
-    model_at(|event| matches!(event.fact, Fact::Client(ClientFact::PositionSet { offset: Offset(12), .. })))
+    model_at(|event| {
+        matches!(event.fact, Fact::Client(ClientFact::PositionSet { offset: Offset(12), .. }))
+    })
 }
 
 /// Returns the model at the end of the run, where c1 has crashed but is still a group member.
@@ -58,7 +61,10 @@ fn shows_new_member_waiting_for_partition_to_be_revoked() {
     insta::assert_snapshot!("reconciling-140x40", text(&model, (140, 40)));
     insta::assert_snapshot!("reconciling-60x16", text(&model, (60, 16)));
     assert!(row(&rendered, "c1-1.1").contains("1≠2"), "{rendered}");
-    assert!(row(&rendered, "c1-1.1").contains("behind") && row(&rendered, "c2-1.1").contains("waiting"), "{rendered}");
+    assert!(
+        row(&rendered, "c1-1.1").contains("behind") && row(&rendered, "c2-1.1").contains("waiting"),
+        "{rendered}"
+    );
 }
 
 #[test]
@@ -76,10 +82,12 @@ fn shows_two_owners_if_partition_of_paused_consumer_is_reassigned() {
 #[test]
 fn shows_offsets_and_lag_at_cursor() {
     let rendered = text(&paused(), (140, 40));
-    let numbers: Vec<&str> = ownership_row(&rendered, "orders-2").split_whitespace().rev().take(5).collect();
+    let numbers: Vec<&str> =
+        ownership_row(&rendered, "orders-2").split_whitespace().rev().take(5).collect();
     assert_eq!(numbers, ["8", "20", "16", "13", "12"], "{rendered}");
     let before = text(&reconciling(), (140, 40));
-    let numbers: Vec<&str> = ownership_row(&before, "orders-2").split_whitespace().rev().take(5).collect();
+    let numbers: Vec<&str> =
+        ownership_row(&before, "orders-2").split_whitespace().rev().take(5).collect();
     assert_eq!(numbers, ["12", "16", "-", "-", "4"], "nobody owns it:\n{before}");
 }
 
@@ -105,7 +113,8 @@ fn keyboard_selects_partition_and_opens_its_log_view() {
 
 #[test]
 fn log_view_shows_committed_offsets_and_deleted_records() {
-    let mut model = model_at(|event| matches!(event.fact, Fact::Log(LogFact::SegmentCleaned { .. })));
+    let mut model =
+        model_at(|event| matches!(event.fact, Fact::Log(LogFact::SegmentCleaned { .. })));
     model.shows = ViewKind::Logs;
     let rendered = text(&model, (100, 30));
     insta::assert_snapshot!("logs-compacted-100x30", rendered);
@@ -124,19 +133,34 @@ fn log_view_shows_committed_offsets_and_deleted_records() {
     assert!(row(&rendered, "★ b1").contains('╌'), "{rendered}");
     model.chosen = Some(2);
     let rendered = text(&model, (100, 30));
-    assert!(row(&rendered, "c2 of g1").contains("▲━"), "it has read more than it has committed:\n{rendered}");
+    assert!(
+        row(&rendered, "c2 of g1").contains("▲━"),
+        "it has read more than it has committed:\n{rendered}"
+    );
 }
 
 #[test]
 fn summarizes_group_state() {
-    let sentence = |model: &Model| text(model, (80, 24)).lines().nth(2).unwrap_or_default().trim().to_owned();
-    assert_eq!(sentence(&reconciling()), "Members are revoking old partitions before they take over new ones.");
-    assert_eq!(sentence(&two_owners()), "c2 and c1 both claim orders-2, so records may be processed twice.");
+    let sentence =
+        |model: &Model| text(model, (80, 24)).lines().nth(2).unwrap_or_default().trim().to_owned();
+    assert_eq!(
+        sentence(&reconciling()),
+        "Members are revoking old partitions before they take over new ones."
+    );
+    assert_eq!(
+        sentence(&two_owners()),
+        "c2 and c1 both claim orders-2, so records may be processed twice."
+    );
 }
 
 #[test]
 fn states_are_distinct_in_ascii() {
-    let rendered = snapshot(&two_owners(), (80, 24).into(), Format::Text, Appearance { colours: Colors::Mono, ascii: true });
+    let rendered = snapshot(
+        &two_owners(),
+        (80, 24).into(),
+        Format::Text,
+        Appearance { colours: Colors::Mono, ascii: true },
+    );
     assert!(rendered.is_ascii(), "{rendered}");
     insta::assert_snapshot!("two-owners-80x24-ascii", rendered);
 }
@@ -150,7 +174,8 @@ fn renders_at_any_size_and_without_groups() {
             assert_eq!((frame.area.width, frame.area.height), (width, height));
         }
     }
-    let mut model = Model::new(Arc::new(Recording::new(traces::LOST_RECORD.clone(), &[], Vec::new())));
+    let mut model =
+        Model::new(Arc::new(Recording::new(traces::LOST_RECORD.clone(), &[], Vec::new())));
     model.shows = ViewKind::Groups;
     update(&mut model, ScreenMessage::NextPane);
     update(&mut model, ScreenMessage::SelectNext);
@@ -159,9 +184,12 @@ fn renders_at_any_size_and_without_groups() {
 
 #[test]
 fn lists_share_group_below_consumer_group() {
-    let scenario = tribunal_console::source::find("22-share-groups").expect("the lesson is built in");
+    let scenario =
+        tribunal_console::source::find("22-share-groups").expect("the lesson is built in");
     let seed = scenario.seed;
-    let mut model = Model::new(Arc::new(crate::launch::recording(tribunal_console::source::record_scenario(scenario, seed))));
+    let mut model = Model::new(Arc::new(crate::launch::recording(
+        tribunal_console::source::record_scenario(scenario, seed),
+    )));
     model.shows = ViewKind::Groups;
     let render = |model: &Model| Format::Text.print(&frame(model, Rect::new(0, 0, 80, 24)));
     assert!(render(&model).contains("share group · does not exist yet"));

@@ -1,5 +1,5 @@
-//! Draws the transaction table below the groups. Each row shows the state that the transaction coordinator has committed for one
-//! transactional ID.
+//! Draws the transaction table below the groups. Each row shows the state that the transaction
+//! coordinator has committed for one transactional ID.
 //!
 //! ```text
 //! ─ Transactions ─────────────────────────────────────────────── 1 of 2 open ─
@@ -21,15 +21,20 @@ const FIXED_ROWS: i32 = 2;
 /// The maximum number of transactional IDs listed when the view also shows groups.
 const ROWS_BESIDE_GROUPS: usize = 6;
 
-/// Returns the number of rows that the table can fill. The table counts every transactional ID in the run so that the layout stays
-/// fixed between steps.
+/// Returns the number of rows that the table can fill. The table counts every transactional ID in
+/// the run so that the layout stays fixed between steps.
 pub(super) fn preferred_rows(model: &Model) -> i32 {
     let ids = model.recording.transactional_ids.len();
     let visible = if model.recording.groups.is_empty() { ids } else { ids.min(ROWS_BESIDE_GROUPS) };
-    if ids == 0 { 0 } else { i32::try_from(visible).unwrap_or(i32::MAX / 4).saturating_add(FIXED_ROWS) }
+    if ids == 0 {
+        0
+    } else {
+        i32::try_from(visible).unwrap_or(i32::MAX / 4).saturating_add(FIXED_ROWS)
+    }
 }
 
-/// The column positions within a transaction row. Numbers are right-aligned, so each number ends just before the given column.
+/// The column positions within a transaction row. Numbers are right-aligned, so each number ends
+/// just before the given column.
 struct TransactionColumns {
     state: i32,
     producer: i32,
@@ -46,7 +51,14 @@ impl TransactionColumns {
             72..100 => 21,
             _ => 30,
         };
-        Self { state, producer: state + 22, epoch: state + 28, time_left: state + 39, partitions: state + 41, end: columns }
+        Self {
+            state,
+            producer: state + 22,
+            epoch: state + 28,
+            time_left: state + 39,
+            partitions: state + 41,
+            end: columns,
+        }
     }
 
     fn has_partitions(&self) -> bool {
@@ -60,13 +72,16 @@ pub(super) fn draw(model: &Model, pane: &mut Pane<'_>) {
     if ids.is_empty() || rows == 0 {
         return;
     }
-    let is_open = |now: &TransactionFacts| now.state == TransactionState::Ongoing || now.state.is_prepared();
+    let is_open =
+        |now: &TransactionFacts| now.state == TransactionState::Ongoing || now.state.is_prepared();
     let open = model.view.transactions().filter(|(_, now)| is_open(now)).count();
     pane.heading(0, "Transactions", &format!("{} of {} open", open, ids.len()));
     let grid = TransactionColumns::for_width(pane.width());
     pane.put(3, 1, if grid.state < 20 { "id" } else { "transactional id" }, theme::dim());
     pane.put(grid.state, 1, "state", theme::dim());
-    for (end, label) in [(grid.producer, "producer"), (grid.epoch, "epoch"), (grid.time_left, "time left")] {
+    for (end, label) in
+        [(grid.producer, "producer"), (grid.epoch, "epoch"), (grid.time_left, "time left")]
+    {
         pane.put_left_of(end, 1, label, theme::dim());
     }
     if grid.has_partitions() {
@@ -77,10 +92,16 @@ pub(super) fn draw(model: &Model, pane: &mut Pane<'_>) {
     if ids.len() > rows {
         visible.sort_by_key(|id| !model.view.transaction(id).is_some_and(is_open));
     }
-    // If only one row is available, use it for a transactional ID instead of a count, because the heading already shows the total.
+    // If only one row is available, use it for a transactional ID instead of a count, because the
+    // heading already shows the total.
     let individual_rows = if ids.len() > rows { (rows - 1).max(1) } else { ids.len() };
     for (y, id) in (FIXED_ROWS..).zip(visible.iter().take(individual_rows)) {
-        row(pane, y, &spans(model, &model.view, id, &grid), &spans(model, &model.before, id, &grid));
+        row(
+            pane,
+            y,
+            &spans(model, &model.view, id, &grid),
+            &spans(model, &model.before, id, &grid),
+        );
     }
     if ids.len() > individual_rows {
         pane.put(
@@ -92,7 +113,12 @@ pub(super) fn draw(model: &Model, pane: &mut Pane<'_>) {
     }
 }
 
-fn spans(model: &Model, view: &View, id: &TransactionalId, grid: &TransactionColumns) -> Vec<ClusterSpan> {
+fn spans(
+    model: &Model,
+    view: &View,
+    id: &TransactionalId,
+    grid: &TransactionColumns,
+) -> Vec<ClusterSpan> {
     let name = ClusterSpan::new(3, grid.state - 4, id.as_str(), theme::strong());
     let Some(now) = view.transaction(id) else {
         return vec![name, ClusterSpan::new(grid.state, 14, "not used yet", theme::dim())];
@@ -100,12 +126,23 @@ fn spans(model: &Model, view: &View, id: &TransactionalId, grid: &TransactionCol
     let style = match now.state {
         TransactionState::Ongoing => theme::text(),
         TransactionState::PrepareCommit | TransactionState::PrepareAbort => theme::leader(),
-        TransactionState::Empty | TransactionState::CompleteCommit | TransactionState::CompleteAbort => theme::dim(),
+        TransactionState::Empty
+        | TransactionState::CompleteCommit
+        | TransactionState::CompleteAbort => theme::dim(),
     };
-    // The remaining time decreases at every step, so it is not highlighted as a change to the transaction.
-    let left = model.view.transaction_time_left(id).map_or_else(|| "—".to_owned(), |left| short_time(left.0));
+    // The remaining time decreases at every step, so it is not highlighted as a change to the
+    // transaction.
+    let left = model
+        .view
+        .transaction_time_left(id)
+        .map_or_else(|| "—".to_owned(), |left| short_time(left.0));
     let right = |end: i32, columns: i32, label: &str| {
-        ClusterSpan::new(end - columns, columns, format!("{label:>0$}", usize::try_from(columns).unwrap_or(0)), theme::text())
+        ClusterSpan::new(
+            end - columns,
+            columns,
+            format!("{label:>0$}", usize::try_from(columns).unwrap_or(0)),
+            theme::text(),
+        )
     };
     let mut spans = vec![
         name,
@@ -116,7 +153,12 @@ fn spans(model: &Model, view: &View, id: &TransactionalId, grid: &TransactionCol
     ];
     if grid.has_partitions() {
         let label = partitions_text(&now.partitions, &model.recording.names);
-        spans.push(ClusterSpan::new(grid.partitions, grid.end - grid.partitions - 1, label, theme::text()));
+        spans.push(ClusterSpan::new(
+            grid.partitions,
+            grid.end - grid.partitions - 1,
+            label,
+            theme::text(),
+        ));
     }
     spans
 }

@@ -24,12 +24,17 @@ pub struct ConsumerRow<'a> {
 }
 
 impl ConsumerRow<'_> {
-    /// Returns the two parts of the row label, such as `c1` and `of g1`, `c1` and `reads`, or `g1` and `idle`.
+    /// Returns the two parts of the row label, such as `c1` and `of g1`, `c1` and `reads`, or `g1`
+    /// and `idle`.
     #[must_use]
     pub fn label_parts(&self, names: &Names) -> [String; 2] {
         match (self.consumer, self.group) {
-            (Some(consumer), Some(group)) => [names.process(consumer.consumer).into_owned(), format!("of {group}")],
-            (Some(consumer), None) => [names.process(consumer.consumer).into_owned(), "reads".to_owned()],
+            (Some(consumer), Some(group)) => {
+                [names.process(consumer.consumer).into_owned(), format!("of {group}")]
+            }
+            (Some(consumer), None) => {
+                [names.process(consumer.consumer).into_owned(), "reads".to_owned()]
+            }
             (None, group) => [group.unwrap_or_default().to_owned(), "idle".to_owned()],
         }
     }
@@ -38,8 +43,8 @@ impl ConsumerRow<'_> {
         self.consumer.map(|consumer| consumer.position)
     }
 
-    /// Returns the number of records between the consumer's position and the high watermark. For a group without a consumer, the
-    /// lag is measured from the committed offset.
+    /// Returns the number of records between the consumer's position and the high watermark. For a
+    /// group without a consumer, the lag is measured from the committed offset.
     fn lag(&self, partition: &PartitionView) -> Option<u64> {
         let high_watermark = partition.leader()?.high_watermark;
         // Measure lag from the position, as the consumer metric `records-lag` does.
@@ -49,27 +54,41 @@ impl ConsumerRow<'_> {
 
 #[must_use]
 pub fn all(partition: &PartitionView) -> Vec<ConsumerRow<'_>> {
-    let committed_for = |consumer: &'_ PartitionConsumer| consumer.group.as_ref().and_then(|group| partition.committed_by(group));
+    let committed_for = |consumer: &'_ PartitionConsumer| {
+        consumer.group.as_ref().and_then(|group| partition.committed_by(group))
+    };
     let consumers = partition.readers.iter().map(|consumer| ConsumerRow {
         consumer: Some(consumer),
         group: consumer.group.as_ref().map(|group| group.as_str()),
         committed: committed_for(consumer),
     });
     let is_read = |group: &str| {
-        partition
-            .readers
-            .iter()
-            .any(|consumer| consumer.group.as_ref().is_some_and(|consumer_group| consumer_group.as_str() == group))
+        partition.readers.iter().any(|consumer| {
+            consumer.group.as_ref().is_some_and(|consumer_group| consumer_group.as_str() == group)
+        })
     };
     let idle = partition.commits.iter().filter(|commit| !is_read(&commit.group));
-    let idle = idle.map(|commit| ConsumerRow { consumer: None, group: Some(&commit.group), committed: Some(commit.offset) });
+    let idle = idle.map(|commit| ConsumerRow {
+        consumer: None,
+        group: Some(&commit.group),
+        committed: Some(commit.offset),
+    });
     consumers.chain(idle).collect()
 }
 
-/// Draws one row per consumer. If there are too many consumers, the remaining consumers share the last row.
-pub(super) fn draw(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, y: i32, rows: usize, consumer_rows: &[ConsumerRow<'_>]) {
-    let individual_rows = if consumer_rows.len() > rows { rows.saturating_sub(1) } else { consumer_rows.len() };
-    let (first, rest) = consumer_rows.split_at_checked(individual_rows).unwrap_or((consumer_rows, &[]));
+/// Draws one row per consumer. If there are too many consumers, the remaining consumers share the
+/// last row.
+pub(super) fn draw(
+    ctx: &LogsContext<'_>,
+    pane: &mut Pane<'_>,
+    y: i32,
+    rows: usize,
+    consumer_rows: &[ConsumerRow<'_>],
+) {
+    let individual_rows =
+        if consumer_rows.len() > rows { rows.saturating_sub(1) } else { consumer_rows.len() };
+    let (first, rest) =
+        consumer_rows.split_at_checked(individual_rows).unwrap_or((consumer_rows, &[]));
     let mut y = y;
     for consumer_row in first {
         draw_single(ctx, pane, y, consumer_row);
@@ -86,16 +105,25 @@ fn draw_single(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, y: i32, consumer_row:
     let x = pane.put(3, y, &short_name(&name, ctx.left - 4), style);
     pane.put_within(x + 1, y, ctx.left - x - 2, &rest, theme::dim());
     line(ctx, pane, y, std::slice::from_ref(consumer_row));
-    lag(pane, y, &consumer_row.lag(ctx.partition).map_or_else(|| "?".to_owned(), |lag| lag.to_string()));
+    lag(
+        pane,
+        y,
+        &consumer_row.lag(ctx.partition).map_or_else(|| "?".to_owned(), |lag| lag.to_string()),
+    );
 }
 
-/// Draws a row shared by several consumers, with their names (if they fit), all their markers and the maximum lag.
+/// Draws a row shared by several consumers, with their names (if they fit), all their markers and
+/// the maximum lag.
 fn draw_shared(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, y: i32, rest: &[ConsumerRow<'_>]) {
-    let names: Vec<String> =
-        rest.iter().map(|consumer_row| consumer_row.label_parts(&ctx.model.recording.names)[0].clone()).collect();
+    let names: Vec<String> = rest
+        .iter()
+        .map(|consumer_row| consumer_row.label_parts(&ctx.model.recording.names)[0].clone())
+        .collect();
     let with_names = format!("+{} {}", rest.len(), names.join(" "));
     let available = ctx.left - 4;
-    let fitting = [with_names, format!("+{} consumers", rest.len())].into_iter().find(|label| width(label) <= available);
+    let fitting = [with_names, format!("+{} consumers", rest.len())]
+        .into_iter()
+        .find(|label| width(label) <= available);
     let label = fitting.unwrap_or_else(|| format!("+{} more", rest.len()));
     pane.put_within(3, y, available, &label, theme::client());
     line(ctx, pane, y, rest);
@@ -109,7 +137,12 @@ fn lag(pane: &mut Pane<'_>, y: i32, lag: &str) {
 }
 
 fn marker(ctx: &LogsContext<'_>, consumer: &PartitionConsumer) -> char {
-    let state = ctx.model.view.process(consumer.consumer).map(|process_view| process_view.state).unwrap_or_default();
+    let state = ctx
+        .model
+        .view
+        .process(consumer.consumer)
+        .map(|process_view| process_view.state)
+        .unwrap_or_default();
     match state {
         ProcessState::Down(_) | ProcessState::Halted | ProcessState::Stopped => '✖',
         ProcessState::Paused => '‖',
@@ -118,11 +151,12 @@ fn marker(ctx: &LogsContext<'_>, consumer: &PartitionConsumer) -> char {
     }
 }
 
-/// Draws a line up to the farthest position, with `▶` for an active consumer, `‖` for a paused consumer and `▲` for a committed
-/// offset.
+/// Draws a line up to the farthest position, with `▶` for an active consumer, `‖` for a paused
+/// consumer and `▲` for a committed offset.
 fn line(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, y: i32, consumer_rows: &[ConsumerRow<'_>]) {
     let (scale, left) = (&ctx.scale, ctx.left);
-    let reached = |consumer_row: &ConsumerRow<'_>| consumer_row.position().max(consumer_row.committed);
+    let reached =
+        |consumer_row: &ConsumerRow<'_>| consumer_row.position().max(consumer_row.committed);
     let Some(farthest) = consumer_rows.iter().filter_map(reached).max() else { return };
     let reads = consumer_rows.iter().any(|consumer_row| consumer_row.consumer.is_some());
     let style = if reads { theme::client() } else { theme::dim() };
@@ -143,16 +177,21 @@ fn line(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, y: i32, consumer_rows: &[Con
     {
         pane.glyph(left + scale.boundary(consumer.position), y, marker(ctx, consumer), style);
     }
-    // If a committed offset equals a consumer's position, the committed offset's marker is drawn on top.
-    for committed in
-        consumer_rows.iter().filter_map(|consumer_row| consumer_row.committed).filter(|committed| scale.shows_boundary(*committed))
+    // If a committed offset equals a consumer's position, the committed offset's marker is drawn on
+    // top.
+    for committed in consumer_rows
+        .iter()
+        .filter_map(|consumer_row| consumer_row.committed)
+        .filter(|committed| scale.shows_boundary(*committed))
     {
         pane.glyph(left + scale.boundary(committed), y, '▲', theme::strong());
     }
 }
 
 /// Returns the legend entries for the visible markers.
-pub(super) fn legend(ctx: &LogsContext<'_>) -> Vec<(&'static str, ratatui_core::style::Style, &'static str)> {
+pub(super) fn legend(
+    ctx: &LogsContext<'_>,
+) -> Vec<(&'static str, ratatui_core::style::Style, &'static str)> {
     let (partition, scale) = (ctx.partition, &ctx.scale);
     let mut entries = Vec::new();
     let has = |predicate: &dyn Fn(&ReplicaView) -> bool| partition.replicas.iter().any(predicate);

@@ -1,4 +1,5 @@
-//! The Logs view, which aligns the logs of all replicas of a partition by offset so that differences stand out.
+//! The Logs view, which aligns the logs of all replicas of a partition by offset so that
+//! differences stand out.
 //!
 //! ```text
 //!  offset          0   1   2   3   4
@@ -8,11 +9,11 @@
 //!    up                      ┃                  HW 3
 //! ```
 //!
-//! Each lane shows the log and the high watermark of one replica. The vertical line through all lanes is the leader's high
-//! watermark.
+//! Each lane shows the log and the high watermark of one replica. The vertical line through all
+//! lanes is the leader's high watermark.
 //!
-//! Invariant: high watermarks, log end offsets and consumer positions are boundaries between records, so they are drawn between
-//! cells.
+//! Invariant: high watermarks, log end offsets and consumer positions are boundaries between
+//! records, so they are drawn between cells.
 
 pub mod consumers;
 mod replica_row;
@@ -26,7 +27,9 @@ use tribunal_core::event::keys::readable;
 use tribunal_core::ids::{BrokerId, Digest, Offset};
 use tribunal_core::trace::KeyEncoding;
 use tribunal_core::trace::record_history::RecordId;
-use tribunal_core::trace::view::{LogTransactions, PartitionView, RecordView, ReplicaView, TransactionRole};
+use tribunal_core::trace::view::{
+    LogTransactions, PartitionView, RecordView, ReplicaView, TransactionRole,
+};
 
 use super::canvas::{Pane, width};
 use super::targets::ClickTarget;
@@ -121,7 +124,11 @@ struct LogsContext<'a> {
 
 impl LogsContext<'_> {
     /// Returns the transactional status of a record in a replica's log.
-    fn transaction_role(&self, replica: &ReplicaView, cell: &RecordView<'_>) -> Option<TransactionRole> {
+    fn transaction_role(
+        &self,
+        replica: &ReplicaView,
+        cell: &RecordView<'_>,
+    ) -> Option<TransactionRole> {
         self.transactions.get(&replica.broker)?.role(cell)
     }
 
@@ -149,11 +156,14 @@ impl KeyFormat<'_> {
         self.kind.format_key(key.strip_prefix(self.prefix.as_bytes()).unwrap_or(key), max_width)
     }
 
-    /// Formats a record as `key=value`, shortening each part to a readable length. Returns `None` if the record has no value or was
-    /// not sent by a producer in this run.
+    /// Formats a record as `key=value`, shortening each part to a readable length. Returns `None`
+    /// if the record has no value or was not sent by a producer in this run.
     fn with_value(self, cell: &RecordView<'_>) -> Option<String> {
         let value = readable(self.values.get(&cell.digest)?, VALUE_WIDTH_MAX);
-        Some(cell.key.map_or_else(|| value.clone(), |key| format!("{}={value}", self.text(key, self.kind.max_width()))))
+        Some(cell.key.map_or_else(
+            || value.clone(),
+            |key| format!("{}={value}", self.text(key, self.kind.max_width())),
+        ))
     }
 }
 
@@ -170,9 +180,14 @@ struct RowLayout {
 
 impl RowLayout {
     fn rows(self, replica_count: usize) -> i32 {
-        let replica_count = i32::try_from(replica_count).unwrap_or(i32::MAX / 4).saturating_mul(self.rows_per_replica);
-        let others = 2 + i32::from(self.has_epochs) + i32::from(self.has_acked) + i32::from(self.has_legend);
-        replica_count.saturating_add(others).saturating_add(i32::try_from(self.consumers + self.risks).unwrap_or(0))
+        let replica_count = i32::try_from(replica_count)
+            .unwrap_or(i32::MAX / 4)
+            .saturating_mul(self.rows_per_replica);
+        let others =
+            2 + i32::from(self.has_epochs) + i32::from(self.has_acked) + i32::from(self.has_legend);
+        replica_count
+            .saturating_add(others)
+            .saturating_add(i32::try_from(self.consumers + self.risks).unwrap_or(0))
     }
 
     /// Chooses as many rows as fit in `height`, dropping the least important rows first.
@@ -209,8 +224,8 @@ impl RowLayout {
     }
 }
 
-/// Returns the number of rows that the view can fill, given that `max_rows` rows are available. The count covers the selected partition
-/// and any other partitions that fit.
+/// Returns the number of rows that the view can fill, given that `max_rows` rows are available. The
+/// count covers the selected partition and any other partitions that fit.
 #[must_use]
 pub fn preferred_rows(model: &Model, max_rows: i32) -> i32 {
     if let Some((recorded, other, before)) = compared_partitions(model) {
@@ -231,13 +246,18 @@ pub fn preferred_rows(model: &Model, max_rows: i32) -> i32 {
 fn preferred_rows_of(model: &Model, recorded: &RecordedPartition) -> i32 {
     let partition = model.partition_view(recorded);
     // Always reserve rows for records at risk so that the layout stays fixed between steps.
-    let row_layout = RowLayout::choose(i32::MAX, 0, consumers::all(&partition).len().max(recorded.readers.rows), 2);
+    let row_layout = RowLayout::choose(
+        i32::MAX,
+        0,
+        consumers::all(&partition).len().max(recorded.readers.rows),
+        2,
+    );
     let before = recorded.id.and_then(|id| model.before.partition(id));
     RowLayout { risks: 2, ..row_layout }.rows(visible_replicas(&partition, before).count())
 }
 
-/// Returns the number of rows that the selected partition needs for its replicas' logs and status text, its consumers and the
-/// legend.
+/// Returns the number of rows that the selected partition needs for its replicas' logs and status
+/// text, its consumers and the legend.
 #[must_use]
 pub fn minimum_rows(model: &Model) -> i32 {
     let Some(recorded) = model.selected_partition() else { return 0 };
@@ -246,29 +266,51 @@ pub fn minimum_rows(model: &Model) -> i32 {
     if model.other.is_some() { 2 * rows_per_run } else { rows_per_run }
 }
 
-/// Returns the selected partition in both the modified run and the original run, if two runs are being compared.
+/// Returns the selected partition in both the modified run and the original run, if two runs are
+/// being compared.
 fn compared_partitions(model: &Model) -> Option<(&RecordedPartition, &Model, &RecordedPartition)> {
     let (recorded, other) = (model.selected_partition()?, model.other.as_deref()?);
-    let before = other.recording.partitions.iter().find(|partition| partition.name == recorded.name)?;
+    let before =
+        other.recording.partitions.iter().find(|partition| partition.name == recorded.name)?;
     Some((recorded, other, before))
 }
 
 /// Draws the selected partition in both runs at the current time, with the original run on top.
 fn draw_comparison(model: &Model, pane: &mut Pane<'_>) -> bool {
-    let (Some((recorded, other, before)), Some(fork)) = (compared_partitions(model), &model.fork) else { return false };
+    let (Some((recorded, other, before)), Some(fork)) = (compared_partitions(model), &model.fork)
+    else {
+        return false;
+    };
     let (width, height) = (pane.width(), pane.height());
-    let upper = preferred_rows_of(other, before).min(height / 2).max(height - preferred_rows_of(model, recorded));
+    let upper = preferred_rows_of(other, before)
+        .min(height / 2)
+        .max(height - preferred_rows_of(model, recorded));
     let [above, below] = &fork.names;
-    // The original run is not clickable, because its records and steps do not belong to the current run.
-    draw_partition(other, before, Some(above), &mut pane.part(0, 0, width, upper).with_targets(None));
+    // The original run is not clickable, because its records and steps do not belong to the current
+    // run.
+    draw_partition(
+        other,
+        before,
+        Some(above),
+        &mut pane.part(0, 0, width, upper).with_targets(None),
+    );
     draw_partition(model, recorded, Some(below), &mut pane.part(0, upper, width, height - upper));
     true
 }
 
-/// Returns the replicas whose logs are drawn. A deleted replica is still drawn at the step that deletes it, but not afterward.
-fn visible_replicas<'a>(partition: &'a PartitionView, before: Option<&'a PartitionView>) -> impl Iterator<Item = &'a ReplicaView> {
-    let existed_before = move |broker| before.and_then(|before| before.replica(broker)).is_some_and(|replica| !replica.is_deleted);
-    partition.replicas.iter().filter(move |replica| !replica.is_deleted || existed_before(replica.broker))
+/// Returns the replicas whose logs are drawn. A deleted replica is still drawn at the step that
+/// deletes it, but not afterward.
+fn visible_replicas<'a>(
+    partition: &'a PartitionView,
+    before: Option<&'a PartitionView>,
+) -> impl Iterator<Item = &'a ReplicaView> {
+    let existed_before = move |broker| {
+        before.and_then(|before| before.replica(broker)).is_some_and(|replica| !replica.is_deleted)
+    };
+    partition
+        .replicas
+        .iter()
+        .filter(move |replica| !replica.is_deleted || existed_before(replica.broker))
 }
 
 /// Returns the selected partition and the partitions after it.
@@ -276,8 +318,8 @@ fn from_selected(model: &Model) -> impl Iterator<Item = &RecordedPartition> {
     model.recording.partitions.iter().skip(model.partition())
 }
 
-/// Draws the selected partition and as many of the following partitions as fit. When two runs are being compared, the view draws
-/// the selected partition in both runs instead.
+/// Draws the selected partition and as many of the following partitions as fit. When two runs are
+/// being compared, the view draws the selected partition in both runs instead.
 pub fn draw(model: &Model, pane: &mut Pane<'_>) {
     if draw_comparison(model, pane) {
         return;
@@ -302,9 +344,15 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
 }
 
 /// Draws a partition. `run_name` is the name of the run when two runs are being compared.
-fn draw_partition(model: &Model, recorded: &RecordedPartition, run_name: Option<&str>, pane: &mut Pane<'_>) {
+fn draw_partition(
+    model: &Model,
+    recorded: &RecordedPartition,
+    run_name: Option<&str>,
+    pane: &mut Pane<'_>,
+) {
     let partition = &model.partition_view(recorded);
-    let left = (recorded.readers.columns + 4).clamp(LEFT_MARGIN, if pane.width() < 100 { 22 } else { 30 });
+    let left =
+        (recorded.readers.columns + 4).clamp(LEFT_MARGIN, if pane.width() < 100 { 22 } else { 30 });
     let columns = pane.width() - left - RIGHT_MARGIN;
     if columns < 6 {
         return heading(model, recorded, run_name, pane, false);
@@ -318,12 +366,17 @@ fn draw_partition(model: &Model, recorded: &RecordedPartition, run_name: Option<
     };
     let is_selected = model.selected_partition() == Some(recorded);
     // The visible range also covers the records that were truncated at this step.
-    let previous = |replica: &&ReplicaView| before.and_then(|before| before.replica(replica.broker));
-    let transactions: BTreeMap<BrokerId, LogTransactions> =
-        partition.replicas.iter().map(|replica| (replica.broker, partition.transactions_of(replica))).collect();
+    let previous =
+        |replica: &&ReplicaView| before.and_then(|before| before.replica(replica.broker));
+    let transactions: BTreeMap<BrokerId, LogTransactions> = partition
+        .replicas
+        .iter()
+        .map(|replica| (replica.broker, partition.transactions_of(replica)))
+        .collect();
     // Transaction markers are drawn with fixed text instead of a key.
     let has_key = |replica: &ReplicaView, cell: &RecordView<'_>| {
-        let role = transactions.get(&replica.broker).and_then(|transactions| transactions.role(cell));
+        let role =
+            transactions.get(&replica.broker).and_then(|transactions| transactions.role(cell));
         !matches!(role, Some(TransactionRole::Marker { .. }))
     };
     let input = ScaleInput {
@@ -332,8 +385,14 @@ fn draw_partition(model: &Model, recorded: &RecordedPartition, run_name: Option<
             .filter_map(previous)
             .map(|replica| replica.start)
             .fold(first_visible_offset(partition.start()), Offset::min),
-        end: replicas.iter().filter_map(previous).map(|replica| replica.end).fold(partition.end(), Offset::max),
-        key_columns: key_columns(partition, columns, has_key, |cell| Some(keys.text(cell.key?, keys.kind.max_width()))),
+        end: replicas
+            .iter()
+            .filter_map(previous)
+            .map(|replica| replica.end)
+            .fold(partition.end(), Offset::max),
+        key_columns: key_columns(partition, columns, has_key, |cell| {
+            Some(keys.text(cell.key?, keys.kind.max_width()))
+        }),
         value_columns: key_columns(partition, columns, has_key, |cell| keys.with_value(cell)),
         columns,
         zoom: model.zoom,
@@ -344,12 +403,29 @@ fn draw_partition(model: &Model, recorded: &RecordedPartition, run_name: Option<
         },
         scroll: model.hand.map_or(0, |manual_scroll| manual_scroll.by),
     };
-    let (scale, risks, violation_offsets) = (Scale::choose(input), rows::risks(partition), violation_offsets(model, recorded));
-    let followed = model.followed.as_ref().map(|followed| followed.record).filter(|record| Some(record.partition) == recorded.id);
-    let ctx = LogsContext { model, partition, before, scale, left, risks, violation_offsets, followed, keys, transactions };
+    let (scale, risks, violation_offsets) =
+        (Scale::choose(input), rows::risks(partition), violation_offsets(model, recorded));
+    let followed = model
+        .followed
+        .as_ref()
+        .map(|followed| followed.record)
+        .filter(|record| Some(record.partition) == recorded.id);
+    let ctx = LogsContext {
+        model,
+        partition,
+        before,
+        scale,
+        left,
+        risks,
+        violation_offsets,
+        followed,
+        keys,
+        transactions,
+    };
     heading(model, recorded, run_name, pane, ctx.scale.has_keys());
     let consumer_rows = consumers::all(partition);
-    let row_layout = RowLayout::choose(pane.height(), replicas.len(), consumer_rows.len(), ctx.risks.len());
+    let row_layout =
+        RowLayout::choose(pane.height(), replicas.len(), consumer_rows.len(), ctx.risks.len());
     let mut y = 1;
     rows::ruler(&ctx, pane, y);
     y += 1;
@@ -375,7 +451,11 @@ fn draw_partition(model: &Model, recorded: &RecordedPartition, run_name: Option<
     draw_high_watermark(&ctx, pane, (top, y.min(bottom)), row_layout.rows_per_replica);
     for (index, risk) in ctx.risks.iter().take(row_layout.risks).enumerate() {
         // The description of the last at-risk record may wrap onto a second row if there is room.
-        let available = if index + 1 == ctx.risks.len().min(row_layout.risks) { (bottom - y).clamp(1, 2) } else { 1 };
+        let available = if index + 1 == ctx.risks.len().min(row_layout.risks) {
+            (bottom - y).clamp(1, 2)
+        } else {
+            1
+        };
         y += rows::risk(&ctx, pane, (y, available), risk);
     }
     if row_layout.has_legend {
@@ -383,7 +463,8 @@ fn draw_partition(model: &Model, recorded: &RecordedPartition, run_name: Option<
     }
 }
 
-/// Returns the offset of an acknowledged record that is lost or, if none is lost, of the record that is most at risk.
+/// Returns the offset of an acknowledged record that is lost or, if none is lost, of the record
+/// that is most at risk.
 #[must_use]
 pub fn at_risk(partition: &PartitionView) -> Option<Offset> {
     rows::risks(partition).first().map(AtRiskRecord::offset)
@@ -393,21 +474,33 @@ pub fn at_risk(partition: &PartitionView) -> Option<Offset> {
 fn violation_offsets(model: &Model, recorded: &RecordedPartition) -> Vec<Offset> {
     let violations = model.recording.violated_checks().filter(|(step, _)| *step <= model.cursor());
     let positions = violations.filter_map(|(_, finding)| finding.place);
-    positions.filter(|(partition, _)| Some(*partition) == recorded.id).map(|(_, offset)| offset).collect()
+    positions
+        .filter(|(partition, _)| Some(*partition) == recorded.id)
+        .map(|(_, offset)| offset)
+        .collect()
 }
 
-/// Returns the first offset to draw. A few expired offsets are included to show that the log once started earlier.
+/// Returns the first offset to draw. A few expired offsets are included to show that the log once
+/// started earlier.
 fn first_visible_offset(start: Offset) -> Offset {
     Offset(start.0.saturating_sub(EXPIRED_OFFSETS_SHOWN))
 }
 
-fn heading(model: &Model, recorded: &RecordedPartition, run_name: Option<&str>, pane: &mut Pane<'_>, has_keys: bool) {
+fn heading(
+    model: &Model,
+    recorded: &RecordedPartition,
+    run_name: Option<&str>,
+    pane: &mut Pane<'_>,
+    has_keys: bool,
+) {
     let (names, partition) = (&model.recording.names, model.partition_view(recorded));
     let count = model.recording.partitions.len();
-    let index = model.recording.partitions.iter().position(|candidate| candidate == recorded).unwrap_or(0);
+    let index =
+        model.recording.partitions.iter().position(|candidate| candidate == recorded).unwrap_or(0);
     let ordinal = index + 1;
     pane.target(0, 0, pane.width(), 1, ClickTarget::Partition(index));
-    let mut title = run_name.map_or_else(String::new, |run_name| format!("{run_name} · ")) + &recorded.name;
+    let mut title =
+        run_name.map_or_else(String::new, |run_name| format!("{run_name} · ")) + &recorded.name;
     if count > 1 {
         title.push_str(&format!(" ({ordinal} of {count})"));
     }
@@ -435,13 +528,21 @@ fn heading(model: &Model, recorded: &RecordedPartition, run_name: Option<&str>, 
     }
     let all = format!("{isr} of {{{}}}", all.join(","));
     let available = pane.width() - width(&title) - 8;
-    let right = [format!("{all}{min}"), all, isr.clone()].into_iter().find(|label| width(label) <= available).unwrap_or(isr);
+    let right = [format!("{all}{min}"), all, isr.clone()]
+        .into_iter()
+        .find(|label| width(label) <= available)
+        .unwrap_or(isr);
     pane.heading_styled(0, &title, &right, theme::strong());
 }
 
-/// Draws the leader's high watermark as a vertical line through the logs of all replicas. The line uses only blank cells and skips
-/// the gaps between words in a status text.
-fn draw_high_watermark(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, (top, bottom): (i32, i32), rows_per_replica: i32) {
+/// Draws the leader's high watermark as a vertical line through the logs of all replicas. The line
+/// uses only blank cells and skips the gaps between words in a status text.
+fn draw_high_watermark(
+    ctx: &LogsContext<'_>,
+    pane: &mut Pane<'_>,
+    (top, bottom): (i32, i32),
+    rows_per_replica: i32,
+) {
     let Some(leader) = ctx.partition.leader() else { return };
     if !ctx.scale.shows_boundary(leader.high_watermark) || ctx.scale.pitch == 1 {
         return;
@@ -456,7 +557,8 @@ fn draw_high_watermark(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, (top, bottom)
     }
 }
 
-/// Returns the width of the longest record text that can be visible, in columns. All cells use this width.
+/// Returns the width of the longest record text that can be visible, in columns. All cells use this
+/// width.
 fn key_columns(
     partition: &PartitionView,
     columns: i32,
@@ -465,10 +567,12 @@ fn key_columns(
 ) -> i32 {
     let visible_count = u64::try_from(columns).unwrap_or(0) / 4;
     let from = Offset(partition.end().0.saturating_sub(visible_count));
-    let cells = partition
-        .replicas
-        .iter()
-        .flat_map(|replica| replica.records(from, partition.end()).filter(|cell| has_key(replica, cell)).collect::<Vec<_>>());
+    let cells = partition.replicas.iter().flat_map(|replica| {
+        replica
+            .records(from, partition.end())
+            .filter(|cell| has_key(replica, cell))
+            .collect::<Vec<_>>()
+    });
     cells.filter_map(|cell| text(&cell)).map(|text| width(&text)).max().unwrap_or(1)
 }
 

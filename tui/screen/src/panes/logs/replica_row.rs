@@ -1,10 +1,12 @@
-//! Draws one replica's lane, which is a horizontal strip that shows the replica's records, log end offset, high watermark and
-//! status.
+//! Draws one replica's lane, which is a horizontal strip that shows the replica's records, log end
+//! offset, high watermark and status.
 
 use ratatui_core::style::{Modifier, Style};
 use tribunal_core::event::PartitionFacts;
 use tribunal_core::ids::{BrokerSet, LeaderEpoch, Offset, ProcessId};
-use tribunal_core::trace::view::{ProcessState, RecordView, ReplicaView, Role, TransactionOutcome, TransactionRole};
+use tribunal_core::trace::view::{
+    ProcessState, RecordView, ReplicaView, Role, TransactionOutcome, TransactionRole,
+};
 
 use super::super::canvas::{Pane, width};
 use super::super::targets::ClickTarget;
@@ -16,8 +18,8 @@ use crate::screen::theme;
 const STATUS_COLUMN: i32 = 1;
 /// The column at which a replica's name and its status text start.
 const NAME_COLUMN: i32 = 3;
-/// The highest epoch for which a label is drawn. An epoch label such as `e3` is two columns wide, so it has room for only one
-/// digit.
+/// The highest epoch for which a label is drawn. An epoch label such as `e3` is two columns wide,
+/// so it has room for only one digit.
 const LABELLED_EPOCH_MAX: u32 = 9;
 
 /// The state of a record, ordered from best to worst.
@@ -37,8 +39,15 @@ enum RecordState {
     Removed,
 }
 
-/// Draws a replica's log in 1, 2 or 3 rows. The third row shows only the last stable offset or the log start offset.
-pub(super) fn draw(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, y: i32, rows: i32, replica: &ReplicaView) {
+/// Draws a replica's log in 1, 2 or 3 rows. The third row shows only the last stable offset or the
+/// log start offset.
+pub(super) fn draw(
+    ctx: &LogsContext<'_>,
+    pane: &mut Pane<'_>,
+    y: i32,
+    rows: i32,
+    replica: &ReplicaView,
+) {
     name(ctx, pane, y, replica);
     if ctx.scale.pitch == 1 {
         narrow_cells(ctx, pane, y, replica);
@@ -52,7 +61,13 @@ pub(super) fn draw(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, y: i32, rows: i32
     if rows >= 2 {
         let label = state_text(ctx, replica);
         let style = if is_healthy(ctx, replica) { theme::dim() } else { theme::fault() };
-        pane.put_within(NAME_COLUMN, y + 1, pane.width() - RIGHT_MARGIN - NAME_COLUMN, &label, style);
+        pane.put_within(
+            NAME_COLUMN,
+            y + 1,
+            pane.width() - RIGHT_MARGIN - NAME_COLUMN,
+            &label,
+            style,
+        );
         annotations(ctx, pane, y + 1, replica);
     }
 }
@@ -65,11 +80,17 @@ fn name(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &ReplicaVie
     let (status_symbol, style) = status_symbol(ctx, replica);
     pane.glyph(STATUS_COLUMN, y, status_symbol, style);
     let name = broker_name(&ctx.model.recording.names, replica.broker);
-    let x = pane.put(NAME_COLUMN, y, &name, if is_leader(ctx, replica) { theme::leader() } else { theme::strong() });
+    let x = pane.put(
+        NAME_COLUMN,
+        y,
+        &name,
+        if is_leader(ctx, replica) { theme::leader() } else { theme::strong() },
+    );
     let role = match replica.role {
         _ if replica.is_deleted => "deleted",
         Role::Offline => "offline",
-        // This role comes from the committed metadata. The status text shows whether the replica actually acts as the leader.
+        // This role comes from the committed metadata. The status text shows whether the replica
+        // actually acts as the leader.
         _ if is_leader(ctx, replica) => "leader",
         _ if ctx.partition.committed.is_none() => "replica",
         _ if is_in_set(ctx, replica, |metadata| metadata.adding) => "joining",
@@ -80,8 +101,13 @@ fn name(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &ReplicaVie
     pane.put_within(x + 1, y, ctx.left - x - 1, role, theme::dim());
 }
 
-/// Returns whether the replica belongs to a set of brokers in the committed metadata, such as the ISR.
-fn is_in_set(ctx: &LogsContext<'_>, replica: &ReplicaView, set: impl Fn(&PartitionFacts) -> BrokerSet) -> bool {
+/// Returns whether the replica belongs to a set of brokers in the committed metadata, such as the
+/// ISR.
+fn is_in_set(
+    ctx: &LogsContext<'_>,
+    replica: &ReplicaView,
+    set: impl Fn(&PartitionFacts) -> BrokerSet,
+) -> bool {
     let metadata = ctx.partition.committed.as_deref();
     metadata.is_some_and(|metadata| set(metadata).contains(replica.broker))
 }
@@ -90,11 +116,16 @@ fn status_symbol(ctx: &LogsContext<'_>, replica: &ReplicaView) -> (char, Style) 
     let process = ProcessId::Broker(replica.broker);
     let process_view = ctx.model.view.process(process);
     match process_view.map(|process_view| process_view.state).unwrap_or_default() {
-        ProcessState::Down(_) | ProcessState::Halted | ProcessState::Stopped => ('✖', theme::fault()),
+        ProcessState::Down(_) | ProcessState::Halted | ProcessState::Stopped => {
+            ('✖', theme::fault())
+        }
         ProcessState::Paused => ('‖', theme::fault()),
         _ if replica.role == Role::Offline || replica.is_deleted => ('✗', theme::fault()),
         _ if is_isolated(ctx, replica) => ('≠', theme::fault()),
-        _ if process_view.is_some_and(|process_view| process_view.clock_offset_us != 0 || process_view.clock_drift_ppm != 0) => {
+        _ if process_view.is_some_and(|process_view| {
+            process_view.clock_offset_us != 0 || process_view.clock_drift_ppm != 0
+        }) =>
+        {
             ('◷', theme::client())
         }
         _ if is_leader(ctx, replica) => ('★', theme::leader()),
@@ -104,15 +135,14 @@ fn status_symbol(ctx: &LogsContext<'_>, replica: &ReplicaView) -> (char, Style) 
 
 fn is_healthy(ctx: &LogsContext<'_>, replica: &ReplicaView) -> bool {
     let process = ProcessId::Broker(replica.broker);
-    let is_up = ctx
-        .model
-        .view
-        .process(process)
-        .is_none_or(|process_view| matches!(process_view.state, ProcessState::Up | ProcessState::NotStarted));
-    // A stale leader does not know about the new leader yet, so it may still acknowledge acks=1 records that it will later
-    // truncate.
+    let is_up = ctx.model.view.process(process).is_none_or(|process_view| {
+        matches!(process_view.state, ProcessState::Up | ProcessState::NotStarted)
+    });
+    // A stale leader does not know about the new leader yet, so it may still acknowledge acks=1
+    // records that it will later truncate.
     let is_stale_leader = replica.leads() && !is_leader(ctx, replica);
-    let is_broken = replica.role == Role::Offline || replica.is_deleted || replica.trouble.is_some();
+    let is_broken =
+        replica.role == Role::Offline || replica.is_deleted || replica.trouble.is_some();
     is_up && !is_stale_leader && !is_broken && ctx.model.view.partitioned_peers(process).is_empty()
 }
 
@@ -123,8 +153,8 @@ fn is_isolated(ctx: &LogsContext<'_>, replica: &ReplicaView) -> bool {
     !peers.is_empty() && others.all(|other| peers.contains(&ProcessId::Broker(other.broker)))
 }
 
-/// Returns a replica's status text, such as `up · in ISR`, `isolated · out of ISR`, `no link to b3 · in ISR` or `down`. The text
-/// also reports a role that differs from the metadata.
+/// Returns a replica's status text, such as `up · in ISR`, `isolated · out of ISR`,
+/// `no link to b3 · in ISR` or `down`. The text also reports a role that differs from the metadata.
 fn state_text(ctx: &LogsContext<'_>, replica: &ReplicaView) -> String {
     let process = ProcessId::Broker(replica.broker);
     let process_view = ctx.model.view.process(process);
@@ -139,7 +169,8 @@ fn state_text(ctx: &LogsContext<'_>, replica: &ReplicaView) -> String {
             [] => "up".to_owned(),
             peers => {
                 let names = &ctx.model.recording.names;
-                let peers: Vec<String> = peers.iter().map(|peer| names.process(*peer).into_owned()).collect();
+                let peers: Vec<String> =
+                    peers.iter().map(|peer| names.process(*peer).into_owned()).collect();
                 format!("no link to {}", peers.join(" "))
             }
         },
@@ -150,7 +181,8 @@ fn state_text(ctx: &LogsContext<'_>, replica: &ReplicaView) -> String {
     if ctx.partition.committed.is_some() {
         label.push_str(match () {
             () if ctx.partition.is_in_sync(replica.broker) => " · in ISR",
-            // An ELR member is outside the ISR but has every committed record, so it can be elected leader (KIP-966).
+            // An ELR member is outside the ISR but has every committed record, so it can be elected
+            // leader (KIP-966).
             () if is_in_set(ctx, replica, |metadata| metadata.elr) => " · in ELR",
             () => " · out of ISR",
         });
@@ -162,8 +194,12 @@ fn state_text(ctx: &LogsContext<'_>, replica: &ReplicaView) -> String {
         label.push_str(&format!(" · {}", ctx.model.recording.names.message(failure_cause)));
     }
     match replica.role {
-        Role::Leader { epoch } if !is_leader(ctx, replica) => label.push_str(&format!(" · stale leader {epoch}")),
-        Role::None | Role::Follower { .. } if is_leader(ctx, replica) && ctx.model.view.is_up(replica.broker) => {
+        Role::Leader { epoch } if !is_leader(ctx, replica) => {
+            label.push_str(&format!(" · stale leader {epoch}"))
+        }
+        Role::None | Role::Follower { .. }
+            if is_leader(ctx, replica) && ctx.model.view.is_up(replica.broker) =>
+        {
             label.push_str(" · not leading yet");
         }
         Role::None | Role::Leader { .. } | Role::Follower { .. } | Role::Offline => {}
@@ -172,7 +208,8 @@ fn state_text(ctx: &LogsContext<'_>, replica: &ReplicaView) -> String {
 }
 
 fn state(ctx: &LogsContext<'_>, replica: &ReplicaView, cell: &RecordView<'_>) -> RecordState {
-    // Check divergence first, because after an unclean election a follower truncates even records below its own high watermark.
+    // Check divergence first, because after an unclean election a follower truncates even records
+    // below its own high watermark.
     if ctx.partition.is_diverged(replica.broker, cell) {
         return RecordState::Diverged;
     }
@@ -180,14 +217,19 @@ fn state(ctx: &LogsContext<'_>, replica: &ReplicaView, cell: &RecordView<'_>) ->
         Some(TransactionRole::Marker { is_commit }) => RecordState::Marker { is_commit },
         Some(TransactionRole::Record(TransactionOutcome::Open)) => RecordState::InOpenTransaction,
         Some(TransactionRole::Record(TransactionOutcome::Aborted)) => RecordState::Aborted,
-        Some(TransactionRole::Record(TransactionOutcome::Committed)) | None if cell.offset < replica.high_watermark => {
+        Some(TransactionRole::Record(TransactionOutcome::Committed)) | None
+            if cell.offset < replica.high_watermark =>
+        {
             RecordState::Committed
         }
-        Some(TransactionRole::Record(TransactionOutcome::Committed)) | None => RecordState::Uncommitted,
+        Some(TransactionRole::Record(TransactionOutcome::Committed)) | None => {
+            RecordState::Uncommitted
+        }
     }
 }
 
-/// Returns whether the visible records include an open transaction, an aborted transaction and a transaction marker, in that order.
+/// Returns whether the visible records include an open transaction, an aborted transaction and a
+/// transaction marker, in that order.
 pub(super) fn transactional_kinds(ctx: &LogsContext<'_>) -> (bool, bool, bool) {
     let scale = &ctx.scale;
     let (mut is_open, mut is_aborted, mut has_marker) = (false, false, false);
@@ -207,18 +249,23 @@ pub(super) fn transactional_kinds(ctx: &LogsContext<'_>) -> (bool, bool, bool) {
 /// Returns whether any visible record has diverged and will be truncated.
 pub(super) fn has_diverged(ctx: &LogsContext<'_>) -> bool {
     let (partition, scale) = (ctx.partition, &ctx.scale);
-    partition
-        .replicas
-        .iter()
-        .any(|replica| replica.records(scale.from, scale.end).any(|cell| partition.is_diverged(replica.broker, &cell)))
+    partition.replicas.iter().any(|replica| {
+        replica
+            .records(scale.from, scale.end)
+            .any(|cell| partition.is_diverged(replica.broker, &cell))
+    })
 }
 
 fn style(state: RecordState, epoch: u32) -> Style {
     match state {
         RecordState::Committed => Style::new().fg(theme::BACKGROUND).bg(theme::epoch(epoch)),
-        RecordState::Uncommitted | RecordState::InOpenTransaction => Style::new().fg(theme::epoch(epoch)).bg(theme::BAR),
+        RecordState::Uncommitted | RecordState::InOpenTransaction => {
+            Style::new().fg(theme::epoch(epoch)).bg(theme::BAR)
+        }
         RecordState::Marker { .. } | RecordState::Aborted => theme::dim().bg(theme::BAR),
-        RecordState::Diverged => theme::fault().bg(theme::BAR).add_modifier(Modifier::BOLD | Modifier::CROSSED_OUT),
+        RecordState::Diverged => {
+            theme::fault().bg(theme::BAR).add_modifier(Modifier::BOLD | Modifier::CROSSED_OUT)
+        }
         RecordState::Removed => theme::fault().add_modifier(Modifier::DIM | Modifier::CROSSED_OUT),
     }
 }
@@ -229,10 +276,18 @@ fn cells(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &ReplicaVi
     let mut last_style = None;
     for cell in replica.records(scale.from, scale.end) {
         let state = state(ctx, replica, &cell);
-        let is_followed = ctx.followed.is_some_and(|record| (record.offset, record.digest) == (cell.offset, cell.digest));
+        let is_followed = ctx
+            .followed
+            .is_some_and(|record| (record.offset, record.digest) == (cell.offset, cell.digest));
         let style = if is_followed { theme::followed() } else { style(state, cell.epoch.0) };
         let x = ctx.left + scale.cell(cell.offset);
-        pane.target(x, y, scale.pitch.max(1), 1, ClickTarget::Record(ctx.partition.partition, cell.offset, cell.digest));
+        pane.target(
+            x,
+            y,
+            scale.pitch.max(1),
+            1,
+            ClickTarget::Record(ctx.partition.partition, cell.offset, cell.digest),
+        );
         if scale.has_keys() {
             pane.put(x, y, &with_key(ctx, state, &cell), style);
         } else {
@@ -250,29 +305,41 @@ fn cells(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &ReplicaVi
     }
 }
 
-/// Returns whether a record in compact mode is drawn as an epoch label such as `e3`. `last_epoch` is the epoch of the preceding
-/// record.
-fn has_epoch_label(ctx: &LogsContext<'_>, replica: &ReplicaView, cell: &RecordView<'_>, last_epoch: Option<LeaderEpoch>) -> bool {
-    // After compaction, the first remaining record may not be the first record of its epoch. That record still gets an epoch label
-    // unless its epoch is 0.
+/// Returns whether a record in compact mode is drawn as an epoch label such as `e3`. `last_epoch`
+/// is the epoch of the preceding record.
+fn has_epoch_label(
+    ctx: &LogsContext<'_>,
+    replica: &ReplicaView,
+    cell: &RecordView<'_>,
+    last_epoch: Option<LeaderEpoch>,
+) -> bool {
+    // After compaction, the first remaining record may not be the first record of its epoch. That
+    // record still gets an epoch label unless its epoch is 0.
     let is_first = last_epoch.is_some() || cell.offset == replica.start || cell.epoch.0 > 0;
-    // The label uses the column before the record, which is also where the high watermark and log start symbols are drawn.
-    let has_room = cell.offset != replica.high_watermark && (cell.offset != replica.start || replica.start == ctx.scale.from);
+    // The label uses the column before the record, which is also where the high watermark and log
+    // start symbols are drawn.
+    let has_room = cell.offset != replica.high_watermark
+        && (cell.offset != replica.start || replica.start == ctx.scale.from);
     last_epoch != Some(cell.epoch) && is_first && has_room && cell.epoch.0 <= LABELLED_EPOCH_MAX
 }
 
-/// Formats a record with its key as `[k]`, `(k)`, `<k>`, `{k}`, `/k/` or `·k·`, depending on its state. A tombstone is `[k†`, and
-/// transaction markers are `=C=` and `=A=`.
+/// Formats a record with its key as `[k]`, `(k)`, `<k>`, `{k}`, `/k/` or `·k·`, depending on its
+/// state. A tombstone is `[k†`, and transaction markers are `=C=` and `=A=`.
 fn with_key(ctx: &LogsContext<'_>, state: RecordState, cell: &RecordView<'_>) -> String {
     let columns = ctx.scale.key_columns();
     if let RecordState::Marker { is_commit } = state {
-        let (line, ch) = ("=".repeat(usize::try_from(columns + 1).unwrap_or(1)), if is_commit { 'C' } else { 'A' });
+        let (line, ch) = (
+            "=".repeat(usize::try_from(columns + 1).unwrap_or(1)),
+            if is_commit { 'C' } else { 'A' },
+        );
         let (before, after) = line.split_at(line.len().div_ceil(2));
         return format!("{before}{ch}{after}");
     }
     let max_width = usize::try_from(columns).unwrap_or(1);
     let entry = if ctx.scale.has_values { ctx.keys.with_value(cell) } else { None };
-    let key = entry.unwrap_or_else(|| cell.key.map_or_else(|| "·".to_owned(), |key| ctx.keys.text(key, max_width)));
+    let key = entry.unwrap_or_else(|| {
+        cell.key.map_or_else(|| "·".to_owned(), |key| ctx.keys.text(key, max_width))
+    });
     let free = columns - width(&key);
     let blanks = |count: i32| " ".repeat(usize::try_from(count).unwrap_or(0));
     let (open, close) = match state {
@@ -295,7 +362,9 @@ fn draw_removed_records(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, y: i32, repl
     if scale.per_column > 1 {
         return;
     }
-    for cell in before.records(scale.from, scale.end).filter(|cell| replica.record(cell.offset).is_none()) {
+    for cell in
+        before.records(scale.from, scale.end).filter(|cell| replica.record(cell.offset).is_none())
+    {
         let x = ctx.left + scale.cell(cell.offset);
         if scale.has_keys() {
             pane.put(x, y, &with_key(ctx, RecordState::Removed, &cell), style);
@@ -305,7 +374,8 @@ fn draw_removed_records(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, y: i32, repl
     }
 }
 
-/// Draws the offsets that have no record because they were compacted or lie before the log start offset.
+/// Draws the offsets that have no record because they were compacted or lie before the log start
+/// offset.
 fn draw_deleted_offsets(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &ReplicaView) {
     let scale = &ctx.scale;
     if scale.per_column > 1 {
@@ -317,14 +387,15 @@ fn draw_deleted_offsets(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, y: i32, repl
     for x in ctx.left..ctx.left + scale.boundary(replica.start.clamp(scale.from, scale.end)) {
         pane.glyph_if_blank(x, y, '╌', theme::faint());
     }
-    if let Some(cleaned) =
-        replica.cleaned.filter(|cleaned| scale.pitch > 1 && *cleaned > replica.start && scale.shows_boundary(*cleaned))
-    {
+    if let Some(cleaned) = replica.cleaned.filter(|cleaned| {
+        scale.pitch > 1 && *cleaned > replica.start && scale.shows_boundary(*cleaned)
+    }) {
         pane.glyph_if_blank(ctx.left + scale.boundary(cleaned), y, '¦', theme::dim());
     }
 }
 
-/// Draws each record in a single column. If several records share a column, the column shows their worst state.
+/// Draws each record in a single column. If several records share a column, the column shows their
+/// worst state.
 fn narrow_cells(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &ReplicaView) {
     let scale = &ctx.scale;
     let mut worst: Option<(i32, RecordState, u32)> = None;
@@ -335,7 +406,8 @@ fn narrow_cells(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &Re
             Some((column, before, epoch)) if column == x && before >= state => (x, before, epoch),
             _ => (x, state, cell.epoch.0),
         };
-        let symbol = if cell.is_tombstone && scale.per_column == 1 { '†' } else { glyph(displayed.1) };
+        let symbol =
+            if cell.is_tombstone && scale.per_column == 1 { '†' } else { glyph(displayed.1) };
         pane.glyph(ctx.left + x, y, symbol, style(displayed.1, displayed.2));
         worst = Some(displayed);
     }
@@ -353,18 +425,24 @@ fn glyph(state: RecordState) -> char {
     }
 }
 
-/// Draws the log end offset as a boundary between cells. If record keys are shown, the replica's high watermark is drawn too.
+/// Draws the log end offset as a boundary between cells. If record keys are shown, the replica's
+/// high watermark is drawn too.
 fn boundaries(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &ReplicaView) {
     let scale = &ctx.scale;
     let lead = if is_leader(ctx, replica) { theme::leader() } else { theme::text() };
     let is_fully_committed = replica.high_watermark == replica.end;
-    if replica.start > scale.from && replica.start < replica.end && scale.pitch > 1 && scale.shows_boundary(replica.start) {
+    if replica.start > scale.from
+        && replica.start < replica.end
+        && scale.pitch > 1
+        && scale.shows_boundary(replica.start)
+    {
         pane.glyph(ctx.left + scale.boundary(replica.start), y, '├', theme::text());
     }
     if scale.shows_boundary(replica.end) {
         let x = ctx.left + scale.boundary(replica.end);
         if scale.has_keys() {
-            let (glyph, style) = if is_fully_committed { ('╣', lead) } else { ('┤', theme::text()) };
+            let (glyph, style) =
+                if is_fully_committed { ('╣', lead) } else { ('┤', theme::text()) };
             pane.glyph(x, y, glyph, style);
         } else {
             pane.glyph(x + i32::from(scale.pitch > 1), y, '◂', theme::text());
@@ -373,7 +451,10 @@ fn boundaries(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &Repl
     if scale.has_keys() && !is_fully_committed && scale.shows_boundary(replica.high_watermark) {
         pane.glyph(ctx.left + scale.boundary(replica.high_watermark), y, '║', lead);
     }
-    if let Some(stable) = ctx.last_stable_offset(replica).filter(|stable| scale.pitch > 1 && scale.shows_boundary(*stable)) {
+    if let Some(stable) = ctx
+        .last_stable_offset(replica)
+        .filter(|stable| scale.pitch > 1 && scale.shows_boundary(*stable))
+    {
         pane.glyph(ctx.left + scale.boundary(stable), y, '╎', lead);
     }
 }
@@ -383,15 +464,26 @@ fn offsets_column(pane: &Pane<'_>) -> i32 {
     pane.width() - RIGHT_MARGIN + 2
 }
 
-/// Draws the log end offset and the high watermark at the right edge. If there is a third row, it shows the last stable offset or
-/// the log start offset.
-fn draw_offsets(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, y: i32, rows: i32, replica: &ReplicaView) {
+/// Draws the log end offset and the high watermark at the right edge. If there is a third row, it
+/// shows the last stable offset or the log start offset.
+fn draw_offsets(
+    ctx: &LogsContext<'_>,
+    pane: &mut Pane<'_>,
+    y: i32,
+    rows: i32,
+    replica: &ReplicaView,
+) {
     let x = offsets_column(pane);
     if rows >= 2 {
         pane.put(x, y, "LEO", theme::dim());
         pane.put_left_of(pane.width() - 1, y, &replica.end.to_string(), theme::strong());
         pane.put(x, y + 1, "HW", theme::dim());
-        pane.put_left_of(pane.width() - 1, y + 1, &replica.high_watermark.to_string(), theme::text());
+        pane.put_left_of(
+            pane.width() - 1,
+            y + 1,
+            &replica.high_watermark.to_string(),
+            theme::text(),
+        );
         if let Some(stable) = ctx.last_stable_offset(replica).filter(|_| rows >= 3) {
             pane.put(x, y + 2, "LSO", theme::dim());
             pane.put_left_of(pane.width() - 1, y + 2, &stable.to_string(), theme::text());
@@ -405,7 +497,8 @@ fn draw_offsets(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, y: i32, rows: i32, r
     }
 }
 
-/// Draws labels below the records for the log start offset and for records removed since the previous key event.
+/// Draws labels below the records for the log start offset and for records removed since the
+/// previous key event.
 fn draw_removal_labels(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &ReplicaView) {
     let Some(before) = ctx.before.and_then(|before| before.replica(replica.broker)) else { return };
     let mut text_at = |offset: Offset, label: &str, style: Style| {
@@ -418,7 +511,9 @@ fn draw_removal_labels(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, y: i32, repli
         text_at(replica.end, "└ truncated", theme::fault());
     }
     if before.cleaned < replica.cleaned {
-        let first = before.records(ctx.scale.from, ctx.scale.end).find(|cell| replica.record(cell.offset).is_none());
+        let first = before
+            .records(ctx.scale.from, ctx.scale.end)
+            .find(|cell| replica.record(cell.offset).is_none());
         first.into_iter().for_each(|cell| text_at(cell.offset, "└ compacted", theme::text()));
     }
     if replica.start > Offset::ZERO {
@@ -427,7 +522,8 @@ fn draw_removal_labels(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, y: i32, repli
     }
 }
 
-/// Draws labels below the records for the replica's high watermark and for the offset where its log diverges from the leader's log.
+/// Draws labels below the records for the replica's high watermark and for the offset where its log
+/// diverges from the leader's log.
 fn annotations(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &ReplicaView) {
     let (scale, high_watermark) = (&ctx.scale, replica.high_watermark);
     draw_removal_labels(ctx, pane, y, replica);
@@ -453,13 +549,16 @@ fn annotations(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &Rep
         }
         let end = ctx.left + scale.boundary(replica.end);
         // The label must start below a record and end before the `LEO` and `HW` values.
-        if end - x >= 2 && x + 1 + width(after) < offsets_column(pane) && pane.is_blank(x + 1, x + 1 + width(after), y) {
+        if end - x >= 2
+            && x + 1 + width(after) < offsets_column(pane)
+            && pane.is_blank(x + 1, x + 1 + width(after), y)
+        {
             pane.put(x + 1, y, after, theme::dim());
         }
         return;
     }
-    // Put the label for a follower's own high watermark to the left of the symbol, or to the right if it does not fit there. If the
-    // label fits on neither side, draw only the symbol.
+    // Put the label for a follower's own high watermark to the left of the symbol, or to the right
+    // if it does not fit there. If the label fits on neither side, draw only the symbol.
     let label = format!("own HW {high_watermark} ");
     if pane.is_blank(x - width(&label) - 1, x + 1, y) {
         pane.put_left_of(x, y, &label, theme::dim());

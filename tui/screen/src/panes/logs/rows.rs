@@ -1,4 +1,5 @@
-//! Draws the rows above and below the replicas' logs: offsets, epochs, acknowledgments, records at risk and the legend.
+//! Draws the rows above and below the replicas' logs: offsets, epochs, acknowledgments, records at
+//! risk and the legend.
 
 use ratatui_core::style::Style;
 use tribunal_core::ids::{BrokerId, LeaderEpoch, Offset};
@@ -13,7 +14,8 @@ use crate::screen::theme;
 /// The number of recent offsets that are searched for acknowledged records at risk.
 const RISK_OFFSETS: u64 = 4_096;
 
-/// Draws the offset ruler. `✗` marks an offset at which a check was violated, and `▼` marks the offset of the followed record.
+/// Draws the offset ruler. `✗` marks an offset at which a check was violated, and `▼` marks the
+/// offset of the followed record.
 pub(super) fn ruler(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, y: i32) {
     let (scale, left) = (&ctx.scale, ctx.left);
     pane.put(3, y, "offset", theme::dim());
@@ -37,15 +39,26 @@ pub(super) fn ruler(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, y: i32) {
     };
     if let Some(record) = ctx.followed.filter(|record| scale.is_visible(record.offset)) {
         let number = record.offset.to_string();
-        put((scale.center(record.offset) - 1 - (width(&number) - 1) / 2).max(0), &format!("▼{number}"), theme::leader());
+        put(
+            (scale.center(record.offset) - 1 - (width(&number) - 1) / 2).max(0),
+            &format!("▼{number}"),
+            theme::leader(),
+        );
     }
     for offset in ctx.violation_offsets.iter().filter(|offset| scale.is_visible(**offset)) {
         let number = offset.to_string();
-        put((scale.center(*offset) - 1 - (width(&number) - 1) / 2).max(0), &format!("✗{number}"), theme::fault());
+        put(
+            (scale.center(*offset) - 1 - (width(&number) - 1) / 2).max(0),
+            &format!("✗{number}"),
+            theme::fault(),
+        );
     }
     let longest = width(&scale.end.to_string()) + 1;
     // Use the smallest round interval at which the offset labels do not touch.
-    let steps = [1_u64, 2, 5, 10, 20, 50, 100, 200, 500, 1_000, 2_000, 5_000, 10_000, 50_000, 100_000, 1_000_000];
+    let steps = [
+        1_u64, 2, 5, 10, 20, 50, 100, 200, 500, 1_000, 2_000, 5_000, 10_000, 50_000, 100_000,
+        1_000_000,
+    ];
     let available = |step: u64| {
         let columns = step / scale.per_column.max(1) * u64::try_from(scale.pitch).unwrap_or(1);
         columns >= u64::try_from(longest.max(4)).unwrap_or(4)
@@ -60,16 +73,16 @@ pub(super) fn ruler(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, y: i32) {
     }
 }
 
-/// A range of consecutive offsets with the same epoch. The epoch is `None` if compaction removed the records that would identify
-/// it.
+/// A range of consecutive offsets with the same epoch. The epoch is `None` if compaction removed
+/// the records that would identify it.
 struct EpochRange {
     epoch: Option<u32>,
     from: Offset,
     end: Offset,
 }
 
-/// Returns the epoch ranges of the visible offsets. The epoch of a gap left by compaction is known if the records on both sides
-/// share an epoch, or if the next record has epoch 0.
+/// Returns the epoch ranges of the visible offsets. The epoch of a gap left by compaction is known
+/// if the records on both sides share an epoch, or if the next record has epoch 0.
 fn epoch_ranges(scale: &Scale, replica: &ReplicaView) -> Vec<EpochRange> {
     let (from, end) = (scale.from.max(replica.start), scale.end.min(replica.end));
     let mut epoch_ranges: Vec<EpochRange> = Vec::new();
@@ -86,7 +99,8 @@ fn epoch_ranges(scale: &Scale, replica: &ReplicaView) -> Vec<EpochRange> {
         add(Some(cell.epoch.0), cell.offset, cell.offset.next());
         (before, at) = (Some(cell.epoch), cell.offset.next());
     }
-    // If the last visible offsets were compacted, the first record after the visible range determines their epoch.
+    // If the last visible offsets were compacted, the first record after the visible range
+    // determines their epoch.
     let after = replica.records(end, replica.end).next().map(|cell| cell.epoch);
     let is_known = after.is_some() && (after == before || after == Some(LeaderEpoch::ZERO));
     add(after.filter(|_| is_known).map(|epoch| epoch.0), at, end);
@@ -97,11 +111,19 @@ pub(super) fn epochs(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, y: i32) {
     let (scale, partition) = (&ctx.scale, ctx.partition);
     pane.put(3, y, "epoch", theme::dim());
     let longest = partition.replicas.iter().max_by_key(|replica| replica.end);
-    let Some(replica) = partition.live_leader().or(longest).filter(|replica| replica.end > replica.start) else { return };
+    let Some(replica) =
+        partition.live_leader().or(longest).filter(|replica| replica.end > replica.start)
+    else {
+        return;
+    };
     let is_narrow = scale.pitch == 1;
     for (index, run) in epoch_ranges(scale, replica).iter().enumerate() {
-        let (left, right) = (ctx.left + scale.boundary(run.from), ctx.left + scale.boundary(run.end) - i32::from(is_narrow));
-        let style = run.epoch.map_or_else(theme::faint, |epoch| Style::new().fg(theme::epoch(epoch)));
+        let (left, right) = (
+            ctx.left + scale.boundary(run.from),
+            ctx.left + scale.boundary(run.end) - i32::from(is_narrow),
+        );
+        let style =
+            run.epoch.map_or_else(theme::faint, |epoch| Style::new().fg(theme::epoch(epoch)));
         for x in left..=right {
             pane.glyph(x, y, if run.epoch.is_some() { '─' } else { '╌' }, style);
         }
@@ -140,14 +162,17 @@ pub(super) fn acked(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, y: i32) {
         put(offset, is_retained);
         loss_column = (!is_retained).then_some(column);
     }
-    for (offset, _) in partition.overwritten.iter().filter(|(offset, _)| scale.is_visible(*offset)) {
+    for (offset, _) in partition.overwritten.iter().filter(|(offset, _)| scale.is_visible(*offset))
+    {
         put(*offset, false);
     }
 }
 
 /// Returns whether retention or compaction deleted a record from the leader's log.
 fn is_expired(partition: &PartitionView, offset: Offset) -> bool {
-    partition.live_leader().map_or_else(|| partition.is_cleaned_up(offset), |leader| leader.record(offset).is_none())
+    partition
+        .live_leader()
+        .map_or_else(|| partition.is_cleaned_up(offset), |leader| leader.record(offset).is_none())
 }
 
 /// An acknowledged record that is lost or at risk of being lost.
@@ -156,7 +181,8 @@ pub(super) struct AtRiskRecord {
     offset: Offset,
     acked: AckedRecord,
     is_lost: bool,
-    /// Whether the record still exists on some replica although the leader's log has a different record at this offset.
+    /// Whether the record still exists on some replica although the leader's log has a different
+    /// record at this offset.
     will_be_lost: bool,
     holders: Vec<BrokerId>,
 }
@@ -167,8 +193,9 @@ impl AtRiskRecord {
     }
 }
 
-/// Returns the acknowledged records that are lost or at risk, worst first. A record is lost if no replica has it. A record is at
-/// risk if an ISR member lacks it, because an election could then lose it.
+/// Returns the acknowledged records that are lost or at risk, worst first. A record is lost if no
+/// replica has it. A record is at risk if an ISR member lacks it, because an election could then
+/// lose it.
 pub(super) fn risks(partition: &PartitionView) -> Vec<AtRiskRecord> {
     let start = partition.leader().map_or_else(|| partition.start(), |leader| leader.start);
     let last = partition.acked.last().map_or(Offset::ZERO, |(offset, _)| offset);
@@ -178,29 +205,53 @@ pub(super) fn risks(partition: &PartitionView) -> Vec<AtRiskRecord> {
     let in_sync = partition.isr();
     let mut risks: Vec<AtRiskRecord> = all
         .map(|(offset, acked)| {
-            let holders: Vec<BrokerId> =
-                partition.replicas_with_record(offset, acked.digest).map(|replica| replica.broker).collect();
-            let will_be_lost = !holders.is_empty() && !partition.is_accounted_for(offset, acked.digest);
-            AtRiskRecord { offset, acked: acked.clone(), is_lost: holders.is_empty(), will_be_lost, holders }
+            let holders: Vec<BrokerId> = partition
+                .replicas_with_record(offset, acked.digest)
+                .map(|replica| replica.broker)
+                .collect();
+            let will_be_lost =
+                !holders.is_empty() && !partition.is_accounted_for(offset, acked.digest);
+            AtRiskRecord {
+                offset,
+                acked: acked.clone(),
+                is_lost: holders.is_empty(),
+                will_be_lost,
+                holders,
+            }
         })
         // A record that every ISR member has will survive an election.
         .filter(|risk| !partition.is_cleaned_up(risk.offset))
-        .filter(|risk| risk.is_lost || !in_sync.iter().all(|member| risk.holders.contains(&member)) || in_sync.is_empty())
+        .filter(|risk| {
+            risk.is_lost
+                || !in_sync.iter().all(|member| risk.holders.contains(&member))
+                || in_sync.is_empty()
+        })
         .collect();
     risks.sort_by_key(|risk| (!risk.is_lost, risk.holders.len(), risk.offset));
     risks
 }
 
-/// Draws an at-risk record, starting at row `y` and using at most `rows` rows. Returns the number of rows used.
-pub(super) fn risk(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, (y, rows): (i32, i32), risk: &AtRiskRecord) -> i32 {
+/// Draws an at-risk record, starting at row `y` and using at most `rows` rows. Returns the number
+/// of rows used.
+pub(super) fn risk(
+    ctx: &LogsContext<'_>,
+    pane: &mut Pane<'_>,
+    (y, rows): (i32, i32),
+    risk: &AtRiskRecord,
+) -> i32 {
     let names = &ctx.model.recording.names;
-    let key = risk.acked.key.as_ref().map_or_else(String::new, |key| format!(" ({})", ctx.keys.kind.format_key(key, 12)));
+    let key = risk
+        .acked
+        .key
+        .as_ref()
+        .map_or_else(String::new, |key| format!(" ({})", ctx.keys.kind.format_key(key, 12)));
     let producer = names.process(risk.acked.producer);
     let record = format!("offset {}{key}, acked to {producer} at {}", risk.offset, risk.acked.step);
     let location = match risk.holders.as_slice() {
         [] => "no replica has it".to_owned(),
         holders => {
-            let list: Vec<String> = holders.iter().map(|broker| broker_name(names, *broker)).collect();
+            let list: Vec<String> =
+                holders.iter().map(|broker| broker_name(names, *broker)).collect();
             let only = if holders.len() == 1 { " only" } else { "" };
             let all_down = holders.iter().all(|broker| !ctx.model.view.is_up(*broker));
             let down = match (all_down, holders.len()) {
@@ -223,7 +274,8 @@ pub(super) fn risk(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, (y, rows): (i32, 
 
 pub(super) fn legend(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, y: i32) {
     let epoch = theme::EPOCHS.first().copied().unwrap_or(theme::TEXT);
-    let (filled, open) = (Style::new().fg(theme::BACKGROUND).bg(epoch), Style::new().fg(epoch).bg(theme::BAR));
+    let (filled, open) =
+        (Style::new().fg(theme::BACKGROUND).bg(epoch), Style::new().fg(epoch).bg(theme::BAR));
     let keys = ctx.scale.has_keys();
     let mut entries: Vec<(&str, Style, &str)> = if keys {
         vec![("[k]", filled, "committed"), ("(k)", open, "uncommitted")]

@@ -1,8 +1,8 @@
-//! The horizontal scale that all replicas of a partition share in the Logs view. The scale determines the visible offsets and their
-//! columns.
+//! The horizontal scale that all replicas of a partition share in the Logs view. The scale
+//! determines the visible offsets and their columns.
 //!
-//! A boundary, such as a high watermark, log end offset or consumer position, is the offset of the *next* record. The boundary is
-//! drawn in the column before that offset's cell.
+//! A boundary, such as a high watermark, log end offset or consumer position, is the offset of the
+//! *next* record. The boundary is drawn in the column before that offset's cell.
 //!
 //! Invariant: an offset has the same column in the log of every replica.
 
@@ -17,8 +17,8 @@ pub struct Scale {
     pub from: Offset,
     /// The end of the visible offset range (exclusive).
     pub end: Offset,
-    /// The number of columns per record, including the preceding boundary column. If `pitch` is 1, there is no room to draw
-    /// boundaries between records.
+    /// The number of columns per record, including the preceding boundary column. If `pitch` is 1,
+    /// there is no room to draw boundaries between records.
     pub pitch: i32,
     /// The number of records that share a column. Records share a column only if `pitch` is 1.
     pub per_column: u64,
@@ -45,7 +45,8 @@ pub struct ScaleInput {
     pub scroll: i64,
 }
 
-/// Returns the width of a record drawn with its key, including the boundary column and two brackets.
+/// Returns the width of a record drawn with its key, including the boundary column and two
+/// brackets.
 fn keyed_cell_width(key_columns: i32) -> i32 {
     key_columns.max(1) + 3
 }
@@ -73,10 +74,18 @@ impl Scale {
             // The visible range ends two offsets after the log end offset.
             let follows = Offset(input.end.0.saturating_add(2).saturating_sub(visible_count));
             // Position the requested offset one third of the way into the visible range.
-            let from = input.around.map_or(follows, |offset| Offset(offset.0.saturating_sub(visible_count / 3)));
+            let from = input
+                .around
+                .map_or(follows, |offset| Offset(offset.0.saturating_sub(visible_count / 3)));
             Offset(from.0.saturating_add_signed(input.scroll)).min(follows).max(input.start)
         };
-        Self { from, end: Offset(from.0.saturating_add(visible_count)), pitch, per_column, has_values }
+        Self {
+            from,
+            end: Offset(from.0.saturating_add(visible_count)),
+            pitch,
+            per_column,
+            has_values,
+        }
     }
 
     /// Returns whether an offset is visible.
@@ -85,14 +94,15 @@ impl Scale {
         offset >= self.from && offset < self.end
     }
 
-    /// Returns whether the boundary before an offset is visible. The boundary after the last visible offset also counts as visible.
+    /// Returns whether the boundary before an offset is visible. The boundary after the last
+    /// visible offset also counts as visible.
     #[must_use]
     pub fn shows_boundary(&self, offset: Offset) -> bool {
         offset >= self.from && offset <= self.end
     }
 
-    /// Returns the column of the boundary before an offset, relative to the left edge of the log area. An offset outside the
-    /// visible range maps to the nearest edge.
+    /// Returns the column of the boundary before an offset, relative to the left edge of the log
+    /// area. An offset outside the visible range maps to the nearest edge.
     #[must_use]
     pub fn boundary(&self, offset: Offset) -> i32 {
         let offset = offset.clamp(self.from, self.end);
@@ -134,7 +144,16 @@ mod tests {
     use super::*;
 
     fn input(end: u64, columns: i32, zoom: Zoom) -> ScaleInput {
-        ScaleInput { start: Offset(0), end: Offset(end), key_columns: 1, value_columns: 1, columns, zoom, around: None, scroll: 0 }
+        ScaleInput {
+            start: Offset(0),
+            end: Offset(end),
+            key_columns: 1,
+            value_columns: 1,
+            columns,
+            zoom,
+            around: None,
+            scroll: 0,
+        }
     }
 
     #[test]
@@ -156,13 +175,17 @@ mod tests {
 
     #[test]
     fn window_centers_on_offset() {
-        let around = |offset| ScaleInput { around: Some(Offset(offset)), ..input(1_000, 51, Zoom::Compact) };
+        let around =
+            |offset| ScaleInput { around: Some(Offset(offset)), ..input(1_000, 51, Zoom::Compact) };
         for offset in [0, 1, 7, 500, 998, 999] {
             assert!(Scale::choose(around(offset)).is_visible(Offset(offset)), "{offset}");
         }
         let moved = Scale::choose(ScaleInput { scroll: 100, ..around(500) });
         assert_eq!(moved.from.since(Scale::choose(around(500)).from), 100);
-        assert!(Scale::choose(ScaleInput { scroll: 5_000, ..around(500) }).is_visible(Offset(999)), "not beyond the log");
+        assert!(
+            Scale::choose(ScaleInput { scroll: 5_000, ..around(500) }).is_visible(Offset(999)),
+            "not beyond the log"
+        );
     }
 
     #[test]

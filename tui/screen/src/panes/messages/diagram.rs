@@ -1,10 +1,11 @@
-//! The view model of the Messages view, which selects the rows, lanes and messages in a window around the cursor.
+//! The view model of the Messages view, which selects the rows, lanes and messages in a window
+//! around the cursor.
 //!
-//! A row holds one event and the related events in the same process, such as a message delivery with its effects or several
-//! consecutive sends. A row never spans the cursor.
+//! A row holds one event and the related events in the same process, such as a message delivery
+//! with its effects or several consecutive sends. A row never spans the cursor.
 //!
-//! Invariant: the diagram is a pure function of the run, the cursor and the window size. The time needed to compute the diagram
-//! depends on the window size, not on the length of the run.
+//! Invariant: the diagram is a pure function of the run, the cursor and the window size. The time
+//! needed to compute the diagram depends on the window size, not on the length of the run.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -21,10 +22,11 @@ use tribunal_core::trace::narration::label::{self, LabelContext};
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 /// The maximum number of events in one diagram row. A row with more events is split.
 const EVENTS_PER_ROW: usize = 16;
-/// The number of steps before the visible window that are searched for messages that are in flight during the whole window.
+/// The number of steps before the visible window that are searched for messages that are in flight
+/// during the whole window.
 const LOOKBACK_STEPS: usize = 256;
-/// The maximum number of columns for in-flight messages on one side of a process's vertical line. If more messages are in flight,
-/// the extra messages share the last column.
+/// The maximum number of columns for in-flight messages on one side of a process's vertical line.
+/// If more messages are in flight, the extra messages share the last column.
 const SLOTS_MAX: usize = 4;
 
 /// The part of a run that a diagram shows.
@@ -41,8 +43,8 @@ pub struct DiagramWindow<'a> {
     pub rows: usize,
     /// The maximum number of lanes (the vertical lines that represent processes).
     pub lanes: usize,
-    /// The maximum number of process lanes that leaves enough room for labels. The diagram has more lanes only if the visible
-    /// events involve more processes.
+    /// The maximum number of process lanes that leaves enough room for labels. The diagram has more
+    /// lanes only if the visible events involve more processes.
     pub lanes_with_room: usize,
 }
 
@@ -53,7 +55,8 @@ pub struct Diagram {
     pub flights: Vec<DiagramArrow>,
 }
 
-/// A vertical line in the sequence diagram. The line represents either one process or all processes that have no dedicated line.
+/// A vertical line in the sequence diagram. The line represents either one process or all processes
+/// that have no dedicated line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ProcessLifeline {
     Process(ProcessId),
@@ -62,7 +65,8 @@ pub enum ProcessLifeline {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DiagramRow {
-    /// The first and last events of the row (inclusive). A row that represents a time gap uses the steps of the next row.
+    /// The first and last events of the row (inclusive). A row that represents a time gap uses the
+    /// steps of the next row.
     pub first: Step,
     pub last: Step,
     pub at: Instant,
@@ -97,12 +101,14 @@ pub struct DiagramArrow {
     pub to: usize,
     /// The row in which the message was sent, or `None` if it was sent before the window.
     pub sent: Option<usize>,
-    /// The row in which the message was delivered or lost, or `None` if that happens after the window or never.
+    /// The row in which the message was delivered or lost, or `None` if that happens after the
+    /// window or never.
     pub end: Option<usize>,
     pub is_lost: bool,
     /// Whether a fault delays the message.
     pub is_late: bool,
-    /// The column in which the message is drawn while it is in flight, counted outward from the receiver's vertical line.
+    /// The column in which the message is drawn while it is in flight, counted outward from the
+    /// receiver's vertical line.
     pub slot: usize,
     /// Alternative labels, longest first.
     pub words: Vec<String>,
@@ -122,21 +128,30 @@ impl EventGroup<'_> {
 
     /// Returns whether the next event in the window belongs in this row.
     fn accepts(&self, next: &Event, side: Ordering) -> bool {
-        let (Some(first), Some(last)) = (self.events.first(), self.events.last()) else { return true };
+        let (Some(first), Some(last)) = (self.events.first(), self.events.last()) else {
+            return true;
+        };
         if side != self.side {
             return false;
         }
         if let Fact::Network(fact) = &next.fact {
             // A message that is dropped immediately shares the row in which it was sent.
-            return matches!(fact, NetworkFact::MessageDropped { sent, .. } if *sent == first.step && next.step == sent.next());
+            return matches!(
+                fact,
+                NetworkFact::MessageDropped { sent, .. }
+                    if *sent == first.step && next.step == sent.next()
+            );
         }
         let is_effect = next.trail.cause == first.step
             && match &first.fact {
-                Fact::Network(NetworkFact::MessageDelivered { .. }) => next.process == first.process,
+                Fact::Network(NetworkFact::MessageDelivered { .. }) => {
+                    next.process == first.process
+                }
                 Fact::Fault(_) => true,
                 _ => false,
             };
-        let is_repeated = next.process == last.process && next.fact.tag() == last.fact.tag() && self.is_local();
+        let is_repeated =
+            next.process == last.process && next.fact.tag() == last.fact.tag() && self.is_local();
         is_effect || is_repeated
     }
 
@@ -153,10 +168,26 @@ impl<'a> DiagramWindow<'a> {
         let mut rows: Vec<DiagramRow> = Vec::new();
         let mut row_of = BTreeMap::new();
         for group in &groups {
-            let (Some(first), Some(last)) = (group.events.first(), group.events.last()) else { continue };
-            let row = |content| DiagramRow { first: first.step, last: last.step, at: first.at, side: group.side, content };
-            if let Some(pause) = rows.last().map(|before| first.at.since(before.at)).filter(|pause| *pause >= PAUSE_MIN) {
-                let side = if group.side == Ordering::Greater { Ordering::Greater } else { Ordering::Less };
+            let (Some(first), Some(last)) = (group.events.first(), group.events.last()) else {
+                continue;
+            };
+            let row = |content| DiagramRow {
+                first: first.step,
+                last: last.step,
+                at: first.at,
+                side: group.side,
+                content,
+            };
+            if let Some(pause) = rows
+                .last()
+                .map(|before| first.at.since(before.at))
+                .filter(|pause| *pause >= PAUSE_MIN)
+            {
+                let side = if group.side == Ordering::Greater {
+                    Ordering::Greater
+                } else {
+                    Ordering::Less
+                };
                 rows.push(DiagramRow { side, ..row(RowContent::Pause(pause)) });
             }
             row_of.extend(group.events.iter().map(|event| (event.step, rows.len())));
@@ -167,7 +198,11 @@ impl<'a> DiagramWindow<'a> {
     }
 
     fn label_context(self) -> LabelContext<'a> {
-        LabelContext { events: self.events, names: self.names, names_partition: self.index.has_many_partitions() }
+        LabelContext {
+            events: self.events,
+            names: self.names,
+            names_partition: self.index.has_many_partitions(),
+        }
     }
 
     /// Returns the event groups that fit in the window, with the cursor in the lower half.
@@ -177,14 +212,23 @@ impl<'a> DiagramWindow<'a> {
         let next = steps.partition_point(|step| *step <= self.cursor);
         let is_shown = |step: &&Step| {
             event_at(self.events, **step).is_some_and(|event| {
-                event.step <= self.horizon && (self.with_routine || self.index.is_important_at(event, self.horizon))
+                event.step <= self.horizon
+                    && (self.with_routine || self.index.is_important_at(event, self.horizon))
             })
         };
         let scan_limit = self.rows * EVENTS_PER_ROW;
-        let mut past: Vec<Step> =
-            steps.get(..current).unwrap_or(&[]).iter().rev().take(scan_limit).filter(is_shown).copied().collect();
+        let mut past: Vec<Step> = steps
+            .get(..current)
+            .unwrap_or(&[])
+            .iter()
+            .rev()
+            .take(scan_limit)
+            .filter(is_shown)
+            .copied()
+            .collect();
         past.reverse();
-        let later = steps.get(next..).unwrap_or(&[]).iter().take(scan_limit).filter(is_shown).copied();
+        let later =
+            steps.get(next..).unwrap_or(&[]).iter().take(scan_limit).filter(is_shown).copied();
         // The event at the cursor always gets a row, even if it is routine.
         let all = past.into_iter().chain([self.cursor]).chain(later);
         let mut groups: Vec<EventGroup<'a>> = Vec::new();
@@ -195,24 +239,38 @@ impl<'a> DiagramWindow<'a> {
                 None => groups.push(EventGroup { events: vec![event], side }),
             }
         }
-        let Some(now) = groups.iter().rposition(|group| group.side == Ordering::Less) else { return groups };
+        let Some(now) = groups.iter().rposition(|group| group.side == Ordering::Less) else {
+            return groups;
+        };
         if let Some(group) = groups.get_mut(now) {
             group.side = Ordering::Equal;
         }
         self.fit_to_window(&groups, now)
     }
 
-    /// Returns the event groups around `now` that fit in the window, allowing one row for each time gap between groups.
+    /// Returns the event groups around `now` that fit in the window, allowing one row for each time
+    /// gap between groups.
     fn fit_to_window(self, groups: &[EventGroup<'a>], now: usize) -> Vec<EventGroup<'a>> {
-        let at = |index: usize| groups.get(index).and_then(EventGroup::first).map_or(Instant::ZERO, |event| event.at);
+        let at = |index: usize| {
+            groups.get(index).and_then(EventGroup::first).map_or(Instant::ZERO, |event| event.at)
+        };
         // Counts the rows that an event group needs, including the row for any preceding time gap.
-        let rows = |index: usize| 1 + usize::from(index > 0 && at(index).since(at(index - 1)) >= PAUSE_MIN);
+        let rows = |index: usize| {
+            1 + usize::from(index > 0 && at(index).since(at(index - 1)) >= PAUSE_MIN)
+        };
         let (mut first, mut end, mut occupied) = (now, now + 1, 1);
-        // Fill up to three fifths of the rows with events before the cursor, and the rest with events after it. If there are too
-        // few later events, use the spare rows for earlier events.
-        for (max_rows, is_past) in [(self.rows * 3 / 5, true), (self.rows, false), (self.rows, true)] {
+        // Fill up to three fifths of the rows with events before the cursor, and the rest with
+        // events after it. If there are too few later events, use the spare rows for earlier
+        // events.
+        for (max_rows, is_past) in
+            [(self.rows * 3 / 5, true), (self.rows, false), (self.rows, true)]
+        {
             loop {
-                let (has_more, cost) = if is_past { (first > 0, rows(first)) } else { (end < groups.len(), rows(end)) };
+                let (has_more, cost) = if is_past {
+                    (first > 0, rows(first))
+                } else {
+                    (end < groups.len(), rows(end))
+                };
                 if !has_more || occupied + cost > max_rows {
                     break;
                 }
@@ -227,22 +285,27 @@ impl<'a> DiagramWindow<'a> {
         groups.get(first..end).map(<[_]>::to_vec).unwrap_or_default()
     }
 
-    /// Assigns lanes to the processes in the window, starting with the processes closest to the cursor. If there is room, the other
-    /// processes get lanes too.
+    /// Assigns lanes to the processes in the window, starting with the processes closest to the
+    /// cursor. If there is room, the other processes get lanes too.
     fn choose_lifelines(self, groups: &[EventGroup<'a>]) -> Vec<ProcessLifeline> {
         let now = groups.iter().position(|group| group.side == Ordering::Equal).unwrap_or(0);
         let mut nearest: Vec<usize> = (0..groups.len()).collect();
         // Treat rows after the cursor as twice as far away, because past events matter more.
         nearest.sort_by_key(|index| if *index > now { (index - now) * 2 } else { now - index });
         let mut participants: Vec<ProcessId> = Vec::new();
-        for event in nearest.into_iter().filter_map(|index| groups.get(index)).flat_map(|group| &group.events) {
+        for event in nearest
+            .into_iter()
+            .filter_map(|index| groups.get(index))
+            .flat_map(|group| &group.events)
+        {
             for process in [Some(event.process), self.peer(event)].into_iter().flatten() {
                 if process != ProcessId::World && !participants.contains(&process) {
                     participants.push(process);
                 }
             }
         }
-        let mut others: Vec<ProcessId> = self.names.processes().map(|(process, _)| process).collect();
+        let mut others: Vec<ProcessId> =
+            self.names.processes().map(|(process, _)| process).collect();
         others.retain(|process| *process != ProcessId::World && !participants.contains(process));
         let mut folded = Vec::new();
         if participants.len() > self.lanes {
@@ -257,8 +320,8 @@ impl<'a> DiagramWindow<'a> {
         lifelines.chain((!folded.is_empty()).then_some(ProcessLifeline::Others(folded))).collect()
     }
 
-    /// Returns the left-to-right position of a process in the diagram. Producers are to the left of the servers, and other clients
-    /// are to the right.
+    /// Returns the left-to-right position of a process in the diagram. Producers are to the left of
+    /// the servers, and other clients are to the right.
     fn column(self, process: ProcessId) -> u8 {
         match process {
             ProcessId::Client(_) if self.index.is_producer(process) => 0,
@@ -283,32 +346,44 @@ impl<'a> DiagramWindow<'a> {
     }
 
     fn content(self, group: &EventGroup<'a>, lifelines: &[ProcessLifeline]) -> RowContent {
-        let advances =
-            group.events.iter().any(|event| matches!(event.fact, Fact::Replica(ReplicaFact::HighWatermarkAdvanced { .. })));
+        let advances = group.events.iter().any(|event| {
+            matches!(event.fact, Fact::Replica(ReplicaFact::HighWatermarkAdvanced { .. }))
+        });
         let is_local = |event: &&&Event| match &event.fact {
             // The arrows already show the other network events.
             Fact::Network(fact) => matches!(fact, NetworkFact::RequestRefused { .. }),
-            // Omit `ProduceCommitted` if the row has a high watermark update, which conveys the same information.
+            // Omit `ProduceCommitted` if the row has a high watermark update, which conveys the
+            // same information.
             Fact::Replica(ReplicaFact::ProduceCommitted { .. }) => !advances,
             _ => event.process != ProcessId::World,
         };
         let local: Vec<&Event> = group.events.iter().filter(is_local).copied().collect();
         // Format only the last event of each kind, because a row may hold hundreds of events.
-        let kinds = local.chunk_by(|previous, next| (previous.process, previous.fact.tag()) == (next.process, next.fact.tag()));
+        let kinds = local.chunk_by(|previous, next| {
+            (previous.process, previous.fact.tag()) == (next.process, next.fact.tag())
+        });
         let notes: Vec<Note> = kinds.filter_map(|events| self.note(events, lifelines)).collect();
         let world = group.events.iter().find(|event| event.process == ProcessId::World);
         if let (Some(world), true) = (world, notes.is_empty()) {
             let labels = match &world.fact {
                 // The full text of a fault starts with its time, which the row already shows.
-                Fact::Fault(FaultFact::FaultStruck { fault, .. }) => self.names.fault_summary(*fault),
-                _ => label::event(world, self.label_context()).into_iter().next().unwrap_or_default(),
+                Fact::Fault(FaultFact::FaultStruck { fault, .. }) => {
+                    self.names.fault_summary(*fault)
+                }
+                _ => {
+                    label::event(world, self.label_context()).into_iter().next().unwrap_or_default()
+                }
             };
-            return RowContent::World(format!("{} {labels}", label::symbol(world, self.label_context()).as_char()));
+            return RowContent::World(format!(
+                "{} {labels}",
+                label::symbol(world, self.label_context()).as_char()
+            ));
         }
         RowContent::Events(notes)
     }
 
-    /// Returns a single annotation that summarizes a series of events of the same kind in one process.
+    /// Returns a single annotation that summarizes a series of events of the same kind in one
+    /// process.
     fn note(self, events: &[&Event], lifelines: &[ProcessLifeline]) -> Option<Note> {
         let last = events.last()?;
         let lifeline = index_of(lifelines, last.process)?;
@@ -320,14 +395,27 @@ impl<'a> DiagramWindow<'a> {
             let name = self.names.process(last.process);
             labels.iter_mut().for_each(|labels| *labels = format!("{name} {labels}"));
         }
-        Some(Note { lane: lifeline, mark: label::symbol(last, self.label_context()), words: labels })
+        Some(Note {
+            lane: lifeline,
+            mark: label::symbol(last, self.label_context()),
+            words: labels,
+        })
     }
 
-    fn arrows(self, groups: &[EventGroup<'a>], lifelines: &[ProcessLifeline], row_of: &BTreeMap<Step, usize>) -> Vec<DiagramArrow> {
+    fn arrows(
+        self,
+        groups: &[EventGroup<'a>],
+        lifelines: &[ProcessLifeline],
+        row_of: &BTreeMap<Step, usize>,
+    ) -> Vec<DiagramArrow> {
         let mut departures: Vec<Step> = Vec::new();
         let steps = self.index.steps(self.with_routine);
-        let first = groups.first().and_then(EventGroup::first).map_or(self.cursor, |event| event.step);
-        let last = groups.last().and_then(|group| group.events.last()).map_or(self.cursor, |event| event.step);
+        let first =
+            groups.first().and_then(EventGroup::first).map_or(self.cursor, |event| event.step);
+        let last = groups
+            .last()
+            .and_then(|group| group.events.last())
+            .map_or(self.cursor, |event| event.step);
         let earlier = steps.get(..steps.partition_point(|step| *step < first)).unwrap_or(&[]);
         let is_in_flight = |step: &Step| {
             event_at(self.events, *step).is_some_and(|event| {
@@ -339,19 +427,27 @@ impl<'a> DiagramWindow<'a> {
         departures.extend(earlier.iter().rev().take(LOOKBACK_STEPS).copied().filter(is_in_flight));
         for event in groups.iter().flat_map(|group| &group.events) {
             let departure = match &event.fact {
-                Fact::Network(NetworkFact::MessageSent { .. } | NetworkFact::MessageDuplicated { .. }) => Some(event.step),
+                Fact::Network(
+                    NetworkFact::MessageSent { .. } | NetworkFact::MessageDuplicated { .. },
+                ) => Some(event.step),
                 _ => self.index.departure(event),
             };
             departures.extend(departure);
         }
         departures.sort_unstable();
         departures.dedup();
-        let mut arrows: Vec<DiagramArrow> = departures.into_iter().filter_map(|step| self.arrow(step, lifelines, row_of)).collect();
+        let mut arrows: Vec<DiagramArrow> =
+            departures.into_iter().filter_map(|step| self.arrow(step, lifelines, row_of)).collect();
         assign_slots(&mut arrows);
         arrows
     }
 
-    fn arrow(self, departure: Step, lifelines: &[ProcessLifeline], row_of: &BTreeMap<Step, usize>) -> Option<DiagramArrow> {
+    fn arrow(
+        self,
+        departure: Step,
+        lifelines: &[ProcessLifeline],
+        row_of: &BTreeMap<Step, usize>,
+    ) -> Option<DiagramArrow> {
         let event = event_at(self.events, departure)?;
         let send_step = match &event.fact {
             Fact::Network(NetworkFact::MessageDuplicated { sent, .. }) => *sent,
@@ -360,16 +456,18 @@ impl<'a> DiagramWindow<'a> {
         let (sent, message) = message_at(self.events, send_step)?;
         let to = self.peer(event)?;
         let end = self.index.end(departure).filter(|end| *end <= self.horizon);
-        let is_lost = end
-            .and_then(|end| event_at(self.events, end))
-            .is_some_and(|event| matches!(event.fact, Fact::Network(NetworkFact::MessageDropped { .. })));
+        let is_lost = end.and_then(|end| event_at(self.events, end)).is_some_and(|event| {
+            matches!(event.fact, Fact::Network(NetworkFact::MessageDropped { .. }))
+        });
         let mut labels = label::message(sent, message, self.label_context());
         if send_step != departure {
             labels.iter_mut().for_each(|labels| *labels = format!("duplicate {labels}"));
         }
-        let (from_lifeline, to_lifeline) = (index_of(lifelines, event.process)?, index_of(lifelines, to)?);
+        let (from_lifeline, to_lifeline) =
+            (index_of(lifelines, event.process)?, index_of(lifelines, to)?);
         let name = |lifeline: usize, process: ProcessId| {
-            matches!(lifelines.get(lifeline), Some(ProcessLifeline::Others(_))).then(|| self.names.process(process).into_owned())
+            matches!(lifelines.get(lifeline), Some(ProcessLifeline::Others(_)))
+                .then(|| self.names.process(process).into_owned())
         };
         if let Some(name) = name(from_lifeline, event.process) {
             labels.iter_mut().for_each(|labels| *labels = format!("{name}: {labels}"));
@@ -397,7 +495,8 @@ fn index_of(lifelines: &[ProcessLifeline], process: ProcessId) -> Option<usize> 
     })
 }
 
-/// Assigns each in-flight message to the free column that is closest to the receiver's vertical line.
+/// Assigns each in-flight message to the free column that is closest to the receiver's vertical
+/// line.
 fn assign_slots(arrows: &mut [DiagramArrow]) {
     let mut occupied: BTreeMap<(usize, bool, usize), Vec<(usize, usize)>> = BTreeMap::new();
     for arrow in arrows {
@@ -405,7 +504,9 @@ fn assign_slots(arrows: &mut [DiagramArrow]) {
         let from_left = arrow.from < arrow.to;
         let is_free = |slot: &usize| {
             let used = occupied.get(&(arrow.to, from_left, *slot));
-            used.is_none_or(|used| used.iter().all(|(first, last)| rows.0 > *last || rows.1 < *first))
+            used.is_none_or(|used| {
+                used.iter().all(|(first, last)| rows.0 > *last || rows.1 < *first)
+            })
         };
         arrow.slot = (0..SLOTS_MAX).find(is_free).unwrap_or(SLOTS_MAX - 1);
         occupied.entry((arrow.to, from_left, arrow.slot)).or_default().push(rows);

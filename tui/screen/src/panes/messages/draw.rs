@@ -1,4 +1,5 @@
-//! Draws a sequence diagram. Lanes run from top to bottom, and messages are lines between the lanes.
+//! Draws a sequence diagram. Lanes run from top to bottom, and messages are lines between the
+//! lanes.
 //!
 //! ```text
 //! │            ●─fetch 1─╮  ║       b2 sends a message, which runs alongside the lane of b3
@@ -18,13 +19,15 @@ use crate::panes::canvas::{Pane, short_time, shorten_distinct, shortened, width}
 use crate::panes::targets::ClickTarget;
 use crate::screen::theme;
 
-/// The column of the first process's vertical line. Timestamps are drawn to the left of this column.
+/// The column of the first process's vertical line. Timestamps are drawn to the left of this
+/// column.
 const LEFT_MARGIN: i32 = 12;
 /// The minimum distance between the vertical lines of two processes, in columns.
 const DISTANCE_MIN: i32 = 11;
 /// The distance at which most labels fit between the vertical lines of two processes.
 const DISTANCE_PREFERRED: i32 = 14;
-/// The maximum distance between the vertical lines of two processes. Longer arrows are harder to follow.
+/// The maximum distance between the vertical lines of two processes. Longer arrows are harder to
+/// follow.
 const DISTANCE_MAX: i32 = 30;
 /// The symbol for a message in flight.
 const IN_FLIGHT_GLYPH: char = '┊';
@@ -48,10 +51,15 @@ impl LifelineColumns {
     }
 }
 
-/// Returns the number of processes that fit side by side, and the number that fit with enough room for labels.
+/// Returns the number of processes that fit side by side, and the number that fit with enough room
+/// for labels.
 #[must_use]
 pub fn lifeline_capacity(pane_width: i32) -> (usize, usize) {
-    let lifelines = |distance: i32| usize::try_from((pane_width - LEFT_MARGIN - RIGHT_MARGIN) / distance + 1).unwrap_or(1).max(2);
+    let lifelines = |distance: i32| {
+        usize::try_from((pane_width - LEFT_MARGIN - RIGHT_MARGIN) / distance + 1)
+            .unwrap_or(1)
+            .max(2)
+    };
     (lifelines(DISTANCE_MIN), lifelines(DISTANCE_PREFERRED))
 }
 
@@ -85,8 +93,15 @@ pub fn rows(ctx: &DrawContext<'_>, pane: &mut Pane<'_>) {
                     .for_each(|notes| draw_local_events(pane, columns, y, row.side, notes));
             }
             RowContent::World(labels) => {
-                let style = if row.side == Ordering::Greater { theme::faint() } else { theme::fault() };
-                pane.put_within(LEFT_MARGIN, y, pane.width() - LEFT_MARGIN - 1, &format!("{labels} "), style);
+                let style =
+                    if row.side == Ordering::Greater { theme::faint() } else { theme::fault() };
+                pane.put_within(
+                    LEFT_MARGIN,
+                    y,
+                    pane.width() - LEFT_MARGIN - 1,
+                    &format!("{labels} "),
+                    style,
+                );
             }
             RowContent::Pause(_) => {}
         }
@@ -102,34 +117,60 @@ fn columns(diagram: &Diagram, pane: &Pane<'_>) -> LifelineColumns {
     LifelineColumns::new(i32::try_from(diagram.lanes.len()).unwrap_or(i32::MAX), pane.width())
 }
 
-/// Draws a heading above each process's vertical line. `title` returns the symbol, name, status and style for a process.
-pub fn names(diagram: &Diagram, pane: &mut Pane<'_>, y: i32, title: impl Fn(ProcessId) -> LifelineTitle) {
+/// Draws a heading above each process's vertical line. `title` returns the symbol, name, status and
+/// style for a process.
+pub fn names(
+    diagram: &Diagram,
+    pane: &mut Pane<'_>,
+    y: i32,
+    title: impl Fn(ProcessId) -> LifelineTitle,
+) {
     let columns = columns(diagram, pane);
     let titles: Vec<Option<LifelineTitle>> = diagram
         .lanes
         .iter()
-        .map(|lifeline| if let ProcessLifeline::Process(process) = lifeline { Some(title(*process)) } else { None })
+        .map(|lifeline| {
+            if let ProcessLifeline::Process(process) = lifeline {
+                Some(title(*process))
+            } else {
+                None
+            }
+        })
         .collect();
-    let names: Vec<&str> = titles.iter().map(|title| title.as_ref().map_or("", |title| title.name.as_str())).collect();
+    let names: Vec<&str> =
+        titles.iter().map(|title| title.as_ref().map_or("", |title| title.name.as_str())).collect();
     let names = shorten_distinct(&names, columns.distance - 2);
-    for (index, ((lifeline, title), name)) in diagram.lanes.iter().zip(&titles).zip(&names).enumerate() {
+    for (index, ((lifeline, title), name)) in
+        diagram.lanes.iter().zip(&titles).zip(&names).enumerate()
+    {
         let x = columns.lifeline(index);
         let available = (columns.distance - 2).min(pane.width() - x);
         match lifeline {
             ProcessLifeline::Process(_) => {
-                let Some(LifelineTitle { sign: symbol, state, style, .. }) = title else { continue };
+                let Some(LifelineTitle { sign: symbol, state, style, .. }) = title else {
+                    continue;
+                };
                 if *symbol != ' ' {
                     pane.glyph(x - 2, y, *symbol, *style);
                 }
                 let end = pane.put(x, y, name, *style);
                 // Leave room for the next process's symbol, which is drawn before its name.
-                let next = titles.get(index + 1).and_then(Option::as_ref).is_some_and(|next| next.sign != ' ');
+                let next = titles
+                    .get(index + 1)
+                    .and_then(Option::as_ref)
+                    .is_some_and(|next| next.sign != ' ');
                 if width(state) < available - (end - x) - i32::from(next) {
                     pane.put(end + 1, y, state, theme::dim());
                 }
             }
             ProcessLifeline::Others(processes) => {
-                pane.put_within(x, y, available, &format!("{} others", processes.len()), theme::dim());
+                pane.put_within(
+                    x,
+                    y,
+                    available,
+                    &format!("{} others", processes.len()),
+                    theme::dim(),
+                );
             }
         }
     }
@@ -155,7 +196,13 @@ fn time(pane: &mut Pane<'_>, y: i32, row: &DiagramRow, last: &mut String) {
     }
 }
 
-fn draw_lifelines(ctx: &DrawContext<'_>, pane: &mut Pane<'_>, columns: LifelineColumns, y: i32, row: &DiagramRow) {
+fn draw_lifelines(
+    ctx: &DrawContext<'_>,
+    pane: &mut Pane<'_>,
+    columns: LifelineColumns,
+    y: i32,
+    row: &DiagramRow,
+) {
     let is_pause = matches!(row.content, RowContent::Pause(_));
     for (index, lifeline) in ctx.diagram.lanes.iter().enumerate() {
         let ProcessLifeline::Process(process) = lifeline else {
@@ -163,29 +210,36 @@ fn draw_lifelines(ctx: &DrawContext<'_>, pane: &mut Pane<'_>, columns: LifelineC
             continue;
         };
         // A row that represents a time gap shows the state before the gap.
-        let step = if is_pause { tribunal_core::Step(row.first.0.saturating_sub(1)) } else { row.last };
+        let step =
+            if is_pause { tribunal_core::Step(row.first.0.saturating_sub(1)) } else { row.last };
         if !ctx.index.is_up(*process, step) {
             continue;
         }
-        let leads = ctx.partition.is_some_and(|partition| ctx.index.leads(*process, partition, step));
-        let (glyph, style) = if leads { ('┃', Style::new().fg(theme::LEADER)) } else { ('│', theme::dim()) };
+        let leads =
+            ctx.partition.is_some_and(|partition| ctx.index.leads(*process, partition, step));
+        let (glyph, style) =
+            if leads { ('┃', Style::new().fg(theme::LEADER)) } else { ('│', theme::dim()) };
         let style = if row.side == Ordering::Greater { theme::faint() } else { style };
         pane.glyph(columns.lifeline(index), y, glyph, style);
     }
 }
 
-/// Returns the column in which an in-flight message is drawn, next to the receiver's lane. Also returns the direction from the
-/// sender to that column.
+/// Returns the column in which an in-flight message is drawn, next to the receiver's lane. Also
+/// returns the direction from the sender to that column.
 fn path(columns: LifelineColumns, arrow: &DiagramArrow) -> (i32, i32) {
     let direction = if arrow.from < arrow.to { 1 } else { -1 };
-    (columns.lifeline(arrow.to) - direction * (2 + i32::try_from(arrow.slot).unwrap_or(0)), direction)
+    (
+        columns.lifeline(arrow.to) - direction * (2 + i32::try_from(arrow.slot).unwrap_or(0)),
+        direction,
+    )
 }
 
 /// Returns the style of a message in a given row.
 fn arrow_style(diagram: &Diagram, arrow: &DiagramArrow, row: usize) -> Style {
     let side = diagram.rows.get(row).map_or(Ordering::Less, |row| row.side);
     let now = diagram.rows.iter().position(|row| row.side == Ordering::Equal).unwrap_or(0);
-    let is_in_flight = arrow.sent.is_none_or(|sent| sent <= now) && arrow.end.is_none_or(|end| end > now);
+    let is_in_flight =
+        arrow.sent.is_none_or(|sent| sent <= now) && arrow.end.is_none_or(|end| end > now);
     match side {
         Ordering::Greater => theme::faint(),
         _ if is_in_flight => theme::strong(),
@@ -194,15 +248,30 @@ fn arrow_style(diagram: &Diagram, arrow: &DiagramArrow, row: usize) -> Style {
     }
 }
 
-fn draw_in_flight(diagram: &Diagram, pane: &mut Pane<'_>, columns: LifelineColumns, arrow: &DiagramArrow) {
+fn draw_in_flight(
+    diagram: &Diagram,
+    pane: &mut Pane<'_>,
+    columns: LifelineColumns,
+    arrow: &DiagramArrow,
+) {
     let (bend, _) = path(columns, arrow);
     let first = arrow.sent.map_or(0, |sent| sent + 1);
     for row in first..arrow.end.unwrap_or(diagram.rows.len()).min(diagram.rows.len()) {
-        pane.glyph(bend, i32::try_from(row).unwrap_or(i32::MAX), IN_FLIGHT_GLYPH, arrow_style(diagram, arrow, row));
+        pane.glyph(
+            bend,
+            i32::try_from(row).unwrap_or(i32::MAX),
+            IN_FLIGHT_GLYPH,
+            arrow_style(diagram, arrow, row),
+        );
     }
 }
 
-fn draw_arrow(diagram: &Diagram, pane: &mut Pane<'_>, columns: LifelineColumns, arrow: &DiagramArrow) {
+fn draw_arrow(
+    diagram: &Diagram,
+    pane: &mut Pane<'_>,
+    columns: LifelineColumns,
+    arrow: &DiagramArrow,
+) {
     let (bend, direction) = path(columns, arrow);
     let y = |row: usize| i32::try_from(row).unwrap_or(i32::MAX);
     let (from, to) = (columns.lifeline(arrow.from), columns.lifeline(arrow.to));
@@ -234,9 +303,15 @@ fn draw_arrow(diagram: &Diagram, pane: &mut Pane<'_>, columns: LifelineColumns, 
     }
 }
 
-/// Draws the label of a message that was sent before the first visible row. The label is drawn only if it fits before the bend in
-/// the message's arrow.
-fn arriving_label(pane: &mut Pane<'_>, arrow: &DiagramArrow, (bend, direction): (i32, i32), y: i32, style: Style) {
+/// Draws the label of a message that was sent before the first visible row. The label is drawn only
+/// if it fits before the bend in the message's arrow.
+fn arriving_label(
+    pane: &mut Pane<'_>,
+    arrow: &DiagramArrow,
+    (bend, direction): (i32, i32),
+    y: i32,
+    style: Style,
+) {
     let fitting = arrow.words.iter().find(|labels| {
         let far = bend - direction * (width(labels) + 2);
         pane.is_blank(far.min(bend - direction), far.max(bend - direction) + 1, y)
@@ -250,9 +325,16 @@ fn arriving_label(pane: &mut Pane<'_>, arrow: &DiagramArrow, (bend, direction): 
     }
 }
 
-/// Draws a horizontal line from `from` up to but not including `end`, with a crossing symbol wherever it meets a process's vertical
-/// line.
-fn line_between(pane: &mut Pane<'_>, columns: LifelineColumns, (from, end): (i32, i32), y: i32, line: char, style: Style) {
+/// Draws a horizontal line from `from` up to but not including `end`, with a crossing symbol
+/// wherever it meets a process's vertical line.
+fn line_between(
+    pane: &mut Pane<'_>,
+    columns: LifelineColumns,
+    (from, end): (i32, i32),
+    y: i32,
+    line: char,
+    style: Style,
+) {
     let direction = if from <= end { 1 } else { -1 };
     let mut x = from;
     while x != end {
@@ -263,11 +345,18 @@ fn line_between(pane: &mut Pane<'_>, columns: LifelineColumns, (from, end): (i32
 }
 
 /// Draws the label of a message between the sender and the neighboring process.
-fn label(pane: &mut Pane<'_>, columns: LifelineColumns, arrow: &DiagramArrow, y: i32, style: Style) {
+fn label(
+    pane: &mut Pane<'_>,
+    columns: LifelineColumns,
+    arrow: &DiagramArrow,
+    y: i32,
+    style: Style,
+) {
     let (bend, direction) = path(columns, arrow);
     let from = columns.lifeline(arrow.from);
     let next = from + direction * columns.distance;
-    // The label ends before the bend in the arrow, or before the neighboring process if the arrow continues past that process.
+    // The label ends before the bend in the arrow, or before the neighboring process if the arrow
+    // continues past that process.
     let end = if direction > 0 { bend.min(next) } else { bend.max(next) };
     let available = (end - from).abs() - 2;
     let late = if arrow.is_late { "◷" } else { "" };
@@ -287,7 +376,13 @@ fn first_that_fits(labels: &[String], available: i32) -> String {
 }
 
 /// Draws the local events of a process as a labeled symbol on the process's vertical line.
-fn draw_local_events(pane: &mut Pane<'_>, columns: LifelineColumns, y: i32, side: Ordering, notes: &[Note]) {
+fn draw_local_events(
+    pane: &mut Pane<'_>,
+    columns: LifelineColumns,
+    y: i32,
+    side: Ordering,
+    notes: &[Note],
+) {
     let Some(marker) = notes.iter().map(|note| note.mark).max() else { return };
     let (symbol, style) = match marker {
         Symbol::Sent | Symbol::Received | Symbol::Change => ('◆', theme::text()),
@@ -305,12 +400,16 @@ fn draw_local_events(pane: &mut Pane<'_>, columns: LifelineColumns, y: i32, side
     let x = columns.lifeline(notes.first().map_or(0, |note| note.lane));
     pane.glyph(x, y, symbol, style);
     // Start the label after any arrow that arrives from the right.
-    let from = (x + 2..x + columns.distance).find(|from| pane.is_blank(from - 1, from + 1, y)).unwrap_or(x + 2);
+    let from = (x + 2..x + columns.distance)
+        .find(|from| pane.is_blank(from - 1, from + 1, y))
+        .unwrap_or(x + 2);
     let end = (from..pane.width()).find(|x| !pane.is_blank(*x, x + 1, y)).unwrap_or(pane.width());
     let right = end - from - i32::from(end < pane.width());
     let left = (0..x - 1).rev().find(|x| !pane.is_blank(*x, x + 1, y)).map_or(0, |last| last + 2);
     let left = if x > LEFT_MARGIN { x - 1 - left } else { 0 };
-    let fit = |labels: &[String], available: i32| labels.iter().find(|labels| width(labels) <= available).cloned();
+    let fit = |labels: &[String], available: i32| {
+        labels.iter().find(|labels| width(labels) <= available).cloned()
+    };
     let all = join_labels(notes);
     if let Some(labels) = fit(&all, right) {
         pane.put(from, y, &labels, style);
@@ -323,12 +422,14 @@ fn draw_local_events(pane: &mut Pane<'_>, columns: LifelineColumns, y: i32, side
         pane.put_left_of(x - 1, y, &before, style);
         pane.put(from, y, &after, style);
     } else if let Some(last) = notes.last() {
-        // Label only the last event in the row, because it is the result of the earlier events. The label may be drawn over the
-        // lines of in-flight messages.
+        // Label only the last event in the row, because it is the result of the earlier events. The
+        // label may be drawn over the lines of in-flight messages.
         let edge = pane.width();
         let mut is_free = |x: &i32| pane.is_blank(*x, x + 1, y) || pane.has(*x, y, IN_FLIGHT_GLYPH);
         // Start one space after the process's vertical line or after a message's arrow.
-        let from = (x + 1..x + columns.distance).find(&mut is_free).map_or(x + columns.distance, |free| free + 1);
+        let from = (x + 1..x + columns.distance)
+            .find(&mut is_free)
+            .map_or(x + columns.distance, |free| free + 1);
         let available = i32::try_from((from..edge).take_while(is_free).count()).unwrap_or(0);
         if available >= 4 {
             pane.put(from, y, &format!("{} ", first_that_fits(&last.words, available - 1)), style);
@@ -336,12 +437,14 @@ fn draw_local_events(pane: &mut Pane<'_>, columns: LifelineColumns, y: i32, side
     }
 }
 
-/// Joins the labels of all notes. Returns a long form of the combined label, followed by a short form.
+/// Joins the labels of all notes. Returns a long form of the combined label, followed by a short
+/// form.
 fn join_labels(notes: &[Note]) -> Vec<String> {
     if let [note] = notes {
         return note.words.clone();
     }
-    let join =
-        |labels: fn(&Note) -> Option<&String>| notes.iter().filter_map(labels).map(String::as_str).collect::<Vec<_>>().join(", ");
+    let join = |labels: fn(&Note) -> Option<&String>| {
+        notes.iter().filter_map(labels).map(String::as_str).collect::<Vec<_>>().join(", ")
+    };
     vec![join(|note| note.words.first()), join(|note| note.words.last())]
 }

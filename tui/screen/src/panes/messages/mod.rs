@@ -1,7 +1,8 @@
-//! The Messages view, which is a sequence diagram. Each process has a lane, time runs downward, and messages are lines between the
-//! lanes.
+//! The Messages view, which is a sequence diagram. Each process has a lane, time runs downward, and
+//! messages are lines between the lanes.
 //!
-//! * [`index`] is built once per run. The index stores where each message was delivered or lost, and which messages are important.
+//! * [`index`] is built once per run. The index stores where each message was delivered or lost,
+//!   and which messages are important.
 //! * [`diagram`] computes the rows, lanes and messages around the cursor.
 //! * [`label`] formats messages and events as labels of two or three words.
 //! * [`draw`](mod@draw) renders the diagram.
@@ -48,14 +49,19 @@ impl ScreenView for MessagesView {
         draw(model, pane);
     }
 
-    /// Returns `true`, because this view draws its own side panel with the logs, processes and checks.
+    /// Returns `true`, because this view draws its own side panel with the logs, processes and
+    /// checks.
     fn covers_side(&self) -> bool {
         true
     }
 
     fn zoom(&self, model: &mut Model) {
         model.with_routine = !model.with_routine;
-        let label = if model.with_routine { "showing all messages" } else { "showing only important messages" };
+        let label = if model.with_routine {
+            "showing all messages"
+        } else {
+            "showing only important messages"
+        };
         model.notice = Some(label.to_owned());
     }
 
@@ -112,7 +118,11 @@ fn draw_messages(model: &Model, pane: &mut Pane<'_>) {
     draw::rows(&ctx, &mut pane.part(0, 2, width, height - 2));
 }
 
-fn window(model: &Model, rows: usize, (lifelines, lifelines_with_room): (usize, usize)) -> DiagramWindow<'_> {
+fn window(
+    model: &Model,
+    rows: usize,
+    (lifelines, lifelines_with_room): (usize, usize),
+) -> DiagramWindow<'_> {
     let recording = &model.recording;
     DiagramWindow {
         events: recording.events(),
@@ -132,14 +142,19 @@ fn window(model: &Model, rows: usize, (lifelines, lifelines_with_room): (usize, 
 pub fn neighbor(model: &Model, is_next: bool) -> Option<Step> {
     let diagram = window(model, 8, (8, 8)).diagram();
     let mut rows = diagram.rows.iter().filter(|row| !matches!(row.content, RowContent::Pause(_)));
-    let row = if is_next { rows.find(|row| row.side == Ordering::Greater) } else { rows.rfind(|row| row.side == Ordering::Less) };
+    let row = if is_next {
+        rows.find(|row| row.side == Ordering::Greater)
+    } else {
+        rows.rfind(|row| row.side == Ordering::Less)
+    };
     row.map(|row| row.last)
 }
 
 fn heading(model: &Model, diagram: &Diagram, pane: &mut Pane<'_>) {
     let now = diagram.rows.iter().position(|row| row.side == Ordering::Equal).unwrap_or(0);
-    let in_flight =
-        diagram.flights.iter().filter(|arrow| arrow.sent.is_none_or(|sent| sent <= now) && arrow.end.is_none_or(|end| end > now));
+    let in_flight = diagram.flights.iter().filter(|arrow| {
+        arrow.sent.is_none_or(|sent| sent <= now) && arrow.end.is_none_or(|end| end > now)
+    });
     let in_flight = match in_flight.count() {
         0 => "time runs downward".to_owned(),
         count => format!("{count} in flight"),
@@ -151,7 +166,11 @@ fn heading(model: &Model, diagram: &Diagram, pane: &mut Pane<'_>) {
         match hidden.is_empty() {
             true => vec![in_flight],
             false => {
-                vec![format!("{in_flight} · hidden: {hidden} (z)"), format!("hidden: {hidden} (z)"), "z: all messages".to_owned()]
+                vec![
+                    format!("{in_flight} · hidden: {hidden} (z)"),
+                    format!("hidden: {hidden} (z)"),
+                    "z: all messages".to_owned(),
+                ]
             }
         }
     };
@@ -162,14 +181,17 @@ fn heading(model: &Model, diagram: &Diagram, pane: &mut Pane<'_>) {
 
 /// Summarizes the routine messages that are hidden between the first and last rows.
 fn hidden(model: &Model, diagram: &Diagram) -> String {
-    let (Some(first), Some(last)) = (diagram.rows.first(), diagram.rows.last()) else { return String::new() };
+    let (Some(first), Some(last)) = (diagram.rows.first(), diagram.rows.last()) else {
+        return String::new();
+    };
     let kinds = [
         (Routine::Heartbeat, "heartbeat", "heartbeats"),
         (Routine::Fetch, "empty fetch", "empty fetches"),
         (Routine::Other, "other", "others"),
     ];
     let counts = kinds.into_iter().filter_map(|(kind, singular, plural)| {
-        let count = model.recording.messages.routine(kind, first.first, last.last.min(model.horizon()));
+        let count =
+            model.recording.messages.routine(kind, first.first, last.last.min(model.horizon()));
         (count > 0).then(|| format!("{count} {}", if count == 1 { singular } else { plural }))
     });
     counts.collect::<Vec<_>>().join(", ")
@@ -177,7 +199,8 @@ fn hidden(model: &Model, diagram: &Diagram) -> String {
 
 fn title(model: &Model, process: ProcessId) -> LifelineTitle {
     let name = model.recording.names.process(process).into_owned();
-    let state = model.view.process(process).map(|process_view| process_view.state).unwrap_or_default();
+    let state =
+        model.view.process(process).map(|process_view| process_view.state).unwrap_or_default();
     let leader = model
         .selected_partition()
         .and_then(|recorded| recorded.id)
@@ -191,7 +214,8 @@ fn title(model: &Model, process: ProcessId) -> LifelineTitle {
         .iter()
         .map(|process_view| process_view.process)
         .filter(|process_view| matches!(process_view, ProcessId::Broker(_)));
-    let is_isolated = !peers.is_empty() && brokers.all(|broker| broker == process || peers.contains(&broker));
+    let is_isolated =
+        !peers.is_empty() && brokers.all(|broker| broker == process || peers.contains(&broker));
     let (symbol, state, style) = match state {
         ProcessState::Down(_) | ProcessState::Halted => ('✖', "down".to_owned(), theme::fault()),
         ProcessState::Stopped => ('✖', "stopped".to_owned(), theme::fault()),
@@ -199,11 +223,15 @@ fn title(model: &Model, process: ProcessId) -> LifelineTitle {
         ProcessState::NotStarted | ProcessState::Up if is_isolated => {
             ('≠', if is_leader { "leader" } else { "isolated" }.to_owned(), theme::fault())
         }
-        ProcessState::NotStarted | ProcessState::Up if is_leader => ('★', "leader".to_owned(), theme::leader()),
-        // Only the isolated side of a network partition is marked.
-        ProcessState::NotStarted | ProcessState::Up => {
-            (' ', label::role(process, model.recording.messages.is_producer(process)).to_owned(), theme::strong())
+        ProcessState::NotStarted | ProcessState::Up if is_leader => {
+            ('★', "leader".to_owned(), theme::leader())
         }
+        // Only the isolated side of a network partition is marked.
+        ProcessState::NotStarted | ProcessState::Up => (
+            ' ',
+            label::role(process, model.recording.messages.is_producer(process)).to_owned(),
+            theme::strong(),
+        ),
     };
     LifelineTitle { sign: symbol, name, state, style }
 }

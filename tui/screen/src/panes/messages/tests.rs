@@ -51,7 +51,8 @@ fn symbols_are_distinct_in_monochrome_ascii() {
     let symbols = "│┃┊●◆★✖◀▶≠‖↺◷⇤─";
     let mut buffer = ratatui_core::buffer::Buffer::with_lines([symbols]);
     appearance.apply(&mut buffer);
-    let mut plain: Vec<&str> = buffer.content.iter().map(ratatui_core::buffer::Cell::symbol).collect();
+    let mut plain: Vec<&str> =
+        buffer.content.iter().map(ratatui_core::buffer::Cell::symbol).collect();
     plain.sort_unstable();
     plain.dedup();
     assert_eq!(plain.len(), symbols.chars().count(), "{plain:?}");
@@ -65,7 +66,9 @@ fn hides_routine_messages_by_default() {
     let mut model = model(trace);
     assert!(model.move_to_text("1.205s"));
     let frame = text(&model, (80, 24));
-    for label in ["produce Bob", "append 1", "stored at 1", "acked 1", "✖ crashes", "✖╌", "empty fetches"] {
+    for label in
+        ["produce Bob", "append 1", "stored at 1", "acked 1", "✖ crashes", "✖╌", "empty fetches"]
+    {
         assert!(frame.contains(label), "`{label}` is missing:\n{frame}");
     }
     assert!(!frame.contains("metadata"), "{frame}");
@@ -74,9 +77,24 @@ fn hides_routine_messages_by_default() {
     assert!(all.contains("fetch metadata") && all.contains("all messages"), "{all}");
 }
 
-fn window<'a>(events: &'a [Event], names: &'a Names, index: &'a MessageIndex, cursor: Step) -> DiagramWindow<'a> {
+fn window<'a>(
+    events: &'a [Event],
+    names: &'a Names,
+    index: &'a MessageIndex,
+    cursor: Step,
+) -> DiagramWindow<'a> {
     let horizon = Step(u32::try_from(events.len()).expect("a short run"));
-    DiagramWindow { events, names, index, cursor, horizon, with_routine: false, rows: 20, lanes: 6, lanes_with_room: 6 }
+    DiagramWindow {
+        events,
+        names,
+        index,
+        cursor,
+        horizon,
+        with_routine: false,
+        rows: 20,
+        lanes: 6,
+        lanes_with_room: 6,
+    }
 }
 
 #[test]
@@ -84,11 +102,17 @@ fn sequence_diagram_hides_events_after_last_visible_step() {
     let events = &traces::LOST_RECORD.events;
     let names = Names::from_events(events);
     let full_index = MessageIndex::from_events(events, &names);
-    // A client's position in the diagram depends on whether it is a producer, so start at the first send.
-    let first = events.iter().position(|event| event.fact.name() == "SendInvoked").expect("records are sent");
+    // A client's position in the diagram depends on whether it is a producer, so start at the first
+    // send.
+    let first = events
+        .iter()
+        .position(|event| event.fact.name() == "SendInvoked")
+        .expect("records are sent");
     for end in first..events.len() {
         let cursor = events[end].step;
-        let hidden = DiagramWindow { horizon: cursor, ..window(events, &names, &full_index, cursor) }.diagram();
+        let hidden =
+            DiagramWindow { horizon: cursor, ..window(events, &names, &full_index, cursor) }
+                .diagram();
         let prefix = &events[..=end];
         let prefix_index = MessageIndex::from_events(prefix, &names);
         assert_eq!(hidden, window(prefix, &names, &prefix_index, cursor).diagram(), "at {cursor}");
@@ -105,15 +129,19 @@ fn diagram(events: &[Event], cursor: Step, rows: usize) -> Diagram {
 
 /// Returns the index of the row that contains a step.
 fn row_of(diagram: &Diagram, step: Step) -> Option<usize> {
-    let has_step = |row: &DiagramRow| !matches!(row.content, RowContent::Pause(_)) && row.first <= step && step <= row.last;
+    let has_step = |row: &DiagramRow| {
+        !matches!(row.content, RowContent::Pause(_)) && row.first <= step && step <= row.last
+    };
     diagram.rows.iter().position(has_step)
 }
 
-/// Returns the steps at which the first lost message is sent and dropped. `on_send` selects a message that is dropped immediately
-/// rather than in flight.
+/// Returns the steps at which the first lost message is sent and dropped. `on_send` selects a
+/// message that is dropped immediately rather than in flight.
 fn lost(events: &[Event], on_send: bool) -> (Step, Step) {
     let lost = |event: &Event| match event.fact {
-        Fact::Network(NetworkFact::MessageDropped { sent, .. }) if (sent.next() == event.step) == on_send => {
+        Fact::Network(NetworkFact::MessageDropped { sent, .. })
+            if (sent.next() == event.step) == on_send =>
+        {
             Some((sent, event.step))
         }
         _ => None,
@@ -127,7 +155,8 @@ fn arrow_of_dropped_message_ends_in_row_where_it_was_dropped() {
     let arrow = |(sent, lost): (Step, Step), cursor: Step| {
         let visible = diagram(events, cursor, 20);
         let rows = (row_of(&visible, sent), row_of(&visible, lost));
-        let arrow = visible.flights.into_iter().find(|arrow| arrow.sent == rows.0 && arrow.end == rows.1);
+        let arrow =
+            visible.flights.into_iter().find(|arrow| arrow.sent == rows.0 && arrow.end == rows.1);
         assert!(rows.0.is_some() && arrow.is_some_and(|arrow| arrow.is_lost), "{rows:?}");
         rows
     };
@@ -141,11 +170,21 @@ fn arrow_of_dropped_message_ends_in_row_where_it_was_dropped() {
     assert!(sent < end, "a row is not partly in the future");
 }
 
-/// Returns four steps for the first duplicated message: the original send, the duplication and the two deliveries.
+/// Returns four steps for the first duplicated message: the original send, the duplication and the
+/// two deliveries.
 fn duplication_steps(events: &[Event]) -> [Step; 4] {
-    let duplicate = traces::first(events, |event| matches!(event.fact, Fact::Network(NetworkFact::MessageDuplicated { .. })));
-    let Fact::Network(NetworkFact::MessageDuplicated { sent, .. }) = duplicate.fact else { unreachable!() };
-    let arrives = |event: &Event| matches!(event.fact, Fact::Network(NetworkFact::MessageDelivered { sent: of, .. }) if of == sent);
+    let duplicate = traces::first(events, |event| {
+        matches!(event.fact, Fact::Network(NetworkFact::MessageDuplicated { .. }))
+    });
+    let Fact::Network(NetworkFact::MessageDuplicated { sent, .. }) = duplicate.fact else {
+        unreachable!()
+    };
+    let arrives = |event: &Event| {
+        matches!(
+            event.fact,
+            Fact::Network(NetworkFact::MessageDelivered { sent: of, .. }) if of == sent
+        )
+    };
     [sent, duplicate.step, traces::first(events, arrives).step, traces::last(events, arrives).step]
 }
 
@@ -155,7 +194,11 @@ fn draws_duplicates_separately_and_marks_delays() {
     let steps = duplication_steps(events);
     let diagram = diagram(events, steps[3], 40);
     let [sent, duplicate_sent, end, duplicate_end] = steps.map(|step| row_of(&diagram, step));
-    let arrows: Vec<_> = diagram.flights.iter().filter(|arrow| arrow.end == end || arrow.end == duplicate_end).collect();
+    let arrows: Vec<_> = diagram
+        .flights
+        .iter()
+        .filter(|arrow| arrow.end == end || arrow.end == duplicate_end)
+        .collect();
     let rows: Vec<_> = arrows.iter().map(|arrow| (arrow.sent, arrow.end)).collect();
     assert_eq!(rows, [(sent, end), (duplicate_sent, duplicate_end)]);
     assert_eq!(arrows[0].slot + 1, arrows[1].slot, "they wait side by side");
@@ -170,9 +213,15 @@ fn processes_that_do_not_fit_share_one_lifeline() {
     let names = Names::from_events(events);
     let index = MessageIndex::from_events(events, &names);
     let cursor = traces::first(events, is_crash).step;
-    let diagram = DiagramWindow { lanes: 3, lanes_with_room: 3, ..window(events, &names, &index, cursor) }.diagram();
+    let diagram =
+        DiagramWindow { lanes: 3, lanes_with_room: 3, ..window(events, &names, &index, cursor) }
+            .diagram();
     assert_eq!(diagram.lanes.len(), 3);
-    assert!(matches!(&diagram.lanes[2], ProcessLifeline::Others(folded) if folded.len() >= 2), "{:?}", diagram.lanes);
+    assert!(
+        matches!(&diagram.lanes[2], ProcessLifeline::Others(folded) if folded.len() >= 2),
+        "{:?}",
+        diagram.lanes
+    );
     assert!(diagram.flights.iter().all(|arrow| arrow.from < 3 && arrow.to < 3));
 }
 
@@ -180,11 +229,19 @@ fn processes_that_do_not_fit_share_one_lifeline() {
 fn draws_message_sent_before_and_delivered_after_visible_rows() {
     let events = &traces::LATE_DUPLICATE.events;
     let [sent, duplicate_sent, end, _] = duplication_steps(events);
-    let prefix = diagram(&events[..usize::try_from(end.0).expect("a short run")], duplicate_sent, 20);
-    let arrow = prefix.flights.iter().find(|arrow| arrow.sent.is_some() && arrow.sent == row_of(&prefix, sent));
+    let prefix =
+        diagram(&events[..usize::try_from(end.0).expect("a short run")], duplicate_sent, 20);
+    let arrow = prefix
+        .flights
+        .iter()
+        .find(|arrow| arrow.sent.is_some() && arrow.sent == row_of(&prefix, sent));
     assert_eq!(arrow.map(|arrow| arrow.end), Some(None), "it has not arrived yet");
     let diagram = diagram(events, Step(u32::midpoint(duplicate_sent.0, end.0)), 5);
-    let waiting: Vec<_> = diagram.flights.iter().filter(|arrow| arrow.sent.is_none() && arrow.end.is_none()).collect();
+    let waiting: Vec<_> = diagram
+        .flights
+        .iter()
+        .filter(|arrow| arrow.sent.is_none() && arrow.end.is_none())
+        .collect();
     assert_eq!(waiting.len(), 1, "{:?}", diagram.flights);
     assert_eq!(waiting[0].words, ["fetch 0", "fetch"]);
 }
@@ -209,7 +266,12 @@ fn diagram_has_rows_for_idle_periods_and_one_row_for_cursor() {
     for event in model.recording.events() {
         cursor.move_to(event.step);
         let diagram = super::window(&cursor, 12, (6, 5)).diagram();
-        assert_eq!(diagram.rows.iter().filter(|row| row.side == Ordering::Equal).count(), 1, "at {}", event.step);
+        assert_eq!(
+            diagram.rows.iter().filter(|row| row.side == Ordering::Equal).count(),
+            1,
+            "at {}",
+            event.step
+        );
         assert!(diagram.rows.len() <= 12);
     }
     let diagram = super::window(&model, 12, (6, 5)).diagram();

@@ -40,7 +40,8 @@ fn answering_question_shows_links_to_steps_that_explain_answer() {
     let mut model = at_question();
     insta::assert_snapshot!("question-80x24", text(&model, (80, 24)));
     let question = model.open_question().expect("it is open").clone();
-    let ch = ('a'..='z').zip(&question.choices).find(|(_, choice)| **choice == question.answer.right);
+    let ch =
+        ('a'..='z').zip(&question.choices).find(|(_, choice)| **choice == question.answer.right);
     press(&mut model, &[PressedKey::Char(ch.expect("the right answer is a choice").0)]);
     assert_eq!(model.overlay, ScreenOverlay::Answer);
     insta::assert_snapshot!("answer-80x24", text(&model, (80, 24)));
@@ -62,7 +63,8 @@ fn events_after_unanswered_question_are_hidden_in_every_view() {
     for view_kind in ViewKind::ALL {
         model.shows = view_kind;
         let rendered = text(&model, (200, 60));
-        for later in ["violated", "crashes", "elects b1", "✖", "✗", &format!("{}", full.last())] {
+        for later in ["violated", "crashes", "elects b1", "✖", "✗", &format!("{}", full.last())]
+        {
             assert!(!rendered.contains(later), "{view_kind:?} tells `{later}`:\n{rendered}");
         }
     }
@@ -70,11 +72,22 @@ fn events_after_unanswered_question_are_hidden_in_every_view() {
     assert!(text(&model, (80, 24)).contains(&full.end().to_string()));
     for key in [PressedKey::Code(KeyCode::Right), PressedKey::Char('n')] {
         press(&mut model, &[key]);
-        assert_eq!((model.cursor(), &model.overlay), (question_step, &ScreenOverlay::Question), "{key:?}");
-        assert!(model.notice.as_ref().is_some_and(|notice| notice.contains("question")), "{:?}", model.notice);
+        assert_eq!(
+            (model.cursor(), &model.overlay),
+            (question_step, &ScreenOverlay::Question),
+            "{key:?}"
+        );
+        assert!(
+            model.notice.as_ref().is_some_and(|notice| notice.contains("question")),
+            "{:?}",
+            model.notice
+        );
     }
     press(&mut model, &[PressedKey::Code(KeyCode::Left)]);
-    assert!(model.cursor() < question_step && model.overlay == ScreenOverlay::None, "one may look back");
+    assert!(
+        model.cursor() < question_step && model.overlay == ScreenOverlay::None,
+        "one may look back"
+    );
     press(&mut model, &chars("G"));
     assert_eq!(
         (model.cursor(), &model.overlay),
@@ -96,33 +109,60 @@ fn user_can_type_answer_select_answer_or_skip_question() {
     press(&mut model, &chars("n"));
     assert_eq!(model.overlay, ScreenOverlay::Question);
     press(&mut model, &chars("z"));
-    assert!(model.notice.as_ref().is_some_and(|notice| notice.contains("not a valid answer")), "{:?}", model.notice);
-    press(&mut model, &[PressedKey::Code(KeyCode::Down), PressedKey::Code(KeyCode::Down), PressedKey::Code(KeyCode::Enter)]);
+    assert!(
+        model.notice.as_ref().is_some_and(|notice| notice.contains("not a valid answer")),
+        "{:?}",
+        model.notice
+    );
+    press(
+        &mut model,
+        &[
+            PressedKey::Code(KeyCode::Down),
+            PressedKey::Code(KeyCode::Down),
+            PressedKey::Code(KeyCode::Enter),
+        ],
+    );
     assert_eq!(reply(&model, 2), "no");
     press(&mut model, &chars("nnn"));
-    assert!(model.notice.as_ref().is_some_and(|notice| notice.contains("1 of 2 answered correctly")), "{:?}", model.notice);
+    assert!(
+        model.notice.as_ref().is_some_and(|notice| notice.contains("1 of 2 answered correctly")),
+        "{:?}",
+        model.notice
+    );
 
     let mut model = at_question();
     press(&mut model, &[PressedKey::Code(KeyCode::Esc)]);
     assert_eq!(model.guide.results.get(&1), Some(&QuestionResult::Skipped));
     press(&mut model, &[PressedKey::Code(KeyCode::Esc)]);
-    assert!(!model.is_future_hidden() && model.guide.index.is_none(), "without a question it leaves the guide");
+    assert!(
+        !model.is_future_hidden() && model.guide.index.is_none(),
+        "without a question it leaves the guide"
+    );
     press(&mut model, &chars("G"));
     assert_eq!(model.cursor(), model.recording.last());
 }
 
 #[test]
 fn answer_lists_steps_after_next_question_but_cannot_jump_to_them() {
-    let scenario = Scenario::embedded("09-slow-poll").expect("it is embedded").expect("it is well formed");
+    let scenario =
+        Scenario::embedded("09-slow-poll").expect("it is embedded").expect("it is well formed");
     let outcome = tribunal_core::run(&scenario, scenario.seed);
     let recording = Recording::from_run(outcome.trace.expect("it was kept"), scenario, None);
     let mut model = Model::new(Arc::new(recording));
     press(&mut model, &chars("nnb"));
-    assert!(text(&model, (80, 24)).contains("a) 3.318s c2 is assigned orders-0"), "{}", text(&model, (80, 24)));
+    assert!(
+        text(&model, (80, 24)).contains("a) 3.318s c2 is assigned orders-0"),
+        "{}",
+        text(&model, (80, 24))
+    );
     let question_step = model.cursor();
     press(&mut model, &chars("a"));
     assert_eq!(model.cursor(), question_step, "but they cannot be visited yet");
-    assert!(model.notice.as_ref().is_some_and(|notice| notice.contains("after the next question")), "{:?}", model.notice);
+    assert!(
+        model.notice.as_ref().is_some_and(|notice| notice.contains("after the next question")),
+        "{:?}",
+        model.notice
+    );
 }
 
 #[test]
@@ -131,7 +171,11 @@ fn unanswered_question_prevents_forking_and_forked_run_has_no_guide() {
     press(&mut model, &[PressedKey::Code(KeyCode::Left)]);
     press(&mut model, &chars("f"));
     assert_eq!(model.overlay, ScreenOverlay::None);
-    assert!(model.notice.as_ref().is_some_and(|notice| notice.contains("question")), "{:?}", model.notice);
+    assert!(
+        model.notice.as_ref().is_some_and(|notice| notice.contains("question")),
+        "{:?}",
+        model.notice
+    );
     press(&mut model, &chars("rn"));
     assert_eq!(
         (model.overlay.clone(), model.followed.is_some()),
@@ -146,7 +190,10 @@ fn unanswered_question_prevents_forking_and_forked_run_has_no_guide() {
     press(&mut model, &[PressedKey::Code(KeyCode::Tab), PressedKey::Code(KeyCode::Enter)]);
     assert!(model.fork.is_some(), "{:?}", model.notice);
     press(&mut model, &chars("n"));
-    assert!(model.guide.index.is_none() && model.notice.as_ref().is_some_and(|notice| notice.contains("press u to undo")));
+    assert!(
+        model.guide.index.is_none()
+            && model.notice.as_ref().is_some_and(|notice| notice.contains("press u to undo"))
+    );
     press(&mut model, &chars("un"));
     assert_eq!(model.guide.index, Some(0));
 }
@@ -155,7 +202,10 @@ fn unanswered_question_prevents_forking_and_forked_run_has_no_guide() {
 fn renders_ascii_question_and_reports_missing_guide() {
     let appearance = Appearance { colours: Colors::Mono, ascii: true };
     let rendered = snapshot(&at_question(), (80, 24).into(), Format::Text, appearance);
-    assert!(rendered.is_ascii() && rendered.contains(">a) 0") && rendered.contains("d) 3"), "{rendered}");
+    assert!(
+        rendered.is_ascii() && rendered.contains(">a) 0") && rendered.contains("d) 3"),
+        "{rendered}"
+    );
     let plain = Recording::new(tribunal_tests::traces::LOST_RECORD.clone(), &[], Vec::new());
     let mut model = Model::new(Arc::new(plain));
     press(&mut model, &chars("n"));
@@ -163,13 +213,23 @@ fn renders_ascii_question_and_reports_missing_guide() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 12, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(
+        ProptestConfig { cases: 12, failure_persistence: None, ..ProptestConfig::default() }
+    )]
 
     #[test]
     fn random_key_presses_never_move_cursor_past_unanswered_question(
         pressed in proptest::collection::vec((0_usize..22, 60_u16..160, 16_u16..50), 1..60),
     ) {
-        let codes: Vec<PressedKey> = [PressedKey::Code(KeyCode::Left), PressedKey::Code(KeyCode::Right), PressedKey::Code(KeyCode::Up), PressedKey::Code(KeyCode::Down), PressedKey::Code(KeyCode::Enter), PressedKey::Code(KeyCode::Esc), PressedKey::Code(KeyCode::Tab)]
+        let codes: Vec<PressedKey> = [
+            PressedKey::Code(KeyCode::Left),
+            PressedKey::Code(KeyCode::Right),
+            PressedKey::Code(KeyCode::Up),
+            PressedKey::Code(KeyCode::Down),
+            PressedKey::Code(KeyCode::Enter),
+            PressedKey::Code(KeyCode::Esc),
+            PressedKey::Code(KeyCode::Tab)
+        ]
             .into_iter()
             .chain(chars("nnnnNabc1G g?v]"))
             .collect();

@@ -26,36 +26,51 @@ const DEFAULT_INPUT_TIME: Duration = Duration::from_secs(10);
 const DEFAULT_TIMEOUT: Wait = Wait::from_secs(600);
 
 #[derive(Args, Clone, Debug, Default, PartialEq)]
-#[command(
-    next_help_heading = "Instances, outages and simulated time (with any of these options, Tribunal also stops the application)"
-)]
+#[command(next_help_heading = "Instances, outages and simulated time (with any of these options, \
+                               Tribunal also stops the application)")]
 pub(in crate::test) struct SupervisionOptions {
-    /// Run the application in simulated time, so that a run is fast and its seed repeats it. Requires Linux with glibc.
+    /// Run the application in simulated time, so that a run is fast and its seed repeats it.
+    /// Requires Linux with glibc.
     #[arg(long)]
     pub simulated_time: bool,
     /// Start this many instances of the application, named app1, app2 and so on. Defaults to 1.
-    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u8).range(1..=INSTANCES_MAX as i64))]
+    #[arg(
+        long,
+        value_name = "COUNT",
+        value_parser = clap::value_parser!(u8).range(1..=INSTANCES_MAX as i64)
+    )]
     instances: Option<u8>,
-    /// Let each seed inject some of these outages: `standard`, `all`, or names such as application-killed,rejected-commit.
-    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = outage_name, conflicts_with = "inject")]
+    /// Let each seed inject some of these outages: `standard`, `all`, or names such as
+    /// application-killed,rejected-commit.
+    #[arg(
+        long,
+        value_name = "NAMES",
+        value_delimiter = ',',
+        value_parser = outage_name,
+        conflicts_with = "inject"
+    )]
     pub outages: Vec<String>,
-    /// Inject exactly this outage in every run, as in application-killed,at=before-commit,from=2s. You can repeat this option.
+    /// Inject exactly this outage in every run, as in application-killed,at=before-commit,from=2s.
+    /// You can repeat this option.
     #[arg(long, value_name = "OUTAGE")]
     pub inject: Vec<OutageSpec>,
     /// Restart an instance that exits with an error, instead of failing the test.
     #[arg(long)]
     restart_on_failure: bool,
-    /// Write generated records or the lines of a file to a topic, as in orders=100 or orders=orders.txt. By default, the input topic
-    /// of each --each gets 100 records. Use orders=0 if the application writes them itself.
+    /// Write generated records or the lines of a file to a topic, as in orders=100 or
+    /// orders=orders.txt. By default, the input topic of each --each gets 100 records. Use orders=0
+    /// if the application writes them itself.
     #[arg(long, value_name = "TOPIC=RECORDS|FILE")]
     pub input: Vec<String>,
-    /// Spread the input over this time. With 0s, all of it is written before the application starts. Defaults to 10s.
+    /// Spread the input over this time. With 0s, all of it is written before the application
+    /// starts. Defaults to 10s.
     #[arg(long, value_name = "TIME", value_parser = time)]
     input_time: Option<Duration>,
     /// Stop the application after this time, instead of when it has finished its work.
     #[arg(long, value_name = "TIME", value_parser = time)]
     duration: Option<Duration>,
-    /// After each run, run this command with TRIBUNAL_STATE_DIR set, and fail unless it exits with status 0. Use it to examine a database.
+    /// After each run, run this command with TRIBUNAL_STATE_DIR set, and fail unless it exits with
+    /// status 0. Use it to examine a database.
     #[arg(long, value_name = "COMMAND", value_parser = command_line)]
     verify: Option<String>,
     /// Create a topic at startup, as in orders, orders:6 or orders:6:3. You can repeat this option.
@@ -64,12 +79,18 @@ pub(in crate::test) struct SupervisionOptions {
     /// Set a broker configuration key, as in min.insync.replicas=2. You can repeat this option.
     #[arg(long, value_name = "KEY=VALUE", value_parser = cluster_flags::setting)]
     config: Vec<(String, String)>,
-    /// Let the application connect to a real server in simulated time, as in localhost:5432. Such a run may not repeat.
+    /// Let the application connect to a real server in simulated time, as in localhost:5432. Such a
+    /// run may not repeat.
     #[arg(long, value_name = "HOST:PORT|PATH", requires = "simulated_time")]
     allow_connection: Vec<Destination>,
-    /// The seeds to run, from A up to but not including B. With --outages, the default tries each outage once in real time, and three
-    /// times in simulated time.
-    #[arg(long, value_name = "A..B", value_parser = source::seeds, conflicts_with_all = ["seed", "repeat"])]
+    /// The seeds to run, from A up to but not including B. With --outages, the default tries each
+    /// outage once in real time, and three times in simulated time.
+    #[arg(
+        long,
+        value_name = "A..B",
+        value_parser = source::seeds,
+        conflicts_with_all = ["seed", "repeat"]
+    )]
     pub seeds: Option<Range<u64>>,
     /// The number of runs to execute in parallel. Defaults to the number of cores.
     #[arg(long)]
@@ -80,8 +101,8 @@ pub(in crate::test) struct SupervisionOptions {
     /// Stop at the first failure.
     #[arg(long)]
     pub until_failure: bool,
-    /// Also write the results to this file, for `tribunal merge`. If the file already contains results of the same test, the test
-    /// resumes from them.
+    /// Also write the results to this file, for `tribunal merge`. If the file already contains
+    /// results of the same test, the test resumes from them.
     #[arg(long, value_name = "FILE")]
     pub results: Option<PathBuf>,
 }
@@ -95,12 +116,18 @@ fn outage_name(name: &str) -> Result<String, String> {
 
 fn command_line(text: &str) -> Result<String, String> {
     let words = shlex::split(text).filter(|words| !words.is_empty());
-    words.map(|_| text.to_owned()).ok_or_else(|| "expected a program and its arguments, with balanced quotes".to_owned())
+    words
+        .map(|_| text.to_owned())
+        .ok_or_else(|| "expected a program and its arguments, with balanced quotes".to_owned())
 }
 
 fn time(text: &str) -> Result<Duration, String> {
     let time = humantime::parse_duration(text).map_err(|error| error.to_string())?;
-    if time > Wait::from_secs(86_400) { Err("the time can be at most one day".to_owned()) } else { Ok(time.into()) }
+    if time > Wait::from_secs(86_400) {
+        Err("the time can be at most one day".to_owned())
+    } else {
+        Ok(time.into())
+    }
 }
 
 impl SupervisionOptions {
@@ -111,7 +138,8 @@ impl SupervisionOptions {
     /// Returns the selected outages, each with whether it was selected by its own name.
     pub fn selected_outages(&self) -> Vec<(Outage, bool)> {
         let has = |name: &str| self.outages.iter().any(|selected| selected == name);
-        let is_in_set = |outage: &Outage| has("all") || (has("standard") && Outage::STANDARD.contains(outage));
+        let is_in_set =
+            |outage: &Outage| has("all") || (has("standard") && Outage::STANDARD.contains(outage));
         Outage::ALL
             .iter()
             .filter(|outage| has(outage.name()) || is_in_set(outage))
@@ -119,7 +147,8 @@ impl SupervisionOptions {
             .collect()
     }
 
-    /// Returns whether the runs share something outside the cluster, so that they must not run at the same time.
+    /// Returns whether the runs share something outside the cluster, so that they must not run at
+    /// the same time.
     pub fn shares_servers(&self) -> bool {
         !self.allow_connection.is_empty()
     }
@@ -131,11 +160,18 @@ impl Test {
         let (options, mut test) = (&self.supervision, SupervisedTest::default());
         test.plan = self.plan();
         test.plan.timeout = self.timeout.map_or(DEFAULT_TIMEOUT, Wait::from_secs);
-        test.expected_values = self.expect.iter().map(LastValues::open).collect::<Result<_, _>>()?;
+        test.expected_values =
+            self.expect.iter().map(LastValues::open).collect::<Result<_, _>>()?;
         test.instances = options.instances.map_or(1, usize::from);
         test.restarts_on_failure = options.restart_on_failure;
-        test.inputs = options.input.iter().map(|text| TopicInput::read(text)).collect::<Result<_, _>>()?;
-        for topic in self.each.iter().map(|each| &each.from).filter(|topic| self.each.iter().all(|each| each.to != **topic)) {
+        test.inputs =
+            options.input.iter().map(|text| TopicInput::read(text)).collect::<Result<_, _>>()?;
+        for topic in self
+            .each
+            .iter()
+            .map(|each| &each.from)
+            .filter(|topic| self.each.iter().all(|each| each.to != **topic))
+        {
             if test.inputs.iter().all(|input| input.topic != *topic) {
                 test.inputs.push(TopicInput::generated(topic, DEFAULT_RECORDS));
             }
@@ -147,11 +183,13 @@ impl Test {
         (test.topics, test.config) = (options.topic.clone(), options.config.clone());
         let address = crate::pair::single_address(&self.port, &self.advertise)?;
         (test.port, test.advertised) = (address.port, address.advertised);
-        (test.is_simulated, test.destinations) = (options.simulated_time, options.allow_connection.clone());
+        (test.is_simulated, test.destinations) =
+            (options.simulated_time, options.allow_connection.clone());
         Ok(test)
     }
 
-    /// Returns the arguments that define a run, apart from its seed. Each argument has a leading space.
+    /// Returns the arguments that define a run, apart from its seed. Each argument has a leading
+    /// space.
     pub(super) fn run_arguments(&self) -> String {
         let options = &self.supervision;
         let mut words: Vec<String> = self.scenario.iter().cloned().collect();
@@ -161,26 +199,50 @@ impl Test {
             ("--tls", self.user.tls),
             ("--mtls", self.user.mtls),
         ];
-        words.extend(switches.into_iter().filter(|(_, is_set)| *is_set).map(|(name, _)| name.to_owned()));
-        let mut add =
-            |name: &str, values: &mut dyn Iterator<Item = String>| words.extend(values.flat_map(|value| [name.to_owned(), value]));
+        words.extend(
+            switches.into_iter().filter(|(_, is_set)| *is_set).map(|(name, _)| name.to_owned()),
+        );
+        let mut add = |name: &str, values: &mut dyn Iterator<Item = String>| {
+            words.extend(values.flat_map(|value| [name.to_owned(), value]))
+        };
         let topic = |TopicOptions { name, partitions, replication_factor, .. }: &TopicOptions| {
-            let numbers = [partitions.map(|count| count.to_string()), replication_factor.map(|count| count.to_string())];
-            format!("{name}:{}", numbers.map(Option::unwrap_or_default).join(":")).trim_end_matches(':').to_owned()
+            let numbers = [
+                partitions.map(|count| count.to_string()),
+                replication_factor.map(|count| count.to_string()),
+            ];
+            format!("{name}:{}", numbers.map(Option::unwrap_or_default).join(":"))
+                .trim_end_matches(':')
+                .to_owned()
         };
         // Without any option of this group, the command would start another kind of test.
-        let is_implied = options.simulated_time || !options.outages.is_empty() || !options.inject.is_empty();
-        add("--instances", &mut options.instances.or((!is_implied).then_some(1)).iter().map(ToString::to_string));
+        let is_implied =
+            options.simulated_time || !options.outages.is_empty() || !options.inject.is_empty();
+        add(
+            "--instances",
+            &mut options.instances.or((!is_implied).then_some(1)).iter().map(ToString::to_string),
+        );
         add("--topic", &mut options.topic.iter().map(topic));
         add("--config", &mut options.config.iter().map(|(key, value)| format!("{key}={value}")));
         add("--input", &mut options.input.iter().cloned());
-        add("--input-time", &mut options.input_time.into_iter().map(|time| format!("{}ms", time.as_millis())));
+        add(
+            "--input-time",
+            &mut options.input_time.into_iter().map(|time| format!("{}ms", time.as_millis())),
+        );
         add("--duration", &mut options.duration.into_iter().map(format_time));
         add("--verify", &mut options.verify.iter().cloned());
         add("--allow-connection", &mut options.allow_connection.iter().map(ToString::to_string));
         add("--each", &mut self.each.iter().map(|each| format!("{}={}", each.from, each.to)));
-        add("--count", &mut self.count.iter().map(|count| format!("{}={}", count.topic, count.records)));
-        add("--expect", &mut self.expect.iter().map(|expect| format!("{}={}", expect.topic, expect.file.display())));
+        add(
+            "--count",
+            &mut self.count.iter().map(|count| format!("{}={}", count.topic, count.records)),
+        );
+        add(
+            "--expect",
+            &mut self
+                .expect
+                .iter()
+                .map(|expect| format!("{}={}", expect.topic, expect.file.display())),
+        );
         add("--within", &mut self.within.iter().map(|limit| format!("{}ms", limit.as_millis())));
         add("--allow", &mut self.allow.iter().map(|kind| kind.name().to_owned()));
         add("--response-fault", &mut self.answer.iter().cloned());
@@ -188,7 +250,10 @@ impl Test {
         add("--port", &mut self.port.iter().filter(|port| **port > 0).map(ToString::to_string));
         add("--advertise", &mut self.advertise.iter().map(ToString::to_string));
         add("--timeout", &mut self.timeout.iter().map(ToString::to_string));
-        add("--outages", &mut (!options.outages.is_empty()).then(|| options.outages.join(",")).into_iter());
+        add(
+            "--outages",
+            &mut (!options.outages.is_empty()).then(|| options.outages.join(",")).into_iter(),
+        );
         add("--inject", &mut options.inject.iter().map(ToString::to_string));
         words.iter().map(|word| format!(" {}", quoted(word))).collect()
     }
@@ -200,9 +265,16 @@ impl Test {
 
     /// Returns the error for an application that cannot run in simulated time. `cause` is a clause.
     pub(super) fn unsupported(&self, cause: &str) -> Problem {
-        let supervision = SupervisionOptions { simulated_time: false, allow_connection: Vec::new(), ..self.supervision.clone() };
+        let supervision = SupervisionOptions {
+            simulated_time: false,
+            allow_connection: Vec::new(),
+            ..self.supervision.clone()
+        };
         let arguments = Self { supervision, ..self.clone() }.run_arguments();
-        let help = format!("to run the test in real time, use: tribunal test{arguments} -- {}", self.quoted_command());
+        let help = format!(
+            "to run the test in real time, use: tribunal test{arguments} -- {}",
+            self.quoted_command()
+        );
         Problem::with_help(format!("the application cannot run in simulated time: {cause}"), help)
     }
 }

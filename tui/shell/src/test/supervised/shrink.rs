@@ -26,15 +26,20 @@ impl Case {
         let scenario = self.scenario.as_ref()?;
         let mut document = scenario.document_with_settings().ok()?;
         edit(&mut document);
-        Some(Self { scenario: Some(Scenario::from_document(&document, 1, &scenario.file).ok()?), outages: self.outages.clone() })
+        Some(Self {
+            scenario: Some(Scenario::from_document(&document, 1, &scenario.file).ok()?),
+            outages: self.outages.clone(),
+        })
     }
 
-    /// Replaces the scenario's random faults with the ones that a run has injected into `instances`.
+    /// Replaces the scenario's random faults with the ones that a run has injected into
+    /// `instances`.
     pub fn with_scripted_faults(&self, faults: &[Document], instances: &[String]) -> Option<Self> {
         self.scenario.as_ref()?.chaos.as_ref()?;
         self.edit_scenario(|document| {
             document.remove("chaos");
-            // The faults were delayed until the application became active, so they may end after the scenario's own duration.
+            // The faults were delayed until the application became active, so they may end after
+            // the scenario's own duration.
             document.set("duration", "1d");
             let declared = document.names("services", "id");
             let undeclared = instances.iter().filter(|name| !declared.contains(name));
@@ -51,11 +56,15 @@ impl Case {
         if removed.end <= self.outages.len() {
             return Some(Self { outages, ..self.clone() });
         }
-        Some(Self { outages, ..self.edit_scenario(|document| document.retain_tables("faults", |_| is_kept()))? })
+        Some(Self {
+            outages,
+            ..self.edit_scenario(|document| document.retain_tables("faults", |_| is_kept()))?
+        })
     }
 }
 
-/// Returns the smallest case that the search finds for which `fails` returns true. `case` must fail.
+/// Returns the smallest case that the search finds for which `fails` returns true. `case` must
+/// fail.
 pub(super) fn shrink(mut case: Case, fails: &mut dyn FnMut(&Case) -> bool) -> Case {
     let mut budget = 0..RUNS_MAX;
     let mut accept = |case: &mut Case, candidate: Option<Case>| {
@@ -88,14 +97,26 @@ mod tests {
     #[test]
     fn keeps_only_the_outages_and_faults_that_the_failure_needs() {
         let text = "name = \"a\"\nduration = \"1min\"\ncluster = { brokers = 3 }\n\
-            faults = [{ at = \"1s\", crash = \"b1\" }, { at = \"2s\", crash = \"b2\" }, { at = \"3s\", crash = \"b3\" }]";
-        let outages = ["leader-crash,from=1s", "lost-response,from=2s"].map(|text| text.parse().expect("the outage is valid"));
+                    faults = [{ at = \"1s\", crash = \"b1\" }, { at = \"2s\", crash = \"b2\" }, \
+                    { at = \"3s\", crash = \"b3\" }]";
+        let outages = ["leader-crash,from=1s", "lost-response,from=2s"]
+            .map(|text| text.parse().expect("the outage is valid"));
         let case = Case { scenario: Scenario::read(text, "a").ok(), outages: outages.into() };
-        let faults = |case: &Case| case.scenario.iter().flat_map(|it| &it.faults).map(|it| it.text.clone()).collect::<String>();
+        let faults = |case: &Case| {
+            case.scenario
+                .iter()
+                .flat_map(|it| &it.faults)
+                .map(|it| it.text.clone())
+                .collect::<String>()
+        };
         let shrunk = shrink(case, &mut |case| {
-            faults(case).contains("b2") && case.outages.iter().any(|outage| outage.to_string().starts_with("lost-response"))
+            faults(case).contains("b2")
+                && case.outages.iter().any(|outage| outage.to_string().starts_with("lost-response"))
         });
-        assert_eq!(shrunk.outages.iter().map(ToString::to_string).collect::<Vec<_>>(), ["lost-response"]);
+        assert_eq!(
+            shrunk.outages.iter().map(ToString::to_string).collect::<Vec<_>>(),
+            ["lost-response"]
+        );
         assert!(shrunk.size() == 2 && faults(&shrunk).contains("b2"));
     }
 }

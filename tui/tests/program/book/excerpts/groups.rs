@@ -104,10 +104,15 @@ pub const GROUPS: &[Excerpt] = &[
         "run 10-join-storm --steps",
         &[line("n-late-1 ⇒ subscribes"), line("n-4  · revokes"), line("n-late-1 · is assigned")],
     ),
-    excerpt("10-idle.txt", "run 10-join-storm --long", &[("Partitions of group cooperative", "Partitions of group reconciled")]),
+    excerpt(
+        "10-idle.txt",
+        "run 10-join-storm --long",
+        &[("Partitions of group cooperative", "Partitions of group reconciled")],
+    ),
     excerpt(
         "10-long-polls.txt",
-        "run 10-join-storm --set consumer.o.max.poll.records=20 --set consumer.o-late.max.poll.records=20 --steps",
+        "run 10-join-storm --set consumer.o.max.poll.records=20 --set \
+         consumer.o-late.max.poll.records=20 --steps",
         &[
             line("o-late-1 ⇒ subscribes"),
             line("cooperative to CompletingRebalance (generation 2)"),

@@ -8,7 +8,10 @@ pub const ONE_LOG: &[Excerpt] = &[
     excerpt(
         "00-crash.txt",
         "run 00-tour --long",
-        &[("crash leader(orders-0)", "acknowledgment for \"Bob\""), ("b1   ↺ restarts", "changes the ISR of orders-0")],
+        &[
+            ("crash leader(orders-0)", "acknowledgment for \"Bob\""),
+            ("b1   ↺ restarts", "changes the ISR of orders-0"),
+        ],
     ),
     excerpt(
         "00-refused.txt",
@@ -47,7 +50,8 @@ pub const ONE_LOG: &[Excerpt] = &[
     ),
     excerpt(
         "01-min-isr.txt",
-        "run 01-one-log --set topic.orders.min.insync.replicas=2 --set producer.shop.acks=all --long",
+        "run 01-one-log --set topic.orders.min.insync.replicas=2 --set producer.shop.acks=all \
+         --long",
         &[("shop ⇒ sends", "shop ⇐ receives the acknowledgment")],
     ),
     // Chapter 2
@@ -79,7 +83,8 @@ pub const ONE_LOG: &[Excerpt] = &[
     ),
     excerpt(
         "02-skipped.txt",
-        "run 02-grow --set consumer.warehouse.auto.offset.reset=latest --set consumer.warehouse.metadata.max.age.ms=2000 --long",
+        "run 02-grow --set consumer.warehouse.auto.offset.reset=latest --set \
+         consumer.warehouse.metadata.max.age.ms=2000 --long",
         &[
             line("completes a CreatePartitions"),
             line("sends \"Bob\""),
@@ -136,7 +141,9 @@ pub const ONE_LOG: &[Excerpt] = &[
     ),
     excerpt(
         "03-handed-over.txt",
-        "run 03-commit-crash --set consumer.warehouse.processing.commit=auto --set consumer.warehouse.processing.hands-over=true --set consumer.warehouse.auto.commit.interval.ms=50 --long",
+        "run 03-commit-crash --set consumer.warehouse.processing.commit=auto --set \
+         consumer.warehouse.processing.hands-over=true --set \
+         consumer.warehouse.auto.commit.interval.ms=50 --long",
         &[
             line("warehouse ⇐ reads offsets 0 to 9"),
             line("warehouse ⇒ sends a commit for offset 10"),

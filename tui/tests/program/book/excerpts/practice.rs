@@ -1,4 +1,5 @@
-//! Excerpts for "What is Kafka?" and for the pages about developing and operating Kafka applications.
+//! Excerpts for "What is Kafka?" and for the pages about developing and operating Kafka
+//! applications.
 
 use super::{Excerpt, excerpt, line};
 
@@ -16,8 +17,16 @@ pub const PRACTICE: &[Excerpt] = &[
             line("warehouse ⇐ reads offset 1 of orders-1"),
         ],
     ),
-    excerpt("outage-history.txt", "check book/scenarios/lost-write.edn", &[("violated ", "value 2"), line("FAILED: ")]),
-    excerpt("14-helpers.txt", "run 14-lag --long", &[line("e-1  ⇒ subscribes"), line("assignment 2 of group packers")]),
+    excerpt(
+        "outage-history.txt",
+        "check book/scenarios/lost-write.edn",
+        &[("violated ", "value 2"), line("FAILED: ")],
+    ),
+    excerpt(
+        "14-helpers.txt",
+        "run 14-lag --long",
+        &[line("e-1  ⇒ subscribes"), line("assignment 2 of group packers")],
+    ),
     excerpt(
         "15-produce.txt",
         METRICS,
@@ -38,14 +47,23 @@ pub const PRACTICE: &[Excerpt] = &[
     ),
     excerpt(
         "15-cure.txt",
-        "run 15-which-broker --fault 'at = \"10s\", shutdown = \"b2\", restart-after = \"8s\"' --metrics /dev/stdout --quiet",
+        "run 15-which-broker --fault 'at = \"10s\", shutdown = \"b2\", restart-after = \"8s\"' \
+         --metrics /dev/stdout --quiet",
         &[
             line("12600.000,\"b1\" … TotalTimeMs,request=Produce\",50th"),
             line("12600.000,\"b3\" … TotalTimeMs,request=Produce\",50th"),
         ],
     ),
-    excerpt("20-revoked.txt", "run 20-who-may-read --steps", &[("fault: 4s revoke", "cannot read orders-0")]),
-    excerpt("20-no-id.txt", "run 20-who-may-read --steps", &[line("denies a request from p2"), line("p2   ! fails to send")]),
+    excerpt(
+        "20-revoked.txt",
+        "run 20-who-may-read --steps",
+        &[("fault: 4s revoke", "cannot read orders-0")],
+    ),
+    excerpt(
+        "20-no-id.txt",
+        "run 20-who-may-read --steps",
+        &[line("denies a request from p2"), line("p2   ! fails to send")],
+    ),
     excerpt(
         "20-password.txt",
         "run 20-who-may-read --steps",
@@ -70,12 +88,18 @@ pub const PRACTICE: &[Excerpt] = &[
     excerpt(
         "16-lift.txt",
         "run 16-one-bad-record --long",
-        &[line("lift ⇐ reads offset 0 of orders-retry-0"), line("lift · finishes processing offset 0")],
+        &[
+            line("lift ⇐ reads offset 0 of orders-retry-0"),
+            line("lift · finishes processing offset 0"),
+        ],
     ),
     excerpt(
         "16-stop.txt",
         "run 16-one-bad-record --long",
-        &[("c1   · revokes orders-0", "c1   ⇒ leaves group"), line("c2   · starts reading orders-0 at offset 5")],
+        &[
+            ("c1   · revokes orders-0", "c1   ⇒ leaves group"),
+            line("c2   · starts reading orders-0 at offset 5"),
+        ],
     ),
     excerpt(
         "17-twice.txt",
@@ -121,24 +145,35 @@ pub const PRACTICE: &[Excerpt] = &[
     excerpt(
         "18-controller.txt",
         "run replace-controller --long",
-        &[line("k2   · adopts the voter set k1, k2, k3, k4"), line("k2   · adopts the voter set k2, k3, k4"), line("Clients: ")],
+        &[
+            line("k2   · adopts the voter set k1, k2, k3, k4"),
+            line("k2   · adopts the voter set k2, k3, k4"),
+            line("Clients: "),
+        ],
     ),
     excerpt(
         "19-none.txt",
-        "run metrics --set producer.north.linger.ms=0 --set producer.south.linger.ms=0 --metrics /dev/stdout --quiet",
+        "run metrics --set producer.north.linger.ms=0 --set producer.south.linger.ms=0 --metrics \
+         /dev/stdout --quiet",
         REQUESTS,
     ),
     excerpt(
         "19-five.txt",
-        "run metrics --set producer.north.linger.ms=5 --set producer.south.linger.ms=5 --metrics /dev/stdout --quiet",
+        "run metrics --set producer.north.linger.ms=5 --set producer.south.linger.ms=5 --metrics \
+         /dev/stdout --quiet",
         REQUESTS,
     ),
     excerpt(
         "19-hundred.txt",
-        "run metrics --set producer.north.linger.ms=100 --set producer.south.linger.ms=100 --metrics /dev/stdout --quiet",
+        "run metrics --set producer.north.linger.ms=100 --set producer.south.linger.ms=100 \
+         --metrics /dev/stdout --quiet",
         REQUESTS,
     ),
-    excerpt("19b-append.txt", "run 05-pull --all", &[line("appends offset 0 to orders-0"), line("acknowledgment for \"Alice\"")]),
+    excerpt(
+        "19b-append.txt",
+        "run 05-pull --all",
+        &[line("appends offset 0 to orders-0"), line("acknowledgment for \"Alice\"")],
+    ),
     excerpt(
         "19b-flush.txt",
         "run 05-pull --set topic.orders.flush.messages=1 --all",
@@ -162,7 +197,8 @@ pub const PRACTICE: &[Excerpt] = &[
 ];
 
 /// Keeps the line that counts the consumer's fetch requests after 10 s.
-const FETCHES: super::LineRanges = &[line("10000.000,\"b1\" … RequestsPerSec,request=FetchConsumer\"")];
+const FETCHES: super::LineRanges =
+    &[line("10000.000,\"b1\" … RequestsPerSec,request=FetchConsumer\"")];
 
 /// Keeps the line that counts the produce requests that one broker has received after 10 s.
 const REQUESTS: super::LineRanges = &[line("10000.000,\"b3\" … RequestsPerSec,request=Produce\"")];

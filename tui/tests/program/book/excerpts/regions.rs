@@ -4,12 +4,25 @@ use super::{Excerpt, excerpt, line};
 
 pub const REGIONS: &[Excerpt] = &[
     excerpt("21-costs.txt", "run 21-three-regions", &[("Median latencies", "packer in east")]),
-    excerpt("21-from-leader.txt", "run 21-three-regions --set replica.selector.class=LeaderSelector", &[line("packer in east")]),
-    excerpt("21-waits.txt", "run 21-three-regions", &[("kiosk … sends took", "metadata quorum … no leader")]),
-    excerpt("21-two.txt", "run 21-two-regions", &[("kiosk … unknown outcome", "metadata quorum … no leader")]),
+    excerpt(
+        "21-from-leader.txt",
+        "run 21-three-regions --set replica.selector.class=LeaderSelector",
+        &[line("packer in east")],
+    ),
+    excerpt(
+        "21-waits.txt",
+        "run 21-three-regions",
+        &[("kiosk … sends took", "metadata quorum … no leader")],
+    ),
+    excerpt(
+        "21-two.txt",
+        "run 21-two-regions",
+        &[("kiosk … unknown outcome", "metadata quorum … no leader")],
+    ),
     excerpt(
         "mirror-copied.txt",
-        "watch book/src/traces/mirror-east.trace.gz --at 162.4s --partition west.orders-0 --view logs --snapshot 96x24",
+        "watch book/src/traces/mirror-east.trace.gz --at 162.4s --partition west.orders-0 --view \
+         logs --snapshot 96x24",
         &[("─ west.orders-0", "packers idle")],
     ),
 ];

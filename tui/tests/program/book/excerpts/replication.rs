@@ -1,4 +1,5 @@
-//! The program outputs shown in chapters 4 to 8b, which cover retries, replication and elections, and on the page about checks.
+//! The program outputs shown in chapters 4 to 8b, which cover retries, replication and elections,
+//! and on the page about checks.
 
 use super::{Excerpt, excerpt, line};
 
@@ -43,7 +44,11 @@ pub const REPLICATION: &[Excerpt] = &[
             line("offset-order"),
         ],
     ),
-    excerpt("04-none.txt", "run 04-retry --set producer.shop.retries=0 --long", &[line("shop  1 send had an unknown outcome")]),
+    excerpt(
+        "04-none.txt",
+        "run 04-retry --set producer.shop.retries=0 --long",
+        &[line("shop  1 send had an unknown outcome")],
+    ),
     excerpt(
         "04-idempotent.txt",
         "run 04-retry --set producer.shop.enable.idempotence=true --long",
@@ -64,7 +69,10 @@ pub const REPLICATION: &[Excerpt] = &[
     excerpt(
         "05-one-record.txt",
         "run 05-pull --long",
-        &[("sends \"Alice\"", "b2   · updates its high watermark"), line("b3   · updates its high watermark")],
+        &[
+            ("sends \"Alice\"", "b2   · updates its high watermark"),
+            line("b3   · updates its high watermark"),
+        ],
     ),
     excerpt(
         "05-paused.txt",
@@ -89,7 +97,11 @@ pub const REPLICATION: &[Excerpt] = &[
             line("acknowledgment for \"Carol\""),
         ],
     ),
-    excerpt("05b-clients.txt", "run 05-two-seconds --long", &[("sends took a second", "no write acknowledged")]),
+    excerpt(
+        "05b-clients.txt",
+        "run 05-two-seconds --long",
+        &[("sends took a second", "no write acknowledged")],
+    ),
     excerpt(
         "05b-held.txt",
         "explain 05-two-seconds --step 15.319s",
@@ -97,7 +109,8 @@ pub const REPLICATION: &[Excerpt] = &[
     ),
     excerpt(
         "05b-longer.txt",
-        "run 05-two-seconds --fault 'at = \"12s\", cut = [\"b1\", \"b2\"], heal-after = \"5s\"' --long",
+        "run 05-two-seconds --fault 'at = \"12s\", cut = [\"b1\", \"b2\"], heal-after = \"5s\"' \
+         --long",
         &[("sends took a second", "no write acknowledged")],
     ),
     excerpt(
@@ -117,9 +130,17 @@ pub const REPLICATION: &[Excerpt] = &[
     excerpt(
         "06-loss.txt",
         "run 06-lost-ack --long",
-        &[("≠ fault: 1.180s cut", "crashes"), ("≠ fences b3", "receives a fetch from b2"), ("b3   ↺ restarts", "⇤ truncates")],
+        &[
+            ("≠ fault: 1.180s cut", "crashes"),
+            ("≠ fences b3", "receives a fetch from b2"),
+            ("b3   ↺ restarts", "⇤ truncates"),
+        ],
     ),
-    excerpt("06-verdict.txt", "run 06-lost-ack --long", &[("any-ack-durable violated at", "  Replay ")]),
+    excerpt(
+        "06-verdict.txt",
+        "run 06-lost-ack --long",
+        &[("any-ack-durable violated at", "  Replay ")],
+    ),
     excerpt("06-why.txt", "explain 06-lost-ack --step 1.205s", &[]),
     excerpt(
         "06-acks-all.txt",
@@ -151,9 +172,16 @@ pub const REPLICATION: &[Excerpt] = &[
     excerpt(
         "07-frame-kept.txt",
         "watch 07-truncate-hw --at 3.358s --view logs --snapshot 80x24 --set truncation=kip-279",
-        &[("─ truncation=high-watermark · orders-0", "doomed"), ("─ truncation=kip-279 · orders-0", "b3 leader")],
+        &[
+            ("─ truncation=high-watermark · orders-0", "doomed"),
+            ("─ truncation=kip-279 · orders-0", "b3 leader"),
+        ],
     ),
-    excerpt("07-verdict.txt", "run 07-truncate-hw --long", &[("acks-all-durable violated at", "  Replay ")]),
+    excerpt(
+        "07-verdict.txt",
+        "run 07-truncate-hw --long",
+        &[("acks-all-durable violated at", "  Replay ")],
+    ),
     excerpt(
         "07-kept.txt",
         "run 07-truncate-hw --set truncation=kip-279 --long",
@@ -223,7 +251,8 @@ pub const REPLICATION: &[Excerpt] = &[
     ),
     excerpt(
         "08-none.txt",
-        "run 08-three-controllers --fault 'at = \"3.5s\", crash = \"controller\", restart-after = \"6s\"' --long",
+        "run 08-three-controllers --fault 'at = \"3.5s\", crash = \"controller\", restart-after = \
+         \"6s\"' --long",
         &[
             ("fault: 3.5s", "k2   ✖"),
             line("k1   ↺ restarts"),
@@ -271,7 +300,12 @@ pub const REPLICATION: &[Excerpt] = &[
     excerpt(
         "08b-elr.txt",
         "run r10 --set elr=on --long",
-        &[line("b3   ↺ restarts"), line("removes b3 from every ISR"), line("unfences b1"), ("unfences b2", "★ elects b2")],
+        &[
+            line("b3   ↺ restarts"),
+            line("removes b3 from every ISR"),
+            line("unfences b1"),
+            ("unfences b2", "★ elects b2"),
+        ],
     ),
     // Checks and verdicts
     excerpt("checks-short.txt", "run 06-lost-ack", &[]),

@@ -64,7 +64,8 @@ pub const TRANSACTIONS: &[Excerpt] = &[
     ),
     excerpt(
         "13-timeout.txt",
-        "run 13-transfers --fault 'at = \"7.5s\", crash = \"spare\"' --set producer.bank.transaction.timeout.ms=1000 --long",
+        "run 13-transfers --fault 'at = \"7.5s\", crash = \"spare\"' --set \
+         producer.bank.transaction.timeout.ms=1000 --long",
         &[
             line("bank ≠ is paused"),
             line("spare ✖"),

@@ -2,7 +2,8 @@
 
 use super::{Excerpt, excerpt, line};
 
-const AUDIT: &str = "audit book/scenarios/server.properties book/scenarios/shop.properties book/scenarios/topics.txt --only broker-crash,power-loss";
+const AUDIT: &str = "audit book/scenarios/server.properties book/scenarios/shop.properties \
+                     book/scenarios/topics.txt --only broker-crash,power-loss";
 
 pub const USE_CASES: &[Excerpt] = &[
     // When to use Kafka
@@ -34,7 +35,11 @@ pub const USE_CASES: &[Excerpt] = &[
         ],
     ),
     // Outdated Kafka advice
-    excerpt("now-28.txt", "run book/scenarios/old-defaults.toml", &[("is partitioned from", "--set producer.p1.acks=all")]),
+    excerpt(
+        "now-28.txt",
+        "run book/scenarios/old-defaults.toml",
+        &[("is partitioned from", "--set producer.p1.acks=all")],
+    ),
     excerpt(
         "now-30.txt",
         "run book/scenarios/old-defaults.toml --set producer.p1.acks=all --long",
@@ -47,7 +52,11 @@ pub const USE_CASES: &[Excerpt] = &[
     ),
     // Audit your configuration
     excerpt("audit-table.txt", AUDIT, &[("Audit of", "All machines lose power ")]),
-    excerpt("audit-fix.txt", AUDIT, &[("A broker crashes: writes stopped", "--only broker-crash --set")]),
+    excerpt(
+        "audit-fix.txt",
+        AUDIT,
+        &[("A broker crashes: writes stopped", "--only broker-crash --set")],
+    ),
     // Replay your outage
     excerpt(
         "outage-run.txt",
@@ -64,7 +73,8 @@ pub const USE_CASES: &[Excerpt] = &[
     ),
     excerpt(
         "outage-one.txt",
-        "run book/scenarios/outage.toml --set topic.orders.min.insync.replicas=1 --fault 'at = \"100s\", replace-disk = \"leader(orders-0)\", restart-after = \"10s\"'",
+        "run book/scenarios/outage.toml --set topic.orders.min.insync.replicas=1 --fault 'at = \
+         \"100s\", replace-disk = \"leader(orders-0)\", restart-after = \"10s\"'",
         &[("sends \"k30\"", "Data loss: 91 acknowledged")],
     ),
 ];

@@ -67,7 +67,10 @@ pub(super) const CONSUMERS: &[Exhibit] = &[
             line("c1   · finishes processing offset 4 of orders-0"),
             line("c1   · revokes"),
             line("assignment 2 of group packers"),
-            ("c1   · starts reading orders-0 at offset 0", "c2   · starts reading orders-1 at offset 0"),
+            (
+                "c1   · starts reading orders-0 at offset 0",
+                "c2   · starts reading orders-1 at offset 0",
+            ),
             ("c1   · finishes processing offset 0", "c2   · finishes processing offset 0"),
         ],
     ),
@@ -82,9 +85,24 @@ pub(super) const CONSUMERS: &[Exhibit] = &[
             line("commits offset 11 of orders-0 for group packers"),
         ],
     ),
-    exhibit("c7", REPLAY, &[line("c1   ✖"), ("to group packers as static member till", "PreparingRebalance")]),
-    exhibit("c8", REPLAY, &[line("assignment 1 of group packers"), ("c2   · receives SIGTERM", "c2   · shuts down cleanly")]),
-    exhibit("c9", REPLAY, &[line("adds c2-2-b1.1.3 to group packers"), line("packers to CompletingRebalance")]),
+    exhibit(
+        "c7",
+        REPLAY,
+        &[line("c1   ✖"), ("to group packers as static member till", "PreparingRebalance")],
+    ),
+    exhibit(
+        "c8",
+        REPLAY,
+        &[
+            line("assignment 1 of group packers"),
+            ("c2   · receives SIGTERM", "c2   · shuts down cleanly"),
+        ],
+    ),
+    exhibit(
+        "c9",
+        REPLAY,
+        &[line("adds c2-2-b1.1.3 to group packers"), line("packers to CompletingRebalance")],
+    ),
     exhibit(
         "c10",
         REPLAY,
@@ -128,12 +146,20 @@ pub(super) const CONSUMERS: &[Exhibit] = &[
             line("c1   · starts reading orders-1"),
         ],
     ),
-    exhibit("c14", "processed", &[line("wall clock jump by"), line("session"), line("c2   · starts reading orders-0")]),
+    exhibit(
+        "c14",
+        "processed",
+        &[line("wall clock jump by"), line("session"), line("c2   · starts reading orders-0")],
+    ),
     exhibit("s6", "segments-deleted", &[("p1   ⇒ sends \"a\"", "acknowledgment for \"a\"")]),
     exhibit(
         "s7",
         "segments-deleted",
-        &[line("receives the acknowledgment"), line("b1   ⇤ deletes … (offsets 0 to"), line("b1   ⇤ deletes … (offsets 10 to")],
+        &[
+            line("receives the acknowledgment"),
+            line("b1   ⇤ deletes … (offsets 0 to"),
+            line("b1   ⇤ deletes … (offsets 10 to"),
+        ],
     ),
     exhibit(
         "s8",
@@ -158,7 +184,15 @@ pub(super) const CONSUMERS: &[Exhibit] = &[
         ],
     ),
     exhibit("s12", "failed-cleanings", &[line("b1   ! cannot compact")]),
-    exhibit("s15", "processed", &[line("position out of range"), line("position out of range"), line("position out of range")]),
+    exhibit(
+        "s15",
+        "processed",
+        &[
+            line("position out of range"),
+            line("position out of range"),
+            line("position out of range"),
+        ],
+    ),
     exhibit(
         "s16",
         REPLAY,

@@ -10,7 +10,8 @@ use tribunal_core::scenario::Document;
 
 /// The prefix of every animation URL fragment.
 pub const ANIMATION: &str = "picture";
-/// The maximum number of faults that the user can inject. A higher limit would have no educational value.
+/// The maximum number of faults that the user can inject. A higher limit would have no educational
+/// value.
 const FAULTS_MAX: usize = 8;
 /// The durations of a crash (`CRASH_DURATION`) and of a link failure (`LINK_FAILURE_DURATION`).
 const CRASH_DURATION: &str = "1200ms";
@@ -20,8 +21,8 @@ const LINK_FAILURE_DURATION: &str = "400ms";
 pub struct AnimationChoice {
     /// The name of an embedded scenario, or `None` for the default animation about Bob's order.
     pub story: Option<String>,
-    /// The selected alternative, as the 1-based index of a `[[rules]]` block in the scenario. In the default animation, alternative
-    /// 1 is `acks=all`.
+    /// The selected alternative, as the 1-based index of a `[[rules]]` block in the scenario. In
+    /// the default animation, alternative 1 is `acks=all`.
     pub rule: Option<usize>,
     /// Whether the alternative is shown next to the original scenario.
     pub both: bool,
@@ -38,7 +39,8 @@ pub struct AnimationChoice {
 pub struct InjectedFault {
     /// The time of the fault, such as `1.100s`.
     pub at: String,
-    /// The affected processes. A single process name denotes a crash, and two names denote a link failure between those processes.
+    /// The affected processes. A single process name denotes a crash, and two names denote a link
+    /// failure between those processes.
     pub ends: Vec<String>,
 }
 
@@ -46,13 +48,17 @@ impl AnimationChoice {
     /// Parses a URL fragment. Returns a one-sentence error message if the fragment is invalid.
     pub(super) fn parse(address: &str) -> Result<Self, String> {
         let (path, parts) = address.split_once('?').unwrap_or((address, ""));
-        let scenario_name = path.strip_prefix(ANIMATION).and_then(|rest| rest.strip_prefix('/')).map(str::to_owned);
+        let scenario_name =
+            path.strip_prefix(ANIMATION).and_then(|rest| rest.strip_prefix('/')).map(str::to_owned);
         let mut choice = Self { story: scenario_name, ..Self::default() };
         for part in parts.split('&').filter(|part| !part.is_empty()) {
             choice.parse_option(part).ok_or_else(|| unrecognized(&format!("`{part}`")))?;
         }
         if choice.strikes.len() > FAULTS_MAX {
-            return Err(format!("An animation can have at most {FAULTS_MAX} crashes and link failures. Undo one to add another."));
+            return Err(format!(
+                "An animation can have at most {FAULTS_MAX} crashes and link failures. Undo one \
+                 to add another."
+            ));
         }
         choice.rule = choice.rule.or(choice.both.then_some(1));
         Ok(choice)
@@ -78,11 +84,15 @@ impl AnimationChoice {
 }
 
 impl InjectedFault {
-    /// Parses a fault. The process names and the time must be plain words, because they are inserted into the scenario's text.
+    /// Parses a fault. The process names and the time must be plain words, because they are
+    /// inserted into the scenario's text.
     fn parse(text: &str, count: usize) -> Option<Self> {
         let (endpoints, at) = text.split_once('@')?;
         let endpoints: Vec<String> = endpoints.split(',').map(str::to_owned).collect();
-        let is_word = |word: &str| !word.is_empty() && word.chars().all(|ch| ch.is_ascii_alphanumeric() || "-_.".contains(ch));
+        let is_word = |word: &str| {
+            !word.is_empty()
+                && word.chars().all(|ch| ch.is_ascii_alphanumeric() || "-_.".contains(ch))
+        };
         (endpoints.len() == count && is_word(at) && endpoints.iter().all(|end| is_word(end)))
             .then(|| Self { at: at.to_owned(), ends: endpoints })
     }
@@ -90,14 +100,23 @@ impl InjectedFault {
     pub(super) fn fault(&self) -> String {
         let fault = Document::from_entry("at", &self.at);
         match self.ends.as_slice() {
-            [_, _] => fault.with("cut", self.ends.clone()).with("heal-after", LINK_FAILURE_DURATION).one_line(),
-            endpoints => fault.with("crash", endpoints.concat()).with("restart-after", CRASH_DURATION).one_line(),
+            [_, _] => fault
+                .with("cut", self.ends.clone())
+                .with("heal-after", LINK_FAILURE_DURATION)
+                .one_line(),
+            endpoints => fault
+                .with("crash", endpoints.concat())
+                .with("restart-after", CRASH_DURATION)
+                .one_line(),
         }
     }
 }
 
-/// Returns the error message for an unrecognized part of a URL. Users do not type these URLs, so an invalid URL was either
-/// truncated or created by another version.
+/// Returns the error message for an unrecognized part of a URL. Users do not type these URLs, so an
+/// invalid URL was either truncated or created by another version.
 pub(super) fn unrecognized(part: &str) -> String {
-    format!("This link is damaged or comes from another version of Tribunal. This version does not recognize {part}.")
+    format!(
+        "This link is damaged or comes from another version of Tribunal. This version does not \
+         recognize {part}."
+    )
 }

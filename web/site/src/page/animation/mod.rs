@@ -1,4 +1,5 @@
-//! Reads the links that begin with `picture`, and animates them as SVG images for programs that embed a custom player.
+//! Reads the links that begin with `picture`, and animates them as SVG images for programs that
+//! embed a custom player.
 
 mod fragment;
 #[cfg(test)]
@@ -73,15 +74,23 @@ fn open_unchanged(name: &str) -> Result<OpenRun, PageError> {
     OpenRun::new(&FrameLink { story: name.to_owned(), options: Vec::new() }, &mut Files::default())
 }
 
-/// Returns the records that an animation can follow. They come from the unchanged run, so that a change keeps the subject.
+/// Returns the records that an animation can follow. They come from the unchanged run, so that a
+/// change keeps the subject.
 fn focus(original: &OpenRun, choice: &AnimationChoice) -> Result<Focus, String> {
     let selector = choice.topic.as_deref().map_or(RecordSelector::Any, RecordSelector::Topic);
-    let focus = Focus::from_trace(&original.model().recording.trace, selector).map_err(|_| match &choice.topic {
-        Some(topic) => unrecognized(&format!("`{topic}` as a topic with records")),
-        None => "No client writes a record in this scenario, so there is nothing to follow.".to_owned(),
-    })?;
+    let focus =
+        Focus::from_trace(&original.model().recording.trace, selector).map_err(
+            |_| match &choice.topic {
+                Some(topic) => unrecognized(&format!("`{topic}` as a topic with records")),
+                None => "No client writes a record in this scenario, so there is nothing to \
+                         follow."
+                    .to_owned(),
+            },
+        )?;
     match choice.follow {
-        Some(number) => focus.following(number - 1).ok_or_else(|| unrecognized(&format!("`follow={number}`"))),
+        Some(number) => {
+            focus.following(number - 1).ok_or_else(|| unrecognized(&format!("`follow={number}`")))
+        }
         None => Ok(focus),
     }
 }
@@ -90,9 +99,17 @@ fn focus(original: &OpenRun, choice: &AnimationChoice) -> Result<Focus, String> 
 fn translate(choice: &AnimationChoice, original: &OpenRun) -> Result<FrameLink, PageError> {
     let mut link = original.link.clone();
     if let Some(number) = choice.rule.filter(|_| choice.story.is_some()) {
-        let rule = original.base.rules.get(number - 1).ok_or_else(|| unrecognized(&format!("`rule={number}`")))?;
-        link = rule.set.iter().fold(link, |link, (key, value)| link.with("set", format!("{key}={value}")));
-        link.options.extend(choice.both.then(|| ("compare".to_owned(), rule.set.len().to_string())));
+        let rule = original
+            .base
+            .rules
+            .get(number - 1)
+            .ok_or_else(|| unrecognized(&format!("`rule={number}`")))?;
+        link = rule
+            .set
+            .iter()
+            .fold(link, |link, (key, value)| link.with("set", format!("{key}={value}")));
+        link.options
+            .extend(choice.both.then(|| ("compare".to_owned(), rule.set.len().to_string())));
     }
     for injected in &choice.strikes {
         let unknown = || unrecognized(&format!("`{}@{}`", injected.ends.join(","), injected.at));
@@ -101,11 +118,16 @@ fn translate(choice: &AnimationChoice, original: &OpenRun) -> Result<FrameLink, 
     }
     if choice.follow.is_some() || choice.topic.is_some() {
         let record = focus(original, choice)?.record();
-        let reference = record.and_then(|record| record_reference(&original.model().recording.trace, record));
+        let reference =
+            record.and_then(|record| record_reference(&original.model().recording.trace, record));
         link.options.extend(reference.map(|reference| ("follow".to_owned(), reference)));
     }
     let is_start = choice.story.is_none();
-    Ok(if is_start { start_link(choice.copies.unwrap_or(3), (choice.rule.is_some(), choice.both), &link) } else { link })
+    Ok(if is_start {
+        start_link(choice.copies.unwrap_or(3), (choice.rule.is_some(), choice.both), &link)
+    } else {
+        link
+    })
 }
 
 /// Translates a URL fragment that begins with `picture`.
@@ -118,7 +140,8 @@ pub(super) fn link(address: &str) -> Result<FrameLink, PageError> {
 ///
 /// # Errors
 ///
-/// Returns an error if the URL is not valid in this version of Tribunal, or if the run cannot be animated.
+/// Returns an error if the URL is not valid in this version of Tribunal, or if the run cannot be
+/// animated.
 pub fn handle(request: &AnimationRequest) -> Result<AnimationReply, PageError> {
     let choice = AnimationChoice::parse(&request.address)?;
     let original = open_unchanged(choice.story.as_deref().unwrap_or(START))?;
@@ -126,8 +149,15 @@ pub fn handle(request: &AnimationRequest) -> Result<AnimationReply, PageError> {
     let wide = if run.models.len() > 1 { SceneForm::Half } else { SceneForm::Page };
     let focus = focus(&original, &choice).ok();
     let followed = focus.as_ref().filter(|_| run.model().flow().followed_name().is_some());
-    let scenes = Scene::from_models(&run.models, followed, if request.is_narrow { SceneForm::Phone } else { wide });
-    let (title, omitted) = scenes.first().map(|first| (first.title.clone(), first.left_out.clone())).unwrap_or_default();
+    let scenes = Scene::from_models(
+        &run.models,
+        followed,
+        if request.is_narrow { SceneForm::Phone } else { wide },
+    );
+    let (title, omitted) = scenes
+        .first()
+        .map(|first| (first.title.clone(), first.left_out.clone()))
+        .unwrap_or_default();
     let rules = original.base.rules.iter().map(|rule| rule.name.clone());
     Ok(AnimationReply {
         title,
@@ -136,7 +166,11 @@ pub fn handle(request: &AnimationRequest) -> Result<AnimationReply, PageError> {
         topics: focus.as_ref().map(|focus| focus.topics.clone()).unwrap_or_default(),
         topic: focus.map(|focus| focus.topic).unwrap_or_default(),
         left_out: format!("{} {omitted}", run.start_note()).trim().to_owned(),
-        futures: scenes.into_iter().zip(&run.models).map(|(scene, model)| animated_run(scene, model)).collect(),
+        futures: scenes
+            .into_iter()
+            .zip(&run.models)
+            .map(|(scene, model)| animated_run(scene, model))
+            .collect(),
         choice,
     })
 }
@@ -165,8 +199,9 @@ fn animated_run(scene: Scene, model: &Model) -> AnimatedRun {
     AnimatedRun { svg: scene.svg, sentences: sentences.collect(), targets: scene.targets }
 }
 
-/// Embeds the walkthrough of the start page in the page's HTML, in a wide and a narrow layout, so that it plays before the simulator
-/// has loaded. The captions are also embedded for browsers that do not run scripts.
+/// Embeds the walkthrough of the start page in the page's HTML, in a wide and a narrow layout, so
+/// that it plays before the simulator has loaded. The captions are also embedded for browsers that
+/// do not run scripts.
 ///
 /// # Panics
 ///
@@ -174,7 +209,9 @@ fn animated_run(scene: Scene, model: &Model) -> AnimatedRun {
 #[must_use]
 pub fn with_first_animation(html: &str) -> String {
     let run = open_unchanged(START).expect("the start page's scenario is built in");
-    let walkthrough = |viewport| run.walkthrough(&run.link, viewport, &Files::default()).expect("the link selects no step");
+    let walkthrough = |viewport| {
+        run.walkthrough(&run.link, viewport, &Files::default()).expect("the link selects no step")
+    };
     let walkthroughs = [Viewport { width: 1_100, height: 540 }, Viewport::PHONE].map(walkthrough);
     let [wide, _] = &walkthroughs;
     html::fill(
@@ -186,7 +223,8 @@ pub fn with_first_animation(html: &str) -> String {
 // These former names remain available for existing programs.
 #[doc(hidden)]
 pub use self::{
-    ANIMATION as PICTURE, AnimatedRun as PictureFuture, AnimationCaption as PictureSentence, AnimationChoice as PictureChoice,
-    AnimationReply as PictureReply, AnimationRequest as PictureRequest, InjectedFault as Strike, handle as answer,
+    ANIMATION as PICTURE, AnimatedRun as PictureFuture, AnimationCaption as PictureSentence,
+    AnimationChoice as PictureChoice, AnimationReply as PictureReply,
+    AnimationRequest as PictureRequest, InjectedFault as Strike, handle as answer,
     with_first_animation as with_first_picture,
 };

@@ -1,4 +1,5 @@
-//! Distributes the playground's actions over the objects of the diagram, so that each action is on the object that it affects.
+//! Distributes the playground's actions over the objects of the diagram, so that each action is on
+//! the object that it affects.
 
 use tribunal_play::{Action, Choice, MenuId, Message, Playground, Setting};
 
@@ -6,9 +7,15 @@ use super::Arrangement;
 use crate::page::menu::{MenuAction, MenuEntry};
 use crate::scene::drawing::{Control, Subject};
 
-const TOPIC_SETTINGS: [Setting; 5] =
-    [Setting::MinInsyncReplicas, Setting::ReplicationFactor, Setting::UncleanElection, Setting::Retention, Setting::CleanupPolicy];
-const CONSUMER_SETTINGS: [Setting; 3] = [Setting::ProcessingTime, Setting::Assignor, Setting::IsolationLevel];
+const TOPIC_SETTINGS: [Setting; 5] = [
+    Setting::MinInsyncReplicas,
+    Setting::ReplicationFactor,
+    Setting::UncleanElection,
+    Setting::Retention,
+    Setting::CleanupPolicy,
+];
+const CONSUMER_SETTINGS: [Setting; 3] =
+    [Setting::ProcessingTime, Setting::Assignor, Setting::IsolationLevel];
 
 impl From<Choice> for MenuEntry {
     fn from(Choice { label, note, detail, message, is_marked }: Choice) -> Self {
@@ -32,15 +39,23 @@ fn choices(playground: &Playground, id: &MenuId) -> impl Iterator<Item = Choice>
 }
 
 /// Returns the entries of a menu whose actions `is_match` accepts.
-fn actions(playground: &Playground, id: &MenuId, is_match: impl Fn(&Action) -> bool) -> Vec<Choice> {
-    choices(playground, id).filter(|choice| matches!(&choice.message, Message::Act(action) if is_match(action))).collect()
+fn actions(
+    playground: &Playground,
+    id: &MenuId,
+    is_match: impl Fn(&Action) -> bool,
+) -> Vec<Choice> {
+    choices(playground, id)
+        .filter(|choice| matches!(&choice.message, Message::Act(action) if is_match(action)))
+        .collect()
 }
 
 fn settings(playground: &Playground, wanted: &[Setting]) -> Vec<Choice> {
     let all: Vec<Choice> = choices(playground, &MenuId::Settings).collect();
     wanted
         .iter()
-        .filter_map(|setting| all.iter().find(|choice| choice.message == Message::Open(MenuId::Setting(*setting))))
+        .filter_map(|setting| {
+            all.iter().find(|choice| choice.message == Message::Open(MenuId::Setting(*setting)))
+        })
         .cloned()
         .collect()
 }
@@ -51,30 +66,58 @@ pub(super) fn of_subject(playground: &Playground, subject: &Subject) -> Vec<Menu
     let parts: Vec<Vec<Choice>> = match subject {
         Subject::Process(name) => {
             let own = choices(playground, &MenuId::Process(name.clone()));
-            let (sends, others): (Vec<Choice>, Vec<Choice>) =
-                own.partition(|choice| matches!(choice.message, Message::Act(Action::Send { .. }) | Message::AskKey(_)));
+            let (sends, others): (Vec<Choice>, Vec<Choice>) = own.partition(|choice| {
+                matches!(choice.message, Message::Act(Action::Send { .. }) | Message::AskKey(_))
+            });
             match () {
                 () if producers.contains(name) => {
-                    vec![settings(playground, &[Setting::Acks]), sends, actions(playground, &MenuId::Producers, is_load), others]
+                    vec![
+                        settings(playground, &[Setting::Acks]),
+                        sends,
+                        actions(playground, &MenuId::Producers, is_load),
+                        others,
+                    ]
                 }
-                () if consumers.contains(name) => vec![others, settings(playground, &CONSUMER_SETTINGS)],
-                () if playground.is_load(name) => vec![actions(playground, &MenuId::Producers, is_load), others],
+                () if consumers.contains(name) => {
+                    vec![others, settings(playground, &CONSUMER_SETTINGS)]
+                }
+                () if playground.is_load(name) => {
+                    vec![actions(playground, &MenuId::Producers, is_load), others]
+                }
                 () => vec![others],
             }
         }
         Subject::Link([first, second]) => {
-            let cut = |process: &String, peer: &String| Action::Cut { process: process.clone(), peers: vec![peer.clone()] };
-            let cut = playground.choice(cut(first, second)).or_else(|| playground.choice(cut(second, first)));
-            let heals = [first, second].into_iter().filter_map(|end| playground.choice(Action::Heal(end.clone())));
+            let cut = |process: &String, peer: &String| Action::Cut {
+                process: process.clone(),
+                peers: vec![peer.clone()],
+            };
+            let cut = playground
+                .choice(cut(first, second))
+                .or_else(|| playground.choice(cut(second, first)));
+            let heals = [first, second]
+                .into_iter()
+                .filter_map(|end| playground.choice(Action::Heal(end.clone())));
             vec![cut.into_iter().chain(heals).collect()]
         }
         // A shortened key is not the key that was sent.
         Subject::Record { key, .. } if key.is_empty() || key.contains('…') => Vec::new(),
         Subject::Record { key, .. } => {
-            let send = |producer: &String| playground.choice(Action::Send { producer: producer.clone(), key: key.clone() });
-            let delete =
-                |producer: &String| playground.choice(Action::SendTombstone { producer: producer.clone(), key: key.clone() });
-            vec![producers.iter().find_map(send).into_iter().chain(producers.iter().find_map(delete)).collect()]
+            let send = |producer: &String| {
+                playground.choice(Action::Send { producer: producer.clone(), key: key.clone() })
+            };
+            let delete = |producer: &String| {
+                playground
+                    .choice(Action::SendTombstone { producer: producer.clone(), key: key.clone() })
+            };
+            vec![
+                producers
+                    .iter()
+                    .find_map(send)
+                    .into_iter()
+                    .chain(producers.iter().find_map(delete))
+                    .collect(),
+            ]
         }
         Subject::Control(Control::Topic) => vec![
             choices(playground, &MenuId::Topic).collect(),
@@ -86,24 +129,38 @@ pub(super) fn of_subject(playground: &Playground, subject: &Subject) -> Vec<Menu
     parts.into_iter().flatten().map(MenuEntry::from).collect()
 }
 
-pub(super) fn entries(playground: &Playground, id: &MenuId, current: Arrangement) -> Vec<MenuEntry> {
-    let mut entries: Vec<MenuEntry> =
-        choices(playground, id).filter(|it| it.message != Message::Replicas).map(MenuEntry::from).collect();
+pub(super) fn entries(
+    playground: &Playground,
+    id: &MenuId,
+    current: Arrangement,
+) -> Vec<MenuEntry> {
+    let mut entries: Vec<MenuEntry> = choices(playground, id)
+        .filter(|it| it.message != Message::Replicas)
+        .map(MenuEntry::from)
+        .collect();
     if *id == MenuId::More {
-        let additions = actions(playground, &MenuId::Producers, |action| *action == Action::AddProducer);
-        entries.extend(additions.into_iter().chain(actions(playground, &MenuId::Consumers, |_| true)).map(MenuEntry::from));
+        let additions =
+            actions(playground, &MenuId::Producers, |action| *action == Action::AddProducer);
+        entries.extend(
+            additions
+                .into_iter()
+                .chain(actions(playground, &MenuId::Consumers, |_| true))
+                .map(MenuEntry::from),
+        );
         let speeds = [("Play faster", Message::Faster), ("Play slower", Message::Slower)];
-        entries.extend(speeds.map(|(label, message)| MenuEntry::new(label, MenuAction::Message(message))));
+        entries.extend(
+            speeds.map(|(label, message)| MenuEntry::new(label, MenuAction::Message(message))),
+        );
         let arrangements = [
             ("Arrange automatically", Arrangement::Automatic),
             ("Arrange by broker", Arrangement::Brokers),
             ("Arrange by topic", Arrangement::Topics),
             ("Show the controller quorum", Arrangement::Quorum),
         ];
-        entries.extend(
-            arrangements
-                .map(|(label, it)| MenuEntry { is_current: it == current, ..MenuEntry::new(label, MenuAction::Arrange(it)) }),
-        );
+        entries.extend(arrangements.map(|(label, it)| MenuEntry {
+            is_current: it == current,
+            ..MenuEntry::new(label, MenuAction::Arrange(it))
+        }));
     }
     entries
 }

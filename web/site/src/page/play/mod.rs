@@ -1,7 +1,8 @@
-//! The playground on the web page. `playground.js` sends the model's own messages and shows the replies, so it decides nothing itself.
+//! The playground on the web page. `playground.js` sends the model's own messages and shows the
+//! replies, so it decides nothing itself.
 //!
-//! A link to the playground has the options of `tribunal play`, as in `play`, `play/06-lost-ack?at=1.2s` or, for a saved session,
-//! `play/playground.toml?at=9s&toml=…`.
+//! A link to the playground has the options of `tribunal play`, as in `play`,
+//! `play/06-lost-ack?at=1.2s` or, for a saved session, `play/playground.toml?at=9s&toml=…`.
 
 mod menus;
 mod view;
@@ -39,7 +40,8 @@ pub struct PlayReply {
     /// The menus that are always visible, and the menu of each setting.
     pub columns: Vec<Menu>,
     pub settings: Vec<Menu>,
-    /// The elements of the diagram, its size in SVG user units and a description for screen readers.
+    /// The elements of the diagram, its size in SVG user units and a description for screen
+    /// readers.
     pub svg: String,
     pub size: (i64, i64),
     pub says: String,
@@ -52,7 +54,9 @@ pub struct PlayReply {
 
 fn open(link: &str, sources: &mut ScenarioSources) -> Result<Playground, PageError> {
     let mut link = FrameLink::parse(link)?;
-    let Some(scenario_name) = link.story.strip_prefix("play/") else { return Ok(Playground::default()) };
+    let Some(scenario_name) = link.story.strip_prefix("play/") else {
+        return Ok(Playground::default());
+    };
     link.story = scenario_name.to_owned();
     let (scenario, seed) = run::modified_scenario(&link, sources)?;
     Ok(Playground::from_scenario(&scenario, seed, link.get("at").map(read_time).transpose()?)?)
@@ -61,9 +65,15 @@ fn open(link: &str, sources: &mut ScenarioSources) -> Result<Playground, PageErr
 fn link(playground: &mut Playground) -> Result<String, PageError> {
     let saved = playground.save()?;
     let link = FrameLink { story: format!("{PLAY}/{FILE}"), options: Vec::new() };
-    let link = link.with("at", format!("{}us", playground.now().0)).with("toml", compress(&saved.text)).to_string();
+    let link = link
+        .with("at", format!("{}us", playground.now().0))
+        .with("toml", compress(&saved.text))
+        .to_string();
     if link.len() > LINK_MAX {
-        return Err(PageError::new("This session is too long for a link. Save it as a scenario and share the file instead."));
+        return Err(PageError::new(
+            "This session is too long for a link. Save it as a scenario and share the file \
+             instead.",
+        ));
     }
     playground.mark_saved();
     saved.warning.into_iter().for_each(|warning| playground.notify(Severity::Bad, warning));
@@ -81,12 +91,16 @@ fn requested_download(playground: &mut Playground) -> Result<Option<PageDownload
     playground.mark_saved();
     match saved.warning {
         Some(warning) => playground.notify(Severity::Bad, warning),
-        None => playground.notify(Severity::Good, format!("Downloaded. Use `tribunal watch {FILE}` or `tribunal play {FILE}`.")),
+        None => playground.notify(
+            Severity::Good,
+            format!("Downloaded. Use `tribunal watch {FILE}` or `tribunal play {FILE}`."),
+        ),
     }
     Ok(Some(PageDownload { name: FILE.to_owned(), text: saved.text }))
 }
 
-/// Handles a request whose reply has the whole diagram as one SVG text. `session` is the tab's playground, if one is open.
+/// Handles a request whose reply has the whole diagram as one SVG text. `session` is the tab's
+/// playground, if one is open.
 pub(super) fn handle(
     request: PlayRequest,
     is_narrow: bool,
@@ -107,20 +121,36 @@ pub(super) fn handle(
         PlayRequest::Link => shared = Some(link(playground)?),
     }
     let save = requested_download(playground)?;
-    let play = PlayReply { look: is_opened.then_some(STYLE_SHEET), link: shared, ..render(playground, is_narrow) };
+    let play = PlayReply {
+        look: is_opened.then_some(STYLE_SHEET),
+        link: shared,
+        ..render(playground, is_narrow)
+    };
     Ok(PageReply { play: Some(Box::new(play)), save, ..PageReply::default() })
 }
 
 fn render(playground: &Playground, is_narrow: bool) -> PlayReply {
-    let drawing = view::draw(playground, if is_narrow { Viewport::PHONE } else { Viewport::WIDE }, Arrangement::Automatic);
+    let drawing = view::draw(
+        playground,
+        if is_narrow { Viewport::PHONE } else { Viewport::WIDE },
+        Arrangement::Automatic,
+    );
     let targets = drawing.hotspots.iter().filter_map(|hotspot| {
         let (Subject::Process(name), area) = (&hotspot.subject, hotspot.area) else { return None };
-        Some((name.clone(), playground.menu(&MenuId::Process(name.clone()))?.id, [area.x, area.y, area.width, area.height]))
+        Some((
+            name.clone(),
+            playground.menu(&MenuId::Process(name.clone()))?.id,
+            [area.x, area.y, area.width, area.height],
+        ))
     });
     PlayReply {
         display: playground.display(),
         columns: playground.columns().iter().filter_map(|id| playground.menu(id)).collect(),
-        settings: Setting::OFFERED.iter().copied().filter_map(|setting| playground.menu(&MenuId::Setting(setting))).collect(),
+        settings: Setting::OFFERED
+            .iter()
+            .copied()
+            .filter_map(|setting| playground.menu(&MenuId::Setting(setting)))
+            .collect(),
         svg: format!("<g class=\"scene\">{}</g>", drawing.svg()),
         size: drawing.size,
         says: drawing.description.clone(),

@@ -43,7 +43,8 @@ pub(crate) struct PlaygroundView {
     #[serde(flatten)]
     table: PictureTable,
     pub picture: Picture,
-    /// The number of the event that the picture shows. Its records travel only when this number changes.
+    /// The number of the event that the picture shows. Its records travel only when this number
+    /// changes.
     step: u32,
     /// The numbers of records, each with its label and with whether it shows a problem.
     totals: Vec<(u64, &'static str, bool)>,
@@ -58,7 +59,11 @@ pub(crate) struct PlaygroundView {
     save: Option<PageDownload>,
 }
 
-pub(super) fn draw(playground: &Playground, viewport: Viewport, arrangement: Arrangement) -> Drawing {
+pub(super) fn draw(
+    playground: &Playground,
+    viewport: Viewport,
+    arrangement: Arrangement,
+) -> Drawing {
     let options = layout::flow_options(viewport, playground.flow_options());
     let diagram = |arrangement, partitions_max| {
         let mut selection = Selection::default();
@@ -69,15 +74,22 @@ pub(super) fn draw(playground: &Playground, viewport: Viewport, arrangement: Arr
     let partitions_max = layout::partitions_per_broker(&automatic, viewport);
     let fits = automatic.totals.0 <= partitions_max && automatic.groups.len() <= 1;
     let chosen = match arrangement {
-        Arrangement::Automatic if automatic.arrangement == diagram::Arrangement::Quorum || !fits => automatic,
-        Arrangement::Automatic | Arrangement::Brokers => diagram(Some(diagram::Arrangement::Brokers), partitions_max),
+        Arrangement::Automatic
+            if automatic.arrangement == diagram::Arrangement::Quorum || !fits =>
+        {
+            automatic
+        }
+        Arrangement::Automatic | Arrangement::Brokers => {
+            diagram(Some(diagram::Arrangement::Brokers), partitions_max)
+        }
         Arrangement::Topics => diagram(Some(diagram::Arrangement::Topics), 1),
         Arrangement::Quorum => diagram(Some(diagram::Arrangement::Quorum), 1),
     };
     layout::draw(&chosen, viewport, Purpose::Playground)
 }
 
-/// Opens a link. If the journal cannot be restored, the session starts without it, and the reason is returned too.
+/// Opens a link. If the journal cannot be restored, the session starts without it, and the reason
+/// is returned too.
 fn restore(
     link: &str,
     journal: Option<serde_json::Value>,
@@ -86,10 +98,17 @@ fn restore(
     let new = open(link, sources)?;
     let Some(journal) = journal else { return Ok((new, None)) };
     let mut restored = new.clone();
-    let result = serde_json::from_value(journal).map_err(|error| error.to_string()).and_then(|journal| restored.restore(&journal));
+    let result = serde_json::from_value(journal)
+        .map_err(|error| error.to_string())
+        .and_then(|journal| restored.restore(&journal));
     Ok(match result {
         Ok(()) => (restored, None),
-        Err(reason) => (new, Some(format!("Your stored session could not be restored ({reason}), so a new one has started."))),
+        Err(reason) => (
+            new,
+            Some(format!(
+                "Your stored session could not be restored ({reason}), so a new one has started."
+            )),
+        ),
     })
 }
 
@@ -105,21 +124,35 @@ pub(crate) fn handle_site(
         (*session, unrestored) = (Some(playground), failure);
     }
     let playground = session.as_mut().ok_or_else(closed)?;
-    let (before, is_tick) = (playground.display().notice, matches!(request, PlaygroundRequest::Message(Message::Passed(1..))));
+    let (before, is_tick) = (
+        playground.display().notice,
+        matches!(request, PlaygroundRequest::Message(Message::Passed(1..))),
+    );
     match request {
         PlaygroundRequest::Open { .. } => {}
         PlaygroundRequest::Message(message) => playground.update(message),
-        PlaygroundRequest::Actions(subject) => return Ok(SiteReply::Actions(menus::of_subject(playground, &subject))),
-        PlaygroundRequest::Menu(id) => return Ok(SiteReply::Actions(menus::entries(playground, &id, arrangement))),
+        PlaygroundRequest::Actions(subject) => {
+            return Ok(SiteReply::Actions(menus::of_subject(playground, &subject)));
+        }
+        PlaygroundRequest::Menu(id) => {
+            return Ok(SiteReply::Actions(menus::entries(playground, &id, arrangement)));
+        }
         PlaygroundRequest::Link => return Ok(SiteReply::Link(link(playground)?)),
     }
     let save = requested_download(playground)?;
-    let (display, totals, mut table) = (playground.display(), playground.record_totals(), PictureTable::default());
-    let problems = [(totals.repeated, "processed twice"), (totals.skipped, "skipped"), (totals.failed, "failed")];
-    let problems =
-        [(totals.lost, "lost"), (totals.duplicates, "duplicated")].into_iter().chain(problems.into_iter().filter(|it| it.0 > 0));
+    let (display, totals, mut table) =
+        (playground.display(), playground.record_totals(), PictureTable::default());
+    let problems = [
+        (totals.repeated, "processed twice"),
+        (totals.skipped, "skipped"),
+        (totals.failed, "failed"),
+    ];
+    let problems = [(totals.lost, "lost"), (totals.duplicates, "duplicated")]
+        .into_iter()
+        .chain(problems.into_iter().filter(|it| it.0 > 0));
     let solved = |menu: tribunal_play::Menu| {
-        let challenges = menu.choices.iter().filter(|choice| matches!(choice.message, Message::Challenge(_)));
+        let challenges =
+            menu.choices.iter().filter(|choice| matches!(choice.message, Message::Challenge(_)));
         (challenges.clone().filter(|choice| choice.is_marked).count(), challenges.count())
     };
     Ok(SiteReply::Playground(Box::new(PlaygroundView {

@@ -1,4 +1,5 @@
-//! Lists what the user can do to an object of a walkthrough. Each action is a link to a changed run.
+//! Lists what the user can do to an object of a walkthrough. Each action is a link to a changed
+//! run.
 
 use tribunal_core::ids::{Offset, ProcessId, Step};
 use tribunal_core::scenario::{Document, format_time};
@@ -16,7 +17,8 @@ use crate::page::menu::{MenuAction, MenuEntry};
 use crate::page::play::PLAY;
 use crate::scene::drawing::Subject;
 
-/// The maximum number of faults that a user can add to a walkthrough. The playground suits a longer experiment.
+/// The maximum number of faults that a user can add to a walkthrough. The playground suits a longer
+/// experiment.
 const FAULTS_MAX: usize = 8;
 
 impl OpenRun {
@@ -27,15 +29,23 @@ impl OpenRun {
             Subject::Record { partition, offset, key } => {
                 return self.follow(step, partition, Offset(*offset), key).into_iter().collect();
             }
-            // The requests of a real application are not part of its scenario, so its run cannot be changed.
+            // The requests of a real application are not part of its scenario, so its run cannot be
+            // changed.
             _ if files.is_external(&self.link.story) => return Vec::new(),
             _ => self.faults(subject, &view),
         };
         if self.base.chaos.is_none() {
-            let (link, _) =
-                files.shareable(&files.with_seed(&source_link(&self.link).without(&["compare", "follow", "partition"])));
-            let link = FrameLink { story: format!("{PLAY}/{}", link.story), ..link }.with("at", format!("{}us", view.at().0));
-            entries.push(MenuEntry::new("Continue in the playground", MenuAction::Open(link.to_string())));
+            let (link, _) = files.shareable(&files.with_seed(&source_link(&self.link).without(&[
+                "compare",
+                "follow",
+                "partition",
+            ])));
+            let link = FrameLink { story: format!("{PLAY}/{}", link.story), ..link }
+                .with("at", format!("{}us", view.at().0));
+            entries.push(MenuEntry::new(
+                "Continue in the playground",
+                MenuAction::Open(link.to_string()),
+            ));
         }
         entries
     }
@@ -43,65 +53,106 @@ impl OpenRun {
     fn faults(&self, subject: &Subject, view: &View) -> Vec<MenuEntry> {
         let recording = &self.model().recording;
         let Some(scenario) = recording.scenario.as_deref() else { return Vec::new() };
-        let process = |name: &str| recording.names.processes().find(|(_, own)| *own == name).map(|(process, _)| process);
+        let process = |name: &str| {
+            recording.names.processes().find(|(_, own)| *own == name).map(|(process, _)| process)
+        };
         let at = Duration::from_millis(view.at().0 / 1_000 + 1);
         // A crash outlasts the broker's session, and a link failure does not.
         let session = scenario.cluster.config.broker_session_timeout;
         let left = Duration::from_millis(scenario.duration.0.saturating_sub(at.0) / 2_000);
-        let [long, short] = [12, 4].map(|ninths| Duration::from_millis(session.as_millis() * ninths / 9).min(left));
+        let [long, short] =
+            [12, 4].map(|ninths| Duration::from_millis(session.as_millis() * ninths / 9).min(left));
         let fault = |kind: &str, name: &str| Document::from_entry(kind, name);
         let lasting = |action: Action, keys: Document, (key, time): (&str, Duration)| {
             (action, format!("for {}", format_time(time)), keys.with(key, format_time(time)))
         };
         let mut candidates = Vec::new();
         match subject {
-            Subject::Process(name) => match process(name).and_then(|id| view.process(id)).map(|it| (it.process, it.state)) {
-                Some((id, ProcessState::Up)) => {
-                    candidates.push(lasting(Action::Crash(name.clone()), fault("crash", name), ("restart-after", long)));
-                    candidates.push(lasting(Action::Pause(name.clone()), fault("pause", name), ("resume-after", long)));
-                    let erase = lasting(Action::ReplaceDisk(name.clone()), fault("replace-disk", name), ("restart-after", long));
-                    candidates.extend(matches!(id, ProcessId::Broker(_)).then_some(erase));
+            Subject::Process(name) => {
+                match process(name).and_then(|id| view.process(id)).map(|it| (it.process, it.state))
+                {
+                    Some((id, ProcessState::Up)) => {
+                        candidates.push(lasting(
+                            Action::Crash(name.clone()),
+                            fault("crash", name),
+                            ("restart-after", long),
+                        ));
+                        candidates.push(lasting(
+                            Action::Pause(name.clone()),
+                            fault("pause", name),
+                            ("resume-after", long),
+                        ));
+                        let erase = lasting(
+                            Action::ReplaceDisk(name.clone()),
+                            fault("replace-disk", name),
+                            ("restart-after", long),
+                        );
+                        candidates.extend(matches!(id, ProcessId::Broker(_)).then_some(erase));
+                    }
+                    Some((_, ProcessState::Down(_) | ProcessState::Stopped)) => {
+                        candidates.push((
+                            Action::Restart(name.clone()),
+                            String::new(),
+                            fault("restart", name),
+                        ));
+                    }
+                    _ => {}
                 }
-                Some((_, ProcessState::Down(_) | ProcessState::Stopped)) => {
-                    candidates.push((Action::Restart(name.clone()), String::new(), fault("restart", name)));
-                }
-                _ => {}
-            },
-            Subject::Link(ends @ [from, to]) if process(from).zip(process(to)).is_some_and(|(a, b)| !view.is_link_down(a, b)) => {
+            }
+            Subject::Link(ends @ [from, to])
+                if process(from)
+                    .zip(process(to))
+                    .is_some_and(|(a, b)| !view.is_link_down(a, b)) =>
+            {
                 let action = Action::Cut { process: from.clone(), peers: vec![to.clone()] };
                 for time in [short, long] {
-                    candidates.push(lasting(action.clone(), Document::from_entry("cut", ends.to_vec()), ("heal-after", time)));
+                    candidates.push(lasting(
+                        action.clone(),
+                        Document::from_entry("cut", ends.to_vec()),
+                        ("heal-after", time),
+                    ));
                 }
             }
             _ => {}
         }
-        let has_room =
-            left >= Duration::from_millis(100) && self.link.options.iter().filter(|(name, _)| name == "fault").count() < FAULTS_MAX;
+        let has_room = left >= Duration::from_millis(100)
+            && self.link.options.iter().filter(|(name, _)| name == "fault").count() < FAULTS_MAX;
         let entry = |(action, note, keys): (Action, String, Document)| {
             let fault = Document::from_entry("at", at).concat(keys).one_line();
             scenario.with_fault(&fault).ok().filter(|_| has_room)?;
             let link = self.link.clone().with("fault", fault).with("at", format_time(at));
             let command = action.shell_command().unwrap_or_default();
-            Some(MenuEntry { note, command, ..MenuEntry::new(action.label(), MenuAction::Open(link.to_string())) })
+            Some(MenuEntry {
+                note,
+                command,
+                ..MenuEntry::new(action.label(), MenuAction::Open(link.to_string()))
+            })
         };
         candidates.into_iter().filter_map(entry).collect()
     }
 
     fn follow(&self, step: Step, partition: &str, offset: Offset, key: &str) -> Option<MenuEntry> {
         let recording = &self.model().recording;
-        let (events, id) = (recording.events(), recording.partitions.iter().find(|it| it.name == partition)?.id?);
+        let (events, id) =
+            (recording.events(), recording.partitions.iter().find(|it| it.name == partition)?.id?);
         let mut candidates: Vec<SentRecord> =
             at_offset(events, id, offset).iter().map(|it| SentRecord::new(id, it.digest)).collect();
         candidates.retain(|record| record.appends(events).any(|(appended, _)| appended <= step));
         // After a truncation, two records can have had the same offset.
-        let record = candidates.iter().rfind(|record| self.model().flow().key_label(**record).as_deref() == Some(key));
+        let record = candidates
+            .iter()
+            .rfind(|record| self.model().flow().key_label(**record).as_deref() == Some(key));
         let reference = record_reference(&recording.trace, *record.or(candidates.last())?)?;
         let link = self.link.without(&["follow"]).with("follow", reference);
         let command = format!(
-            "kafka-console-consumer.sh --bootstrap-server b1:9092 --topic {} --partition {} --offset {offset} --max-messages 1",
+            "kafka-console-consumer.sh --bootstrap-server b1:9092 --topic {} --partition {} \
+             --offset {offset} --max-messages 1",
             recording.names.topic(id.topic),
             id.partition
         );
-        Some(MenuEntry { command, ..MenuEntry::new("Follow this record", MenuAction::Open(link.to_string())) })
+        Some(MenuEntry {
+            command,
+            ..MenuEntry::new("Follow this record", MenuAction::Open(link.to_string()))
+        })
     }
 }

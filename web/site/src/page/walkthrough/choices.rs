@@ -13,11 +13,13 @@ use crate::page::menu::Anchor;
 
 const ACKS_ALL: &str = "producer.shop.acks=all";
 const REPLICAS: &str = "topic.orders.replication-factor=";
-/// A single replica survives the crash in Bob's story, because its disk does. Without a second fault, one replica would look safer
-/// than three.
-pub(crate) const DISK_FAILURE: &str = "at = \"3s\", replace-disk = \"leader(orders-0)\", restart-after = \"300ms\"";
-const SINGLE_REPLICA: &str = "A single replica survives a crash only if its disk does, so this run also shows a disk failure. \
-    With two or three replicas, that failure loses no replicated record.";
+/// A single replica survives the crash in Bob's story, because its disk does. Without a second
+/// fault, one replica would look safer than three.
+pub(crate) const DISK_FAILURE: &str =
+    "at = \"3s\", replace-disk = \"leader(orders-0)\", restart-after = \"300ms\"";
+const SINGLE_REPLICA: &str = "A single replica survives a crash only if its disk does, so this \
+                              run also shows a disk failure. With two or three replicas, that \
+                              failure loses no replicated record.";
 
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct ChoiceGroup {
@@ -27,8 +29,13 @@ pub(crate) struct ChoiceGroup {
     pub current: Option<usize>,
 }
 
-/// Returns the link to Bob's order with the given number of replicas, and with the faults and the followed record of `others`.
-pub(crate) fn start_link(replicas: usize, (is_acks_all, compares): (bool, bool), others: &FrameLink) -> FrameLink {
+/// Returns the link to Bob's order with the given number of replicas, and with the faults and the
+/// followed record of `others`.
+pub(crate) fn start_link(
+    replicas: usize,
+    (is_acks_all, compares): (bool, bool),
+    others: &FrameLink,
+) -> FrameLink {
     let options = [
         (replicas != 3).then(|| ("set", format!("{REPLICAS}{replicas}"))),
         is_acks_all.then(|| ("set", ACKS_ALL.to_owned())),
@@ -36,8 +43,11 @@ pub(crate) fn start_link(replicas: usize, (is_acks_all, compares): (bool, bool),
         (replicas == 1).then(|| ("fault", DISK_FAILURE.to_owned())),
     ];
     let link = FrameLink { story: START.to_owned(), options: Vec::new() };
-    let mut link = options.into_iter().flatten().fold(link, |link, (name, value)| link.with(name, value));
-    let is_kept = |(name, value): &&(String, String)| (name == "fault" && value != DISK_FAILURE) || name == "follow";
+    let mut link =
+        options.into_iter().flatten().fold(link, |link, (name, value)| link.with(name, value));
+    let is_kept = |(name, value): &&(String, String)| {
+        (name == "fault" && value != DISK_FAILURE) || name == "follow"
+    };
     link.options.extend(others.options.iter().filter(is_kept).cloned());
     link
 }
@@ -52,22 +62,29 @@ impl OpenRun {
     }
 
     fn replicas(&self) -> usize {
-        self.settings().find_map(|setting| setting.strip_prefix(REPLICAS)?.parse().ok()).unwrap_or(3)
+        self.settings()
+            .find_map(|setting| setting.strip_prefix(REPLICAS)?.parse().ok())
+            .unwrap_or(3)
     }
 
     pub fn start_note(&self) -> &'static str {
-        if self.link.options.iter().any(|(_, value)| value == DISK_FAILURE) { SINGLE_REPLICA } else { "" }
+        if self.link.options.iter().any(|(_, value)| value == DISK_FAILURE) {
+            SINGLE_REPLICA
+        } else {
+            ""
+        }
     }
 
     /// Returns the names of the runs if there are two.
     pub fn names(&self) -> Vec<String> {
         match self.link.get("compare").and_then(|count| count.parse().ok()) {
             None => Vec::new(),
-            Some(_) if self.link.story == START => {
-                ["Acknowledge after one replica (acks=1)", "Acknowledge after all in-sync replicas (acks=all)"]
-                    .map(str::to_owned)
-                    .into()
-            }
+            Some(_) if self.link.story == START => [
+                "Acknowledge after one replica (acks=1)",
+                "Acknowledge after all in-sync replicas (acks=all)",
+            ]
+            .map(str::to_owned)
+            .into(),
             Some(count) => {
                 let mut settings: Vec<&str> = self.settings().rev().take(count).collect();
                 settings.reverse();
@@ -77,7 +94,8 @@ impl OpenRun {
     }
 
     pub(super) fn surroundings(&self, files: &Files) -> Surroundings {
-        let is_in = |scenarios: &[(&str, &str)]| scenarios.iter().any(|(name, _)| *name == self.link.story);
+        let is_in =
+            |scenarios: &[(&str, &str)]| scenarios.iter().any(|(name, _)| *name == self.link.story);
         let lesson = LESSONS.iter().enumerate().find(|(_, lesson)| lesson.name == self.link.story);
         let (section, heading) = match lesson {
             _ if self.link.story == START => return self.start_surroundings(),
@@ -89,10 +107,18 @@ impl OpenRun {
         };
         let (link, file) = files.shareable(&self.link);
         let (chapter, exercise, successor) = catalog::related_to_run(&self.link.story);
-        let fix = self.model().fix().filter(|_| self.models.len() == 1 && !files.is_external(&self.link.story)).map(|settings| {
-            let label = if let [only] = settings.as_slice() { format!("Try the fix: {only}") } else { "Try the fix".to_owned() };
-            Anchor::new(label, with_settings(self.link.without(&["follow"]), settings))
-        });
+        let fix = self
+            .model()
+            .fix()
+            .filter(|_| self.models.len() == 1 && !files.is_external(&self.link.story))
+            .map(|settings| {
+                let label = if let [only] = settings.as_slice() {
+                    format!("Try the fix: {only}")
+                } else {
+                    "Try the fix".to_owned()
+                };
+                Anchor::new(label, with_settings(self.link.without(&["follow"]), settings))
+            });
         // A lesson offers its own alternatives, which an untested fix could contradict.
         let next = [fix.filter(|_| lesson.is_none()), exercise.clone(), successor];
         Surroundings {
@@ -108,18 +134,25 @@ impl OpenRun {
         }
     }
 
-    /// Offers the scenario's `[[rules]]`, and a comparison with the original run if one of them is selected.
+    /// Offers the scenario's `[[rules]]`, and a comparison with the original run if one of them is
+    /// selected.
     fn alternatives(&self) -> Option<ChoiceGroup> {
         let plain = self.link.without(&["set", "compare", "follow"]);
         let mut options = vec![Anchor::new("No change", &plain)];
         for rule in &self.base.rules {
-            let link = with_settings(plain.clone(), rule.set.iter().map(|(key, value)| format!("{key}={value}")));
+            let link = with_settings(
+                plain.clone(),
+                rule.set.iter().map(|(key, value)| format!("{key}={value}")),
+            );
             options.push(Anchor::new(&rule.name, link));
         }
         let count = self.settings().count();
         let current = with_settings(plain, self.settings().map(str::to_owned));
         if count > 0 {
-            options.push(Anchor::new("Compare this change with the original", current.clone().with("compare", count.to_string())));
+            options.push(Anchor::new(
+                "Compare this change with the original",
+                current.clone().with("compare", count.to_string()),
+            ));
         }
         let current = match self.link.get("compare") {
             Some(_) => Some(options.len() - 1),
@@ -128,30 +161,50 @@ impl OpenRun {
         (options.len() > 1).then_some(ChoiceGroup { legend: "What if", options, current })
     }
 
-    /// Returns the link that stops following a record, or else takes back the last fault that the user has added.
+    /// Returns the link that stops following a record, or else takes back the last fault that the
+    /// user has added.
     fn undo(&self) -> Option<Anchor> {
-        let (name, _) =
-            self.link.options.iter().rfind(|(name, value)| name == "follow" || (name == "fault" && value != DISK_FAILURE))?;
+        let (name, _) = self.link.options.iter().rfind(|(name, value)| {
+            name == "follow" || (name == "fault" && value != DISK_FAILURE)
+        })?;
         let label = if name == "follow" { "Stop following" } else { "Undo the fault" };
         Some(Anchor::new(label, self.link.without_last(name, 1)))
     }
 
     fn start_surroundings(&self) -> Surroundings {
-        let acks = (self.settings().any(|setting| setting == ACKS_ALL), self.link.get("compare").is_some());
+        let acks = (
+            self.settings().any(|setting| setting == ACKS_ALL),
+            self.link.get("compare").is_some(),
+        );
         let link = |replicas, acks| start_link(replicas, acks, &self.link);
-        let modes = [("one replica", (false, false)), ("all in sync", (true, false)), ("compare", (true, true))];
+        let modes = [
+            ("one replica", (false, false)),
+            ("all in sync", (true, false)),
+            ("compare", (true, true)),
+        ];
         let acknowledgments = ChoiceGroup {
             legend: "Acknowledge after",
-            options: modes.iter().map(|(label, mode)| Anchor::new(*label, link(self.replicas(), *mode))).collect(),
+            options: modes
+                .iter()
+                .map(|(label, mode)| Anchor::new(*label, link(self.replicas(), *mode)))
+                .collect(),
             current: modes.iter().position(|(_, mode)| *mode == acks),
         };
         let replicas = ChoiceGroup {
             legend: "Replicas",
-            options: (1..=3).map(|replicas| Anchor::new(replicas.to_string(), link(replicas, acks))).collect(),
+            options: (1..=3)
+                .map(|replicas| Anchor::new(replicas.to_string(), link(replicas, acks)))
+                .collect(),
             current: self.replicas().checked_sub(1),
         };
-        let what_if = Anchor::new("What if Kafka waits for all in-sync replicas?", link(self.replicas(), (true, false)));
-        let introduction = Anchor { label: "What is Kafka?".to_owned(), href: "book/what-is-kafka.html".to_owned() };
+        let what_if = Anchor::new(
+            "What if Kafka waits for all in-sync replicas?",
+            link(self.replicas(), (true, false)),
+        );
+        let introduction = Anchor {
+            label: "What is Kafka?".to_owned(),
+            href: "book/what-is-kafka.html".to_owned(),
+        };
         let tour = Anchor::new("Next: the first lesson", "00-tour");
         Surroundings {
             link: self.link.to_string(),

@@ -1,6 +1,8 @@
-//! A run as the web page plays it: every step with its picture, its caption, its explanation and its question.
+//! A run as the web page plays it: every step with its picture, its caption, its explanation and
+//! its question.
 //!
-//! The browser receives all steps at once, so stepping needs no simulator, and an exported file can use the same player.
+//! The browser receives all steps at once, so stepping needs no simulator, and an exported file can
+//! use the same player.
 //!
 //! * `open` runs the scenario that a link describes.
 //! * `choices` offers the run's alternatives and what comes next.
@@ -33,7 +35,8 @@ const PANEL_GAP: i64 = 24;
 #[derive(Clone, Debug, Default, Serialize)]
 pub(crate) struct Walkthrough {
     pub title: String,
-    /// How the run differs from a current Kafka cluster with its default timeouts, or what else the reader must know about it.
+    /// How the run differs from a current Kafka cluster with its default timeouts, or what else the
+    /// reader must know about it.
     pub note: String,
     /// The command that opens the run in a terminal.
     pub command: String,
@@ -56,7 +59,8 @@ pub(crate) struct Surroundings {
     pub link: String,
     /// The file that the command needs, and whether the link contains it.
     pub file: Option<(String, bool)>,
-    /// The part of the site to which the run belongs: `start`, `lessons`, `museum`, or an empty string.
+    /// The part of the site to which the run belongs: `start`, `lessons`, `museum`, or an empty
+    /// string.
     pub section: &'static str,
     /// A heading above the title, such as `Lesson 3 of 30`.
     pub heading: String,
@@ -105,36 +109,53 @@ impl From<&Question> for AskedQuestion {
     fn from(question: &Question) -> Self {
         let choice = |choice: &String| (choice.clone(), *choice == question.answer.right);
         let explanation = with_quotes(&question.answer.statement);
-        Self { text: with_quotes(&question.text), choices: question.choices.iter().map(choice).collect(), explanation }
+        Self {
+            text: with_quotes(&question.text),
+            choices: question.choices.iter().map(choice).collect(),
+            explanation,
+        }
     }
 }
 
 fn question<'a>(model: &'a Model, shot: &Shot) -> Option<&'a Question> {
-    let mut stops = model.recording.guide.moments.iter().filter(|stop| shot.is_guide_stop && stop.step == shot.step);
+    let mut stops = model
+        .recording
+        .guide
+        .moments
+        .iter()
+        .filter(|stop| shot.is_guide_stop && stop.step == shot.step);
     stops.find_map(|stop| stop.question.as_ref())
 }
 
 impl Walkthrough {
-    /// Draws a run, or an original run and a changed one. The walkthrough opens at `opening`, which is a step of the last run.
+    /// Draws a run, or an original run and a changed one. The walkthrough opens at `opening`, which
+    /// is a step of the last run.
     pub fn new(models: &[Model], viewport: Viewport, opening: Option<Step>) -> Self {
         let Some(main) = models.last() else { return Self::default() };
         let mut viewport = viewport.bounded();
         if models.len() > 1 && !viewport.is_narrow() {
             viewport = Viewport { width: (viewport.width - PANEL_GAP) / 2, ..viewport }.bounded();
         }
-        let board = |model: &Model| Storyboard::new(model, viewport, opening.filter(|_| std::ptr::eq(model, main)));
+        let board = |model: &Model| {
+            Storyboard::new(model, viewport, opening.filter(|_| std::ptr::eq(model, main)))
+        };
         let boards: Vec<Storyboard> = models.iter().map(board).collect();
         let rows = synchronize(&boards);
         let shots = boards.last().map(|board| board.shots.as_slice()).unwrap_or_default();
-        let last_question = shots.iter().rev().find(|shot| question(main, shot).is_some()).map(|shot| shot.step);
-        let (mut table, mut steps, mut cursor) = (PictureTable::default(), Vec::new(), main.clone());
+        let last_question =
+            shots.iter().rev().find(|shot| question(main, shot).is_some()).map(|shot| shot.step);
+        let (mut table, mut steps, mut cursor) =
+            (PictureTable::default(), Vec::new(), main.clone());
         for row in &rows {
             let Some((shot, _)) = row.shots.last() else { continue };
-            let advancing = || row.shots.iter().rev().filter(|(_, advances)| *advances).map(|(shot, _)| *shot);
+            let advancing =
+                || row.shots.iter().rev().filter(|(_, advances)| *advances).map(|(shot, _)| *shot);
             cursor.move_to(shot.step);
             let mut why = why::paragraphs(&cursor);
             // An incident would reveal the answer to a later question.
-            why.retain(|(label, _)| *label == why::RULE || last_question.is_none_or(|last| last < shot.step));
+            why.retain(|(label, _)| {
+                *label == why::RULE || last_question.is_none_or(|last| last < shot.step)
+            });
             let panel = |(shot, advances): &(&Shot, bool)| Panel {
                 caption: shot.caption.clone(),
                 waits: !advances,
@@ -153,9 +174,14 @@ impl Walkthrough {
         let differences = main.recording.scenario.as_deref().map(title::differences);
         Self {
             title: boards.last().map(|board| board.title.clone()).unwrap_or_default(),
-            note: differences.filter(|it| !it.is_empty()).map(|it| format!("Unlike Kafka's defaults: {it}")).unwrap_or_default(),
+            note: differences
+                .filter(|it| !it.is_empty())
+                .map(|it| format!("Unlike Kafka's defaults: {it}"))
+                .unwrap_or_default(),
             command: main.recording.command.clone(),
-            first: opening.and_then(|opening| steps.iter().position(|step| step.at == opening.0)).unwrap_or(0),
+            first: opening
+                .and_then(|opening| steps.iter().position(|step| step.at == opening.0))
+                .unwrap_or(0),
             hides_future: last_question.is_some(),
             table,
             steps,
@@ -165,7 +191,8 @@ impl Walkthrough {
 
     /// Returns the captions as HTML list items, for a browser that runs no scripts.
     pub fn captions(&self) -> String {
-        let panels = self.steps.iter().filter_map(|step| step.panels.last()).filter(|panel| !panel.waits);
+        let panels =
+            self.steps.iter().filter_map(|step| step.panels.last()).filter(|panel| !panel.waits);
         panels.map(|panel| format!("<li>{}</li>", markup::content(&panel.caption))).collect()
     }
 }

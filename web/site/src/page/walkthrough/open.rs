@@ -34,22 +34,36 @@ pub(crate) struct OpenRun {
     pub models: Vec<Model>,
 }
 
-/// Returns a reference to a record in the syntax of `--follow`. A key is preferred, because it also finds the record in another run.
+/// Returns a reference to a record in the syntax of `--follow`. A key is preferred, because it also
+/// finds the record in another run.
 pub(crate) fn record_reference(trace: &Trace, record: SentRecord) -> Option<String> {
     let events = &trace.events;
-    let Fact::Client(ClientFact::SendInvoked { record: sent, .. }) = &record.send(events)?.fact else { return None };
-    let is_unique = |key: &&[u8]| with_key(events, key).first().is_some_and(|first| first.digest == record.digest);
-    if let Some(key) = sent.key.as_deref().filter(is_unique).and_then(|key| str::from_utf8(key).ok()) {
+    let Fact::Client(ClientFact::SendInvoked { record: sent, .. }) = &record.send(events)?.fact
+    else {
+        return None;
+    };
+    let is_unique = |key: &&[u8]| {
+        with_key(events, key).first().is_some_and(|first| first.digest == record.digest)
+    };
+    if let Some(key) =
+        sent.key.as_deref().filter(is_unique).and_then(|key| str::from_utf8(key).ok())
+    {
         return Some(format!("key={key}"));
     }
     let (_, offset) = record.appends(events).next()?;
-    let stored = at_offset(events, record.partition, offset).into_iter().find(|stored| stored.digest == record.digest)?;
+    let stored = at_offset(events, record.partition, offset)
+        .into_iter()
+        .find(|stored| stored.digest == record.digest)?;
     Some(format!("{}@{offset}/{}", trace.names().partition(record.partition), stored.epoch))
 }
 
 /// Returns a link with the name under which the program knows its scenario.
 pub(crate) fn source_link(link: &FrameLink) -> FrameLink {
-    if link.story == START { FrameLink { story: BOBS_ORDER.to_owned(), ..link.clone() } } else { link.clone() }
+    if link.story == START {
+        FrameLink { story: BOBS_ORDER.to_owned(), ..link.clone() }
+    } else {
+        link.clone()
+    }
 }
 
 impl OpenRun {
@@ -64,29 +78,39 @@ impl OpenRun {
         let source = FrameLink { story: name, ..source.without(&["toml"]) };
         let mut links = vec![source.clone()];
         if let Some(text) = link.get("compare") {
-            let omitted =
-                text.parse().map_err(|_| format!("invalid value `{text}` for `compare`: expected a number of settings"))?;
+            let omitted = text.parse().map_err(|_| {
+                format!("invalid value `{text}` for `compare`: expected a number of settings")
+            })?;
             links.insert(0, source.without_last("set", omitted));
         }
-        let recordings = links.iter().map(|link| recording(link, files)).collect::<Result<Vec<_>, _>>()?;
+        let recordings =
+            links.iter().map(|link| recording(link, files)).collect::<Result<Vec<_>, _>>()?;
         let followed = match (link.get("follow"), recordings.last()) {
             (Some(text), Some(main)) => {
-                let records = find_records(&main.trace, &main.names, text).map_err(|error| format!("`{text}`: {error}"))?;
+                let records = find_records(&main.trace, &main.names, text)
+                    .map_err(|error| format!("`{text}`: {error}"))?;
                 records.first().map(|record| SentRecord::new(record.partition, record.digest))
             }
-            // The record is chosen from the unchanged run, so that a change does not also change the subject.
+            // The record is chosen from the unchanged run, so that a change does not also change
+            // the subject.
             _ if base.lesson().follows_record => {
-                let original = recording(&FrameLink { options: Vec::new(), ..source.clone() }, files)?;
-                Focus::from_trace(&original.trace, RecordSelector::Any).ok().and_then(|focus| focus.record())
+                let original =
+                    recording(&FrameLink { options: Vec::new(), ..source.clone() }, files)?;
+                Focus::from_trace(&original.trace, RecordSelector::Any)
+                    .ok()
+                    .and_then(|focus| focus.record())
             }
             _ => None,
         };
         let is_as_written = links.len() == 1 && !is_changed(&source);
         let mut models = Vec::new();
         for recording in recordings {
-            // A change can prevent the record from being sent. The walkthrough then shows the whole run.
-            let is_sent =
-                |it: &SentRecord| it.appends(recording.events()).next().is_some() || it.send(recording.events()).is_some();
+            // A change can prevent the record from being sent. The walkthrough then shows the whole
+            // run.
+            let is_sent = |it: &SentRecord| {
+                it.appends(recording.events()).next().is_some()
+                    || it.send(recording.events()).is_some()
+            };
             let followed = followed.filter(is_sent);
             let mut model = animation_model(recording, is_as_written, followed);
             run::choose_partition(&mut model, link)?;
@@ -108,16 +132,23 @@ impl OpenRun {
             return Ok(stop.map(|stop| stop.step));
         }
         let Some(text) = link.get("at") else { return Ok(None) };
-        // A time is printed in whole milliseconds. If the walkthrough has a step in that millisecond, the link means that step.
+        // A time is printed in whole milliseconds. If the walkthrough has a step in that
+        // millisecond, the link means that step.
         if let Some(RunPosition::Time(time)) = read_position(text)
-            && let Some(step) = model.flow().steps().iter().find(|step| step.at.0 / 1_000 == time.0 / 1_000)
+            && let Some(step) =
+                model.flow().steps().iter().find(|step| step.at.0 / 1_000 == time.0 / 1_000)
         {
             return Ok(Some(step.step));
         }
         Ok(Some(find_step(&model.recording.trace, text, Event::is_key_event)?))
     }
 
-    pub fn walkthrough(&self, link: &FrameLink, viewport: Viewport, files: &Files) -> Result<Walkthrough, PageError> {
+    pub fn walkthrough(
+        &self,
+        link: &FrameLink,
+        viewport: Viewport,
+        files: &Files,
+    ) -> Result<Walkthrough, PageError> {
         let mut walkthrough = Walkthrough::new(&self.models, viewport, self.step(link)?);
         walkthrough.names = self.names();
         walkthrough.site = Some(self.surroundings(files));
@@ -128,18 +159,21 @@ impl OpenRun {
     }
 }
 
-/// Returns whether a link changes its scenario. Another seed is not a change, because a guide applies to every seed.
+/// Returns whether a link changes its scenario. Another seed is not a change, because a guide
+/// applies to every seed.
 pub(super) fn is_changed(link: &FrameLink) -> bool {
     link.options.iter().any(|(option, _)| matches!(option.as_str(), "set" | "fault" | "choose"))
 }
 
 fn recording(link: &FrameLink, files: &mut Files) -> Result<Recording, PageError> {
     let options = link.options.iter().filter(|(option, _)| RUN_OPTIONS.contains(&option.as_str()));
-    let arguments: String = options.map(|(option, value)| format!(" --{option} {}", quoted(value))).collect();
+    let arguments: String =
+        options.map(|(option, value)| format!(" --{option} {}", quoted(value))).collect();
     let recording = match files.recording(link)? {
         Some(recording) => recording,
         None => {
-            let (scenario, seed) = run::modified_scenario(&files.with_seed(link), &mut files.scenarios)?;
+            let (scenario, seed) =
+                run::modified_scenario(&files.with_seed(link), &mut files.scenarios)?;
             run::record(scenario, Some(seed))?
         }
     };

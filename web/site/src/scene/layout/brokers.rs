@@ -37,7 +37,10 @@ impl CardShape {
     }
 
     fn height(self, partitions: &[Partition]) -> i64 {
-        HEADER_HEIGHT + 4 + self.status_height() + partitions.iter().map(|partition| self.row_height(partition)).sum::<i64>()
+        HEADER_HEIGHT
+            + 4
+            + self.status_height()
+            + partitions.iter().map(|partition| self.row_height(partition)).sum::<i64>()
     }
 }
 
@@ -49,11 +52,13 @@ impl<'a> Painter<'a> {
     /// Draws the cluster at the top of `area`, and returns its bottom.
     pub(super) fn by_broker(&mut self, area: Area, servers: &[&'a Object]) -> i64 {
         let partitions = &self.diagram.partitions;
-        let (hosts, others): (Vec<&Object>, Vec<&Object>) =
-            servers.iter().partition(|server| partitions.iter().any(|partition| replica(partition, server).is_some()));
+        let (hosts, others): (Vec<&Object>, Vec<&Object>) = servers.iter().partition(|server| {
+            partitions.iter().any(|partition| replica(partition, server).is_some())
+        });
         let (left, right) = if self.is_narrow() { NARROW_GUTTERS } else { (WIDE_GUTTER, 16) };
         let inner = Area { x: area.x + left, width: area.width - left - right, ..area };
-        let is_short = matches!(partitions.as_slice(), [only] if only.extent.0 <= 3 && !only.has_notes);
+        let is_short =
+            matches!(partitions.as_slice(), [only] if only.extent.0 <= 3 && !only.has_notes);
         if let ([first, second, third], [controller]) = (hosts.as_slice(), others.as_slice())
             && is_short
             && area.width >= 560
@@ -64,21 +69,43 @@ impl<'a> Painter<'a> {
         }
         let top = self.cluster_title(inner);
         let room = area.bottom() - top - Self::server_rows_height(inner.width, others.len()) - 4;
-        let smallest = partitions.iter().map(|partition| slot_height_min(partition, self.is_narrow())).max().unwrap_or(0);
-        let (mut shape, cards) = (CardShape { width: inner.width, slot_height: smallest }, count(hosts.len()).max(1));
-        let spare =
-            |shape: CardShape| if self.is_narrow() { 0 } else { (room / cards - shape.height(partitions) - GAP_MIN).max(0) };
-        shape.slot_height = (smallest + spare(shape) / count(partitions.len())).min(SLOT_HEIGHT_MAX.max(smallest));
+        let smallest = partitions
+            .iter()
+            .map(|partition| slot_height_min(partition, self.is_narrow()))
+            .max()
+            .unwrap_or(0);
+        let (mut shape, cards) =
+            (CardShape { width: inner.width, slot_height: smallest }, count(hosts.len()).max(1));
+        let spare = |shape: CardShape| {
+            if self.is_narrow() {
+                0
+            } else {
+                (room / cards - shape.height(partitions) - GAP_MIN).max(0)
+            }
+        };
+        shape.slot_height =
+            (smallest + spare(shape) / count(partitions.len())).min(SLOT_HEIGHT_MAX.max(smallest));
         let step = shape.height(partitions) + (GAP_MIN + spare(shape)).min(GAP_MAX);
         for (index, host) in (0..).zip(&hosts) {
-            self.broker(Area { y: top + index * step, height: shape.height(partitions), ..inner }, host, shape);
+            self.broker(
+                Area { y: top + index * step, height: shape.height(partitions), ..inner },
+                host,
+                shape,
+            );
         }
         self.server_rows(inner.below(top + step * cards), &others) + 4
     }
 
-    /// Draws three brokers with short logs in a triangle, in which every link between them is a straight line.
-    fn triangle(&mut self, area: Area, [first, second, third]: [&'a Object; 3], controller: &'a Object) -> i64 {
-        let shape = CardShape { width: ((area.width - 56) / 2).min(300), slot_height: SLOT_HEIGHT_MAX };
+    /// Draws three brokers with short logs in a triangle, in which every link between them is a
+    /// straight line.
+    fn triangle(
+        &mut self,
+        area: Area,
+        [first, second, third]: [&'a Object; 3],
+        controller: &'a Object,
+    ) -> i64 {
+        let shape =
+            CardShape { width: ((area.width - 56) / 2).min(300), slot_height: SLOT_HEIGHT_MAX };
         let right = Area { width: shape.width, ..area.right_of(area.right() - shape.width) };
         let top = self.cluster_title(Area { width: right.x - area.x - 12, ..area });
         let card = Area::new(area.x, top, shape.width, shape.height(&self.diagram.partitions));
@@ -105,15 +132,23 @@ impl<'a> Painter<'a> {
             return area.y + TOUCH_TARGET + 6;
         }
         let used = self.name((area.x, area.y + 24), (&title, "plain"), 15, area.width) + 12;
-        if let Some(setting) = main.setting.as_ref().filter(|_| self.purpose != Purpose::Introduction) {
-            self.drawing.label(Pen::right((area.right(), area.y + 24), SMALL), setting, area.width - used);
+        if let Some(setting) =
+            main.setting.as_ref().filter(|_| self.purpose != Purpose::Introduction)
+        {
+            self.drawing.label(
+                Pen::right((area.right(), area.y + 24), SMALL),
+                setting,
+                area.width - used,
+            );
         }
         area.y + 34
     }
 
-    /// Places the playground's buttons for the cluster at the top right of `area`, and returns the width that remains.
+    /// Places the playground's buttons for the cluster at the top right of `area`, and returns the
+    /// width that remains.
     pub(super) fn cluster_controls(&mut self, area: Area) -> i64 {
-        let button = |right: i64, width| Area::new(right - width, area.y + 8, width, TOUCH_TARGET - 10);
+        let button =
+            |right: i64, width| Area::new(right - width, area.y + 8, width, TOUCH_TARGET - 10);
         self.control(Control::Topic, button(area.right() - 98, 122));
         self.control(Control::AddBroker, button(area.right(), 92));
         area.width - 228
@@ -121,24 +156,39 @@ impl<'a> Painter<'a> {
 
     fn broker(&mut self, area: Area, server: &'a Object, shape: CardShape) {
         let partitions = &self.diagram.partitions;
-        let only = if let [partition] = partitions.as_slice() { replica(partition, server) } else { None };
+        let only =
+            if let [partition] = partitions.as_slice() { replica(partition, server) } else { None };
         self.outline(area, server, only.is_some_and(|log| log.role.tone == Tone::Leader));
         let inner = area.inset(PADDING, 0);
         let mut header = Area { y: area.y + 6, height: STATUS_HEIGHT, ..inner };
-        header = header.right_of(inner.x + self.name((inner.x, area.y + 22), (&server.name, "plain"), 17, inner.width / 2) + 10);
+        header = header.right_of(
+            inner.x
+                + self.name((inner.x, area.y + 22), (&server.name, "plain"), 17, inner.width / 2)
+                + 10,
+        );
         if let Some(log) = only {
-            header.width -=
-                self.drawing.label(Pen::right((inner.right(), area.y + 20), TEXT), &log.role, header.width).unwrap_or(0) + 10;
+            header.width -= self
+                .drawing
+                .label(Pen::right((inner.right(), area.y + 20), TEXT), &log.role, header.width)
+                .unwrap_or(0)
+                + 10;
         }
         // Every card here is a broker's, so the usual state says nothing.
         let state = server.state.as_ref().filter(|state| state.text() != "broker");
-        if let Some(width) =
-            state.and_then(|state| self.drawing.label(Pen::left((header.x, area.y + 20), TEXT), state, header.width))
-        {
+        if let Some(width) = state.and_then(|state| {
+            self.drawing.label(Pen::left((header.x, area.y + 20), TEXT), state, header.width)
+        }) {
             header = header.right_of(header.x + width + 12);
         }
-        let of_logs = partitions.iter().filter_map(|partition| replica(partition, server)).flat_map(|log| &log.details);
-        let mut details: Vec<&Detail> = server.details.iter().filter(|detail| only.is_some() || !is_technical(detail)).collect();
+        let of_logs = partitions
+            .iter()
+            .filter_map(|partition| replica(partition, server))
+            .flat_map(|log| &log.details);
+        let mut details: Vec<&Detail> = server
+            .details
+            .iter()
+            .filter(|detail| only.is_some() || !is_technical(detail))
+            .collect();
         details.retain(|detail| self.purpose != Purpose::Introduction || !is_technical(detail));
         let is_timer = |detail: &Detail| matches!(detail, Detail::Timer(_));
         details.extend(of_logs.filter(|detail| !is_technical(detail)));
@@ -146,7 +196,10 @@ impl<'a> Painter<'a> {
         details.sort_by_key(|detail| is_technical(detail));
         let mut y = area.y + HEADER_HEIGHT + 3;
         let status = Area { y: y - 4, height: STATUS_HEIGHT, ..inner };
-        self.details(if shape.status_height() > 0 { status } else { Area { y: header.y + 1, ..header } }, details);
+        self.details(
+            if shape.status_height() > 0 { status } else { Area { y: header.y + 1, ..header } },
+            details,
+        );
         y += shape.status_height();
         let indent = if only.is_some() { 2 } else { LABEL_WIDTH };
         for partition in partitions {
@@ -156,12 +209,23 @@ impl<'a> Painter<'a> {
             if only.is_none() {
                 let name = Label::new(format!("partition {}", partition.id.partition), Tone::Dim);
                 self.drawing.label(Pen::left((inner.x, row.y + 11), SMALL), &name, LABEL_WIDTH);
-                self.drawing.label(Pen::left((inner.x, row.y + 26), SMALL), &log.role, LABEL_WIDTH - 4);
+                self.drawing.label(
+                    Pen::left((inner.x, row.y + 26), SMALL),
+                    &log.role,
+                    LABEL_WIDTH - 4,
+                );
             }
-            let is_main = partition.logs.get(partition.main).is_some_and(|main| main.broker == log.broker);
+            let is_main =
+                partition.logs.get(partition.main).is_some_and(|main| main.broker == log.broker);
             let scale = self.scale(partition, inner.x + indent, inner.width - indent - 2);
-            self.log(row, (partition, &scale), log, partition.readers.first().filter(|_| is_main && partition.readers.len() == 1));
-            self.ports.insert((partition.id, &log.broker), Area { y: row.y, height: row.height, ..area });
+            self.log(
+                row,
+                (partition, &scale),
+                log,
+                partition.readers.first().filter(|_| is_main && partition.readers.len() == 1),
+            );
+            self.ports
+                .insert((partition.id, &log.broker), Area { y: row.y, height: row.height, ..area });
         }
     }
 }

@@ -39,14 +39,19 @@ impl<'a> Painter<'a> {
     pub(super) fn consumer_column(&mut self, column: Area, cluster: Area) -> i64 {
         let all = &self.diagram.groups;
         let room = column.height - self.control_height();
-        let groups: Vec<&Group> =
-            important_groups(all, capacity(room - LINE_HEIGHT, HEADING_HEIGHT + CARD_HEIGHT_MIN + GAP + LINE_HEIGHT));
+        let groups: Vec<&Group> = important_groups(
+            all,
+            capacity(room - LINE_HEIGHT, HEADING_HEIGHT + CARD_HEIGHT_MIN + GAP + LINE_HEIGHT),
+        );
         let members: usize = groups.iter().map(|group| group.members.len()).sum();
         let named = count(groups.iter().filter(|group| group.summary.is_some()).count());
         // A group's heading gets a second line of details if the members still fit.
-        let is_roomy = named * (HEADING_HEIGHT + LINE_HEIGHT) + count(members) * (CARD_HEIGHT_MIN + GAP) <= room;
+        let is_roomy = named * (HEADING_HEIGHT + LINE_HEIGHT)
+            + count(members) * (CARD_HEIGHT_MIN + GAP)
+            <= room;
         let heading = HEADING_HEIGHT + if is_roomy { LINE_HEIGHT } else { 0 };
-        let mut left = room - named * heading - if groups.len() < all.len() { LINE_HEIGHT } else { 0 };
+        let mut left =
+            room - named * heading - if groups.len() < all.len() { LINE_HEIGHT } else { 0 };
         let mut limit = usize::MAX;
         if members > capacity(left, CARD_HEIGHT_MIN + GAP) {
             left -= named * LINE_HEIGHT;
@@ -82,7 +87,12 @@ impl<'a> Painter<'a> {
         let (groups, mut y) = (important_groups(all, NARROW_LIMITS.1), area.y);
         let limit = (NARROW_LIMITS.1 / groups.len().max(1)).max(3);
         for group in &groups {
-            y = self.group(Area { y, height: SMALL_CARD_HEIGHT - 4, ..area }, group, HEADING_HEIGHT, limit);
+            y = self.group(
+                Area { y, height: SMALL_CARD_HEIGHT - 4, ..area },
+                group,
+                HEADING_HEIGHT,
+                limit,
+            );
         }
         self.omitted((area.x, y), all.len() - groups.len(), "more group")
     }
@@ -97,12 +107,21 @@ impl<'a> Painter<'a> {
         area.y
     }
 
-    /// Draws the heading of a group and up to `limit` members, whose size `card` gives. Returns the position below the group.
+    /// Draws the heading of a group and up to `limit` members, whose size `card` gives. Returns the
+    /// position below the group.
     fn group(&mut self, mut card: Area, group: &'a Group, heading: i64, limit: usize) -> i64 {
         if let Some(summary) = &group.summary {
-            self.name((card.x, card.y + 16), (&format!("Group {}", summary.name), "plain"), 15, card.width);
+            self.name(
+                (card.x, card.y + 16),
+                (&format!("Group {}", summary.name), "plain"),
+                15,
+                card.width,
+            );
             let state = summary.state.clone().map(Detail::Text);
-            self.details(Area { y: card.y + 20, height: heading - 22, ..card }, state.iter().chain(&summary.details));
+            self.details(
+                Area { y: card.y + 20, height: heading - 22, ..card },
+                state.iter().chain(&summary.details),
+            );
             card.y += heading;
         }
         let shown = most_important(&group.members, limit);
@@ -118,5 +137,7 @@ fn centered(height: i64, cluster: Area) -> i64 {
 
 /// Returns up to `limit` groups in their order, preferring those with an important member.
 fn important_groups(groups: &[Group], limit: usize) -> Vec<&Group> {
-    highest(groups, limit.max(1), |group| group.members.iter().map(|member| member.priority).max().unwrap_or(0))
+    highest(groups, limit.max(1), |group| {
+        group.members.iter().map(|member| member.priority).max().unwrap_or(0)
+    })
 }

@@ -47,8 +47,12 @@ const GLYPHS: [(&str, &str); 14] = [
 impl Symbol {
     /// Returns the symbol of a reader's mark, which may include a count.
     pub(super) fn of_mark(mark: &str) -> Option<Self> {
-        let is_match = |glyph: &str| mark.starts_with(glyph) || (glyph.ends_with('×') && mark.ends_with('×'));
-        GLYPHS.into_iter().find(|(glyph, _)| is_match(glyph)).map(|(glyph, meaning)| Self::Glyph(glyph, meaning))
+        let is_match =
+            |glyph: &str| mark.starts_with(glyph) || (glyph.ends_with('×') && mark.ends_with('×'));
+        GLYPHS
+            .into_iter()
+            .find(|(glyph, _)| is_match(glyph))
+            .map(|(glyph, meaning)| Self::Glyph(glyph, meaning))
     }
 
     pub(super) fn of_record(record: &Record) -> Option<Self> {
@@ -84,7 +88,8 @@ impl Symbol {
 /// Returns the mark of a failed link.
 pub(super) fn cross((x, y): Point) -> String {
     format!(
-        "<g transform=\"translate({x} {y})\"><circle class=\"gap\" r=\"9\"/><path class=\"cross\" d=\"M-4 -4l8 8m0 -8l-8 8\"/></g>"
+        "<g transform=\"translate({x} {y})\"><circle class=\"gap\" r=\"9\"/><path class=\"cross\" \
+         d=\"M-4 -4l8 8m0 -8l-8 8\"/></g>"
     )
 }
 
@@ -103,19 +108,41 @@ impl Painter<'_> {
             let (middle, swatch) = (x + 9, Area::new(x, y - 7, 18, 14));
             match symbol {
                 Symbol::FailedLink => self.drawing.add(Layer::Marker, cross((middle, y))),
-                Symbol::SlowLink => self.drawing.path(Layer::Marker, "link slow", &format!("M{x} {y}h18")),
-                Symbol::HighWatermark => self.drawing.path(Layer::Marker, "watermark", &format!("M{middle} {}v14", y - 7)),
-                Symbol::StableOffset => self.drawing.path(Layer::Marker, "stable", &format!("M{middle} {}v14", y - 7)),
-                Symbol::Segment => self.drawing.path(Layer::Marker, "segment", &format!("M{middle} {}v14", y - 7)),
-                Symbol::Committed => self.drawing.path(Layer::Marker, "committed m0", &format!("M{middle} {}l5 10h-10z", y - 5)),
-                Symbol::Position => self.drawing.path(Layer::Marker, "position m0", &format!("M{middle} {}l5 10h-10z", y - 5)),
+                Symbol::SlowLink => {
+                    self.drawing.path(Layer::Marker, "link slow", &format!("M{x} {y}h18"))
+                }
+                Symbol::HighWatermark => self.drawing.path(
+                    Layer::Marker,
+                    "watermark",
+                    &format!("M{middle} {}v14", y - 7),
+                ),
+                Symbol::StableOffset => {
+                    self.drawing.path(Layer::Marker, "stable", &format!("M{middle} {}v14", y - 7))
+                }
+                Symbol::Segment => {
+                    self.drawing.path(Layer::Marker, "segment", &format!("M{middle} {}v14", y - 7))
+                }
+                Symbol::Committed => self.drawing.path(
+                    Layer::Marker,
+                    "committed m0",
+                    &format!("M{middle} {}l5 10h-10z", y - 5),
+                ),
+                Symbol::Position => self.drawing.path(
+                    Layer::Marker,
+                    "position m0",
+                    &format!("M{middle} {}l5 10h-10z", y - 5),
+                ),
                 Symbol::Lost => self.drawing.rect(Layer::Record, "record lost", swatch, 3),
                 Symbol::Pending => self.drawing.rect(Layer::Record, "record k0 pending", swatch, 3),
                 Symbol::Aborted => self.drawing.rect(Layer::Record, "record aborted", swatch, 3),
                 Symbol::Lag => self.drawing.rect(Layer::Record, "record k1 stored", swatch, 3),
-                Symbol::DeletedRange => self.drawing.rect(Layer::Record, "record removed", swatch, 3),
+                Symbol::DeletedRange => {
+                    self.drawing.rect(Layer::Record, "record removed", swatch, 3)
+                }
                 Symbol::Epoch => self.chip(Area::new(x, y - 8, 18, 16), ("1", ""), "k0 stored"),
-                Symbol::Glyph(glyph, _) => _ = self.drawing.text(Pen::center((middle, y + 4), SMALL), "plain", glyph),
+                Symbol::Glyph(glyph, _) => {
+                    _ = self.drawing.text(Pen::center((middle, y + 4), SMALL), "plain", glyph)
+                }
             }
             self.drawing.text(Pen::left((x + 23, y + 4), SMALL), "dim", symbol.meaning());
             x += width + 12;

@@ -47,7 +47,8 @@ fn partition_of(link: &Link) -> Option<TopicPartition> {
 fn traveler(message: &Message) -> String {
     let font = Font::bold(14);
     let area = Area::around((0, 0), ((font.width(&message.label) + 16).max(28), 28));
-    let (class, radius) = message.color.map_or(("response".to_owned(), 14), |color| (format!("k{color} stored"), 6));
+    let (class, radius) =
+        message.color.map_or(("response".to_owned(), 14), |color| (format!("k{color} stored"), 6));
     rect_svg(&format!("record traveling {class}"), area, radius)
         + &Pen::center((0, 5), font).svg(&format!("key {class}"), &message.label)
 }
@@ -56,17 +57,21 @@ impl Painter<'_> {
     pub(super) fn links(&mut self, cluster: Area) {
         // Several partitions can share a line, which then shows the worst of their states.
         let mut lines: BTreeMap<String, (Route, Vec<&Link>)> = BTreeMap::new();
-        // The links of several large groups would form a tangle, so only the group that the step concerns keeps its idle links.
+        // The links of several large groups would form a tangle, so only the group that the step
+        // concerns keeps its idle links.
         let diagram = self.diagram;
-        let reads = diagram.links.iter().filter(|link| matches!(link.kind, LinkKind::Read(_))).count();
+        let reads =
+            diagram.links.iter().filter(|link| matches!(link.kind, LinkKind::Read(_))).count();
         let groups = diagram.groups.iter().rev();
-        let main =
-            groups.max_by_key(|group| group.members.iter().map(|member| member.priority).max()).filter(|_| reads > READS_MAX);
+        let main = groups
+            .max_by_key(|group| group.members.iter().map(|member| member.priority).max())
+            .filter(|_| reads > READS_MAX);
         let is_shown = |link: &&Link| {
             !matches!(link.kind, LinkKind::Read(_))
                 || link.state != LinkState::Healthy
                 || !link.messages.is_empty()
-                || main.is_none_or(|group| group.members.iter().any(|member| member.name == link.to))
+                || main
+                    .is_none_or(|group| group.members.iter().any(|member| member.name == link.to))
         };
         for link in diagram.links.iter().filter(is_shown) {
             let Some(route) = self.route(link, cluster) else { continue };
@@ -74,13 +79,21 @@ impl Painter<'_> {
             lines.entry(route.path.data.clone()).or_insert((route, Vec::new())).1.push(link);
         }
         for (route, links) in lines.into_values() {
-            let Some(link) = links.into_iter().max_by_key(|link| (link.state, !link.messages.is_empty())) else { continue };
+            let Some(link) =
+                links.into_iter().max_by_key(|link| (link.state, !link.messages.is_empty()))
+            else {
+                continue;
+            };
             self.line(link, &route);
         }
     }
 
     fn line(&mut self, link: &Link, route: &Route) {
-        let owner = self.diagram.objects().find(|object| object.name == link.to).and_then(|object| object.color);
+        let owner = self
+            .diagram
+            .objects()
+            .find(|object| object.name == link.to)
+            .and_then(|object| object.color);
         let class = match (link.state, owner) {
             (LinkState::Failed, _) => "link failed".to_owned(),
             (LinkState::Slow, _) => "link slow".to_owned(),
@@ -89,29 +102,48 @@ impl Painter<'_> {
             (_, None) => "link".to_owned(),
         };
         self.drawing.path(Layer::Link, &class, &route.path.data);
-        let is_down = self.diagram.objects().any(|object| object.is_down && [&link.from, &link.to].contains(&&object.name));
+        let is_down = self
+            .diagram
+            .objects()
+            .any(|object| object.is_down && [&link.from, &link.to].contains(&&object.name));
         if link.state == LinkState::Failed && !is_down {
             self.drawing.add(Layer::Marker, super::legend::cross(route.middle));
             self.symbols.insert(Symbol::FailedLink);
         }
         self.symbols.extend((link.state == LinkState::Slow).then_some(Symbol::SlowLink));
-        // A client comes first, and two servers are named in the same order whichever of them leads.
+        // A client comes first, and two servers are named in the same order whichever of them
+        // leads.
         let mut ends = [link.from.clone(), link.to.clone()];
         ends.sort_by_key(|end| self.diagram.servers.iter().position(|server| server.name == *end));
-        let (label, subject) = (format!("Link between {}", ends.join(" and ")), Subject::Link(ends));
+        let (label, subject) =
+            (format!("Link between {}", ends.join(" and ")), Subject::Link(ends));
         let size = if self.is_narrow() { TOUCH_TARGET } else { POINTER_TARGET };
         let is_free = |area: &Area| {
-            self.drawing.hotspots.iter().all(|other| matches!(other.subject, Subject::Process(_)) || !other.area.overlaps(*area))
+            self.drawing.hotspots.iter().all(|other| {
+                matches!(other.subject, Subject::Process(_)) || !other.area.overlaps(*area)
+            })
         };
-        let candidates =
-            [500, 350, 650, 200, 800, 60, 940].into_iter().map(|thousandths| point_along(&route.path.points, thousandths));
+        let candidates = [500, 350, 650, 200, 800, 60, 940]
+            .into_iter()
+            .map(|thousandths| point_along(&route.path.points, thousandths));
         let mut areas = [route.middle].into_iter().chain(candidates).map(|point| {
             let area = Area::around(point, (size, size));
-            // On a phone, a target extends into the page's margin instead of covering the records next to it.
-            Area { x: if self.is_narrow() { area.x.clamp(-4, self.viewport.width - size + 12) } else { area.x }, ..area }
+            // On a phone, a target extends into the page's margin instead of covering the records
+            // next to it.
+            Area {
+                x: if self.is_narrow() {
+                    area.x.clamp(-4, self.viewport.width - size + 12)
+                } else {
+                    area.x
+                },
+                ..area
+            }
         });
         let is_repeated = self.drawing.hotspots.iter().any(|other| other.subject == subject);
-        if let Some(area) = areas.find(is_free).filter(|_| link.ends.is_some() && !(is_repeated && self.is_narrow())) {
+        if let Some(area) = areas
+            .find(is_free)
+            .filter(|_| link.ends.is_some() && !(is_repeated && self.is_narrow()))
+        {
             let state = match link.state {
                 _ if is_down => "One of the two processes is not running.",
                 LinkState::Failed => "The link drops messages.",
@@ -120,7 +152,14 @@ impl Painter<'_> {
             };
             let (facts, Path { data: path, points }) = (vec![state.to_owned()], route.path.clone());
             let is_down = link.state == LinkState::Failed;
-            self.drawing.hotspots.push(Hotspot { facts, path, points, is_repeated, is_down, ..Hotspot::new(subject, label, area) });
+            self.drawing.hotspots.push(Hotspot {
+                facts,
+                path,
+                points,
+                is_repeated,
+                is_down,
+                ..Hotspot::new(subject, label, area)
+            });
         }
     }
 
@@ -131,8 +170,12 @@ impl Painter<'_> {
             self.ports.get(&(id, broker)).or_else(|| self.ports.get(&(id, ""))).copied()
         };
         match link.kind {
-            LinkKind::Write(_) => Some(self.client_route(card(&link.from)?, port(&link.to)?, cluster, false)),
-            LinkKind::Read(_) => Some(self.client_route(card(&link.to)?, port(&link.from)?, cluster, true)),
+            LinkKind::Write(_) => {
+                Some(self.client_route(card(&link.from)?, port(&link.to)?, cluster, false))
+            }
+            LinkKind::Read(_) => {
+                Some(self.client_route(card(&link.to)?, port(&link.from)?, cluster, true))
+            }
             LinkKind::Replicate(id) if !self.ports.contains_key(&(id, link.to.as_str())) => None,
             _ => Some(self.server_route(card(&link.from)?, card(&link.to)?)),
         }
@@ -142,8 +185,11 @@ impl Painter<'_> {
     fn client_route(&self, client: Area, port: Area, cluster: Area, is_reversed: bool) -> Route {
         let y = port.center().1;
         if self.is_narrow() {
-            let (start, gutter, end) =
-                if client.y < cluster.y { (client.x, 6, port.x) } else { (client.right(), self.viewport.width - 6, port.right()) };
+            let (start, gutter, end) = if client.y < cluster.y {
+                (client.x, 6, port.x)
+            } else {
+                (client.right(), self.viewport.width - 6, port.right())
+            };
             let (from, bend) = (client.center().1, 12 * (y - client.center().1).signum());
             let path = Path::new((start, from))
                 .curve_to((gutter, from), (gutter, from), (gutter, from + bend))
@@ -152,11 +198,17 @@ impl Painter<'_> {
             let x = gutter.clamp(10, self.viewport.width - 10);
             return Route { middle: (x, from + 3 * bend), ..Route::new(path, is_reversed) };
         }
-        let (start, edge, end) =
-            if client.x < cluster.x { (client.right(), cluster.x, port.x) } else { (client.x, cluster.right(), port.right()) };
+        let (start, edge, end) = if client.x < cluster.x {
+            (client.right(), cluster.x, port.x)
+        } else {
+            (client.x, cluster.right(), port.right())
+        };
         let from = y.clamp(client.y + client.height / 3, client.bottom() - client.height / 3);
         let path = Path::new((start, from)).swing_to((edge, y)).line_to((end, y));
-        Route { middle: (i64::midpoint(start, edge), i64::midpoint(from, y)), ..Route::new(path, is_reversed) }
+        Route {
+            middle: (i64::midpoint(start, edge), i64::midpoint(from, y)),
+            ..Route::new(path, is_reversed)
+        }
     }
 
     fn server_route(&self, from: Area, to: Area) -> Route {
@@ -165,7 +217,10 @@ impl Painter<'_> {
         let between = Area::new(first.x, first.bottom(), first.width, second.y - first.bottom());
         let is_blocked = self.cards.values().any(|card| card.overlaps(between));
         let path = if first.y == second.y {
-            let (start, end) = ((first.center().0 + 20, first.bottom()), (second.center().0 - 20, second.bottom()));
+            let (start, end) = (
+                (first.center().0 + 20, first.bottom()),
+                (second.center().0 - 20, second.bottom()),
+            );
             let depth = first.bottom() + (24 + (end.0 - start.0) / 30).min(42);
             Path::new(start).curve_to((start.0, depth), (end.0, depth), end)
         } else if first.x == second.x && (is_blocked || between.height < TOUCH_TARGET) {
@@ -178,14 +233,18 @@ impl Painter<'_> {
             let (start, end) = ((first.x, first.bottom() - inset), (second.x, second.y + inset));
             Path::new(start).curve_to((first.x - bulge, start.1), (first.x - bulge, end.1), end)
         } else {
-            Path::new(first.border_toward(second.center())).line_to(second.border_toward(first.center()))
+            Path::new(first.border_toward(second.center()))
+                .line_to(second.border_toward(first.center()))
         };
         Route::new(path, is_reversed)
     }
 
     fn messages(&mut self, link: &Link, route: &Route) {
-        for message in link.messages.iter().take(MOVES_MAX.saturating_sub(self.drawing.moves.len())) {
-            let slot = |broker: &str| self.slots.get(&(partition_of(link)?, broker, message.offset?)).copied();
+        for message in link.messages.iter().take(MOVES_MAX.saturating_sub(self.drawing.moves.len()))
+        {
+            let slot = |broker: &str| {
+                self.slots.get(&(partition_of(link)?, broker, message.offset?)).copied()
+            };
             let mut points = route.path.points.clone();
             if route.is_reversed {
                 points.reverse();

@@ -4,10 +4,12 @@
 //! producers ──▶ cluster ──▶ consumers        on a narrow screen, from top to bottom
 //! ```
 //!
-//! The cluster is arranged by broker (`brokers`) or by topic (`topics`). Both draw their `logs` and `cards` first and note where
-//! those are, so that `links` can connect them. The `legend` lists the symbols that were drawn.
+//! The cluster is arranged by broker (`brokers`) or by topic (`topics`). Both draw their `logs` and
+//! `cards` first and note where those are, so that `links` can connect them. The `legend` lists the
+//! symbols that were drawn.
 //!
-//! Invariant: the size of a box depends on the viewport and on the number of objects, but not on the box's current details.
+//! Invariant: the size of a box depends on the viewport and on the number of objects, but not on
+//! the box's current details.
 
 mod brokers;
 mod cards;
@@ -51,22 +53,32 @@ struct Painter<'a> {
     drawing: Drawing,
     /// The card of each process.
     cards: BTreeMap<&'a str, Area>,
-    /// The area at whose sides the clients' links to a replica end. The arrangement by topic has no broker in the key.
+    /// The area at whose sides the clients' links to a replica end. The arrangement by topic has no
+    /// broker in the key.
     ports: BTreeMap<(TopicPartition, &'a str), Area>,
     /// The center of each slot that is drawn.
     slots: BTreeMap<(TopicPartition, &'a str, Offset), Point>,
     symbols: BTreeSet<legend::Symbol>,
 }
 
-/// Returns the options that make the model include as many partitions and offsets as a viewport can show.
+/// Returns the options that make the model include as many partitions and offsets as a viewport can
+/// show.
 pub(crate) fn flow_options(viewport: Viewport, options: FlowOptions) -> FlowOptions {
     let cells = |pixels: i64| i32::try_from(pixels).unwrap_or(0);
-    FlowOptions { columns: cells(viewport.width / 10), rows: cells(viewport.height / 36), ..options }
+    FlowOptions {
+        columns: cells(viewport.width / 10),
+        rows: cells(viewport.height / 36),
+        ..options
+    }
 }
 
 /// Returns the number of partitions that each broker has room for in the playground.
 pub(crate) fn partitions_per_broker(diagram: &Diagram, viewport: Viewport) -> usize {
-    let brokers = diagram.servers.iter().filter(|server| matches!(server.process, Some(ProcessId::Broker(_)))).count();
+    let brokers = diagram
+        .servers
+        .iter()
+        .filter(|server| matches!(server.process, Some(ProcessId::Broker(_))))
+        .count();
     let room = viewport.height - TOUCH_TARGET - cards::SMALL_CARD_HEIGHT - LEGEND_HEIGHT - 20;
     if viewport.width < 840 { 1 } else { capacity(room / count(brokers).max(1) - 40, 39).max(1) }
 }
@@ -92,11 +104,19 @@ pub(crate) fn draw(diagram: &Diagram, viewport: Viewport, purpose: Purpose) -> D
     for (x, _) in drawing.moves.iter_mut().flat_map(|it| &mut it.points) {
         *x = (*x).clamp(TRAVEL_MARGIN, viewport.width - TRAVEL_MARGIN);
     }
-    Drawing { size: (viewport.width, height), description: description::diagram(diagram), ..drawing }
+    Drawing {
+        size: (viewport.width, height),
+        description: description::diagram(diagram),
+        ..drawing
+    }
 }
 
 /// Returns the `limit` things with the highest priority, in their original order.
-fn highest<'a, T>(things: impl IntoIterator<Item = &'a T>, limit: usize, priority: impl Fn(&T) -> u8) -> Vec<&'a T> {
+fn highest<'a, T>(
+    things: impl IntoIterator<Item = &'a T>,
+    limit: usize,
+    priority: impl Fn(&T) -> u8,
+) -> Vec<&'a T> {
     let mut ranked: Vec<(usize, &T)> = things.into_iter().enumerate().collect();
     ranked.sort_by_key(|(_, thing)| std::cmp::Reverse(priority(thing)));
     ranked.truncate(limit);
@@ -104,7 +124,10 @@ fn highest<'a, T>(things: impl IntoIterator<Item = &'a T>, limit: usize, priorit
     ranked.into_iter().map(|(_, thing)| thing).collect()
 }
 
-fn most_important<'a>(objects: impl IntoIterator<Item = &'a Object>, limit: usize) -> Vec<&'a Object> {
+fn most_important<'a>(
+    objects: impl IntoIterator<Item = &'a Object>,
+    limit: usize,
+) -> Vec<&'a Object> {
     highest(objects, limit, |object| object.priority)
 }
 
@@ -129,7 +152,8 @@ impl<'a> Painter<'a> {
         self.drawing.hotspots.push(Hotspot::new(Subject::Control(control), label.to_owned(), area));
     }
 
-    /// Draws the clients next to the cluster. Returns the area of the cluster and the bottom of the drawing.
+    /// Draws the clients next to the cluster. Returns the area of the cluster and the bottom of the
+    /// drawing.
     fn columns(&mut self) -> (Area, i64) {
         let Viewport { width, height } = self.viewport;
         let (side, gap) = match width {
@@ -146,31 +170,47 @@ impl<'a> Painter<'a> {
         (cluster, cluster.bottom().max(left).max(right))
     }
 
-    /// Draws the clients above and below the cluster. Returns the area of the cluster and the bottom of the drawing.
+    /// Draws the clients above and below the cluster. Returns the area of the cluster and the
+    /// bottom of the drawing.
     fn stack(&mut self) -> (Area, i64) {
         let (width, mut y) = (self.viewport.width, 2);
         if self.has_controls() {
             let mut x = 0;
-            for (control, percent) in
-                [(Control::Send, 20), (Control::AddConsumer, 33), (Control::AddBroker, 26), (Control::Topic, 21)]
-            {
+            for (control, percent) in [
+                (Control::Send, 20),
+                (Control::AddConsumer, 33),
+                (Control::AddBroker, 26),
+                (Control::Topic, 21),
+            ] {
                 let share = (width + 6) * percent / 100;
                 self.control(control, Area::new(x, y, share - 6, TOUCH_TARGET));
                 x += share;
             }
             y += TOUCH_TARGET + 10;
         }
-        let rows = |y| Area::new(links::NARROW_GUTTERS.0, y, width - links::NARROW_GUTTERS.0 - links::NARROW_GUTTERS.1, 0);
+        let rows = |y| {
+            Area::new(
+                links::NARROW_GUTTERS.0,
+                y,
+                width - links::NARROW_GUTTERS.0 - links::NARROW_GUTTERS.1,
+                0,
+            )
+        };
         y = self.voters(rows(y));
         y = self.producer_rows(rows(y));
-        let cluster = self.cluster(Area::new(0, y, width, (self.viewport.height - y - 100).max(400)));
+        let cluster =
+            self.cluster(Area::new(0, y, width, (self.viewport.height - y - 100).max(400)));
         (cluster, self.consumer_rows(rows(cluster.bottom() + 10)))
     }
 
     /// Draws the cluster at the top of `area`, and returns the part that it uses.
     fn cluster(&mut self, area: Area) -> Area {
         let diagram = self.diagram;
-        let others: Vec<&Object> = diagram.servers.iter().filter(|server| !self.cards.contains_key(server.name.as_str())).collect();
+        let others: Vec<&Object> = diagram
+            .servers
+            .iter()
+            .filter(|server| !self.cards.contains_key(server.name.as_str()))
+            .collect();
         let bottom = match diagram.arrangement {
             Arrangement::Brokers if !diagram.partitions.is_empty() => self.by_broker(area, &others),
             _ => self.by_topic(area, &others),
@@ -178,11 +218,16 @@ impl<'a> Painter<'a> {
         Area { height: bottom - area.y, ..area }
     }
 
-    /// Draws the voters of the metadata quorum if the step is about them. Returns the position at which the rest begins.
+    /// Draws the voters of the metadata quorum if the step is about them. Returns the position at
+    /// which the rest begins.
     fn voters(&mut self, area: Area) -> i64 {
         let diagram = self.diagram;
-        let voters = diagram.servers.iter().filter(|server| server.is_voter && diagram.arrangement == Arrangement::Quorum);
-        let voters = most_important(voters, if self.is_narrow() { 5 } else { capacity(area.width, 150) });
+        let voters = diagram
+            .servers
+            .iter()
+            .filter(|server| server.is_voter && diagram.arrangement == Arrangement::Quorum);
+        let voters =
+            most_important(voters, if self.is_narrow() { 5 } else { capacity(area.width, 150) });
         if voters.is_empty() {
             return area.y;
         }

@@ -1,4 +1,5 @@
-//! Tests the geometry of every step of the built-in scenarios. The browser tests repeat these checks with real fonts.
+//! Tests the geometry of every step of the built-in scenarios. The browser tests repeat these
+//! checks with real fonts.
 
 use tribunal_core::Scenario;
 use tribunal_core::scenario::{LESSONS, MUSEUM};
@@ -8,8 +9,12 @@ use crate::scene::animation_model;
 use crate::scene::drawing::{Drawing, Subject, Viewport};
 use crate::scene::storyboard::Storyboard;
 
-const VIEWPORTS: [Viewport; 4] =
-    [Viewport::WIDE, Viewport::PHONE, Viewport { width: 1_240, height: 900 }, Viewport { width: 680, height: 420 }];
+const VIEWPORTS: [Viewport; 4] = [
+    Viewport::WIDE,
+    Viewport::PHONE,
+    Viewport { width: 1_240, height: 900 },
+    Viewport { width: 680, height: 420 },
+];
 
 fn problems(drawing: &Drawing, viewport: Viewport) -> Vec<String> {
     let mut found = Vec::new();
@@ -17,30 +22,51 @@ fn problems(drawing: &Drawing, viewport: Viewport) -> Vec<String> {
         if area.x < 0 || area.right() > viewport.width || area.bottom() > drawing.size.1 {
             found.push(format!("`{text}` is outside the drawing"));
         }
-        let overlapping = drawing.texts.iter().skip(index + 1).filter(|(other, _)| other.overlaps(*area));
+        let overlapping =
+            drawing.texts.iter().skip(index + 1).filter(|(other, _)| other.overlaps(*area));
         found.extend(overlapping.map(|(_, other)| format!("`{text}` overlaps `{other}`")));
     }
-    let cards: Vec<_> = drawing.hotspots.iter().filter(|hotspot| matches!(hotspot.subject, Subject::Process(_))).collect();
+    let cards: Vec<_> = drawing
+        .hotspots
+        .iter()
+        .filter(|hotspot| matches!(hotspot.subject, Subject::Process(_)))
+        .collect();
     for (index, card) in cards.iter().enumerate() {
-        let overlapping = cards.iter().skip(index + 1).filter(|other| other.area.overlaps(card.area));
-        found.extend(overlapping.map(|other| format!("the card of {} overlaps that of {}", card.label, other.label)));
+        let overlapping =
+            cards.iter().skip(index + 1).filter(|other| other.area.overlaps(card.area));
+        found.extend(
+            overlapping.map(|other| {
+                format!("the card of {} overlaps that of {}", card.label, other.label)
+            }),
+        );
     }
-    let small =
-        drawing.hotspots.iter().filter(|hotspot| viewport == Viewport::PHONE && hotspot.area.width.min(hotspot.area.height) < 44);
-    found.extend(small.map(|hotspot| format!("{} is too small for a finger: {:?}", hotspot.label, hotspot.area)));
+    let small = drawing.hotspots.iter().filter(|hotspot| {
+        viewport == Viewport::PHONE && hotspot.area.width.min(hotspot.area.height) < 44
+    });
+    found.extend(
+        small.map(|hotspot| {
+            format!("{} is too small for a finger: {:?}", hotspot.label, hotspot.area)
+        }),
+    );
     found
 }
 
 fn assert_fits(scenarios: impl IntoIterator<Item = Scenario>) {
     let mut found = Vec::new();
     for scenario in scenarios {
-        let (name, trace) =
-            (scenario.name.clone(), tribunal_core::run(&scenario, scenario.seed).trace.expect("the trace was kept"));
+        let (name, trace) = (
+            scenario.name.clone(),
+            tribunal_core::run(&scenario, scenario.seed).trace.expect("the trace was kept"),
+        );
         let model = animation_model(Recording::from_run(trace, scenario, None), true, None);
         for viewport in VIEWPORTS {
             let shots = Storyboard::new(&model, viewport, None).shots;
-            let first = shots.iter().find_map(|shot| Some((shot.step, problems(&shot.drawing, viewport).into_iter().next()?)));
-            found.extend(first.map(|(step, problem)| format!("{name}, width {}, {step}: {problem}", viewport.width)));
+            let first = shots.iter().find_map(|shot| {
+                Some((shot.step, problems(&shot.drawing, viewport).into_iter().next()?))
+            });
+            found.extend(first.map(|(step, problem)| {
+                format!("{name}, width {}, {step}: {problem}", viewport.width)
+            }));
         }
     }
     assert!(found.is_empty(), "{}", found.join("\n"));
@@ -64,7 +90,11 @@ fn nothing_overlaps_in_exhibits() {
 fn nothing_overlaps_with_many_objects_and_long_names() {
     let consumers: String = (0..14)
         .map(|number| {
-            format!("{{ id = \"billing-worker-eu-west-{number}\", group = \"請求グループ{}\", topics = [\"t\"] }},", number % 3)
+            format!(
+                "{{ id = \"billing-worker-eu-west-{number}\", group = \"請求グループ{}\", topics \
+                 = [\"t\"] }},",
+                number % 3
+            )
         })
         .collect();
     let text = format!(

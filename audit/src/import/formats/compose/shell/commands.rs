@@ -9,11 +9,15 @@ use crate::import::inventory::Entry;
 use crate::import::variables::split_name;
 
 /// The entrypoints of Kafka images, which run their arguments.
-const ENTRYPOINTS: &str = "/entrypoint.sh /opt/bitnami/scripts/kafka/entrypoint.sh /__cacert_entrypoint.sh /docker-entrypoint.sh";
+const ENTRYPOINTS: &str = "/entrypoint.sh /opt/bitnami/scripts/kafka/entrypoint.sh \
+                           /__cacert_entrypoint.sh /docker-entrypoint.sh";
 
 fn is_assignment(word: &Word) -> bool {
     let (name, rest) = split_name(&word.text);
-    !name.is_empty() && (rest.starts_with('=') || rest.starts_with("+=") || rest.starts_with('[') && rest.contains("]="))
+    !name.is_empty()
+        && (rest.starts_with('=')
+            || rest.starts_with("+=")
+            || rest.starts_with('[') && rest.contains("]="))
 }
 
 fn texts(words: &[Word]) -> Vec<String> {
@@ -23,19 +27,25 @@ fn texts(words: &[Word]) -> Vec<String> {
 impl Shell<'_> {
     pub(super) fn run_simple(&mut self, words: &[Word], redirections: &[(&str, Word)]) -> Status {
         self.charge(words.iter().map(|word| word.text.len()).sum());
-        let (assignments, words) = words.split_at(words.iter().take_while(|word| is_assignment(word)).count());
-        if let Some((keyword, operands)) =
-            words.split_first().filter(|(first, _)| is_listed("export local declare readonly", &first.text))
+        let (assignments, words) =
+            words.split_at(words.iter().take_while(|word| is_assignment(word)).count());
+        if let Some((keyword, operands)) = words
+            .split_first()
+            .filter(|(first, _)| is_listed("export local declare readonly", &first.text))
         {
             return self.declare(keyword, operands);
         }
         let mut words = if words.first().is_some_and(|word| word.text == "[[") {
-            words.iter().map(|word| Word::new(&self.expand(&word.text, &word.location), &word.location)).collect()
+            words
+                .iter()
+                .map(|word| Word::new(&self.expand(&word.text, &word.location), &word.location))
+                .collect()
         } else {
             self.expand_all(words)
         };
         if words.is_empty() {
-            words.extend(redirections.first().map(|(_, target)| Word::new("cat", &target.location)));
+            words
+                .extend(redirections.first().map(|(_, target)| Word::new("cat", &target.location)));
         }
         let Some(mut call) = self.new_call(&words) else {
             assignments.iter().for_each(|word| self.assign(word));
@@ -65,7 +75,13 @@ impl Shell<'_> {
     }
 
     fn shadow(&mut self, name: &str) {
-        if self.charge(self.state.variables.get(name).filter(|_| !self.is_over_limit).map_or(0, |variable| size(&variable.items))) {
+        if self.charge(
+            self.state
+                .variables
+                .get(name)
+                .filter(|_| !self.is_over_limit)
+                .map_or(0, |variable| size(&variable.items)),
+        ) {
             self.shadowed.push((name.to_owned(), self.state.variables.get(name).cloned()));
         }
     }
@@ -88,7 +104,9 @@ impl Shell<'_> {
             if is_assignment(word) {
                 self.assign(word);
             }
-            if keyword.text == "export" || operands.first().is_some_and(|option| option.text == "-x") {
+            if keyword.text == "export"
+                || operands.first().is_some_and(|option| option.text == "-x")
+            {
                 self.export(name);
             }
         }
@@ -103,8 +121,13 @@ impl Shell<'_> {
             ("", None) => Some(vec![self.expand(value, location)]),
             ("+", None) => Some(vec![self.expand(&format!("${{{name}}}{value}"), location)]),
             ("" | "+", Some(list)) if !list.contains("]=") => {
-                let list = if operator == "+" { format!("\"${{{name}[@]}}\" {list}") } else { list.to_owned() };
-                syntax::array_items(&Word::new(&list, location)).map(|words| texts(&self.expand_all(&words)))
+                let list = if operator == "+" {
+                    format!("\"${{{name}[@]}}\" {list}")
+                } else {
+                    list.to_owned()
+                };
+                syntax::array_items(&Word::new(&list, location))
+                    .map(|words| texts(&self.expand_all(&words)))
             }
             _ => None,
         };
@@ -113,7 +136,10 @@ impl Shell<'_> {
 
     fn new_call(&mut self, words: &[Word]) -> Option<Call> {
         let (command, arguments) = words.split_first()?;
-        self.charge(size_of::<Call>() + self.state.directory.as_os_str().len() + size(&texts(words))).then(|| Call {
+        self.charge(
+            size_of::<Call>() + self.state.directory.as_os_str().len() + size(&texts(words)),
+        )
+        .then(|| Call {
             command: command.clone(),
             arguments: arguments.to_vec(),
             redirections: Vec::new(),
@@ -126,7 +152,9 @@ impl Shell<'_> {
 
     /// Runs a command whose words are already expanded.
     pub(super) fn run_words(&mut self, words: &[Word]) -> Status {
-        self.new_call(words).and_then(|call| self.nested(|shell| shell.run_call(call))).unwrap_or(Status::Success)
+        self.new_call(words)
+            .and_then(|call| self.nested(|shell| shell.run_call(call)))
+            .unwrap_or(Status::Success)
     }
 
     fn run_call(&mut self, call: Call) -> Status {
@@ -138,7 +166,11 @@ impl Shell<'_> {
             self.state.arguments = outer;
             self.jump.take_if(|jump| *jump == Jump::Return);
             // An earlier `return` in an unknown branch could have given another status.
-            return if matches!(status, Status::Success | Status::LikelySuccess) { Status::LikelySuccess } else { Status::Unknown };
+            return if matches!(status, Status::Success | Status::LikelySuccess) {
+                Status::LikelySuccess
+            } else {
+                Status::Unknown
+            };
         }
         match call.program() {
             "true" | ":" | "wait" => {}
@@ -152,9 +184,15 @@ impl Shell<'_> {
             "exit" => self.jump = Some(Jump::Exit),
             "cd" => self.state.directory.push(first),
             "unset" => arguments.iter().for_each(|name| self.set(name, Vec::new(), location)),
-            "shift" => _ = self.state.arguments.drain(..first.parse().unwrap_or(1).min(self.state.arguments.len())),
+            "shift" => {
+                _ = self
+                    .state
+                    .arguments
+                    .drain(..first.parse().unwrap_or(1).min(self.state.arguments.len()))
+            }
             "set" if first == "--" || !first.starts_with(['-', '+']) => {
-                self.state.arguments = arguments.iter().skip(usize::from(first == "--")).cloned().collect();
+                self.state.arguments =
+                    arguments.iter().skip(usize::from(first == "--")).cloned().collect();
             }
             "set" if first.contains('a') || arguments.iter().any(|name| name == "allexport") => {
                 self.state.exports_all = first.starts_with('-');
@@ -163,7 +201,11 @@ impl Shell<'_> {
             "read" | "mapfile" | "readarray" => return self.read(&call),
             "eval" => return self.run_script(&Word::new(&arguments.join(" "), location)),
             "sh" | "bash" | "dash" | "ash" => return self.run_shell(&call),
-            "." | "source" => return self.new_call(&call.arguments).map_or(Status::Failure, |call| self.run_program(call, true)),
+            "." | "source" => {
+                return self
+                    .new_call(&call.arguments)
+                    .map_or(Status::Failure, |call| self.run_program(call, true));
+            }
             "exec" | "env" | "nohup" | "time" | "timeout" | "tini" | "dumb-init" => {
                 return self.subshell(|shell| shell.run_wrapped(&call));
             }
@@ -180,8 +222,12 @@ impl Shell<'_> {
 
     /// Runs the command in the arguments of a program such as `env` or `timeout`.
     fn run_wrapped(&mut self, call: &Call) -> Status {
-        let is_option = |word: &&Word| is_assignment(word) || word.text.starts_with(|ch: char| ch == '-' || ch.is_ascii_digit());
-        let (options, command) = call.arguments.split_at(call.arguments.iter().take_while(is_option).count());
+        let is_option = |word: &&Word| {
+            is_assignment(word)
+                || word.text.starts_with(|ch: char| ch == '-' || ch.is_ascii_digit())
+        };
+        let (options, command) =
+            call.arguments.split_at(call.arguments.iter().take_while(is_option).count());
         for (name, value) in options.iter().filter_map(|word| word.text.split_once('=')) {
             self.set(name, vec![value.to_owned()], &call.command.location);
             self.export(name);
@@ -192,20 +238,28 @@ impl Shell<'_> {
     fn read(&mut self, call: &Call) -> Status {
         let separators = self.separators();
         let is_separator = |ch: char| separators.contains(ch);
-        let (options, names): (Vec<&Word>, Vec<&Word>) = call.arguments.iter().partition(|word| word.text.starts_with('-'));
-        let is_supported = call.program() == "read" && options.iter().all(|option| is_listed("-r -a -ra", &option.text));
+        let (options, names): (Vec<&Word>, Vec<&Word>) =
+            call.arguments.iter().partition(|word| word.text.starts_with('-'));
+        let is_supported = call.program() == "read"
+            && options.iter().all(|option| is_listed("-r -a -ra", &option.text));
         let is_array = options.iter().any(|option| option.text.ends_with('a'));
-        let input = call.input.as_ref().filter(|input| is_supported && !input.text.contains(UNKNOWN));
+        let input =
+            call.input.as_ref().filter(|input| is_supported && !input.text.contains(UNKNOWN));
         let mut rest = input.map(|input| input.text.lines().next().unwrap_or_default());
         for (index, name) in names.iter().enumerate() {
             let items = match rest.map(str::trim) {
                 None => vec![UNKNOWN],
                 Some(line) if is_array => {
                     rest = None;
-                    line.split(is_separator).filter(|item| !item.is_empty() || !is_separator(' ')).collect()
+                    line.split(is_separator)
+                        .filter(|item| !item.is_empty() || !is_separator(' '))
+                        .collect()
                 }
                 Some(line) => {
-                    let (field, tail) = line.split_once(is_separator).filter(|_| index + 1 < names.len()).unwrap_or((line, ""));
+                    let (field, tail) = line
+                        .split_once(is_separator)
+                        .filter(|_| index + 1 < names.len())
+                        .unwrap_or((line, ""));
                     rest = Some(tail);
                     vec![field]
                 }
@@ -216,13 +270,22 @@ impl Shell<'_> {
     }
 
     fn run_shell(&mut self, call: &Call) -> Status {
-        let is_option = |word: &&Word| word.text.starts_with('-') || is_listed("pipefail errexit nounset", &word.text);
-        let (options, operands) = call.arguments.split_at(call.arguments.iter().take_while(is_option).count());
-        let has_script = options.iter().any(|word| word.text.contains('c') && !word.text.starts_with("--"));
+        let is_option = |word: &&Word| {
+            word.text.starts_with('-') || is_listed("pipefail errexit nounset", &word.text)
+        };
+        let (options, operands) =
+            call.arguments.split_at(call.arguments.iter().take_while(is_option).count());
+        let has_script =
+            options.iter().any(|word| word.text.contains('c') && !word.text.starts_with("--"));
         match (operands.first(), &call.input) {
             (Some(script), _) if has_script => {
-                // Further arguments become `$0`, `$1` and so on. They are not commands, although they are often meant as such.
-                if !script.text.contains("$@") && admin::mentions_change(&texts(operands.get(1..).unwrap_or_default()).join(" ")) {
+                // Further arguments become `$0`, `$1` and so on. They are not commands, although
+                // they are often meant as such.
+                if !script.text.contains("$@")
+                    && admin::mentions_change(
+                        &texts(operands.get(1..).unwrap_or_default()).join(" "),
+                    )
+                {
                     self.report_unread(&self.service.name, &script.location, true);
                 }
                 self.run_process(script, operands.get(2..).unwrap_or_default())
@@ -246,7 +309,8 @@ impl Shell<'_> {
     fn find_script(&mut self, call: &Call) -> MountedFile {
         let attributes = &self.service.attributes;
         let path = call.directory.join(call.path());
-        // The image's working directory and search path are unknown, so a relative name also matches a mount with that name.
+        // The image's working directory and search path are unknown, so a relative name also
+        // matches a mount with that name.
         if path.is_relative() || !call.path().contains('/') {
             self.charge(attributes.mounts.len());
             let name = call.path().trim_start_matches("./");
@@ -267,8 +331,15 @@ impl Shell<'_> {
             && (call.path().contains("bin/") || !call.path().contains('/'));
         let is_in_image = is_tool
             || call.is_start_script()
-            || contains_any(call.path(), "/opt/bitnami/scripts/ /etc/confluent/docker/ /etc/kafka/docker/");
-        let wrapped = call.arguments.iter().position(|word| word.text == "--").and_then(|index| call.arguments.get(index + 1..));
+            || contains_any(
+                call.path(),
+                "/opt/bitnami/scripts/ /etc/confluent/docker/ /etc/kafka/docker/",
+            );
+        let wrapped = call
+            .arguments
+            .iter()
+            .position(|word| word.text == "--")
+            .and_then(|index| call.arguments.get(index + 1..));
         if name.starts_with("wait-for-it") {
             return self.run_words(wrapped.unwrap_or_default());
         }
@@ -276,35 +347,55 @@ impl Shell<'_> {
             MountedFile::Read(script) => {
                 let interpreter = script.text.lines().next().filter(|line| line.starts_with("#!"));
                 if interpreter.is_some_and(|line| !line.contains("sh")) {
-                    return self.report_unread(name, &call.command.location, admin::mentions_change(&script.text));
+                    return self.report_unread(
+                        name,
+                        &call.command.location,
+                        admin::mentions_change(&script.text),
+                    );
                 }
-                let status = if is_sourced { self.run_script(&script) } else { self.run_process(&script, &call.arguments) };
+                let status = if is_sourced {
+                    self.run_script(&script)
+                } else {
+                    self.run_process(&script, &call.arguments)
+                };
                 self.jump.take_if(|jump| *jump == Jump::Return);
                 return status;
             }
-            MountedFile::Unreadable(location) if !is_tool => return self.report_unread(name, &location, false),
-            _ if is_listed(ENTRYPOINTS, call.path()) && !call.arguments.is_empty() => return self.run_words(&call.arguments),
+            MountedFile::Unreadable(location) if !is_tool => {
+                return self.report_unread(name, &location, false);
+            }
+            _ if is_listed(ENTRYPOINTS, call.path()) && !call.arguments.is_empty() => {
+                return self.run_words(&call.arguments);
+            }
             _ if !is_in_image && (is_sourced || call.path().ends_with(".sh")) => {
                 self.report_unread(name, &call.command.location, false);
             }
             _ => {}
         }
         if is_listed("python python3 node ruby", call.program()) {
-            let script = call
-                .arguments
-                .iter()
-                .find(|word| Path::new(&word.text).extension().is_some_and(|it| it == "py" || it == "js" || it == "rb"));
-            self.report_unread(script.map_or(name, |word| file_name(Path::new(&word.text))), &call.command.location, false);
+            let script = call.arguments.iter().find(|word| {
+                Path::new(&word.text)
+                    .extension()
+                    .is_some_and(|it| it == "py" || it == "js" || it == "rb")
+            });
+            self.report_unread(
+                script.map_or(name, |word| file_name(Path::new(&word.text))),
+                &call.command.location,
+                false,
+            );
         }
         if self.trace.broker_environment.is_none()
-            && (call.is_start_script() || contains_any(call.path(), "/confluent/docker/configure /kafka/setup.sh"))
+            && (call.is_start_script()
+                || contains_any(call.path(), "/confluent/docker/configure /kafka/setup.sh"))
         {
             self.trace.broker_environment = Some(self.environment());
         }
         let status = match call.program() {
             "echo" | "printf" | "sleep" => Status::Success,
             "grep" | "egrep" => Status::Unknown,
-            "kafka-topics" | "kafka-configs" if admin::mentions_change(&call.text()) => Status::Success,
+            "kafka-topics" | "kafka-configs" if admin::mentions_change(&call.text()) => {
+                Status::Success
+            }
             _ => Status::LikelySuccess,
         };
         self.trace.calls.push(call);
@@ -313,10 +404,17 @@ impl Shell<'_> {
 
     fn environment(&self) -> Environment {
         let mut environment = self.service.attributes.environment.clone();
-        for (name, variable) in self.state.variables.iter().filter(|(_, variable)| variable.is_exported) {
+        for (name, variable) in
+            self.state.variables.iter().filter(|(_, variable)| variable.is_exported)
+        {
             if let Some(location) = &variable.assigned_at {
                 environment.remove(name);
-                environment.extend(variable.items.first().map(|value| (name.clone(), Entry::new(name, value, location.clone()))));
+                environment.extend(
+                    variable
+                        .items
+                        .first()
+                        .map(|value| (name.clone(), Entry::new(name, value, location.clone()))),
+                );
             }
         }
         environment
@@ -325,10 +423,13 @@ impl Shell<'_> {
 
 /// Evaluates the arguments of `test`.
 fn test(arguments: &[String]) -> Status {
-    let operands: Vec<&str> = arguments.iter().map(String::as_str).filter(|text| !is_listed("] ]]", text)).collect();
+    let operands: Vec<&str> =
+        arguments.iter().map(String::as_str).filter(|text| !is_listed("] ]]", text)).collect();
     let negated = operands.strip_prefix(&["!"]);
     let is_true = match *negated.unwrap_or(&operands) {
-        _ if operands.iter().any(|text| text.contains(UNKNOWN) || text.contains(['*', '?'])) => return Status::Unknown,
+        _ if operands.iter().any(|text| text.contains(UNKNOWN) || text.contains(['*', '?'])) => {
+            return Status::Unknown;
+        }
         [text] | ["-n", text] => !text.is_empty(),
         ["-z", text] => text.is_empty(),
         [left, "=" | "==", right] => left == right,

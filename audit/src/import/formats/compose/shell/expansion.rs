@@ -38,7 +38,8 @@ impl Fields {
 
 fn range(first: &str, last: &str) -> Option<Vec<String>> {
     let (first, last): (u32, u32) = (first.parse().ok()?, last.parse().ok()?);
-    (last.checked_sub(first)? <= RANGE_MAX).then(|| (first..=last).map(|number| number.to_string()).collect())
+    (last.checked_sub(first)? <= RANGE_MAX)
+        .then(|| (first..=last).map(|number| number.to_string()).collect())
 }
 
 impl Shell<'_> {
@@ -46,8 +47,13 @@ impl Shell<'_> {
         let separators = self.separators();
         let mut expanded = Vec::new();
         for word in words {
-            let bounds = word.text.strip_prefix('{').and_then(|text| text.strip_suffix('}')?.split_once(".."));
-            let fields = bounds.and_then(|(first, last)| range(first, last)).or_else(|| self.fields(word, &separators));
+            let bounds = word
+                .text
+                .strip_prefix('{')
+                .and_then(|text| text.strip_suffix('}')?.split_once(".."));
+            let fields = bounds
+                .and_then(|(first, last)| range(first, last))
+                .or_else(|| self.fields(word, &separators));
             for text in fields.unwrap_or_else(|| vec![UNKNOWN.to_owned()]) {
                 if !self.charge(text.len()) {
                     return Vec::new();
@@ -66,7 +72,12 @@ impl Shell<'_> {
 
     pub(super) fn separators(&self) -> String {
         let value = self.state.variables.get("IFS").and_then(|variable| variable.items.first());
-        value.map_or(" \t\n", String::as_str).chars().filter(|ch| !UNKNOWN.contains(*ch)).take(16).collect()
+        value
+            .map_or(" \t\n", String::as_str)
+            .chars()
+            .filter(|ch| !UNKNOWN.contains(*ch))
+            .take(16)
+            .collect()
     }
 
     fn fields(&mut self, word: &Word, separators: &str) -> Option<Vec<String>> {
@@ -95,7 +106,9 @@ impl Shell<'_> {
                 }
                 '\\' => match chars.next() {
                     None | Some('\n') => {}
-                    Some(next) if is_quoted && !"$`\"\\".contains(next) => fields.append(&[format!("\\{next}")], ""),
+                    Some(next) if is_quoted && !"$`\"\\".contains(next) => {
+                        fields.append(&[format!("\\{next}")], "")
+                    }
                     Some(next) => fields.push(next),
                 },
                 '$' | '`' => {
@@ -112,22 +125,40 @@ impl Shell<'_> {
         Some(fields.finished)
     }
 
-    /// Returns the value of the substitution after `opener`, if it is known, and the remaining text.
-    fn substitute<'t>(&mut self, opener: char, rest: &'t str, location: &Location) -> Option<(Option<Vec<String>>, &'t str)> {
+    /// Returns the value of the substitution after `opener`, if it is known, and the remaining
+    /// text.
+    fn substitute<'t>(
+        &mut self,
+        opener: char,
+        rest: &'t str,
+        location: &Location,
+    ) -> Option<(Option<Vec<String>>, &'t str)> {
         if opener == '`' || rest.starts_with('(') {
-            let (script, tail) = if opener == '`' { enclosed(rest, '`')? } else { enclosed(rest.get(1..)?, ')')? };
+            let (script, tail) =
+                if opener == '`' { enclosed(rest, '`')? } else { enclosed(rest.get(1..)?, ')')? };
             let is_arithmetic = script.starts_with('(');
-            return Some((if is_arithmetic { None } else { self.output(&Word::new(script, location)) }, tail));
+            return Some((
+                if is_arithmetic { None } else { self.output(&Word::new(script, location)) },
+                tail,
+            ));
         }
         let (expression, tail) = match rest.chars().next() {
             Some('{') => enclosed(rest.get(1..)?, '}')?,
             Some('0'..='9' | '@' | '*' | '#' | '?' | '!' | '$') => rest.split_at(1),
             _ => split_name(rest),
         };
-        Some((if expression.is_empty() { Some(vec!["$".to_owned()]) } else { self.parameter(expression, location) }, tail))
+        Some((
+            if expression.is_empty() {
+                Some(vec!["$".to_owned()])
+            } else {
+                self.parameter(expression, location)
+            },
+            tail,
+        ))
     }
 
-    /// Runs a command substitution. Its output is known if it is `seq`, or `echo` followed by `cut` or `tr`.
+    /// Runs a command substitution. Its output is known if it is `seq`, or `echo` followed by `cut`
+    /// or `tr`.
     fn output(&mut self, script: &Word) -> Option<Vec<String>> {
         let first_call = self.trace.calls.len();
         self.subshell(|shell| shell.run_script(script));
@@ -137,7 +168,8 @@ impl Shell<'_> {
         }
         let mut output: Option<String> = None;
         for call in calls {
-            let arguments: Vec<&str> = call.arguments.iter().map(|word| word.text.as_str()).collect();
+            let arguments: Vec<&str> =
+                call.arguments.iter().map(|word| word.text.as_str()).collect();
             let text = match (call.program(), arguments.as_slice(), output) {
                 ("seq", [last], None) => range("1", last)?.join("\n"),
                 ("seq", [first, last], None) => range(first, last)?.join("\n"),
@@ -150,7 +182,11 @@ impl Shell<'_> {
                     let options = arguments.concat();
                     let (delimiter, field) = options.strip_prefix("-d")?.split_once("-f")?;
                     let index = field.parse::<usize>().ok()?.checked_sub(1)?;
-                    input.split(delimiter).nth(if input.contains(delimiter) { index } else { 0 }).unwrap_or_default().to_owned()
+                    input
+                        .split(delimiter)
+                        .nth(if input.contains(delimiter) { index } else { 0 })
+                        .unwrap_or_default()
+                        .to_owned()
                 }
                 _ => return None,
             };
@@ -165,11 +201,18 @@ impl Shell<'_> {
         let mut items = match (expression, name.parse::<usize>()) {
             ("@" | "*", _) => self.state.arguments.clone(),
             ("#", _) => return Some(vec![self.state.arguments.len().to_string()]),
-            (_, Ok(position)) => Vec::from_iter(self.state.arguments.get(position.checked_sub(1)?).cloned()),
+            (_, Ok(position)) => {
+                Vec::from_iter(self.state.arguments.get(position.checked_sub(1)?).cloned())
+            }
             _ => match self.state.variables.get(name) {
                 Some(variable) => variable.items.clone(),
                 // The image or the shell itself sets these variables.
-                None if name.is_empty() || name.ends_with("HOME") || matches!(name, "HOSTNAME" | "PWD" | "RANDOM") => return None,
+                None if name.is_empty()
+                    || name.ends_with("HOME")
+                    || matches!(name, "HOSTNAME" | "PWD" | "RANDOM") =>
+                {
+                    return None;
+                }
                 None if self.service.attributes.is_built => return None,
                 None => Vec::new(),
             },
@@ -179,13 +222,20 @@ impl Shell<'_> {
             return Some(items);
         }
         let mut index = 0;
-        if let Some((subscript, tail)) = modifier.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
+        if let Some((subscript, tail)) =
+            modifier.strip_prefix('[').and_then(|rest| rest.split_once(']'))
+        {
             (index, modifier) = (self.expand(subscript, location).parse().ok()?, tail);
         }
-        if !modifier.is_empty() && items.iter().any(|item| item.contains(UNKNOWN)) || items == [UNKNOWN] {
+        if !modifier.is_empty() && items.iter().any(|item| item.contains(UNKNOWN))
+            || items == [UNKNOWN]
+        {
             return None;
         }
-        let value = items.get_mut(index).map(std::mem::take).filter(|value| !(modifier.starts_with(':') && value.is_empty()));
+        let value = items
+            .get_mut(index)
+            .map(std::mem::take)
+            .filter(|value| !(modifier.starts_with(':') && value.is_empty()));
         let mut operand = modifier.strip_prefix(':').unwrap_or(modifier).chars();
         let text = match (operand.next(), value) {
             (None | Some('-' | '=' | '?'), Some(value)) => value,
@@ -211,7 +261,10 @@ fn edit(value: &str, modifier: &str) -> Option<String> {
         "#" | "##" => pattern.strip_prefix('*'),
         _ => None,
     };
-    if pattern.is_empty() || pattern.len() > 16 || literal.unwrap_or(pattern).contains(['*', '?', '[', '$', '\\', '"', '\'']) {
+    if pattern.is_empty()
+        || pattern.len() > 16
+        || literal.unwrap_or(pattern).contains(['*', '?', '[', '$', '\\', '"', '\''])
+    {
         return None;
     }
     let remainder = match (operator, literal) {

@@ -1,7 +1,8 @@
 //! Determines which programs a container runs, and with which arguments. Nothing is executed.
 //!
-//! A value that is only known at run time contains [`UNKNOWN`]. If a condition is unknown, both branches are followed, their calls
-//! are marked as conditional, and the variables that they assign become unknown.
+//! A value that is only known at run time contains [`UNKNOWN`]. If a condition is unknown, both
+//! branches are followed, their calls are marked as conditional, and the variables that they assign
+//! become unknown.
 
 mod commands;
 mod expansion;
@@ -21,7 +22,8 @@ use crate::import::inventory::{Inventory, Location};
 
 /// Stands for unknown text. No argument of a real program can contain this character.
 pub(super) const UNKNOWN: &str = "\0";
-/// The number of bytes that all scripts together can process. Each step also counts as `STEP_BYTES`.
+/// The number of bytes that all scripts together can process. Each step also counts as
+/// `STEP_BYTES`.
 pub(super) const WORK_MAX: usize = 32 << 20;
 const STEP_BYTES: usize = 32;
 
@@ -29,7 +31,8 @@ const STEP_BYTES: usize = 32;
 enum Status {
     Success,
     Failure,
-    /// The status of an ordinary program. The command after `&&` is assumed to run, and the command after `||` may run.
+    /// The status of an ordinary program. The command after `&&` is assumed to run, and the command
+    /// after `||` may run.
     LikelySuccess,
     Unknown,
 }
@@ -97,9 +100,17 @@ fn size(items: &[String]) -> usize {
 pub(super) fn trace(service: &Service, budget: &mut usize, inventory: &mut Inventory) -> Trace {
     let attributes = &service.attributes;
     let mut state = State { directory: attributes.working_directory.clone(), ..State::default() };
-    let values = attributes.environment.iter().map(|(name, entry)| (name, entry.value.replace("${", UNKNOWN)));
-    for (name, value) in values.chain(attributes.unset.keys().map(|name| (name, UNKNOWN.to_owned()))) {
-        state.variables.insert(name.clone(), Variable { items: vec![value], is_exported: true, assigned_at: None });
+    let values = attributes
+        .environment
+        .iter()
+        .map(|(name, entry)| (name, entry.value.replace("${", UNKNOWN)));
+    for (name, value) in
+        values.chain(attributes.unset.keys().map(|name| (name, UNKNOWN.to_owned())))
+    {
+        state.variables.insert(
+            name.clone(),
+            Variable { items: vec![value], is_exported: true, assigned_at: None },
+        );
     }
     let mut shell = Shell {
         service,
@@ -114,9 +125,15 @@ pub(super) fn trace(service: &Service, budget: &mut usize, inventory: &mut Inven
         trace: Trace::default(),
     };
     let main = [attributes.entrypoint.as_slice(), &attributes.command].concat();
-    let healthcheck =
-        Some(&attributes.healthcheck).filter(|words| words.iter().any(|word| super::contains_any(&word.text, "--create --alter")));
-    for words in [&main].into_iter().chain(&attributes.post_start).chain(healthcheck).filter(|words| !words.is_empty()) {
+    let healthcheck = Some(&attributes.healthcheck).filter(|words| {
+        words.iter().any(|word| super::contains_any(&word.text, "--create --alter"))
+    });
+    for words in [&main]
+        .into_iter()
+        .chain(&attributes.post_start)
+        .chain(healthcheck)
+        .filter(|words| !words.is_empty())
+    {
         shell.subshell(|shell| shell.run_words(words));
     }
     if shell.is_over_limit {
@@ -143,14 +160,22 @@ impl Shell<'_> {
     }
 
     fn report_unread(&mut self, name: &str, location: &Location, mentions_change: bool) -> Status {
-        self.trace.unread.push(UnreadScript { name: name.to_owned(), location: location.clone(), mentions_change });
+        self.trace.unread.push(UnreadScript {
+            name: name.to_owned(),
+            location: location.clone(),
+            mentions_change,
+        });
         Status::LikelySuccess
     }
 
     fn set(&mut self, name: &str, items: Vec<String>, location: &Location) {
         self.charge(name.len());
-        let is_exported = self.state.exports_all || self.state.variables.get(name).is_some_and(|variable| variable.is_exported);
-        self.state.variables.insert(name.to_owned(), Variable { items, is_exported, assigned_at: Some(location.clone()) });
+        let is_exported = self.state.exports_all
+            || self.state.variables.get(name).is_some_and(|variable| variable.is_exported);
+        self.state.variables.insert(
+            name.to_owned(),
+            Variable { items, is_exported, assigned_at: Some(location.clone()) },
+        );
     }
 
     fn snapshot(&mut self) -> Option<State> {
@@ -169,7 +194,8 @@ impl Shell<'_> {
         status
     }
 
-    /// Follows commands that may or may not run. A jump ends only these commands, because it usually handles an error.
+    /// Follows commands that may or may not run. A jump ends only these commands, because it
+    /// usually handles an error.
     fn branch(&mut self, run: impl FnOnce(&mut Self) -> Status) -> Status {
         let Some(before) = self.snapshot() else { return Status::Unknown };
         let was_conditional = std::mem::replace(&mut self.is_conditional, true);
@@ -189,7 +215,11 @@ impl Shell<'_> {
     fn run_script(&mut self, script: &Word) -> Status {
         match self.charge(script.text.len()).then(|| syntax::parse(script)).flatten() {
             Some(list) => self.run_list(&list),
-            None => self.report_unread(&self.service.name, &script.location, admin::mentions_change(&script.text)),
+            None => self.report_unread(
+                &self.service.name,
+                &script.location,
+                admin::mentions_change(&script.text),
+            ),
         }
     }
 
@@ -202,8 +232,11 @@ impl Shell<'_> {
             match (*operator, status) {
                 ("&&", Status::Failure) | ("||", Status::Success) => {}
                 ("&&", Status::Unknown) => _ = self.branch(|shell| shell.run(command)),
-                ("||", Status::Unknown | Status::LikelySuccess) => status = self.branch(|shell| shell.run(command)),
-                // `probe && exit` and `probe && continue` skip work that an earlier start of the container has done.
+                ("||", Status::Unknown | Status::LikelySuccess) => {
+                    status = self.branch(|shell| shell.run(command))
+                }
+                // `probe && exit` and `probe && continue` skip work that an earlier start of the
+                // container has done.
                 ("&&", Status::LikelySuccess) => {
                     let next = self.run(command);
                     status = if next == Status::Success { status } else { next };
@@ -225,9 +258,9 @@ impl Shell<'_> {
             Command::Not(command) => self.run(command).negated(),
             Command::Group(list) => self.run_list(list),
             Command::Subshell(list) => self.subshell(|shell| shell.run_list(list)),
-            Command::Pipeline(commands) => {
-                commands.iter().fold(Status::Success, |_, command| self.subshell(|shell| shell.run(command)))
-            }
+            Command::Pipeline(commands) => commands
+                .iter()
+                .fold(Status::Success, |_, command| self.subshell(|shell| shell.run(command))),
             Command::If { condition, then, otherwise } => match self.run_list(condition) {
                 Status::Success => self.run_list(then),
                 Status::Failure => self.run_list(otherwise),
@@ -240,7 +273,9 @@ impl Shell<'_> {
             Command::While { is_until, condition, body } => {
                 // In the second pass, the variables that change between iterations are unknown.
                 for _ in 0..2 {
-                    if self.run_list(condition) == Status::from_bool(*is_until) || self.jump.is_some() {
+                    if self.run_list(condition) == Status::from_bool(*is_until)
+                        || self.jump.is_some()
+                    {
                         break;
                     }
                     self.branch(|shell| shell.run_list(body));
@@ -278,10 +313,14 @@ impl Shell<'_> {
         let mut is_known = !value.contains(UNKNOWN);
         for (patterns, body) in arms {
             let patterns = self.expand_all(patterns);
-            if is_known && patterns.iter().any(|pattern| pattern.text == value || pattern.text == "*") {
+            if is_known
+                && patterns.iter().any(|pattern| pattern.text == value || pattern.text == "*")
+            {
                 return self.run_list(body);
             }
-            is_known &= !patterns.iter().any(|pattern| pattern.text.contains(['*', '?', '[']) || pattern.text.contains(UNKNOWN));
+            is_known &= !patterns.iter().any(|pattern| {
+                pattern.text.contains(['*', '?', '[']) || pattern.text.contains(UNKNOWN)
+            });
             if !is_known {
                 self.branch(|shell| shell.run_list(body));
             }

@@ -1,4 +1,5 @@
-//! Parses a shell script. Words keep their quotation marks, because they are expanded each time that their command runs.
+//! Parses a shell script. Words keep their quotation marks, because they are expanded each time
+//! that their command runs.
 
 use std::collections::VecDeque;
 use std::rc::Rc;
@@ -7,8 +8,10 @@ use super::super::{DEPTH_MAX, is_listed};
 use super::Word;
 
 /// The operators, each before its prefixes.
-const OPERATORS: [&str; 19] =
-    ["&&", "||", ";;", "<<<", "<<-", "<<", "&>>", "&>", ">>", ">&", "<&", ">", "<", ";", "&", "|", "(", ")", "\n"];
+const OPERATORS: [&str; 19] = [
+    "&&", "||", ";;", "<<<", "<<-", "<<", "&>>", "&>", ">>", ">&", "<&", ">", "<", ";", "&", "|",
+    "(", ")", "\n",
+];
 
 /// Commands, each with the operator before it: `;`, `&&` or `||`.
 pub(super) type List = Vec<(&'static str, Command)>;
@@ -71,7 +74,9 @@ fn skip_word(mut rest: &str, is_in_test: bool) -> Option<&str> {
             '\'' | '"' | '`' => enclosed(tail, ch)?.1,
             '(' if "$=".contains(previous) || tail.starts_with('(') => enclosed(tail, ')')?.1,
             '{' if previous == '$' => enclosed(tail, '}')?.1,
-            _ if " \t\n;".contains(ch) || !is_in_test && "&|<>()".contains(ch) => return Some(rest),
+            _ if " \t\n;".contains(ch) || !is_in_test && "&|<>()".contains(ch) => {
+                return Some(rest);
+            }
             _ => tail,
         };
         previous = ch;
@@ -83,7 +88,9 @@ fn tokenize(script: &Word) -> Option<VecDeque<Token>> {
     let (mut rest, mut line, mut is_in_test) = (script.text.as_str(), script.location.line, false);
     while !rest.is_empty() {
         let start = rest;
-        let operator = OPERATORS.into_iter().find(|it| rest.starts_with(it) && (!is_in_test || it.starts_with([';', '\n'])));
+        let operator = OPERATORS
+            .into_iter()
+            .find(|it| rest.starts_with(it) && (!is_in_test || it.starts_with([';', '\n'])));
         if let Some(tail) = rest.strip_prefix([' ', '\t']).or(rest.strip_prefix("\\\n")) {
             rest = tail;
         } else if rest.starts_with('#') {
@@ -104,7 +111,9 @@ fn tokenize(script: &Word) -> Option<VecDeque<Token>> {
             let text = start.get(..start.len() - rest.len()).filter(|text| !text.is_empty())?;
             is_in_test = text == "[[" || is_in_test && text != "]]";
             let is_descriptor = rest.starts_with(['<', '>']) && text.parse::<u8>().is_ok();
-            tokens.extend((!is_descriptor).then(|| Token::Word(Word::new(text, &script.location.at(line)))));
+            tokens.extend(
+                (!is_descriptor).then(|| Token::Word(Word::new(text, &script.location.at(line)))),
+            );
         }
         line += start.get(..start.len() - rest.len())?.matches('\n').count();
     }
@@ -124,8 +133,11 @@ fn read_here_document<'t>(delimiter: &mut Word, mut rest: &'t str) -> &'t str {
         body.extend([line, "\n"]);
     }
     let is_expanded = end == delimiter.text;
-    delimiter.text =
-        if is_expanded { format!("\"{}\"", body.replace('"', "\\\"")) } else { format!("'{}'", body.replace('\'', "'\\''")) };
+    delimiter.text = if is_expanded {
+        format!("\"{}\"", body.replace('"', "\\\""))
+    } else {
+        format!("'{}'", body.replace('\'', "'\\''"))
+    };
     delimiter.location.line += 1;
     rest
 }
@@ -166,7 +178,9 @@ impl Parser {
         let (mut list, mut operator) = (List::new(), ";");
         loop {
             self.skip_separators();
-            if self.tokens.is_empty() || is_listed("then elif else fi do done esac } ) ;;", self.peek()) {
+            if self.tokens.is_empty()
+                || is_listed("then elif else fi do done esac } ) ;;", self.peek())
+            {
                 return (depth < DEPTH_MAX).then_some(list);
             }
             let is_negated = self.accept("!");
@@ -175,9 +189,14 @@ impl Parser {
                 self.skip_separators();
                 commands.push(self.command(depth + 1)?);
             }
-            let command = if commands.len() == 1 { commands.pop()? } else { Command::Pipeline(commands) };
-            list.push((operator, if is_negated { Command::Not(Box::new(command)) } else { command }));
-            operator = ["&&", "||"].into_iter().find(|operator| self.accept(operator)).unwrap_or(";");
+            let command =
+                if commands.len() == 1 { commands.pop()? } else { Command::Pipeline(commands) };
+            list.push((
+                operator,
+                if is_negated { Command::Not(Box::new(command)) } else { command },
+            ));
+            operator =
+                ["&&", "||"].into_iter().find(|operator| self.accept(operator)).unwrap_or(";");
         }
     }
 
@@ -185,8 +204,9 @@ impl Parser {
         if depth >= DEPTH_MAX {
             return None;
         }
-        let keyword =
-            ["(", "{", "if", "for", "while", "until", "case", "function"].into_iter().find(|keyword| self.accept(keyword));
+        let keyword = ["(", "{", "if", "for", "while", "until", "case", "function"]
+            .into_iter()
+            .find(|keyword| self.accept(keyword));
         Some(match keyword {
             Some("(") => Command::Subshell(self.list_until(")", depth)?),
             Some("{") => Command::Group(self.list_until("}", depth)?),
@@ -219,7 +239,8 @@ impl Parser {
         })
     }
 
-    /// Parses words and redirections. The redirections after a compound command become a command without words.
+    /// Parses words and redirections. The redirections after a compound command become a command
+    /// without words.
     fn simple(&mut self) -> Option<Command> {
         let (mut words, mut redirections) = (Vec::new(), Vec::new());
         loop {
@@ -268,5 +289,10 @@ impl Parser {
 
 /// Returns the words between the parentheses of an array.
 pub(super) fn array_items(list: &Word) -> Option<Vec<Word>> {
-    Some(tokenize(list)?.into_iter().filter_map(|token| if let Token::Word(word) = token { Some(word) } else { None }).collect())
+    Some(
+        tokenize(list)?
+            .into_iter()
+            .filter_map(|token| if let Token::Word(word) = token { Some(word) } else { None })
+            .collect(),
+    )
 }

@@ -58,11 +58,13 @@ impl Call {
         self.path().rsplit('/').next().unwrap_or_default().trim_end_matches(".sh")
     }
 
-    /// Returns whether the program is the script with which an image configures and starts a broker.
+    /// Returns whether the program is the script with which an image configures and starts a
+    /// broker.
     pub fn is_start_script(&self) -> bool {
         contains_any(
             self.path(),
-            "/confluent/docker/run /confluent/docker/launch /kafka/docker/run /kafka/docker/launch /scripts/kafka/run.sh",
+            "/confluent/docker/run /confluent/docker/launch /kafka/docker/run \
+             /kafka/docker/launch /scripts/kafka/run.sh",
         ) || is_listed("/run.sh start start-kafka.sh /usr/bin/start-kafka.sh", self.path())
     }
 
@@ -71,23 +73,32 @@ impl Call {
         words.map(|word| word.text.as_str()).collect::<Vec<_>>().join(" ")
     }
 
-    /// Pairs each option with its value, as Kafka's tools do. An argument that belongs to no option has an empty key.
+    /// Pairs each option with its value, as Kafka's tools do. An argument that belongs to no option
+    /// has an empty key.
     pub fn options(&self) -> Vec<Entry> {
-        let is_option = |word: &Word| word.text.starts_with('-') && word.text.parse::<i64>().is_err();
+        let is_option =
+            |word: &Word| word.text.starts_with('-') && word.text.parse::<i64>().is_err();
         let mut options = Vec::new();
         let mut words = self.arguments.iter().peekable();
         while let Some(word) = words.next() {
             let (key, value) = match word.text.split_once('=') {
-                // A backslash in folded YAML escapes a space, which turns the next option into an ordinary argument.
+                // A backslash in folded YAML escapes a space, which turns the next option into an
+                // ordinary argument.
                 _ if word.text.trim_start().starts_with("--") && !is_option(word) => ("?", ""),
                 _ if !is_option(word) => ("", word.text.as_str()),
                 Some(pair) => pair,
                 None => (
                     word.text.as_str(),
-                    words.next_if(|next| !is_option(next) && !next.text.starts_with(" --")).map_or("", |next| &next.text),
+                    words
+                        .next_if(|next| !is_option(next) && !next.text.starts_with(" --"))
+                        .map_or("", |next| &next.text),
                 ),
             };
-            let key = if key.is_empty() { String::new() } else { format!("--{}", key.trim_start_matches('-')) };
+            let key = if key.is_empty() {
+                String::new()
+            } else {
+                format!("--{}", key.trim_start_matches('-'))
+            };
             options.push(Entry::new(&key, value, word.location.clone()));
         }
         options
